@@ -123,11 +123,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 
 // MemberNames implements [cluster.Reconfigurable] with the peers of the bucket's Raft group.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
-	if err != nil {
-		return nil, err
-	}
-	g, err := bucketGroup(body)
+	g, err := t.group(ctx, n)
 	names := []string{n.Name()}
 	for _, p := range g.Peers {
 		if p.Name != n.Name() {

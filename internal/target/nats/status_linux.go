@@ -35,11 +35,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		err := t.bucketCreator.make(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
-	if err != nil {
-		return cluster.Status{}, err
-	}
-	g, err := bucketGroup(body)
+	g, err := t.group(ctx, n)
 	if errors.Is(err, errNoBucket) && n.Membership() == cluster.Member {
 		err = errors.Join(err, t.bucketCreator.make(ctx, n))
 	}
@@ -47,6 +43,17 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 		return cluster.Status{}, err
 	}
 	return g.status(n.Name()), nil
+}
+
+// group queries a server for the bucket's Raft group.
+func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
+	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
+	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
+		return group{}, errNoBucket // as NATS 2.10 reports it
+	} else if err != nil {
+		return group{}, err
+	}
+	return bucketGroup(body)
 }
 
 var errNoBucket = errors.New("the server runs no Raft group for the bucket")
