@@ -2,7 +2,6 @@ package etcd
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
 	"time"
@@ -24,12 +23,7 @@ type locker struct {
 }
 
 func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history.Data, error) {
-	var want catalog.LeaseRequest
-	if req.Kind != catalog.Inspect {
-		if err := json.Unmarshal([]byte(req.Data), &want); err != nil {
-			return "", err
-		}
-	}
+	want := catalog.LeaseOf(req)
 	var reply any
 	var err error
 	switch req.Kind {

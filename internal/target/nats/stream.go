@@ -33,10 +33,7 @@ type cursor struct {
 
 // consume fetches a batch. It changes no message, so every failure may be retried.
 func (c *caller) consume(at place, req history.Request) client.Attempt {
-	var f catalog.Fetch
-	if err := json.Unmarshal([]byte(req.Data), &f); err != nil {
-		return client.Attempt{Result: client.Refused, Err: err}
-	}
+	f := catalog.FetchOf(req)
 	var err error
 	if c.cursor.name == "" || c.cursor.key != req.Key || c.cursor.from != f.From {
 		err = c.createCursor(at, req.Key, f.From)

@@ -137,9 +137,7 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	if err := c.encode(req); err != nil {
-		return client.Attempt{Result: client.Refused, Err: err}
-	}
+	c.out = encode(c.out[:0], req)
 	waits := c.wait != "" && !catalog.IsRead(req.Kind)
 	var r, acks resp.Reply
 	replies := []*resp.Reply{&r}
@@ -168,19 +166,15 @@ func (*caller) Supports(kind history.Kind) bool {
 	return kind == catalog.Publish || kind == catalog.Consume || catalog.IsLease(kind)
 }
 
-// encode puts an operation's command into c.out.
-func (c *caller) encode(req history.Request) error {
-	if req.Kind.KeyValue() {
-		c.out = resp.AppendRequest(c.out[:0], req, "EVAL", swap, "1")
-		return nil
+// encode appends an operation's command.
+func encode(b []byte, req history.Request) []byte {
+	switch {
+	case req.Kind.KeyValue():
+		return resp.AppendRequest(b, req, "EVAL", swap, "1")
+	case catalog.IsLease(req.Kind):
+		return resp.AppendCommand(b, leaseCommand(req)...)
 	}
-	command := streamCommand
-	if catalog.IsLease(req.Kind) {
-		command = leaseCommand
-	}
-	args, err := command(req)
-	c.out = resp.AppendCommand(c.out[:0], args...)
-	return err
+	return resp.AppendCommand(b, streamCommand(req)...)
 }
 
 func decode(req history.Request, r resp.Reply) (history.Reply, error) {

@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"encoding/json"
 	"fmt"
 	"strconv"
 
@@ -26,15 +25,12 @@ const (
 )
 
 // leaseCommand returns the command of an operation of the lease workload.
-func leaseCommand(req history.Request) (_ []string, err error) {
-	var want catalog.LeaseRequest
-	if req.Kind != catalog.Inspect {
-		err = json.Unmarshal([]byte(req.Data), &want)
-	}
+func leaseCommand(req history.Request) []string {
+	want := catalog.LeaseOf(req)
 	return []string{
 		"EVAL", leaseScripts[req.Kind], "2", req.Key, "{" + req.Key + "}:token", want.Holder,
 		strconv.FormatInt(want.TTLMS, 10),
-	}, err
+	}
 }
 
 // leaseReply returns the payload of its reply.

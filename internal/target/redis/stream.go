@@ -1,7 +1,6 @@
 package redis
 
 import (
-	"encoding/json"
 	"fmt"
 	"strconv"
 	"strings"
@@ -15,17 +14,16 @@ import (
 const perMillisecond = 1000
 
 // streamCommand returns the command of a publish or consume.
-func streamCommand(req history.Request) ([]string, error) {
+func streamCommand(req history.Request) []string {
 	if req.Kind == catalog.Publish {
-		return []string{"XADD", req.Key, "*", "value", req.Value}, nil
+		return []string{"XADD", req.Key, "*", "value", req.Value}
 	}
-	var f catalog.Fetch
-	err := json.Unmarshal([]byte(req.Data), &f)
+	f := catalog.FetchOf(req)
 	after := max(f.From-1, 0)
 	return []string{
 		"XREAD", "COUNT", strconv.Itoa(f.Max), "BLOCK", strconv.FormatInt(max(f.WaitMS, 1), 10),
 		"STREAMS", req.Key, fmt.Sprintf("%d-%d", after/perMillisecond, after%perMillisecond),
-	}, err
+	}
 }
 
 // streamReply returns the payload of the reply to a publish or consume.

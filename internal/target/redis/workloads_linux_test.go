@@ -26,7 +26,8 @@ func TestLeasesAndStreams(t *testing.T) {
 			addr := free.Addr().String()
 			free.Close()
 			host, port, _ := net.SplitHostPort(addr)
-			server := exec.CommandContext(t.Context(), "redis-server", "--bind", host, "--port", port, "--dir", t.TempDir())
+			server := exec.CommandContext(t.Context(), "redis-server", "--bind", host, "--port", port)
+			server.Dir = t.TempDir()
 			if err := server.Start(); err != nil {
 				t.Fatal(err)
 			}

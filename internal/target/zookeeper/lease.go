@@ -2,7 +2,6 @@ package zookeeper
 
 import (
 	"bufio"
-	"encoding/json"
 	"errors"
 	"time"
 
@@ -27,13 +26,7 @@ const (
 func (*caller) Supports(kind history.Kind) bool { return catalog.IsLease(kind) }
 
 func (o *op) lease(req history.Request) (rep history.Reply, err error) {
-	var want catalog.LeaseRequest
-	if req.Kind != catalog.Inspect {
-		if err := json.Unmarshal([]byte(req.Data), &want); err != nil {
-			o.result = client.Refused
-			return rep, err
-		}
-	}
+	want := catalog.LeaseOf(req)
 	var reply any
 	switch {
 	case req.Kind == catalog.Inspect:

@@ -34,6 +34,11 @@ type LeaseRequest struct {
 	TTLMS  int64  `json:"ttl_ms"`
 }
 
+// LeaseOf returns the payload of a request that this package made; that of an inspect is empty.
+func LeaseOf(req history.Request) LeaseRequest {
+	return LeaseRequest{holderOf(raw(req.Data)), raw(req.Data).field("ttl_ms").number(0)}
+}
+
 // An Acquisition is the reply to an acquire.
 type Acquisition struct {
 	Acquired bool  `json:"acquired"`
@@ -67,7 +72,8 @@ var leaseWorkload = Workload{
 			Doc: "clients that acquire and renew leases; they take the keys in pairs",
 		},
 		{
-			Name: "ttl", Form: Duration, Default: "2s", Least: int64(100 * time.Millisecond), Most: int64(10 * time.Minute),
+			Name: "ttl", Form: Duration, Default: "2s",
+			Least: int64(100 * time.Millisecond), Most: int64(10 * time.Minute),
 			Doc: "requested time to live of a lease; holders renew after a third of the granted one",
 		},
 		{

@@ -46,7 +46,8 @@ type leaseChecker struct {
 	early, late, fencing      Anomalies
 	acquired, renewed, tokens int
 	expired                   int
-	overdue                   string // describes a lease that outlived its TTL during disturbances, and was not seen to end
+
+	overdue string // describes a lease that outlived its TTL during disturbances, and was not seen to end
 }
 
 // A lockLog is the history of one lock.
@@ -284,8 +285,8 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 		steps = append(steps, gone.describe())
 	}
 	c.early.Add(label, func() (string, []Step) {
-		return fmt.Sprintf("%s was to hold %s until %s, but %s at %s", l.name, k.key, quantity.At(basis.sent+l.ttl), how,
-			quantity.At(ended)), steps
+		return fmt.Sprintf("%s was to hold %s until %s, but %s at %s", l.name, k.key,
+			quantity.At(basis.sent+l.ttl), how, quantity.At(ended)), steps
 	})
 }
 
@@ -316,7 +317,8 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 		c.late.Add("lease did not expire", func() (string, []Step) {
 			steps := []Step{l.firstSeen.describe(), seen.describe()}
 			if n := len(l.renewals); n > 0 {
-				steps = append(steps, l.renewals[n-1].step(l.renewals[n-1].returned, "last renew of %s acknowledged", l.name))
+				last := l.renewals[n-1]
+				steps = append(steps, last.step(last.returned, "last renew of %s acknowledged", l.name))
 			}
 			return fmt.Sprintf("%s still held %s %s after its last renewal, with a TTL of %s", l.name, k.key,
 				quantity.Time(seen.sent-idle), quantity.Duration(time.Duration(c.ttl))), steps

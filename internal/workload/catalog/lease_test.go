@@ -37,7 +37,8 @@ func (s *script) inspect(from, to int64, name string) (last *history.Op) {
 func TestLeaseAnomalies(t *testing.T) {
 	fault := func(kind string, from, to int64) []run.Event {
 		return []run.Event{
-			{T: from * 1e6, Type: run.FaultFired, Fault: "f1", Kind: kind}, {T: to * 1e6, Type: run.FaultHealed, Fault: "f1"},
+			{T: from * 1e6, Type: run.FaultFired, Fault: "f1", Kind: kind},
+			{T: to * 1e6, Type: run.FaultHealed, Fault: "f1"},
 		}
 	}
 	election := func(at int64) []run.Event { return []run.Event{{T: at * 1e6, Type: run.LeaderChanged}} }

@@ -25,6 +25,12 @@ type Fetch struct {
 	WaitMS int64 `json:"wait_ms"` // how long the store may wait for a first message
 }
 
+// FetchOf returns the payload of a consume that this package made.
+func FetchOf(req history.Request) Fetch {
+	number := func(name string) int64 { return raw(req.Data).field(name).number(0) }
+	return Fetch{number("from"), int(number("max")), number("wait_ms")}
+}
+
 // A Batch is the reply to a [Fetch]. It may be shorter than possible, or empty.
 type Batch struct {
 	Messages []Message `json:"messages"`
@@ -126,7 +132,8 @@ func (c consumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
 ) (op history.Op, messages []raw) {
 	fetch := Fetch{From: *from, Max: c.batch, WaitMS: max(min(fetchWait, timeout/4).Milliseconds(), 1)}
-	op, rep := c.do(ctx, history.Request{Kind: Consume, Key: "k" + strconv.Itoa(key), Data: Encode(fetch)}, phase, timeout)
+	req := history.Request{Kind: Consume, Key: "k" + strconv.Itoa(key), Data: Encode(fetch)}
+	op, rep := c.do(ctx, req, phase, timeout)
 	if op.Outcome == history.OK {
 		for m := range raw(rep.Data).field("messages").items() {
 			messages, *from = append(messages, m), max(*from, m.field("offset").number(-1)+1)

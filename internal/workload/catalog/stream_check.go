@@ -191,7 +191,8 @@ func (s *streamLog) lags(yield func(*history.Op) bool) bool {
 			if b.final || m == nil || m.sent > b.returned {
 				continue
 			}
-			op.ID, op.Client, op.Node, op.Due, op.Call, op.Return = m.id, b.client, b.node.Value(), m.sent, m.sent, b.returned
+			op.ID, op.Client, op.Node = m.id, b.client, b.node.Value()
+			op.Due, op.Call, op.Return = m.sent, m.sent, b.returned
 			if !yield(&op) {
 				return false
 			}
@@ -217,7 +218,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 				continue
 			case m.outcome == history.Fail && m.first == nil:
 				c.phantom.Add("refused message", func() (string, []Step) {
-					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m), m.steps(b.delivered(m, d.offset))
+					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m),
+						m.steps(b.delivered(m, d.offset))
 				})
 			case b.returned < m.sent:
 				c.phantom.Add("phantom message", func() (string, []Step) {
@@ -279,8 +281,9 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 			})
 		case earliest != nil && earliest.returned < m.sent:
 			c.disorder.Add("reordered message", func() (string, []Step) {
-				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d", s.key, m,
-					m.position(), earliest, earliest.position()), append(earliest.placement(), m.placement()...)
+				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d",
+						s.key, m, m.position(), earliest, earliest.position()),
+					append(earliest.placement(), m.placement()...)
 			})
 		}
 		if m.outcome == history.OK && (earliest == nil || m.returned < earliest.returned) {
@@ -385,8 +388,8 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 				at+1 < len(placed) && placed[at+1].position() == m.position()
 			if m.final && !m.lost && m.latest != b && m.seenAt == m.position() && m.sent < b.returned && !reused {
 				c.lost.Add("skipped message", func() (string, []Step) {
-					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key, m.position(), m),
-						append(m.placement(), s.without(b, m))
+					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
+						m.position(), m), append(m.placement(), s.without(b, m))
 				})
 			}
 		}

@@ -214,11 +214,13 @@ func TestGeneratedStreams(t *testing.T) {
 		}
 		at := 2 * random.IntN(len(log)/2)
 		victim := fmt.Sprint("v", log[at+1])
-		if i := slices.IndexFunc(s, func(o history.Op) bool { return o.Value != nil && *o.Value == victim }); s[i].Outcome != history.OK {
+		i := slices.IndexFunc(s, func(o history.Op) bool { return o.Value != nil && *o.Value == victim })
+		if s[i].Outcome != history.OK {
 			continue
 		}
 		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
-		if report, got := lossy.judged(t, streamWorkload); got != "lost message" || !strings.Contains(report.Checks[0].Why, victim+" ") {
+		report, got = lossy.judged(t, streamWorkload)
+		if got != "lost message" || !strings.Contains(report.Checks[0].Why, victim+" ") {
 			t.Fatalf("seed %d: without %s: %+v", n, victim, report.Checks)
 		}
 	}
