@@ -51,28 +51,26 @@ func (c *caller) consume(at place, req history.Request) client.Attempt {
 }
 
 func (c *caller) createCursor(at place, key string, from int64) error {
-	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
-		"filter_subject": keys + key, "deliver_policy": "by_start_sequence", "opt_start_seq": max(from, 1),
-		"ack_policy": "none", "num_replicas": 1, "mem_storage": true, "inactive_threshold": 10 * time.Second,
-	}}) // strings and numbers always encode
-	m, _, err := c.request(at.ctx, at.addr, at.deadline, apiConsumer, "", body)
+	name, err := c.createConsumer(at, from, map[string]any{
+		"filter_subject": keys + key, "inactive_threshold": 10 * time.Second,
+	})
+	c.cursor = cursor{name: name, key: key, from: from}
+	return err
+}
+
+// createConsumer creates an ephemeral consumer with one replica in memory and no acknowledgements. It returns
+// its name.
+func (c *conn) createConsumer(at place, from int64, config map[string]any) (string, error) {
+	config["deliver_policy"], config["opt_start_seq"] = "by_start_sequence", max(from, 1)
+	config["ack_policy"], config["num_replicas"], config["mem_storage"] = "none", 1, true
+	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config}) // plain data
 	var created struct {
-		Error *apiError `json:"error"`
-		Name  string    `json:"name"`
+		Name string `json:"name"`
 	}
-	if err == nil && m.status == noResponders {
-		err = errNobody
+	if err := c.askAPI(at, apiConsumer, body, &created); err != nil {
+		return "", fmt.Errorf("create a consumer: %w", err)
 	}
-	if err == nil {
-		if err = json.Unmarshal(m.data, &created); created.Error != nil {
-			err = created.Error
-		}
-	}
-	if err != nil {
-		return fmt.Errorf("create a consumer: %w", err)
-	}
-	c.cursor = cursor{name: created.Name, key: key, from: from}
-	return nil
+	return created.Name, nil
 }
 
 // pull requests the messages that are there, or waits for a first one. A status ends a batch that is not full.
@@ -114,12 +112,15 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 // delivery returns the consumer that delivered a message, its sequence number in the stream and that in the consumer.
 // They are in its reply subject, $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
 func (m message) delivery() (consumer string, offset, number int64) {
-	_, rest, found := strings.Cut(m.reply, "."+stream+".")
-	f := strings.Split(rest, ".")
-	if !found || len(f) < 6 {
+	const short, long = 9, 11 // tokens without and with domain and account
+	f := strings.Split(m.reply, ".")
+	if len(f) >= long {
+		f = f[long-short:]
+	}
+	if len(f) < short {
 		return "", 0, 0
 	}
-	offset, _ = strconv.ParseInt(f[2], 10, 64) // 0 is neither an offset nor a number
-	number, _ = strconv.ParseInt(f[3], 10, 64)
-	return f[0], offset, number
+	offset, _ = strconv.ParseInt(f[5], 10, 64) // 0 is neither an offset nor a number
+	number, _ = strconv.ParseInt(f[6], 10, 64)
+	return f[3], offset, number
 }

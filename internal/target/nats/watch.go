@@ -98,12 +98,10 @@ func (c *caller) openWatch(at place, from int64) error {
 	w.conn.Connect = c.Connect
 	err := w.conn.Open(at.ctx, at.addr, at.deadline)
 	if err == nil {
-		body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
-			"deliver_subject": w.conn.inbox + "events", "deliver_policy": "by_start_sequence", "opt_start_seq": from,
-			"ack_policy": "none", "max_deliver": 1, "flow_control": true, "idle_heartbeat": watchHeartbeat,
-			"inactive_threshold": watchInactive, "num_replicas": 1, "mem_storage": true,
-		}}) // plain data
-		err = c.askAPI(at, "$JS.API.CONSUMER.CREATE."+stream, body, &struct{}{})
+		_, err = c.createConsumer(at, from, map[string]any{
+			"deliver_subject": w.conn.inbox + "events", "max_deliver": 1, "flow_control": true,
+			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactive,
+		})
 	}
 	if err != nil {
 		_ = w.conn.Close() // it was not used
@@ -206,22 +204,17 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 
 var errDropped = errors.New("messages of the consumer were dropped on the way")
 
-// event decodes a message. Its reply subject is $JS.ACK.[domain.account.]stream.consumer.count.sequence.number.….
+// event decodes a message.
 func event(m message, delivered *int64) (e catalog.Entry, err error) {
-	const short, long = 9, 11 // tokens without and with domain and account
-	tokens := strings.Split(m.reply, ".")
-	if len(tokens) >= long {
-		tokens = tokens[long-short:]
-	}
-	if len(tokens) < short {
+	_, revision, number := m.delivery()
+	if revision == 0 {
 		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
 	}
-	if *delivered++; tokens[6] != strconv.FormatInt(*delivered, 10) {
+	if *delivered++; number != *delivered {
 		return e, errDropped
 	}
-	e = catalog.Entry{Key: strings.TrimPrefix(m.subject, keys), Value: string(m.data), Deleted: m.field(operation) != ""}
-	e.Revision, err = strconv.ParseInt(tokens[5], 10, 64)
-	return e, err
+	key := strings.TrimPrefix(m.subject, keys)
+	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.field(operation) != ""}, nil
 }
 
 func answerControl(conn io.Writer, m message, delivered int64) (err error) {
