@@ -110,6 +110,7 @@ var templates = []template{
 	{kind: "disk.error", culprits: failingDisk, last: true, params: fixed("op: fsync, percent: 50%")},
 	{kind: "disk.full", culprits: failingDisk, last: true, params: fixed("")},
 	{kind: "disk.torn", culprits: down, last: true, params: fixed("")},
+	{kind: "disk.damage", culprits: down, last: true, params: fixed("")},
 	{kind: "disk.corrupt", culprits: failingDisk, last: true, params: fixed("percent: 50%")},
 	{kind: "disk.contend", culprits: disk, shared: true, params: func(d dice) string {
 		return fmt.Sprintf("rate: %d, size: 2MiB, workers: 8", d.count(40, 200))
