@@ -148,7 +148,7 @@ var templates = []template{
 			d.count(2, 400)) + d.pick("", fmt.Sprintf(", bloat: %dB", d.count(128, 64<<10)))
 	}},
 	{kind: "neighbour.noisy", culprits: cpu, shared: true, params: func(d dice) string {
-		return "cpu: " + d.percent(100, 200)
+		return "cpu: " + d.percent(60, 130)
 	}},
 }
 

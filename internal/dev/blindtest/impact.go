@@ -38,7 +38,7 @@ func newClients(all []history.Op, calm [][2]int64) *clients {
 		}
 	}
 	for name, d := range off {
-		c.spread[name] = math.Exp(sigmas * normal * stats.Median(d))
+		c.spread[name] = min(math.Exp(sigmas*normal*stats.Median(d)), widest)
 	}
 	return c
 }

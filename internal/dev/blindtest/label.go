@@ -75,6 +75,7 @@ const (
 	shortest = 3 * second / 2 // in which an effect can be told
 	least    = 1.3            // a change that counts
 	sigmas   = 3              // of the usual spread, that a change has to exceed as well
+	widest   = 10             // a change that counts, whatever the spread
 	few      = 3              // calm stretches that a time is compared with
 	normal   = 1.4826         // a median absolute deviation in standard deviations
 	reads    = "get"
@@ -197,14 +198,14 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		if e.Type != run.NodeExited {
 			continue
 		}
-		if d, err := run.Unpack[run.ExitData](e); err != nil || d.Expected {
-			continue
-		}
 		until := back(events[i:], e.Node, int64(p.Phases[len(p.Phases)-1].End))
 		if j := slices.IndexFunc(out, func(t Truth) bool {
-			return t.Start <= e.T && e.T <= t.End && slices.Contains(t.Also, run.CulpritDown)
-		}); j >= 0 {
+			return t.Start-early <= e.T && e.T <= t.End && t.accepts(run.CulpritDown)
+		}); j >= 0 { // the fault lasts until its node serves again
 			out[j].End = max(out[j].End, until)
+			continue
+		}
+		if d, err := run.Unpack[run.ExitData](e); err != nil || d.Expected {
 			continue
 		}
 		no = append(no, e.Node+" ended by itself")
