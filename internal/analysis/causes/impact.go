@@ -63,8 +63,9 @@ func (q *inquiry) measureImpact() *impact {
 func (m *impact) of(spans []Span) (sum harm) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
-		queued := min(max(s.length()/5, 20*millisecond), second/2) // operations that were due just before wait too
-		from, to := m.indices(Span{s.From - queued, m.drained(s.To)})
+		// Operations that were due just before wait too, and work leaves dirty pages and files to delete.
+		edge := min(max(s.length()/5, 20*millisecond), second/2)
+		from, to := m.indices(Span{s.From - edge, max(m.drained(s.To), s.To+edge)})
 		for i := from; i < to; i++ {
 			if !counted[i] {
 				counted[i] = true

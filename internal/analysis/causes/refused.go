@@ -19,12 +19,11 @@ const (
 
 var (
 	limitError = pattern(`(?i)\bOOM\b|maxmemory|quota|no space|disk (is )?full` +
-		`|(database|storage|store) (or disk )?is full` +
-		`|out of (memory|disk|space)|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
+		`|(database|storage|store) (or disk )?is full|out of (memory|disk|space)` +
+		`|insufficient (storage|resources)|(space|bytes|messages|limits?|size) exceeded` +
 		`|too (large|big|many (clients|connections))|larger than max|exceeds? (the )?max|max(imum)? (number|payload)` +
 		`|MISCONF|read.only (transaction|mode)|rate.limit|permission denied|NOPERM|NOAUTH|not authori[sz]ed`)
-	symptomError = pattern(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer (within|from a)` +
-		`|no (response|responders)` +
+	symptomError = pattern(`(?i)^not sent|time[d ]*out|deadline|cancel|no answer|no (response|responders)` +
 		`|connection|connect:|\bconn\b|\bdial|\bEOF\b|broken pipe|unreachable|no route|closed|transport|session` +
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
