@@ -141,8 +141,22 @@ var funcs = template.FuncMap{
 	"place":    placeOf,
 	"entry":    plan.EntryID,
 	"remedy":   func(culprit string) run.Suspect { return run.Suspect{Culprit: culprit}.WithRemedy() },
+	"evidence": furtherEvidence,
+	"compared": hasBaseline,
 	"effect":   text.Effect,
 	"increase": func(s run.Signal) bool { return s.Before == 0 && strings.HasPrefix(s.Name, "stage ") }, // in older results
+}
+
+// furtherEvidence returns the evidence that the table of a suspect's signals does not have.
+func furtherEvidence(s run.Suspect) []string {
+	return slices.DeleteFunc(slices.Clone(s.Evidence), func(text string) bool {
+		return slices.ContainsFunc(s.Signals, func(sig run.Signal) bool { return strings.HasSuffix(text, sig.Why) })
+	})
+}
+
+// hasBaseline reports whether a slowdown was compared with another period.
+func hasBaseline(t run.SlowTime) bool {
+	return len(t.Felt) == 0 || slices.ContainsFunc(t.Felt, func(f run.Felt) bool { return f.Before != 0 })
 }
 
 // signalWords prints a number of the diagnosis.

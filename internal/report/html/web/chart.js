@@ -196,7 +196,7 @@ export function draw(data, chart, at) {
 				gaps: realGaps,
 				dash: dashes[(line.dash ?? 0) % dashes.length].map((length) => length * devicePixelRatio),
 				fill: chart.stack ? lineColour(line.colour) : undefined,
-				points: { show: values[i].filter((v) => v !== null).length < 40, size: 4 },
+				points: { show: (!chart.stack || values[i].includes(null)) && values[i].filter((v) => v !== null).length < 40, size: 4 },
 				/** @type {uPlot.Series.Value} */
 				value: (_u, _v, _s, at) => (at === null || at === undefined ? "–" : show(line.values[at], chart.unit)),
 			})),
