@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
+	"maps"
 	"slices"
 	"strings"
 
@@ -83,10 +84,10 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 		out = append(out, activity{Span{from, m.at}, m.topic, node, source, instant, m.edge != begins})
 	}
 	abandon := func() {
-		for i := range topics {
-			if m, ok := open[&topics[i]]; ok {
-				add(m, m.at, true)
-			}
+		for _, m := range slices.SortedFunc(maps.Values(open), func(a, b mark) int {
+			return cmp.Or(cmp.Compare(a.at, b.at), cmp.Compare(a.topic.name, b.topic.name))
+		}) {
+			add(m, m.at, true)
 		}
 		clear(open)
 	}

@@ -261,6 +261,13 @@ func TestExplain(t *testing.T) {
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},
 		{
+			name: "an election after a failed write", window: afterStall, want: "disk", says: "input/output error",
+			simulation: simulation{
+				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
+				log: map[float64]string{4.1: "failed to commit logs: input/output error"},
+			},
+		},
+		{
 			name: "a failover", window: afterStall, blamed: "down", want: "down", says: "n2 won the election at 5.1s",
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},

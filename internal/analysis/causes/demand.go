@@ -213,7 +213,8 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 
 // largeValues finds values that were large from the start, unless a fixed delay explains the latency.
 func (q *inquiry) largeValues() *run.Suspect {
-	if q.usual != nil || q.blames(0.3, outages, imposed) || q.blames(0.5, []string{run.CulpritLocks}) {
+	changed := q.usual != nil && len(q.Suspects) > 0 // a resource became slower, and the values did not grow
+	if changed || q.blames(0.3, outages, imposed) || q.blames(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)

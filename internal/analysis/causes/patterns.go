@@ -76,6 +76,12 @@ var topics = []topic{
 	},
 }
 
+// failures are reasons for which a leader gives up. Each of their words is proof by itself.
+var failures = []topic{
+	{culprit: run.CulpritDisk, name: "I/O error", words: []string{"input/output error", "read-only file system"}},
+	{culprit: run.CulpritNetwork, name: "lost quorum", words: []string{"contact quorum", "quorum is not active"}},
+}
+
 var (
 	serves = pattern(`ready to (accept|serve)|(server|service) is ready`)
 	// unrelated lines have a topic's words and report no work.
@@ -98,6 +104,11 @@ func classify(message, details string) (l logLine, ok bool) {
 	text, _, _ := strings.Cut(strings.ToLower(message), " (") // statistics in brackets name other work
 	if strings.Contains(text, "ready") && serves().MatchString(text) {
 		return logLine{topic: &topics[0], edge: ready}, true
+	}
+	for i := range failures {
+		if containsAny(text, failures[i].words) {
+			return logLine{topic: &failures[i], edge: begins}, true
+		}
 	}
 	for i := range topics {
 		t := &topics[i]

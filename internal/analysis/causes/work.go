@@ -176,7 +176,7 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 const handover = 400 * millisecond
 
 // election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
-// belongs to that cause.
+// belongs to that cause, and so does one for which the old leader logged a reason.
 func (q *inquiry) election() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
 	if len(won) == 0 || q.blames(0, outages) || q.blames(0.3, imposed, internals) {
@@ -194,7 +194,8 @@ func (q *inquiry) election() *run.Suspect {
 		}
 	}
 	unstable := q.usual == nil && len(won) >= 3 // the timeouts are too short for the cluster's normal delays
-	if longest > handover && !unstable && q.blames(0.3, devices, []string{run.CulpritCPU}) {
+	failed := longest > handover && !unstable   // the old leader did not hand over
+	if failed && q.blames(0.1, devices, []string{run.CulpritCPU}) {
 		return nil
 	}
 	victims := q.impact.of(waits)
@@ -211,6 +212,14 @@ func (q *inquiry) election() *run.Suspect {
 	s.Node, s.Onset = cmp.Or(q.Leader, first.node), max(waits[0].From, q.From)
 	if first.source != "" {
 		s.Evidence = append(s.Evidence, first.source)
+	}
+	for _, f := range failures {
+		for _, a := range q.activities(f.culprit, waits[0].widen(second/4)) {
+			if failed && a.node == s.Node {
+				s.Culprit, s.Evidence = f.culprit, []string{a.name + ", and then an election", a.source, s.Evidence[0]}
+				return s
+			}
+		}
 	}
 	return s
 }
