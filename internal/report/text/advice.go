@@ -53,11 +53,12 @@ func Next(r run.Result) string {
 	again := fmt.Sprintf("--seed %d", r.Seed)
 	switch r.Verdict {
 	case run.Violation:
-		if v := r.Consistency.Violations; len(v) > 0 && v[0].Again != "" {
-			again = v[0].Again
+		where := run.HistoryFile
+		if v := r.Consistency.Violations; len(v) > 0 {
+			where, again = where+" or the diagrams in "+run.ViolationsDir+"/", cmp.Or(v[0].Again, again)
 		}
-		return "inspect the conflicting operations in " + run.HistoryFile + " or the diagrams in " + run.ViolationsDir +
-			"/; node logs are in " + run.NodesDir + "/. Reproduce with: " + again
+		return "inspect the conflicting operations in " + where +
+			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + again
 	case run.Fail:
 		switch r.Reason {
 		case run.NodeEnded:
