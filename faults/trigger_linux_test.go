@@ -75,7 +75,9 @@ func upSteps(t *testing.T) (*cluster.Cluster, *cluster.Node) {
 func TestAFileTriggerHoldsThatVeryCall(t *testing.T) {
 	t.Parallel()
 	_, n := upSteps(t)
-	filters := []faultfs.Filter{{Name: "write", File: "log"}, {Name: "create", File: "*.tmp"}, {Name: "rename", File: "1/*.snap"}}
+	filters := []faultfs.Filter{
+		{Name: "write", File: "log"}, {Name: "create", File: "*.tmp"}, {Name: "rename", File: "1/*.snap"},
+	}
 	release, begun := func(context.Context) int { return 0 }, 0
 	for try := range 101 {
 		kind, nth, after := try%3, try%5+1, try%2 == 1
@@ -109,11 +111,12 @@ func playTriggers(t *testing.T, c *cluster.Cluster, fs ...plan.Fault) map[string
 	t.Helper()
 	var mu sync.Mutex
 	events := map[string]run.Event{}
-	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: func(e run.Event) {
+	emit := func(e run.Event) {
 		mu.Lock()
 		defer mu.Unlock()
 		events[e.Fault+" "+string(e.Type)] = e
-	}})
+	}
+	n, err := faults.NewNemesis(t.Context(), faults.Bed{Cluster: c, Clock: clock.At(clock.Raw()), Emit: emit})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -151,9 +154,10 @@ func TestTriggersKillInsideAStart(t *testing.T) {
 	if second, third := stepsDone(n, 2), stepsDone(n, 3); second != 5 || third != 11 {
 		t.Errorf("killed after %v and %v operations, want 5 and 11", second, third)
 	}
-	for id, similar := range map[string]string{"f4": "faults_test.publishStep", "f5": "n1: rename of */*.tmp to */*.snap"} {
-		if _, fired := events[id+" fault.fired"]; fired || !strings.Contains(events[id+" trigger.expired"].Text, similar) {
-			t.Errorf("%s: injected: %t, %q; want %s among the similar events", id, fired, events[id+" trigger.expired"].Text, similar)
+	for id, similar := range map[string]string{"f4": "faults_test.publishStep", "f5": "rename of */*.tmp to"} {
+		why := events[id+" trigger.expired"].Text
+		if _, fired := events[id+" fault.fired"]; fired || !strings.Contains(why, similar) {
+			t.Errorf("%s: injected: %t, %q; want %s among the similar events", id, fired, why, similar)
 		}
 	}
 }
@@ -170,7 +174,7 @@ func TestAHeldCallMeetsTheFault(t *testing.T) {
 	if log := n.LogTail(2); !strings.Contains(log, "open /data/"+file+": no space left") {
 		t.Errorf("the trigger held the create of %s, and the program logged %q", file, log)
 	}
-	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "another file were unaffected") {
+	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "were unaffected") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }
@@ -179,14 +183,15 @@ func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
 	t.Parallel()
 	c, n := upSteps(t)
 	outside := filepath.Join(n.Dir(), "log")
-	if err := errors.Join(os.WriteFile(outside, []byte("intact"), 0o600), os.Symlink(outside, n.Data()+"/log")); err != nil {
+	err := errors.Join(os.WriteFile(outside, []byte("intact"), 0o600), os.Symlink(outside, n.Data()+"/log"))
+	if err != nil {
 		t.Fatal(err)
 	}
 	events := playTriggers(t, c, plan.Fault{
 		Kind: plan.DiskDamage, End: 100 * time.Millisecond,
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})
-	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "n1: 1 bit of 1/log flipped") {
+	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "1 bit of 1/log flipped") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))

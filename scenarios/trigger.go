@@ -30,7 +30,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 	return &spec{
 		doc:   "inject the fault at an event: a file operation, a log line or a function call",
 		begin: func(*node) { *when = t }, fields: []field{
-			{"on", true, selectorSpec("nodes to watch; the first one with the event fires the trigger", "leader", &t.On)},
+			{"on", true, selectorSpec("nodes to watch; the first with the event fires it", "leader", &t.On)},
 			{"op", false, text("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
 			{"file", false, text("glob for the file's name or, with a slash, its path in the data directory",
 				`"*.snap"`, &t.File)},
@@ -92,7 +92,7 @@ func (s *Scenario) triggerProblems() (out []problem) {
 		}
 		earlier := func(e timelineEntry) bool { return e.id == t.After }
 		if t.After != "" && !slices.ContainsFunc(s.Timeline.entries()[:i], earlier) {
-			bad("after", "faults are f1, f2, ... in the file's order; to hold a call after its effect, write hold: after",
+			bad("after", "faults are f1, f2, ...; to hold a call after its effect, write hold: after",
 				"%q is not an earlier fault", t.After)
 		}
 		out = append(out, validateTimes(at+".within", t.Within, longestRun)...)

@@ -19,7 +19,8 @@ const trapProvider = "seccomp"
 // it, gives a fault.
 func (f *Fault) needsSlowFS() bool {
 	switch {
-	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend", f.Kind == plan.DiskDamage:
+	case !strings.HasPrefix(f.Kind, "disk.") && f.Kind != "power.loss", f.Kind == "disk.contend",
+		f.Kind == plan.DiskDamage:
 		return false
 	case f.Provider == "":
 		return !slices.Contains(plan.Providers[f.Kind], trapProvider) || plan.Selects(f.Kind, f.Params) != ""

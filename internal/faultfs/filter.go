@@ -124,7 +124,8 @@ func (x *scope) drawn() bool {
 
 // anyFor reports whether test is true for e, or for the engine of a scope that selects a call.
 func (e *Engine) anyFor(call Call, test func(*Engine) bool) bool {
-	return test(e) || slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
+	return test(e) ||
+		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })
 }
 
 // corrupts reports whether r flips bits in any file.

@@ -80,7 +80,7 @@ func (s *Server) do(ctx context.Context, call Call, f func() (bytes int, errno s
 }
 
 // perform applies the rules to an operation, runs it on the backing files, and counts it.
-func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (bytes int, errno syscall.Errno)) (errno syscall.Errno) {
+func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) (errno syscall.Errno) {
 	op, c := call.Op, &s.ops[index(call.Op)]
 	begin := time.Now()
 	d := s.engine.Load().decide(call, begin.Sub(s.epoch))

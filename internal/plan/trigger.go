@@ -13,7 +13,7 @@ type Trigger struct {
 	On string `json:"on"` // selector of the nodes to watch
 
 	Op       string `json:"op,omitempty"`       // one of [FileOps]; "" for any
-	File     string `json:"file,omitempty"`     // glob for the base name or, with a slash, the path in the data directory
+	File     string `json:"file,omitempty"`     // glob for the name or, with a slash, the path in the data
 	Previous string `json:"previous,omitempty"` // the operation before it on the same file, or [NoOp]; "" for any
 	Hold     string `json:"hold,omitempty"`     // [HoldBefore], the default, or [HoldAfter] the call takes effect
 

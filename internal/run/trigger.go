@@ -15,7 +15,8 @@ type Trigger struct {
 	At      int64    `json:"at_ns,omitempty"`   // time of the event; 0 if the trigger never fired
 	Node    string   `json:"node,omitempty"`    // node of the event
 	Event   string   `json:"event,omitempty"`   // the call with its real file or function name, or the log line
-	Similar []string `json:"similar,omitempty"` // if it never fired: similar events that did occur
+	Why     string   `json:"why,omitempty"`     // why it never fired
+	Similar []string `json:"similar,omitempty"` // similar events that did occur then
 }
 
 // FileOpsFile lists the kinds of file operation of a run that watched them, as a JSON array of [FileOp].

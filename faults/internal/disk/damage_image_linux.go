@@ -34,7 +34,8 @@ type content struct {
 func readImage(data fs.FS, glob string) (image, error) {
 	im, total := image{}, 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.Type().IsRegular() || strings.HasPrefix(name, faultfs.Probing) || !faultfs.Match(glob, name) {
+		selected := !strings.HasPrefix(name, faultfs.Probing) && faultfs.Match(glob, name)
+		if err != nil || !e.Type().IsRegular() || !selected {
 			return ignoreMissing(err)
 		}
 		f, err := data.Open(name)
@@ -179,7 +180,7 @@ func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err erro
 			bytes.Equal(old.block(changed[0], damageBlock), is.block(changed[0], damageBlock)):
 			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))
 		default:
-			return nil, 0, fmt.Errorf("%s has %d bytes (before: %d), and %d bits differ", name, is.size, was.size, flipped)
+			return nil, 0, fmt.Errorf("%s: %d bytes (before: %d), %d bits differ", name, is.size, was.size, flipped)
 		}
 		allFlipped += flipped
 	}

@@ -48,7 +48,8 @@ func TestDamageIsSeededAndVerified(t *testing.T) {
 			t.Errorf("%v: intact files are verified", d)
 		}
 	}
-	if _, err := drawEdits(before, before, doses[3], seed.Stream(0, "")); err == nil || !strings.Contains(err.Error(), "raise age") {
+	_, err := drawEdits(before, before, doses[3], seed.Stream(0, ""))
+	if err == nil || !strings.Contains(err.Error(), "raise age") {
 		t.Errorf("a stale block of files that did not change: %v", err)
 	}
 }

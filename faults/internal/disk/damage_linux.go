@@ -141,7 +141,8 @@ func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	for _, n := range nodes {
 		if !b.Played && d.String("file") == trialFile {
-			err = errors.Join(err, os.WriteFile(filepath.Join(n.Data(), trialFile), tenant.RandomBytes(damageBlock), 0o600))
+			data := tenant.RandomBytes(damageBlock)
+			err = errors.Join(err, os.WriteFile(filepath.Join(n.Data(), trialFile), data, 0o600))
 		}
 	}
 	if err != nil {

@@ -120,7 +120,8 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			why = "took " + fault.Short(added) + " longer"
 		}
 		if why != "" {
-			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, named(p.op), m.glob, why)
+			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, named(p.op),
+				m.glob, why)
 		}
 	}
 	r.Values["other_files_n"] = n
@@ -229,14 +230,15 @@ func (m *someMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		found.Wrong("%s", share.judge(hits, n))
 	}
 	share.want = m.want
-	return found.Answer(map[string]any{"n": n, "hits": hits, "percent": 100 * got}, share.found(got, n, m.probers[0].op))
+	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
+	return found.Answer(values, share.found(got, n, m.probers[0].op))
 }
 
 func (m *someMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	m.from = time.Now()
 	r, answer, err := m.probers.healthy(ctx, (&diskShareMeter{want: m.want}).enough()/someProbers+1)
 	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.want/2)*float64(n) {
-		return fault.No(r.Values, "%d of %s still took %s or longer", hits, howMany(n, m.probers[0].op), fault.Short(m.slow))
+		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slow))
 	}
 	return r, answer, err
 }

@@ -91,7 +91,7 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 			cause = run.NotReached
 		}
 		if file := d.String("file"); hits == 0 && file != "" {
-			spared = append(spared, fmt.Sprintf("%s was not affected: the fault reached no %s of a file that matches %s",
+			spared = append(spared, fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
 				n.Name(), named(faultfs.Op(d.String("op"))), file))
 		} else if hits == 0 {
 			spared = append(spared, n.Name()+" was not affected: "+unmet(m.kind, m.op, ops,

@@ -272,8 +272,8 @@ func (p *diskProber) metaOp(fd int) func() error {
 	mkdir, rmdir := func() error { return unix.Mkdir(name, 0o700) }, func() error { return unix.Rmdir(name) }
 	after := func(undo, op func() error) func() error { return func() error { _ = undo(); return op() } }
 	return map[faultfs.Op]func() error{
-		"create": after(unlink, func() error { return os.WriteFile(name, nil, 0o600) }), "unlink": after(create, unlink),
-		"mkdir": after(rmdir, mkdir), "rmdir": after(mkdir, rmdir),
+		"create": after(unlink, func() error { return os.WriteFile(name, nil, 0o600) }),
+		"unlink": after(create, unlink), "mkdir": after(rmdir, mkdir), "rmdir": after(mkdir, rmdir),
 		"link":      after(unlink, func() error { return unix.Link(p.path, name) }),
 		"truncate":  func() error { return unix.Ftruncate(fd, 0) },
 		"fallocate": func() error { return unix.Fallocate(fd, 0, 0, int64(p.size)) },

@@ -132,20 +132,33 @@ func (w *watch) release(but string) {
 func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch, error) {
 	w := &watch{nodes: nodes, fired: make(chan run.Trigger, 1)}
 	for _, node := range nodes {
+		held := make(chan struct{})
 		armed, err := n.at.(triggers).Arm(ctx, l.Fault, node, func(event string) {
-			if !w.first.Swap(true) {
+			if close(held); !w.first.Swap(true) {
 				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
 			}
 		})
 		if err != nil {
 			return w, err
 		}
-		w.armed = append(w.armed, armed)
-		w.releases = append(w.releases, sync.OnceFunc(func() {
+		live, released := context.WithCancel(context.Background())
+		release := sync.OnceFunc(func() {
+			released()
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 			defer cancel()
 			armed.Release(ctx)
-		}))
+		})
+		w.armed, w.releases = append(w.armed, armed), append(w.releases, release)
+		go func() { // a baseline or the injection may wait for a lock that the held call has
+			select {
+			case <-held:
+			case <-live.Done():
+			}
+			if fault.Sleep(live, holdMost) {
+				w.unheld.Store(true)
+				release()
+			}
+		}()
 	}
 	return w, nil
 }
@@ -160,12 +173,12 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	expiry := func() time.Duration { return start() + l.When.Within }
 	a, w, outcome, err := n.awaitEvent(ctx, l, expiry)
 	defer w.release("")
-	e := run.Event{T: outcome.At, Type: run.TriggerFired, Fault: l.ID, Kind: l.Kind, Node: outcome.Node, Text: outcome.Event}
+	e := run.Event{T: outcome.At, Type: run.TriggerFired, Fault: l.ID, Kind: l.Kind, Node: outcome.Node}
 	if err != nil {
 		w.release("")
 		if a.close(); ctx.Err() == nil {
-			outcome.Similar = w.similar(ctx, err)
-			e.Type, e.Text, e.Data = run.TriggerExpired, expired(outcome, err), run.Pack(outcome)
+			outcome.Why, outcome.Similar = err.Error(), w.similar(ctx, err)
+			e.Type, e.Text, e.Data = run.TriggerExpired, expired(outcome), run.Pack(outcome)
 			n.emit(e)
 		}
 		return
@@ -175,7 +188,7 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	crashes := comesBack(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
 	l.gate.event, l.gate.crash = outcome, crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
-	e.Data = run.Pack(outcome)
+	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
 
 	// From here on its times are the clock's: the plan is held until it is over.
@@ -188,10 +201,9 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	if l.Kind == "process.term" || kind.Asks != "" && l.by.Name != "emulated" {
 		defer time.AfterFunc(holdBriefly, func() { w.release("") }).Stop()
 	}
-	timeout := time.AfterFunc(holdMost, func() { w.unheld.Store(true); w.release("") })
 	go func() {
 		<-l.fired
-		if timeout.Stop(); l.Kind == "process.restart" && l.gate.crash {
+		if l.Kind == "process.restart" && l.gate.crash {
 			fault.Sleep(ctx, holdForKill)
 		}
 		w.release("")
@@ -300,8 +312,8 @@ func (w *watch) similar(ctx context.Context, err error) (all []string) {
 }
 
 // expired is the reason of a fault whose trigger never fired.
-func expired(t run.Trigger, err error) string {
-	why := fmt.Sprintf("its trigger (%s) never fired: %v", t.When, err)
+func expired(t run.Trigger) string {
+	why := fmt.Sprintf("its trigger (%s) never fired: %s", t.When, t.Why)
 	if t.Similar != nil {
 		why += "; similar: " + strings.Join(t.Similar[:min(len(t.Similar), 3)], "; ")
 	}

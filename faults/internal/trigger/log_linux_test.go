@@ -23,7 +23,8 @@ func TestLogTriggerCountsWholeNewLines(t *testing.T) {
 	write("saved (1) 0\nsending database snapshot\n")
 	fired := make(chan string, 1)
 	literal, err1 := followLogs(&plan.Trigger{Log: "saved (1)", Nth: 2}, func(e string) { fired <- e }, log.Name())
-	missing, err2 := followLogs(&plan.Trigger{Log: "sending snapshot", Nth: 1}, func(e string) { t.Error(e) }, log.Name())
+	never := func(event string) { t.Error(event) }
+	missing, err2 := followLogs(&plan.Trigger{Log: "sending snapshot", Nth: 1}, never, log.Name())
 	if err1 != nil || err2 != nil {
 		t.Fatal(err1, err2)
 	}

@@ -190,7 +190,7 @@ func (j *judgement) refusedDamage(failure *run.FailureData) finding {
 		for _, n := range failure.Nodes {
 			if f.Kind == plan.DiskDamage && slices.Contains(f.Nodes, n.Node) && failure.Stage == run.AtReady {
 				return finding{run.FaultNotHealed, fmt.Sprintf(
-					"%s %s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, f.Kind, n.Node)}
+					"%s damaged the files of %s, and a store may refuse to run on damaged data", f.ID, n.Node)}
 			}
 		}
 	}

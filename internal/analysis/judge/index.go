@@ -86,7 +86,8 @@ func (rec *record) findActive() (out []activeFault) {
 			out = append(out, activeFault{span{f.Start - slack, f.End + slack}, family, f.Nodes, f.End + slack})
 		}
 		if t := f.Trigger; t != nil && t.At != 0 { // the trigger may stop its node until the fault is in place
-			out = append(out, activeFault{span{t.At - slack, f.Start + slack}, "process", []string{t.Node}, f.Start + slack})
+			held := span{t.At - slack, f.Start + slack}
+			out = append(out, activeFault{held, "process", []string{t.Node}, held.end})
 		}
 	}
 	slices.SortFunc(out, func(a, b activeFault) int { return cmp.Compare(a.start, b.start) })

@@ -248,7 +248,7 @@ func faults(b *printer, r run.Result) {
 		return repetition{f.ID, f.ID + " " + f.Kind, f.Bit == run.BitYes && f.Healed == run.HealedYes, Injected(f), f.Recovery}
 	}, func(f run.Fault) {
 		if t := f.Trigger; t != nil && t.At == 0 {
-			b.printf("  %s %s  not injected\n      trigger never fired: %s\n", f.ID, f.Kind, t.When)
+			b.printf("  %s %s  not injected\n      trigger never fired: %s: %s\n", f.ID, f.Kind, t.When, t.Why)
 			for _, event := range t.Similar {
 				b.printf("      similar: %s\n", event)
 			}

@@ -99,9 +99,12 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 }
 
 func (t *Trap) makeMaps() (err error) {
-	t.count, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_calls", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 2})
+	t.count, err = ebpf.NewMap(&ebpf.MapSpec{
+		Name: "bo_calls", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 2,
+	})
 	if err == nil {
-		t.hits, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_hits", Type: ebpf.RingBuf, MaxEntries: uint32(os.Getpagesize())})
+		page := uint32(os.Getpagesize())
+		t.hits, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_hits", Type: ebpf.RingBuf, MaxEntries: page})
 	}
 	return err
 }
