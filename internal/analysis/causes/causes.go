@@ -62,7 +62,7 @@ func Read(fsys fs.FS, table *history.Table) *Evidence {
 // detectors are in order of precedence. A change of the load comes before the store's work, which it triggers; a load
 // that was always heavy comes last.
 var detectors = []func(*inquiry) *run.Suspect{
-	(*inquiry).refusedAtLimit, (*inquiry).recovery,
+	(*inquiry).refusedAtLimit, (*inquiry).diskFailed, (*inquiry).recovery,
 	(*inquiry).hotKey, (*inquiry).valuesGrew, (*inquiry).demandRose,
 	(*inquiry).background, (*inquiry).election,
 	(*inquiry).largeValues, (*inquiry).saturated, (*inquiry).refusedOtherwise,

@@ -268,6 +268,17 @@ func TestExplain(t *testing.T) {
 			},
 		},
 		{
+			name: "a crash after a failed write", window: afterStall, blamed: "down", want: "disk",
+			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{4.1: "write: no space left on device"}},
+		},
+		{
+			name: "an election after a lost quorum", window: afterStall, want: "network",
+			simulation: simulation{
+				stalls: []Span{stall}, events: []run.Event{leaderAt(5.1, "n2", 2)},
+				log: map[float64]string{4.6: "failed to contact quorum of nodes, stepping down"},
+			},
+		},
+		{
 			name: "a failover", window: afterStall, blamed: "down", want: "down", says: "n2 won the election at 5.1s",
 			simulation: simulation{stalls: []Span{stall}, events: append(downFor(stall), leaderAt(5.1, "n2", 2))},
 		},

@@ -76,9 +76,12 @@ var topics = []topic{
 	},
 }
 
-// failures are reasons for which a leader gives up. Each of their words is proof by itself.
+// failures are reasons for which a node gives up. Each of their words is proof by itself.
 var failures = []topic{
-	{culprit: run.CulpritDisk, name: "I/O error", words: []string{"input/output error", "read-only file system"}},
+	{
+		culprit: run.CulpritDisk, name: "I/O error",
+		words: []string{"input/output error", "read-only file system", "no space left on device"},
+	},
 	{culprit: run.CulpritNetwork, name: "lost quorum", words: []string{"contact quorum", "quorum is not active"}},
 }
 
@@ -100,13 +103,13 @@ type logLine struct {
 
 // classify reads a log message. details is the rest of a structured line, which may have a duration.
 func classify(message, details string) (l logLine, ok bool) {
-	message = message[:min(len(message), maxText)]
+	message, details = message[:min(len(message), maxText)], details[:min(len(details), maxText)]
 	text, _, _ := strings.Cut(strings.ToLower(message), " (") // statistics in brackets name other work
 	if strings.Contains(text, "ready") && serves().MatchString(text) {
 		return logLine{topic: &topics[0], edge: ready}, true
 	}
 	for i := range failures {
-		if containsAny(text, failures[i].words) {
+		if containsAny(text, failures[i].words) || containsAny(details, failures[i].words) {
 			return logLine{topic: &failures[i], edge: begins}, true
 		}
 	}
@@ -119,7 +122,7 @@ func classify(message, details string) (l logLine, ok bool) {
 		case unrelated().MatchString(text):
 			return l, false
 		case t.end().MatchString(text):
-			return logLine{t, ends, tookIn(strings.ToLower(message) + " " + details[:min(len(details), maxText)])}, true
+			return logLine{t, ends, tookIn(strings.ToLower(message) + " " + details)}, true
 		case t.begin().MatchString(text):
 			return logLine{topic: t, edge: begins}, true
 		}

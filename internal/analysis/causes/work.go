@@ -111,6 +111,24 @@ func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.S
 	return s
 }
 
+// diskFailed finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file calls, so
+// the account sees only the crash or the election that follows.
+func (q *inquiry) diskFailed() *run.Suspect {
+	crashed := q.blames(0, []string{run.CulpritDown})
+	if q.usual == nil || !crashed && q.blames(0.3, run.Culprits) {
+		return nil
+	}
+	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onset().To}) {
+		if crashed && a.node == q.Suspects[0].Node || !crashed && a.node == q.Leader {
+			s := q.suspect(a.culprit, possible, q.added(), a.name+" at "+quantity.At(a.From), a.source)
+			s.Node, s.Remedy = a.node, "free space on the data directory's disk, or replace the disk"
+			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
+			return s
+		}
+	}
+	return nil
+}
+
 // leastRecovery is the time below which a recovery is just part of a restart.
 const leastRecovery = 300 * millisecond
 
@@ -176,7 +194,7 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 const handover = 400 * millisecond
 
 // election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
-// belongs to that cause, and so does one for which the old leader logged a reason.
+// belongs to that cause, and so does one before which the leader logged that it lost its quorum.
 func (q *inquiry) election() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
 	if len(won) == 0 || q.blames(0, outages) || q.blames(0.3, imposed, internals) {
@@ -213,12 +231,10 @@ func (q *inquiry) election() *run.Suspect {
 	if first.source != "" {
 		s.Evidence = append(s.Evidence, first.source)
 	}
-	for _, f := range failures {
-		for _, a := range q.activities(f.culprit, waits[0].widen(second/4)) {
-			if failed && a.node == s.Node {
-				s.Culprit, s.Evidence = f.culprit, []string{a.name + ", and then an election", a.source, s.Evidence[0]}
-				return s
-			}
+	for _, a := range q.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
+		if failed && a.node == s.Node {
+			s.Culprit, s.Evidence = a.culprit, []string{a.name + ", and then an election", a.source, s.Evidence[0]}
+			break
 		}
 	}
 	return s
