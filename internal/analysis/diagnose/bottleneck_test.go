@@ -111,3 +111,10 @@ func TestBurstJoinsIntervalsOfOneStall(t *testing.T) {
 		t.Errorf("%v, want 300ms", got)
 	}
 }
+
+func TestSlowLinksToAsynchronousReplicasHaveNoClientImpact(t *testing.T) {
+	d := world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}.observed().Diagnose(Options{})
+	if d.Answer != run.Hidden || d.Bottleneck.Culprit == run.CulpritNetwork {
+		t.Errorf("%s; %s", d.Text, d.Bottleneck.Text)
+	}
+}

@@ -92,8 +92,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
 		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 && s.length() > 0 {
 			found = append(found, &group{span: s, severe: true})
-		} else if i >= 0 && len(found[i].episodes) == 0 && slices.Contains(failing, s) {
-			found[i].span = s
+		} else if i >= 0 && len(found[i].episodes) == 0 {
+			*found[i] = group{span: s, severe: true}
 		}
 	}
 	slices.SortStableFunc(found, func(a, b *group) int { return cmp.Compare(a.from, b.from) })

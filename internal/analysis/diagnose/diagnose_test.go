@@ -184,7 +184,6 @@ func TestEachCulpritIsNamed(t *testing.T) {
 		{"a slow link", world{gauge: map[string]float64{"n1 link.to_n2_ns": 8e6, "n1 link.to_n3_ns": 8e6}, slow: 14e6, reads: 12e6}, "named network@n1 leader"},
 		{"one link that commits wait for", world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7}, slow: 21e6}, "named network@n2 follower"},
 		{"one link that they do not", world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7}}, "hidden network@n2 follower"},
-		{"asynchronous replication", world{gauge: map[string]float64{"n1 link.to_n2_ns": 2e7, "n1 link.to_n3_ns": 2e7}}, "hidden network@n2 follower"},
 		{"a queue behind a saturated disk", world{grow: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 80}, slow: 600e6, reads: 600e6}, "named disk@n1 leader"},
 		{"an fsync that hangs", world{grow: map[string]float64{"n1 device.fsync_ns": 1e9, "n1 device.fsync_count": 0}, slow: 900e6}, "named disk@n1 leader"},
 		{"a flood", world{grow: map[string]float64{"n1 tcp.interface_sent_bytes": 4e8, "n2 tcp.interface_received_bytes": 2e8}, slow: 20e6}, "named network@n1 leader"},

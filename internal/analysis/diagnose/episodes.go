@@ -2,7 +2,6 @@ package diagnose
 
 import (
 	"cmp"
-	"maps"
 	"slices"
 
 	"brownout/internal/run"
@@ -50,7 +49,7 @@ func (w wait) episode() cause {
 }
 
 // natural reports whether a wait also rises without a fault, with the host's other work.
-func (w wait) natural() bool { return w.shared || w.state == run.OnCPU }
+func (w wait) natural() bool { return w.shared || w.state == run.OnCPU && w.direct < 2*w.usual }
 
 // episodes compares the account of each look with the usual one. slow are periods that do not count as usual.
 func (o *Observed) episodes(slow []span) (out []episode) {
@@ -68,12 +67,13 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	}
 	base := usualAccount(usual)
 	least := max(leastWait, min(leastShare*base.latency, 5*muchWait))
-	open := map[cause]*episode{}
-	finish := func(e *episode) {
-		e.direct, e.ns = e.direct/float64(e.length()), e.ns/float64(e.length())
+	open := map[cause][]episode{} // each look of an episode
+	finish := func(c cause) {
+		e := joined(open[c])
 		if e.length() >= weakTime || e.length() > shortTime && e.direct >= muchWait || e.state == run.NotRunning {
-			out = append(out, *e)
+			out = append(out, e)
 		}
+		delete(open, c)
 	}
 	for _, a := range looks {
 		for _, w := range a.waitsOver(base) {
@@ -82,27 +82,42 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 			case w.direct < max(least, 2*w.usual), w.natural() && w.direct < max(2*muchWait, 3*w.usual):
 				continue
 			}
-			e := open[w.episode()]
-			if e != nil && a.from-e.to > mergeGap {
-				finish(e)
-				e = nil
+			c := w.episode()
+			if n := len(open[c]); n > 0 && a.from-open[c][n-1].to > mergeGap {
+				finish(c)
 			}
-			if e == nil {
-				e = &episode{cause: w.episode(), span: span{from: a.from + lookEvery}}
-				open[e.cause] = e
-			}
-			e.to = a.to
-			e.direct, e.ns = e.direct+w.direct*float64(lookEvery), e.ns+w.ns*float64(lookEvery)
+			open[c] = append(open[c], episode{c, a.span, w.direct, w.ns})
 		}
 	}
-	for e := range maps.Values(open) {
-		finish(e)
+	for c := range open {
+		finish(c)
 	}
 	slices.SortFunc(out, func(a, b episode) int {
 		return cmp.Or(cmp.Compare(b.ns, a.ns), cmp.Compare(a.from, b.from), cmp.Compare(a.state, b.state),
 			cmp.Compare(a.node, b.node))
 	})
 	return out
+}
+
+// joined returns the episode of some looks, without those at its edges that are far weaker than the rest.
+func joined(looks []episode) episode {
+	sum := 0.0
+	for _, l := range looks {
+		sum += l.direct
+	}
+	weak := func(l episode) bool { return l.direct < sum/float64(len(looks))/8 }
+	for weak(looks[0]) {
+		looks = looks[1:]
+	}
+	for weak(looks[len(looks)-1]) {
+		looks = looks[:len(looks)-1]
+	}
+	e := episode{cause: looks[0].cause, span: span{looks[0].from + lookEvery, looks[len(looks)-1].to}}
+	for _, l := range looks {
+		part := float64(lookEvery) / float64(e.length())
+		e.direct, e.ns = e.direct+l.direct*part, e.ns+l.ns*part
+	}
+	return e
 }
 
 // usualQuantile is low, since a cause may be active for most of a run.
@@ -146,6 +161,14 @@ func (g *group) add(other *group) {
 	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
+// strength is the wait of the group's strongest episode, in ns.
+func (g *group) strength() float64 {
+	if len(g.episodes) == 0 {
+		return 0
+	}
+	return g.episodes[0].ns
+}
+
 // groups joins concurrent episodes and periods of high latency. A weak episode joins a group without extending it, so
 // that no chain of small things ties two slowdowns together.
 func groups(episodes []episode, much, some []span) (out []*group) {
@@ -174,7 +197,9 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 			switch k := slices.IndexFunc(out, touches); {
 			case k < 0:
 				rest = append(rest, s)
-			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && len(out[k].episodes) > 0):
+			case slices.ContainsFunc(out, func(g *group) bool { return touches(g) && g.strength() > outage }):
+				// The rest is noise before it, or its backlog.
+			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && !out[k].severe):
 				all := &group{span: s, severe: i == 0} // its episodes are only a part of it
 				for _, g := range out {
 					if touches(g) {

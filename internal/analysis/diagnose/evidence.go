@@ -73,7 +73,7 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 	if !hidden {
 		s.Share = new(min(w.ns/max(total, 1), 1))
 	}
-	if hidden || w.ns >= 0.6*total && w.state != run.OnCPU {
+	if hidden || w.ns >= 0.6*total && !w.shared && w.state != run.OnCPU {
 		s.Confidence = likely
 	}
 	s.Signals = f.now.signals(w.cause(), base)

@@ -118,6 +118,9 @@ func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
 		if len(waits) == 0 || waits[0].episode() != e.cause || waits[0].ns < added/2 {
 			continue
 		}
+		if waits[0].natural() || waits[0].state == run.Runnable && !waits[0].imposed {
+			continue // a backlog keeps the host busy
+		}
 		if _, times := o.impact(s, f.baselines, 3); times > 1 {
 			return waits[0], true
 		}
@@ -205,12 +208,12 @@ func (f *finding) reportable() bool {
 	switch {
 	case len(named) > 0 && named[0].imposed, f.severe && f.now.latency > outage:
 		return true
-	case len(named) == 0:
-		return f.length() > hiccup && f.severe
-	case !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
+	case len(named) > 0 && !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
 		return f.length() > weakTime
 	}
-	return f.length() > hiccup && (f.severe || f.slower() > 2)
+	marked := len(named) > 0 &&
+		slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == named[0].cause() })
+	return f.length() > hiccup && (f.slower() > 5 || marked)
 }
 
 // outage is the mean latency from which even a short period is a slowdown, in ns.

@@ -76,11 +76,8 @@ func (p probe) missing(t int64) float64 {
 	return least
 }
 
-// readLinks returns the links of a period: from probe packets, which bypass the processes, or else from sockets.
+// readLinks returns the links of a period: from probe packets, which bypass the processes, and the store's own sockets.
 func (p *period) readLinks() map[pair]link {
-	if len(p.o.probeSeries()) == 0 {
-		return p.socketLinks()
-	}
 	links := map[pair]link{}
 	for _, k := range p.o.probeSeries() {
 		l, v := links[pairOf(k.from, k.to)], k.delay.within(p.from, p.to)
@@ -167,8 +164,11 @@ func toPeers(w window) reading {
 // segments too.
 func (p *period) stuck(from, to string) float64 {
 	share := func(node, name string) float64 {
-		v := p.o.nodes[node][name].within(p.from, p.to)
-		return estimate(positive(v), float64(max(len(v), 1)), stallOf).load
+		v, n := p.o.nodes[node][name].within(p.from-lookFor, p.to+lookFor), 0
+		for i := 1; i < len(v); i++ {
+			n += btoi(v[i-1] > 0 && v[i] > 0) // an ordinary loss is repaired before the next sample
+		}
+		return float64(n) / float64(max(len(v), 1))
 	}
 	if to == client {
 		return share(from, "tcp.client_lost")
@@ -180,17 +180,23 @@ func (p *period) stuck(from, to string) float64 {
 	return share(from, "tcp.peer_lost")
 }
 
-// blackholed reads the connections that lose segments on a link that loses no probes.
+// blackholed reads the connections that lose segments on a link that loses no probes. If the leader's majority is
+// stuck, its followers are not at fault.
 func blackholed(w window) reading {
-	l, ok := w.peerLink(func(l link) float64 { return l.stuck })
-	share := max(l.stuck, w.links[pairOf(w.node, client)].stuck)
+	stuck := func(node string) float64 {
+		l, _ := window{w.period, node}.peerLink(func(l link) float64 { return l.stuck })
+		return max(l.stuck, w.links[pairOf(node, client)].stuck)
+	}
 	for _, l := range w.links {
-		ok = ok && l.lost == 0
+		if l.lost > 0 {
+			return reading{}
+		}
 	}
-	if !ok && len(w.o.names()) > 1 {
-		return reading{}
+	share := stuck(w.node)
+	if share == 0 || w.node != w.leader && w.leader != "" && stuck(w.leader) > 0 {
+		return reading{known: len(w.links) > 0}
 	}
-	return reading{known: true, value: share, load: min(2*share, 1), wait: share * retransmitAfter}
+	return reading{known: true, value: share, load: 1, wait: share * retransmitAfter}
 }
 
 func toClients(w window) reading {
@@ -251,19 +257,15 @@ func retransmissions(w window) reading {
 	return r
 }
 
-// reconnects reads the samples in which a node had lost half of its connections to peers and later got them back.
+// reconnects reads how often a node opened its connections to peers again. Each time counts as a short stall.
 func reconnects(w window) reading {
-	v := w.series("tcp.peer_conns").within(w.from, w.to)
-	if len(v) == 0 || slices.ContainsFunc(w.o.names(), w.down) {
+	opened := w.share("tcp.peer_opened")
+	conns, _ := w.series("tcp.peer_conns").mean(w.from, w.to)
+	if !opened.known || slices.ContainsFunc(w.o.names(), w.down) {
 		return reading{}
 	}
-	share := 0.0
-	for i := 1; i < len(v)-1; i++ {
-		if usual := min(slices.Max(v[:i]), slices.Max(v[i+1:])); usual > 0 && 2*v[i] <= usual {
-			share += 1 / float64(len(v))
-		}
-	}
-	return reading{known: true, sampled: true, value: share, load: 0.5, wait: stallOf(share)}
+	stalled := opened.busy / max(conns, 1) * float64(sampleEvery)
+	return reading{known: true, sampled: true, value: 1e9 * opened.busy, load: 0.5, wait: stallOf(stalled)}
 }
 
 // perByte is the time that a byte takes on a link of 10 Gbit/s, in ns.

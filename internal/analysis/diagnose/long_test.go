@@ -82,6 +82,9 @@ func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)
 	for _, name := range files {
+		if strings.HasPrefix(name, "processes") {
+			continue // an inspection keeps all of its samples
+		}
 		source, err := os.ReadFile(name)
 		if err != nil {
 			t.Fatal(err)

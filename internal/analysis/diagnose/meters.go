@@ -8,9 +8,10 @@ import (
 type meter struct {
 	state    run.State
 	name     string // of its value
-	unit     string // of its value: ns, share, count or bytes_per_s
+	unit     string // of its value: ns, share, count, per_s or bytes_per_s
 	why      string // why the value points to the state's culprit
 	relative bool   // idle threads move it too, so only a rise over a baseline counts
+	floods   bool   // its cause also loads the host's CPUs
 	follows  bool   // it also rises when another state delays the node, and can then exceed that state
 	partial  bool   // it can miss its state, so a low value rules nothing out
 	read     func(window) reading
@@ -125,12 +126,12 @@ var meters = []meter{
 		why: "its own segments were not acknowledged, although probe packets passed", partial: true, read: blackholed,
 	},
 	{
-		state: run.OnLink, name: "time without half of its peer connections", unit: "share",
-		why: "they were closed and opened again", relative: true, follows: true, partial: true, read: reconnects,
+		state: run.OnLink, name: "new connections to its peers", unit: "per_s",
+		why: "its connections were reset", relative: true, follows: true, partial: true, read: reconnects,
 	},
 	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
-		why: "the store's packets competed with it", partial: true, read: foreignTraffic,
+		why: "the store's packets competed with it", partial: true, floods: true, read: foreignTraffic,
 	},
 	{
 		state: run.OnLink, name: "unreachable", unit: "share", why: "its link was down or its address was removed",

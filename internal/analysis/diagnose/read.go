@@ -54,10 +54,10 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	runtime.lock_apply_hold_count runtime.lock_apply_hold_ns runtime.lock_apply_wait_count runtime.lock_apply_wait_ns
 	runtime.lock_read_wait_count runtime.lock_read_wait_ns runtime.raft_role
 	sched.busiest_run_ns sched.cpus sched.gc_run_ns sched.run_ns sched.stopped sched.wait_ns
-	tcp.client_received_bytes tcp.client_retrans tcp.client_rtt_low_ns tcp.client_rtt_min_ns tcp.client_segments
-	tcp.peer_received_bytes tcp.peer_retrans tcp.peer_rtt_low_ns tcp.peer_rtt_min_ns tcp.peer_segments
-	tcp.client_lost tcp.peer_conns tcp.peer_lost tcp.client_sent_bytes tcp.interface_received_bytes tcp.interface_sent_bytes
-	tcp.peer_sent_bytes threads.in_fault threads.in_file threads.in_fsync`)
+	tcp.client_lost tcp.client_received_bytes tcp.client_retrans tcp.client_segments tcp.client_sent_bytes
+	tcp.interface_received_bytes tcp.interface_sent_bytes
+	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
+	threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
 func (o *Observed) seriesOf(id run.Series) *series {

@@ -122,7 +122,7 @@ func (a *account) withStages(all []wait, base *account) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
 		switch ns = min(max(ns, 0), w.direct*repeats/w.idle()); {
-		case !ok || !a.fits(w.direct):
+		case !ok || !a.fits(w.direct) || w.floods:
 		case slices.Contains(staged, w.state):
 			all[i].ns, all[i].measured = ns, true
 		default:

@@ -15,6 +15,7 @@ type wait struct {
 	shared     bool    // all nodes wait alike
 	host       bool    // and the resource is the host's, not one of each node
 	imposed    bool    // a host's noise never causes it
+	floods     bool    // as in [meter]
 	unsure     bool    // a meter shows it that may follow from another state
 	certain    bool    // a meter shows it that follows from no other state
 	measured   bool    // ns is from trace records, and includes the repeats
@@ -64,7 +65,7 @@ func (a *account) waitsOver(base *account) (out []wait) {
 			out = append(out, w)
 		}
 	}
-	out = a.withStages(withoutFollowers(withoutStarvedDisk(out, base)), base)
+	out = a.withStages(withoutFollowers(withoutHostEffects(out, base)), base)
 	slices.SortStableFunc(out, func(a, b wait) int { return cmp.Compare(b.ns, a.ns) })
 	return out
 }
@@ -81,7 +82,7 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 		if rise := m.rise(r, before); rise > 0 {
 			w.direct, w.load = w.direct+rise, max(w.load, r.load)
 			w.certain = w.certain || !m.follows && rise > leastWait/2
-			w.unsure = w.unsure || m.follows
+			w.unsure, w.floods = w.unsure || m.follows, w.floods || m.floods && r.load >= saturated
 		}
 		w.usual += before.wait
 		out[m.state] = w
@@ -190,21 +191,23 @@ func (a *account) confined(base *account) (node string) {
 // leastStall is the fraction of the time from which a stall is more than an accident.
 const leastStall = 0.003
 
-// withoutStarvedDisk gives the wait for a disk to the cause that starves it. Reclaim floods the device, and a CPU that
-// is taken from one node is taken from the kernel's I/O threads too.
-func withoutStarvedDisk(all []wait, base *account) []wait {
-	disk := slices.IndexFunc(all, func(w wait) bool { return w.state == run.InDisk })
-	if disk < 0 {
+// withoutHostEffects gives the waits that all nodes share to a cause that loads the host. Reclaim floods the device, a
+// CPU that is taken from one node is taken from the kernel's I/O threads too, and packets cost CPU time.
+func withoutHostEffects(all []wait, base *account) []wait {
+	i := slices.IndexFunc(all, func(w wait) bool {
+		return w.reclaims() || w.floods || w.state == run.Runnable && w.imposed && base != nil
+	})
+	if i < 0 {
 		return all
 	}
-	for i, w := range all {
-		confined := w.state == run.Runnable && w.imposed && base != nil
-		if all[disk].shared && confined || w.reclaims() && (all[disk].shared || all[disk].node == w.node) {
-			all[i].ns, all[i].load = w.ns+all[disk].ns, max(w.load, all[disk].load)
-			return slices.Delete(all, disk, disk+1)
+	cause := &all[i]
+	for k, w := range all {
+		disk := w.state == run.InDisk && (w.shared || w.node == cause.node && cause.reclaims())
+		if disk || w.state == run.Runnable && cause.floods && !w.imposed {
+			cause.ns, cause.load, all[k].direct = cause.ns+w.ns, max(cause.load, w.load), 0
 		}
 	}
-	return all
+	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
 // withoutFollowers gives each wait that may follow from another one to the largest other wait, if that has a quarter
