@@ -154,7 +154,7 @@ func TestCheckNamesEveryMistake(t *testing.T) {
 		{"zipf without an exponent", func(l *plan.Load) { l.Zipf = 0 }, "zipf: exponent 0 is not in (0, 10]"},
 		{
 			"an unknown kind", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "scan", P: 1}} },
-			`mix: "scan" is not one of get, put, cas, append, delete`,
+			`mix: "scan" is not one of get, put, cas, append, delete, range`,
 		},
 		{"shares short of one", func(l *plan.Load) { l.Mix = []plan.Share{{Kind: "get", P: 0.5}} }, "mix: shares sum to 0.5, not 1"},
 		{"no mix at all", func(l *plan.Load) { l.Mix = nil }, "mix: shares sum to 0, not 1"},

@@ -96,10 +96,14 @@ func (c *caller) openWatch(at place, from int64) error {
 	name := "w" + strconv.FormatInt(clients.Add(1), 10)
 	w := &watch{conn: newConn(name), from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
 	w.conn.Connect = c.Connect
+	subject := "_INBOX." + name // a consumer delivers only to a subscription without wildcards
 	err := w.conn.Open(at.ctx, at.addr, at.deadline)
 	if err == nil {
+		_, err = io.WriteString(w.conn.To(at.addr), "SUB "+subject+" 2\r\n")
+	}
+	if err == nil {
 		_, err = c.createConsumer(at, from, map[string]any{
-			"deliver_subject": w.conn.inbox + "events", "max_deliver": 1, "flow_control": true,
+			"deliver_subject": subject, "max_deliver": 1, "flow_control": true,
 			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactive,
 		})
 	}
