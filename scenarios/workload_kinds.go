@@ -21,7 +21,7 @@ func kindFields(w *Workload) (fields []field) {
 				fields[i].spec.doc += "; " + doc
 				continue
 			}
-			l := &leaf{example: s.Default, words: s.Words, set: func(t string) error {
+			l := &leaf{example: s.Default, set: func(t string) error {
 				if w.Settings == nil {
 					w.Settings = map[string]string{}
 				}
@@ -35,7 +35,6 @@ func kindFields(w *Workload) (fields []field) {
 				l.pattern = durationPattern
 			case catalog.Percent:
 				l.pattern = percentPattern
-			case catalog.Word:
 			}
 			fields = append(fields, field{s.Name, false, &spec{doc: doc, leaf: l}})
 		}

@@ -20,7 +20,8 @@ func TestWorkloadKindsAreValidatedAtTheirLine(t *testing.T) {
 		{"{kind: etcd}", "{kind: watch, distance: 1}", "1 is out of range"},
 		{"{kind: etcd}", "{kind: watch, stall: soon}", "soon"},
 	} {
-		src := "version: 1\nname: x\ntarget: " + tt.target + "\nworkload: " + tt.workload + "\ntimeline: {baseline: 1s}\n"
+		src := "version: 1\nname: x\ntarget: " + tt.target + "\nworkload: " + tt.workload +
+			"\ntimeline: {baseline: 1s}\n"
 		_, err := Parse([]byte(src), "x.yaml")
 		if (err == nil) != (tt.want == "") ||
 			err != nil && !(strings.Contains(err.Error(), tt.want) && strings.Contains(err.Error(), "x.yaml:4")) {

@@ -20,7 +20,8 @@ func TestWatchWithAClientProgram(t *testing.T) {
 	for skip, want := range map[string]run.Verdict{"0": run.Pass, "50": run.Violation} {
 		t.Run(string(want), func(t *testing.T) {
 			t.Parallel()
-			stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenario, "--set", "target.env.SKIP="+skip, "-o", "json")
+			bug := "target.env.SKIP=" + skip
+			stdout, stderr, _ := brownoutIn(t, t.TempDir(), "run", scenario, "--set", bug, "-o", "json")
 			var res run.Result
 			if err := json.Unmarshal([]byte(stdout), &res); err != nil || len(res.Checks) != 2 {
 				t.Fatalf("checks %+v, error %v\n%s", res.Checks, err, stderr)

@@ -38,9 +38,10 @@ func TestData(t *testing.T) {
 
 func TestShortDataStripsThePaddingOfValues(t *testing.T) {
 	p := Padding{Size: 16, Compression: 1}
+	padded := Data(`[{"value":"` + p.Pad("v7") + `"},{"prev_value":"` + p.Pad("v8") + `"}]`)
 	for wire, want := range map[Data]Data{
-		`{"revision":3}`: `{"revision":3}`,
-		Data(`[{"value":"` + p.Pad("v7") + `"},{"prev_value":"` + p.Pad("v8") + `"}]`): `[{"value":"v7"},{"prev_value":"v8"}]`,
+		`{"revision":3}`:   `{"revision":3}`,
+		padded:             `[{"value":"v7"},{"prev_value":"v8"}]`,
 		`{"value":"v7"}`:   `{"value":"damaged:v7"}`,
 		`{"value":"a\"b"}`: `{"value":"damaged:a\"b"}`,
 	} {

@@ -24,7 +24,8 @@ type Guarantees struct {
 	Lease  *Claim `json:"lease,omitempty"`
 	Stream *Claim `json:"stream,omitempty"`
 
-	Consecutive bool `json:"consecutive_revisions,omitempty"` // each write raises the revision by one, and nothing else does
+	// Consecutive is set if each write raises the store's revision by one, and nothing else does.
+	Consecutive bool `json:"consecutive_revisions,omitempty"`
 }
 
 // Of returns the claim that a workload other than kv checks, or nil.

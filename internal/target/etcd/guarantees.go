@@ -25,10 +25,11 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 		g.Durability = kind.Promised("etcd with --unsafe-no-fsync may lose writes when a node stops", run.AnyExit)
 	}
 	const (
-		watch = "etcd guarantees that a watch is ordered, unique, reliable, atomic and resumable, and that revisions rise"
+		watch = "etcd guarantees that revisions rise, and that watches are ordered, unique, atomic and without gaps"
 		lease = "etcd guarantees that a lease lasts for its TTL after each keep-alive"
 	)
-	g.Watch, g.Lease = new(kind.Promised(watch, g.Durability.Except...)), new(kind.Promised(lease, g.Durability.Except...))
+	g.Watch = new(kind.Promised(watch, g.Durability.Except...))
+	g.Lease = new(kind.Promised(lease, g.Durability.Except...))
 	g.Consecutive = true
 	return g
 }

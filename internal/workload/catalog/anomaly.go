@@ -45,14 +45,6 @@ func (a *Anomalies) Add(label string, explain func() (string, []Step)) {
 	}
 }
 
-// Labels returns the labels of the anomalies, in the order in which they were found.
-func (a *Anomalies) Labels() (labels []string) {
-	for _, f := range a.first {
-		labels = append(labels, f.Label)
-	}
-	return labels
-}
-
 // Check returns a violation that explains the anomalies, or a pass with the reason passed if there are none.
 func (a *Anomalies) Check(name, passed string) run.Check {
 	if len(a.first) == 0 {

@@ -2,9 +2,7 @@ package catalog
 
 import (
 	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"brownout/internal/quantity"
@@ -18,7 +16,6 @@ const (
 	Count    Form = iota // from Least to Most
 	Duration             // from Least to Most nanoseconds
 	Percent              // from 0% to 100%
-	Word                 // one of Words
 )
 
 // A Setting is a field of a scenario's workload that only some kinds have.
@@ -27,18 +24,12 @@ type Setting struct {
 	Form        Form
 	Default     string // in canonical form
 	Least, Most int64
-	Words       []string
 }
 
 // Canonical validates a value and returns the form in which a plan stores it.
 func (s Setting) Canonical(text string) (string, error) {
 	parse, format := quantity.ParseCount, func(v int64) string { return strconv.FormatInt(v, 10) }
 	switch s.Form {
-	case Word:
-		if !slices.Contains(s.Words, text) {
-			return "", fmt.Errorf("%q is not one of %s", text, strings.Join(s.Words, ", "))
-		}
-		return text, nil
 	case Percent:
 		v, err := quantity.ParsePercent(text)
 		if err == nil && v > 100 {

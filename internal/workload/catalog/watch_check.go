@@ -150,7 +150,8 @@ func (c *watchChecker) Check(ctx context.Context, _ checker.Options) (Report, er
 			c.follow(w, log)
 		}
 	}
-	watch := c.found.Check("watch", fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches)))
+	passed := fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches))
+	watch := c.found.Check("watch", passed)
 	if c.malformed != nil {
 		watch = run.Check{Name: watch.Name, Verdict: run.Inconclusive, Why: revisions.Why}
 	} else if why := c.unfinished(); why != "" && watch.Verdict == run.Pass {
@@ -347,7 +348,8 @@ func (w *openWatch) find(i int, match func(Entry) bool) *response {
 // before returns the step that precedes response i.
 func (w *openWatch) before(i int) Step {
 	if i == 0 {
-		return Step{w.op, w.opened, fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)}
+		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)
+		return Step{w.op, w.opened, text}
 	}
 	return w.step(&w.responses[i-1])
 }

@@ -29,7 +29,8 @@ import (
 // A line that begins with & is called before the previous one returns.
 func scripted(script string) (ops []history.Op) {
 	for i, line := range strings.Split(script, ";") {
-		op := history.Op{ID: int64(i + 1), Node: "n1", Outcome: history.OK, Call: int64(10 * i), Return: int64(10*i + 5)}
+		op := history.Op{ID: int64(i + 1), Node: "n1", Outcome: history.OK}
+		op.Call, op.Return = int64(10*i), int64(10*i+5)
 		line, concurrent := strings.CutPrefix(strings.TrimSpace(line), "&")
 		if concurrent {
 			op.Call -= 8
@@ -143,11 +144,17 @@ func TestWatchAnomalies(t *testing.T) {
 		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/a:v1@2", "", nil},
 		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/b@2", "missing event", []int64{1, 2, 3}},
 		{"put k1 v1 =?; put k1 v2 =3; watch 2; poll k1:v2@3", "", nil},
-		{"delete k1 =?; put k1 v2 =3; watch1 2; poll1 k1@2; watch 2; poll k1:v2@3", "missing event", []int64{1, 4, 5, 6}},
+		{
+			"delete k1 =?; put k1 v2 =3; watch1 2; poll1 k1@2; watch 2; poll k1:v2@3",
+			"missing event", []int64{1, 4, 5, 6},
+		},
 		{"put k1 v1 =?; watch 2; poll k1:v1@2; poll k1:v1@3", "phantom event", []int64{1, 4}},
 		{three + "watch 2 coalesces; poll k2:v2@3 k1@4", "", nil},
 		{three + "watch 2 coalesces; poll k1@4", "missing event", []int64{2, 5, 6}},
-		{"put k1 v1 =2; put k2 v2 =3; watch 2 coalesces; poll k2:v2@3; delete k1 =4", "missing event", []int64{1, 3, 4}},
+		{
+			"put k1 v1 =2; put k2 v2 =3; watch 2 coalesces; poll k2:v2@3; delete k1 =4",
+			"missing event", []int64{1, 3, 4},
+		},
 
 		{"put k1 v1 =5; get k2 =4", "revision fell", []int64{1, 2}},
 		{"put k1 v1 =5; get k2 =4 stale", "", nil},
@@ -311,7 +318,8 @@ func (m *modelStore) apply(now int64, op *history.Op, req history.Request) (a An
 
 func watchOp(client int, at int64, kind history.Kind, request, reply history.Data) history.Op {
 	return history.Op{
-		Client: client, Kind: kind, Outcome: history.OK, Call: at, Return: at, Data: history.Payload(kind, request, reply),
+		Client: client, Kind: kind, Outcome: history.OK, Call: at, Return: at,
+		Data: history.Payload(kind, request, reply),
 	}
 }
 
