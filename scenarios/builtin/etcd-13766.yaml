@@ -23,8 +23,8 @@ timeline:
   actions:
     - {at: 0s, store.compact: {on: n1}}
   faults:
-    - {at: 0s, for: 20s, disk.delay: {on: n1, op: fsync, file: db, add: 20ms}}
-    - {when: {on: n1, op: fsync, file: db, nth: 20}, for: 19s, process.crashloop: {on: n1, every: 1s}}
+    - {at: 0s, for: 40s, disk.delay: {on: n1, op: fsync, file: db, add: 20ms}}
+    - {when: {on: n1, op: fsync, file: db, nth: 20}, for: 39s, process.crashloop: {on: n1, every: 1s}}
   recovery: 2s
 expect:
   - linearizable

@@ -5,4 +5,11 @@
 version: 1
 name: etcd-14370
 extends: etcd-single-power-loss
-timeline: {recovery: 4s}
+timeline:
+  faults:
+    - {at: 0s, for: 2s, disk.delay: {on: all, op: fsync, add: 100ms}}
+    - {at: 1s, power.loss: {on: all, restart: 500ms}}
+  recovery: 4s
+expect:
+  - linearizable
+  - no acknowledged write is lost

@@ -11,7 +11,7 @@ target:
   config: {version: "3.5.13", heartbeat: 20ms, election: 200ms, flags: --experimental-compaction-batch-limit=1}
 workload:
   kind: watch # it has real deletes
-  watchers: 1
+  watchers: 0 # 3.5.14 has other bugs that lose events
   resuming_watchers: 0
   past_watchers: 0
   future_watchers: 0
@@ -26,7 +26,7 @@ timeline:
     - {at: 0s, store.compact: {on: n1}}
   faults:
     - {when: {on: n1, function: hashStorage.Store}, process.kill: {on: n1, restart: 200ms}}
-  repeat: {for: 12s, every: 2s}
+  repeat: {for: 16s, every: 2s}
   recovery: 2s
 expect:
   - linearizable

@@ -6,8 +6,6 @@
 version: 1
 name: etcd-20418
 extends: etcd-stale-read
-target:
-  config: {heartbeat: 30ms, election: 300ms}
 timeline:
   faults:
     - {at: 0s, for: 19s, profile: {ramp: 10s}, net.delay: {to: leader, add: 3s}}
