@@ -17,7 +17,7 @@ func pidtestCommand() *cobra.Command {
 		Args:  cobra.NoArgs,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			s, err := pidtest.Run(cmd.Context(), opt)
-			fmt.Fprintf(stdout, "culprit and node right: %d of %d; healthy servers accused: %d of %d; not verified: %d\n",
+			fmt.Fprintf(stdout, "right: %d of %d; healthy servers accused: %d of %d; not verified: %d\n",
 				s.Right, s.Faulty, s.Accused, s.Healthy, s.Unverified)
 			return err
 		},

@@ -65,7 +65,7 @@ the observation early and prints the diagnosis.`,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if cmd.Flags().Changed("pid") || cmd.Flags().Changed("cgroup") {
 				if live || opt.once || cmd.Flags().Changed("cluster") {
-					return &usageError{errors.New("--live, --once and -c are for a cluster: remove them, or --pid and --cgroup")}
+					return &usageError{errors.New("--pid and --cgroup need no cluster: remove --live, --once and -c")}
 				}
 				if !cmd.Flags().Changed("for") {
 					opt.length = inspectFor

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/sys/tracepoint"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/stacks"
 )
@@ -82,6 +83,11 @@ func doctor(ctx context.Context, format string, measure bool) error {
 		fmt.Fprintf(o.out, "Thread stack sampling is not available: %v\n", err)
 	} else {
 		fmt.Fprintln(o.out, "Thread stack sampling is available.")
+	}
+	if threads, err := tracepoint.OpenThreads(1); err != nil {
+		fmt.Fprintf(o.out, "The time account uses sampled thread states: %v\n", err)
+	} else if threads.Close() == nil {
+		fmt.Fprintln(o.out, "Scheduler and system call tracepoints are available.")
 	}
 	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	if available == 0 {

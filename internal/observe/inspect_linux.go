@@ -61,14 +61,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 			return nil
 		})
 	})
-	var noStacks error
-	g.Go(func() error {
-		_, noStacks = Stacks(ctx, in.clock, in.subjects, Symbols(nil), func(s run.StackSample) error {
-			in.Stacks = append(in.Stacks, s)
-			return nil
-		})
-		return nil
-	})
+	stacks := in.sampleStacks(ctx)
 	for tick := time.Tick(pathsEvery); ctx.Err() == nil && in.running(); {
 		paths.round()
 		select {
@@ -80,7 +73,8 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	in.miss(noStacks, "The time in Go's garbage collector is unknown")
+	in.Stacks, err = stacks()
+	in.miss(err, "The time in Go's garbage collector is unknown")
 	for i, p := range processes {
 		in.Processes[i].Paths = paths.of(p)
 		if threads != nil {
@@ -91,6 +85,28 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		}
 	}
 	return &in.Inspection, nil
+}
+
+// sampleStacks samples until ctx ends; the result then returns the samples. It does not wait long, because reading the
+// symbols of a process blocks while the process or its file system hangs.
+func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSample, error) {
+	var all []run.StackSample
+	done := make(chan error, 1)
+	go func() {
+		_, err := Stacks(ctx, in.clock, in.subjects, Symbols(nil), func(s run.StackSample) error {
+			all = append(all, s)
+			return nil
+		})
+		done <- err
+	}()
+	return func() ([]run.StackSample, error) {
+		select {
+		case err := <-done:
+			return all, err
+		case <-time.After(time.Second):
+			return nil, errors.New("stack sampling: timeout while reading symbols")
+		}
+	}
 }
 
 // resolve finds the cgroups and limits of the processes.

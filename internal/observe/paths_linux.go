@@ -120,6 +120,9 @@ func (p *paths) round() {
 		}
 		b.minRTT = lowest(b.minRTT, s.MinRTT)
 		path.Bytes += float64(s.BytesSent - min(p.acked[f], s.BytesSent))
+		if path.Conns++; s.Timeouts > 1 {
+			path.Stuck++
+		}
 		if !s.WindowFull { // else the receiver's program is slow, and not the path
 			b.unsent += float64(s.NotSent)
 		}
@@ -143,6 +146,7 @@ func merge(sum *tracepoint.End, now, was tracepoint.End) {
 func (b *bounds) addTo(path *diagnose.Path) {
 	path.Segments += float64(b.near.Segments + b.far.Segments)
 	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
+	path.Local = path.Local || b.far.Hold > 0
 	path.Unsent = append(path.Unsent, b.unsent)
 	if least, most := b.rtt(); most > 0 {
 		path.Least, path.Most = append(path.Least, float64(least)), append(path.Most, float64(most))

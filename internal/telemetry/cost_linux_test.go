@@ -98,7 +98,7 @@ func BenchmarkWatchingARun(b *testing.B) {
 func measureBPF(b *testing.B) {
 	b.Helper()
 	kind := uint32(unix.BPF_STATS_RUN_TIME)
-	fd, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_ENABLE_STATS, uintptr(unsafe.Pointer(&kind)), unsafe.Sizeof(kind))
+	fd, _, errno := unix.Syscall(unix.SYS_BPF, unix.BPF_ENABLE_STATS, uintptr(unsafe.Pointer(&kind)), 4)
 	if errno != 0 {
 		b.Fatalf("enable BPF statistics: %v", errno)
 	}

@@ -43,7 +43,6 @@ type processes struct {
 	ended   bool // one of them has
 	next    int  // to be looked at
 	files   *proc.Reader
-	buf     []byte
 
 	io, sched, census, kernel map[string]float64 // of the last round
 	total                     proc.SchedStat     // of all threads so far, those that ended included
@@ -65,7 +64,7 @@ type thread struct {
 }
 
 func newProcesses(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processes {
-	return &processes{list: list, frozen: frozen, files: files, buf: make([]byte, 4096)}
+	return &processes{list: list, frozen: frozen, files: files}
 }
 
 // source is one reading for several sources.
@@ -257,7 +256,9 @@ func (p *processes) lookAtThreads(stopped bool) {
 }
 
 // gcThreads are the prefixes of the names of HotSpot's GC threads.
-var gcThreads = []string{"GC Thread", "G1 ", "ZWorker", "ZDriver", "Shenandoah", "ParGC Thread", "CMS ", "GC task thread"}
+var gcThreads = []string{
+	"GC Thread", "G1 ", "ZWorker", "ZDriver", "Shenandoah", "ParGC Thread", "CMS ", "GC task thread",
+}
 
 // collects reports whether a thread belongs to a JVM's garbage collector.
 func (p *processes) collects(t *thread) bool {
@@ -349,13 +350,15 @@ func (p *processes) behind(t *thread, descriptor string) string {
 	if err != nil {
 		return ""
 	}
-	n, err := unix.Readlink(t.at+"fd/"+strconv.FormatUint(fd, 10), p.buf)
-	switch {
-	case err != nil:
+	var st unix.Statx_t // from the cache, because the file system may hang
+	path := t.at + "fd/" + strconv.FormatUint(fd, 10)
+	if unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &st) != nil {
 		return ""
-	case bytes.HasPrefix(p.buf[:n], []byte("/")):
+	}
+	switch st.Mode & unix.S_IFMT {
+	case unix.S_IFREG, unix.S_IFBLK:
 		return run.ThreadsInFile
-	case bytes.HasPrefix(p.buf[:n], []byte("socket:")):
+	case unix.S_IFSOCK:
 		return run.ThreadsInNet
 	}
 	return ""

@@ -26,7 +26,8 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 			return nil, fmt.Errorf("find the sockets of %s: %w", n.Name, err)
 		}
 		// A node's connections to itself, such as those of metrics queries, use no link.
-		v := t.numbers(slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return n.Peers[c.Remote.Addr()] == n.Name }))
+		conns = slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return n.Peers[c.Remote.Addr()] == n.Name })
+		v := t.numbers(conns)
 		if sent, received, err := watch.Traffic(); err == nil {
 			v[run.TCPInterfaceSent], v[run.TCPInterfaceReceived] = float64(sent), float64(received)
 		}

@@ -31,12 +31,14 @@ type Process struct {
 
 // A Path sums up the TCP connections of a [Process] to one peer. The slices have one value for each reading.
 type Path struct {
-	Peer        string    // the name of another Process, or an address
-	Least, Most []float64 // bounds of the RTT, in ns
-	Unsent      []float64 // bytes that wait for the path
-	Bytes       float64   // sent and acknowledged
-	Segments    float64   // data segments; of both directions if the far end is on this host
-	Lost        float64   // of those, retransmitted and not reported as duplicates
+	Peer         string    // the name of another Process, or an address
+	Local        bool      // the far end is on this host, and was measured too
+	Least, Most  []float64 // bounds of the RTT, in ns
+	Unsent       []float64 // bytes that wait for the path
+	Bytes        float64   // sent and acknowledged
+	Segments     float64   // data segments; of both directions if the far end is on this host
+	Lost         float64   // of those, retransmitted and not reported as duplicates
+	Conns, Stuck float64   // connections, and those with repeated retransmission timeouts, summed over the readings
 }
 
 // mostLinks bounds the links of one process in an account.
@@ -102,7 +104,8 @@ func concludeInspection(d *run.Diagnosis, found, usual []resource) {
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
 	if len(found) == 0 {
 		d.Answer, d.Text = run.None, "no bottleneck found ("+observed+")"
-		b.Culprit, b.Text, b.Evidence = run.CulpritUnknown, "unknown: no measured resource is slow or saturated", []string{}
+		b.Culprit, b.Evidence = run.CulpritUnknown, []string{}
+		b.Text = "unknown: no measured resource is slow or saturated"
 		for _, w := range usual {
 			if len(w.evidence) > 0 {
 				b.Evidence = append(b.Evidence, w.node+": "+w.evidence[0])
@@ -118,7 +121,9 @@ func concludeInspection(d *run.Diagnosis, found, usual []resource) {
 	d.Answer, d.Text = run.Named, strings.Join(names, ", then ")+" ("+observed+")"
 	b.Culprit, b.Node, b.Peer, b.Share = s.Culprit, s.Node, s.Peer, *s.Share
 	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
-	b.Text = fmt.Sprintf("%s: %s; %s of a request's estimated wait", names[0], s.Evidence[0], percent(b.Share))
+	if b.Text = names[0] + ": " + s.Evidence[0]; b.Culprit != run.CulpritDown {
+		b.Text += "; " + percent(b.Share) + " of a request's estimated wait"
+	}
 }
 
 // A usage holds the metrics of one process over the time in which it ran.

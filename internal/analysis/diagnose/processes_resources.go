@@ -52,14 +52,10 @@ func (u *usage) resources() []resource {
 	if u.length >= float64(shortestInspection) {
 		all = []resource{u.throttling(), u.cpu(), u.disk(), u.memory(), u.network(), u.pause()}
 		locks := u.locks()
-		if !slices.ContainsFunc(all, func(w resource) bool { return w.exceeds }) { // else threads queue behind that cause
+		// Threads also queue for a lock whose holder waits for another resource.
+		if !slices.ContainsFunc(all, func(w resource) bool { return w.exceeds }) {
 			all = append(all, locks)
 		}
-	}
-	if u.Exited > 0 {
-		w := resource{culprit: run.CulpritDown, exceeds: true, cost: 1}
-		w.note("the last process exited after %s", quantity.Time(u.Exited))
-		all = append(all, w)
 	}
 	sum := 0.0
 	for _, w := range all {
@@ -67,6 +63,11 @@ func (u *usage) resources() []resource {
 	}
 	for i := range all {
 		all[i].node, all[i].share = u.Name, per(all[i].cost, sum)
+	}
+	if u.Exited > 0 { // without a cost, it ranks after what delayed the process while it ran
+		w := resource{culprit: run.CulpritDown, node: u.Name, exceeds: true, share: 1}
+		w.note("the last process exited after %s", quantity.Time(u.Exited))
+		all = append(all, w)
 	}
 	return all
 }
@@ -184,7 +185,8 @@ func (u *usage) disk() resource {
 	case inSyncs > 0 && syncs == 0:
 		w.note("an fsync has not returned for %s", timeOf(inSyncs*u.length))
 	case inSyncs > 0:
-		w.note("fsync takes %s on average, %s times a second", timeOf(v["kernel.fsync_ns"]/syncs), quantity.Digits(syncs*1e9))
+		w.note("fsync takes %s on average, %s times a second", timeOf(v["kernel.fsync_ns"]/syncs),
+			quantity.Digits(syncs*1e9))
 	}
 	w.note("blocked on files %s of the time (in calls: fsync %s, read %s, write %s, other %s)", percentOf(blocked),
 		percentOf(v["kernel.fsync_ns"]), percentOf(v["kernel.file_read_ns"]), percentOf(v["kernel.file_write_ns"]),
@@ -201,7 +203,8 @@ func (u *usage) stalled() float64 {
 	if v["io.major_faults"] == 0 && v["threads.uninterruptible"] == 0 {
 		return 0 // the pressure is that of other processes in the cgroup
 	}
-	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], min(v["threads.uninterruptible"], v["io.major_faults"]*1e6))
+	faults := min(v["threads.uninterruptible"], v["io.major_faults"]*1e6) // at most 1 ms each
+	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
 }
 
 func (u *usage) memory() resource {
@@ -210,7 +213,8 @@ func (u *usage) memory() resource {
 	w.note("stalled on memory %s of the time, with %s major page faults a second", percentOf(share),
 		quantity.Digits(v["io.major_faults"]*1e9))
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
-		w.note("the cgroup uses %s of its limit of %s", percentOf(used/float64(u.MemoryLimit)), quantity.Size(u.MemoryLimit))
+		w.note("the cgroup uses %s of its limit of %s", percentOf(used/float64(u.MemoryLimit)),
+			quantity.Size(u.MemoryLimit))
 	}
 	return w
 }
@@ -237,9 +241,10 @@ func (u *usage) locks() resource {
 
 // link returns the state of a path.
 func (u *usage) link(p Path) run.LinkAccount {
-	l := run.LinkAccount{Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(per(max(p.Lost, 0), p.Segments), 1)}
-	l.Queue = min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length // Little's law
-	return l
+	return run.LinkAccount{
+		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(per(max(p.Lost, 0), p.Segments), 1),
+		Queue: min(median(p.Unsent)/max(p.Bytes, 1), 1) * u.length, // Little's law
+	}
 }
 
 // busy returns the paths that carry enough of the traffic to delay the process.
@@ -249,8 +254,17 @@ func (u *usage) busy() []Path {
 		sum += p.Segments
 	}
 	return slices.DeleteFunc(slices.Clone(u.Paths), func(p Path) bool {
-		return p.Segments < max(fewestSegments, trafficLimit*sum)
+		return p.Segments < max(fewestSegments, trafficLimit*sum) && !u.cut(p)
 	})
+}
+
+// cut reports whether a path delivers nothing. A single client that went away does not count.
+func (u *usage) cut(p Path) bool {
+	sum := 0.0
+	for _, other := range u.Paths {
+		sum += other.Conns
+	}
+	return p.Stuck >= max(fewestLost, waitingLimit*sum)
 }
 
 func (u *usage) network() resource {
@@ -271,6 +285,10 @@ func (u *usage) network() resource {
 			w.cost, w.exceeds = w.cost+l.Loss*retransmission, true
 			text += ", and " + percentOf(l.Loss) + " of the segments are lost"
 		}
+		if u.cut(p) {
+			w.cost, w.exceeds = w.cost+retransmission, true
+			text = p.Peer + " does not acknowledge data: retransmissions time out"
+		}
 		if w.note("%s", text); w.exceeds {
 			slow = append(slow, w)
 		} else if w.cost >= worst.cost {
@@ -282,17 +300,26 @@ func (u *usage) network() resource {
 	}
 	slices.SortStableFunc(slow, func(a, b resource) int { return cmp.Compare(b.cost, a.cost) })
 	worst = slow[0]
-	for _, w := range slow[1:] { // both ends see a slow link: the process with several is the cause
-		worst.cost += w.cost / float64(len(slow))
+	for _, w := range slow[1:] {
 		worst.peer, worst.evidence = "", append(worst.evidence, w.evidence...)
 	}
+	// Both ends see a slow link. The likelier cause has more slow links and fewer fast ones.
+	bias := 0.0
+	for _, p := range u.Paths {
+		if len(p.Least) > 0 && median(p.Least) < rttLimit {
+			bias -= 0.05
+		} else if len(p.Least) > 0 {
+			bias += 0.1
+		}
+	}
+	worst.cost *= 1 + min(max(bias+0.2*float64(len(slow)-1), -0.2), 0.6)
 	return worst
 }
 
 // unproven lists the paths whose delay cannot be told from the peer's delayed ACKs.
 func (u *usage) unproven() (notes []string) {
 	for _, p := range u.busy() {
-		if least, most := median(p.Least), median(p.Most); least < rttLimit && most >= 2*rttLimit {
+		if least, most := median(p.Least), median(p.Most); !p.Local && least < rttLimit && most >= 2*rttLimit {
 			notes = append(notes, fmt.Sprintf("RTT from %s to %s: the peer acknowledges after %s, which may be the "+
 				"network or its own delay. Compare with ping", u.Name, p.Peer, timeOf(most)))
 		}

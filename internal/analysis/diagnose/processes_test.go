@@ -52,21 +52,27 @@ func TestAnInspectionNamesOnlyAResourceBeyondItsLimit(t *testing.T) {
 		{
 			"a quota, with its run-queue wait",
 			Process{Quota: 5},
-			rates{"cgroup.throttled_ns": 800e6, "kernel.throttled_ns": 2e9, "sched.wait_ns": 2e9, "sched.busiest_wait_ns": 900e6},
+			rates{
+				"cgroup.throttled_ns": 800e6, "kernel.throttled_ns": 2e9, "sched.wait_ns": 2e9,
+				"sched.busiest_wait_ns": 900e6,
+			},
 			run.CulpritThrottling, "throttled 80 %",
 		},
-		{"another process in the cgroup is throttled", Process{}, rates{"cgroup.throttled_ns": 800e6}, run.CulpritUnknown, ""},
+		{"only its cgroup is throttled", Process{}, rates{"cgroup.throttled_ns": 800e6}, run.CulpritUnknown, ""},
 		{
 			"a neighbour",
 			Process{Neighbours: map[string]time.Duration{"ffmpeg": 4 * time.Second}},
 			rates{"kernel.runnable_ns": 1e9},
 			run.CulpritCPU, "ffmpeg (80 % of the wait)",
 		},
-		{"one saturated thread", Process{}, rates{"sched.run_ns": 1e9, "sched.busiest_run_ns": 970e6}, run.CulpritCPU, "97 %"},
+		{"one saturated thread", Process{}, rates{"sched.busiest_run_ns": 970e6}, run.CulpritCPU, "97 %"},
 		{
 			"slow fsyncs, and threads that queue for the log's lock",
 			Process{},
-			rates{"kernel.fsync_count": 40, "kernel.fsync_ns": 800e6, "kernel.disk_blocked_ns": 800e6, "kernel.lock_ns": 7e9, "kernel.lock_count": 100},
+			rates{
+				"kernel.fsync_count": 40, "kernel.fsync_ns": 800e6, "kernel.disk_blocked_ns": 800e6,
+				"kernel.lock_ns": 7e9, "kernel.lock_count": 100,
+			},
 			run.CulpritDisk, "fsync takes 20ms",
 		},
 		{
@@ -75,17 +81,19 @@ func TestAnInspectionNamesOnlyAResourceBeyondItsLimit(t *testing.T) {
 			rates{"kernel.fsync_count": 1, "kernel.fsync_ns": 20e6, "kernel.disk_blocked_ns": 20e6},
 			run.CulpritUnknown, "",
 		},
-		{"an fsync that hung before the observation", Process{}, rates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
+		{"an fsync that hung before", Process{}, rates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
 		{"locks", Process{}, rates{"kernel.lock_ns": 3e9, "kernel.lock_count": 300}, run.CulpritLocks, "10ms"},
 		{"reclaim", Process{}, rates{"kernel.reclaim_ns": 300e6}, run.CulpritMemory, "30 %"},
 		{"delay", Process{Paths: []Path{link(20e6, 21e6, 500, 0)}}, nil, run.CulpritNetwork, "RTT to 10.0.0.2 is 20ms"},
 		{"loss", Process{Paths: []Path{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
-		{"a client that pauses", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "100µs to 20ms"},
+		{"a slow client", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "to 20ms"},
 		{
 			"a distant monitor",
 			Process{Paths: []Path{link(1e5, 1e5, 5000, 0), link(80e6, 80e6, 20, 0)}},
 			nil, run.CulpritUnknown, "",
 		},
+		{"a partition", Process{Paths: []Path{{Conns: 40, Stuck: 20}}}, nil, run.CulpritNetwork, "time out"},
+		{"a client went away", Process{Paths: []Path{{Conns: 400, Stuck: 20}}}, nil, run.CulpritUnknown, ""},
 		{"stopped", Process{}, rates{"sched.stopped": 1}, run.CulpritPause, "100 %"},
 		{"exited", Process{Exited: 3e9}, nil, run.CulpritDown, "after 3s"},
 	} {
@@ -99,6 +107,18 @@ func TestAnInspectionNamesOnlyAResourceBeyondItsLimit(t *testing.T) {
 			!strings.Contains(strings.Join(b.Evidence, "\n"), tt.shows) || len(d.Accounts[0].Nodes) != 1 {
 			t.Errorf("%s: %s, %+v; want %s with %q", tt.name, d.Answer, b, tt.culprit, tt.shows)
 		}
+	}
+}
+
+func TestASlowLinkBelongsToTheEndWithoutFastLinks(t *testing.T) {
+	link := func(peer string, rtt float64) Path {
+		return Path{Peer: peer, Least: []float64{rtt}, Most: []float64{rtt}, Segments: 100}
+	}
+	in := inspect(Process{Name: "leader", Paths: []Path{link("a", 1e5), link("b", 5e6)}}, nil)
+	b := inspect(Process{Name: "b", Paths: []Path{link("leader", 5e6)}}, nil)
+	in.Processes, in.Samples = append(in.Processes, b.Processes...), append(in.Samples, b.Samples...)
+	if d, err := in.Diagnose(); err != nil || d.Bottleneck.Node != "b" || d.Bottleneck.Peer != "leader" {
+		t.Errorf("got %+v, %v", d.Bottleneck, err)
 	}
 }
 

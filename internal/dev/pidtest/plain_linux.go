@@ -36,14 +36,17 @@ var plainServers = map[string]plainServer{
 	"plain-redis": {
 		start:   "exec redis-server --save '' --appendonly yes --appendfsync always",
 		prepare: "redis-cli setrange large 20000 x",
-		light:   "redis-cli -r -1 -i 0.01 set key value", reads: redisLoad + "get key", writes: redisLoad + "set key value",
+		light:   "redis-cli -r -1 -i 0.01 set key value",
+		reads:   redisLoad + "get key", writes: redisLoad + "set key value",
 		large: redisLoad + "get large", costly: redisLoad + "eval 'for i = 1, 300000 do end' 0",
 	},
 	"plain-postgres": {
 		start: "PATH=$(pg_config --bindir):$PATH; " + postgresUser + "initdb -N -U bo data && exec " + postgresUser +
 			"postgres -D data -k '' -c shared_buffers=8MB -c autovacuum=off",
-		prepare: "pgbench -h 127.0.0.1 -U bo -i -I dtGp -s 5 postgres && psql -h 127.0.0.1 -U bo -c checkpoint postgres",
-		light:   pgbench + "-c 2 -R 50 postgres", reads: pgbench + "-c 2 -S postgres", writes: pgbench + "-c 4 -N postgres",
+		prepare: "pgbench -h 127.0.0.1 -U bo -i -I dtGp -s 5 postgres && " +
+			"psql -h 127.0.0.1 -U bo -c checkpoint postgres",
+		light: pgbench + "-c 2 -R 50 postgres",
+		reads: pgbench + "-c 2 -S postgres", writes: pgbench + "-c 4 -N postgres",
 		large:    `echo "select repeat('x', 20000)" | ` + pgbench + "-c 2 -f - postgres",
 		costly:   "echo 'select count(*) from generate_series(1, 50000)' | " + pgbench + "-c 1 -f - postgres",
 		uncached: pgbench + "-c 2 -S postgres",
@@ -98,7 +101,8 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 
 	quota, iops, rate, burners := t.between(5, 25), t.between(20, 80), t.between(2, 20), t.between(2, 6)
 	cpu := strconv.Itoa(proc.AllowedCPUs()[0])
-	contended := fmt.Sprintf("for i in $(seq %d); do taskset -c %s sh -c 'while :; do :; done' & done; %s", burners, cpu, s.reads)
+	contended := fmt.Sprintf("for i in $(seq %d); do taskset -c %s sh -c 'while :; do :; done' & done; %s",
+		burners, cpu, s.reads)
 	for i, c := range []struct {
 		name, culprit, load string
 		limit               func() error

@@ -137,12 +137,13 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		{run.CulpritCPU, leader, "cpu.contend on=%s burners=%d weight=20480", t.between(4, 16)},
 		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.between(8, 24)},
 		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2},
+		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.between(4, 16)},
 		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
 	} {
 		var fault string
 		if c.culprit != "" {
 			fault = fmt.Sprintf(c.fault, c.node, c.intensity)
-			if err := t.brownout(ctx, nil, append([]string{"fault", "add", "-c", info.ID}, strings.Fields(fault)...)...); err != nil {
+			if err := t.brownout(ctx, nil, strings.Fields("fault add -c "+info.ID+" "+fault)...); err != nil {
 				return err
 			}
 		}

@@ -22,6 +22,7 @@ type Conn struct {
 	NotSent       uint32 // bytes written but not yet sent
 	Retrans       uint32 // total retransmitted segments
 	Segments      uint32 // data segments sent, retransmissions included
+	Timeouts      uint8  // retransmission timeouts in a row
 	Spurious      uint32 // retransmissions that the peer reported as duplicates
 	BytesSent     uint64 // acknowledged bytes
 	BytesReceived uint64
@@ -81,7 +82,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			µs := func(at int) time.Duration { return time.Duration(n.Uint32(body[at:])) * time.Microsecond }
 			c.Unacked, c.Lost = n.Uint32(body[24:]), n.Uint32(body[32:])
 			c.RTT, c.RTTVar = µs(68), µs(72)
-			c.Retrans = n.Uint32(body[100:])
+			c.Timeouts, c.Retrans = body[2], n.Uint32(body[100:])
 			c.BytesSent, c.BytesReceived = n.Uint64(body[120:]), n.Uint64(body[128:])
 			c.NotSent, c.Segments = n.Uint32(body[144:]), n.Uint32(body[156:])
 			if c.MinRTT = µs(148); n.Uint32(body[148:]) == ^uint32(0) {

@@ -10,5 +10,6 @@ var oldFileCalls = []int{
 
 // registers returns the offsets in pt_regs of a system call's number and first four arguments.
 func (k *kernel) registers() (number int16, args [4]int16) {
-	return k.at("pt_regs.orig_ax"), [4]int16{k.at("pt_regs.di"), k.at("pt_regs.si"), k.at("pt_regs.dx"), k.at("pt_regs.r10")}
+	args = [4]int16{k.at("pt_regs.di"), k.at("pt_regs.si"), k.at("pt_regs.dx"), k.at("pt_regs.r10")}
+	return k.at("pt_regs.orig_ax"), args
 }

@@ -200,8 +200,13 @@ func (a *attached) close() (err error) {
 
 // refused adds the remedy to an error of loading.
 func refused(what string, err error) error {
-	var rejected *ebpf.VerifierError
-	if errors.Is(err, fs.ErrPermission) && !errors.As(err, &rejected) {
+	// The library reports a feature as missing if it may not probe for it.
+	probe, denied := ebpf.NewMap(&ebpf.MapSpec{Type: ebpf.Array, KeySize: 4, ValueSize: 4, MaxEntries: 1})
+	if denied == nil {
+		probe.Close()
+	}
+	_, rejected := errors.AsType[*ebpf.VerifierError](err)
+	if errors.Is(denied, fs.ErrPermission) || errors.Is(err, fs.ErrPermission) && !rejected {
 		return &unsupported.Error{
 			What: what, Why: "bpf(2) is not permitted",
 			Cure: "run as root; in a container add --cap-add BPF,PERFMON and allow bpf(2) in seccomp",

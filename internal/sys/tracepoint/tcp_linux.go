@@ -47,10 +47,8 @@ func OpenTCP() (*TCP, error) {
 	k, err := openKernel()
 	var a *attached
 	if err == nil {
-		a, err = k.attach(
-			map[string]*ebpf.MapSpec{endMap: {Type: ebpf.LRUHash, KeySize: endKeySize, ValueSize: endSize, MaxEntries: 1 << 15}},
-			map[string]func(*code){"tcp_probe": k.onPacket},
-		)
+		ends := &ebpf.MapSpec{Type: ebpf.LRUHash, KeySize: endKeySize, ValueSize: endSize, MaxEntries: 1 << 15}
+		a, err = k.attach(map[string]*ebpf.MapSpec{endMap: ends}, map[string]func(*code){"tcp_probe": k.onPacket})
 	}
 	if err != nil {
 		return nil, refused("TCP tracepoint", err)

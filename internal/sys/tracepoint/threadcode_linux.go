@@ -153,7 +153,8 @@ func (k *kernel) ready(c *code, t task) {
 	}
 	done := c.label()
 	c.do(
-		load(asm.R2, asm.R2, k.at("task_struct.se.cfs_rq")), asm.LoadMem(asm.R2, asm.R2, int16(count.Bytes()), asm.Word),
+		load(asm.R2, asm.R2, k.at("task_struct.se.cfs_rq")),
+		asm.LoadMem(asm.R2, asm.R2, int16(count.Bytes()), asm.Word),
 		asm.JEq.Imm(asm.R2, 0, done), asm.Mov.Imm(asm.R0, int32(Throttled)),
 	)
 	c.mark(done)

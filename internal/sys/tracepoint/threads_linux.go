@@ -105,7 +105,8 @@ func openThreads(groups int) (*Threads, error) {
 			Key: integer, Value: &btf.Array{Index: integer, Type: integer, Nelems: threadSize / 4},
 		},
 		totalsMap: {
-			Type: ebpf.Array, KeySize: 4, ValueSize: totalsSize, MaxEntries: uint32(groups + 1), Flags: unix.BPF_F_MMAPABLE,
+			Type: ebpf.Array, KeySize: 4, ValueSize: totalsSize, MaxEntries: uint32(groups + 1),
+			Flags: unix.BPF_F_MMAPABLE,
 		},
 		classMap:     {Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 512, Contents: classes},
 		cpuMap:       {Type: ebpf.PerCPUArray, KeySize: 4, ValueSize: cpuSize, MaxEntries: 1},
