@@ -31,6 +31,7 @@ type watchChecker struct {
 	maybeCompacted []int64         // the calls of those with an unknown outcome
 	soleCompactor  bool            // the history has all compactions
 	silentFaults   bool            // a fault may have left a watch's connection dead without an error
+	unwatched      bool            // the plan has no watchers
 }
 
 // An openWatch is one watch of one watcher.
@@ -66,6 +67,7 @@ func newWatchChecker() *watchChecker {
 func (c *watchChecker) Inform(info Run) {
 	c.revisions.Inform(info)
 	p := info.Plan
+	c.unwatched = len(watchActors(p.Load, p.Seed)) == 0
 	c.soleCompactor = c.consecutive && p.Target.Program == nil && !hasAction(p, plan.StoreCompact, plan.NodeRestart) &&
 		!strings.Contains(p.Target.Config["flags"], "auto-compaction")
 	c.silentFaults = slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
@@ -144,6 +146,9 @@ func (c *watchChecker) intern(s string) string {
 // Check implements [Checker].
 func (c *watchChecker) Check(ctx context.Context, _ checker.Options) (Report, error) {
 	revisions := c.check() // first: changeLog gives revisions to writes with an unknown outcome
+	if c.unwatched {
+		return Report{Checks: []run.Check{revisions}}, nil
+	}
 	log := c.changeLog()
 	for _, w := range c.watches {
 		if !w.broken && ctx.Err() == nil {

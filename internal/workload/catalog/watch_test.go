@@ -94,7 +94,8 @@ func checkWatches(t testing.TB, w Workload, ops []history.Op) (report Report, la
 	defer c.Close()
 	var manifest run.Manifest
 	manifest.Target.Guarantees = &run.Guarantees{Consecutive: true}
-	c.(Informed).Inform(Run{Plan: &plan.Plan{}, Manifest: &manifest})
+	p := &plan.Plan{Load: plan.Load{Settings: w.WithDefaults(nil)}}
+	c.(Informed).Inform(Run{Plan: p, Manifest: &manifest})
 	for i := range ops {
 		c.Add(&ops[i])
 	}
