@@ -99,6 +99,9 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 // being written when the machine lost power, and was never acknowledged. The wal
 // would take an index among it for the file's, though it is not whole
 // (raft-wal@v0.4.1 segment/writer.go:139), and could then find no entry by it.
+//
+// It also syncs the commits. The last may be in the page cache only, after a kill or a failed fsync, and the wal does
+// not sync a file again that it finds sealed.
 func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -110,7 +113,6 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 	if err != nil {
 		return size, err
 	}
-	dirty := false
 	for b := make([]byte, len(zeros)); end < written; end += int64(len(b)) {
 		b = b[:min(int64(len(b)), written-end)]
 		if _, err := io.ReadFull(io.NewSectionReader(f, end, int64(len(b))), b); err != nil {
@@ -125,12 +127,8 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 		if _, err := f.WriteAt(zeros[:len(b)], end); err != nil {
 			return size, err
 		}
-		dirty = true
 	}
-	if dirty {
-		return size, f.Sync()
-	}
-	return size, nil
+	return size, f.Sync()
 }
 
 // A walFile is one segment, which the WAL writes sequentially.
