@@ -145,6 +145,9 @@ func (d *Design) checkStanding() error {
 			return err
 		}
 		for _, f := range sc.Timeline.Faults {
+			if f.When != nil {
+				return d.Sweep.TooMuch("standing: a fault with when has no fixed time", "remove standing: true")
+			}
 			if f.For == 0 {
 				return d.Sweep.TooMuch("standing: "+f.Kind+" has no duration, so it would affect later trials",
 					"set for: 5s, or remove standing: true")
