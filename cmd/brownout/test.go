@@ -132,7 +132,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 			}
 		}
 	}
-	t := &tester{o: o, opt: opt, out: o.out, ctx: ctx}
+	t := &tester{o: o, opt: opt, out: o.out, ctx: ctx, part: part}
 	if o.json {
 		t.out = o.talk // what is printed for machines is each run's result
 	}
@@ -246,6 +246,7 @@ type tester struct {
 	ctx     context.Context
 	o       *output
 	opt     testOptions
+	part    shard.Shard
 	out     io.Writer // for lines
 	width   int       // of the longest name
 	place   int       // of the run that goes on
@@ -340,6 +341,9 @@ func (t *tester) conclude(done []text.Outcome, missing int, took time.Duration) 
 	text := strings.TrimSuffix(text.Count(done), ": ") // a shard may have no runs
 	if missing > 0 {
 		text += fmt.Sprintf("; not started: %d", missing)
+	}
+	if t.part.Of > 1 {
+		text += fmt.Sprintf("; only shard %s", t.part)
 	}
 	fmt.Fprintf(t.out, "%-9s  %s, in %v\n", word(code), text, took.Round(100*time.Millisecond))
 	if wrong := t.reports(done); wrong != nil { // a pass without its report is no pass
