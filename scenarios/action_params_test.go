@@ -8,7 +8,8 @@ import (
 // TestActionParams writes the parameters back into a timeline, which must give the same actions.
 func TestActionParams(t *testing.T) {
 	s, source, err := Load(Hunted, []string{`timeline={baseline: 1s, actions: [{at: 0s, store.snapshot: {}}, ` +
-		`{at: 1s, node.restart: {on: n1, pause: 1s, config: {election: 2s}}}, {at: 2s, exec: {command: "echo 'a, b'"}}]}`})
+		`{at: 1s, node.restart: {on: n1, pause: 1s, config: {election: 2s}}}, ` +
+		`{at: 2s, exec: {command: "echo 'a, b'"}}]}`})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -17,7 +18,8 @@ func TestActionParams(t *testing.T) {
 		t.Fatal(err)
 	}
 	for i, want := range s.Timeline.Actions {
-		again, _, err := Load(Hunted, []string{"timeline={baseline: 1s, actions: [{at: 0s, " + want.Kind + ": {" + params[i] + "}}]}"})
+		again, _, err := Load(Hunted,
+			[]string{"timeline={baseline: 1s, actions: [{at: 0s, " + want.Kind + ": {" + params[i] + "}}]}"})
 		if err != nil {
 			t.Fatal(err)
 		}

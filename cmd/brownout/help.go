@@ -37,7 +37,8 @@ func addCommands(root *cobra.Command) {
 		listCommand(), learnCommand())
 	add("Inspect results", lsCommand(), showCommand(), reportCommand(), serveCommand(), checkCommand(),
 		diagnoseCommand(), traceCommand(), exportCommand())
-	add("Experiment", compareCommand(), whatifCommand(), sweepCommand(), mergeCommand(), huntCommand(), crashtestCommand())
+	add("Experiment", compareCommand(), whatifCommand(), sweepCommand(), mergeCommand(), huntCommand(),
+		crashtestCommand())
 	add("Long-running cluster", upCommand(), faultCommand(), enterCommand(), probeCommand(), pcapCommand(),
 		downCommand())
 	add("Host", doctorCommand(), calibrateCommand(), targetCommand(), cleanCommand())

@@ -106,7 +106,8 @@ func merge(dirs []string, opt mergeOptions) error {
 	}
 	for i, m := range mergers {
 		if i != most && len(found[i]) > 0 {
-			o.notes(fmt.Sprintf("skipped %s: a %s, not a %s", strings.Join(found[i], ", "), m.command, mergers[most].command))
+			o.notes(fmt.Sprintf("skipped %s: a %s, not a %s",
+				strings.Join(found[i], ", "), m.command, mergers[most].command))
 		}
 	}
 	return mergers[most].merge(o, found[most], opt)

@@ -8,6 +8,8 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -152,7 +154,7 @@ type searchReport interface {
 
 // execute locks the output directory, searches, and prints the report. search also returns its number of runs.
 func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
-	if err := os.MkdirAll(s.Dir, 0o755); err != nil {
+	if err := cmp.Or(os.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
 		return &usageError{err}
 	}
 	lock, err := shard.Lock(s.Dir)
@@ -177,6 +179,27 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	}
 	return err
 }
+
+// checkDir refuses an output directory with files that the search would replace, but that it has not written.
+func (s *search) checkDir() error {
+	entries, err := os.ReadDir(s.Dir)
+	has := func(names ...string) bool {
+		return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return slices.Contains(names, e.Name()) })
+	}
+	for _, m := range mergers {
+		if m.command != s.Command && has(m.file) {
+			return fmt.Errorf("%s holds a %s; choose another directory with --out", s.Dir, m.command)
+		}
+	}
+	for _, e := range entries {
+		if searchFile.MatchString(e.Name()) && !has(s.Command+".json", shard.LockFile) {
+			return fmt.Errorf("%s holds %s, but no %s; choose another directory with --out", s.Dir, e.Name(), s.Command)
+		}
+	}
+	return err
+}
+
+var searchFile = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 
 // concludeSearch prints a report, and returns its exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {

@@ -74,18 +74,16 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 		if int64(b.starts[i]) > until {
 			break
 		}
-		has := func(t run.EventType, bit run.Bit) bool {
-			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool {
-				return e.Fault == id && e.Type == t && (bit == "" || e.Bit == bit)
-			})
+		has := func(is func(run.Event) bool) bool {
+			return id != "" && slices.ContainsFunc(events, func(e run.Event) bool { return e.Fault == id && is(e) })
 		}
 		var c Count
 		switch {
-		case has(run.TriggerExpired, ""):
+		case has(func(e run.Event) bool { return e.Type == run.TriggerExpired }):
 			c.Missed = 1
-		case has(run.FaultMeasured, run.BitYes):
+		case has(verified):
 			c.Passed = 1
-		case has(run.TriggerFired, ""), has(run.FaultFailed, ""):
+		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
 		}
 		end := int64(b.checkpoints[i])
@@ -98,6 +96,12 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 		counts = append(counts, c)
 	}
 	return counts, culprit
+}
+
+// verified reports whether a probe saw a fault. It is enough that the call of one node met a disk fault on all.
+func verified(e run.Event) bool {
+	hits, _ := e.Measured["node_hits"].(float64)
+	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || run.CauseOf(e.Measured) == run.NotCalled && hits > 0)
 }
 
 // causes returns the parts of the run. Only a crash of a serving node has a recovery that is worth recording: after a

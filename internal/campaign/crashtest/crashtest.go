@@ -26,12 +26,11 @@ type Tester struct {
 	Actions []hunt.Fault // operator actions whose file operations are tested too
 	Report  Report       // of the crashtest to resume; zero for a new one
 
-	variants []variant
+	variants    []variant
+	strictNames bool
 }
 
 const (
-	// recordTime is the load of the recording run before its actions and its crash.
-	recordTime = 3 * time.Second
 	// maxRun is the length of a run with several points. A failure discards the points after it.
 	maxRun = 45 * time.Second
 	atEnd  = math.MaxInt64
@@ -39,32 +38,13 @@ const (
 
 // UseVariants selects the faults for which can accepts an example. It reports whether a crashtest is possible.
 func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
+	t.strictNames = strictNames
 	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
 		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: []string{"n1"}, Calls: 1, Wait: minWait}
 		f := point{k, v}.slot(t.Seed).entries[0]
 		return v.alone && t.Like.Nodes == 1 || !strictNames && f.Strict() || !can(f)
 	})
 	return len(t.variants) > 0 && can(powerLoss)
-}
-
-// Maintenance returns those of a snapshot, a compaction and a defragmentation that valid accepts.
-func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
-	for _, kind := range []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment} {
-		a := hunt.Fault{At: hunt.Span(actions), For: plan.ActionLength, Kind: kind}
-		if valid([]hunt.Fault{a}) {
-			actions = append(actions, a)
-		}
-	}
-	return actions
-}
-
-// Recording returns the first run: the load, the actions and a power loss of all nodes.
-func (t *Tester) Recording() hunt.Case {
-	c, crash := t.Like, powerLoss
-	crash.At = hunt.Span(t.Actions)
-	c.Faults = append(slices.Clone(t.Actions), crash)
-	c.Before, c.After = recordTime, (c.Recover * 3 / 5).Round(time.Second)
-	return c
 }
 
 // Run tests points until none is left, the time limit expires or a guarantee is violated. The report is valid even
@@ -84,7 +64,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 func (t *Tester) search(ctx context.Context) error {
 	unjudged := 0 // in a row
 	for tested := false; ctx.Err() == nil && (t.Collect || len(t.Report.Found) == 0); {
-		b, recording := batch{Case: t.Recording()}, len(t.Report.Kinds) == 0
+		b, recording := t.recording(), len(t.Report.Kinds) == 0
 		if t.Report.FirstStart == "" && t.Report.attempts() > 0 && (t.For == 0 || t.Left() > maxRun/2) {
 			if err := t.control(ctx); err != nil {
 				return err
@@ -98,7 +78,9 @@ func (t *Tester) search(ctx context.Context) error {
 			tested = true
 		}
 		r := t.Round(b.Case, t.Seed, t.Report.Runs)
-		r.Checkpoints, r.FileOps = b.checkpoints, true
+		if r.FileOps = true; !recording {
+			r.Checkpoints = b.checkpoints
+		}
 		o, err := t.Play(ctx, r)
 		if err != nil {
 			return err
@@ -112,7 +94,7 @@ func (t *Tester) search(ctx context.Context) error {
 		case !o.Known():
 			t.AddUnjudged(&t.Report.Findings, r, o.Why)
 		case recording:
-			err = t.takeRecording(ctx, r, o)
+			err = t.takeRecording(ctx, b, r, o)
 		default:
 			err = t.take(ctx, b, r, o)
 		}
@@ -162,72 +144,6 @@ func (t *Tester) next(must bool) batch {
 	return batch{}
 }
 
-// takeRecording learns the kinds of file operation and the recovery time from the first run.
-func (t *Tester) takeRecording(ctx context.Context, r hunt.Round, o hunt.Played) error {
-	crash := int64(atEnd)
-	var causes []cause
-	for _, e := range o.Events {
-		switch n := len(causes); {
-		case e.Type == run.FaultFired:
-			crash = e.T
-		case e.Type == run.ActionStarted && n < len(t.Actions):
-			causes = append(causes, cause{Action, e.T, atEnd, setupOf(t.Actions[:n+1])})
-		}
-	}
-	for i := range causes { // a store may finish an action in the background
-		if causes[i].to = crash; i+1 < len(causes) {
-			causes[i].to = causes[i+1].from
-		}
-	}
-	t.Report.Settle = coarse(recoveryTime(o.Events, crash))
-	err := t.learn(r, o, append([]cause{{Recovery, crash, atEnd, []hunt.Fault{powerLoss}}}, causes...))
-	if err == nil && len(t.Report.Kinds) == 0 {
-		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
-	}
-	if o.Kept && err == nil {
-		t.sum()
-		t.Logf("%s: recorded %d kinds of file operation, %d crash points", r.Label, t.Report.Coverage.Seen, t.Report.Coverage.Points)
-		return os.RemoveAll(r.Dir)
-	}
-	if o.Kept {
-		return err
-	}
-	var slots []slot
-	if len(t.Actions) > 0 && o.At > int64(recordTime) {
-		slots = append(slots, slot{entries: t.Actions})
-	}
-	if o.At > crash {
-		slots = append(slots, slot{entries: []hunt.Fault{powerLoss}})
-	}
-	return t.fail(ctx, slots, "the recording run", r, o)
-}
-
-// recoveryTime returns the time from the restart after a crash until all nodes were ready and one of them led.
-func recoveryTime(events []run.Event, crash int64) time.Duration {
-	restart, back := crash+int64(downtime), crash
-	for _, lives := range livesOf(events) {
-		if l := lives[len(lives)-1]; l.start > crash {
-			back = max(back, l.ready)
-		}
-	}
-	if i := slices.IndexFunc(events, func(e run.Event) bool {
-		return e.Type == run.LeaderChanged && e.Node != "" && e.T > crash
-	}); i >= 0 {
-		back = max(back, events[i].T)
-	}
-	return time.Duration(max(back-restart, 0))
-}
-
-// setupOf returns the last action alone from 0s on, or all if it may depend on a change of the members.
-func setupOf(actions []hunt.Fault) []hunt.Fault {
-	if (slot{entries: actions}).lasting() {
-		return slices.Clone(actions)
-	}
-	last := actions[len(actions)-1]
-	last.At = 0
-	return []hunt.Fault{last}
-}
-
 // take adds the results of a run's points to the report. Only a run that passed is removed.
 func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played) error {
 	counts, culprit := b.results(o.Events, o.At)
@@ -248,7 +164,8 @@ func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played)
 	}
 	t.sum()
 	c := t.Report.Coverage
-	t.Logf("%s: no violation; %d of %d crash points tried, %d of %d kinds", r.Label, c.PointsTried, c.Points, c.Tried, c.Seen)
+	t.Logf("%s: no violation; %d of %d crash points tried, %d of %d kinds",
+		r.Label, c.PointsTried, c.Points, c.Tried, c.Seen)
 	if longer := min(coarse(t.Report.Settle+1), t.Like.Recover); o.EndedEarly != "" && longer > t.Report.Settle {
 		t.Logf("%s: the nodes needed more than %v to recover; they now get %v", r.Label, t.Report.Settle, longer)
 		t.Report.Settle = longer
@@ -300,7 +217,8 @@ func (t *Tester) learn(r hunt.Round, o hunt.Played, causes []cause) error {
 func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}
-		if v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) && (k.Phase != Start || k.Setup != nil && v.atStart != nil && v.atStart(k.Key)) {
+		reachable := k.Phase != Start || k.Setup != nil && v.atStart != nil && v.atStart(k.Key)
+		if reachable && v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) {
 			p.add(Count{})
 		}
 	}

@@ -39,7 +39,8 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 	res.Consistency.Verdict, res.Durability.Verdict = "ok", "ok"
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}}
 	op := func(start int, op, file string, count, first, last int64) run.FileOp {
-		return run.FileOp{Node: "n1", Start: start, Op: op, File: file, Previous: "none", Count: count, First: first, Last: last}
+		return run.FileOp{Node: "n1", Start: start, Op: op, File: file, Previous: "none",
+			Count: count, First: first, Last: last}
 	}
 	ops := []run.FileOp{
 		op(1, "create", "wal", 1, -100*ms, -100*ms), op(1, "write", "wal", 900, ms, 2900*ms),
@@ -56,7 +57,12 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 			emit(run.TriggerExpired)
 			continue
 		}
-		if emit(run.FaultFired, run.FaultMeasured); r.FileOps && len(r.Faults) == 1 {
+		if f.Wipes() {
+			e.Node, e.Data = "n1", run.Pack(run.ExitData{Expected: true})
+			emit(run.NodeExited)
+			e.Data = nil
+		}
+		if emit(run.FaultFired, run.FaultMeasured); r.FileOps && r.Checkpoints == nil {
 			e.T, e.Node = e.T+100*ms, "n1"
 			emit(run.NodeStarted)
 			e.T += 100 * ms
@@ -78,7 +84,8 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 		}
 		_ = json.NewEncoder(&lines).Encode(e)
 	}
-	return res, errors.Join(os.Mkdir(r.Dir, 0o755), os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644),
+	return res, errors.Join(os.Mkdir(r.Dir, 0o755),
+		os.WriteFile(filepath.Join(r.Dir, run.EventsFile), lines.Bytes(), 0o644),
 		run.WriteDocument(filepath.Join(r.Dir, run.FileOpsFile), ops))
 }
 
@@ -86,9 +93,11 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
 	c := &Tester{Seed: 1, Lab: hunt.Lab{
-		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: 1}, Command: "crashtest", Brief: true,
-		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m, Like: hunt.Case{Nodes: 1, Recover: hunt.MinRecover},
-		Log: func(time.Duration, string) {},
+		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: 1},
+		Command: "crashtest", Brief: true,
+		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m,
+		Like: hunt.Case{Nodes: 1, Recover: hunt.MinRecover},
+		Log:  func(time.Duration, string) {},
 	}}
 	c.UseVariants(func(hunt.Fault) bool { return true }, true)
 	var err error
@@ -150,7 +159,8 @@ func TestShardsMergeToTheWhole(t *testing.T) {
 				t.Fatal(err)
 			}
 			r, err := Merge(set, t.TempDir())
-			if err != nil || r.Verdict() != want || (r.Coverage == whole) != (want == run.Pass) || r.Tested > whole.PointsTried {
+			if err != nil || r.Verdict() != want || (r.Coverage == whole) != (want == run.Pass) ||
+				r.Tested > whole.PointsTried {
 				t.Errorf("%d shards: %s, %v, %d tested, %s", n+1, r.Verdict(), err, r.Tested, r.Coverage)
 			}
 		}
@@ -165,7 +175,8 @@ func TestAFailureBecomesAScenarioOfItsPoint(t *testing.T) {
 			t.Fatalf("%+v", r.Found)
 		}
 		file, err := os.ReadFile(r.Found[0].File)
-		if err != nil || bytes.Count(file, []byte("{at: ")) != 1 || !bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
+		if err != nil || bytes.Count(file, []byte("{at: ")) != 1 ||
+			!bytes.Contains(file, []byte(`op: write, file: "wal"`)) {
 			t.Errorf("%v:\n%s", err, file)
 		}
 	})

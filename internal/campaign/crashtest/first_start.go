@@ -24,7 +24,8 @@ const (
 func wipe(nodes int) (faults []hunt.Fault) {
 	for i := range nodes {
 		faults = append(faults, hunt.Fault{
-			Kind: "process.restart", For: wipeTime + 2*downtime, Params: fmt.Sprintf("on: n%d, data: lost, down: {for}", i+1),
+			Kind: "process.restart", For: wipeTime + 2*downtime,
+			Params: fmt.Sprintf("on: n%d, data: lost, down: {for}", i+1),
 		})
 	}
 	return faults

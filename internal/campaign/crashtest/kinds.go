@@ -128,8 +128,10 @@ type cause struct {
 // sightings returns the kinds of a run's file operations, without points.
 func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
 	lives := livesOf(events)
-	steady := map[Key]bool{}
-	for _, op := range slices.SortedFunc(slices.Values(ops), func(a, b run.FileOp) int { return cmp.Compare(a.First, b.First) }) {
+	seen := map[Key]bool{}
+	isKnown := func(k Key) bool { return seen[k] || known(k) }
+	byTime := func(a, b run.FileOp) int { return cmp.Compare(a.First, b.First) }
+	for _, op := range slices.SortedFunc(slices.Values(ops), byTime) {
 		if op.Start < 1 || op.Start > len(lives[op.Node]) || !slices.Contains(plan.FileOps, op.Op) {
 			continue
 		}
@@ -139,8 +141,10 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 		}
 		key := func(p Phase) Key { return Key{p, op.Op, op.File, op.Previous} }
 		add := func(p Phase, wait time.Duration, calls int64, setup []hunt.Fault) {
+			seen[key(p)] = true
 			out = append(out, Kind{
-				Key: key(p), Example: op.Example, Nodes: []string{op.Node}, Calls: int(max(calls, 1)), Wait: wait, Setup: setup,
+				Key: key(p), Example: op.Example, Nodes: []string{op.Node},
+				Calls: int(max(calls, 1)), Wait: wait, Setup: setup,
 			})
 		}
 		var c cause
@@ -149,23 +153,22 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 				continue
 			}
 		}
-		isLoad := steady[key(Load)] || known(key(Load))
+		isLoad := isKnown(key(Load))
 		recurs := op.Last > max(l.ready, op.First)+afterReady/2
 		starting := op.First <= l.ready || !isLoad && !recurs && op.First < l.ready+afterReady
 		caused := coarse(2 * time.Duration(op.First-c.from))
 		switch {
 		case c.phase == Action && !isLoad:
-			add(Action, caused, op.Count, c.setup)
+			add(Action, caused, op.Count, onNode(c.setup, op.Node))
 			continue
 		case starting && op.Start == 1:
 			add(Start, 0, 1, nil)
 		case starting && c.phase == Recovery:
 			add(Recovery, max(caused, coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
 		}
-		if recurs || !starting && c.phase != Action {
+		if (recurs || !starting) && !isKnown(key(Action)) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
 			wait := coarse(2 * gap)
-			steady[key(Load)] = true
 			add(Load, wait, int64(wait/gap/4), nil)
 		}
 	}

@@ -48,10 +48,16 @@ func shows(k Key) bool { return changes(k) && k.Op != "fsync" }
 func syncs(k Key) bool { return k.Op == "fsync" || k.Op == "write" }
 
 var variants = []variant{
-	{name: "power.loss after, names: synced", kind: "power.loss", hold: plan.HoldAfter, params: "names: synced", suits: changes},
+	{
+		name: "power.loss after, names: synced", kind: "power.loss", hold: plan.HoldAfter,
+		params: "names: synced", suits: changes,
+	},
 	{name: "disk.hang", kind: "disk.hang", hold: plan.HoldBefore, suits: serving},
 	{name: "power.loss before", kind: "power.loss", hold: plan.HoldBefore, suits: syncs},
-	{name: "disk.error", kind: "disk.error", hold: plan.HoldBefore, params: "percent: 100%", suits: always, atStart: changes},
+	{
+		name: "disk.error", kind: "disk.error", hold: plan.HoldBefore,
+		params: "percent: 100%", suits: always, atStart: changes,
+	},
 	{name: "power.loss after", kind: "power.loss", hold: plan.HoldAfter, suits: changes, atStart: commits},
 	{name: "process.kill after", kind: "process.kill", hold: plan.HoldAfter, suits: shows, atStart: shows},
 	{name: "disk.torn after", kind: "disk.torn", hold: plan.HoldAfter, suits: writes},
@@ -108,7 +114,8 @@ const maxMisses = 2
 // open reports whether another attempt may tell something new.
 func (p point) open() bool {
 	c, all := p.count(), p.kind.total()
-	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed && (all.Missed < maxMisses || all.attempts() > all.Missed)
+	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
+		(all.Missed < maxMisses || all.attempts() > all.Missed)
 }
 
 // slot returns the point's next attempt. The first waits for the first call, and later ones for a random one.
@@ -125,7 +132,7 @@ func (p point) slot(campaign uint64) slot {
 	if nth := 1 + r.IntN(min(k.Calls, maxNth)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 	}
-	if f.Wait = k.Wait; c.Missed > 0 || k.total().attempts() == k.total().Missed && k.total().Missed > 0 {
+	if f.Wait = k.Wait; c.Missed > 0 || k.neverFired() {
 		f.Wait = min(3*k.Wait, maxWait)
 	}
 	entries := slices.Clone(k.Setup)
@@ -149,7 +156,9 @@ func (p point) slot(campaign uint64) slot {
 }
 
 // opRank orders operations by how much state each can expose: commit points come first.
-var opRank = []string{"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read"}
+var opRank = []string{
+	"fsync", "rename", "unlink", "write", "truncate", "create", "link", "fallocate", "mkdir", "rmdir", "open", "read",
+}
 
 // inOrder sorts kinds so that neighbours differ: the first kind of each file comes before the second of any, and the
 // phases alternate.

@@ -52,7 +52,8 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 		return k == nil || k.Points == nil || len(k.Nodes) == 0 || k.Calls < 1 ||
 			len(k.Setup) == 0 && (k.Phase == Recovery || k.Phase == Action)
 	}) {
-		return r, r.Campaign, fmt.Errorf("%s: a kind is incomplete; remove the directory", filepath.Join(dir, ReportFile))
+		return r, r.Campaign, fmt.Errorf("%s: a kind is incomplete; remove the directory",
+			filepath.Join(dir, ReportFile))
 	}
 	r.MoveTo(dir)
 	return r, r.Campaign, nil
@@ -90,7 +91,8 @@ const maxListed = 10
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := hunt.NewPrinter(w)
-	line("Tested", "%d crash points on %d clusters in %s (%d per hour)", r.Tested, r.Runs, hunt.Seconds(r.Took), r.PerHour)
+	line("Tested", "%d crash points on %d clusters in %s (%d per hour)",
+		r.Tested, r.Runs, hunt.Seconds(r.Took), r.PerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
 		of := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })

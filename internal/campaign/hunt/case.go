@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/quantity"
+	"brownout/internal/run"
 	"brownout/internal/target"
 )
 
@@ -37,6 +38,8 @@ const (
 	electionGap = 1500 * time.Millisecond
 	// before is the load before the first plan.
 	before = 2 * time.Second
+	// silence is the time without load in a case that begins by emptying the disks.
+	silence = time.Second
 )
 
 // DefaultRecover returns the default recovery timeout of a target kind.
@@ -131,6 +134,17 @@ func (c Case) Set(own []string) []string {
 // wiping reports whether the case begins by emptying the disks. No write may be acknowledged before that.
 func (c Case) wiping() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
+// wipedInTime reports whether all nodes had exited before the load began.
+func (c Case) wipedInTime(events []run.Event) bool {
+	exited := map[string]bool{}
+	for _, e := range events {
+		if e.Type == run.NodeExited && e.T < int64(silence) {
+			exited[e.Node] = true
+		}
+	}
+	return len(exited) >= c.Nodes
+}
+
 func (c Case) timeline() string {
 	lists := ""
 	for name, entries := range c.lists() {
@@ -142,7 +156,7 @@ func (c Case) timeline() string {
 // lists yields the timeline's lists that have entries.
 func (c Case) lists() iter.Seq2[string, []string] {
 	return func(yield func(string, []string) bool) {
-		if c.wiping() && !yield("load", []string{"{at: 0s, for: 1s, rate: 0/s}"}) {
+		if c.wiping() && !yield("load", []string{fmt.Sprintf("{at: 0s, for: %v, rate: 0/s}", silence)}) {
 			return
 		}
 		faults, actions := split(c.Faults)

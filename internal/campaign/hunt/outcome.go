@@ -43,7 +43,8 @@ func (o Outcome) Known() bool { return o.Kept || o.Stuck || o.Broken != "" }
 // Finding returns the violation of the run in dir, found after some search time and a number of plans.
 func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 	return Finding{
-		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee, After: int64(after), Plans: plans,
+		Property: o.Broken, Kind: o.Kind, Why: o.Why, Run: dir, Guarantee: o.Guarantee,
+		After: int64(after), Plans: plans,
 	}
 }
 
@@ -52,9 +53,12 @@ const atEnd = math.MaxInt64
 
 // OutcomeOf classifies a run of the case. It ignores whether the faults reached their requested intensity.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
+	if c.wiping() && !c.wipedInTime(events) {
+		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
+	}
 	res, events = withoutFailStop(res, events)
-	silence := time.Duration(res.Progress.End - res.Progress.Start)
-	if res.Reason == run.Hang && silence < c.Recover {
+	stall := time.Duration(res.Progress.End - res.Progress.Start)
+	if res.Reason == run.Hang && stall < c.Recover {
 		res = rejudged(res, events)
 	}
 	o := Outcome{Kind: strings.ReplaceAll(string(res.Reason), "_", " "), Why: res.Why, At: atEnd}
@@ -73,9 +77,12 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	longestStall := 2*longest + c.quiet()
 	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
 	if c.OwnChecks || c.Workload != "" {
-		safe = len(res.Checks) > 0 && !slices.ContainsFunc(res.Checks, func(c run.Check) bool { return c.Verdict != run.Pass })
+		safe = len(res.Checks) > 0 &&
+			!slices.ContainsFunc(res.Checks, func(c run.Check) bool { return c.Verdict != run.Pass })
 	}
-	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool { return c.Verdict == run.Violation || c.Verdict == run.Fail })
+	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool {
+		return c.Verdict == run.Violation || c.Verdict == run.Fail
+	})
 	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
 	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
 	switch v := res.Consistency.Violations; {
@@ -108,7 +115,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 			gone.Node, quantity.At(gone.T))
 	case res.Reason == run.NotRecovered:
 		o.Broken, o.Kind = Liveness, "node stays behind"
-	case res.Progress.Verdict == "stalled" && silence > longestStall:
+	case res.Progress.Verdict == "stalled" && stall > longestStall:
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:

@@ -61,7 +61,8 @@ func (f *Findings) Resume() {
 func (f *Findings) Add(found Finding, c Case) (added bool) {
 	// A finding that needs the strict model does not stand for one of its kind without that model.
 	strict := slices.ContainsFunc(c.Faults, Fault.Strict)
-	if slices.ContainsFunc(f.Found, func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }) {
+	same := func(o Finding) bool { return o.Kind == found.Kind && (strict || !o.needsStrict()) }
+	if slices.ContainsFunc(f.Found, same) {
 		return false
 	}
 	f.Found = append(f.Found, found)

@@ -40,7 +40,8 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 		have.Name, have.Hash = want.Name, want.Hash
 	}
 	if why := have.Differs(want); err == nil && why != "" {
-		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one", dir, why)
+		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one",
+			dir, why)
 	}
 	return r, err
 }

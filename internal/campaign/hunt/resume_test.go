@@ -50,7 +50,8 @@ func TestResumableRefusesAnotherCampaign(t *testing.T) {
 	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
 		t.Errorf("a newer version: %v", err)
 	}
-	if _, err := Resumable(dir, shard.Identity{Name: "b"}, Read); err == nil || !strings.Contains(err.Error(), "it is a, not b") {
+	if _, err := Resumable(dir, shard.Identity{Name: "b"}, Read); err == nil ||
+		!strings.Contains(err.Error(), "it is a, not b") {
 		t.Errorf("another scenario: %v", err)
 	}
 }
@@ -89,7 +90,8 @@ func TestMerge(t *testing.T) {
 			t.Errorf("without a shard: %s, %q", r.Verdict(), r.Stopped)
 		}
 		r := merged(append(dirs, dirs[0]))
-		if _, err := os.Stat(filepath.Join(out, "found-1.yaml")); err != nil || r.Verdict() != run.Violation || r.Plans != plans {
+		if _, err := os.Stat(filepath.Join(out, "found-1.yaml")); err != nil ||
+			r.Verdict() != run.Violation || r.Plans != plans {
 			t.Errorf("%s after %d plans, want %d; %v", r.Verdict(), r.Plans, plans, err)
 		}
 	})

@@ -15,7 +15,8 @@ import (
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	plain, with := NewGenerator(1, 3, anything), NewGenerator(1, 3, anything)
 	with.UseTriggers()
-	with.FileOps = withFrequent(nil, []run.FileOp{{Op: "rename", File: "*.snap", Count: 50}, {Op: "mkdir", File: "rare", Count: 1}})
+	with.FileOps = withFrequent(nil, []run.FileOp{{Op: "rename", File: "*.snap", Count: 50},
+		{Op: "mkdir", File: "rare", Count: 1}})
 	var drawn []Fault
 	for n := range 20 {
 		plans := with.Draw(n, plansPerRun, Coverage{})
@@ -38,7 +39,8 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 		if i < 0 {
 			t.Fatalf("no fault has %s", want)
 		}
-		if _, _, err := scenarios.Load(scenarios.Hunted, Case{Nodes: 3, Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+		if _, _, err := scenarios.Load(scenarios.Hunted,
+			Case{Nodes: 3, Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -61,10 +63,12 @@ func TestAnExitUnderDiskErrorIsNoCrash(t *testing.T) {
 	}{
 		{"fail-stop", []run.Event{failing, exit(2*second, false), fired(3, "power.loss")}, ""},
 		{"exit before the error", []run.Event{exit(second/2, false), failing}, Uptime},
-		{"exit after the restart", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), exit(4*second, false)}, Uptime},
+		{"exit after the restart", []run.Event{failing, exit(2*second, false),
+			fired(3, "power.loss"), exit(4*second, false)}, Uptime},
 		{"no recovery", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), notBack}, Liveness},
 	} {
-		if o := (Case{Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want || o.Kept != (tt.want == "") {
+		if o := (Case{Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want ||
+			o.Kept != (tt.want == "") {
 			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)
 		}
 	}
@@ -76,7 +80,8 @@ func TestOutcomeOfAnotherWorkload(t *testing.T) {
 		run.Inconclusive: {At: atEnd},
 		run.Violation:    {Broken: Safety, Kind: "gap", At: 7},
 	} {
-		res := run.Result{Verdict: verdict, Checks: []run.Check{{Verdict: verdict, Violations: []run.Conflict{{Label: "gap", At: 7}}}}}
+		res := run.Result{Verdict: verdict, Checks: []run.Check{{Verdict: verdict,
+			Violations: []run.Conflict{{Label: "gap", At: 7}}}}}
 		if got := (Case{Workload: "watch"}).OutcomeOf(res, nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}

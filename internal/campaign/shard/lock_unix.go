@@ -9,9 +9,12 @@ import (
 	"syscall"
 )
 
+// LockFile is the file that [Lock] creates.
+const LockFile = ".lock"
+
 // Lock keeps a second campaign out of a directory until the file is closed or the process ends.
 func Lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, ".lock"), os.O_CREATE|os.O_RDWR, 0o644)
+	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR, 0o644)
 	if err != nil {
 		return nil, err
 	}

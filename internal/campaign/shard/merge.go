@@ -11,7 +11,7 @@ import (
 // An Identity names the campaign that a directory belongs to, and its shard.
 type Identity struct {
 	Name    string  `json:"name"`
-	Hash    string  `json:"hash"`           // of the scenarios and of the flags that change the plans
+	Hash    string  `json:"hash"`           // of the scenarios with their overrides
 	Version string  `json:"version"`        // brownout's version
 	Seed    *uint64 `json:"seed,omitempty"` // nil if any seed will do
 	Shard   Shard   `json:"shard,omitzero"`

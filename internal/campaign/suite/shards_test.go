@@ -26,7 +26,8 @@ func TestMerge(t *testing.T) {
 	for _, o := range Merge(set) {
 		got = append(got, fmt.Sprint(o.Scenario, o.Number, " exit ", o.Code))
 	}
-	if want := []string{"a1 exit 5", "shard1 exit 4", "a2 exit 4", "shard2 exit 4"}; err != nil || !slices.Equal(got, want) {
+	if want := []string{"a1 exit 5", "shard1 exit 4", "a2 exit 4", "shard2 exit 4"}; err != nil ||
+		!slices.Equal(got, want) {
 		t.Errorf("%q, %v; want %q", got, err, want)
 	}
 }

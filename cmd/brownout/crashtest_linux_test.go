@@ -1,0 +1,29 @@
+package main
+
+import (
+	"encoding/json"
+	"testing"
+
+	"brownout/internal/campaign/crashtest"
+	"brownout/internal/dev/needs"
+)
+
+// TestCrashtestRecordsAndTriesAPoint on a correct store: the shortest crashtest is the recording and one point.
+func TestCrashtestRecordsAndTriesAPoint(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	stdout, stderr, code := brownoutIn(t, t.TempDir(), "crashtest", "--nodes", "1", "--no-actions", "--for", "1s",
+		"--set", "workload.load.rate=100/s", "-o", "json")
+	var got crashtest.Report
+	if err := json.Unmarshal([]byte(stdout), &got); err != nil || got.Runs != 2 || len(got.Found)+len(got.Stuck) > 0 {
+		t.Fatalf("exit %d, %v:\n%s\n%s", code, err, stdout, stderr)
+	}
+	syncs := map[crashtest.Phase]bool{}
+	for _, k := range got.Kinds {
+		syncs[k.Phase] = syncs[k.Phase] || k.Op == "fsync"
+	}
+	fired := got.Tested + got.Coverage.Unverified // a busy host may keep the probe from verifying the fault
+	if !syncs[crashtest.Load] || !syncs[crashtest.Recovery] || !syncs[crashtest.Start] || fired != 1 {
+		t.Errorf("phases with an fsync: %v; %d points fired; %s", syncs, fired, got.Coverage)
+	}
+}

@@ -1,0 +1,126 @@
+package crashtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"time"
+
+	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+const (
+	// recordTime is the load of the recording run before its actions and crashes.
+	recordTime = 3 * time.Second
+	// maintenanceTime is the time for each of the default actions.
+	maintenanceTime = 700 * time.Millisecond
+)
+
+var maintenance = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
+
+// Maintenance returns those of a snapshot, a compaction and a defragmentation of all nodes that valid accepts.
+func Maintenance(valid func([]hunt.Fault) bool) (actions []hunt.Fault) {
+	for _, kind := range maintenance {
+		a := hunt.Fault{At: hunt.Span(actions), For: maintenanceTime, Kind: kind, Params: "on: all"}
+		if valid([]hunt.Fault{a}) {
+			actions = append(actions, a)
+		}
+	}
+	return actions
+}
+
+// Recording returns the case of the first run.
+func (t *Tester) Recording() hunt.Case { return t.recording().Case }
+
+// recording runs the load, the actions and a power loss of all nodes. It repeats both if it can: a store removes old
+// files only the second time, and a faulty recovery often shows only in the next one. The second power loss
+// has the strict model.
+func (t *Tester) recording() batch {
+	crash := powerLoss
+	crash.At = hunt.Span(t.Actions)
+	slots := []slot{{entries: append(slices.Clone(t.Actions), crash)}}
+	if !slots[0].lasting() {
+		if t.strictNames {
+			crash.Params += ", names: synced"
+		}
+		slots = append(slots, slot{entries: append(slices.Clone(t.Actions), crash)})
+	}
+	b := newBatch(t.Like, slots, (t.Like.Recover / 2).Round(minWait))
+	for i := range b.starts {
+		b.starts[i] += recordTime - b.Before
+		b.checkpoints[i] += recordTime - b.Before
+	}
+	b.Before = recordTime
+	return b
+}
+
+// takeRecording learns the kinds of file operation and the recovery time from the first run.
+func (t *Tester) takeRecording(ctx context.Context, b batch, r hunt.Round, o hunt.Played) error {
+	var causes []cause
+	actions := 0
+	for _, e := range o.Events {
+		c := cause{Recovery, e.T, atEnd, []hunt.Fault{powerLoss}}
+		if e.Type == run.ActionStarted {
+			c.phase, c.setup = Action, setupOf(t.Actions[:actions%len(t.Actions)+1])
+			actions++
+		} else if e.Type != run.FaultFired {
+			continue
+		}
+		if n := len(causes); n > 0 { // a store may finish an action in the background
+			causes[n-1].to = e.T
+		}
+		causes = append(causes, c)
+	}
+	t.Report.Settle = coarse(recoveryTime(o.Events))
+	err := t.learn(r, o, causes)
+	if err == nil && len(t.Report.Kinds) == 0 {
+		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)
+	}
+	if !o.Kept {
+		_, culprit := b.results(o.Events, o.At)
+		const where = "the actions and power losses of the recording run"
+		return errors.Join(t.fail(ctx, b.slots[:culprit+1], where, r, o), err)
+	}
+	if err != nil {
+		return err
+	}
+	t.sum()
+	t.Logf("%s: recorded %d kinds of file operation", r.Label, t.Report.Coverage.Seen)
+	return os.RemoveAll(r.Dir)
+}
+
+// recoveryTime returns the time from the nodes' last restart until all were ready and one of them led.
+func recoveryTime(events []run.Event) (longest time.Duration) {
+	for _, lives := range livesOf(events) {
+		l := lives[len(lives)-1]
+		leads := func(e run.Event) bool { return e.Type == run.LeaderChanged && e.Node != "" && e.T > l.start }
+		if i := slices.IndexFunc(events, leads); i >= 0 {
+			l.ready = max(l.ready, events[i].T)
+		}
+		longest = max(longest, time.Duration(l.ready-l.start))
+	}
+	return longest
+}
+
+// setupOf returns the last action alone from 0s on, or all if it may depend on a change of the members.
+func setupOf(actions []hunt.Fault) []hunt.Fault {
+	if (slot{entries: actions}).lasting() {
+		return slices.Clone(actions)
+	}
+	last := actions[len(actions)-1]
+	last.At = 0
+	return []hunt.Fault{last}
+}
+
+// onNode returns a setup whose maintenance action selects one node. Such an action ends when that node crashes.
+func onNode(setup []hunt.Fault, node string) []hunt.Fault {
+	setup = slices.Clone(setup)
+	if last := &setup[len(setup)-1]; slices.Contains(maintenance, last.Kind) {
+		last.Params = "on: " + node
+	}
+	return setup
+}
