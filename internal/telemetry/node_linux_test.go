@@ -35,8 +35,10 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 		{
 			"a peer and a client",
 			[]tcpdiag.Conn{
-				{Cookie: 1, Remote: n2, RTT: 3 * time.Millisecond, Retrans: 2, BytesSent: 100, Unacked: 4, Lost: 1,
-					MinRTT: time.Millisecond, Segments: 6, SendQueue: 11},
+				{
+					Cookie: 1, Remote: n2, RTT: 3 * time.Millisecond, Retrans: 2, BytesSent: 100, Unacked: 4, Lost: 1,
+					MinRTT: time.Millisecond, Segments: 6, SendQueue: 11,
+				},
 				{Cookie: 2, Remote: outside, RTT: 5 * time.Millisecond, BytesReceived: 7, NotSent: 9, RecvQueue: 8},
 			},
 			map[string]float64{
