@@ -46,7 +46,8 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 	f := cmd.Flags()
 	f.StringVar(&opt.Metric, "metric", "",
 		"percentile, mean or throughput (default: p50 of the most frequent write; closed loop: throughput)")
-	f.StringVar(&opt.During, "during", "", "id or kind of the fault to examine, or baseline (default: the longest fault)")
+	f.StringVar(&opt.During, "during", "",
+		"id or kind of the fault to examine, or baseline (default: the longest fault)")
 	f.DurationVar(&opt.Length, "for", whatif.DefaultLength, "total length of the slices; there are at least 4 rounds")
 	f.DurationVar(&opt.Slice, "slice", 0, "length of a time slice (default: 400ms, more for a slow or light load)")
 	overrideFlags(cmd, &opt.runOptions)

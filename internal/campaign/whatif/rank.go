@@ -228,7 +228,8 @@ func (r *Resource) describe(t trials, m metric) {
 func commonNode(places []string) string {
 	if len(places) > 0 {
 		for node := range strings.SplitSeq(places[0], ">") {
-			if !slices.ContainsFunc(places, func(p string) bool { return !slices.Contains(strings.Split(p, ">"), node) }) {
+			elsewhere := func(place string) bool { return !slices.Contains(strings.Split(place, ">"), node) }
+			if !slices.ContainsFunc(places, elsewhere) {
 				return node
 			}
 		}

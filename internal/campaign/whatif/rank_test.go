@@ -62,7 +62,6 @@ func (m model) record(t *testing.T, scenario string) fstest.MapFS {
 				ID: id, Key: "k", Kind: history.Put, Value: new("v"), Outcome: history.OK,
 				Due: at, Call: at, Return: at + took,
 			}))
-			ops.Truncate(len(bytes.TrimSpace(ops.Bytes())))
 			ops.WriteByte('\n')
 			for _, node := range []string{"n1", "n2", "client"} {
 				counters["disk "+node] += 1e6 * cost("disk "+node)
@@ -112,7 +111,9 @@ func TestRanking(t *testing.T) {
 	serial := func(c func(string) float64) float64 {
 		return c("cpu n1") + c("disk n1") + c("network n1>n2") + c("disk n2") + c("network n2>n1")
 	}
-	links := func(ms float64) map[string]float64 { return map[string]float64{"network n1>n2": ms, "network n2>n1": ms} }
+	links := func(ms float64) map[string]float64 {
+		return map[string]float64{"network n1>n2": ms, "network n2>n1": ms}
+	}
 	for _, tt := range []struct {
 		name, scenario string
 		model          model
@@ -121,7 +122,8 @@ func TestRanking(t *testing.T) {
 		says           string
 	}{
 		{
-			"one disk explains its group", "", model{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
+			"one disk explains its group", "",
+			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial},
 			"disk@n1", 0.8, "halving the fsync latency of n1 would cut p50(put) by 40 %",
 		},
 		{
@@ -143,7 +145,8 @@ func TestRanking(t *testing.T) {
 			"network@all", 0.1, "the delay was not verified: fsync latency 1.6ms → 1.6ms",
 		},
 		{
-			"a leader change", "", model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, election: 15},
+			"a leader change", "",
+			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, election: 15},
 			"disk@n1", 0.8, "leader changes: 1",
 		},
 	} {

@@ -12,6 +12,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/selector"
 	"brownout/internal/stats"
+	"brownout/internal/workload/catalog"
 )
 
 // settle is the start of a slice that does not count: earlier requests are still in flight.
@@ -37,7 +38,7 @@ type slice struct {
 	value     float64 // of the metric; see [slice.measure]
 	measured  bool
 	typical   float64 // the median latency, unless the metric is throughput
-	ops       []op // those that were due, sent or completed since the change
+	ops       []op    // those that were due, sent or completed since the change
 }
 
 // An op has the times of an operation. One that did not succeed ends no earlier than its timeout.
@@ -91,7 +92,11 @@ func (r *record) readEvents(fsys fs.FS) error {
 }
 
 func (r *record) readOps(fsys fs.FS, m metric) error {
+	row, _ := catalog.Named(r.plan.Load.Kind)
 	_, err := history.Scan(fsys, func(o *history.Op) {
+		if o.Phase != "" || slices.Contains(row.Background, string(o.Kind)) {
+			return
+		}
 		x := op{o.Due, o.Call, o.Return, o.Outcome == history.OK, m.covers(string(o.Kind))}
 		if !x.ok {
 			x.end = max(x.end, x.call+int64(r.plan.Load.Timeout))
@@ -99,7 +104,7 @@ func (r *record) readOps(fsys fs.FS, m metric) error {
 		last := -1
 		for _, t := range []int64{x.due, x.call, x.end} {
 			i := sort.Search(len(r.slices), func(i int) bool { return r.slices[i].to > t })
-			if i < len(r.slices) && i != last && t >= r.slices[i].Began && o.Phase == "" {
+			if i < len(r.slices) && i != last && t >= r.slices[i].Began {
 				r.slices[i].ops, last = append(r.slices[i].ops, x), i
 			}
 		}
