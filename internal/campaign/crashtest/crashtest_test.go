@@ -39,8 +39,10 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 	res.Consistency.Verdict, res.Durability.Verdict = "ok", "ok"
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}}
 	op := func(start int, op, file string, count, first, last int64) run.FileOp {
-		return run.FileOp{Node: "n1", Start: start, Op: op, File: file, Previous: "none",
-			Count: count, First: first, Last: last}
+		return run.FileOp{
+			Node: "n1", Start: start, Op: op, File: file, Previous: "none",
+			Count: count, First: first, Last: last,
+		}
 	}
 	ops := []run.FileOp{
 		op(1, "create", "wal", 1, -100*ms, -100*ms), op(1, "write", "wal", 900, ms, 2900*ms),

@@ -15,8 +15,10 @@ import (
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	plain, with := NewGenerator(1, 3, anything), NewGenerator(1, 3, anything)
 	with.UseTriggers()
-	with.FileOps = withFrequent(nil, []run.FileOp{{Op: "rename", File: "*.snap", Count: 50},
-		{Op: "mkdir", File: "rare", Count: 1}})
+	with.FileOps = withFrequent(nil, []run.FileOp{
+		{Op: "rename", File: "*.snap", Count: 50},
+		{Op: "mkdir", File: "rare", Count: 1},
+	})
 	var drawn []Fault
 	for n := range 20 {
 		plans := with.Draw(n, plansPerRun, Coverage{})
@@ -63,8 +65,10 @@ func TestAnExitUnderDiskErrorIsNoCrash(t *testing.T) {
 	}{
 		{"fail-stop", []run.Event{failing, exit(2*second, false), fired(3, "power.loss")}, ""},
 		{"exit before the error", []run.Event{exit(second/2, false), failing}, Uptime},
-		{"exit after the restart", []run.Event{failing, exit(2*second, false),
-			fired(3, "power.loss"), exit(4*second, false)}, Uptime},
+		{"exit after the restart", []run.Event{
+			failing, exit(2*second, false),
+			fired(3, "power.loss"), exit(4*second, false),
+		}, Uptime},
 		{"no recovery", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), notBack}, Liveness},
 	} {
 		if o := (Case{Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want ||
@@ -80,8 +84,10 @@ func TestOutcomeOfAnotherWorkload(t *testing.T) {
 		run.Inconclusive: {At: atEnd},
 		run.Violation:    {Broken: Safety, Kind: "gap", At: 7},
 	} {
-		res := run.Result{Verdict: verdict, Checks: []run.Check{{Verdict: verdict,
-			Violations: []run.Conflict{{Label: "gap", At: 7}}}}}
+		res := run.Result{Verdict: verdict, Checks: []run.Check{{
+			Verdict:    verdict,
+			Violations: []run.Conflict{{Label: "gap", At: 7}},
+		}}}
 		if got := (Case{Workload: "watch"}).OutcomeOf(res, nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}

@@ -147,14 +147,16 @@ func TestWatchAnomalies(t *testing.T) {
 		{"put k1 v1 =?; put k1 v2 =3; watch 2; poll k1:v2@3", "", nil},
 		{
 			"delete k1 =?; put k1 v2 =3; watch1 2; poll1 k1@2; watch 2; poll k1:v2@3",
-			"missing event", []int64{1, 4, 5, 6},
+			"missing event",
+			[]int64{1, 4, 5, 6},
 		},
 		{"put k1 v1 =?; watch 2; poll k1:v1@2; poll k1:v1@3", "phantom event", []int64{1, 4}},
 		{three + "watch 2 coalesces; poll k2:v2@3 k1@4", "", nil},
 		{three + "watch 2 coalesces; poll k1@4", "missing event", []int64{2, 5, 6}},
 		{
 			"put k1 v1 =2; put k2 v2 =3; watch 2 coalesces; poll k2:v2@3; delete k1 =4",
-			"missing event", []int64{1, 3, 4},
+			"missing event",
+			[]int64{1, 3, 4},
 		},
 
 		{"put k1 v1 =5; get k2 =4", "revision fell", []int64{1, 2}},
