@@ -99,7 +99,7 @@ func (o *Observed) slowdowns() (out []*finding) {
 	slices.SortStableFunc(found, func(a, b *group) int { return cmp.Compare(a.from, b.from) })
 	for _, g := range found {
 		f := o.examine(g, without(baselines, g.span))
-		f.failing = slices.ContainsFunc(failing, func(s span) bool {
+		f.failing = notServed(o.due(g.span)) || slices.ContainsFunc(failing, func(s span) bool {
 			return 2*s.common(g.span) > min(g.length(), s.length())
 		})
 		if f.failing || f.reportable() || o.storeExplains(f) {

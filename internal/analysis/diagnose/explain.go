@@ -187,7 +187,7 @@ func (f *finding) causes() (named []wait, total float64) {
 // hiddenWait returns the wait of a follower that is far slower than a request; nil if there is none.
 func (f *finding) hiddenWait() *wait {
 	for _, w := range f.now.waitsOver(f.before) {
-		slow := w.direct >= max(3*muchWait, f.before.latency)
+		slow := w.direct >= max(3*muchWait, f.before.latency) || w.state == run.Runnable && w.imposed
 		if slow && f.active(w) && !w.natural() && f.now.nodes[w.node].role == follower {
 			return &w
 		}

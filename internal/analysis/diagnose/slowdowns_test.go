@@ -3,6 +3,8 @@ package diagnose
 import (
 	"math"
 	"testing"
+
+	"brownout/internal/run"
 )
 
 func clientSpans(o *Observed) (out []span) {
@@ -59,6 +61,9 @@ func TestFailuresAreNeverUsual(t *testing.T) {
 	much := clientSpans(o)
 	if len(much) != 1 || math.Abs(float64(much[0].from-happens)) > 1e9 || math.Abs(float64(much[0].to-over)) > 1e9 {
 		t.Errorf("%v, want one from %v to %v", much, happens, over)
+	}
+	if d := o.Diagnose(Options{}); d.Answer != run.Unclear {
+		t.Errorf("%s: %s, want a slowdown although latency did not rise", d.Answer, d.Text)
 	}
 }
 

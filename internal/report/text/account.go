@@ -81,10 +81,14 @@ func links(b *printer, a run.Account) {
 	all := slices.SortedStableFunc(slices.Values(a.Links), func(x, y run.LinkAccount) int {
 		return cmp.Or(cmp.Compare(y.Loss, x.Loss), cmp.Compare(y.Delay+y.Queue, x.Delay+x.Queue))
 	})
-	b.printf("\n%-20s %8s %8s %8s\n", "Links", "RTT", "queue", "loss")
-	for _, l := range all[:min(len(all), mostLinks)] {
-		b.printf("  %-18s %8s %8s %6.1f %%\n",
-			l.Node+" to "+l.Peer, quantity.Time(int64(l.Delay)), quantity.Time(int64(l.Queue)), 100*l.Loss)
+	shown, width := all[:min(len(all), mostLinks)], 0
+	for _, l := range shown {
+		width = max(width, len(l.Node+" to "+l.Peer))
+	}
+	b.printf("\n%-*s %8s %8s %8s\n", width+2, "Links", "RTT", "queue", "loss")
+	for _, l := range shown {
+		b.printf("  %-*s %8s %8s %6.1f %%\n",
+			width, l.Node+" to "+l.Peer, quantity.Time(int64(l.Delay)), quantity.Time(int64(l.Queue)), 100*l.Loss)
 	}
 	if more := len(all) - mostLinks; more > 0 {
 		b.printf("  and %d faster ones\n", more)
