@@ -115,6 +115,7 @@ const (
 	CgroupReads         = "read_ops"
 	CgroupWrites        = "write_ops"
 	CgroupFrozen        = "frozen"
+	CgroupFrozenTime    = "frozen_ns"
 )
 
 // Names of the metrics of a node's processes.

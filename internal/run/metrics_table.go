@@ -126,6 +126,7 @@ var Metrics = []Metric{
 		"memory pressure (PSI full): time in which all of the node's tasks waited for memory",
 	},
 	{CgroupSource, CgroupFrozen, Count, Gauge, FromNode, "1 while the cgroup is frozen"},
+	{CgroupSource, CgroupFrozenTime, Nanoseconds, Counter, FromNode, "time in which it was frozen; Linux 6.18 or later"},
 	{CgroupSource, ReadingsFailed, Count, Counter, FromNode, failedDoc},
 
 	{IOSource, IOProcesses, Count, Gauge, FromNode, "processes of the target"},

@@ -69,6 +69,9 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			if frozen, unknown = n.Group.FrozenBy(files); unknown == nil {
 				v[run.CgroupFrozen] = map[bool]float64{true: 1}[frozen]
 			}
+			if d, ok := n.Group.FrozenTime(files); ok {
+				v[run.CgroupFrozenTime] = float64(d)
+			}
 			return v, err
 		})
 	}

@@ -149,3 +149,10 @@ func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	}
 	return frozen, err
 }
+
+// FrozenTime returns how long the v2 freezer has held the group. ok is false before Linux 6.18.
+func (g *Group) FrozenTime(files *proc.Reader) (d time.Duration, ok bool) {
+	b, _ := files.Read(g.v2() + "/cgroup.stat.local")
+	_, err := fmt.Sscanf(string(b), "frozen_usec %d", &d)
+	return d * time.Microsecond, err == nil
+}
