@@ -45,7 +45,10 @@ var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOS
 
 // diskFault returns the rules that a fault alone asks for. The id tells it from others.
 func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
-	op := faultfs.ClassOf(string(diskOp(d)))
+	op := diskOp(d)
+	if slices.Contains(plan.FileOps, string(op)) {
+		op = faultfs.ClassOf(string(op))
+	}
 	switch kind {
 	case "disk.delay":
 		var delay faultfs.Delay

@@ -209,9 +209,9 @@ type canary struct {
 	blocks int64 // blocks written, the last perhaps only begun
 	failed error
 
-	cut  atomic.Bool // the fault that it verifies has begun
-	stop context.CancelFunc
-	done chan struct{}
+	resumes atomic.Bool // after a power loss: its own fault still waits for a trigger
+	stop    context.CancelFunc
+	done    chan struct{}
 }
 
 const (
@@ -266,7 +266,7 @@ func (w *canary) version(i int64) []byte {
 	return b
 }
 
-// start makes the canary durable and keeps writing to it. Until its own fault begins, it outlasts other power losses.
+// start makes the canary durable and keeps writing to it.
 func (w *canary) start() error {
 	w.base = w.version(0)
 	mount := w.n.Remounts()
@@ -286,7 +286,7 @@ func (w *canary) start() error {
 			}
 			log.Close()
 			block.Close()
-			if err == nil || w.cut.Load() || w.n.Remounts() == mount { // the power is gone, or the disk is not well
+			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount { // the power is gone, or the disk is not well
 				w.mu.Lock()
 				w.failed = err
 				w.mu.Unlock()
@@ -421,6 +421,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		return fault.Reading{}, err
 	}
 	for _, w := range m.canaries {
+		w.resumes.Store(fault.Triggered(ctx))
 		if err := w.start(); err != nil {
 			return fault.Reading{}, err
 		}
@@ -442,7 +443,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 // Fires ends the time in which the canaries resume after a power loss.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
-		w.cut.Store(true)
+		w.resumes.Store(false)
 	}
 	m.KillMeter.Fires()
 }

@@ -48,6 +48,7 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 		op(1, "create", "wal", 1, -100*ms, -100*ms), op(1, "write", "wal", 900, ms, 2900*ms),
 		op(1, "fsync", "wal", 900, ms, 2900*ms), op(1, "rename", "rare", 1, 2000*ms, 2000*ms),
 	}
+	start := 1
 	for i, f := range r.Faults {
 		e := run.Event{T: int64(r.Before + f.At), Fault: fmt.Sprint("f", i+1), Kind: f.Kind, Bit: run.BitYes}
 		emit := func(types ...run.EventType) {
@@ -69,7 +70,8 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 			emit(run.NodeStarted)
 			e.T += 100 * ms
 			emit(run.NodeReady)
-			ops = append(ops, op(2, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
+			start++
+			ops = append(ops, op(start, "read", "wal", 5, e.T-50*ms, e.T-40*ms))
 		}
 		if m.loses != nil && m.loses(f) {
 			res = run.Result{Verdict: run.Violation, Reason: run.WriteLost, Why: "a write was lost"}

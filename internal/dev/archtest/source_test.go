@@ -95,7 +95,7 @@ func check(name string, src []byte) []string {
 }
 
 // notEvents are the variable names of other types that have a field Data.
-var notEvents = []string{"req", "rep", "row", "frame"}
+var notEvents = []string{"op", "req", "rep", "row", "frame"}
 
 // rawData returns the part of n that takes an event's data for a map: e.Data["x"],
 // e.Data given to a function, or Data: map[string]any{}.
