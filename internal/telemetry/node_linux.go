@@ -22,6 +22,7 @@ type Node struct {
 	Group interface {
 		StatBy(files *proc.Reader) (cgroup.Stat, error)
 		FrozenBy(files *proc.Reader) (bool, error)
+		FrozenTime(files *proc.Reader) (time.Duration, bool)
 	}
 	Pids  func() ([]int, error) // lists the target's processes
 	NetNS *os.File              // namespace for TCP statistics

@@ -143,6 +143,8 @@ func (fakeGroup) StatBy(*proc.Reader) (cgroup.Stat, error) {
 
 func (fakeGroup) FrozenBy(*proc.Reader) (bool, error) { return false, nil }
 
+func (fakeGroup) FrozenTime(*proc.Reader) (time.Duration, bool) { return 0, false }
+
 func thisProcess() ([]int, error) { return []int{os.Getpid()}, nil }
 
 // thisNode is this very process as a node, with a connection to itself.

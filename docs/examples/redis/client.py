@@ -3,6 +3,7 @@
 import json
 import socket
 import sys
+from typing import Any, BinaryIO
 
 ACQUIRE = """if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
 return redis.call('INCR', KEYS[1] .. ':token')"""
@@ -11,7 +12,7 @@ RENEW = IF_HOLDER + "return redis.call('PEXPIRE', KEYS[1], ARGV[2])"
 RELEASE = IF_HOLDER + "return redis.call('DEL', KEYS[1])"
 
 
-def read(stream):
+def read(stream: BinaryIO) -> Any:
     line = stream.readline().decode()
     if not line.endswith("\r\n"):
         raise OSError("the connection was closed")
@@ -33,15 +34,15 @@ def read(stream):
     return bulk[:-2].decode()
 
 
-def offset(entry_id):
+def offset(entry_id: str) -> int:
     ms, sequence = entry_id.split("-")
     return int(ms) * 1000 + int(sequence)
 
 
-def serve(conn, op, key, value, data):
+def serve(conn: socket.socket, op: str, key: str, value: str | None, data: Any) -> dict[str, Any] | None:
     """Sends one operation, once, and returns the data of its reply."""
 
-    def call(*args):
+    def call(*args: object) -> Any:
         words = [str(a).encode() for a in args]
         conn.sendall(b"*%d\r\n" % len(words) + b"".join(b"$%d\r\n%s\r\n" % (len(w), w) for w in words))
         return read(conn.makefile("rb"))

@@ -2,16 +2,19 @@
 import json
 import socket
 import sys
+from typing import Any
+
+Message = dict[str, Any]
 
 
 class Connection:
-    def __init__(self, req, message):
+    def __init__(self, req: Message, message: Message) -> None:
         host, port = req["addr"].rsplit(":", 1)
         self.socket = socket.create_connection((host, int(port)), req["timeout_ms"] / 1000)
         self.socket.sendall(json.dumps(message).encode() + b"\n")
         self.buffer = b""
 
-    def receive(self):
+    def receive(self) -> Any:
         while b"\n" not in self.buffer:
             more = self.socket.recv(65536)
             if not more:
@@ -21,10 +24,10 @@ class Connection:
         return json.loads(line)
 
 
-watch = None  # a process has at most one watch
+watch: Connection | None = None  # a process has at most one watch
 
 
-def poll(wait_ms):
+def poll(wait_ms: int) -> Message:
     if watch is None:
         return {"closed": "no watch"}
     watch.socket.settimeout(wait_ms / 1000)
@@ -36,7 +39,7 @@ def poll(wait_ms):
         return {"closed": str(e)}
 
 
-def do(req):
+def do(req: Message) -> Message:
     global watch
     if req["op"] == "watch":
         watch = Connection(req, {"op": "watch", "from": req["data"]["from"]})

@@ -4,15 +4,18 @@ import os
 import socketserver
 import sys
 import threading
+from typing import Any
 
-log = []  # the event of revision n is log[n - 1]
-values = {}  # the latest put of each key
+Message = dict[str, Any]
+
+log: list[Message] = []  # the event of revision n is log[n - 1]
+values: dict[str, Message] = {}  # the latest put of each key
 changed = threading.Condition()
 skip = int(os.environ.get("SKIP", 0))  # a planted bug: watches omit this revision
 
 
-def apply(req):
-    key = req.get("key")
+def apply(req: Message) -> Message:
+    key = req.get("key", "")
     if req["op"] == "delete" and key not in values:
         return {"revision": len(log), "absent": True}
     if req["op"] == "put":
@@ -28,10 +31,10 @@ def apply(req):
 class Handler(socketserver.StreamRequestHandler):
     disable_nagle_algorithm = True
 
-    def send(self, message):
+    def send(self, message: Message) -> None:
         self.wfile.write(json.dumps(message).encode() + b"\n")
 
-    def handle(self):
+    def handle(self) -> None:
         for line in self.rfile:
             req = json.loads(line)
             if req["op"] == "watch":
@@ -40,7 +43,7 @@ class Handler(socketserver.StreamRequestHandler):
                 reply = apply(req)
             self.send(reply)
 
-    def watch(self, revision):
+    def watch(self, revision: int) -> None:
         while True:
             with changed:
                 changed.wait_for(lambda: len(log) >= revision)

@@ -52,7 +52,7 @@ func (h *Host) Find(name string) (*Found, error) {
 	if g.dirs == nil {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
-	return &Found{g.name, *g}, nil
+	return &Found{g.name, Group{host: h, name: g.name, dirs: g.dirs}}, nil
 }
 
 // existing returns the group of a path, with the directories that it has.

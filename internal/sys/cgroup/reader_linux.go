@@ -3,6 +3,7 @@ package cgroup
 import (
 	"fmt"
 	"os"
+	"time"
 
 	"brownout/internal/sys/proc"
 )
@@ -15,6 +16,7 @@ type statistics interface {
 	StatBy(files *proc.Reader) (Stat, error)
 	PidsBy(files *proc.Reader) ([]int, error)
 	FrozenBy(files *proc.Reader) (bool, error)
+	FrozenTime(files *proc.Reader) (time.Duration, bool)
 }
 
 // Reader returns a read-only view of the group.
