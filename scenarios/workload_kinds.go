@@ -109,9 +109,9 @@ func supporters(list func(target.Def) []string, name string) string {
 
 // protocol returns the target whose client sends the operations: exec for a client program.
 func (t *Target) protocol() string {
-	for _, p := range t.programs() {
-		if len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0]) {
-			return p.Client[0]
+	if all := t.programs(); len(all) > 0 {
+		if c := all[0].Client; len(c) == 1 && slices.Contains(program.Protocols, c[0]) {
+			return c[0]
 		}
 		return program.Kind.Name
 	}

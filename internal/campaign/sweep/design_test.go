@@ -175,7 +175,7 @@ func TestInconclusiveRunsAreDoneAgainAtMostSoOften(t *testing.T) {
 func TestPartsTogetherAreTheWhole(t *testing.T) {
 	blocks := map[int]int{}
 	for i := range 3 {
-		d, err := load(t, doses+"repeats: 6\n", Shard{i + 1, 3})
+		d, err := load(t, doses+"repeats: 6\n", Shard{I: i + 1, Of: 3})
 		if err != nil {
 			t.Fatal(err)
 		}
