@@ -143,7 +143,7 @@ func (fakeGroup) StatBy(*proc.Reader) (cgroup.Stat, error) {
 
 func (fakeGroup) FrozenBy(*proc.Reader) (bool, error) { return false, nil }
 
-func (fakeGroup) FrozenTime(*proc.Reader) (time.Duration, bool) { return 0, false }
+func (fakeGroup) FrozenTime(*proc.Reader) (time.Duration, bool) { return 0, true }
 
 func thisProcess() ([]int, error) { return []int{os.Getpid()}, nil }
 
