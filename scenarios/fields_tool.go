@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target/program"
@@ -79,7 +80,7 @@ func checksSpec(checks *[]plan.Check) *spec {
 func (w Workload) toolLoad() plan.Load {
 	return plan.Load{
 		Kind: catalog.Tool, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
-		Mix: []plan.Share{{Kind: string(catalog.Request), P: 1}},
+		Mix: []plan.Share{{Kind: string(history.ToolRequest), P: 1}},
 	}
 }
 
@@ -186,7 +187,7 @@ func (s *Scenario) toolProblems() (out []problem) {
 		case sentence.Check == expect.Linearizable || sentence.Check == expect.Durable:
 			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
 			p.hint = "verify the data with checks: [{command: …}], or use target.client"
-		case op != "" && op != "all" && op != string(catalog.Request) || sentence.Metric.Shard != "":
+		case op != "" && op != "all" && op != string(history.ToolRequest) || sentence.Metric.Shard != "":
 			p.msg = "the requests of workload.command have no kinds or shards"
 			p.hint = "write " + sentence.Metric.Name + " alone"
 		}

@@ -26,6 +26,25 @@ const (
 // KeyValue reports whether k is one of the kinds above. Operations of other kinds have [Op.Data].
 func (k Kind) KeyValue() bool { return k == Get || k == Put || k == CAS || k == Append || k == Delete }
 
+// Kinds of a load tool's operations.
+const (
+	ToolRequest Kind = "request"
+	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean, and its
+	// client is the interval's number.
+	IntervalMean Kind = "interval_mean"
+)
+
+// IsRead reports whether an operation of kind k changes nothing in the store, in any workload. The list is here
+// because the diagnosis must not import the table of workloads, which knows the plan.
+func (k Kind) IsRead() bool {
+	switch k {
+	case Get, "range", "revision", "watch", "poll", "inspect", "consume":
+		return true
+	default:
+		return false
+	}
+}
+
 // An Op is one operation of one client. Times are ns since the run's zero.
 //
 // Values are unique over a key's whole life, so that every read identifies its write. After an unknown outcome, a

@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/workload/catalog"
 )
 
 // An attempt is one request of an operation.
@@ -183,7 +182,7 @@ func (c *caller) unsend(a *attempt) {
 // record adds an attempt that has ended to the history and the counters.
 func (c *caller) record(a *attempt) {
 	op, sent := c.describe(a), c.sent.Add(1)
-	if !catalog.IsRead(op.Kind) {
+	if !op.Kind.IsRead() {
 		c.written.add(op.Key)
 	}
 	c.fill(op, a.req, &a.rep, &c.result)

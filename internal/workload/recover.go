@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/workload/catalog"
 )
 
 // lostReason explains an operation that only the plan knows of.
@@ -49,7 +48,7 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 				return
 			}
 			kind := history.Kind(row.Kind)
-			if catalog.IsRead(kind) {
+			if kind.IsRead() {
 				continue
 			}
 			for try := known.next(row.Op); try <= s.Load.Retries; try++ {

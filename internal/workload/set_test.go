@@ -27,9 +27,8 @@ import (
 
 // set is a complete workload: clients add unique elements to sets, and the final read must find each acknowledged one.
 var set = catalog.Workload{
-	Name:  "set",
-	Ops:   []string{"add", "members"},
-	Reads: []string{"members"},
+	Name: "set",
+	Ops:  []string{"add", "range"},
 	Stream: func(id int64, kind history.Kind, key string) history.Request {
 		req := history.Request{Kind: kind, Key: key}
 		if kind == "add" {
@@ -37,7 +36,7 @@ var set = catalog.Workload{
 		}
 		return req
 	},
-	Final:   func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
+	Final:   func(key string) history.Request { return history.Request{Kind: "range", Key: key} },
 	Checker: func() catalog.Checker { return &setChecker{} },
 }
 
@@ -101,7 +100,7 @@ func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
 	rep := history.Reply{Outcome: history.OK, Node: "n1"}
 	if req.Kind == s.refuse {
 		rep.Outcome, rep.Err = history.Fail, errors.New("refused")
-	} else if req.Kind == "members" {
+	} else if req.Kind == "range" {
 		text, _ := json.Marshal(s.sets[req.Key])
 		rep.Data = history.Data(text)
 	} else if s.adds++; s.adds == s.lose {
@@ -162,7 +161,7 @@ func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
 		Expect: []plan.Expectation{{Text: "p50(add) in baseline < 4ms"}},
 		Load: plan.Load{
 			Kind: "set", Keys: 10, Dist: "uniform", Rate: 200, Clients: 8, Timeout: time.Second,
-			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "members", P: 0.3}},
+			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "range", P: 0.3}},
 		},
 	}
 	for _, tt := range []struct {
@@ -173,7 +172,7 @@ func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
 	}{
 		{"correct", &setStore{}, run.Pass, run.Held},
 		{"loses an element", &setStore{lose: 50}, run.Violation, run.CheckFailed},
-		{"cannot be read", &setStore{refuse: "members"}, run.Inconclusive, run.Undecided},
+		{"cannot be read", &setStore{refuse: "range"}, run.Inconclusive, run.Undecided},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -5,7 +5,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // A load summarizes the operations of some periods, in bounded memory.
@@ -73,7 +72,7 @@ func (e *Evidence) measure(spans ...Span) *load {
 
 // classOf is 0 for a read and 1 for a write.
 func classOf(op *history.Op) int {
-	if catalog.IsRead(op.Kind) {
+	if op.Kind.IsRead() {
 		return 0
 	}
 	return 1

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"brownout/internal/history"
-	"brownout/internal/workload/catalog"
 )
 
 // An op is what a diagnosis needs of an operation, in 16 bytes.
@@ -37,8 +36,8 @@ func (p *opPacker) pack(o *history.Op) op {
 		if len(p.kinds) >= 16 {
 			*p = opPacker{}
 		}
-		flags := isWrite*btoi(!catalog.IsRead(o.Kind)) | isRequest*btoi(o.Kind == catalog.Request) |
-			isMean*btoi(o.Kind == catalog.IntervalMean)
+		flags := isWrite*btoi(!o.Kind.IsRead()) | isRequest*btoi(o.Kind == history.ToolRequest) |
+			isMean*btoi(o.Kind == history.IntervalMean)
 		i, p.kinds, p.flags = len(p.kinds), append(p.kinds, o.Kind), append(p.flags, int64(flags))
 	}
 	took := o.Return - o.Due

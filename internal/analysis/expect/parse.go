@@ -10,11 +10,11 @@ import (
 	"unicode"
 	"unicode/utf8"
 
+	"brownout/internal/history"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
-	"brownout/internal/workload/catalog"
 )
 
 // MaxLength bounds a sentence, in bytes.
@@ -373,7 +373,7 @@ func (p *parser) argument(expected string, required bool, read func() (string, e
 
 func (p *parser) op() (string, error) {
 	w := p.take()
-	if !slices.Contains(ops(), w.text) && w.text != string(catalog.Request) {
+	if !slices.Contains(ops(), w.text) && w.text != string(history.ToolRequest) {
 		return "", p.wrong(w, oneOf(ops()), ops()...)
 	}
 	return w.text, nil

@@ -9,10 +9,10 @@ import (
 	"strings"
 	"sync"
 
+	"brownout/internal/history"
 	"brownout/internal/nearest"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // Telemetry is the check of a statistic of a telemetry series.
@@ -128,7 +128,7 @@ func (p *parser) aboutSeries() bool {
 		return false
 	}
 	name := p.words[2].text
-	if slices.Contains(ops(), name) || name == string(catalog.Request) {
+	if slices.Contains(ops(), name) || name == string(history.ToolRequest) {
 		return false
 	}
 	return name == Fsync || strings.ContainsAny(name, "_:.{") || ownSeries(name) != nil || name == RateOf ||

@@ -15,7 +15,6 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
-	"brownout/internal/workload/catalog"
 )
 
 // Shares of the wait for a store beyond which the host may be why it did not start or recover. They are far above
@@ -152,7 +151,7 @@ func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 }
 
 func acknowledged(o *history.Op) bool {
-	return !catalog.IsRead(o.Kind) && o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped)
+	return !o.Kind.IsRead() && o.Outcome == history.OK && (o.Kind != history.CAS || o.Swapped)
 }
 
 func (j *judgement) describeFailure(f *run.FailureData) finding {

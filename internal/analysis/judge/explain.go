@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -100,7 +99,7 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 		for _, b := range c.Ops[:i] {
 			x, y := byID[a], byID[b]
 			if x == nil || y == nil || x.Node == y.Node || x.Outcome != history.OK || y.Outcome != history.OK ||
-				catalog.IsRead(x.Kind) || catalog.IsRead(y.Kind) {
+				x.Kind.IsRead() || y.Kind.IsRead() {
 				continue
 			}
 			if x.Return > y.Return {

@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -51,7 +50,7 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any
 			return true
 		}
-		kind := ops.Kind == allKinds || ops.Kind == string(catalog.Request) || ops.Kind == string(o.Kind)
+		kind := ops.Kind == allKinds || ops.Kind == string(history.ToolRequest) || ops.Kind == string(o.Kind)
 		return kind && (err != nil || slots.ShardOf(o.Key, shards) == shard)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -125,7 +124,7 @@ func (t *tally) add(o *history.Op) {
 	default:
 		t.unknown++
 	}
-	if o.Kind == catalog.IntervalMean {
+	if o.Kind == history.IntervalMean {
 		t.means, t.meanSum = t.means+1, t.meanSum+o.Return-o.Due
 		return
 	}

@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
@@ -73,7 +72,7 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 
 // attempted reports whether an operation is a write that was sent.
 func attempted(o *history.Op) bool {
-	return !catalog.IsRead(o.Kind) && (o.Error == "" || o.Return > o.Call)
+	return !o.Kind.IsRead() && (o.Error == "" || o.Return > o.Call)
 }
 
 // findWrite returns the first matching write to a shard that had not ended before the load did.

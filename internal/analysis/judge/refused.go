@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
-	"brownout/internal/workload/catalog"
 )
 
 // fewWrites is the number of writes below which a share of them says nothing.
@@ -19,7 +18,7 @@ const fewWrites = 10
 func (rec *record) refusedWrites() string {
 	// A cas that found another value was answered like a read.
 	isWrite := func(o *history.Op) bool {
-		return (o.Outcome != history.OK || acknowledged(o)) && !catalog.IsRead(o.Kind) && !unsent(o)
+		return (o.Outcome != history.OK || acknowledged(o)) && !o.Kind.IsRead() && !unsent(o)
 	}
 	// The onset is the write from which failed writes outnumber acknowledged ones by most.
 	var onset struct {
@@ -83,7 +82,7 @@ func (rec *record) ranFull(s silence) bool {
 	}
 	noRoom, text, matches := 0, "", false
 	for o := range rec.during(p.Start, p.End) {
-		if catalog.IsRead(o.Kind) || o.Call < p.Start || o.Call >= p.End {
+		if o.Kind.IsRead() || o.Call < p.Start || o.Call >= p.End {
 			continue
 		}
 		if o.Error != text {

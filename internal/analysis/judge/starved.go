@@ -11,7 +11,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // The testbed shares the CPUs with the nodes. It starves them while the CPUs are saturated and
@@ -142,7 +141,7 @@ func (rec *record) starvedWrites(s span) (sum int64) {
 	starved := spansOf(rec.starvation([]span{s}))
 	for _, part := range starved {
 		part = span{max(part.start, s.start), min(part.end, s.end)}
-		if rec.starvedShare(part, starved, func(o *history.Op) bool { return !catalog.IsRead(o.Kind) }) > 0.5 {
+		if rec.starvedShare(part, starved, func(o *history.Op) bool { return !o.Kind.IsRead() }) > 0.5 {
 			sum += part.end - part.start
 		}
 	}

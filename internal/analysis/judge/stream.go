@@ -11,7 +11,6 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // The history file is parsed once. That pass feeds the workload's checks and a table of the measured operations, and
@@ -40,7 +39,7 @@ func (rec *record) readHistory() error {
 func (rec *record) take(o *history.Op) {
 	h := &rec.history
 	h.n++
-	h.readOK = h.readOK || o.Outcome == history.OK && catalog.IsRead(o.Kind)
+	h.readOK = h.readOK || o.Outcome == history.OK && o.Kind.IsRead()
 	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) && !rec.background(string(o.Kind)) {
 		h.stray = &history.LineError{
 			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workload.Name, o.Kind),

@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 const (
@@ -103,7 +102,7 @@ func (j *judgement) command(v run.Verdict, doubt finding) finding {
 // summarized reports whether the history was derived from interval summaries.
 func (rec *record) summarized() bool {
 	o := rec.first()
-	return o != nil && o.Kind == catalog.IntervalMean
+	return o != nil && o.Kind == history.IntervalMean
 }
 
 // byWholeIntervals leaves out of means and rates each summary that crosses an end of the period, since it mixes two

@@ -21,9 +21,9 @@ func toolStory(report run.Tool, expect ...string) *story {
 	for _, text := range expect {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: text})
 	}
-	kind := catalog.Request
+	kind := history.ToolRequest
 	if report.Source == run.FromIntervals {
-		kind = catalog.IntervalMean
+		kind = history.IntervalMean
 	}
 	st.ops = slices.DeleteFunc(st.ops, func(o history.Op) bool { return o.Phase != "" })
 	for i, o := range st.ops {

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/stages/stagefile"
 )
 
@@ -25,7 +24,7 @@ var classes = []Class{Reads, Writes}
 
 // ClassOf returns the class of a kind of operation.
 func ClassOf(k history.Kind) Class {
-	if catalog.IsRead(k) {
+	if k.IsRead() {
 		return Reads
 	}
 	return Writes

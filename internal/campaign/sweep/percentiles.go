@@ -8,7 +8,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // customLatencies returns the design's latency metrics that a [run.Quantiles] lacks, such as p95 and the mean.
@@ -52,7 +51,7 @@ func (f Metric) latencyOf(ops *history.Table, p run.Phase) (float64, bool) {
 	var h stats.Hist
 	sum, summaries := 0.0, false
 	for o := range ops.During(p.Start, p.End) {
-		summaries = o.Kind == catalog.IntervalMean
+		summaries = o.Kind == history.IntervalMean
 		if o.Due < p.Start || o.Due >= p.End || f.kind() != "all" && f.kind() != string(o.Kind) {
 			continue
 		}

@@ -8,8 +8,8 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/workload/catalog"
 )
 
 const (
@@ -53,10 +53,7 @@ func defaultMetric(l plan.Load) string {
 	if l.Closed {
 		return throughput
 	}
-	row, _ := catalog.Named(l.Kind)
-	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool {
-		return slices.Contains(row.Reads, s.Kind)
-	})
+	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool { return history.Kind(s.Kind).IsRead() })
 	if len(writes) == 0 {
 		return "p50"
 	}

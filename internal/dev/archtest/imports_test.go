@@ -101,10 +101,6 @@ var allowed = map[[2]string]string{
 	{"internal/report", "kvserver/stages/stagefile"}:   "a file format",
 	// A fault probes kvserver with its client, and clients know the table of workloads.
 	{"faults", "checker"}: "the table of workloads holds their checks",
-	// That table also says which operations are reads. TestTheDiagnosisNamesNoPlan forbids the direct import.
-	{"internal/analysis/diagnose", "internal/plan"}: "through the table of workloads",
-	{"internal/analysis/causes", "internal/plan"}:   "through the table of workloads",
-	{"internal/observe", "internal/plan"}:           "through the table of workloads",
 }
 
 // owners are the packages that may import a dependency: one each, so that it
@@ -217,18 +213,6 @@ func TestImportRules(t *testing.T) {
 					t.Errorf("%s depends on %s: %s", p.ImportPath, d, r.why)
 				}
 			}
-		}
-	}
-}
-
-func TestTheDiagnosisNamesNoPlan(t *testing.T) {
-	if testing.Short() {
-		t.Skip("asks the go command")
-	}
-	blind := names("internal/analysis/diagnose internal/analysis/causes internal/observe")
-	for _, p := range packages(t, "linux") {
-		if within(p.ImportPath, blind) && slices.Contains(p.Imports, module+"/internal/plan") {
-			t.Errorf("%s imports internal/plan: a diagnosis that can read the plan is no diagnosis", p.ImportPath)
 		}
 	}
 }

@@ -14,7 +14,6 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // Charts is the data that the page's script draws; web/data.js has the same types. Points in time are in seconds since
@@ -170,7 +169,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		c := curve{"p50", string(kind)}
-		if kind == catalog.IntervalMean {
+		if kind == history.IntervalMean {
 			c = curve{expect.Mean, "all"}
 		}
 		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.quantiles(c)})

@@ -5,7 +5,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // A distribution holds the latencies of each phase, for reads and for writes.
@@ -20,11 +19,11 @@ func newDistribution(phases []run.Phase) *distribution {
 
 func (s *distribution) add(op *history.Op) {
 	for i, p := range s.phases {
-		if op.Due < p.Start || op.Due >= p.End || op.Kind == catalog.IntervalMean {
+		if op.Due < p.Start || op.Due >= p.End || op.Kind == history.IntervalMean {
 			continue
 		}
 		t := &s.of[2*i]
-		if !catalog.IsRead(op.Kind) {
+		if !op.Kind.IsRead() {
 			t = &s.of[2*i+1]
 		}
 		t.time(max(op.Return-op.Due, 0))

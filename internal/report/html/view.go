@@ -15,7 +15,6 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // A view is the data of the page template.
@@ -212,7 +211,7 @@ func (c *clients) add(op *history.Op) {
 	c.distribution.add(op)
 	c.medians.add(op)
 	c.errors = c.errors || op.Outcome != history.OK
-	if catalog.IsRead(op.Kind) {
+	if op.Kind.IsRead() {
 		c.reads.add(op)
 	} else {
 		c.writes.add(op)

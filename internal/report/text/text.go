@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	hist "brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 func stopped(st *run.Stopped) string {
@@ -317,7 +317,7 @@ const shownShards = 8
 // rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
 func rowsOf(p run.Phase) (rows []row) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
-		if k != "all" && k != string(catalog.Request) {
+		if k != "all" && k != string(hist.ToolRequest) {
 			rows = append(rows, row{k, p.Ops[k]})
 		}
 	}

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/workload"
-	"brownout/internal/workload/catalog"
 )
 
 // recheckEvery is how often the supervisor is asked for roles while all goes well: an unknown
@@ -70,7 +69,7 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 // client it is known to have followers: writes then search for the leader, and reads follow them.
 func (c *Client) guess(shard int, req history.Request) string {
 	addr := c.leaders[shard]
-	if catalog.IsRead(req.Kind) && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
+	if req.Kind.IsRead() && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
 		if named := c.shared.lastLeader(); named != "" {
 			return named
 		}
@@ -93,7 +92,7 @@ func (c *Client) learn(shard int, addr string, sent time.Time, req history.Reque
 	switch {
 	case a.Result == Answered:
 		c.leaders[shard] = addr
-		if d == nil && !catalog.IsRead(req.Kind) {
+		if d == nil && !req.Kind.IsRead() {
 			c.wrote = addr
 			c.shared.sawLeader(addr, false)
 		}

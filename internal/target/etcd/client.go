@@ -163,7 +163,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
-	a.Result, a.Broken = meaning(err, catalog.IsRead(req.Kind))
+	a.Result, a.Broken = meaning(err, req.Kind.IsRead())
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
 		if !conn.timedOut {

@@ -138,7 +138,7 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	c.out = encode(c.out[:0], req)
-	waits := c.wait != "" && !catalog.IsRead(req.Kind)
+	waits := c.wait != "" && !req.Kind.IsRead()
 	var r, acks resp.Reply
 	replies := []*resp.Reply{&r}
 	if waits {

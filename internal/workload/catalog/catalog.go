@@ -33,9 +33,8 @@ var Workloads = []Workload{
 
 // A Workload is one row of [Workloads].
 type Workload struct {
-	Name  string
-	Ops   []string // operation names, in the order of a plan's mix
-	Reads []string // the operations that change nothing; a name means the same in every workload
+	Name string
+	Ops  []string // operation names, in the order of a plan's mix; a name means the same in every workload
 
 	Mix      []plan.Share // the default; nil for equal shares of Ops
 	Keys     int64        // the default count; 0 for that of kv
@@ -134,16 +133,6 @@ func collect(of func(Workload) []string) (ops []string) {
 	return ops
 }
 
-// IsRead reports whether an operation changes nothing in the store.
-func IsRead(kind history.Kind) bool {
-	for i := range Workloads { // called for each operation of a history: a row is not copied
-		if slices.Contains(Workloads[i].Reads, string(kind)) {
-			return true
-		}
-	}
-	return false
-}
-
 // DefaultMix returns the mix of a scenario that has none, on a target that supports some optional operations.
 func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	if w.Mix == nil {
@@ -167,7 +156,8 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 }
 
 // Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.
+// A workload that schedules only reads gets its first read.
 func (w Workload) Write(key string) history.Request {
-	i := slices.IndexFunc(w.Ops, func(op string) bool { return !slices.Contains(w.Reads, op) })
+	i := slices.IndexFunc(w.Ops, func(op string) bool { return !history.Kind(op).IsRead() })
 	return w.Stream(1, history.Kind(w.Ops[max(i, 0)]), key)
 }

@@ -17,7 +17,6 @@ var keyValue = Workload{
 	Name:     Default,
 	Ops:      []string{"get", "put", "cas", "append", "delete", string(Range)},
 	Optional: []string{string(Range)},
-	Reads:    []string{"get", string(Range)},
 	Mix:      []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
 	Stream:   keyValueRequest,
 	Final:    func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },

@@ -62,7 +62,6 @@ type Inspection struct {
 var leaseWorkload = Workload{
 	Name:       Lease,
 	Ops:        []string{string(Inspect)},
-	Reads:      []string{string(Inspect)},
 	Background: []string{string(Acquire), string(Renew), string(Release)},
 	Keys:       4,
 	Rate:       100,

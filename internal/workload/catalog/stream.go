@@ -45,7 +45,6 @@ type Message struct {
 var streamWorkload = Workload{
 	Name:       Stream,
 	Ops:        []string{string(Publish)},
-	Reads:      []string{string(Consume)},
 	Background: []string{string(Consume), string(Delivery)},
 	Keys:       2,
 	Rate:       200,

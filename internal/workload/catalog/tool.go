@@ -10,17 +10,9 @@ import (
 // Tool is the workload of a load tool. It is not in [Workloads]: brownout observes its operations and generates none.
 const Tool = "command"
 
-// Operations of a load tool.
-const (
-	Request history.Kind = "request"
-	// IntervalMean stands for one request of an interval summary. Its latency is the interval's mean, and its
-	// client is the interval's number.
-	IntervalMean history.Kind = "interval_mean"
-)
-
 var loadTool = Workload{
 	Name:    Tool,
-	Ops:     []string{string(Request), string(IntervalMean)},
+	Ops:     []string{string(history.ToolRequest), string(history.IntervalMean)},
 	Checker: func() Checker { return unchecked{} },
 }
 

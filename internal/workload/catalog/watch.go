@@ -19,7 +19,6 @@ var watch = Workload{
 	Ops:        []string{"get", "put", "delete", string(Range), string(Txn), string(Compact)},
 	Optional:   []string{string(Range), string(Txn), string(Compact)},
 	Background: []string{string(Revision), string(Watch), string(Poll), string(Delivery)},
-	Reads:      []string{"get", string(Range), string(Revision), string(Watch), string(Poll)},
 	Mix: []plan.Share{
 		{Kind: "put", P: 0.55},
 		{Kind: "get", P: 0.1},

@@ -8,7 +8,6 @@ import (
 	"sort"
 
 	"brownout/internal/history"
-	"brownout/internal/workload/catalog"
 )
 
 // mostLogs bounds a spool's memory.
@@ -41,11 +40,11 @@ func createSpool(path string) (*spool, error) {
 func (s *spool) add(r request) {
 	s.ops++
 	op := history.Op{
-		ID: s.ops, Client: r.client, Kind: catalog.Request, Outcome: r.outcome, Node: r.node, Error: r.err,
-		Due: int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(catalog.Request, "", ""),
+		ID: s.ops, Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node, Error: r.err,
+		Due: int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(history.ToolRequest, "", ""),
 	}
 	if r.mean {
-		op.Kind = catalog.IntervalMean
+		op.Kind = history.IntervalMean
 	}
 	i := sort.Search(len(s.logs), func(i int) bool { return s.logs[i].last > op.Call }) - 1
 	if i < 0 && len(s.logs) < mostLogs {

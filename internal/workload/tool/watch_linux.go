@@ -9,7 +9,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/sys/capture"
 	"brownout/internal/sys/netns"
-	"brownout/internal/workload/catalog"
 )
 
 // watchTimeout is how long a request on a watched link may stay unanswered.
@@ -30,7 +29,7 @@ func Watch(
 	}
 	l := newLink(nodes, watchTimeout, func(r request) {
 		record(history.Op{
-			Client: r.client, Kind: catalog.Request, Outcome: r.outcome, Node: r.node,
+			Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node,
 			Due: int64(r.due), Call: int64(r.call), Return: int64(r.done),
 		})
 	})
