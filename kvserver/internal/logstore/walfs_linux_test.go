@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"path/filepath"
 	"runtime"
 	"testing"
 
@@ -48,5 +49,44 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	defer again.Close()
 	if got := read() - before; got > size/4 {
 		t.Errorf("%d KiB were read of a file to which %d KiB were written", got>>10, len(zeros)>>10)
+	}
+}
+
+// TestOpeningASegmentSyncsItsCommits asks the kernel for the file's dirty pages: a kill can leave a whole commit in the
+// page cache only.
+func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
+	dir, disk := t.TempDir(), &troubledDisk{}
+	disk.heal()
+	s := openTroubled(t, dir, disk)
+	if err := errors.Join(s.StoreLogs(logsOf(1, 10, 1)), s.Close()); err != nil {
+		t.Fatal(err)
+	}
+	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
+	if err != nil || len(segments) != 1 {
+		t.Fatalf("segments %v, %v; want one", segments, err)
+	}
+	f, err := os.OpenFile(segments[0], os.O_RDWR, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer f.Close()
+	page := make([]byte, 4096)
+	if _, err := f.ReadAt(page, 0); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := f.WriteAt(page, 0); err != nil { // the same commit, not synced
+		t.Fatal(err)
+	}
+	var pages unix.Cachestat_t
+	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil || pages.Dirty == 0 {
+		t.Skipf("needs cachestat (Linux 6.5) and a file system with writeback: %d dirty pages, %v", pages.Dirty, err)
+	}
+	again, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer again.Close()
+	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil || pages.Dirty > 0 {
+		t.Errorf("%d dirty pages after the segment was opened, %v; want 0", pages.Dirty, err)
 	}
 }
