@@ -275,9 +275,9 @@ func (e *Evidence) Handovers() (spans []Span) {
 	for _, a := range won[:min(len(won), maxElections)] {
 		wait := e.outageAround(a.To, 1)
 		before, during := e.measure(Span{wait.From - second, wait.From - second/4}), e.measure(wait)
-		felt := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
+		impact := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
 			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
-		if felt && wait.length() <= 2*handover && !e.stalled(wait) {
+		if impact && wait.length() <= 2*handover && !e.stalled(wait) {
 			spans = append(spans, wait)
 		}
 	}

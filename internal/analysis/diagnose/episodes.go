@@ -17,7 +17,7 @@ const (
 // Bounds of an episode, in ns.
 const (
 	leastWait = 250e3       // added to a request
-	muchWait  = 1e6         // not added by chance
+	muchWait  = 1e6         // more than noise adds
 	mergeGap  = int64(2e9)  // a cause that returns within it is one episode
 	shortTime = int64(5e8)  // a shorter episode is not reported
 	weakTime  = int64(15e8) // nor a shorter one that adds less than muchWait

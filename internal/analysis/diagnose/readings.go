@@ -112,7 +112,7 @@ func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 	return estimate(total(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
-// estimate is the reading of a mean of n random samples. Its wait is a lower bound, so that chance makes no suspect.
+// estimate is the reading of a mean of n random samples. Its wait is a lower bound, so that noise makes no suspect.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
 	sure := max(0, mean-2*math.Sqrt(mean/n))
 	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(sure, 1), wait: wait(sure)}

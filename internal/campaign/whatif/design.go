@@ -34,7 +34,7 @@ const (
 	leastSlice  = 400 * time.Millisecond
 	mostLength  = 64 * time.Second // bounds the default slice
 	leastWarmup = 2 * time.Second
-	calm        = time.Second             // before held faults: their probes need a baseline
+	probeBase   = time.Second             // before held faults: their probes need a baseline
 	leadIn      = 3200 * time.Millisecond // two measurements of their probes
 	leadOut     = 200 * time.Millisecond  // from the last slice to the end of the load
 )
@@ -87,17 +87,17 @@ func schedule(p *plan.Plan) {
 		warmup = max(warmup, p.Phases[0].End)
 	}
 	if w.Start = warmup; len(p.Faults) > 0 {
-		w.Start += calm + leadIn
+		w.Start += probeBase + leadIn
 	}
 	end := w.Start + time.Duration(len(w.Slices()))*w.Slice + leadOut
 	p.Phases = []plan.Phase{{Name: "warmup", End: warmup}, {Name: "baseline", Start: warmup, End: end}}
 	if len(p.Faults) > 0 {
-		p.Phases[1].End = warmup + calm
-		p.Phases = append(p.Phases, plan.Phase{Name: "fault", Start: warmup + calm, End: end})
+		p.Phases[1].End = warmup + probeBase
+		p.Phases = append(p.Phases, plan.Phase{Name: "fault", Start: warmup + probeBase, End: end})
 	}
 	for i := range p.Faults {
 		f := &p.Faults[i]
-		f.Start, f.End, f.Follow = warmup+calm, end, ""
+		f.Start, f.End, f.Follow = warmup+probeBase, end, ""
 	}
 }
 

@@ -203,7 +203,7 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 }
 
 // trimmedMean returns the mean without the lowest and the highest fifth, which a stall of the host may have caused, and
-// the half-width of its confidence interval (Tukey and McLaughlin). A few values may agree by chance, so their variance
+// the half-width of its confidence interval (Tukey and McLaughlin). A few values can understate noise, so their variance
 // is pooled with that of the expected standard deviation sd.
 func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	sorted := slices.Sorted(slices.Values(values))

@@ -55,7 +55,7 @@ func Draw(o Options) (out []Trial) {
 	return out
 }
 
-// A bag deals its items in random order, and is refilled only when no item fits, so none is missed by chance.
+// A bag deals its items in random order, and is refilled only when no item fits, so every item is used.
 type bag[T any] struct{ all, left []T }
 
 func (b *bag[T]) next(r *rand.Rand, fits func(T) bool) T {

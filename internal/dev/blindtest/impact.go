@@ -12,27 +12,27 @@ import (
 	"brownout/internal/stats"
 )
 
-// clients are a run's operations, and how they go when all is calm.
+// clients are a run's operations, and their baseline.
 type clients struct {
-	ops    []history.Op // by the time they were due
-	calm   [][2]int64
-	of     []map[string]float64 // the numbers of each calm stretch
-	spread map[string]float64   // what a number exceeds by chance, as a factor
+	ops      []history.Op // by the time they were due
+	baseline [][2]int64
+	of       []map[string]float64 // the numbers of each baseline period
+	spread   map[string]float64   // the noise of each number, as a factor
 }
 
-func newClients(all []history.Op, calm [][2]int64) *clients {
-	c := &clients{calm: calm, spread: map[string]float64{}}
+func newClients(all []history.Op, baseline [][2]int64) *clients {
+	c := &clients{baseline: baseline, spread: map[string]float64{}}
 	for _, o := range all {
 		if o.Phase == "" {
 			c.ops = append(c.ops, o)
 		}
 	}
 	slices.SortStableFunc(c.ops, func(a, b history.Op) int { return cmp.Compare(a.Due, b.Due) })
-	for _, s := range calm {
+	for _, s := range baseline {
 		c.of = append(c.of, c.numbers(s[0], s[1]))
 	}
 	off := map[string][]float64{}
-	for i, s := range calm {
+	for i, s := range baseline {
 		for name, times := range c.worseAt(c.of[i], s[0], i) {
 			off[name] = append(off[name], math.Abs(math.Log(times)))
 		}
@@ -43,23 +43,23 @@ func newClients(all []history.Op, calm [][2]int64) *clients {
 	return c
 }
 
-// near returns the calm stretches that a time is compared with: the last ones before it, and
+// near returns the baseline periods that a time is compared with: the last ones before it, and
 // the next ones after it.
 func (c *clients) near(t int64, but int) (before, after []map[string]float64) {
-	for i := len(c.calm) - 1; i >= 0 && len(before) < few; i-- {
-		if i != but && c.calm[i][1] <= t {
+	for i := len(c.baseline) - 1; i >= 0 && len(before) < few; i-- {
+		if i != but && c.baseline[i][1] <= t {
 			before = append(before, c.of[i])
 		}
 	}
-	for i := 0; i < len(c.calm) && len(after) < few; i++ {
-		if i != but && c.calm[i][1] > t {
+	for i := 0; i < len(c.baseline) && len(after) < few; i++ {
+		if i != but && c.baseline[i][1] > t {
 			after = append(after, c.of[i])
 		}
 	}
 	return before, after
 }
 
-// worseAt returns how many times worse the numbers of a time are than in calm times before it
+// worseAt returns how many times worse the numbers of a time are than in the baseline before it
 // and after it, whichever is less: a host gets slower and faster by itself, too.
 func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]float64 {
 	before, after := c.near(t, but)
@@ -124,10 +124,10 @@ func worse(now map[string]float64, before []map[string]float64) map[string]float
 	return out
 }
 
-// effect compares a time with the calm around it.
+// effect compares a time with the baseline around it.
 func (c *clients) effect(start, end int64) Effect {
 	e := Effect{Lost: map[string]float64{}}
-	i := slices.IndexFunc(c.calm, func(s [2]int64) bool { return s[0] == start && s[1] == end })
+	i := slices.IndexFunc(c.baseline, func(s [2]int64) bool { return s[0] == start && s[1] == end })
 	now := c.numbers(start, end)
 	times := c.worseAt(now, start, i)
 	for _, kind := range []string{reads, writes} {

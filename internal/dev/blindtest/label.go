@@ -124,7 +124,7 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err != nil {
 		return l, err
 	}
-	for _, s := range c.calm {
+	for _, s := range c.baseline {
 		if busy.Busy(s[0], s[1]) {
 			l.Busy++
 			continue
