@@ -10,6 +10,8 @@ import (
 
 	"github.com/hashicorp/raft-wal/fs"
 	"golang.org/x/sys/unix"
+
+	"brownout/internal/dev/needs"
 )
 
 // TestOpeningASegmentSkipsWhatWasNeverWritten: a node waits for it when it starts, and when a new
@@ -78,8 +80,9 @@ func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
 		t.Fatal(err)
 	}
 	var pages unix.Cachestat_t
-	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil || pages.Dirty == 0 {
-		t.Skipf("needs cachestat (Linux 6.5) and a file system with writeback: %d dirty pages, %v", pages.Dirty, err)
+	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0)) // since Linux 6.5
+	if pages.Dirty == 0 {
+		t.Skip("needs a file system with writeback")
 	}
 	again, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
 	if err != nil {
