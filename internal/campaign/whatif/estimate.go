@@ -128,13 +128,15 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 	if share-half <= 0 && share+half >= noiseMost {
 		return fmt.Errorf("too noisy: the share is between 0 and %.0f %%; use a longer --for", 100*min(share+half, 1))
 	}
-	unit := func(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 	out.rank, out.Share, out.Interval = share, new(unit(share)), &Interval{unit(share - half), unit(share + half)}
 	if gain, _ := trimmedMean(gains, 0); credited {
 		out.Removed = new(unit(gain))
 	}
 	return nil
 }
+
+// unit limits a share to 0..1 and rounds it.
+func unit(v float64) float64 { return math.Round(1000*min(max(v, 0), 1)) / 1000 }
 
 // verifyRelief checks that the emulated cost was there in the baseline, and gone in the relieved slices.
 func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {

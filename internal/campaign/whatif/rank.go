@@ -54,6 +54,7 @@ type Resource struct {
 	Command  string    `json:"command,omitempty"`
 
 	subject plan.Subject
+	trials  trials
 	rank    float64 // Share before it was limited to 0..1
 	limit   bool    // a removed limit or fault, not a delay, is most of the share
 }
@@ -144,13 +145,18 @@ func (r *record) rank(m metric) *Ranking {
 		}
 		if err == nil {
 			err = r.estimate(&one, of, t, noise)
-			one.describe(t, m)
+			r.boundByCPUTime(&one, t, m, stats.Median(baselines))
 		}
 		if err != nil {
 			one.Why = err.Error()
 		}
-		one.Role = r.roleOf(one.Node, out.Leader)
+		one.trials = t
 		all = append(all, one)
+	}
+	boundByRemovals(all)
+	for i := range all {
+		all[i].describe(m)
+		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}
 	slices.SortStableFunc(all, func(a, b Resource) int {
 		return cmp.Or(cmp.Compare(known(b), known(a)), cmp.Compare(b.rank, a.rank))
@@ -210,7 +216,8 @@ func (r Resource) explainedBy(member Resource) bool {
 }
 
 // describe sets the node of a resource that a fault decides, and the sentences about a significant share.
-func (r *Resource) describe(t trials, m metric) {
+func (r *Resource) describe(m metric) {
+	t := r.trials
 	if len(t.changed()) > 0 && !r.subject.Aside {
 		first := t.relieved[0]
 		r.limit = first.Removed == 0 && r.Removed != nil && *r.Removed > *r.Share/2

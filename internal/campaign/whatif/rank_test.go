@@ -140,6 +140,12 @@ func TestRanking(t *testing.T) {
 			}, "network@all", 0.6, "halving the delay between nodes",
 		},
 		{
+			"a CPU that queues only when it is slowed down", "network: {delays: [{between: all, delay: 5ms}]}", model{
+				costs: links(5.1), emulated: links(5),
+				latency: func(c func(string) float64) float64 { return serial(c) + 400*max(0, c("cpu n1")-0.11) },
+			}, "network@all", 0.97, "halving the delay between nodes",
+		},
+		{
 			"a delay without effect is unknown", "",
 			model{costs: map[string]float64{"disk n1": 1.6}, latency: serial, broken: plan.DeviceDisk},
 			"network@all", 0.1, "the delay was not verified: fsync latency 1.6ms → 1.6ms",
