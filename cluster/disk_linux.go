@@ -76,6 +76,7 @@ func (d *disk) lose(torn *float64, names bool) (faultfs.Loss, error) {
 	if err != nil {
 		return loss, err
 	}
+	d.options.Earlier = d.server.Load().Stats()
 	if err := d.again(); err != nil {
 		return loss, err
 	}

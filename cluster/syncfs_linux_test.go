@@ -160,8 +160,15 @@ func TestRedirectionsAreDurableOnlyWhileProvisioning(t *testing.T) {
 		dir, err := os.Open(n.Data())
 		must(err)
 		must(dir.Sync(), dir.Close(), n.Kill(ctx, syscall.SIGKILL))
+		before, err := n.DiskCounts(ctx)
+		must(err)
 		_, err = n.LoseDisk(ctx, -1)
 		must(err)
+		after, err := n.DiskCounts(ctx)
+		must(err)
+		if was, is := before.Ops[faultfs.Write].Total, after.Ops[faultfs.Write].Total; was.N == 0 || is != was {
+			t.Errorf("life %d: %+v writes before the power loss, and %+v after it", life, was, is)
+		}
 		for name, want := range map[string]string{
 			"conf": "conf\n", "piped": "conf\n", "program": "", "held": "", "later": "",
 		} {

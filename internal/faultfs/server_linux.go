@@ -34,6 +34,7 @@ type Options struct {
 	Log         io.Writer     // destination of warnings; default os.Stderr
 	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
 	Watcher     *Watcher      // sees the node's calls; may be nil
+	Earlier     Stats         // the last statistics of the previous mount, if a power loss ended it
 }
 
 const maxWrite = 1 << 20 // bytes in one request; the kernel's limit
@@ -270,7 +271,9 @@ func (s *Server) Stats() Stats {
 		FilteredOps: s.filteredOps.Load(), FilteredBytes: s.filteredBytes.Load(),
 	}
 	for i, op := range Ops {
-		st.Ops[op] = s.ops[i].stats(time.Since(s.epoch))
+		o := s.ops[i].stats(time.Since(s.epoch))
+		o.Total = o.Own.Plus(s.opt.Earlier.Ops[op].Total)
+		st.Ops[op] = o
 	}
 	s.power.RLock()
 	defer s.power.RUnlock()

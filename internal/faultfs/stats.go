@@ -40,6 +40,8 @@ type OpStats struct {
 	OwnTook time.Duration `json:"own_took_ns,omitzero"` // total latency of the node's operations, pending ones too
 
 	OwnTooks Histogram `json:"own_tooks,omitempty"` // latency of the node's completed operations; only for Fsync
+
+	Total Own `json:"total,omitzero"` // Own, plus that of the earlier mounts in [Options.Earlier]
 }
 
 // Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
@@ -51,6 +53,14 @@ type Own struct {
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
 	NoSpace uint64 `json:"no_space,omitempty"` // those that failed because the disk was full
 	Flipped uint64 `json:"flipped,omitempty"`  // corrupted reads
+}
+
+// Plus returns the sum of two counts.
+func (o Own) Plus(p Own) Own {
+	return Own{
+		N: o.N + p.N, Held: o.Held + p.Held, Bound: o.Bound + p.Bound,
+		Failed: o.Failed + p.Failed, NoSpace: o.NoSpace + p.NoSpace, Flipped: o.Flipped + p.Flipped,
+	}
 }
 
 // Probing is the prefix of the names of all probe files.

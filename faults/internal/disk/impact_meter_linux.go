@@ -36,7 +36,7 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 		return nil, err
 	}
 	for op, o := range st.Ops {
-		out[op] = o.Own
+		out[op] = o.Total
 	}
 	if len(n.Trapped()) == 0 {
 		return out, nil
@@ -128,9 +128,6 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 			continue
 		}
 		is, was := now[class], before[class]
-		if is.N < was.N { // counted anew since the disk was mounted again
-			was = faultfs.Own{}
-		}
 		ops += is.N - was.N
 		switch kind {
 		case "disk.full":
@@ -155,7 +152,7 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 func (now met) did(before met) []string {
 	var out []string
 	for _, class := range faultfs.Ops {
-		if class != faultfs.Meta && now[class].N != before[class].N { // fewer: counted anew
+		if class != faultfs.Meta && now[class].N != before[class].N {
 			out = append(out, string(class))
 		}
 	}
