@@ -101,6 +101,7 @@ func (s *scanner) payload(a *Answer) bool {
 		case s.take(`"mod_revision":`):
 			a.ModRevision = s.number()
 		case a.Events == nil && s.take(`"events":[`):
+			a.Events = make([]Entry, 0, strings.Count(s.rest, "},")+1)
 			for more := true; more && !s.bad; more = s.take(",") {
 				a.Events = append(a.Events, s.entry())
 			}

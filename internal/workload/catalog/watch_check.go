@@ -19,7 +19,7 @@ import (
 type watchChecker struct {
 	*revisions
 	found   Anomalies
-	texts   map[string]string // one copy of each key, value and node
+	recent  [1 << 12]Entry // by revision: watches that receive the same event share its texts
 	writes  []*call
 	watches []*openWatch
 	current map[int]*openWatch // by client
@@ -57,10 +57,7 @@ type response struct {
 }
 
 func newWatchChecker() *watchChecker {
-	return &watchChecker{
-		revisions: newRevisions(), texts: map[string]string{}, current: map[int]*openWatch{},
-		compactions: map[int64]int64{},
-	}
+	return &watchChecker{revisions: newRevisions(), current: map[int]*openWatch{}, compactions: map[int64]int64{}}
 }
 
 // Inform implements [Informed].
@@ -89,7 +86,7 @@ func (c *watchChecker) Add(op *history.Op) {
 		}
 		if ok {
 			w = &openWatch{
-				op: op.ID, opened: op.Return, client: op.Client, node: c.intern(op.Node), role: role(q.Watcher),
+				op: op.ID, opened: op.Return, client: op.Client, node: strings.Clone(op.Node), role: role(q.Watcher),
 				from: q.From, coalesces: a.Coalesces,
 			}
 			c.watches, c.current[op.Client] = append(c.watches, w), w
@@ -120,10 +117,19 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		if name, _, _ := strings.Cut(e.Key, "/"); !isLoadKey(name) {
 			continue // another program's
 		}
-		if e.Key, e.Value = c.intern(e.Key), c.intern(e.Value); e.Deleted {
+		if e.Deleted {
 			e.Value = ""
 		}
-		events = append(events, e)
+		nth := 0 // of its revision
+		for nth < min(len(events), 3) && events[len(events)-1-nth].Revision == e.Revision {
+			nth++
+		}
+		kept := &c.recent[uint64(4*e.Revision+int64(nth))%uint64(len(c.recent))]
+		if *kept != e {
+			e.Key, e.Value = strings.Clone(e.Key), strings.Clone(e.Value)
+			*kept = e
+		}
+		events = append(events, *kept)
 	}
 	c.events += len(events)
 	w.responses = append(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
@@ -132,15 +138,6 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 func isLoadKey(key string) bool {
 	_, ok := keyNumber(key)
 	return ok
-}
-
-func (c *watchChecker) intern(s string) string {
-	kept, found := c.texts[s]
-	if !found {
-		kept = strings.Clone(s)
-		c.texts[kept] = kept
-	}
-	return kept
 }
 
 // Check implements [Checker].

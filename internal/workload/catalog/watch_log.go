@@ -20,7 +20,10 @@ type change struct {
 
 // changeLog returns all changes in the order of their revisions, and reports the events that no write explains.
 func (c *watchChecker) changeLog() []change {
-	l := logBuilder{byRevision: map[int64]*call{}, byValue: map[string]*call{}, deletes: map[string][]*call{}}
+	l := logBuilder{
+		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*call{},
+		byRevision: make(map[int64]*call, len(c.writes)), byValue: make(map[string]*call, len(c.writes)),
+	}
 	for _, w := range c.writes {
 		l.addWrite(w)
 	}
