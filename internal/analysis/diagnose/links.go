@@ -268,6 +268,17 @@ func reconnects(w window) reading {
 	return reading{known: true, sampled: true, value: 1e9 * opened.busy, load: 0.5, wait: stallOf(stalled)}
 }
 
+// disconnected reads the time in which a node had no connection to a peer. Some stores wait seconds before they connect
+// again, so few new connections show.
+func disconnected(w window) reading {
+	conns := w.series("tcp.peer_conns").within(w.from, w.to)
+	if len(conns) == 0 || len(w.o.names()) == 1 || slices.ContainsFunc(w.o.names(), w.down) {
+		return reading{}
+	}
+	share := 1 - positive(conns)
+	return reading{known: true, value: share, load: share, wait: stallOf(share)}
+}
+
 // perByte is the time that a byte takes on a link of 10 Gbit/s, in ns.
 const perByte = 0.8
 

@@ -130,6 +130,11 @@ var meters = []meter{
 		why: "its connections were reset", relative: true, follows: true, partial: true, read: reconnects,
 	},
 	{
+		state: run.OnLink, name: "time without a connection to any peer", unit: "share",
+		why: "its connections ended while all processes ran", relative: true, follows: true, partial: true,
+		read: disconnected,
+	},
+	{
 		state: run.OnLink, name: "traffic of other processes on its links", unit: "bytes_per_s",
 		why: "the store's packets competed with it", partial: true, floods: true, read: foreignTraffic,
 	},
