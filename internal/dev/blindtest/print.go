@@ -51,6 +51,9 @@ func (s *Score) Print(out io.Writer, title string) {
 	}
 	line("causes not injected, and slow from the start", s.Causes)
 	line("wrong, yet stated as certain", s.Misled)
+	for _, level := range slices.Sorted(maps.Keys(s.Levels)) {
+		line(fmt.Sprintf("correct, of the answers with confidence %.2f", level), s.Levels[level])
+	}
 	line("another culprit named, instead or in addition", s.Beside)
 	line("onset, median error", fmt.Sprintf("%.2f s (n=%d)", stats.Median(s.Onsets), len(s.Onsets)))
 	if len(s.Shares) > 0 {

@@ -45,6 +45,8 @@ type Score struct {
 	Shares []float64                 // share of the slowdown attributed to a correct single culprit
 	Parts  []float64                 // errors of a pair's shares, against each fault's impact alone
 	Wrong  []string                  // each wrong case with its evidence
+
+	Levels map[float64]stats.Ratio // correct first suspects, by their confidence
 }
 
 // A Tally counts correct answers about faults with client impact.
@@ -54,6 +56,7 @@ type Tally struct{ Culprit, Node stats.Ratio }
 func (s *Score) Add(l Labels, d run.Diagnosis) {
 	if s.Matrix == nil {
 		s.Matrix, s.Groups = map[string]map[string]int{}, map[string]*Tally{}
+		s.Levels = map[float64]stats.Ratio{}
 	}
 	if l.Cause != nil {
 		s.addCause(l, d)
@@ -73,6 +76,7 @@ func (s *Score) Add(l Labels, d run.Diagnosis) {
 		}
 		s.Blamed.Add(a.word != answerNone)
 		s.count(rowClean, a.word)
+		s.calibrate(a, false)
 		if a.word != answerNone {
 			s.wrong(l.Dir, c.Start, c.End, "clean", a)
 		}
@@ -90,6 +94,7 @@ func (s *Score) addCause(l Labels, d run.Diagnosis) {
 		a.word == c.After && slices.ContainsFunc(a.suspects, func(x run.Suspect) bool { return x.Culprit == c.Culprit })
 	s.count(c.Name, a.word)
 	s.Causes.Add(ok)
+	s.calibrate(a, ok)
 	s.Misled.Add(!ok && a.word != c.After && a.certain())
 	if !ok {
 		s.wrong(l.Dir, c.Start, c.End, fmt.Sprintf("%s by %s on %s: %s", c.Culprit, c.Name, l.Target, c.Impact), a)
@@ -135,6 +140,7 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	culprit := t.accepts(a.word)
 	node, group := culprit && t.is(a.first()), l.Target
 	s.Misled.Add(!node && a.certain())
+	s.calibrate(a, node)
 	if s.Groups[group] == nil {
 		s.Groups[group] = &Tally{}
 	}
@@ -177,6 +183,15 @@ func partsOf(faults []Truth) []float64 {
 		out[i] = t.Effect.Lost[kind] / sum[kind]
 	}
 	return out
+}
+
+// calibrate counts an answer that names a culprit with a confidence.
+func (s *Score) calibrate(a answer, right bool) {
+	if first := a.first(); first.Culprit == a.word && first.Confidence > 0 {
+		level := s.Levels[first.Confidence]
+		level.Add(right)
+		s.Levels[first.Confidence] = level
+	}
 }
 
 func (s *Score) count(row, column string) {
