@@ -133,7 +133,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
 	opt.Watch, opt.Checkpoints, opt.FileOps = true, r.Checkpoints, r.FileOps
 	live := newProgress(b.o, r.Label)
-	if r.Label != "" {
+	if r.Label != "" && !r.Beside {
 		opt.Status, opt.Ended = live.load, live.done
 	}
 	full := false

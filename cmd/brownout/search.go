@@ -59,7 +59,7 @@ func searchFlags(cmd *cobra.Command, opt *searchOptions) {
 	}
 	f.DurationVar(&opt.recover, "recover", 0, "recovery timeout after each plan (default "+usual+")")
 	f.IntVar(&opt.Tries, "tries", opt.Tries, "number of runs that measure the failure rate of the minimal plan")
-	f.IntVar(&opt.Jobs, "jobs", 3, "number of parallel runs while reproducing and shrinking")
+	f.IntVar(&opt.Jobs, "jobs", 3, "number of parallel runs that reproduce, shrink, or test crash points")
 	shardFlag(cmd, &opt.shard)
 }
 

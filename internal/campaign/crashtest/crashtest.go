@@ -1,9 +1,9 @@
 // Package crashtest injects a crash or a disk fault at each kind of file operation that a store performs.
 //
-//	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batch ─hunt.Lab─► Report, findings
-//	                                ▲──────────────── new kinds ──────────┘
+//	recording run ─fileops.json─► kinds ─× variants─► queue of points ─► batches ─hunt.Lab─► Report, findings
+//	                                ▲──────────────── new kinds ────────────┘
 //
-// The report is the only state, and the next run is a function of it and the seed, so a crashtest resumes.
+// The report is the only state, and the next runs are a function of it and the seed, so a crashtest resumes.
 package crashtest
 
 import (
@@ -63,8 +63,8 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 
 func (t *Tester) search(ctx context.Context) error {
 	unjudged := 0 // in a row
-	for tested := false; ctx.Err() == nil && (t.Collect || len(t.Report.Found) == 0); {
-		b, recording := t.recording(), len(t.Report.Kinds) == 0
+	for tested := false; ctx.Err() == nil && !t.done(); {
+		batches, recording := []batch{t.recording()}, len(t.Report.Kinds) == 0
 		if t.Report.FirstStart == "" && t.Report.attempts() > 0 && (t.For == 0 || t.Left() > maxRun/2) {
 			if err := t.control(ctx); err != nil {
 				return err
@@ -72,77 +72,45 @@ func (t *Tester) search(ctx context.Context) error {
 			continue
 		}
 		if !recording {
-			if b = t.next(!tested); len(b.slots) == 0 {
+			if batches = t.wave(!tested); len(batches) == 0 {
 				return nil
 			}
 			tested = true
 		}
-		r := t.Round(b.Case, t.Seed, t.Report.Runs)
-		if r.FileOps = true; !recording {
-			r.Checkpoints = b.checkpoints
-		}
-		o, err := t.Play(ctx, r)
+		runs, err := t.play(ctx, batches, !recording)
 		if err != nil {
 			return err
 		}
-		if ctx.Err() != nil && o.Broken == "" {
-			return os.RemoveAll(r.Dir)
-		}
-		t.Report.Runs++
-		before := t.Report.attempts()
-		switch {
-		case !o.Known():
-			t.AddUnjudged(&t.Report.Findings, r, o.Why)
-		case recording:
-			err = t.takeRecording(ctx, b, r, o)
-		default:
-			err = t.take(ctx, b, r, o)
-		}
-		if t.save(); err != nil {
-			return err
-		}
-		if o.Known() && (recording || t.Report.attempts() > before) {
-			unjudged = 0
-		} else if unjudged++; unjudged == hunt.MaxUnjudged {
-			return fmt.Errorf("%d consecutive runs tested no crash point; the last: %s", unjudged, o.Why)
+		for _, p := range runs {
+			before := t.Report.attempts()
+			switch {
+			case p.interrupted || t.done():
+				if err := os.RemoveAll(p.round.Dir); err != nil {
+					return err
+				}
+				continue
+			case !p.Known():
+				t.AddUnjudged(&t.Report.Findings, p.round, p.Why)
+			case recording:
+				err = t.takeRecording(ctx, p.batch, p.round, p.Played)
+			default:
+				err = t.take(ctx, p.batch, p.round, p.Played)
+			}
+			if t.save(); err != nil {
+				return err
+			}
+			if p.Known() && (recording || t.Report.attempts() > before) {
+				unjudged = 0
+			} else if unjudged++; unjudged == hunt.MaxUnjudged {
+				return fmt.Errorf("%d consecutive runs tested no crash point; the last: %s", unjudged, p.Why)
+			}
 		}
 	}
 	return nil
 }
 
-// next returns the run of the next points that fit into the time limit, or at least of one if must is set.
-func (t *Tester) next(must bool) batch {
-	// The first crash uses the default model, so the files of the first start are durable like an old installation.
-	slots, limit := []slot{{entries: []hunt.Fault{powerLoss}}}, max(maxRun, 8*t.Report.Settle)
-	left := time.Duration(atEnd)
-	if t.For > 0 {
-		left = t.Left()
-	}
-	points := slices.DeleteFunc(queue(t.Report.Kinds, t.variants), func(p point) bool {
-		return t.For == 0 && p.count().tried() > 0
-	})
-	// A run has at most one point of the first start. Shorter runs spread those among the others.
-	isStart := func(p point) bool { return p.kind.Phase == Start }
-	if i := slices.IndexFunc(points, isStart); i >= 0 && points[i].count().attempts() <= points[0].count().attempts() {
-		slots, limit = append([]slot{points[i].slot(t.Seed)}, slots...), limit/2
-	}
-	for _, p := range slices.DeleteFunc(points, isStart) {
-		more := append(slices.Clone(slots), p.slot(t.Seed))
-		if len(slots) > 1 && newBatch(t.Like, more, t.Report.Settle).Length() > min(limit, left) {
-			break
-		}
-		if slots = more; more[len(more)-1].lasting() {
-			break
-		}
-	}
-	if last := len(slots) - 1; slots[last].kind == nil {
-		slots = slots[:last]
-	}
-	if b := newBatch(t.Like, slots, t.Report.Settle); must || b.Length() <= left {
-		return b
-	}
-	return batch{}
-}
+// done reports whether a violation has ended the search.
+func (t *Tester) done() bool { return !t.Collect && len(t.Report.Found) > 0 }
 
 // take adds the results of a run's points to the report. Only a run that passed is removed.
 func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played) error {
@@ -176,7 +144,7 @@ func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played)
 // fail records a run that failed after its slots, and reproduces a violation.
 func (t *Tester) fail(ctx context.Context, slots []slot, where string, r hunt.Round, o hunt.Played) error {
 	all, settle := &t.Report.Findings, t.Report.Settle
-	if o.Stuck || o.Broken == hunt.Liveness {
+	if isStuck(o) {
 		last := newBatch(t.Like, slots[max(len(slots)-1, 0):], settle).Case
 		last.After = t.Like.Recover + checkTime
 		return t.AddStuck(all, hunt.Stuck{Run: r.Dir, Why: o.Why, Survivable: true, Point: where}, last, r.Seed)

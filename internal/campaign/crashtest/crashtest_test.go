@@ -10,6 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,7 +26,9 @@ const ms = int64(time.Millisecond)
 // it in recovery, and once renames "rare", which no trigger ever sees again.
 type model struct {
 	loses func(hunt.Fault) bool // whether a fault loses a write; may be nil
-	cases []string              // timelines of all runs
+	jobs  int                   // default 1
+	mu    sync.Mutex
+	cases []string // timelines of all runs
 }
 
 func (*model) Source(c hunt.Case, _ ...string) ([]byte, error) {
@@ -34,7 +37,9 @@ func (*model) Source(c hunt.Case, _ ...string) ([]byte, error) {
 
 func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 	<-time.After(r.Length())
+	m.mu.Lock()
 	m.cases = append(m.cases, fmt.Sprint(r.Faults))
+	m.mu.Unlock()
 	res := run.Result{Verdict: run.Pass}
 	res.Consistency.Verdict, res.Durability.Verdict = "ok", "ok"
 	events := []run.Event{{T: -200 * ms, Type: run.NodeStarted, Node: "n1"}}
@@ -97,7 +102,7 @@ func (m *model) Run(_ context.Context, r hunt.Round) (run.Result, error) {
 func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.Shard) Report {
 	t.Helper()
 	c := &Tester{Seed: 1, Lab: hunt.Lab{
-		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: 1},
+		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
 		Command: "crashtest", Brief: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m,
 		Like: hunt.Case{Nodes: 1, Recover: hunt.MinRecover},
@@ -131,6 +136,20 @@ func TestEveryPointIsTriedOnce(t *testing.T) {
 		}
 		if second.test(t, t.TempDir(), 0, shard.Shard{}); !slices.Equal(first.cases, second.cases) {
 			t.Errorf("one seed gave two plans:\n%q\n%q", first.cases, second.cases)
+		}
+	})
+}
+
+func TestParallelRunsTryEachPointOnceAndEndSooner(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		one := new(model).test(t, t.TempDir(), 0, shard.Shard{})
+		three := (&model{jobs: 3}).test(t, t.TempDir(), 0, shard.Shard{})
+		if three.Coverage != whole || three.Tested != whole.PointsTried || three.Took >= one.Took {
+			t.Errorf("%d tested in %d ns, against %d ns: %s", three.Tested, three.Took, one.Took, three.Coverage)
+		}
+		m := model{jobs: 3, loses: func(f hunt.Fault) bool { return f.Kind == "disk.torn" }}
+		if r := m.test(t, t.TempDir(), 0, shard.Shard{}); len(r.Found) != 1 || r.Found[0].Failed != 3 {
+			t.Errorf("%+v", r.Found)
 		}
 	})
 }

@@ -29,6 +29,7 @@ type Round struct {
 	Dir         string
 	Label       string          // label of the progress line; "" hides it
 	Again       bool            // whether the run reproduces a finding
+	Beside      bool            // whether another run has the progress line
 	Checkpoints []time.Duration // times at which the store must have recovered, with equal replicas
 	FileOps     bool            // whether to record the kinds of file operation
 }
@@ -40,7 +41,7 @@ type Options struct {
 	Collect bool          // whether to continue after a violation
 	Shrink  time.Duration // time limit for shrinking each finding; 0 disables shrinking
 	Tries   int           // number of runs that measure a failure rate
-	Jobs    int           // number of parallel runs while reproducing and shrinking
+	Jobs    int           // number of parallel runs of a crashtest, and while reproducing and shrinking
 }
 
 // A Lab runs the cases of a search (a hunt or a crashtest), and reproduces, shrinks and saves those that fail.
