@@ -65,7 +65,7 @@ func (j *judgement) breach() *run.Breach {
 	worst := slices.MinFunc(all, func(a, b run.Breach) int {
 		return slices.Index(order, a.Verdict) - slices.Index(order, b.Verdict)
 	})
-	return new(underStrictNames(worst, j.res.Faults))
+	return new(underStrictNames(worst, beforeViolation(j.res)))
 }
 
 // ofReads judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a guarantee only

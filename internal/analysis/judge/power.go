@@ -2,6 +2,7 @@ package judge
 
 import (
 	"fmt"
+	"math"
 	"slices"
 
 	"brownout/internal/run"
@@ -14,6 +15,24 @@ func withPowerModel(v run.Verdict, f finding, faults []run.Fault) finding {
 		f.why = join(f.why, powerModel(faults))
 	}
 	return f
+}
+
+// beforeViolation returns the faults that can have caused a run's first violation; all, if its time is unknown.
+func beforeViolation(res *run.Result) []run.Fault {
+	at := int64(math.MaxInt64)
+	for _, v := range res.Consistency.Violations {
+		if v.At > 0 {
+			at = min(at, v.At)
+		}
+	}
+	for _, c := range res.Checks {
+		for _, v := range c.Violations {
+			if v.At > 0 {
+				at = min(at, v.At)
+			}
+		}
+	}
+	return slices.DeleteFunc(slices.Clone(res.Faults), func(f run.Fault) bool { return f.Start > at })
 }
 
 // underStrictNames limits a broken guarantee to the strict model, if that model took names

@@ -82,3 +82,14 @@ func TestAGuaranteeBrokenUnderStrictNamesSaysSo(t *testing.T) {
 		}
 	}
 }
+
+func TestAPowerLossAfterTheViolationDoesNotQualifyIt(t *testing.T) {
+	res := &run.Result{Faults: []run.Fault{{ID: "f1", Start: 2}, {ID: "f2", Start: 9}}}
+	if got := beforeViolation(res); len(got) != 2 {
+		t.Errorf("without a time: %+v", got)
+	}
+	res.Consistency.Violations = []run.Conflict{{At: 12}, {At: 6}}
+	if got := beforeViolation(res); len(got) != 1 || got[0].ID != "f1" {
+		t.Errorf("before a violation at 6: %+v", got)
+	}
+}

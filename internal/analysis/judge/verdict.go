@@ -101,7 +101,7 @@ func (j *judgement) decide() {
 	if verdict == run.Violation {
 		res.Guarantee = j.breach()
 	}
-	found = withPowerModel(verdict, found, res.Faults)
+	found = withPowerModel(verdict, found, beforeViolation(res))
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 	j.excuseFullDisk()
 }
