@@ -84,6 +84,14 @@ func (n *Node) Running() bool {
 	return n.sandbox.target != nil
 }
 
+// Crashed reports whether the target has exited by itself, and has not been started again.
+func (n *Node) Crashed() bool {
+	b := &n.sandbox
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.target == nil && b.last != nil && !b.last.expect && !b.last.completed()
+}
+
 // Completed reports whether a [Command.OneShot] target has exited with code 0.
 func (n *Node) Completed() bool {
 	b := &n.sandbox

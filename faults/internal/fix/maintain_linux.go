@@ -31,7 +31,7 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 }
 
 // maintainOne returns the node's marker before and after the operation. It begins again if the node restarts, since
-// that may change the marker too.
+// that may change the marker too. It gives up on a node that has crashed.
 func maintainOne(
 	ctx context.Context, n *cluster.Node, op cluster.Maintenance,
 ) (before, after cluster.Marker, err error) {
@@ -39,8 +39,14 @@ func maintainOne(
 	if !ok {
 		return before, after, errors.New("its target has no " + string(op))
 	}
+	ctx, giveUp := context.WithCancelCause(ctx)
+	defer giveUp(nil)
 	life, sent := -1, false
 	err = until(ctx, "wait for its effect", func() (err error) {
+		if n.Crashed() {
+			giveUp(errors.New("the node exited"))
+			return errors.New("see its log")
+		}
 		if now := n.Lives(); now != life {
 			if before, err = t.Marker(ctx, n, op); err != nil {
 				return err
