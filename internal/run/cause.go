@@ -16,6 +16,9 @@ const (
 	Undone       Cause = "undone"            // something outside the run removed the fault
 )
 
+// OnlyLate is a measured value. It is true if a crash took effect, and only its restart came later than requested.
+const OnlyLate = "only_restart_late"
+
 const (
 	causeKey    = "cause"
 	needsForKey = "needs_for_ns"

@@ -478,6 +478,9 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if m.torn && m.B.Played {
 		bad = append(bad, spared...)
 	}
+	if len(bad) == 1 && killed.Values[run.OnlyLate] == true {
+		reading.Values[run.OnlyLate] = true
+	}
 	why := fmt.Sprintf("canary files kept all %.0f fsynced bytes and ", v.Float("synced_bytes"))
 	switch {
 	case m.torn:

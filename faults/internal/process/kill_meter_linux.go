@@ -151,7 +151,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	var down, silent []time.Duration
-	undone := false
+	undone, restartedLate := false, 0
 	for i := range m.Of {
 		longest := m.silence(i, end)
 		without, over := m.downs[i].down()
@@ -171,6 +171,9 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
 			alive = append(alive, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
 				m.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
+			if without > m.restart {
+				restartedLate++
+			}
 		}
 	}
 	values := fault.Reading{Values: map[string]any{
@@ -194,6 +197,9 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		why, alive = why+quiet, append(alive, replied...)
 	}
 	if alive != nil {
+		if len(alive) == restartedLate {
+			values.Values[run.OnlyLate] = true
+		}
 		return values, fault.Answer{Why: strings.Join(alive, "; ")}, nil
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil

@@ -35,6 +35,7 @@ func (s slot) lasting() bool {
 type batch struct {
 	hunt.Case
 	slots       []slot
+	settle      time.Duration
 	starts      []time.Duration // of the slots, as events count
 	ids         []string        // of their triggered faults
 	checkpoints []time.Duration
@@ -42,7 +43,7 @@ type batch struct {
 
 // newBatch schedules slots. settle is the time that the store gets after each crash.
 func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
-	b := batch{Case: like, slots: slots}
+	b := batch{Case: like, slots: slots, settle: settle}
 	if b.Before = baseline; len(slots) > 0 && slots[0].wipes() {
 		b.Before = 0
 	}
@@ -98,10 +99,12 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 	return counts, culprit
 }
 
-// verified reports whether a probe saw a fault. It is enough that the call of one node met a disk fault on all.
+// verified reports whether a probe saw a fault. It is enough that the call of one node met a disk fault on all, and the
+// length of a downtime is no part of a crash point.
 func verified(e run.Event) bool {
 	hits, _ := e.Measured["node_hits"].(float64)
-	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || run.CauseOf(e.Measured) == run.NotCalled && hits > 0)
+	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
+		run.CauseOf(e.Measured) == run.NotCalled && hits > 0)
 }
 
 // causes returns the parts of the run. Only a crash of a serving node has a recovery that is worth recording: after a

@@ -36,6 +36,12 @@ const (
 	atEnd  = math.MaxInt64
 )
 
+// Values of [hunt.Finding.Point] besides the crash points.
+const (
+	atRecording = "the actions and power losses of the recording run"
+	untriggered = "a power loss without a trigger"
+)
+
 // UseVariants selects the faults for which can accepts an example. It reports whether a crashtest is possible.
 func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
@@ -115,7 +121,7 @@ func (t *Tester) done() bool { return !t.Collect && len(t.Report.Found) > 0 }
 // take adds the results of a run's points to the report. Only a run that passed is removed.
 func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played) error {
 	counts, culprit := b.results(o.Events, o.At)
-	where := "a power loss without a trigger"
+	where := untriggered
 	for i, c := range counts {
 		if s := b.slots[i]; s.kind != nil {
 			if i == culprit && !o.Kept {
@@ -134,7 +140,7 @@ func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played)
 	c := t.Report.Coverage
 	t.Logf("%s: no violation; %d of %d crash points tried, %d of %d kinds",
 		r.Label, c.PointsTried, c.Points, c.Tried, c.Seen)
-	if longer := min(coarse(t.Report.Settle+1), t.Like.Recover); o.EndedEarly != "" && longer > t.Report.Settle {
+	if longer := min(coarse(b.settle+1), t.Like.Recover); o.EndedEarly != "" && longer > t.Report.Settle {
 		t.Logf("%s: the nodes needed more than %v to recover; they now get %v", r.Label, t.Report.Settle, longer)
 		t.Report.Settle = longer
 	}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
 )
 
 // A trigger cannot be armed before a cluster's first start. So a run repeats that start: before any load, it kills all
@@ -32,6 +33,22 @@ func wipe(nodes int) (faults []hunt.Fault) {
 }
 
 func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wipes) }
+
+// firstCrash returns the slot that makes the names of the first start durable, like those of an old installation: a
+// power loss with the default model. A store that has failed without a trigger syncs its files first, or the same
+// failure would end every run before its points.
+func (t *Tester) firstCrash() slot {
+	sync := hunt.Fault{Kind: plan.Exec, For: maintenanceTime, Params: `on: all, command: "sync"`}
+	crash := powerLoss
+	crash.At = sync.For
+	synced := slot{entries: []hunt.Fault{sync, crash}}
+	if slices.ContainsFunc(t.Report.Found, func(f hunt.Finding) bool { return f.Point == atRecording || f.Point == untriggered }) {
+		if _, err := t.Testbed.Source(newBatch(t.Like, []slot{synced}, t.Report.Settle).Case); err == nil {
+			return synced
+		}
+	}
+	return slot{entries: []hunt.Fault{powerLoss}}
+}
 
 // control repeats the first start without a crash, and gives the kinds of that start their points if the store passes.
 func (t *Tester) control(ctx context.Context) error {

@@ -156,7 +156,7 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 		isLoad := isKnown(key(Load))
 		recurs := op.Last > max(l.ready, op.First)+afterReady/2
 		starting := op.First <= l.ready || !isLoad && !recurs && op.First < l.ready+afterReady
-		caused := coarse(2 * time.Duration(op.First-c.from))
+		caused := coarse(2*time.Duration(op.First-c.from) + minWait) // later runs share the host
 		switch {
 		case c.phase == Action && !isLoad:
 			add(Action, caused, op.Count, onNode(c.setup, op.Node))

@@ -97,6 +97,8 @@ func (p point) String() string {
 	return fmt.Sprintf("%s at %s, in %s", p.name, p.kind.Key, p.kind.Phase)
 }
 
+func (p point) inFirstStart() bool { return p.kind.Phase == Start }
+
 func (p point) count() Count { return p.kind.Points[p.name] }
 
 func (p point) add(c Count) { p.kind.Points[p.name] = p.count().plus(c) }
@@ -183,11 +185,23 @@ func interleave(kinds []*Kind, group func(*Kind) string) {
 	slices.SortStableFunc(kinds, func(a, b *Kind) int { return cmp.Compare(turn[a], turn[b]) })
 }
 
+// commitPoint returns the most frequent fsync under load, which acknowledged writes depend on; nil if there is none.
+func commitPoint(kinds []*Kind) (most *Kind) {
+	rate := func(k *Kind) float64 { return float64(k.Calls) / k.Wait.Seconds() }
+	for _, k := range kinds {
+		if k.Phase == Load && commits(k.Key) && (most == nil || rate(k) > rate(most)) {
+			most = k
+		}
+	}
+	return most
+}
+
 // queue returns the open points, the least tried first. Each pass tries every kind once, and successive kinds of a
-// phase begin with successive variants, so that a short crashtest has tried all phases, files and variants.
+// phase begin with successive variants, so that a short crashtest has tried all phases, files and variants. The first
+// pass has all variants of the [commitPoint].
 func queue(kinds []*Kind, variants []variant) []point {
 	var all []point
-	pass, first := map[*Kind]map[string]int{}, map[Phase]int{}
+	pass, first, commit := map[*Kind]map[string]int{}, map[Phase]int{}, commitPoint(kinds)
 	for _, k := range inOrder(kinds) {
 		pass[k] = map[string]int{}
 		from := first[k.Phase]
@@ -201,6 +215,9 @@ func queue(kinds []*Kind, variants []variant) []point {
 			}
 			if pass[k][p.name] = len(pass[k]); p.open() {
 				all = append(all, p)
+			}
+			if k == commit {
+				pass[k][p.name] = -1
 			}
 		}
 	}

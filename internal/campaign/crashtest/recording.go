@@ -82,8 +82,7 @@ func (t *Tester) takeRecording(ctx context.Context, b batch, r hunt.Round, o hun
 	}
 	if !o.Kept {
 		_, culprit := b.results(o.Events, o.At)
-		const where = "the actions and power losses of the recording run"
-		return errors.Join(t.fail(ctx, b.slots[:culprit+1], where, r, o), err)
+		return errors.Join(t.fail(ctx, b.slots[:culprit+1], atRecording, r, o), err)
 	}
 	if err != nil {
 		return err

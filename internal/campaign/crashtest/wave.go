@@ -22,7 +22,12 @@ func (t *Tester) wave(must bool) (batches []batch) {
 		return t.For == 0 && p.count().tried() > 0
 	})
 	for range max(1, min(t.Jobs, nodesPerCPU*runtime.NumCPU()/t.Like.Nodes)) {
-		b := t.next(slices.Clone(points), must && batches == nil)
+		own := slices.Clone(points)
+		// A store that fails in its first start wastes the rest of that run, so one run of a wave takes the risk.
+		if others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart); batches != nil && len(others) > 0 {
+			own = others
+		}
+		b := t.next(own, must && batches == nil)
 		if len(b.slots) == 0 {
 			break
 		}
@@ -36,18 +41,17 @@ func (t *Tester) wave(must bool) (batches []batch) {
 
 // next returns the run of the first points that fit into the time limit, or at least of one if must is set.
 func (t *Tester) next(points []point, must bool) batch {
-	// The first crash uses the default model, so the files of the first start are durable like an old installation.
-	slots, limit := []slot{{entries: []hunt.Fault{powerLoss}}}, max(maxRun, 8*t.Report.Settle)
+	slots, limit := []slot{t.firstCrash()}, max(maxRun, 8*t.Report.Settle)
 	left := time.Duration(atEnd)
 	if t.For > 0 {
 		left = t.Left()
 	}
-	// A run has at most one point of the first start. Shorter runs spread those among the others.
-	isStart := func(p point) bool { return p.kind.Phase == Start }
-	if i := slices.IndexFunc(points, isStart); i >= 0 && points[i].count().attempts() <= points[0].count().attempts() {
-		slots, limit = append([]slot{points[i].slot(t.Seed)}, slots...), limit/2
+	// A run has at most one point of the first start.
+	i := slices.IndexFunc(points, point.inFirstStart)
+	if i >= 0 && points[i].count().attempts() <= points[0].count().attempts() {
+		slots = append([]slot{points[i].slot(t.Seed)}, slots...)
 	}
-	for _, p := range slices.DeleteFunc(points, isStart) {
+	for _, p := range slices.DeleteFunc(points, point.inFirstStart) {
 		more := append(slices.Clone(slots), p.slot(t.Seed))
 		if len(slots) > 1 && newBatch(t.Like, more, t.Report.Settle).Length() > min(limit, left) {
 			break
