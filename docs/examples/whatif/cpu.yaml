@@ -2,6 +2,6 @@
 # Without the bottleneck: --set target.config.codec=binary
 version: 1
 name: cpu
-target: {kind: kvserver, config: {codec: xml, codec_fields: 100}}
-workload: {load: {rate: 100/s, clients: 64}}
+target: {kind: kvserver, config: {codec: xml, codec_fields: 300}}
+workload: {load: {rate: 40/s, clients: 64}}
 timeline: {warmup: 2s, baseline: 6s}

@@ -24,7 +24,7 @@ func (r *record) boundByCPUTime(out *Resource, t trials, m metric, baseline floa
 		// The metric's operations may cause all of the CPU time.
 		most += float64(*out.Cost) / m.shareOf(r.plan.Load) / baseline
 	}
-	out.bound(most, "the CPU time that it uses meanwhile")
+	out.boundBy(most, "the CPU time that it uses meanwhile")
 }
 
 // boundByRemovals limits each share to what remains once the emulated cost of another culprit is removed.
@@ -32,21 +32,37 @@ func boundByRemovals(all []Resource) {
 	for i := range all {
 		for _, other := range all {
 			if other.Removed != nil && other.Culprit != all[i].Culprit && other.significant() {
-				all[i].bound(1-*other.Removed, "what remains without "+other.Name)
+				all[i].boundBy(1-*other.Removed, "what remains without "+other.Name)
 			}
 		}
 	}
 }
 
-// bound lowers an extrapolated share, and its interval, to most.
-func (r *Resource) bound(most float64, why string) {
-	if r.Share == nil || r.Removed != nil || r.Interval.High <= most {
+// A bound is an upper limit of a share. The zero bound is none.
+type bound struct {
+	most float64
+	why  string
+}
+
+func (r *Resource) boundBy(most float64, why string) {
+	if r.bound.why == "" || most < r.bound.most {
+		r.bound = bound{unit(most), why}
+	}
+}
+
+// applyBound lowers the interval of an extrapolated share to its bound. A response above the bound says little about
+// the share, which is then the middle of that interval.
+func (r *Resource) applyBound() {
+	most := r.bound.most
+	if r.bound.why == "" || r.Share == nil || r.Removed != nil || r.Interval.High <= most {
 		return
 	}
-	if most = unit(most); *r.Share > most {
-		r.Evidence = append(r.Evidence, fmt.Sprintf("the response suggests %.0f %%, which is more than %s", 100**r.Share, why))
+	if *r.Share > most {
+		r.Evidence = append(r.Evidence, fmt.Sprintf("the response suggests %.0f %%, which is more than %s (%.0f %%)",
+			100**r.Share, r.bound.why, 100*most))
 		r.Interval.Low = unit(r.Interval.Low * most / *r.Share)
-		r.rank, r.Share = most, &most
+		r.rank = unit((r.Interval.Low + most) / 2)
+		r.Share = new(r.rank)
 	}
 	r.Interval.High = most
 }

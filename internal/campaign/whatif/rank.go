@@ -55,6 +55,7 @@ type Resource struct {
 
 	subject plan.Subject
 	trials  trials
+	bound   bound
 	rank    float64 // Share before it was limited to 0..1
 	limit   bool    // a removed limit or fault, not a delay, is most of the share
 }
@@ -67,6 +68,7 @@ type Interval struct {
 
 const (
 	groupGain = 0.1  // by which a group's share must exceed that of its largest member to be ranked
+	stolen    = 0.1  // share of the CPU time that the hypervisor withheld that gets a note
 	noisy     = 0.25 // relative standard deviation of the baseline slices that gets a note
 )
 
@@ -97,6 +99,10 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	}
 	out := r.rank(m)
 	res, _ := run.ReadResult(fsys) // a run that was killed has none
+	if r.steal > stolen {
+		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
+			"every latency; repeat the experiment on a quieter host", 100*r.steal))
+	}
 	switch {
 	case res.Verdict == run.Violation:
 		out.Violation, out.ExitCode = strings.TrimSpace(res.Why), res.Verdict.ExitCode()
@@ -155,6 +161,7 @@ func (r *record) rank(m metric) *Ranking {
 	}
 	boundByRemovals(all)
 	for i := range all {
+		all[i].applyBound()
 		all[i].describe(m)
 		all[i].Role = r.roleOf(all[i].Node, out.Leader)
 	}

@@ -26,6 +26,7 @@ type record struct {
 	faults  map[string]run.Event // by id: the verdict of its probe
 	limits  []run.Event          // the verdicts on the scenario's resources and delays
 	series  map[seriesKey][]point
+	steal   float64 // share of the demanded CPU time, in the phase of the slices
 }
 
 // A slice is one time slice as it happened.
@@ -67,6 +68,10 @@ func (r *record) readEvents(fsys fs.FS) error {
 			r.leaders = append(r.leaders, e)
 		case run.FaultMeasured, run.FaultFailed:
 			r.faults[e.Fault] = e
+		case run.HostNoise:
+			if d, err := run.Unpack[run.HostData](e); err == nil && d.StolenCPU != nil && len(r.slices) > 0 {
+				r.steal = max(r.steal, *d.StolenCPU)
+			}
 		case run.ResourceMeasured:
 			r.limits = append(r.limits, e)
 		case run.SliceStarted:
