@@ -73,7 +73,9 @@ func keyOf(shard, shards, i int) string {
 func TestShards(t *testing.T) {
 	t.Parallel()
 	const shards = 4
-	k := startSharded(t, 3, shards, nil)
+	k := startSharded(t, 3, shards, func(c *Config) { // a leader must outlast a stall of the host
+		c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
+	})
 	var at [shards]int
 	t.Run("leaders are spread over the nodes", func(t *testing.T) {
 		for shard := range shards {

@@ -19,14 +19,14 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// diagnoseFor inspects processes for a second.
-func diagnoseFor(t *testing.T, pids []int, cgroups []string) run.Diagnosis {
+// diagnoseFor inspects processes for a time, which includes loading the BPF programs.
+func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 1500*time.Millisecond)
+	ctx, cancel := context.WithTimeout(t.Context(), length)
 	defer cancel()
 	in, err := Inspect(ctx, processes)
 	if err != nil {
@@ -60,7 +60,7 @@ func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	names := append(container.Paths(), container.Name(), id[:len(id)-1])
-	d := diagnoseFor(t, nil, names)
+	d := diagnoseFor(t, 2*time.Second, nil, names)
 	if b := d.Bottleneck; b.Culprit != run.CulpritThrottling || b.Node != "/"+container.Name() ||
 		!strings.Contains(strings.Join(b.Evidence, "\n"), "quota of 2 %") || len(d.Accounts[0].Nodes) != 1 {
 		t.Errorf("%v: %+v, %+v", names, b, d.Accounts)
@@ -73,7 +73,7 @@ func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
 func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 	t.Parallel()
 	var pids []int
-	for _, seconds := range []string{"60", "1"} {
+	for _, seconds := range []string{"60", "5"} {
 		cmd := exec.CommandContext(t.Context(), "sleep", seconds)
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		if err := cmd.Start(); err != nil {
@@ -82,7 +82,7 @@ func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 		t.Cleanup(func() { _ = cmd.Wait() }) // a zombie until then
 		pids = append(pids, cmd.Process.Pid)
 	}
-	d := diagnoseFor(t, pids, nil)
+	d := diagnoseFor(t, 6*time.Second, pids, nil) // the race detector slows the loading down
 	if want := fmt.Sprintf("sleep[%d]", pids[1]); len(d.Suspects) != 1 || d.Bottleneck.Culprit != run.CulpritDown ||
 		d.Bottleneck.Node != want {
 		t.Errorf("suspects %+v, want only the exit of %s", d.Suspects, want)

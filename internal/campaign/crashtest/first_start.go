@@ -42,7 +42,8 @@ func (t *Tester) firstCrash() slot {
 	crash := powerLoss
 	crash.At = sync.For
 	synced := slot{entries: []hunt.Fault{sync, crash}}
-	if slices.ContainsFunc(t.Report.Found, func(f hunt.Finding) bool { return f.Point == atRecording || f.Point == untriggered }) {
+	withoutTrigger := func(f hunt.Finding) bool { return f.Point == atRecording || f.Point == untriggered }
+	if slices.ContainsFunc(t.Report.Found, withoutTrigger) {
 		if _, err := t.Testbed.Source(newBatch(t.Like, []slot{synced}, t.Report.Settle).Case); err == nil {
 			return synced
 		}

@@ -224,7 +224,7 @@ func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
 	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked > 2 {
 		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0, and one for each node", n, asked)
 	}
-	options["reads"] = "replica"
+	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"} // the first client still reads its own
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), leads.addr())
 	do(t, c, time.Second, put)
 	if rep := do(t, c, time.Second, get); rep.Node != "n1" || rep.Found == nil || *rep.Found != "old" {
