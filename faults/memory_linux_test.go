@@ -63,10 +63,13 @@ func TestMemoryFaultsConform(t *testing.T) {
 			t.Errorf("a limit that would kill: %v", err)
 		}
 		bench.KeepHungry(t.Context(), t.Cleanup, n)
-		least := (m.Usage - m.File) + 12<<20
+		least, hold := (m.Usage-m.File)+12<<20, time.Second
+		if _, version, _ := n.Group().Dir("memory"); version == 2 {
+			hold = 5 * time.Second // the emulated machine may fill the page cache at 5 MiB/s
+		}
 		faultstest.Conform(t, faultstest.Subject{
-			Provider: p, Site: site, Nowhere: nowhere, Hold: time.Second, Residue: residue,
-			Dose: faults.Dose{"limit_bytes": least + 32<<20}, Changed: faults.Dose{"limit_bytes": least + 16<<20},
+			Provider: p, Site: site, Nowhere: nowhere, Hold: hold, Residue: residue,
+			Dose: faults.Dose{"limit_bytes": least + 16<<20}, Changed: faults.Dose{"limit_bytes": least + 8<<20},
 			Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) {
 				return bench.Meter("memory.limit", site, d)
 			},

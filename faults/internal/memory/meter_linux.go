@@ -101,7 +101,8 @@ const (
 // limitTolerance is by how much what a group holds at most may be off its limit.
 func limitTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
 
-// fillTime bounds a fill. The probe shares the node's CPU limit.
+// fillTime bounds a fill; below the limit it counts from the last growth, so that a slow probe is not taken for a low
+// limit. The probe shares the node's CPU limit.
 func fillTime(n *cluster.Node) time.Duration {
 	return time.Duration(float64(fillMost) / min(cmp.Or(n.Limits().CPUs, 1), 1))
 }
@@ -134,6 +135,9 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 		}
 		if now.Usage > peak {
 			peak, last = now.Usage, time.Now()
+			if peak < least {
+				end = last.Add(fillTime(n))
+			}
 		}
 	}
 	return peak, nil
