@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"maps"
 	"slices"
 
 	"brownout/internal/run"
@@ -114,6 +115,24 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 		}
 	}
 	return a
+}
+
+// ledBy returns the account as if a node had led, by exchanging it with the one that did. A leader does work that a
+// follower does not, so it must be compared with a leader.
+func (a *account) ledBy(leader string) *account {
+	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
+		return a
+	}
+	out := *a
+	out.leader, out.nodes = leader, maps.Clone(a.nodes)
+	exchange := func(name, with string) {
+		n := *a.nodes[with]
+		n.cpus = a.nodes[name].cpus // a placement stays with its node
+		out.nodes[name] = &n
+	}
+	exchange(leader, a.leader)
+	exchange(a.leader, leader)
+	return &out
 }
 
 // fits reports whether requests took long enough to have included a wait.

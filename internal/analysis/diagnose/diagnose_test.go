@@ -248,6 +248,31 @@ func TestWhatAllNodesHave(t *testing.T) {
 	}
 }
 
+// TestANewLeaderIsComparedWithTheOldOne: the work of its role is no slowdown, and hides none.
+func TestANewLeaderIsComparedWithTheOldOne(t *testing.T) {
+	const handover = happens - 4e9
+	for want, w := range map[string]world{
+		"none":                 {},
+		"named disk@n2 leader": {grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6},
+	} {
+		o := w.observed()
+		o.leaders = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
+		for _, node := range []string{"n1", "n2", "n3"} {
+			delete(o.nodes[node], "runtime.raft_role")
+			waited, calls, n := &series{counter: true}, &series{counter: true}, 0.0
+			for at := int64(0); at <= over; at += 1e8 {
+				waited.add(at, n*1e6)
+				calls.add(at, n)
+				n += 25 * float64(btoi(node == o.leading(span{at, at})))
+			}
+			o.nodes[node]["runtime.downstream_wait_ns"], o.nodes[node]["runtime.downstream_wait_count"] = waited, calls
+		}
+		if d := o.Diagnose(Options{}); said(d) != want {
+			t.Errorf("%s, want %s: %s", said(d), want, d.Text)
+		}
+	}
+}
+
 // TestRolesOfAnyProgram: its answers to which node leads count before its traffic, and a single node has no role.
 func TestRolesOfAnyProgram(t *testing.T) {
 	o := world{grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6}.observed()

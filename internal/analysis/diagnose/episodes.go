@@ -65,9 +65,8 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	if len(usual) == 0 {
 		return nil
 	}
-	base := usualAccount(usual)
-	least := max(leastWait, min(leastShare*base.latency, 5*muchWait))
-	open := map[cause][]episode{} // each look of an episode
+	bases := map[string]*account{} // by leader
+	open := map[cause][]episode{}  // each look of an episode
 	finish := func(c cause) {
 		e := joined(open[c])
 		if e.length() >= weakTime || e.length() > shortTime && e.direct >= muchWait || e.state == run.NotRunning {
@@ -76,6 +75,11 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 		delete(open, c)
 	}
 	for _, a := range looks {
+		if bases[a.leader] == nil {
+			bases[a.leader] = usualAccount(usual, a.leader)
+		}
+		base := bases[a.leader]
+		least := max(leastWait, min(leastShare*base.latency, 5*muchWait))
 		for _, w := range a.waitsOver(base) {
 			switch {
 			case w.imposed && w.direct >= max(leastWait, drift*w.usual):
@@ -123,8 +127,12 @@ func joined(looks []episode) episode {
 // usualQuantile is low, since a cause may be active for most of a run.
 const usualQuantile = 0.3
 
-// usualAccount returns an account whose numbers are the usual ones of some accounts.
-func usualAccount(all []*account) *account {
+// usualAccount returns an account whose numbers are the usual ones of some accounts, had a node led in all.
+func usualAccount(accounts []*account, leader string) *account {
+	all := make([]*account, len(accounts))
+	for i, a := range accounts {
+		all[i] = a.ledBy(leader)
+	}
 	usual := func(q float64, of func(*account) (float64, bool)) (float64, bool) {
 		v := values(all, of)
 		if len(v) == 0 {

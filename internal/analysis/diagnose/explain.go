@@ -41,7 +41,8 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 	}
 	f.base = base
 	class := o.slowedClass(g.span, base)
-	f.now, f.before = o.bySeconds(g.span, class, leader, average), o.bySeconds(base, class, leader, median)
+	f.now = o.bySeconds(g.span, class, leader, average)
+	f.before = o.bySeconds(base, class, cmp.Or(o.leading(base), leader), median).ledBy(leader)
 	f.offered[1], f.served[1] = o.rates(base)
 	doubt := f.doubt()
 	if doubt == 0 {
