@@ -29,6 +29,9 @@ type mark struct {
 	quote string
 }
 
+// cache is the downstream store. Its work reaches the clients only as a wait for it, which the account measures.
+const cache = "cache"
+
 // maxMarks bounds the log lines that are kept for each node.
 const maxMarks = 100_000
 
@@ -36,6 +39,9 @@ const maxMarks = 100_000
 func readActivities(fsys fs.FS, ev *events) (all []activity) {
 	nodes, _ := fs.ReadDir(fsys, run.NodesDir) // a run may have been copied without its logs
 	for _, node := range nodes {
+		if node.Name() == cache {
+			continue
+		}
 		var marks []mark
 		for _, file := range nodelog.Of(fsys, node.Name()).Files() {
 			clock := ev.clock

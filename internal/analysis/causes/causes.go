@@ -161,6 +161,11 @@ func (q *inquiry) blames(share float64, groups ...[]string) bool {
 	return slices.Contains(slices.Concat(groups...), top.Culprit) && (top.Share == nil || *top.Share >= share)
 }
 
+// blamesOtherThan reports whether the account explains most of the window by a resource that a node does not use.
+func (q *inquiry) blamesOtherThan(node string) bool {
+	return q.blames(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
+}
+
 // suspect returns a cause that lasted for the whole window, on the node that served most of it.
 func (q *inquiry) suspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
 	node, _ := q.load.nodes.top()

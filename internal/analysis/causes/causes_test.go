@@ -33,6 +33,7 @@ type simulation struct {
 	size      func(t int64) (received, kept int) // bytes of a write
 	stalls    []Span
 	log       map[float64]string // by time
+	logger    string             // the node that wrote it; default: n1
 	events    []run.Event
 	stacks    []run.StackSample
 	valueSize int
@@ -113,7 +114,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		addJSON(run.StacksFile, sample)
 	}
 	for when, text := range s.log {
-		add("nodes/n1/stderr.log", zero.Add(time.Duration(at(when))).Format("2006-01-02T15:04:05.000Z ")+text)
+		add("nodes/"+cmp.Or(s.logger, "n1")+"/stderr.log", zero.Add(time.Duration(at(when))).Format("2006-01-02T15:04:05.000Z ")+text)
 	}
 	return Read(files, history.NewTable(ops))
 }
@@ -226,6 +227,24 @@ func TestExplain(t *testing.T) {
 		{
 			name: "a save that logs only its end", window: afterStall, blamed: "disk", want: "background",
 			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}},
+		},
+		{
+			name: "another node's save during a hung disk", window: afterStall, blamed: "disk", want: "disk",
+			simulation: simulation{stalls: []Span{stall}, log: map[float64]string{5.1: "DB saved on disk"}, logger: "n2"},
+		},
+		{
+			name: "the cache's snapshot", window: afterStall, blamed: "disk", want: "disk",
+			simulation: simulation{
+				stalls: []Span{stall}, log: map[float64]string{4.1: "starting snapshot", 5.1: "snapshot complete"},
+				logger: "cache",
+			},
+		},
+		{
+			name: "a handover before a shutdown", window: Span{at(4), at(4.5)}, want: "down", says: "exited at 5.3s",
+			simulation: simulation{
+				stalls: []Span{{at(4.1), at(4.3)}},
+				events: append([]run.Event{leaderAt(4.3, "n2", 2)}, downFor(Span{at(5.3), at(8)})...),
+			},
 		},
 		{
 			name: "a vacuum that is not logged", window: afterStall, blamed: "disk", want: "background",

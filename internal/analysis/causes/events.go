@@ -15,13 +15,14 @@ type events struct {
 	dropped    int64 // operations that are not in the history
 	clock      nodelog.Clock
 	starts     map[string][]int64 // of each node's processes, in order
+	exits      map[string][]int64 // the same for their ends
 	elected    []activity         // a node became leader
 	stalls     []Span             // a node was down, stopped or unreachable
 }
 
 func readEvents(fsys fs.FS) *events {
 	all, _ := run.ReadEvents(fsys) // the diagnosis reports damaged events
-	out := &events{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}}
+	out := &events{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
 	type leader struct {
 		node string
 		term uint64
@@ -52,6 +53,9 @@ func readEvents(fsys fs.FS) *events {
 			d, err := run.Unpack[run.StoodData](e)
 			if err == nil && d.How != run.NodesUnwatched && d.How != run.NodeThrottled {
 				out.stalls = append(out.stalls, Span{d.Start, d.End})
+			}
+			if err == nil && d.How == run.NodeDown {
+				out.exits[e.Node] = append(out.exits[e.Node], d.Start)
 			}
 		}
 	}

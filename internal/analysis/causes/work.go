@@ -45,7 +45,7 @@ func (q *inquiry) background() *run.Suspect {
 		}
 		if len(work)-len(timed) <= fewest {
 			for _, a := range work {
-				if a.instant && q.routine(a) == 0 {
+				if a.instant && q.routine(a) == 0 && !q.blamesOtherThan(a.node) {
 					a.Span = q.outage(a.From)
 					timed = append(timed, a)
 				}
@@ -193,6 +193,9 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 // handover is the time without a leader below which no failure detector of the usual kind can have expired.
 const handover = 400 * millisecond
 
+// shutdown is the time that a leader may take to exit after it has handed over.
+const shutdown = 2 * second
+
 // election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
 // belongs to that cause, and so does one before which the leader logged that it lost its quorum.
 func (q *inquiry) election() *run.Suspect {
@@ -235,6 +238,12 @@ func (q *inquiry) election() *run.Suspect {
 		if failed && a.node == s.Node {
 			s.Culprit, s.Evidence = a.culprit, []string{a.name + ", and then an election", a.source, s.Evidence[0]}
 			break
+		}
+	}
+	for _, exit := range q.events().exits[s.Node] {
+		if !failed && (Span{first.To, first.To + shutdown}).has(exit) {
+			s.Culprit = run.CulpritDown
+			s.Evidence[1] = fmt.Sprintf("%s handed over, and exited at %s", s.Node, quantity.At(exit))
 		}
 	}
 	return s
