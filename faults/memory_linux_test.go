@@ -40,6 +40,9 @@ func TestMemoryFaultsConform(t *testing.T) {
 			if s.kind == "memory.pressure" && version == 2 {
 				s.hold = 5 * time.Second // v2 is tested in an emulated machine, where the helper needs seconds to reach the limit
 			}
+			if s.kind == "memory.oom" && version == 2 {
+				s.dose, s.hold = faults.Dose{"restart_ns": 3000 * ms}, 4*time.Second // the kill alone may take a second there
+			}
 			if s.kind == "memory.stall" {
 				if version == 2 {
 					s.dose = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
