@@ -2,9 +2,7 @@ package faultfs
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
-	"strings"
 	"sync"
 
 	"brownout/internal/clock"
@@ -26,7 +24,7 @@ type Watcher struct {
 // watched is the state of a file since the node's start.
 type watched struct{ glob, previous string }
 
-// A Kind of call is the same in every run: its file names are globs with * for numbers.
+// A Kind of call is the same in every run: its file names are globs with * for numbers and random words.
 type Kind struct {
 	Start    int // of the node, from 1
 	Name     string
@@ -39,7 +37,21 @@ type Tally struct {
 	Kind
 	Example     string
 	Count       int64
-	First, Last int64 // by [clock.Raw]
+	First, Last int64   // by [clock.Raw]
+	Again       []int64 // the first later calls, at least againAfter apart
+}
+
+// Bounds of [Tally.Again].
+const (
+	againMost  = 16
+	againAfter = int64(500e6)
+)
+
+func (t *Tally) add(now int64) {
+	t.Count, t.Last = t.Count+1, now
+	if n := len(t.Again); n < againMost && now-t.First >= againAfter && (n == 0 || now-t.Again[n-1] >= againAfter) {
+		t.Again = append(t.Again, now)
+	}
 }
 
 // A Trigger selects one call.
@@ -159,20 +171,7 @@ func (w *Watcher) count(c Call) (previous string) {
 		w.kinds[k] = t
 	}
 	if t != nil {
-		t.Count, t.Last = t.Count+1, now
+		t.add(now)
 	}
 	return k.Previous
-}
-
-// numbers matches hexadecimal words with a digit, other runs of digits, and the special characters of a glob.
-var numbers = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\b[[:xdigit:]]*\d[[:xdigit:]]*\b|\d+|[*?[\\]`)
-})
-
-// masked returns a glob for a path and for those that differ from it only in their numbers.
-func masked(file string) string {
-	if !strings.ContainsAny(file, `0123456789*?[\`) {
-		return file
-	}
-	return numbers().ReplaceAllLiteralString(file, "*")
 }

@@ -28,13 +28,15 @@ type FileOp struct {
 	Node     string `json:"node"`
 	Start    int    `json:"start"` // 1 for the node's first start
 	Op       string `json:"op"`
-	File     string `json:"file"`         // path in the data directory, as a glob with * for numbers
+	File     string `json:"file"`         // path in the data directory, as a glob with * for generated parts
 	To       string `json:"to,omitempty"` // the new name of a rename, in the same form
 	Previous string `json:"previous"`     // the operation before it on the same file, or "none"
 	Example  string `json:"example"`      // the real path of the first
 	Count    int64  `json:"count"`
 	First    int64  `json:"first_ns"` // negative before the load starts
 	Last     int64  `json:"last_ns"`
+
+	Again []int64 `json:"again_ns,omitempty"` // up to 16 calls after the first, at least 500 ms apart
 }
 
 // ReadFileOps returns the content of [FileOpsFile].

@@ -87,9 +87,13 @@ func (s *session) writeFileOps(ctx context.Context) {
 	for _, n := range s.cluster.Boxes() {
 		all, _ := n.FileOps(ctx) // a sandbox that does not answer was reported
 		for _, t := range all {
+			for i := range t.Again {
+				t.Again[i] -= s.clock.Zero()
+			}
 			ops = append(ops, run.FileOp{
 				Node: n.Name(), Start: t.Start, Op: t.Name, File: t.File, To: t.To, Previous: t.Previous,
 				Example: t.Example, Count: t.Count, First: t.First - s.clock.Zero(), Last: t.Last - s.clock.Zero(),
+				Again: t.Again,
 			})
 		}
 	}

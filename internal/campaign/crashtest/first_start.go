@@ -17,6 +17,8 @@ import (
 const (
 	// wipeTime is the time to kill the nodes and to empty their disks, and for the baseline of a probe afterwards.
 	wipeTime = 1100 * time.Millisecond
+	// syncTime is the least time for the nodes to sync all their files.
+	syncTime = 3 * time.Second
 	// repeatable is the [Report.FirstStart] of a store that passed the control run.
 	repeatable = "repeatable"
 )
@@ -38,7 +40,7 @@ func (s slot) wipes() bool { return slices.ContainsFunc(s.entries, hunt.Fault.Wi
 // power loss with the default model. A store that has failed without a trigger syncs its files first, or the same
 // failure would end every run before its points.
 func (t *Tester) firstCrash() slot {
-	sync := hunt.Fault{Kind: plan.Exec, For: maintenanceTime, Params: `on: all, command: "sync"`}
+	sync := hunt.Fault{Kind: plan.Exec, For: max(t.Report.Settle, syncTime), Params: `on: all, command: "sync"`}
 	crash := powerLoss
 	crash.At = sync.For
 	synced := slot{entries: []hunt.Fault{sync, crash}}

@@ -28,7 +28,7 @@ var phases = []Phase{Load, Recovery, Action, Start}
 type Key struct {
 	Phase    Phase  `json:"phase"`
 	Op       string `json:"op"`
-	File     string `json:"file"`     // glob with * for numbers
+	File     string `json:"file"`     // glob with * for generated parts
 	Previous string `json:"previous"` // the operation before it on the same file, or "none"
 }
 
@@ -125,6 +125,34 @@ type cause struct {
 	setup    []hunt.Fault
 }
 
+// causeAt returns the cause that was active at a time.
+func causeAt(causes []cause, t int64) (cause, bool) {
+	i := slices.IndexFunc(causes, func(c cause) bool { return c.from <= t && t < c.to })
+	if i < 0 {
+		return cause{}, false
+	}
+	return causes[i], true
+}
+
+// wait returns the time limit of a trigger for a call that the cause led to. Later runs share the host.
+func (c cause) wait(call int64) time.Duration { return coarse(2*time.Duration(call-c.from) + minWait) }
+
+// onlyInActions returns the first call of op after a time, if all those calls belong to actions.
+func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok bool) {
+	for _, t := range append(slices.Clip(op.Again), op.Last) {
+		if t <= after {
+			continue
+		}
+		if c, _ := causeAt(causes, t); c.phase != Action {
+			return 0, false
+		}
+		if !ok {
+			first, ok = t, true
+		}
+	}
+	return first, ok
+}
+
 // sightings returns the kinds of a run's file operations, without points.
 func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(Key) bool) (out []Kind) {
 	lives := livesOf(events)
@@ -147,24 +175,27 @@ func sightings(ops []run.FileOp, events []run.Event, causes []cause, known func(
 				Calls: int(max(calls, 1)), Wait: wait, Setup: setup,
 			})
 		}
-		var c cause
-		if i := slices.IndexFunc(causes, func(c cause) bool { return c.from <= op.First && op.First < c.to }); i >= 0 {
-			if c = causes[i]; c.phase == "" {
-				continue
-			}
+		c, caused := causeAt(causes, op.First)
+		if caused && c.phase == "" {
+			continue
 		}
 		isLoad := isKnown(key(Load))
-		recurs := op.Last > max(l.ready, op.First)+afterReady/2
+		settled := max(l.ready, op.First) + afterReady/2
+		recurs := op.Last > settled
 		starting := op.First <= l.ready || !isLoad && !recurs && op.First < l.ready+afterReady
-		caused := coarse(2*time.Duration(op.First-c.from) + minWait) // later runs share the host
 		switch {
 		case c.phase == Action && !isLoad:
-			add(Action, caused, op.Count, onNode(c.setup, op.Node))
+			add(Action, c.wait(op.First), op.Count, onNode(c.setup, op.Node))
 			continue
 		case starting && op.Start == 1:
 			add(Start, 0, 1, nil)
 		case starting && c.phase == Recovery:
-			add(Recovery, max(caused, coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
+			add(Recovery, max(c.wait(op.First), coarse(hunt.Span(c.setup))), min(op.Count, maxNth), c.setup)
+		}
+		// A store may write at its start what it otherwise writes only on request.
+		if t, ok := onlyInActions(op, settled, causes); ok && starting && !isLoad && !isKnown(key(Action)) {
+			c, _ = causeAt(causes, t)
+			add(Action, c.wait(t), 1, onNode(c.setup, op.Node))
 		}
 		if (recurs || !starting) && !isKnown(key(Action)) {
 			gap := time.Duration(max((l.end-l.ready)/op.Count, op.First-l.ready, 1))
