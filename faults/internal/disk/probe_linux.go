@@ -165,11 +165,25 @@ func (p *diskProber) close() {
 	}
 }
 
-func (p *diskProber) run(ctx context.Context) error {
+// create opens the probe's file. After a power loss, a fault that fails opens may be active already: then each attempt
+// is a probe.
+func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 	if p.dir != "" {
 		_ = os.Mkdir(p.dir, 0o700) // else the open fails
 	}
-	fd, err := unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+	open := func() error {
+		fd, err = unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
+		return err
+	}
+	probed := p.judge != nil && (p.op == faultfs.Open || p.op == "create")
+	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.remounted(); p.rest(ctx) {
+		_ = p.once(open, nil) // open sets err
+	}
+	return fd, err
+}
+
+func (p *diskProber) run(ctx context.Context) error {
+	fd, err := p.create(ctx)
 	if err != nil {
 		return fmt.Errorf("open probe on %s's disk: %w", p.node, err)
 	}
