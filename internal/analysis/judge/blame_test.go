@@ -240,6 +240,19 @@ func TestAViolationSaysWhetherItWasPromised(t *testing.T) {
 		return run.Event{T: at, Type: run.FaultFired, Fault: "f2", Kind: kind, Requested: map[string]any{"data": data}}
 	}
 	exit := run.Event{T: 6 * s, Type: run.NodeExited, Node: "n1", Data: run.Pack(run.ExitData{Expected: true})}
+	emptied := func(nodes ...string) func(*story) {
+		return func(st *story) {
+			lost(st)
+			st.plan.Phases = st.plan.Phases[1:]
+			st.plan.Phases[0].Start = 0
+			for _, n := range nodes {
+				wipe, gone := fault(-300*ms, "process.restart", "lost"), exit
+				wipe.Nodes, gone.Node, gone.T = []string{n}, n, -200*ms
+				st.add(wipe)
+				st.add(gone)
+			}
+		}
+	}
 	const broken, notPromised = run.GuaranteeBroken, run.GuaranteeNotPromised
 	for _, tt := range []struct {
 		name          string
@@ -265,6 +278,8 @@ func TestAViolationSaysWhetherItWasPromised(t *testing.T) {
 		},
 		{"a stale read before it", after(stale, fault(11*s, "clock.skew", "")), except("clock"), yes, broken},
 		{"a loss after data were removed", after(lost, fault(6*s, "process.restart", "lost")), yes, yes, notPromised},
+		{"a loss in a cluster that was set up anew", emptied("n1", "n2", "n3"), yes, yes, broken},
+		{"a loss after one node began anew", emptied("n1"), yes, yes, notPromised},
 		{"a value that no client wrote", phantom, no, no, broken},
 		{"a program that declares nothing", stale, open, open, run.GuaranteeUndeclared},
 	} {

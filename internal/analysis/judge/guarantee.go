@@ -3,10 +3,12 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 
 	"brownout/checker"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -121,6 +123,31 @@ func (j *judgement) against(c run.Claim, at int64) run.Breach {
 	return run.Breach{Verdict: run.GuaranteeUndeclared, Text: "no guarantee declared: " + c.Text}
 }
 
+func emptiesDisk(e run.Event) bool {
+	return e.Type == run.FaultFired && e.Kind == "process.restart" && e.Requested["data"] == "lost"
+}
+
+// startsAnew reports whether a time precedes the first request, before which all nodes exited to lose their data. The
+// load then meets a new cluster, which owes it every guarantee.
+func (rec *record) startsAnew(t int64) bool {
+	first := rec.first()
+	warmsUp := func(p plan.Phase) bool { return !counts(p.Name) && p.End > p.Start }
+	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
+		return false
+	}
+	emptied, exited := map[string]bool{}, map[string]bool{}
+	for _, e := range rec.index().sorted {
+		for _, node := range e.Nodes {
+			emptied[node] = emptied[node] || emptiesDisk(e) && e.T < first.Due
+		}
+		if e.Type == run.NodeExited && e.T < first.Due {
+			exited[e.Node] = true
+		}
+	}
+	maps.DeleteFunc(exited, func(node string, _ bool) bool { return !emptied[node] })
+	return len(exited) >= rec.plan.Target.Nodes
+}
+
 // voided names the first event up to some time that a claim does not cover, and why; "" if there is none.
 func (rec *record) voided(c run.Claim, at int64) string {
 	for _, e := range rec.index().sorted {
@@ -133,6 +160,7 @@ func (rec *record) voided(c run.Claim, at int64) string {
 		case e.Type != run.FaultFired && e.Type != run.FixApplied && e.Type != run.ActionStarted:
 		case matches(e.Kind, c.Except...):
 			return name + ": " + c.Text
+		case emptiesDisk(e) && rec.startsAnew(e.T):
 		case e.Kind == "disk.corrupt", e.Kind == "disk.damage",
 			e.Kind == "process.restart" && (data == "lost" || data == "older"):
 			return name + ": its guarantees assume that a disk returns what was synced to it"
