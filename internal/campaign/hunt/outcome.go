@@ -1,7 +1,6 @@
 package hunt
 
 import (
-	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -93,7 +92,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	case failed >= 0:
 		check := res.Checks[failed]
 		if o.Broken, o.Kind, o.Why = Safety, check.Name, check.Why; len(check.Violations) > 0 {
-			o.Kind, o.At = check.Violations[0].Label, cmp.Or(max(check.Violations[0].At, 0), atEnd)
+			o.Kind, o.At = check.Violations[0].Label, firstViolation(res.Checks)
 		}
 	case res.Verdict == run.Violation:
 		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
@@ -115,7 +114,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 			gone.Node, quantity.At(gone.T))
 	case res.Reason == run.NotRecovered:
 		o.Broken, o.Kind = Liveness, "node stays behind"
-	case res.Progress.Verdict == "stalled" && stall > longestStall:
+	case res.Progress.Verdict == "stalled" && stall-heldDown(events, res.Progress) > longestStall:
 		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:
@@ -220,4 +219,32 @@ func downForGood(events []run.Event, quiet time.Duration) int {
 		}
 	}
 	return -1
+}
+
+// heldDown returns the longest time in a stall from a node's exit until the testbed started it again. A node that
+// exits after a failed call stays down until the plan's next restart.
+func heldDown(events []run.Event, stall run.Progress) (most time.Duration) {
+	exited := map[string]int64{}
+	for _, e := range events {
+		if e.Type == run.NodeExited {
+			exited[e.Node] = e.T
+		} else if at, ok := exited[e.Node]; ok && e.Type == run.NodeStarted {
+			most = max(most, time.Duration(min(e.T, stall.End)-max(at, stall.Start)))
+		}
+	}
+	return most
+}
+
+// firstViolation returns the time of the earliest violation of any check. A loss shows only in the final reads, but
+// another check may date it.
+func firstViolation(checks []run.Check) int64 {
+	first := int64(atEnd)
+	for _, c := range checks {
+		for _, v := range c.Violations {
+			if v.At > 0 {
+				first = min(first, v.At)
+			}
+		}
+	}
+	return first
 }

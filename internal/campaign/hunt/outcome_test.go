@@ -42,6 +42,12 @@ func TestOutcome(t *testing.T) {
 		{"a hang without CPU time", run.Result{Verdict: run.Fail, Reason: run.Hang}, []run.Event{starved}, Outcome{}},
 		{"a lost write without CPU time", run.Result{Verdict: run.Violation}, []run.Event{starved}, Outcome{Broken: Safety, At: atEnd}},
 		{"a long stall", run.Result{Progress: run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}}, nil, Outcome{Stuck: true, At: 9}},
+		{
+			"a long stall in which the plan left a node down",
+			run.Result{Progress: run.Progress{Verdict: "stalled", Start: 9, End: 30 * second}},
+			[]run.Event{exit(second, true), {T: 28 * second, Type: run.NodeStarted, Node: "n2"}},
+			Outcome{At: atEnd},
+		},
 		{"a crash", run.Result{Verdict: run.Fail, Reason: run.NodeEnded}, []run.Event{exit(1, true), exit(5, false)}, Outcome{Broken: Uptime, At: 5}},
 		{"a node that came back", sound, []run.Event{exit(second, true), ready, end}, Outcome{Kept: true, At: atEnd}},
 		{"a node that did not", sound, []run.Event{exit(second, true), exit(58*second, true), end}, Outcome{Stuck: true, At: second}},

@@ -86,7 +86,10 @@ func TestOutcomeOfAnotherWorkload(t *testing.T) {
 	} {
 		res := run.Result{Verdict: verdict, Checks: []run.Check{{
 			Verdict:    verdict,
-			Violations: []run.Conflict{{Label: "gap", At: 7}},
+			Violations: []run.Conflict{{Label: "gap", At: 9}},
+		}, {
+			Verdict:    verdict,
+			Violations: []run.Conflict{{Label: "reordered", At: 7}},
 		}}}
 		if got := (Case{Workload: "watch"}).OutcomeOf(res, nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
