@@ -527,7 +527,7 @@ func (g *Group) kill(pid int) error {
 
 // holds says whether a process is in the group or below it, in any hierarchy.
 func (g *Group) holds(pid int) (bool, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if err != nil {
 		return false, err
 	}
