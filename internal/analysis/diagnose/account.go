@@ -110,7 +110,9 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 			}
 			r.wait, r.load = statistic(waits), max(r.load, median(loads))
 			if meters[i].unit == "ns" {
-				r.value = median(slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 }))
+				// Neither the edges of a period may dilute a latency, nor a long backlog hide it.
+				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
+				r.value = max(median(latencies), statistic(latencies))
 			}
 		}
 	}

@@ -162,6 +162,15 @@ func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 	}
 }
 
+// TestAShortCauseInALongSlowdown: the seconds of its backlog do not hide it.
+func TestAShortCauseInALongSlowdown(t *testing.T) {
+	o := world{grow: slowDisk, slow: 60e6}.observed()
+	f := o.examine(&group{span: span{happens, over}}, []span{{0, happens}})
+	if named, _ := f.causes(); len(named) == 0 || named[0].state != run.InDisk {
+		t.Errorf("causes %+v, want the disk", named)
+	}
+}
+
 // TestLittleBaseline: less than a second is enough to compare with.
 func TestLittleBaseline(t *testing.T) {
 	o := world{grow: slowDisk, slow: 60e6, reads: 60e6}.observed().during(span{happens - 13e8, happens + 17e8})
@@ -193,6 +202,7 @@ func TestEachCulpritIsNamed(t *testing.T) {
 		{"a frozen node", world{gauge: map[string]float64{"n1 sched.stopped": 1}, slow: 90e6, reads: 90e6}, "named pause@n1 leader"},
 		{"no memory", world{grow: map[string]float64{"n1 cgroup.memory_some_ns": 3e8, "n1 sched.wait_ns": 3e8}, slow: 6e6, reads: 4e6}, "named memory@n1 leader"},
 		{"two at once", world{grow: map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 80, "n1 runtime.lock_apply_hold_ns": 6e8, "n1 runtime.lock_apply_hold_count": 80}, slow: 20e6}, "several disk@n1 leader locks@n1 leader"},
+		{"a lock while the host is slower", world{grow: map[string]float64{"n1 runtime.lock_apply_hold_ns": 1.2e8, "n1 runtime.lock_apply_hold_count": 250, "n1 cgroup.cpu_ns": 7e8, "n2 cgroup.cpu_ns": 7e8, "n3 cgroup.cpu_ns": 7e8}, slow: 12e5}, "named locks@n1 leader"},
 		{"nothing that is known", world{slow: 20e6, reads: 20e6}, "unclear"},
 	} {
 		d := tt.world.observed().Diagnose(Options{})

@@ -168,6 +168,11 @@ func (f *finding) causes() (named []wait, total float64) {
 	if !f.explains(waits, total) {
 		return nil, total
 	}
+	// The host's speed drifts. A wait that began with the slowdown comes before such a drift.
+	marked := func(w wait) bool { return !w.natural() && f.active(w) && w.ns >= mainShare*total }
+	if waits[0].natural() && !f.active(waits[0]) && slices.ContainsFunc(waits, marked) {
+		waits = waits[slices.IndexFunc(waits, marked):]
+	}
 	for i, w := range waits {
 		if i == 0 || f.active(w) && w.ns >= leastShare*total {
 			named = append(named, w)
