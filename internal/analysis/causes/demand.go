@@ -106,8 +106,11 @@ func (q *inquiry) deviceIsFast() bool {
 		return false
 	}
 	latency := q.Suspects[0].Signals[0]
-	return latency.Unit == "ns" && 5*latency.Now < float64(median(&q.load.service))
+	return latency.Unit == "ns" && latency.Now < slowDevice && 5*latency.Now < float64(median(&q.load.service))
 }
+
+// slowDevice is the latency from which a disk or a link is slow under any load, in ns.
+const slowDevice = 10e6
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
 
