@@ -82,7 +82,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	}{
 		{
 			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter,
-			"did not take effect as requested.* expected 30ms",
+			"did not take effect as requested.*( expected 30ms|undone by another program)",
 		},
 		{
 			"network: no partition", "net.partition: {isolate: n3}", "", mid, prey.unfilter,
