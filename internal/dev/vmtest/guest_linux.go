@@ -131,6 +131,8 @@ func load(file string) error {
 // inconclusive is brownout's exit code for a run of which nothing can be said.
 const inconclusive = 4
 
+const secondCPU = "/sys/devices/system/cpu/cpu1/online"
+
 // run prints what a suite prints; a command as if it were a test.
 func (s suite) run(out *os.File) error {
 	argv, dir := s.Args, "/tmp"
@@ -157,6 +159,12 @@ func (s suite) run(out *os.File) error {
 	}
 	if s.Test {
 		return start()
+	}
+	if !timed(s.Name) { // the doctor enables tracepoints, which is safe with one emulated CPU; see lockupPanics
+		if err := os.WriteFile(secondCPU, []byte("0"), 0); err != nil {
+			return err
+		}
+		defer func() { _ = os.WriteFile(secondCPU, []byte("1"), 0) }() // else the timed suites are slow, and fail
 	}
 	name := filepath.Base(s.Name)
 	fmt.Fprintf(out, "\x16=== RUN   %s\n", name)

@@ -83,7 +83,7 @@ var errBusy = errors.New("suites that measure times failed on a busy host")
 // errMachine says that the machine hung or died: as a whole, it is tried once more.
 type errMachine struct {
 	what    string
-	doubted bool // others had so much of the CPUs that it may only have been slow
+	doubted bool // it may only have been slow, or the emulator locked up
 }
 
 func (e *errMachine) Error() string { return "the machine " + e.what }
@@ -249,6 +249,19 @@ const (
 	lessZeroing = "init_on_alloc=0 transparent_hugepage=madvise"
 )
 
+// Two emulated CPUs may spin for good at an instruction that the kernel has patched to enable a tracepoint. A panic
+// ends such a machine at once, so that another one can be started.
+const (
+	lockupPanics = "softlockup_panic=1"
+	lockupPanic  = "softlockup: hung tasks"
+)
+
+// lockedUp reports whether the kernel panicked for that reason.
+func lockedUp(console string) bool {
+	b, _ := os.ReadFile(console) // without a console, it did not
+	return strings.Contains(string(b), lockupPanic)
+}
+
 // boot runs the machine and turns what it says on its second serial port into
 // the events of `go test -json`. The first is the kernel's console.
 func boot(ctx context.Context, kernel, image, drive, console string, out io.Writer) (err error) {
@@ -257,7 +270,8 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 		"-M", "pc", "-accel", "tcg,thread=multi", "-cpu", cpu, "-smp", "2", "-m", "1024",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", kernel, "-initrd", image, "-drive", "if=virtio,format=raw,cache=unsafe,file="+drive,
-		"-append", "console=ttyS0 loglevel=6 panic=-1 reboot=t mitigations=off tsc=nowatchdog no_timer_check psi=1 "+lessZeroing,
+		"-append", "console=ttyS0 loglevel=6 panic=-1 reboot=t mitigations=off tsc=nowatchdog no_timer_check psi=1 "+
+			lessZeroing+" "+lockupPanics,
 		"-serial", "file:"+console, "-serial", "stdio")
 	cmd.Stderr = os.Stderr
 	said, err := cmd.StdoutPipe()
@@ -282,7 +296,7 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	case context.Cause(ctx) != nil && !ended:
 		return &errMachine{"did not end in time; its console:\n" + tail(console), speed && rest > othersSlow}
 	case !ended:
-		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), false}
+		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), lockedUp(console)}
 	case len(failed) > 0:
 		return &errFailed{failed, speed && rest > othersMost}
 	}
