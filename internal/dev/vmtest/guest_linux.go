@@ -160,7 +160,7 @@ func (s suite) run(out *os.File) error {
 	if s.Test {
 		return start()
 	}
-	if !timed(s.Name) { // the doctor enables tracepoints, which is safe with one emulated CPU; see lockupPanics
+	if !timed(s.Name) { // the doctor enables tracepoints, which can lock up two emulated CPUs
 		if err := os.WriteFile(secondCPU, []byte("0"), 0); err != nil {
 			return err
 		}

@@ -83,7 +83,7 @@ var errBusy = errors.New("suites that measure times failed on a busy host")
 // errMachine says that the machine hung or died: as a whole, it is tried once more.
 type errMachine struct {
 	what    string
-	doubted bool // it may only have been slow, or the emulator locked up
+	doubted bool // others had so much of the CPUs that it may only have been slow
 }
 
 func (e *errMachine) Error() string { return "the machine " + e.what }
@@ -249,18 +249,9 @@ const (
 	lessZeroing = "init_on_alloc=0 transparent_hugepage=madvise"
 )
 
-// Two emulated CPUs may spin for good at an instruction that the kernel has patched to enable a tracepoint. A panic
-// ends such a machine at once, so that another one can be started.
-const (
-	lockupPanics = "softlockup_panic=1"
-	lockupPanic  = "softlockup: hung tasks"
-)
-
-// lockedUp reports whether the kernel panicked for that reason.
-func lockedUp(console string) bool {
-	b, _ := os.ReadFile(console) // without a console, it did not
-	return strings.Contains(string(b), lockupPanic)
-}
+// lockupPanics ends a machine at once, not at its time limit, if its CPUs spin for good. Two emulated CPUs did so at a
+// jump that the kernel patches to enable the tracepoints of system calls.
+const lockupPanics = "softlockup_panic=1"
 
 // boot runs the machine and turns what it says on its second serial port into
 // the events of `go test -json`. The first is the kernel's console.
@@ -296,7 +287,7 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	case context.Cause(ctx) != nil && !ended:
 		return &errMachine{"did not end in time; its console:\n" + tail(console), speed && rest > othersSlow}
 	case !ended:
-		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), lockedUp(console)}
+		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), false}
 	case len(failed) > 0:
 		return &errFailed{failed, speed && rest > othersMost}
 	}
