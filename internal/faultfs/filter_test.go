@@ -92,6 +92,16 @@ func TestWatcherCountsKindsForEachStart(t *testing.T) {
 	}
 }
 
+func TestATallyKeepsAFewLaterCalls(t *testing.T) {
+	var tally Tally
+	for at := int64(0); at < 100*againAfter; at += againAfter / 5 {
+		tally.add(at)
+	}
+	if n := len(tally.Again); n != againMost || tally.Again[0] != againAfter || tally.Again[n-1] != againMost*againAfter {
+		t.Errorf("later calls %v, want %d that are %d ns apart", tally.Again, againMost, againAfter)
+	}
+}
+
 func FuzzAMaskedPathMatchesItself(f *testing.F) {
 	for _, file := range []string{"wal/0000a1-00ff.wal", "temp-12.rdb", `a[1]*\?`, "db"} {
 		f.Add(file)

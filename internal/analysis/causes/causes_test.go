@@ -351,6 +351,17 @@ func TestExplain(t *testing.T) {
 	}
 }
 
+func TestABacklogBelongsToTheDiskOnlyIfItIsSlow(t *testing.T) {
+	t.Parallel()
+	e := simulation{rate: func(int64) int64 { return 400 }, service: func(*history.Op) int64 { return 1e7 }}.evidence(t)
+	for fsync, want := range map[float64]string{1e6: "overload", 2e7: "disk"} {
+		disk := run.Suspect{Culprit: "disk", Node: "n1", Share: new(0.8), Signals: []run.Signal{{Unit: "ns", Now: fsync}}}
+		if got := e.Explain(Window{Span: whole, Leader: "n1", Suspects: []run.Suspect{disk}})[0].Culprit; got != want {
+			t.Errorf("with an fsync of %.0f ms: %s, want %s", fsync/1e6, got, want)
+		}
+	}
+}
+
 func TestRefusalsAreThePeriodsOfTheStoresErrors(t *testing.T) {
 	t.Parallel()
 	got := simulation{change: failWrites(trouble, "OOM command not allowed")}.evidence(t).Refusals()
