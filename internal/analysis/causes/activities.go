@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
+	"brownout/internal/selector"
 )
 
 // An activity is a piece of the store's own work, as a node's log or its stacks show it.
@@ -29,9 +30,6 @@ type mark struct {
 	quote string
 }
 
-// cache is the downstream store. Its work reaches the clients only as a wait for it, which the account measures.
-const cache = "cache"
-
 // maxMarks bounds the log lines that are kept for each node.
 const maxMarks = 100_000
 
@@ -39,8 +37,8 @@ const maxMarks = 100_000
 func readActivities(fsys fs.FS, ev *events) (all []activity) {
 	nodes, _ := fs.ReadDir(fsys, run.NodesDir) // a run may have been copied without its logs
 	for _, node := range nodes {
-		if node.Name() == cache {
-			continue
+		if node.Name() == selector.Cache {
+			continue // its work reaches the clients only as a wait for it, which the account measures
 		}
 		var marks []mark
 		for _, file := range nodelog.Of(fsys, node.Name()).Files() {

@@ -124,7 +124,7 @@ func (j *judgement) against(c run.Claim, at int64) run.Breach {
 }
 
 func emptiesDisk(e run.Event) bool {
-	return e.Type == run.FaultFired && e.Kind == "process.restart" && e.Requested["data"] == "lost"
+	return e.Kind == "process.restart" && e.Requested["data"] == "lost"
 }
 
 // startsAnew reports whether a time precedes the first request, before which all nodes exited to lose their data. The
@@ -138,7 +138,7 @@ func (rec *record) startsAnew(t int64) bool {
 	emptied, exited := map[string]bool{}, map[string]bool{}
 	for _, e := range rec.index().sorted {
 		for _, node := range e.Nodes {
-			emptied[node] = emptied[node] || emptiesDisk(e) && e.T < first.Due
+			emptied[node] = emptied[node] || e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due
 		}
 		if e.Type == run.NodeExited && e.T < first.Due {
 			exited[e.Node] = true
@@ -152,7 +152,7 @@ func (rec *record) startsAnew(t int64) bool {
 func (rec *record) voided(c run.Claim, at int64) string {
 	for _, e := range rec.index().sorted {
 		name := cmp.Or(e.Fix, e.Fault) + " " + e.Kind
-		switch data := e.Requested["data"]; {
+		switch {
 		case e.T-slack > at:
 			return ""
 		case e.Type == run.NodeExited && slices.Contains(c.Except, run.AnyExit):
@@ -161,8 +161,8 @@ func (rec *record) voided(c run.Claim, at int64) string {
 		case matches(e.Kind, c.Except...):
 			return name + ": " + c.Text
 		case emptiesDisk(e) && rec.startsAnew(e.T):
-		case e.Kind == "disk.corrupt", e.Kind == "disk.damage",
-			e.Kind == "process.restart" && (data == "lost" || data == "older"):
+		case e.Kind == "disk.corrupt", e.Kind == "disk.damage", emptiesDisk(e),
+			e.Kind == "process.restart" && e.Requested["data"] == "older":
 			return name + ": its guarantees assume that a disk returns what was synced to it"
 		case e.Kind == "node.restart" && e.Requested["reads"] != nil:
 			return name + ": the guarantees apply to the earlier settings"
