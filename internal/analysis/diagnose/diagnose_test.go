@@ -260,12 +260,12 @@ func TestWhatAllNodesHave(t *testing.T) {
 
 // TestANewLeaderIsComparedWithTheOldOne: the work of its role is no slowdown, and hides none.
 func TestANewLeaderIsComparedWithTheOldOne(t *testing.T) {
-	const handover = happens - 4e9
+	const handover = happens - 2e9
 	for want, w := range map[string]world{
 		"none":                 {},
 		"named disk@n2 leader": {grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6},
 	} {
-		o := w.observed()
+		o := w.observed().during(span{0, 2 * happens})
 		o.leaders = []run.Event{{Node: "n1"}, {T: handover, Node: "n2"}}
 		for _, node := range []string{"n1", "n2", "n3"} {
 			delete(o.nodes[node], "runtime.raft_role")
@@ -279,6 +279,11 @@ func TestANewLeaderIsComparedWithTheOldOne(t *testing.T) {
 		}
 		if d := o.Diagnose(Options{}); said(d) != want {
 			t.Errorf("%s, want %s: %s", said(d), want, d.Text)
+		}
+		for _, e := range o.episodes(nil) {
+			if e.state == run.OnDependent && e.length() > hiccup {
+				t.Errorf("%s: the new leader's writes to the cache are an episode: %+v", want, e)
+			}
 		}
 	}
 }
