@@ -99,6 +99,9 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
+			if !r.known { // an event at the edge of the period can void a reading that its seconds have
+				*r = parts[n/2].reading(name, i)
+			}
 			if r.sampled || meters[i].state == run.OnLink && meters[i].unit != "ns" {
 				continue // a second has too few samples
 			}

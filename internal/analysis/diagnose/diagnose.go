@@ -92,7 +92,7 @@ func (o *Observed) slowdowns() (out []*finding) {
 	for _, s := range slices.Concat(failing, spansOf(o.causes.Handovers())) {
 		if i := slices.IndexFunc(found, func(g *group) bool { return g.common(s) > 0 }); i < 0 && s.length() > 0 {
 			found = append(found, &group{span: s, severe: true})
-		} else if i >= 0 && len(found[i].episodes) == 0 {
+		} else if i >= 0 && found[i].faint() {
 			*found[i] = group{span: s, severe: true}
 		}
 	}

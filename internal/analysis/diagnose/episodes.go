@@ -83,6 +83,7 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 		for _, w := range a.waitsOver(base) {
 			switch {
 			case w.imposed && w.direct >= max(leastWait, drift*w.usual):
+			case !w.natural() && w.direct >= max(leastWait, 10*w.usual):
 			case w.direct < max(least, 2*w.usual), w.natural() && w.direct < max(2*muchWait, 3*w.usual):
 				continue
 			}
@@ -176,6 +177,9 @@ func (g *group) strength() float64 {
 	}
 	return g.episodes[0].ns
 }
+
+// faint reports whether a group has no episode, or is too short to be reported without an outage.
+func (g *group) faint() bool { return len(g.episodes) == 0 || !g.severe && g.length() <= weakTime }
 
 // groups joins concurrent episodes and periods of high latency. A weak episode joins a group without extending it, so
 // that no chain of small things ties two slowdowns together.

@@ -49,7 +49,7 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 		baselines = []span{base}
 	}
 	f.impact, f.times = o.impact(g.span, baselines, doubt)
-	if doubt == 0 && f.times == 1 && f.slower() > 1.5 {
+	if doubt == 0 && f.times == 1 && f.slower() > 1+leastImpact {
 		// A closed loop sends so few requests into a stall that no percentile shows it.
 		f.times = f.slower()
 		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
