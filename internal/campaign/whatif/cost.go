@@ -55,12 +55,17 @@ func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 	return stats.Median(all), len(all) > 0
 }
 
-// fsyncLatency is the median over the slices of the mean in each.
+// fsyncLatency is the median over the slices of the mean in each. Tracepoints time the whole call. slowfs is the
+// fallback: it does not see the time in which the kernel flushes pages to it and wakes the caller.
 func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
+	calls, total := seriesKey{node, run.KernelSource, run.KernelSyncs}, seriesKey{node, run.KernelSource, run.KernelSync}
+	if all := r.series[calls]; len(all) == 0 || all[len(all)-1].v == 0 {
+		calls, total = seriesKey{node, run.DeviceSource, run.DeviceSyncs}, seriesKey{node, run.DeviceSource, run.DeviceSync}
+	}
 	var all []float64
 	for _, s := range in {
-		n, _, _ := r.increase(seriesKey{node, run.DeviceSource, run.DeviceSyncs}, s)
-		took, _, _ := r.increase(seriesKey{node, run.DeviceSource, run.DeviceSync}, s)
+		n, _, _ := r.increase(calls, s)
+		took, _, _ := r.increase(total, s)
 		if n > 0 {
 			all = append(all, took/n)
 		}

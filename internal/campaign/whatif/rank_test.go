@@ -192,6 +192,21 @@ func TestARunThatEndedEarlyIsInconclusive(t *testing.T) {
 	}
 }
 
+func TestTheFsyncLatencyIsThatOfTheWholeCall(t *testing.T) {
+	for traced, want := range map[float64]float64{0: 200, 1: 300} {
+		counter := func(by float64) []point { return []point{{1e9, 0}, {2e9, by}} }
+		r := record{series: map[seriesKey][]point{
+			{"n1", run.DeviceSource, run.DeviceSyncs}: counter(1),
+			{"n1", run.DeviceSource, run.DeviceSync}:  counter(200),
+			{"n1", run.KernelSource, run.KernelSyncs}: counter(traced),
+			{"n1", run.KernelSource, run.KernelSync}:  counter(300 * traced),
+		}}
+		if got, ok := r.fsyncLatency("n1", []*slice{{from: 1e9, to: 2e9}}); !ok || got != want {
+			t.Errorf("%v traced calls: %v ns, want %v", traced, got, want)
+		}
+	}
+}
+
 func TestOneStallDoesNotDecideAShare(t *testing.T) {
 	mean, half := trimmedMean([]float64{0.31, 0.29, 7, 0.30, 0.32, 0.28}, 0.02)
 	if math.Abs(mean-0.305) > 1e-9 || half < 0.01 || half > 0.05 {

@@ -119,7 +119,9 @@ func (r *record) readOps(fsys fs.FS, m metric) error {
 
 func (r *record) readTelemetry(fsys fs.FS) error {
 	r.series = map[seriesKey][]point{}
-	names := []string{run.DeviceSyncs, run.DeviceSync, run.CgroupCPU, run.CgroupThrottledTime}
+	names := []string{
+		run.KernelSyncs, run.KernelSync, run.DeviceSyncs, run.DeviceSync, run.CgroupCPU, run.CgroupThrottledTime,
+	}
 	for _, s := range r.plan.WhatIf.Resources {
 		if s.Node == selector.Client { // these links reach every endpoint
 			for _, l := range s.Links {
