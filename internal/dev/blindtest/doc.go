@@ -22,5 +22,6 @@
 //     the slowdown's first suspect counts; for a store that is slow from the start, the bottleneck.
 //   - For a fault without impact, "none" and "hidden" are correct. In a clean case any slowdown is a false positive.
 //     Intervals in which other programs used unusually much CPU have no ground truth and are excluded. A clean
-//     interval in which the host or the store's own work slowed clients is counted separately.
+//     interval in which the host or the store's own work slowed clients is counted separately: it has client impact,
+//     or a second whose mean latency is five times that of the median clean second.
 package blindtest

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"math"
 	"slices"
+	"sort"
 	"strings"
 
 	"brownout/internal/history"
@@ -74,13 +75,9 @@ func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]f
 
 // numbers are what clients measured of the operations that were due in a time.
 func (c *clients) numbers(start, end int64) map[string]float64 {
-	from, _ := slices.BinarySearchFunc(c.ops, start, func(o history.Op, t int64) int { return cmp.Compare(o.Due, t) })
 	hists := map[string]*stats.Hist{reads: {}, writes: {}}
 	due, ok := 0, 0
-	for _, o := range c.ops[from:] {
-		if o.Due >= end {
-			break
-		}
+	for _, o := range c.due(start, end) {
 		kind := writes
 		if o.Kind == history.Get {
 			kind = reads
@@ -148,6 +145,34 @@ func (c *clients) effect(start, end int64) Effect {
 		}
 	}
 	return e
+}
+
+// stalled reports whether the mean latency of some second of a time was [stall] times that of the baseline's median
+// second. It needs no other interval to compare with, and a stall cannot hide in the spread that it causes itself.
+func (c *clients) stalled(start, end int64) bool {
+	var usual []float64
+	for _, s := range c.baseline {
+		usual = append(usual, c.meansBySecond(s[0], s[1])...)
+	}
+	limit := stall * stats.Median(usual)
+	return slices.ContainsFunc(c.meansBySecond(start, end), func(mean float64) bool { return mean > limit })
+}
+
+func (c *clients) meansBySecond(start, end int64) (means []float64) {
+	for at := start; at+second <= end; at += second {
+		ops, sum := c.due(at, at+second), 0.0
+		for _, o := range ops {
+			sum += float64(o.Return - o.Due)
+		}
+		means = append(means, sum/float64(max(len(ops), 1)))
+	}
+	return means
+}
+
+// due returns the operations that were due in a time.
+func (c *clients) due(start, end int64) []history.Op {
+	before := func(t int64) int { return sort.Search(len(c.ops), func(i int) bool { return c.ops[i].Due >= t }) }
+	return c.ops[before(start):before(max(start, end))]
 }
 
 // A CauseCase is a [Cause] that had client impact.

@@ -76,6 +76,7 @@ const (
 	least    = 1.3            // a change that counts
 	sigmas   = 3              // of the usual spread, that a change has to exceed as well
 	widest   = 10             // a change that counts, whatever the spread
+	stall    = 5              // a change of one second's mean latency that counts
 	few      = 3              // calm stretches that a time is compared with
 	normal   = 1.4826         // a median absolute deviation in standard deviations
 	reads    = "get"
@@ -97,6 +98,10 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	ops, _, err := history.ReadFiles(fsys, run.HistoryFile)
 	if err != nil {
 		return l, err
+	}
+	if len(ops) == 0 {
+		l.No = []string{"the run has no operations"}
+		return l, nil
 	}
 	var cause Cause
 	if err := run.ReadJSON(fsys, CauseFile, &cause); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -129,7 +134,9 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 			l.Busy++
 			continue
 		}
-		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], c.effect(s[0], s[1])})
+		effect := c.effect(s[0], s[1])
+		effect.Felt = effect.Felt || c.stalled(s[0], s[1])
+		l.Clean = append(l.Clean, Clean{dir, s[0], s[1], effect})
 	}
 	for _, one := range casesOf(dir, truths, c) {
 		if busy.Busy(one.Start, one.End) {

@@ -56,6 +56,17 @@ func TestEffectsAreFelt(t *testing.T) {
 	}
 }
 
+func TestAStallInTheOnlyCleanInterval(t *testing.T) {
+	for factor, want := range map[float64]bool{1: false, 3: false, 100: true} {
+		c := newClients(traffic(func(due int64, _ history.Kind) float64 {
+			return 1 + (factor-1)*float64(btoi(due >= 3*second && due < 3*second+second/2))
+		}), [][2]int64{{2 * second, 6 * second}})
+		if got := c.stalled(2*second, 6*second); got != want {
+			t.Errorf("half a second at %v times the latency: stalled is %v", factor, got)
+		}
+	}
+}
+
 func TestCalmIsWhereNoFaultIs(t *testing.T) {
 	got := calmOf([]Truth{{Start: 14 * second, End: 19 * second}, {Start: 16 * second, End: 21 * second}, {Start: 26 * second, End: 30 * second}}, 4*second, 41*second)
 	want := [][2]int64{{6 * second, 10 * second}, {10 * second, 14 * second}, {33 * second, 37 * second}, {37 * second, 41 * second}}
