@@ -136,9 +136,9 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		{run.CulpritNetwork, leader, "net.loss from=%s to=all percent=%d%%", t.between(5, 20)},
 		{run.CulpritCPU, leader, "cpu.contend on=%s burners=%d weight=20480", t.between(4, 16)},
 		{run.CulpritNetwork, leader, "net.rate from=%s to=all limit=%dkbit/s", t.between(8, 24)},
-		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2},
 		{run.CulpritMemory, leader, "memory.pressure on=%s limit=%dMiB", t.between(4, 16)},
 		{run.CulpritThrottling, anyNode(), "cpu.quota on=%s percent=%d%% period=1s", 1},
+		{run.CulpritMemory, leader, "memory.stall on=%s length=%ds every=3s", 2}, // last: it can end the node
 	} {
 		var fault string
 		if c.culprit != "" {
