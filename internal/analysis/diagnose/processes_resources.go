@@ -14,6 +14,7 @@ import (
 // Without a baseline, a resource is a suspect only beyond a fixed limit. docs/guides/processes.md lists them.
 const (
 	stalledLimit   = 0.05 // of the time throttled, stopped or stalled on memory
+	pressureLimit  = 0.01 // of the time in which the cgroup stalls on memory, if the process does too
 	waitingLimit   = 0.1  // of the time in a wait that is slow
 	blockedLimit   = 0.04 // of the time blocked on a slow disk
 	saturatedLimit = 0.85 // of the time in use
@@ -212,6 +213,11 @@ func (u *usage) memory() resource {
 	w := resource{culprit: run.CulpritMemory, cost: min(share, 1) * stallLength, exceeds: share >= stalledLimit}
 	w.note("stalled on memory %s of the time, with %s major page faults a second", percentOf(share),
 		quantity.Digits(v["io.major_faults"]*1e9))
+	if pressure := v["cgroup.memory_some_ns"]; !w.exceeds && share > 0 && pressure >= pressureLimit {
+		// Reclaim writes pages out and reads them again, so the wait for the disk is its effect.
+		w.cost, w.exceeds = pressure*stallLength+u.disk().cost, true
+		w.evidence = slices.Insert(w.evidence, 0, "its cgroup is under memory pressure "+percentOf(pressure)+" of the time")
+	}
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
 		w.note("the cgroup uses %s of its limit of %s", percentOf(used/float64(u.MemoryLimit)),
 			quantity.Size(u.MemoryLimit))

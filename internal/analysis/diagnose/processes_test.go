@@ -84,6 +84,16 @@ func TestAnInspectionNamesOnlyAResourceBeyondItsLimit(t *testing.T) {
 		{"an fsync that hung before", Process{}, rates{"threads.in_fsync": 1}, run.CulpritDisk, "by sampling"},
 		{"locks", Process{}, rates{"kernel.lock_ns": 3e9, "kernel.lock_count": 300}, run.CulpritLocks, "10ms"},
 		{"reclaim", Process{}, rates{"kernel.reclaim_ns": 300e6}, run.CulpritMemory, "30 %"},
+		{
+			"a thrashing cgroup, with its slow fsyncs",
+			Process{},
+			rates{
+				"cgroup.memory_some_ns": 30e6, "kernel.fault_ns": 2e6, "kernel.fsync_count": 20,
+				"kernel.fsync_ns": 200e6,
+			},
+			run.CulpritMemory, "memory pressure 3 %",
+		},
+		{"only its cgroup is under pressure", Process{}, rates{"cgroup.memory_some_ns": 30e6}, run.CulpritUnknown, ""},
 		{"delay", Process{Paths: []Path{link(20e6, 21e6, 500, 0)}}, nil, run.CulpritNetwork, "RTT to 10.0.0.2 is 20ms"},
 		{"loss", Process{Paths: []Path{link(1e5, 1e5, 500, 25)}}, nil, run.CulpritNetwork, "5 % of the segments"},
 		{"a slow client", Process{Paths: []Path{link(1e5, 20e6, 500, 0)}}, nil, run.CulpritUnknown, "to 20ms"},
