@@ -74,7 +74,7 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	if d == "" {
 		return q, a, nil
 	}
-	if s := (scanner{rest: string(d)}); s.payload(&a) {
+	if s := (scanner{rest: string(d)}); s.payload(&q, &a) {
 		return q, a, nil
 	}
 	var slow struct { // apart from the results, which would escape
@@ -85,21 +85,28 @@ func decode(d history.Data) (q Query, a Answer, err error) {
 	return slow.q, slow.a, err
 }
 
-// A scanner reads the most frequent payloads, revisions and events, about five times as fast as encoding/json. It
+// A scanner reads the most frequent payloads, of writes and polls, about five times as fast as encoding/json. It
 // gives up on anything else.
 type scanner struct {
 	rest string
 	bad  bool
 }
 
-func (s *scanner) payload(a *Answer) bool {
-	s.want(`{"reply":{`)
+func (s *scanner) payload(q *Query, a *Answer) bool {
+	if s.want("{"); s.take(`"request":{"put":["`) {
+		s.txn(q)
+	}
+	s.want(`"reply":{`)
 	for more := true; more && !s.bad; more = s.take(",") {
 		switch {
 		case s.take(`"revision":`):
 			a.Revision = s.number()
 		case s.take(`"mod_revision":`):
 			a.ModRevision = s.number()
+		case s.take(`"progress":`):
+			a.Progress = s.number()
+		case s.take(`"absent":true`):
+			a.Absent = true
 		case a.Events == nil && s.take(`"events":[`):
 			a.Events = make([]Entry, 0, strings.Count(s.rest, "},")+1)
 			for more := true; more && !s.bad; more = s.take(",") {
@@ -111,6 +118,17 @@ func (s *scanner) payload(a *Answer) bool {
 		}
 	}
 	return !s.bad && s.rest == "}}"
+}
+
+// txn reads the rest of a txn's request. The checker keeps its keys, so they are copies.
+func (s *scanner) txn(q *Query) {
+	for more := true; more && !s.bad; more = s.take(`,"`) {
+		q.Put = append(q.Put, strings.Clone(s.text()))
+	}
+	if s.want("]"); s.take(`,"delete":"`) {
+		q.Delete = strings.Clone(s.text())
+	}
+	s.want("},")
 }
 
 func (s *scanner) entry() (e Entry) {

@@ -20,6 +20,7 @@ type watchChecker struct {
 	*revisions
 	found   Anomalies
 	recent  [1 << 12]Entry // by revision: watches that receive the same event share its texts
+	firsts  []receipt     // the events that were not in recent; the log needs only these
 	writes  []*call
 	watches []*openWatch
 	current map[int]*openWatch // by client
@@ -47,6 +48,13 @@ type openWatch struct {
 	broken    bool  // it has an anomaly; what follows is not checked
 	next      int64 // the first revision that it had not covered at its end
 	silent    int64 // since when it had no events when its watcher replaced it; 0 if it ended in another way
+}
+
+// A receipt is an event in response i of a watch.
+type receipt struct {
+	*Entry
+	w *openWatch
+	i int
 }
 
 // A response is the result of a poll.
@@ -128,11 +136,20 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		if *kept != e {
 			e.Key, e.Value = strings.Clone(e.Key), strings.Clone(e.Value)
 			*kept = e
+			c.firsts = push(c.firsts, receipt{&a.Events[len(events)], w, len(w.responses)})
 		}
 		events = append(events, *kept)
 	}
 	c.events += len(events)
-	w.responses = append(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
+	w.responses = push(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
+}
+
+// push appends to a long slice. It doubles the capacity, where append would copy each element five times.
+func push[T any](all []T, v T) []T {
+	if len(all) == cap(all) {
+		all = slices.Grow(all, len(all))
+	}
+	return append(all, v)
 }
 
 func isLoadKey(key string) bool {

@@ -22,26 +22,26 @@ type change struct {
 func (c *watchChecker) changeLog() []change {
 	l := logBuilder{
 		log: make([]change, 0, len(c.writes)*3/2), deletes: map[string][]*call{},
-		byRevision: make(map[int64]*call, len(c.writes)), byValue: make(map[string]*call, len(c.writes)),
+		byRevision: make(map[int64]*call, len(c.writes)), writes: c.writes,
 	}
 	for _, w := range c.writes {
 		l.addWrite(w)
 	}
 	// Puts come first: they identify a txn with an unknown outcome, which then explains its delete.
+	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
-		for _, w := range c.watches {
-			for i := range w.responses {
-				r := &w.responses[i]
-				for _, e := range r.events {
-					if e.Deleted != deleted {
-						continue
-					}
-					if other, why := l.addEvent(e, r); why != "" {
-						c.unexplained(w, r, e, other, why)
-					}
-				}
+		for _, s := range c.firsts {
+			if s.Deleted != deleted {
+				continue
+			}
+			if other, why := l.addEvent(*s.Entry, &s.w.responses[s.i]); why != "" {
+				phantoms[*s.Entry] = true
+				c.unexplained(s, other, why)
 			}
 		}
+	}
+	for _, w := range c.watches {
+		w.broken = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
 	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
 	earliest := map[string]int64{} // of the later writes of each key
@@ -63,14 +63,13 @@ func (c *watchChecker) changeLog() []change {
 	return l.log
 }
 
-func (c *watchChecker) unexplained(w *openWatch, r *response, e Entry, other *call, why string) {
-	w.broken = true
+func (c *watchChecker) unexplained(s receipt, other *call, why string) {
 	c.found.Add("phantom event", func() (string, []Step) {
-		steps := []Step{w.step(r)}
+		steps := []Step{s.w.step(&s.w.responses[s.i])}
 		if other != nil {
 			steps = append(steps, other.step())
 		}
-		return fmt.Sprintf("%s received %s, but %s", w.name(), describe(e), why), steps
+		return fmt.Sprintf("%s received %s, but %s", s.w.name(), describe(*s.Entry), why), steps
 	})
 }
 
@@ -78,21 +77,31 @@ func (c *watchChecker) unexplained(w *openWatch, r *response, e Entry, other *ca
 type logBuilder struct {
 	log        []change
 	byRevision map[int64]*call
-	byValue    map[string]*call
+	writes     []*call
+	byValue    map[string]*call   // made on first use: most events are found by their revision
 	deletes    map[string][]*call // by key: the plain deletes whose revision is unknown, in the order of their calls
 	maybe      map[*call][]Entry  // the deletes of a txn that a watcher revealed; the key may have been absent
 }
 
 func (l *logBuilder) addWrite(w *call) {
-	switch {
-	case w.value != "":
-		l.byValue[w.value] = w
-	case w.revision == 0 && w.outcome != history.Fail:
+	if w.value == "" && w.revision == 0 && w.outcome != history.Fail {
 		l.deletes[w.key] = append(l.deletes[w.key], w)
 	}
 	if w.revision > 0 && l.byRevision[w.revision] == nil { // a second one is the revision check's finding
 		l.place(w, w.changes, nil)
 	}
+}
+
+// writeOf returns the write of a value, or nil.
+func (l *logBuilder) writeOf(value string) *call {
+	if l.byValue == nil {
+		l.byValue = make(map[string]*call, len(l.writes))
+		for _, w := range l.writes {
+			l.byValue[w.value] = w
+		}
+		delete(l.byValue, "") // a delete or an append
+	}
+	return l.byValue[value]
 }
 
 func (l *logBuilder) place(w *call, changes []Entry, witness *response) {
@@ -116,7 +125,7 @@ func (l *logBuilder) addEvent(e Entry, r *response) (other *call, why string) {
 		}
 		return nil, ""
 	}
-	w := l.byValue[e.Value]
+	w := l.writeOf(e.Value)
 	if waiting := l.deletes[e.Key]; e.Deleted && len(waiting) > 0 {
 		w, l.deletes[e.Key] = waiting[0], waiting[1:]
 	}

@@ -401,10 +401,14 @@ func FuzzDecodeAgreesWithJSON(f *testing.F) {
 		f.Add(string(op.Data))
 	}
 	f.Fuzz(func(t *testing.T, text string) {
-		var want struct{ Reply Answer }
-		if _, got, err := decode(history.Data(text)); err == nil && text != "" {
-			if err := json.Unmarshal([]byte(text), &want); err != nil || !reflect.DeepEqual(got, want.Reply) {
-				t.Errorf("%+v, but encoding/json returns %+v, %v", got, want.Reply, err)
+		var got, want struct {
+			Request Query
+			Reply   Answer
+		}
+		var err error
+		if got.Request, got.Reply, err = decode(history.Data(text)); err == nil && text != "" {
+			if err := json.Unmarshal([]byte(text), &want); err != nil || !reflect.DeepEqual(got, want) {
+				t.Errorf("%+v, but encoding/json returns %+v, %v", got, want, err)
 			}
 		}
 	})
