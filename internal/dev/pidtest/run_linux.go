@@ -165,8 +165,17 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		if err != nil {
 			return err
 		}
+		if slices.ContainsFunc(args[1:], exited) {
+			fmt.Fprintf(t.Out, "-      %s: a node exited, so the remaining cases are skipped\n", t.suite)
+			break
+		}
 	}
 	return nil
+}
+
+func exited(pid string) bool {
+	_, err := os.Stat("/proc/" + pid)
+	return err != nil
 }
 
 // heal removes the faults of a cluster, and reports whether all were verified.
