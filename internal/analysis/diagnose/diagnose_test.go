@@ -225,9 +225,10 @@ func TestEachCulpritIsNamed(t *testing.T) {
 
 // TestWhatAllNodesHave: it is the host's doing only if the host has it, too.
 func TestWhatAllNodesHave(t *testing.T) {
-	disks, links := map[string]float64{}, map[string]float64{}
+	disks, mild, links := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, n := range []string{"n1", "n2", "n3"} {
 		disks[n+" device.fsync_ns"], disks[n+" device.fsync_count"] = 8e8, 60
+		mild[n+" device.fsync_ns"] = 3.5e8
 		for _, to := range []string{"n1", "n2", "n3"} {
 			links[n+" link.to_"+to+"_ns"] = 8e6
 		}
@@ -240,6 +241,7 @@ func TestWhatAllNodesHave(t *testing.T) {
 		want, text string
 	}{
 		{"all links", world{gauge: links, slow: 16e6}, 3e5, "named network@n1 leader", ""},
+		{"all disks, mildly", world{grow: mild, slow: 4e6, reads: 2e6}, 15e5, "named disk@n1 leader", "shared by all"},
 		{"all disks", world{grow: disks, slow: 20e6}, 3e5, "named disk@n1 leader", "(leader): fsync"},
 		{
 			"the host's disk",

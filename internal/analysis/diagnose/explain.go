@@ -217,8 +217,8 @@ func (f *finding) reportable() bool {
 	case len(named) > 0 && !named[0].natural() && (f.active(named[0]) || !slices.Contains(hostStates, named[0].state)):
 		return f.length() > weakTime
 	}
-	marked := len(named) > 0 &&
-		slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == named[0].cause() })
+	marked := len(named) > 0 && (f.slower() > 2 && named[0].direct >= named[0].usual ||
+		slices.ContainsFunc(f.episodes, func(e episode) bool { return e.cause == named[0].cause() }))
 	return f.length() > hiccup && (f.slower() > 5 || marked)
 }
 
