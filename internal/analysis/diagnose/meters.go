@@ -170,6 +170,7 @@ func onMemory(w window) reading {
 
 func throttled(w window) reading {
 	r := w.stall("cgroup.throttled_ns")
+	r.value = min(r.value, 1) // the kernel sums the time over the CPUs
 	hit, _ := w.series("cgroup.throttled").grown(w.from, w.to)
 	if hit >= 1 {
 		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends with its period
