@@ -20,7 +20,7 @@ type watchChecker struct {
 	*revisions
 	found   Anomalies
 	recent  [1 << 12]Entry // by revision: watches that receive the same event share its texts
-	firsts  []receipt     // the events that were not in recent; the log needs only these
+	firsts  []receipt      // the events that were not in recent; the log needs only these
 	writes  []*call
 	watches []*openWatch
 	current map[int]*openWatch // by client
