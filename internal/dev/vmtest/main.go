@@ -256,6 +256,12 @@ const lockupPanics = "softlockup_panic=1"
 // boot runs the machine and turns what it says on its second serial port into
 // the events of `go test -json`. The first is the kernel's console.
 func boot(ctx context.Context, kernel, image, drive, console string, out io.Writer) (err error) {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	heard := listener{watchdog: time.AfterFunc(longestSilence, func() {
+		cancel(fmt.Errorf("printed nothing for %v", longestSilence))
+	})}
+	defer heard.watchdog.Stop()
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64",
 		// Not microvm: its clock is wrong or does not start without KVM.
 		"-M", "pc", "-accel", "tcg,thread=multi", "-cpu", cpu, "-smp", "2", "-m", "1024",
@@ -273,7 +279,6 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	if err := cmd.Start(); err != nil {
 		return err
 	}
-	var heard counter
 	ended, failed, parseErr := report(ctx, io.TeeReader(said, &heard), out)
 	err = cmd.Wait()
 	rest := others(cpuTime().Sub(used), cmd.ProcessState)
@@ -282,10 +287,11 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	switch {
 	case parseErr != nil:
 		return parseErr
-	case heard == 0:
+	case heard.bytes == 0:
 		return &errMachine{fmt.Sprintf("never started (%v); its console:\n%s", err, tail(console)), false}
 	case context.Cause(ctx) != nil && !ended:
-		return &errMachine{"did not end in time; its console:\n" + tail(console), speed && rest > othersSlow}
+		what := fmt.Sprintf("did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(console))
+		return &errMachine{what, speed && rest > othersSlow}
 	case !ended:
 		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), false}
 	case len(failed) > 0:
@@ -294,11 +300,18 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	return nil
 }
 
-// A counter counts the bytes written to it.
-type counter int
+// longestSilence ends a machine that locked up with interrupts off, which its own kernel cannot detect.
+var longestSilence = 150 * time.Second
 
-func (c *counter) Write(b []byte) (int, error) {
-	*c += counter(len(b))
+// A listener counts the bytes written to it, and restarts its watchdog with each.
+type listener struct {
+	bytes    int
+	watchdog *time.Timer
+}
+
+func (l *listener) Write(b []byte) (int, error) {
+	l.bytes += len(b)
+	l.watchdog.Reset(longestSilence)
 	return len(b), nil
 }
 

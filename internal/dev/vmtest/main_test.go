@@ -71,6 +71,21 @@ func TestHangIsAFailure(t *testing.T) {
 	}
 }
 
+func TestASilentMachineIsEndedEarly(t *testing.T) {
+	dir := t.TempDir()
+	script := "#!/bin/sh\necho booted\nexec sleep 60\n"
+	if err := os.WriteFile(filepath.Join(dir, "qemu-system-x86_64"), []byte(script), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("PATH", dir+":"+os.Getenv("PATH"))
+	defer func(usual time.Duration) { longestSilence = usual }(longestSilence)
+	longestSilence = time.Second
+	err := bootFor(t, 30*time.Second, filepath.Join(dir, "console"))
+	if err == nil || !strings.Contains(err.Error(), "printed nothing for 1s") {
+		t.Errorf("boot = %v, want an error about the silence", err)
+	}
+}
+
 // What cpio(1) lists is what the kernel will unpack.
 func TestArchive(t *testing.T) {
 	needs.Host(t, needs.Program("cpio"))
