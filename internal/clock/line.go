@@ -80,7 +80,10 @@ func (l *Line) Hold(from time.Duration) {
 }
 
 // Release resumes a held plan and returns the added delay.
-func (l *Line) Release() time.Duration {
+func (l *Line) Release() time.Duration { return l.ReleaseAt(l.clock.Now()) }
+
+// ReleaseAt is [Line.Release] as of a past time of the clock.
+func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	from := l.held
@@ -88,7 +91,7 @@ func (l *Line) Release() time.Duration {
 		return 0
 	}
 	l.held = Never
-	by := max(l.clock.Now()-l.at(from), 0)
+	by := max(t-l.at(from), 0)
 	if by > 0 {
 		l.late = append(l.late, delay{from, by})
 	}

@@ -64,7 +64,7 @@ type Op struct {
 	Call    int64  // actual send time; service time and linearizability count from here
 	Return  int64  // time of the reply or timeout
 	Node    string // the node that replied, or was tried last
-	Phase   string // [Preload], [Background] or [Final]; empty for the measured load
+	Phase   string // [Preload], [Audit], [Background] or [Final]; empty for the measured load
 	Error   string // error message, if the outcome is not ok
 	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
 }
@@ -73,6 +73,7 @@ type Op struct {
 const (
 	Preload = "preload" // writes before the run's zero, whose times may be negative
 	Final   = "final"   // reads after healing
+	Audit   = "audit"   // reads of a key before its first write after a crash or a failover
 
 	// Background operations are those of clients with state, such as watchers. Such a client keeps its number after
 	// an unknown outcome.
@@ -81,6 +82,9 @@ const (
 
 // BackgroundIDs is the id after which those of background operations begin.
 const BackgroundIDs = 100_000_000_000
+
+// AuditIDs is the id after which those of audit reads begin.
+const AuditIDs = 200_000_000_000
 
 // Preloaded is the id of the preload write of the first key.
 const Preloaded = 500_000_000_000

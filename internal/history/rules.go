@@ -33,8 +33,8 @@ func (op *Op) checkEnums() error {
 	default:
 		return fmt.Errorf("outcome %q is not ok, fail or unknown", op.Outcome)
 	}
-	if op.Phase != "" && op.Phase != Final && op.Phase != Preload && op.Phase != Background {
-		return fmt.Errorf("phase %q is not %q, %q or %q", op.Phase, Final, Preload, Background)
+	if op.Phase != "" && op.Phase != Final && op.Phase != Preload && op.Phase != Background && op.Phase != Audit {
+		return fmt.Errorf("phase %q is not %q, %q, %q or %q", op.Phase, Final, Preload, Audit, Background)
 	}
 	return nil
 }

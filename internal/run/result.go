@@ -131,6 +131,9 @@ type Fault struct {
 	Overlap   int            `json:"operations"`        // operations in flight while the fault was active
 	Answered  int            `json:"answered"`          // those that completed before it was healed
 	Trigger   *Trigger       `json:"trigger,omitempty"` // set for a fault with `when`
+
+	// Restart is the longest time from the start of a process that the fault restarted until it was ready.
+	Restart int64 `json:"restart_ns,omitempty"`
 }
 
 // Expectation is the result of one expectation.
@@ -229,6 +232,7 @@ type Conflict struct {
 type Durability struct {
 	Verdict      string      `json:"verdict"` // ok, lost, unknown, not_checked
 	Acknowledged int         `json:"acknowledged"`
+	Kept         int         `json:"kept,omitempty"` // those that an audit read or a final read returned
 	Lost         []LostWrite `json:"lost"`
 	Unlisted     int         `json:"unlisted,omitempty"` // lost writes beyond the 50 000 in Lost
 	Why          string      `json:"why,omitempty"`

@@ -22,6 +22,10 @@ type LoadStartData struct {
 	ValueSize int `json:"value_bytes,omitempty"`
 	// Compression is the compression ratio of the padding; 0 in older runs.
 	Compression float64 `json:"value_compression,omitempty"`
+	// Audits is set if the load reads a key before it overwrites it after a crash or a failover.
+	Audits bool `json:"audits,omitempty"`
+	// StaleReads is set if stale reads are no violation, and the final reads wait until they converge.
+	StaleReads bool `json:"stale_reads,omitempty"`
 }
 
 // ViolatedData is the data of a [Violated] event.
