@@ -109,6 +109,8 @@ type Conflict struct {
 
 	Arrows []string     // the ordering constraints that form the cycle
 	Core   []history.Op // Ops and the writes that they read, in call order
+
+	Steps []Step // in place of Key, Arrows and Core, if the check is not of linearizability
 }
 
 // An InvalidError reports a malformed history, which gets no verdict.

@@ -1,6 +1,7 @@
 package checker
 
 import (
+	"encoding/json"
 	"io"
 
 	"brownout/internal/history"
@@ -38,4 +39,16 @@ const (
 // Its error names the line.
 func ReadHistory(r io.Reader) ([]Operation, error) {
 	return history.ReadAll(r)
+}
+
+// Data holds the request and the reply of a watch, lease or stream operation as compact JSON.
+type Data = history.Data
+
+// Payload returns the data of an operation. The request or the reply may be nil.
+func Payload(request, reply any) (Data, error) {
+	text, err := json.Marshal(struct {
+		Request any `json:"request,omitempty"`
+		Reply   any `json:"reply,omitempty"`
+	}{request, reply})
+	return Data(text), err
 }

@@ -34,17 +34,6 @@ const (
 	IntervalMean Kind = "interval_mean"
 )
 
-// IsRead reports whether an operation of kind k changes nothing in the store, in any workload. The list is here
-// because the diagnosis must not import the table of workloads, which knows the plan.
-func (k Kind) IsRead() bool {
-	switch k {
-	case Get, "range", "revision", "watch", "poll", "inspect", "consume":
-		return true
-	default:
-		return false
-	}
-}
-
 // An Op is one operation of one client. Times are ns since the run's zero.
 //
 // Values are unique over a key's whole life, so that every read identifies its write. After an unknown outcome, a

@@ -28,7 +28,7 @@ import (
 // set is a complete workload: clients add unique elements to sets, and the final read must find each acknowledged one.
 var set = catalog.Workload{
 	Name: "set",
-	Ops:  []string{"add", "range"},
+	Ops:  []string{"add", "members"},
 	Stream: func(id int64, kind history.Kind, key string) history.Request {
 		req := history.Request{Kind: kind, Key: key}
 		if kind == "add" {
@@ -36,8 +36,7 @@ var set = catalog.Workload{
 		}
 		return req
 	},
-	Final:   func(key string) history.Request { return history.Request{Kind: "range", Key: key} },
-	Checker: func() catalog.Checker { return &setChecker{} },
+	Final: func(key string) history.Request { return history.Request{Kind: "members", Key: key} },
 }
 
 // A setChecker keeps what it needs of each operation, which will do for a short test.
@@ -52,14 +51,15 @@ func (s *setChecker) Add(op *history.Op) {
 
 func (*setChecker) Close() {}
 
-func (s *setChecker) Check(_ context.Context, _ checker.Options) (catalog.Report, error) {
-	c := run.Check{Name: "complete", Verdict: run.Inconclusive, Why: "no add was acknowledged"}
+func (s *setChecker) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
+	c := checker.Finding{Name: "complete", Main: true, Verdict: checker.OK, Why: "no element lost"}
+	c.Evidence.Unit = "acknowledged adds"
 	final := map[string][]int64{}
 	for _, op := range slices.Backward(s.ops) {
 		var element int64
 		var members []int64
 		if err := op.Data.Decode(&element, &members); err != nil {
-			return catalog.Report{}, err
+			return nil, err
 		}
 		found, read := final[op.Key]
 		switch {
@@ -68,16 +68,16 @@ func (s *setChecker) Check(_ context.Context, _ checker.Options) (catalog.Report
 			final[op.Key] = members
 		case op.Kind != "add":
 		case !read:
-			c.Verdict, c.Why = run.Inconclusive, op.Key+" has no final read"
-			return catalog.Report{Checks: []run.Check{c}}, nil
+			c.Verdict, c.Why = checker.Unknown, op.Key+" has no final read"
+			return []checker.Finding{c}, nil
 		case !slices.Contains(found, element):
-			c.Verdict, c.Why, c.Ops = run.Violation, fmt.Sprintf("%s lost element %d", op.Key, element), []int64{op.ID}
-			return catalog.Report{Checks: []run.Check{c}}, nil
+			c.Verdict, c.Why = checker.Illegal, fmt.Sprintf("%s lost element %d", op.Key, element)
+			return []checker.Finding{c}, nil
 		default:
-			c.Verdict, c.Why = run.Pass, "no element lost"
+			c.Evidence.N++
 		}
 	}
-	return catalog.Report{Checks: []run.Check{c}}, nil
+	return []checker.Finding{c}, nil
 }
 
 // A setStore is an in-memory store for the set workload, and its own client.
@@ -100,7 +100,7 @@ func (s *setStore) Do(_ context.Context, req history.Request) history.Reply {
 	rep := history.Reply{Outcome: history.OK, Node: "n1"}
 	if req.Kind == s.refuse {
 		rep.Outcome, rep.Err = history.Fail, errors.New("refused")
-	} else if req.Kind == "range" {
+	} else if req.Kind == "members" {
 		text, _ := json.Marshal(s.sets[req.Key])
 		rep.Data = history.Data(text)
 	} else if s.adds++; s.adds == s.lose {
@@ -151,17 +151,26 @@ func recordRun(t *testing.T, dir string, pl plan.Plan, d Dialer) {
 	}
 }
 
-func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
+func TestAWorkloadIsOneFileAndItsRows(t *testing.T) {
 	before := catalog.Workloads
 	catalog.Workloads = append(slices.Clone(before), set)
-	t.Cleanup(func() { catalog.Workloads = before })
+	kinds := history.Kinds
+	history.Kinds = append(slices.Clone(kinds),
+		history.KindRow{Kind: "add", Workloads: []string{"set"}},
+		history.KindRow{Kind: "members", Workloads: []string{"set"}, Read: true})
+	judge.Checkers["set"] = func(judge.Run) checker.Checker { return &setChecker{} }
+	t.Cleanup(func() {
+		catalog.Workloads = before
+		history.Kinds = kinds
+		delete(judge.Checkers, "set")
+	})
 	pl := plan.Plan{
 		Schema: plan.Schema, Seed: 7, Target: plan.Target{Kind: "exec", Nodes: 1},
 		Phases: []plan.Phase{{Name: "baseline", End: 2 * time.Second}},
 		Expect: []plan.Expectation{{Text: "p50(add) in baseline < 4ms"}},
 		Load: plan.Load{
 			Kind: "set", Keys: 10, Dist: "uniform", Rate: 200, Clients: 8, Timeout: time.Second,
-			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "range", P: 0.3}},
+			Mix: []plan.Share{{Kind: "add", P: 0.7}, {Kind: "members", P: 0.3}},
 		},
 	}
 	for _, tt := range []struct {
@@ -172,7 +181,7 @@ func TestAWorkloadIsOneFileAndOneRow(t *testing.T) {
 	}{
 		{"correct", &setStore{}, run.Pass, run.Held},
 		{"loses an element", &setStore{lose: 50}, run.Violation, run.CheckFailed},
-		{"cannot be read", &setStore{refuse: "range"}, run.Inconclusive, run.Undecided},
+		{"cannot be read", &setStore{refuse: "members"}, run.Inconclusive, run.Undecided},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()

@@ -15,9 +15,9 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // A Check is the type of an expectation.
@@ -103,7 +103,12 @@ var (
 )
 
 // ops returns the operation names that a metric can select.
-func ops() []string { return append(catalog.Measured(), "all") }
+func ops() (names []string) {
+	for _, row := range history.Kinds {
+		names = append(names, string(row.Kind))
+	}
+	return append(names, "all")
+}
 
 // Mean is the name of the metric for the arithmetic mean of latencies.
 const Mean = "mean"

@@ -10,47 +10,38 @@ import (
 	"brownout/checker"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 	"brownout/kvserver/slots"
 )
 
-// check runs the checks of the plan's workload. A check without a clear verdict is inconclusive.
-func (rec *record) check(ctx context.Context, opt Options) (catalog.Report, error) {
-	w := rec.workload
+// check runs the checks of the plan's workload.
+func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, _ error) {
 	if rec.history.stray != nil {
-		return catalog.Report{}, rec.history.stray
+		return nil, rec.history.stray
 	}
-	report, err := rec.checker.Check(ctx, opt.checker())
-	if len(report.Checks) == 0 && rec.plan.Load.Tool == nil {
-		report.Checks = []run.Check{{Name: w.Name}}
+	findings, err := rec.checker.Findings(ctx, opt.checker())
+	if err != nil {
+		return nil, err
 	}
-	if report.Derived != nil {
-		for o := range report.Derived {
+	if d, ok := rec.checker.(checker.Deriver); ok {
+		for o := range d.Derived {
 			rec.beside.Add(o)
 		}
 	}
-	for i := range report.Checks {
-		c := &report.Checks[i]
-		switch c.Verdict {
-		case run.Pass:
-		case run.Violation:
-			c.Reason = cmp.Or(c.Reason, run.CheckFailed)
-		default:
-			c.Verdict, c.Reason = run.Inconclusive, cmp.Or(c.Reason, run.Undecided)
-		}
-		c.Why = cmp.Or(c.Why, fmt.Sprintf("%s: %s", c.Name, c.Verdict))
+	for _, f := range findings {
+		checks = append(checks, checkOf(f))
 	}
-	return report, err
+	return checks, nil
 }
 
-// addChecks puts a report into res: the key-value checks as consistency and durability, all others as a list.
-func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalog.Report) {
-	if report.KeyValue == nil {
-		why := fmt.Sprintf("workload %s has its own checks", rec.workload.Name)
+// addChecks puts the checks into res: the key-value checks as consistency and durability, all others as a list.
+func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.Check) {
+	kv, ok := rec.checker.(keyValue)
+	if !ok {
+		why := fmt.Sprintf("workload %s has its own checks", rec.workloadName())
 		if rec.plan.Load.Tool != nil {
 			why = "the keys and values of a load tool are unknown"
 		}
-		res.Checks = report.Checks
+		res.Checks = checks
 		res.Consistency = run.Consistency{
 			Verdict: run.NotChecked, Why: why, Ops: rec.history.n,
 			Violations: []run.Conflict{},
@@ -58,17 +49,34 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, report catalo
 		res.Durability = run.Durability{Verdict: run.NotChecked, Why: why, Lost: []run.LostWrite{}}
 		return
 	}
-	res.Checks = append(res.Checks, report.Checks[2:]...)
-	c := report.KeyValue.Consistency
-	res.Consistency, res.Durability = consistencyOf(c), durabilityOf(report.KeyValue.Durability)
+	c := kv.Consistency()
+	res.Consistency, res.Durability = consistencyOf(c), durabilityOf(kv.Durability())
 	if c.Verdict == checker.Illegal {
-		res.Consistency.Levels = levelsOf(report.KeyValue.Levels(ctx, rec.readMode()))
+		res.Consistency.Levels = levelsOf(kv.Levels(ctx, rec.readMode()))
 	}
 	for i := range c.Conflicts {
 		rec.explain(&res.Consistency.Violations[i], &c.Conflicts[i], res.Faults)
 	}
-	if why := report.KeyValue.Unobserved; c.Verdict == checker.OK && why != "" {
-		res.Consistency.Verdict, res.Consistency.Why = run.NotChecked, why
+	for _, check := range checks {
+		switch check.Name {
+		case checker.Linearizable:
+			addEvidence(&res.Consistency, check)
+		case checker.Durable:
+			if check.Reason == run.NothingSeen {
+				res.Durability.Verdict = run.NotChecked
+				res.Durability.Why = strings.TrimPrefix(check.Why, "nothing observed: ")
+			}
+		default:
+			res.Checks = append(res.Checks, check)
+		}
+	}
+}
+
+// addEvidence completes the details of linearizability from its check.
+func addEvidence(c *run.Consistency, check run.Check) {
+	if check.Reason == run.NothingSeen {
+		c.Verdict = run.NotChecked
+		c.Why = check.Why
 	}
 }
 
@@ -92,7 +100,7 @@ func consistencyOf(c checker.Result) run.Consistency {
 	}
 	for _, v := range c.Conflicts {
 		c := run.Conflict{
-			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: catalog.ConflictText(v), At: v.At,
+			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
 			Arrows: v.Arrows,
 		}
 		for i := range v.Core {

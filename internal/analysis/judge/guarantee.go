@@ -21,7 +21,7 @@ func (j *judgement) breach() *run.Breach {
 	}
 	var all []run.Breach
 	for _, c := range j.res.Checks {
-		claim := g.Of(j.rec.workload.Name)
+		claim := g.Of(j.rec.workloadName())
 		if j.rec.plan.Load.Kind == "" { // the check of revisions, which a lost write violates
 			claim = &g.Durability
 		}
@@ -35,7 +35,7 @@ func (j *judgement) breach() *run.Breach {
 			all = append(all, j.against(*claim, at))
 		default:
 			all = append(all, j.against(run.Claim{
-				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workload.Name,
+				Promised: run.Undeclared, Text: "the target declares none for the workload " + j.rec.workloadName(),
 			}, 0))
 		}
 	}

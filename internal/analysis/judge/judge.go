@@ -12,7 +12,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"maps"
 	"slices"
@@ -22,7 +21,6 @@ import (
 	"brownout/checker"
 	"brownout/internal/analysis/diagnose"
 	"brownout/internal/analysis/expect"
-	"brownout/internal/analysis/foreign"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -46,7 +44,7 @@ type record struct {
 	workload catalog.Workload
 	expected []expectation // the plan's
 	history  recorded
-	checker  catalog.Checker // of the workload
+	checker  checker.Checker // of the workload
 	table    *history.Table  // the measured operations
 	beside   *history.Table  // the background operations, and the derived latencies
 	indexed  *index
@@ -86,78 +84,12 @@ func (rec *record) judge(ctx context.Context, opt Options) (run.Result, error) {
 	diagnosis := sync.OnceValue(func() run.Diagnosis { return diagnose.Of(rec.fsys, rec.table, diagnose.Options{}) })
 	go diagnosis()
 	defer diagnosis() // it reads the table, which the caller closes
-	report, err := rec.check(ctx, opt)
+	checks, err := rec.check(ctx, opt)
 	if err != nil {
 		return run.Result{}, fmt.Errorf("%s: %w", run.HistoryFile, lined(err))
 	}
-	res := rec.result(ctx, report, diagnosis)
+	res := rec.result(ctx, checks, diagnosis)
 	return res, ctx.Err()
-}
-
-// History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
-func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
-	survey := checker.NewSurvey()
-	defer survey.Close()
-	var seen catalog.Evidence
-	h, err := foreign.Stream(r, format, func(o *history.Op) {
-		if o.Kind != catalog.Range { // only a run's check of revisions covers it
-			survey.Add(o)
-			seen.Add(o)
-		}
-	})
-	if err != nil {
-		return run.Consistency{}, err
-	}
-	check, weaker := survey.Check, survey.Levels
-	if h.Format != foreign.Brownout {
-		for i := range h.Ops {
-			seen.Add(&h.Ops[i])
-		}
-		check = func(ctx context.Context, opt checker.Options) (checker.Result, error) {
-			return checker.Check(ctx, h.Ops, opt)
-		}
-		weaker = func(ctx context.Context, mode func(*history.Op) string) ([]checker.Level, error) {
-			return checker.LevelsContext(ctx, h.Ops, mode)
-		}
-	}
-	limits := opt.checker()
-	limits.Untimed, limits.Names, limits.Lock = h.Untimed, &h, h.Model == foreign.Mutex
-	res, err := check(ctx, limits)
-	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
-		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
-	}
-	if err != nil {
-		return run.Consistency{}, err
-	}
-	c := consistencyOf(res)
-	c.Model, c.Format, c.Untimed, c.NilReads, c.OldReads = string(h.Model), string(h.Format), h.Untimed, h.NilReads, h.OldReads
-	for i := range c.Violations {
-		v := &c.Violations[i]
-		v.Untimed = h.Untimed
-		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil && v.Label == "phantom value" {
-			v.Context = append(v.Context, "if that was the initial value, set it with --init")
-		}
-	}
-	if res.Verdict == checker.Illegal && !h.Untimed {
-		c.Levels = levelsOf(weaker(ctx, func(*history.Op) string { return "all" }))
-	}
-	if c.Verdict == string(checker.OK) {
-		if c.Why = seen.NothingObserved(res); c.Why != "" {
-			c.Verdict = run.NotChecked
-		}
-	}
-	return c, ctx.Err()
-}
-
-// ConsistencyVerdict returns the verdict of a standalone history. One that is ok without evidence is inconclusive.
-func ConsistencyVerdict(c run.Consistency) run.Verdict {
-	switch {
-	case c.Verdict == string(checker.Illegal):
-		return run.Violation
-	case c.Verdict == string(checker.OK) && c.Why == "":
-		return run.Pass
-	}
-	return run.Inconclusive
 }
 
 // lined says a damaged history's line as the other errors do.
@@ -179,9 +111,7 @@ func (rec *record) read() (err error) {
 	if rec.plan.Schema != plan.Schema {
 		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
-	if rec.workload, err = catalog.Named(rec.plan.Load.Kind); err != nil {
-		return fmt.Errorf("%s: %w", run.PlanFile, err)
-	}
+	rec.workload, _ = catalog.Named(rec.plan.Load.Kind)
 	rec.expected = parseExpectations(rec.plan.Expect)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return missing(err)
@@ -189,9 +119,8 @@ func (rec *record) read() (err error) {
 	if rec.bed, err = testbedOf(rec.events); err != nil {
 		return err
 	}
-	rec.checker = rec.workload.Checker()
-	if c, ok := rec.checker.(catalog.Informed); ok {
-		c.Inform(catalog.Run{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
+	if err := rec.openChecker(); err != nil {
+		return err
 	}
 	if err := rec.readHistory(); err != nil {
 		return missing(err)
@@ -238,7 +167,7 @@ func missing(err error) error {
 	return err
 }
 
-func (rec *record) result(ctx context.Context, report catalog.Report, diagnosis func() run.Diagnosis) run.Result {
+func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis func() run.Diagnosis) run.Result {
 	res := run.Result{
 		Schema: run.ResultSchema, Run: rec.manifest.Run, Scenario: rec.plan.Scenario, Number: rec.manifest.Number, Seed: rec.plan.Seed,
 		Target:     rec.target(),
@@ -259,7 +188,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, diagnosis 
 	res.Actions, res.Fixes = rec.actions(res.Phases), rec.fixes(res.Phases)
 	res.Resources = rec.resources()
 	rec.overlap(res.Faults)
-	rec.addChecks(ctx, &res, report)
+	rec.addChecks(ctx, &res, checks)
 	res.Progress = rec.progress(res.Faults)
 	rec.classifyRecovery(&res)
 	res.Replicas = rec.replicas()
@@ -273,7 +202,7 @@ func (rec *record) result(ctx context.Context, report catalog.Report, diagnosis 
 		res.Diagnosis = diagnosis()
 	}
 	rec.markUnchecked(&res)
-	j := judgement{rec: rec, res: &res, checks: report.Checks, commands: rec.commandChecks()}
+	j := judgement{rec: rec, res: &res, checks: checks, commands: rec.commandChecks()}
 	j.assessTool()
 	j.decide()
 	res.Checks = append(res.Checks, j.commands...)

@@ -1,15 +1,9 @@
 package judge
 
-import (
-	"brownout/checker"
-	"brownout/internal/run"
-)
+import "brownout/internal/run"
 
 // markUnchecked replaces each "ok" that rests on no evidence.
 func (rec *record) markUnchecked(res *run.Result) {
-	if d := &res.Durability; d.Verdict == string(checker.OK) && d.Acknowledged == 0 {
-		d.Verdict, d.Why = run.NotChecked, "no write was acknowledged"
-	}
 	if r := &res.Replicas; r.Verdict == progressOK && rec.plan.Target.Nodes == 1 {
 		r.Verdict, r.Why = run.NotChecked, "there is only one replica"
 	}

@@ -1,5 +1,5 @@
-// Package catalog is the table of workloads. A workload defines operations, their payloads and the checks of their
-// history. The load generator, the scenario parser and the judge all read this table.
+// Package catalog is the table of workloads. A workload defines the operations and the clients of a load. The load
+// generator and the scenario parser read this table; package checker judges the histories.
 //
 // Latency, expectations, diagnosis and reports use only the envelope of an operation (id, client, key, kind, times,
 // outcome, node). Its payload belongs to the workload.
@@ -7,24 +7,17 @@ package catalog
 
 import (
 	"cmp"
-	"context"
 	"fmt"
-	"iter"
 	"math"
 	"slices"
 	"strings"
 
-	"brownout/checker"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 // Default is the workload of a scenario or plan that names none.
 const Default = "kv"
-
-// Delivery is the derived latency from the call of a write to its arrival at a watcher or consumer.
-const Delivery history.Kind = "delivery"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
@@ -41,7 +34,7 @@ type Workload struct {
 	Rate     float64      // the default operations per second; 0 for that of kv
 	Optional []string     // the Ops that a target must list to support them
 	Settings []Setting
-	// Background are the operations of the Actors and those in [Report.Derived]. Expectations can name them, but
+	// Background are the operations of the Actors and the derived latencies. Expectations can name them, but
 	// "all", the throughput and the diagnosis do not count them.
 	Background []string
 	// Actors returns the clients that run beside the scheduled operations; it may be nil.
@@ -52,46 +45,13 @@ type Workload struct {
 	Stream func(id int64, kind history.Kind, key string) history.Request
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
-	// Checker returns the checks of one history.
-	Checker func() Checker
 	// Online returns a checker that runs during the load; it may be nil.
 	Online func() OnlineChecker
-}
-
-// A Checker judges a history of any length, so it should not keep the operations in memory.
-type Checker interface {
-	// Add receives each operation in the file's order, final reads included. It must not retain op or its texts.
-	Add(op *history.Op)
-	// Check is called once, after the last Add. An error means that the history is malformed.
-	Check(ctx context.Context, limits checker.Options) (Report, error)
-	Close()
-}
-
-// An Informed checker needs more of a run than its history.
-type Informed interface {
-	// Inform is called before the first [Checker.Add].
-	Inform(Run)
-}
-
-// A Run is what an [Informed] checker may read.
-type Run struct {
-	Plan     *plan.Plan
-	Manifest *run.Manifest
-	Events   []run.Event
 }
 
 // An OnlineChecker receives operations as they return and reports the first violation.
 type OnlineChecker interface {
 	Add(op *history.Op) (text string, bad bool)
-}
-
-// A Report is the result of a workload's checks.
-type Report struct {
-	Checks   []run.Check // the most important first
-	KeyValue *KeyValue   // details of the first two checks, consistency and durability; nil for other workloads
-	// Derived yields latencies that span several operations, such as [Delivery]; it may be nil. Each has a kind of
-	// [Workload.Background], a key, a node, an outcome and times.
-	Derived iter.Seq[*history.Op]
 }
 
 // Named returns the workload called name; "" means [Default].
@@ -115,16 +75,9 @@ func Names() (names []string) {
 }
 
 // Ops returns the scheduled operations of all workloads, each once.
-func Ops() []string { return collect(func(w Workload) []string { return w.Ops }) }
-
-// Measured returns the operations of all workloads that expectations can name, each once.
-func Measured() []string {
-	return collect(func(w Workload) []string { return slices.Concat(w.Ops, w.Background) })
-}
-
-func collect(of func(Workload) []string) (ops []string) {
+func Ops() (ops []string) {
 	for _, w := range Workloads {
-		for _, op := range of(w) {
+		for _, op := range w.Ops {
 			if !slices.Contains(ops, op) {
 				ops = append(ops, op)
 			}

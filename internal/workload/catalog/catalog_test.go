@@ -7,14 +7,13 @@ import (
 	"brownout/internal/history"
 )
 
-// TestReadsOfAllWorkloads ties the names in [history.Kind.IsRead] to the table.
-func TestReadsOfAllWorkloads(t *testing.T) {
-	writes := []history.Kind{
-		history.Put, history.CAS, history.Append, history.Delete, Txn, Compact, Acquire, Renew, Release, Publish, Delivery,
-	}
-	for _, op := range Measured() {
-		if kind := history.Kind(op); kind.IsRead() == slices.Contains(writes, kind) {
-			t.Errorf("%s: IsRead is %v; add a new operation to history.Kind.IsRead or to the writes here", op, kind.IsRead())
+func TestEveryOperationHasItsRowInHistory(t *testing.T) {
+	for _, w := range Workloads {
+		for _, op := range slices.Concat(w.Ops, w.Background) {
+			kind := history.Kind(op)
+			if !kind.In(w.Name) || kind.Row().Background != slices.Contains(w.Background, op) {
+				t.Errorf("%s of workload %s has the row %+v in history.Kinds", op, w.Name, kind.Row())
+			}
 		}
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/payload"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
 )
@@ -15,48 +16,14 @@ import (
 // Lease is the name of the workload of lease holders. Each key is a lock that one lease at a time may hold.
 const Lease = "lease"
 
-// Operations of the lease workload. All but Inspect have a [LeaseRequest].
-const (
-	Acquire history.Kind = "acquire" // takes the lock if it is free; the reply is an [Acquisition]
-	Renew   history.Kind = "renew"   // restarts the lease's TTL; the reply is a [Renewal]
-	Release history.Kind = "release" // ends the lease
-	Inspect history.Kind = "inspect" // reads the lock linearizably; the reply is an [Inspection]
-)
-
 // IsLease reports whether an operation is one of the lease workload's.
 func IsLease(kind history.Kind) bool {
 	return kind == Acquire || kind == Renew || kind == Release || kind == Inspect
 }
 
-// A LeaseRequest names a lease. Each acquire has a new name.
-type LeaseRequest struct {
-	Holder string `json:"holder"`
-	TTLMS  int64  `json:"ttl_ms"`
-}
-
 // LeaseOf returns the payload of a request that this package made; that of an inspect is empty.
 func LeaseOf(req history.Request) LeaseRequest {
-	return LeaseRequest{holderOf(raw(req.Data)), raw(req.Data).field("ttl_ms").number(0)}
-}
-
-// An Acquisition is the reply to an acquire.
-type Acquisition struct {
-	Acquired bool  `json:"acquired"`
-	Token    int64 `json:"token,omitempty"`  // the fencing token
-	TTLMS    int64 `json:"ttl_ms,omitempty"` // the granted TTL, if it may differ from the requested one
-	// SlackMS is how far the store's timers may be off: it may end a lease this much later, and a deposed leader may
-	// acknowledge renewals for twice as long.
-	SlackMS int64 `json:"slack_ms,omitempty"`
-}
-
-// A Renewal is the reply to a renew.
-type Renewal struct {
-	Held bool `json:"held"`
-}
-
-// An Inspection is the reply to an inspect.
-type Inspection struct {
-	Holder *string `json:"holder"` // nil if the lock is free
+	return LeaseRequest{Holder: payload.HolderOf(payload.Raw(req.Data)), TTLMS: payload.Raw(req.Data).Field("ttl_ms").Number(0)}
 }
 
 var leaseWorkload = Workload{
@@ -81,9 +48,8 @@ var leaseWorkload = Workload{
 		},
 		{Name: "abandon", Form: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
 	},
-	Stream:  func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
-	Actors:  holders,
-	Checker: func() Checker { return &leaseChecker{locks: map[string]*lockLog{}} },
+	Stream: func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
+	Actors: holders,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }
@@ -127,13 +93,13 @@ func (h holder) around(mean time.Duration) time.Duration {
 func (h holder) hold(ctx context.Context, name string) {
 	ttl := h.settings.Duration("ttl")
 	request := func(kind history.Kind) history.Request {
-		return history.Request{Kind: kind, Key: h.key, Data: Encode(LeaseRequest{name, ttl.Milliseconds()})}
+		return history.Request{Kind: kind, Key: h.key, Data: Encode(LeaseRequest{Holder: name, TTLMS: ttl.Milliseconds()})}
 	}
 	op, rep := h.Do(ctx, request(Acquire), h.timeout)
-	if op.Outcome != history.OK || raw(rep.Data).field("acquired") != "true" {
+	if op.Outcome != history.OK || payload.Raw(rep.Data).Field("acquired") != "true" {
 		return
 	}
-	ttl = grantedTTL(raw(op.Data))
+	ttl = payload.GrantedTTL(payload.Raw(op.Data))
 	renewed := time.Duration(op.Call)
 	end, next := h.Now()+h.around(h.settings.Duration("hold")), renewed+ttl/3
 	for h.wait(ctx, min(next, end)) && h.Now() < renewed+ttl {
@@ -146,7 +112,7 @@ func (h holder) hold(ctx context.Context, name string) {
 		switch op, rep := h.Do(ctx, request(Renew), min(h.timeout, ttl/4)); {
 		case op.Outcome != history.OK:
 			next = h.Now() + retryAfter
-		case raw(rep.Data).field("held") != "true" || h.Now() >= renewed+ttl:
+		case payload.Raw(rep.Data).Field("held") != "true" || h.Now() >= renewed+ttl:
 			return
 		default:
 			renewed = time.Duration(op.Call)
@@ -164,25 +130,8 @@ func (h holder) wait(ctx context.Context, until time.Duration) bool {
 func (h holder) awaitExpiry(ctx context.Context) {
 	for h.Sleep(ctx, pollEvery) {
 		op, rep := h.Do(ctx, inspectRequest(h.key), max(h.timeout, time.Second))
-		if op.Outcome == history.OK && holderOf(raw(rep.Data)) == "" {
+		if op.Outcome == history.OK && payload.HolderOf(payload.Raw(rep.Data)) == "" {
 			return
 		}
 	}
-}
-
-// grantedTTL returns the TTL in the payload of an acquire.
-func grantedTTL(payload raw) time.Duration {
-	ms := payload.field("reply").field("ttl_ms").number(0)
-	if ms <= 0 {
-		ms = payload.field("request").field("ttl_ms").number(0)
-	}
-	return time.Duration(ms) * time.Millisecond
-}
-
-// holderOf returns the holder in a request or reply, or "" for none.
-func holderOf(r raw) string {
-	if name := r.field("holder"); name != "null" {
-		return name.text()
-	}
-	return ""
 }

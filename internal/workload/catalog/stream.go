@@ -6,40 +6,17 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/payload"
 	"brownout/internal/plan"
 )
 
 // Stream is the name of the workload of producers and consumers. Each key is a stream.
 const Stream = "stream"
 
-// Operations of the stream workload.
-const (
-	Publish history.Kind = "publish" // appends the request's value; the reply is a [Message] without its value
-	Consume history.Kind = "consume" // the request is a [Fetch], and the reply a [Batch]
-)
-
-// A Fetch requests up to Max messages, beginning with the first one whose offset is at least From.
-type Fetch struct {
-	From   int64 `json:"from"`
-	Max    int   `json:"max"`
-	WaitMS int64 `json:"wait_ms"` // how long the store may wait for a first message
-}
-
 // FetchOf returns the payload of a consume that this package made.
 func FetchOf(req history.Request) Fetch {
-	number := func(name string) int64 { return raw(req.Data).field(name).number(0) }
-	return Fetch{number("from"), int(number("max")), number("wait_ms")}
-}
-
-// A Batch is the reply to a [Fetch]. It may be shorter than possible, or empty.
-type Batch struct {
-	Messages []Message `json:"messages"`
-}
-
-// A Message is a value at its position in a stream. Offsets need not be consecutive.
-type Message struct {
-	Offset int64  `json:"offset"`
-	Value  string `json:"value,omitempty"`
+	number := func(name string) int64 { return payload.Raw(req.Data).Field(name).Number(0) }
+	return Fetch{From: number("from"), Max: int(number("max")), WaitMS: number("wait_ms")}
 }
 
 var streamWorkload = Workload{
@@ -52,9 +29,8 @@ var streamWorkload = Workload{
 		Name: "consumers", Form: Count, Default: "4", Most: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
-	Stream:  publishRequest,
-	Actors:  consumers,
-	Checker: func() Checker { return &streamChecker{streams: map[string]*streamLog{}} },
+	Stream: publishRequest,
+	Actors: consumers,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {
@@ -68,8 +44,6 @@ const (
 	fetchEvery    = 10 * time.Millisecond  // unless the last batch was full
 	fetchWait     = 100 * time.Millisecond // at most; see [Fetch.WaitMS]
 	markerTries   = 3
-	// endAfter is how long the final read takes empty batches before it gives up on its marker.
-	endAfter = 3 * time.Second
 )
 
 // A consumer follows one stream during the load. Then it reads that stream from its start, and its share of those
@@ -114,13 +88,13 @@ func (c consumer) readAll(ctx context.Context, read int) {
 	for from, emptySince := int64(0), c.Now(); ctx.Err() == nil; {
 		op, messages := c.fetch(ctx, key, &from, history.Final, timeout)
 		for _, m := range messages {
-			if m.field("value").text() == marker {
+			if m.Field("value").Text() == marker {
 				return
 			}
 		}
 		if op.Outcome != history.OK || len(messages) > 0 {
 			emptySince = c.Now()
-		} else if time.Duration(op.Call)-emptySince > endAfter+time.Second {
+		} else if time.Duration(op.Call)-emptySince > payload.EndAfter+time.Second {
 			return
 		}
 	}
@@ -129,13 +103,13 @@ func (c consumer) readAll(ctx context.Context, read int) {
 // fetch reads the next batch, advances from past it and pauses unless the batch was full.
 func (c consumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
-) (op history.Op, messages []raw) {
+) (op history.Op, messages []payload.Raw) {
 	fetch := Fetch{From: *from, Max: c.batch, WaitMS: max(min(fetchWait, timeout/4).Milliseconds(), 1)}
 	req := history.Request{Kind: Consume, Key: "k" + strconv.Itoa(key), Data: Encode(fetch)}
 	op, rep := c.do(ctx, req, phase, timeout)
 	if op.Outcome == history.OK {
-		for m := range raw(rep.Data).field("messages").items() {
-			messages, *from = append(messages, m), max(*from, m.field("offset").number(-1)+1)
+		for m := range payload.Raw(rep.Data).Field("messages").Items() {
+			messages, *from = append(messages, m), max(*from, m.Field("offset").Number(-1)+1)
 		}
 	}
 	if len(messages) < c.batch || *from == fetch.From {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/payload"
 	"brownout/internal/plan"
 	"brownout/internal/seed"
 )
@@ -28,11 +29,11 @@ var watch = Workload{
 	},
 	Rate: 200,
 	Settings: []Setting{
-		watchers(live, "3", "watchers that follow the latest revision, and reconnect only when their watch breaks"),
-		watchers(resuming, "1", "watchers that resume on the next node after each reopen"),
-		watchers(past, "1", "watchers that start at a past revision, which may be compacted, after each reopen"),
-		watchers(future, "1", "watchers that start at a future revision"),
-		watchers(slow, "1", "watchers that read little for each stall, and then catch up"),
+		watchers(payload.Live, "3", "watchers that follow the latest revision, and reconnect only when their watch breaks"),
+		watchers(payload.Resuming, "1", "watchers that resume on the next node after each reopen"),
+		watchers(payload.Past, "1", "watchers that start at a past revision, which may be compacted, after each reopen"),
+		watchers(payload.Future, "1", "watchers that start at a future revision"),
+		watchers(payload.Slow, "1", "watchers that read little for each stall, and then catch up"),
 		{
 			Name: "reopen", Form: Duration, Least: int64(10 * time.Millisecond), Most: int64(time.Hour),
 			Default: "500ms", Doc: "lifetime of the watches of resuming, past and future watchers",
@@ -50,33 +51,21 @@ var watch = Workload{
 			Doc: "interval of each watcher's progress requests; 0s for none",
 		},
 	},
-	Actors:  watchActors,
-	Stream:  watchRequest,
-	Final:   keyValue.Final,
-	Checker: func() Checker { return newWatchChecker() },
+	Actors: watchActors,
+	Stream: watchRequest,
+	Final:  keyValue.Final,
 }
 
-// A role is the behaviour of a watcher.
-type role string
-
-const (
-	live     role = "live"
-	resuming role = "resuming"
-	past     role = "past"
-	future   role = "future"
-	slow     role = "slow"
-)
-
 // setting returns the name of the setting that counts the watchers of a role.
-func (r role) setting() string {
-	if r == live {
+func setting(r payload.Role) string {
+	if r == payload.Live {
 		return "watchers"
 	}
 	return string(r) + "_watchers"
 }
 
-func watchers(r role, count, doc string) Setting {
-	return Setting{Name: r.setting(), Most: 1000, Default: count, Doc: doc}
+func watchers(r payload.Role, count, doc string) Setting {
+	return Setting{Name: setting(r), Most: 1000, Default: count, Doc: doc}
 }
 
 // watchPrefix begins all keys of a load.
@@ -99,8 +88,8 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 }
 
 func watchActors(l plan.Load, seedOf uint64) (all []Actor) {
-	for _, r := range []role{live, resuming, past, future, slow} {
-		for range Settings(l.Settings).Count(r.setting()) {
+	for _, r := range []payload.Role{payload.Live, payload.Resuming, payload.Past, payload.Future, payload.Slow} {
+		for range Settings(l.Settings).Count(setting(r)) {
 			w := &watcher{
 				role: r, set: l.Settings, timeout: l.Timeout, node: len(all),
 				random: seed.Stream(seedOf, "watcher "+strconv.Itoa(len(all))),
@@ -115,7 +104,6 @@ func watchActors(l plan.Load, seedOf uint64) (all []Actor) {
 const (
 	pollWait   = 100 * time.Millisecond
 	retryPause = 50 * time.Millisecond
-	drainQuiet = 3 * time.Second // a watch that is behind and silent for so long after the run is given up
 )
 
 // stallReads is how many responses a slow watcher reads in a stall.
@@ -123,7 +111,7 @@ const stallReads = 10
 
 // A watcher is an [Actor] with one watch at a time.
 type watcher struct {
-	role    role
+	role    payload.Role
 	set     Settings
 	timeout time.Duration
 	random  *rand.Rand
@@ -145,9 +133,9 @@ func (w *watcher) run(ctx context.Context, s Session) {
 		distance := int64(w.set.Count("distance"))
 		switch {
 		case compacted:
-		case w.role == past:
+		case w.role == payload.Past:
 			w.next = max(w.first, w.revision(ctx)-w.random.Int64N(distance))
-		case w.role == future:
+		case w.role == payload.Future:
 			w.next = w.revision(ctx) + distance - w.random.Int64N(distance/2)
 		}
 		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.next, Watcher: string(w.role)}.Data()}
@@ -192,7 +180,7 @@ func (w *watcher) done(ctx context.Context) bool {
 	if w.s.Stage() != Draining {
 		return false
 	}
-	if slices.Contains([]role{past, future}, w.role) {
+	if slices.Contains([]payload.Role{payload.Past, payload.Future}, w.role) {
 		return true
 	}
 	if w.last < 0 {
@@ -206,7 +194,7 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	s, stall := w.s, w.set.Duration("stall")
 	opened := s.Now()
 	heard, stalled := opened, opened
-	waiting := w.role == future // for its first event
+	waiting := w.role == payload.Future // for its first event
 	for ctx.Err() == nil {
 		draining := s.Stage() == Draining
 		if draining && w.last < 0 {
@@ -215,7 +203,7 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 		if w.done(ctx) {
 			return false
 		}
-		if w.role == slow && s.Stage() == Loading && s.Now() < stalled+stall {
+		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stalled+stall {
 			s.Sleep(ctx, stall/stallReads)
 		} else if s.Now() > stalled+2*stall {
 			stalled = s.Now()
@@ -228,12 +216,12 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 		switch {
 		case !ok || a.Closed != "" || a.Compacted > 0:
 			return a.Compacted > 0
-		case draining && s.Now() > heard+drainQuiet:
+		case draining && s.Now() > heard+payload.DrainQuiet:
 			w.gaveUp++
 			return false
 		case waiting:
 			opened = s.Now()
-		case w.role != live && w.role != slow && !draining && s.Now() > opened+w.set.Duration("reopen"):
+		case w.role != payload.Live && w.role != payload.Slow && !draining && s.Now() > opened+w.set.Duration("reopen"):
 			return false
 		}
 	}

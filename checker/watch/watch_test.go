@@ -1,4 +1,4 @@
-package catalog
+package watch
 
 import (
 	"cmp"
@@ -14,8 +14,8 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
-	"brownout/internal/plan"
-	"brownout/internal/run"
+	"brownout/internal/payload"
+	"brownout/internal/workload/catalog"
 )
 
 // scripted turns lines into operations, one after the other:
@@ -79,32 +79,36 @@ func scriptWord(op *history.Op, request *history.Data, a *Answer, word string) {
 		a.Compacted = last
 	case isEvent:
 		key, value, put := strings.Cut(event, ":")
-		a.Events = append(a.Events, Entry{key, value, last, !put})
+		a.Events = append(a.Events, Entry{Key: key, Value: value, Revision: last, Deleted: !put})
 	case word[0] == 'k':
 		op.Key = word
 	case word[0] == 'v':
 		op.Value = &word
 	default:
-		*request = Query{From: last, Watcher: string(live)}.Data()
+		*request = Query{From: last, Watcher: string(payload.Live)}.Data()
 	}
 }
 
-func checkWatches(t testing.TB, w Workload, ops []history.Op) (report Report, labels []string) {
-	c := w.Checker()
+func watchRequest(id int64, kind history.Kind, key string) history.Request {
+	return workload.Stream(id, kind, key)
+}
+
+var workload, _ = catalog.Named("watch")
+
+// informed are the options of a run without faults.
+var informed = Options{Consecutive: true, SoleCompactor: true, ReliableConnections: true}
+
+func checkWatches(t testing.TB, c checker.Checker, ops []history.Op) (report []checker.Finding, labels []string) {
 	defer c.Close()
-	var manifest run.Manifest
-	manifest.Target.Guarantees = &run.Guarantees{Consecutive: true}
-	p := &plan.Plan{Load: plan.Load{Settings: w.WithDefaults(nil)}}
-	c.(Informed).Inform(Run{Plan: p, Manifest: &manifest})
 	for i := range ops {
 		c.Add(&ops[i])
 	}
-	report, err := c.Check(t.Context(), checker.Options{})
+	report, err := c.Findings(t.Context(), checker.Options{})
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, c := range report.Checks {
-		for _, v := range c.Violations {
+	for _, c := range report {
+		for _, v := range c.Conflicts {
 			labels = append(labels, v.Label)
 		}
 	}
@@ -178,11 +182,15 @@ func TestWatchAnomalies(t *testing.T) {
 		{"put k1 v1 =5; get k1 =5", "inconsistent snapshot", []int64{1, 2}},
 		{"put k1 v1 =5; delete k1 =?; get k1 =6", "", nil},
 	} {
-		report, labels := checkWatches(t, watch, scripted(tt.script))
+		report, labels := checkWatches(t, New(informed), scripted(tt.script))
 		if strings.Join(labels, ", ") != tt.label {
-			t.Errorf("%s: anomalies %q, want %q\n%+v", tt.script, labels, tt.label, report.Checks)
+			t.Errorf("%s: anomalies %q, want %q\n%+v", tt.script, labels, tt.label, report)
 		}
-		if got := slices.Concat(report.Checks[0].Ops, report.Checks[1].Ops); !slices.Equal(got, tt.ops) {
+		var got []int64
+		for _, c := range slices.Concat(report[0].Conflicts, report[1].Conflicts) {
+			got = append(got, c.Ops...)
+		}
+		if !slices.Equal(got, tt.ops) {
 			t.Errorf("%s: operations %v, want %v", tt.script, got, tt.ops)
 		}
 	}
@@ -196,8 +204,8 @@ func TestWatchesThatProveTooLittleAreInconclusive(t *testing.T) {
 		"stopped at revision 2": scripted("put k1 v1 =2; put k1 v2 =3; watch 2; poll k1:v1@2"),
 		"is malformed":          malformed,
 	} {
-		report, _ := checkWatches(t, watch, ops)
-		if c := report.Checks[1]; c.Verdict != run.Inconclusive || !strings.Contains(c.Why, why) {
+		report, _ := checkWatches(t, New(informed), ops)
+		if c := report[1]; c.Verdict == checker.OK || c.Verdict == checker.Illegal || !strings.Contains(c.Why, why) {
 			t.Errorf("%+v, want inconclusive: %s", c, why)
 		}
 	}
@@ -206,9 +214,10 @@ func TestWatchesThatProveTooLittleAreInconclusive(t *testing.T) {
 func TestDeliveryCountsFromWhenTheWriteWasDue(t *testing.T) {
 	ops := scripted("watch 2; put k1 v1 =2; put k2 v2 =3; poll k1:v1@2 k2:v2@3")
 	ops[1].Due -= 4
-	report, _ := checkWatches(t, watch, ops)
+	c := New(informed)
+	checkWatches(t, c, ops)
 	var lags []int64
-	for op := range report.Derived {
+	for op := range c.(checker.Deriver).Derived {
 		lags = append(lags, op.Return-op.Due)
 	}
 	if want := []int64{29, 15}; !slices.Equal(lags, want) {
@@ -218,13 +227,13 @@ func TestDeliveryCountsFromWhenTheWriteWasDue(t *testing.T) {
 
 func TestKeyValueChecksRevisionsWhereTheStoreHasThem(t *testing.T) {
 	ops := scripted("put k1 v1 =5; range k1 =5 k1:v1@5; get k1 =9 k1:v1@5")
-	if _, labels := checkWatches(t, keyValue, ops); !slices.Equal(labels, []string{"revision without a write"}) {
+	if _, labels := checkWatches(t, NewRevisions(informed), ops); !slices.Equal(labels, []string{"revision without a write"}) {
 		t.Errorf("anomalies %q", labels)
 	}
 	ops = slices.Delete(ops, 1, 2)
 	ops[0].Data, ops[1].Data = "", ""
-	if report, _ := checkWatches(t, keyValue, ops); len(report.Checks) != 2 {
-		t.Errorf("checks without revisions: %+v", report.Checks)
+	if report, _ := checkWatches(t, NewRevisions(informed), ops); len(report) != 0 {
+		t.Errorf("checks without revisions: %+v", report)
 	}
 }
 
@@ -243,7 +252,7 @@ func correctHistory(seed uint64, n, watchers int) []history.Op {
 	m := &modelStore{random: rand.New(rand.NewPCG(seed, 0)), state: map[string]Entry{}}
 	keys := 1 + m.random.IntN(40)
 	for i := range int64(n) {
-		kind := history.Kind(watch.Ops[m.random.IntN(len(watch.Ops))])
+		kind := history.Kind(workload.Ops[m.random.IntN(len(workload.Ops))])
 		if kind == Compact && m.random.IntN(10) > 0 || n > 10_000 && kind != history.Delete {
 			kind = history.Put
 		}
@@ -282,7 +291,7 @@ func (m *modelStore) operate(now int64, req history.Request) {
 }
 
 func (m *modelStore) apply(now int64, op *history.Op, req history.Request) (a Answer) {
-	q, next := QueryOf(req), int64(len(m.log)+1)
+	q, next := catalog.QueryOf(req), int64(len(m.log)+1)
 	var events []Entry
 	switch req.Kind {
 	case history.Get:
@@ -332,7 +341,7 @@ func (m *modelStore) cancelled(now int64) []history.Op {
 		return nil
 	}
 	return []history.Op{
-		watchOp(1000, now, Watch, Query{From: m.floor - 1, Watcher: string(past)}.Data(), ""),
+		watchOp(1000, now, Watch, Query{From: m.floor - 1, Watcher: string(payload.Past)}.Data(), ""),
 		watchOp(1000, now, Poll, "", Answer{Compacted: m.floor}.Data()),
 	}
 }
@@ -340,7 +349,7 @@ func (m *modelStore) cancelled(now int64) []history.Op {
 func (m *modelStore) watch(client int) {
 	for sent := 0; sent < len(m.log); {
 		if sent == 0 || m.random.IntN(50) == 0 {
-			from := Query{From: int64(sent + 1), Watcher: string(resuming)}
+			from := Query{From: int64(sent + 1), Watcher: string(payload.Resuming)}
 			m.ops = append(m.ops, watchOp(client, m.times[sent], Watch, from.Data(), ""))
 		}
 		batch := m.log[sent:min(len(m.log), sent+1+m.random.IntN(8)/6)]
@@ -356,10 +365,10 @@ func (m *modelStore) watch(client int) {
 func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 	for seed := range uint64(100) {
 		ops := correctHistory(seed, 200, 2)
-		report, _ := checkWatches(t, watch, ops)
-		for _, c := range report.Checks {
-			if c.Verdict != run.Pass {
-				t.Fatalf("seed %d: %s: %s\n%s", seed, c.Verdict, c.Why, strings.Join(c.Output, "\n"))
+		report, _ := checkWatches(t, New(informed), ops)
+		for _, c := range report {
+			if c.Verdict != checker.OK {
+				t.Fatalf("seed %d: %s: %s\n%+v", seed, c.Verdict, c.Why, c.Conflicts)
 			}
 		}
 		// Drop a response that is followed by events on the same watch.
@@ -374,7 +383,7 @@ func TestCorrectHistoriesPassAndAnyLostEventIsFound(t *testing.T) {
 		for !events(n) || !events(n+1) {
 			n++
 		}
-		_, labels := checkWatches(t, watch, slices.Delete(ops, polls[n], polls[n]+1))
+		_, labels := checkWatches(t, New(informed), slices.Delete(ops, polls[n], polls[n]+1))
 		if !slices.Equal(labels, []string{"missing event"}) {
 			t.Fatalf("seed %d without response %d: anomalies %q", seed, n, labels)
 		}
@@ -418,10 +427,10 @@ func FuzzDecodeAgreesWithJSON(f *testing.F) {
 func BenchmarkWatchCheck(b *testing.B) {
 	ops := correctHistory(1, 250_000, 5)
 	for b.Loop() {
-		report, _ := checkWatches(b, watch, ops)
+		report, _ := checkWatches(b, New(informed), ops)
 		var events float64
-		if _, err := fmt.Sscan(report.Checks[1].Why, &events); err != nil || events < 1e6 {
-			b.Fatal(report.Checks[1].Why)
+		if _, err := fmt.Sscan(report[1].Why, &events); err != nil || events < 1e6 {
+			b.Fatal(report[1].Why)
 		}
 		b.ReportMetric(events, "events/op")
 	}

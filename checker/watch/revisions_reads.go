@@ -1,4 +1,4 @@
-package catalog
+package watch
 
 import (
 	"cmp"
@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/checker"
 	"brownout/internal/history"
 )
 
@@ -148,8 +149,8 @@ func (r *revisions) absent(c *call, key string) {
 
 // wrongRead reports what a read saw, against the last write of that key if there is one.
 func (r *revisions) wrongRead(c, last *call, saw string) {
-	r.found.Add("inconsistent snapshot", func() (string, []Step) {
-		text, steps := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw), []Step{c.step()}
+	r.found.Add("inconsistent snapshot", func() (string, []checker.Step) {
+		text, steps := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw), []checker.Step{c.step()}
 		steps[0].Text += ", " + saw
 		if last != nil {
 			text += fmt.Sprintf(", but the key's last write until then has revision %d", last.revision)

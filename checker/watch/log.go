@@ -1,4 +1,4 @@
-package catalog
+package watch
 
 import (
 	"cmp"
@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"brownout/checker"
 	"brownout/internal/history"
 )
 
@@ -64,8 +65,8 @@ func (c *watchChecker) changeLog() []change {
 }
 
 func (c *watchChecker) unexplained(s receipt, other *call, why string) {
-	c.found.Add("phantom event", func() (string, []Step) {
-		steps := []Step{s.w.step(&s.w.responses[s.i])}
+	c.found.Add("phantom event", func() (string, []checker.Step) {
+		steps := []checker.Step{s.w.step(&s.w.responses[s.i])}
 		if other != nil {
 			steps = append(steps, other.step())
 		}

@@ -1,49 +1,36 @@
-package catalog
+package lease
 
 import (
 	"cmp"
 	"math"
 	"slices"
 	"sort"
-	"strings"
 
-	"brownout/internal/run"
+	"brownout/checker"
 )
+
+// Options hold what a history does not record.
+type Options struct {
+	// Monitored says that Disturbed is complete. Otherwise the store may have been disturbed at any time, and what a
+	// disturbance would explain is undecided.
+	Monitored bool
+	// Disturbed are the faults, elections and restarts. They may restart or delay expiries.
+	Disturbed []checker.Span
+	// ClockFaults are the periods in which a clock of the store was wrong. No TTL is checked across them.
+	ClockFaults []checker.Span
+}
 
 // findDisturbances collects the periods in which a correct store's timers may be off. An election, a restart or the
 // loss of a quorum restarts or delays expiries, and not all of them leave an event, so stalls count too.
 func (c *leaseChecker) findDisturbances() {
-	active := map[string]run.Event{}
-	ended := func(start run.Event, end int64) {
-		if c.disturbed = append(c.disturbed, span{start.T, end}); strings.HasPrefix(start.Kind, "clock.") {
-			c.clocks = append(c.clocks, span{start.T, end})
+	for _, s := range c.opt.Disturbed {
+		c.disturbed = append(c.disturbed, span{s.Start, s.End})
+		if c.slack > 0 && s.End < math.MaxInt64-2*c.slack {
+			c.handovers = append(c.handovers, span{s.End, s.End + 2*c.slack})
 		}
 	}
-	for _, e := range slices.SortedStableFunc(slices.Values(c.events), func(a, b run.Event) int {
-		return cmp.Compare(a.T, b.T)
-	}) {
-		switch id := cmp.Or(e.Fix, e.Fault); e.Type {
-		case run.FaultFired, run.ActionStarted:
-			if _, again := active[id]; !again {
-				active[id] = e
-			}
-			continue
-		case run.FaultHealed, run.ActionEnded:
-			if start, ok := active[id]; ok {
-				ended(start, e.T)
-				delete(active, id)
-			}
-		case run.LeaderChanged, run.NodeStarted, run.NodeReady, run.NodeExited, run.NodeStood:
-			ended(e, e.T)
-		default:
-			continue
-		}
-		if c.slack > 0 {
-			c.handovers = append(c.handovers, span{e.T, e.T + 2*c.slack})
-		}
-	}
-	for _, start := range active {
-		ended(start, math.MaxInt64)
+	for _, s := range c.opt.ClockFaults {
+		c.clocks = append(c.clocks, span{s.Start, s.End})
 	}
 	slices.Sort(c.replies)
 	for i := 1; i < len(c.replies); i++ {

@@ -1,4 +1,5 @@
-package catalog
+// Package watch checks the history of a store that numbers its writes: its revisions, its range reads and its watches.
+package watch
 
 import (
 	"cmp"
@@ -9,16 +10,18 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/plan"
-	"brownout/internal/run"
+	"brownout/internal/payload"
 )
 
 // A watchChecker compares each watch with the log of all changes. A write with an unknown outcome is in that log only
 // if some watcher received it. The checker keeps the writes and the events in memory.
 type watchChecker struct {
 	*revisions
-	found   Anomalies
+	opt     Options
+	log     []change // set by Findings
+	found   anomaly.Set
 	recent  [1 << 12]Entry // by revision: watches that receive the same event share its texts
 	firsts  []receipt      // the events that were not in recent; the log needs only these
 	writes  []*call
@@ -30,9 +33,6 @@ type watchChecker struct {
 
 	compactions    map[int64]int64 // the earliest call of those that were acknowledged, by revision
 	maybeCompacted []int64         // the calls of those with an unknown outcome
-	soleCompactor  bool            // the history has all compactions
-	silentFaults   bool            // a fault may have left a watch's connection dead without an error
-	unwatched      bool            // the plan has no watchers
 }
 
 // An openWatch is one watch of one watcher.
@@ -41,7 +41,7 @@ type openWatch struct {
 	opened    int64
 	client    int
 	node      string
-	role      role
+	role      payload.Role
 	from      int64
 	coalesces bool
 	responses []response
@@ -64,26 +64,25 @@ type response struct {
 	progress, compacted int64
 }
 
-func newWatchChecker() *watchChecker {
-	return &watchChecker{revisions: newRevisions(), current: map[int]*openWatch{}, compactions: map[int64]int64{}}
+// Options hold what a history does not record. The zero value assumes nothing.
+type Options struct {
+	Consecutive         bool // each write raises the revision by one, and the history has all writes
+	SoleCompactor       bool // the history has all compactions
+	ReliableConnections bool // no fault can have left a watch's connection dead without an error
+	Unwatched           bool // the load has no watchers, so only its revisions are checked
 }
 
-// Inform implements [Informed].
-func (c *watchChecker) Inform(info Run) {
-	c.revisions.Inform(info)
-	p := info.Plan
-	c.unwatched = len(watchActors(p.Load, p.Seed)) == 0
-	c.soleCompactor = c.consecutive && p.Target.Program == nil && !hasAction(p, plan.StoreCompact, plan.NodeRestart) &&
-		!strings.Contains(p.Target.Config["flags"], "auto-compaction")
-	c.silentFaults = slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
-		return strings.HasPrefix(f.Kind, "net.") || f.Kind == "power.loss"
-	})
+// New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
+func New(opt Options) checker.Checker {
+	return &watchChecker{
+		revisions: newRevisions(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
+	}
 }
 
-// Close implements [Checker].
+// Close implements [checker.Checker].
 func (*watchChecker) Close() {}
 
-// Add implements [Checker].
+// Add implements [checker.Checker].
 func (c *watchChecker) Add(op *history.Op) {
 	q, a := c.decode(op)
 	w, ok := c.current[op.Client], op.Outcome == history.OK
@@ -94,7 +93,7 @@ func (c *watchChecker) Add(op *history.Op) {
 		}
 		if ok {
 			w = &openWatch{
-				op: op.ID, opened: op.Return, client: op.Client, node: strings.Clone(op.Node), role: role(q.Watcher),
+				op: op.ID, opened: op.Return, client: op.Client, node: strings.Clone(op.Node), role: payload.Role(q.Watcher),
 				from: q.From, coalesces: a.Coalesces,
 			}
 			c.watches, c.current[op.Client] = append(c.watches, w), w
@@ -157,27 +156,27 @@ func isLoadKey(key string) bool {
 	return ok
 }
 
-// Check implements [Checker].
-func (c *watchChecker) Check(ctx context.Context, _ checker.Options) (Report, error) {
+// Findings implements [checker.Checker].
+func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
 	revisions := c.check() // first: changeLog gives revisions to writes with an unknown outcome
-	if c.unwatched {
-		return Report{Checks: []run.Check{revisions}}, nil
+	if c.opt.Unwatched {
+		return []checker.Finding{revisions}, nil
 	}
-	log := c.changeLog()
+	c.log = c.changeLog()
 	for _, w := range c.watches {
 		if !w.broken && ctx.Err() == nil {
-			c.follow(w, log)
+			c.follow(w, c.log)
 		}
 	}
-	passed := fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches))
-	watch := c.found.Check("watch", passed)
 	if c.malformed != nil {
-		watch = run.Check{Name: watch.Name, Verdict: run.Inconclusive, Why: revisions.Why}
-	} else if why := c.unfinished(); why != "" && watch.Verdict == run.Pass {
-		watch.Verdict, watch.Reason, watch.Why = run.Inconclusive, run.NothingSeen, why
+		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
 	}
-	derived := func(yield func(*history.Op) bool) { c.deliveries(log, yield) }
-	return Report{Checks: []run.Check{revisions, watch}, Derived: derived}, ctx.Err()
+	watch := c.found.Finding(anomaly.Check{
+		Name: "watch", Main: true, N: c.events, Unit: "events", Undecided: c.unfinished(),
+		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches)),
+		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
+	})
+	return []checker.Finding{revisions, watch}, ctx.Err()
 }
 
 // firstAt returns the index of the first change from a revision on.
@@ -233,16 +232,16 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 	}
 }
 
-func (c *watchChecker) report(label string, w *openWatch, text string, steps ...Step) {
-	c.found.Add(label, func() (string, []Step) { return w.name() + " " + text, slices.Compact(steps) })
+func (c *watchChecker) report(label string, w *openWatch, text string, steps ...checker.Step) {
+	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
 }
 
 // skipped reports a change that response i passed over, with the events got or with a progress notification.
 func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 	r := &w.responses[i]
-	steps := []Step{ch.by.step(), w.before(i), w.step(r)}
+	steps := []checker.Step{ch.by.step(), w.before(i), w.step(r)}
 	if o := ch.witness; o != nil {
-		steps = append(steps, Step{o.op, o.at, "another watch received " + describe(ch.Entry)})
+		steps = append(steps, checker.Step{Op: o.op, At: o.at, Text: "another watch received " + describe(ch.Entry)})
 	}
 	late := w.find(i, func(e Entry) bool { return e == ch.Entry })
 	if late != nil {
@@ -285,7 +284,7 @@ func (c *watchChecker) notCompacted(r *response, needed int64) string {
 	case r.compacted == 0:
 	case r.compacted <= needed:
 		return fmt.Sprintf("it needed only revisions from %d on", needed)
-	case !c.soleCompactor, acknowledged && at <= r.at, len(c.maybeCompacted) > 0 && c.maybeCompacted[0] <= r.at:
+	case !c.opt.SoleCompactor, acknowledged && at <= r.at, len(c.maybeCompacted) > 0 && c.maybeCompacted[0] <= r.at:
 	default:
 		return "no client had requested that compaction"
 	}
@@ -295,33 +294,33 @@ func (c *watchChecker) notCompacted(r *response, needed int64) string {
 // unfinished returns why watches without an anomaly prove too little, or "".
 func (c *watchChecker) unfinished() string {
 	if c.events == 0 {
-		return fmt.Sprintf("nothing observed: %d watches received no event", len(c.watches))
+		return ""
 	}
 	last := map[int]*openWatch{}
 	for _, w := range c.watches {
 		last[w.client] = w
 	}
 	for _, w := range c.watches {
-		if w.role == past || w.role == future || w.next > c.lastWrite {
+		if w.role == payload.Past || w.role == payload.Future || w.next > c.lastWrite {
 			continue
 		}
 		// Only a watcher that gives up a watch replaces a live one that has not ended.
-		if last[w.client] == w || w.role == live && w.silent >= int64(drainQuiet) && !c.silentFaults {
+		if last[w.client] == w || w.role == payload.Live && w.silent >= int64(payload.DrainQuiet) && c.opt.ReliableConnections {
 			return fmt.Sprintf("%s stopped at revision %d for %v or more after the run; the last write has revision %d",
-				w.name(), w.next-1, drainQuiet, c.lastWrite)
+				w.name(), w.next-1, payload.DrainQuiet, c.lastWrite)
 		}
 	}
 	return ""
 }
 
-// deliveries yields the lag of each event of the live watchers, from when its write was due.
-func (c *watchChecker) deliveries(log []change, yield func(*history.Op) bool) {
-	op := history.Op{Kind: Delivery, Outcome: history.OK}
+// Derived yields the lag of each event of the live watchers, from when its write was due.
+func (c *watchChecker) Derived(yield func(*history.Op) bool) {
+	op := history.Op{Kind: history.Delivery, Outcome: history.OK}
 	for _, w := range c.watches {
-		if w.role != live {
+		if w.role != payload.Live {
 			continue
 		}
-		rest := log[firstAt(log, w.from):]
+		rest := c.log[firstAt(c.log, w.from):]
 		for _, r := range w.responses {
 			for _, e := range r.events {
 				for len(rest) > 0 && rest[0].Revision < e.Revision {
@@ -341,7 +340,7 @@ func (c *watchChecker) deliveries(log []change, yield func(*history.Op) bool) {
 }
 
 func (w *openWatch) name() string {
-	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, live), w.node, w.from)
+	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.from)
 }
 
 // heard returns when the watch last had an event, or was opened.
@@ -365,15 +364,15 @@ func (w *openWatch) find(i int, match func(Entry) bool) *response {
 }
 
 // before returns the step that precedes response i.
-func (w *openWatch) before(i int) Step {
+func (w *openWatch) before(i int) checker.Step {
 	if i == 0 {
 		text := fmt.Sprintf("client %d opened a watch on %s from revision %d", w.client, w.node, w.from)
-		return Step{w.op, w.opened, text}
+		return checker.Step{Op: w.op, At: w.opened, Text: text}
 	}
 	return w.step(&w.responses[i-1])
 }
 
-func (w *openWatch) step(r *response) Step {
+func (w *openWatch) step(r *response) checker.Step {
 	var what string
 	switch n := len(r.events); {
 	case n == 1:
@@ -385,5 +384,5 @@ func (w *openWatch) step(r *response) Step {
 	default:
 		what = fmt.Sprintf("progress %d", r.progress)
 	}
-	return Step{r.op, r.at, fmt.Sprintf("client %d received %s", w.client, what)}
+	return checker.Step{Op: r.op, At: r.at, Text: fmt.Sprintf("client %d received %s", w.client, what)}
 }

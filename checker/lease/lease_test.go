@@ -1,25 +1,32 @@
-package catalog
+package lease
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"testing"
 
+	"brownout/checker"
+	"brownout/checker/internal/checktest"
 	"brownout/internal/history"
-	"brownout/internal/run"
 )
+
+func open() checker.Checker { return New(Options{Monitored: true}) }
+
+type script []history.Op
 
 // acquire adds the acquire of a lease with a TTL of 2 s and a slack of 500 ms. It takes 1 ms, as do the others.
 func (s *script) acquire(at int64, name string, token int64) *history.Op {
-	return s.add(Acquire, at, at+1, history.OK, LeaseRequest{name, 1500}, Acquisition{true, token, 2000, 500})
+	return checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: name, TTLMS: 1500},
+		Acquisition{Acquired: true, Token: token, TTLMS: 2000, SlackMS: 500})
 }
 
 func (s *script) renew(at int64, name string, held bool) *history.Op {
-	return s.add(Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{held})
+	return checktest.Add(s, Renew, at, at+1, history.OK, LeaseRequest{Holder: name}, Renewal{Held: held})
 }
 
 func (s *script) release(at int64, name string, outcome history.Outcome) *history.Op {
-	return s.add(Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
+	return checktest.Add(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
 // inspect adds one inspect every 100 ms of a period.
@@ -29,22 +36,23 @@ func (s *script) inspect(from, to int64, name string) (last *history.Op) {
 		found.Holder = &name
 	}
 	for at := from; at <= to; at += 100 {
-		last = s.add(Inspect, at, at+1, history.OK, nil, found)
+		last = checktest.Add(s, Inspect, at, at+1, history.OK, nil, found)
 	}
 	return last
 }
 
 func TestLeaseAnomalies(t *testing.T) {
-	fault := func(kind string, from, to int64) []run.Event {
-		return []run.Event{
-			{T: from * 1e6, Type: run.FaultFired, Fault: "f1", Kind: kind},
-			{T: to * 1e6, Type: run.FaultHealed, Fault: "f1"},
+	fault := func(kind string, from, to int64) *Options {
+		opt := &Options{Monitored: true, Disturbed: []checker.Span{{Start: from * 1e6, End: to * 1e6}}}
+		if kind == "clock.offset" {
+			opt.ClockFaults = opt.Disturbed
 		}
+		return opt
 	}
-	election := func(at int64) []run.Event { return []run.Event{{T: at * 1e6, Type: run.LeaderChanged}} }
+	election := func(at int64) *Options { return fault("", at, at) }
 	for _, tt := range []struct {
 		name, want string
-		events     []run.Event
+		events     *Options
 		rest       func(s *script) // after a acquired the lock at 0 with token 5
 	}{
 		{"expires on time", "", nil, func(s *script) { s.inspect(10, 1990, "a"); s.acquire(2000, "b", 6) }},
@@ -91,11 +99,11 @@ func TestLeaseAnomalies(t *testing.T) {
 			s.inspect(1000, 1000, "")
 		}},
 		{"a refused acquire holds", "phantom holder", nil, func(s *script) {
-			s.add(Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
+			checktest.Add(s, Acquire, 3000, 3001, history.OK, LeaseRequest{Holder: "b"}, Acquisition{})
 			s.inspect(3100, 3100, "b")
 		}},
 		{"an acquire that timed out holds", "", nil, func(s *script) {
-			s.add(Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
+			checktest.Add(s, Acquire, 3000, 3001, history.Unknown, LeaseRequest{Holder: "b"}, nil)
 			s.inspect(9000, 11000, "b")
 		}},
 		{"never expires", "lease did not expire", nil, func(s *script) { s.inspect(10, 4000, "a") }},
@@ -133,7 +141,7 @@ func TestLeaseAnomalies(t *testing.T) {
 		{"the same token", "token reused", nil, func(s *script) { s.acquire(3000, "b", 5) }},
 		{"a slow acquire has a lower token", "", nil, func(s *script) { s.acquire(-3000, "b", 4).Return = 5000e6 }},
 		{"a client that names no holder", "undecided", nil, func(s *script) {
-			s.add(Inspect, 10, 11, history.OK, nil, nil)
+			checktest.Add(s, Inspect, 10, 11, history.OK, nil, nil)
 		}},
 		{"no lease at all", "undecided", nil, func(s *script) { (*s)[0].Outcome = history.Fail }},
 	} {
@@ -141,8 +149,8 @@ func TestLeaseAnomalies(t *testing.T) {
 			var s script
 			s.acquire(0, "a", 5)
 			tt.rest(&s)
-			if report, got := s.judged(t, leaseWorkload, tt.events...); got != tt.want {
-				t.Errorf("found %q, want %q: %+v", got, tt.want, report.Checks)
+			if report, got := checktest.Judge(t, s, New(*cmp.Or(tt.events, &Options{Monitored: true}))); got != tt.want {
+				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
 	}
@@ -184,13 +192,13 @@ func TestGeneratedLeases(t *testing.T) {
 				continue
 			}
 			s := lockHistory(rand.New(rand.NewPCG(n, 0)), 1000, ttl)
-			if report, got := s.judged(t, leaseWorkload); (got == "") != correct || got == "undecided" {
-				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report.Checks)
+			if report, got := checktest.Judge(t, s, open()); (got == "") != correct || got == "undecided" {
+				t.Errorf("seed %d, leases that last %d ms: found %q: %+v", n, ttl, got, report)
 			}
 		}
 	}
 }
 
 func BenchmarkLeaseCheck(b *testing.B) {
-	benchmarkCheck(b, lockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), leaseWorkload, 1_000_000)
+	checktest.Benchmark(b, lockHistory(rand.New(rand.NewPCG(1, 0)), 1_000_000, 2000), open, 1_000_000)
 }

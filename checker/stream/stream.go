@@ -1,4 +1,5 @@
-package catalog
+// Package stream checks the history of the producers and consumers of message streams.
+package stream
 
 import (
 	"cmp"
@@ -12,9 +13,16 @@ import (
 	"strings"
 
 	"brownout/checker"
+	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/run"
+	"brownout/internal/payload"
 )
+
+// Options hold what a history does not record. The zero value assumes nothing.
+type Options struct{}
+
+// New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
+func New(Options) checker.Checker { return &streamChecker{streams: map[string]*streamLog{}} }
 
 // A streamChecker keeps about 100 bytes for each message and 16 for each delivery.
 type streamChecker struct {
@@ -23,7 +31,7 @@ type streamChecker struct {
 	badReply string
 	refusal  string // the error of the last publish that failed
 
-	lost, duplicate, disorder, phantom Anomalies
+	lost, duplicate, disorder, phantom anomaly.Set
 	acknowledged, delivered            int
 	unread                             string // the first stream whose final read did not reach its end
 }
@@ -40,7 +48,7 @@ type streamLog struct {
 
 // A published is a message, and what consumers saw of it.
 type published struct {
-	opRef
+	anomaly.Ref
 	number   int64 // in its value
 	offset   int64 // in its acknowledgement, or -1
 	outcome  history.Outcome
@@ -62,7 +70,7 @@ func (m *published) position() int64 {
 
 // A fetched is a consume that succeeded, or any consume of the final read.
 type fetched struct {
-	opRef
+	anomaly.Ref
 	from       int64
 	start, end int // in deliveries
 	client     int
@@ -75,14 +83,14 @@ type delivery struct{ offset, number int64 }
 func (*streamChecker) Close() {}
 
 func (c *streamChecker) Add(op *history.Op) {
-	s, reply := entry(c.streams, op.Key), raw(op.Data).field("reply")
+	s, reply := anomaly.Entry(c.streams, op.Key), payload.Raw(op.Data).Field("reply")
 	ok, final := op.Outcome == history.OK, op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
-		m := published{opRef: refOf(op), number: messageNumber(*op.Value), offset: -1, outcome: history.Unknown}
+		m := published{Ref: anomaly.RefOf(op), number: messageNumber(*op.Value), offset: -1, outcome: history.Unknown}
 		switch op.Outcome { // constants: op's texts are not retained
 		case history.OK:
-			m.outcome, m.offset = history.OK, reply.field("offset").number(-1)
+			m.outcome, m.offset = history.OK, reply.Field("offset").Number(-1)
 		case history.Fail:
 			m.outcome = history.Fail
 		case history.Unknown:
@@ -100,13 +108,13 @@ func (c *streamChecker) Add(op *history.Op) {
 		}
 		s.messages = append(s.messages, m)
 	case op.Kind == Consume && (ok || final):
-		b := fetched{opRef: refOf(op), start: len(s.deliveries), client: op.Client, final: final, ok: ok}
-		b.from = raw(op.Data).field("request").field("from").number(0)
-		list := reply.field("messages")
+		b := fetched{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final, ok: ok}
+		b.from = payload.Raw(op.Data).Field("request").Field("from").Number(0)
+		list := reply.Field("messages")
 		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
-		for m := range list.items() {
-			value := m.field("value")
-			d := delivery{m.field("offset").number(-1), messageNumber(value.text())}
+		for m := range list.Items() {
+			value := m.Field("value")
+			d := delivery{m.Field("offset").Number(-1), messageNumber(value.Text())}
 			valid = valid && d.offset >= 0
 			if d.number < 0 {
 				d.number, c.garbage = ^int64(len(c.garbage)), append(c.garbage, fmt.Sprintf("%.40s", value))
@@ -114,7 +122,7 @@ func (c *streamChecker) Add(op *history.Op) {
 			s.deliveries = append(s.deliveries, d)
 		}
 		if !valid && c.badReply == "" {
-			c.badReply = badReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
+			c.badReply = anomaly.BadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
 		}
 		if b.end = len(s.deliveries); final || b.end > b.start {
 			s.batches = append(s.batches, b)
@@ -131,14 +139,14 @@ func messageNumber(value string) int64 {
 	return -1
 }
 
-func (c *streamChecker) Check(ctx context.Context, _ checker.Options) (Report, error) {
+func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
 	if c.badReply != "" {
-		return Report{Checks: []run.Check{{Name: Stream, Why: c.badReply}}}, nil
+		return []checker.Finding{anomaly.Malformed("stream", c.badReply)}, nil
 	}
 	keys := slices.Sorted(maps.Keys(c.streams))
 	for _, key := range keys {
 		if ctx.Err() != nil {
-			return Report{}, context.Cause(ctx)
+			return nil, context.Cause(ctx)
 		}
 		s := c.streams[key]
 		s.key = key
@@ -148,30 +156,32 @@ func (c *streamChecker) Check(ctx context.Context, _ checker.Options) (Report, e
 		c.checkLoss(s, byNumber)
 		c.checkGaps(s, byNumber, placed)
 	}
-	complete := c.lost.Check("complete", fmt.Sprintf("%d acknowledged messages kept", c.acknowledged))
-	switch {
-	case complete.Verdict != run.Pass:
-	case c.acknowledged == 0:
-		complete.Verdict, complete.Reason = run.Inconclusive, run.NothingSeen
-		complete.Why = "nothing observed: no publish was acknowledged" + lastError(c.refusal)
-	case c.unread != "":
-		complete.Verdict, complete.Why = run.Inconclusive, "message loss undecided: "+c.unread
+	complete := anomaly.Check{
+		Name: "complete", Main: true, N: c.acknowledged, Unit: "acknowledged messages",
+		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.acknowledged),
+		Missing: "no publish was acknowledged" + anomaly.LastError(c.refusal),
 	}
-	return Report{
-		Checks: []run.Check{
-			complete,
-			c.duplicate.Check("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered)),
-			c.disorder.Check("ordered", "offsets rise in the order of publishing"),
-			c.phantom.Check("authentic", "every delivered message was published and not refused"),
-		},
-		Derived: func(yield func(*history.Op) bool) {
-			for _, key := range keys {
-				if !c.streams[key].lags(yield) {
-					return
-				}
-			}
-		},
+	if c.unread != "" {
+		complete.Undecided = "message loss undecided: " + c.unread
+	}
+	ofDeliveries := func(name, passed string) anomaly.Check {
+		return anomaly.Check{Name: name, N: c.delivered, Unit: "deliveries", Passed: passed}
+	}
+	return []checker.Finding{
+		c.lost.Finding(complete),
+		c.duplicate.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered))),
+		c.disorder.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
+		c.phantom.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
 	}, nil
+}
+
+// Derived implements [checker.Deriver].
+func (c *streamChecker) Derived(yield func(*history.Op) bool) {
+	for _, key := range slices.Sorted(maps.Keys(c.streams)) {
+		if !c.streams[key].lags(yield) {
+			return
+		}
+	}
 }
 
 func (s *streamLog) index() map[int64]*published {
@@ -184,15 +194,15 @@ func (s *streamLog) index() map[int64]*published {
 
 // lags yields the time from each publish to each of its deliveries before the final read.
 func (s *streamLog) lags(yield func(*history.Op) bool) bool {
-	byNumber, op := s.index(), history.Op{Key: s.key, Kind: Delivery, Outcome: history.OK, Phase: history.Background}
+	byNumber, op := s.index(), history.Op{Key: s.key, Kind: history.Delivery, Outcome: history.OK, Phase: history.Background}
 	for _, b := range s.batches {
 		for _, d := range s.deliveries[b.start:b.end] {
 			m := byNumber[d.number]
-			if b.final || m == nil || m.sent > b.returned {
+			if b.final || m == nil || m.Sent > b.Returned {
 				continue
 			}
-			op.ID, op.Client, op.Node = m.id, b.client, b.node.Value()
-			op.Due, op.Call, op.Return = m.sent, m.sent, b.returned
+			op.ID, op.Client, op.Node = m.ID, b.client, b.Node.Value()
+			op.Due, op.Call, op.Return = m.Sent, m.Sent, b.Returned
 			if !yield(&op) {
 				return false
 			}
@@ -211,18 +221,18 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 			m := byNumber[d.number]
 			switch {
 			case d.number < 0 || m == nil:
-				c.phantom.Add("phantom message", func() (string, []Step) {
+				c.phantom.Add("phantom message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.value(d),
-						d.offset), []Step{b.delivered(c.value(d), d.offset)}
+						d.offset), []checker.Step{b.delivered(c.value(d), d.offset)}
 				})
 				continue
 			case m.outcome == history.Fail && m.first == nil:
-				c.phantom.Add("refused message", func() (string, []Step) {
+				c.phantom.Add("refused message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s, whose publish had failed", s.key, m),
 						m.steps(b.delivered(m, d.offset))
 				})
-			case b.returned < m.sent:
-				c.phantom.Add("phantom message", func() (string, []Step) {
+			case b.Returned < m.Sent:
+				c.phantom.Add("phantom message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s had %s before it was published", s.key, m), m.steps(b.delivered(m, d.offset))
 				})
 			}
@@ -231,21 +241,21 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 				m.first, m.seenAt = b, d.offset
 			case m.seenAt != d.offset && !m.repeated:
 				m.repeated = true
-				c.duplicate.Add("duplicate message", func() (string, []Step) {
+				c.duplicate.Add("duplicate message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offsets %d and %d, but it was published once", s.key, m, m.seenAt,
 						d.offset), m.steps(m.first.delivered(m, m.seenAt), b.delivered(m, d.offset))
 				})
 			case m.seenAt == d.offset && (m.latest == b || d.offset < b.from):
-				c.duplicate.Add("duplicate delivery", func() (string, []Step) {
+				c.duplicate.Add("duplicate delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received %s again after it had passed offset %d", s.key, m,
-						d.offset), []Step{m.latest.delivered(m, d.offset), b.delivered(m, d.offset)}
+						d.offset), []checker.Step{m.latest.delivered(m, d.offset), b.delivered(m, d.offset)}
 				})
 				continue
 			}
 			if d.offset < b.from || d.offset < before.offset {
-				c.disorder.Add("reordered delivery", func() (string, []Step) {
+				c.disorder.Add("reordered delivery", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s received offset %d after it had passed offset %d", s.key,
-						d.offset, max(b.from-1, before.offset)), []Step{b.delivered(m, d.offset)}
+						d.offset, max(b.from-1, before.offset)), []checker.Step{b.delivered(m, d.offset)}
 				})
 			}
 			m.latest, m.final, before = b, m.final || b.final, d
@@ -262,31 +272,31 @@ func (c *streamChecker) checkOffsets(s *streamLog) (placed []*published) {
 			placed = append(placed, m)
 		}
 		if m.first != nil && !m.repeated && m.seenAt != m.position() {
-			c.disorder.Add("changed offset", func() (string, []Step) {
+			c.disorder.Add("changed offset", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s has %s at offset %d, but acknowledged it at offset %d", s.key, m, m.seenAt,
 					m.offset), m.steps(m.first.delivered(m, m.seenAt))
 			})
 		}
 	}
 	slices.SortFunc(placed, func(a, b *published) int {
-		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.sent, a.sent))
+		return cmp.Or(cmp.Compare(a.position(), b.position()), cmp.Compare(b.Sent, a.Sent))
 	})
 	var earliest *published // of the acknowledged messages at higher offsets
 	for i, m := range slices.Backward(placed) {
 		switch {
 		case i+1 < len(placed) && placed[i+1].position() == m.position():
-			c.disorder.Add("reused offset", func() (string, []Step) {
+			c.disorder.Add("reused offset", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s gave offset %d to both %s and %s", s.key, m.position(), placed[i+1], m),
 					append(placed[i+1].placement(), m.placement()...)
 			})
-		case earliest != nil && earliest.returned < m.sent:
-			c.disorder.Add("reordered message", func() (string, []Step) {
+		case earliest != nil && earliest.Returned < m.Sent:
+			c.disorder.Add("reordered message", func() (string, []checker.Step) {
 				return fmt.Sprintf("%s has %s at offset %d, but %s was acknowledged earlier and has offset %d",
 						s.key, m, m.position(), earliest, earliest.position()),
 					append(earliest.placement(), m.placement()...)
 			})
 		}
-		if m.outcome == history.OK && (earliest == nil || m.returned < earliest.returned) {
+		if m.outcome == history.OK && (earliest == nil || m.Returned < earliest.Returned) {
 			earliest = m
 		}
 	}
@@ -320,23 +330,23 @@ func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, read []*fetched) (decided bool) {
 	reached, emptySince, ended, id := int64(-1), int64(math.MaxInt64), false, read[0]
 	for _, b := range read {
-		if emptySince = min(emptySince, b.returned); !b.ok || b.end > b.start {
-			emptySince = b.returned
+		if emptySince = min(emptySince, b.Returned); !b.ok || b.end > b.start {
+			emptySince = b.Returned
 		}
-		ended, reached = b.sent-emptySince > int64(endAfter), max(reached, s.lastOffset(b))
+		ended, reached = b.Sent-emptySince > int64(payload.EndAfter), max(reached, s.lastOffset(b))
 		s.mark(b, byNumber, id)
 	}
-	began := id.sent
+	began := id.Sent
 	if number, ok := s.markers[id.client]; ok {
-		began, ended = byNumber[number].sent, ended || byNumber[number].latest == id
+		began, ended = byNumber[number].Sent, ended || byNumber[number].latest == id
 	} else {
 		ended = false
 	}
 	decided = true
 	for i := range s.messages {
 		m, how := &s.messages[i], "acknowledged"
-		if m.outcome != history.OK || m.returned > began {
-			if how = "delivered"; m.first == nil || m.first.returned > began {
+		if m.outcome != history.OK || m.Returned > began {
+			if how = "delivered"; m.first == nil || m.first.Returned > began {
 				continue
 			}
 		}
@@ -344,7 +354,7 @@ func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, r
 		case m.latest == id || m.lost:
 		case ended || m.position() >= 0 && m.position() <= reached:
 			m.lost = true
-			c.lost.Add("lost message", func() (string, []Step) {
+			c.lost.Add("lost message", func() (string, []checker.Step) {
 				at := slices.IndexFunc(read, func(b *fetched) bool { return s.lastOffset(b) >= m.position() })
 				if at < 0 || m.position() < 0 {
 					at = len(read) - 1
@@ -386,8 +396,8 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 			m := placed[at]
 			reused := at > 0 && placed[at-1].position() == m.position() ||
 				at+1 < len(placed) && placed[at+1].position() == m.position()
-			if m.final && !m.lost && m.latest != b && m.seenAt == m.position() && m.sent < b.returned && !reused {
-				c.lost.Add("skipped message", func() (string, []Step) {
+			if m.final && !m.lost && m.latest != b && m.seenAt == m.position() && m.Sent < b.Returned && !reused {
+				c.lost.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
 						m.position(), m), append(m.placement(), s.without(b, m))
 				})
@@ -415,16 +425,16 @@ func (c *streamChecker) value(d delivery) string {
 func (m *published) String() string { return fmt.Sprint("v", m.number) }
 
 // steps returns the message's publish, followed by more steps.
-func (m *published) steps(more ...Step) []Step {
-	step := m.step(m.sent, "publish of %s sent; outcome %s", m, m.outcome)
+func (m *published) steps(more ...checker.Step) []checker.Step {
+	step := m.Step(m.Sent, "publish of %s sent; outcome %s", m, m.outcome)
 	if m.offset >= 0 {
-		step = m.step(m.returned, "publish of %s acknowledged at offset %d", m, m.offset)
+		step = m.Step(m.Returned, "publish of %s acknowledged at offset %d", m, m.offset)
 	}
-	return append([]Step{step}, more...)
+	return append([]checker.Step{step}, more...)
 }
 
 // placement returns the steps that show the message's position.
-func (m *published) placement() []Step {
+func (m *published) placement() []checker.Step {
 	if m.offset < 0 && m.first != nil {
 		return m.steps(m.first.delivered(m, m.seenAt))
 	}
@@ -438,14 +448,14 @@ func (b *fetched) String() string {
 	return fmt.Sprintf("consume by client %d from offset %d", b.client, b.from)
 }
 
-func (b *fetched) delivered(value any, offset int64) Step {
-	return b.step(b.returned, "%s returned %s at offset %d", b, value, offset)
+func (b *fetched) delivered(value any, offset int64) checker.Step {
+	return b.Step(b.Returned, "%s returned %s at offset %d", b, value, offset)
 }
 
 // without describes a batch that lacks a message.
-func (s *streamLog) without(b *fetched, m *published) Step {
+func (s *streamLog) without(b *fetched, m *published) checker.Step {
 	if b.end == b.start {
-		return b.step(b.returned, "%s returned nothing", b)
+		return b.Step(b.Returned, "%s returned nothing", b)
 	}
-	return b.step(b.returned, "%s returned offsets up to %d, without %s", b, s.lastOffset(b), m)
+	return b.Step(b.Returned, "%s returned offsets up to %d, without %s", b, s.lastOffset(b), m)
 }

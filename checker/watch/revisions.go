@@ -1,15 +1,14 @@
-package catalog
+package watch
 
 import (
 	"container/heap"
 	"fmt"
 	"math"
-	"slices"
 	"strings"
 
+	"brownout/checker"
+	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 // revisions checks a store that numbers its writes:
@@ -21,7 +20,7 @@ import (
 //
 // It takes operations in the order of their calls, and keeps only those in flight and the latest writes of each key.
 type revisions struct {
-	found     Anomalies
+	found     anomaly.Set
 	malformed error
 	checked   int // operations with a revision
 	// Completed range reads, and those of them without a revision.
@@ -50,25 +49,8 @@ type call struct {
 	read                *read   // until it returns
 }
 
-func newRevisions() *revisions {
-	return &revisions{owners: map[int64]*call{}, keys: map[string]*keyState{}}
-}
-
-// Inform implements [Informed].
-func (r *revisions) Inform(info Run) {
-	g := info.Manifest.Target.Guarantees
-	r.consecutive = g != nil && g.Consecutive && soleWriter(info.Plan)
-}
-
-// soleWriter reports whether the history has all writes to the store. It lacks those of a calibration, of commands
-// and of other services.
-func soleWriter(p *plan.Plan) bool {
-	return !p.Load.NeedsMax() && !hasAction(p, plan.Exec) &&
-		!slices.ContainsFunc(p.Target.Groups, func(g plan.Group) bool { return !g.Serves })
-}
-
-func hasAction(p *plan.Plan, kinds ...string) bool {
-	return slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return slices.Contains(kinds, a.Kind) })
+func newRevisions(opt Options) *revisions {
+	return &revisions{consecutive: opt.Consecutive, owners: map[int64]*call{}, keys: map[string]*keyState{}}
 }
 
 // decode parses an operation's payloads, and remembers the first that is malformed.
@@ -149,18 +131,18 @@ func (r *revisions) order(c *call) {
 	f, other := r.floor, r.owners[c.revision]
 	switch {
 	case f != nil && f.end < c.start && c.revision < f.revision:
-		r.found.Add("revision fell", func() (string, []Step) {
+		r.found.Add("revision fell", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s returned revision %d after %s had returned %d", c.node, c.revision, f.node,
-				f.revision), []Step{f.step(), c.step()}
+				f.revision), []checker.Step{f.step(), c.step()}
 		})
 	case c.changes == nil:
 	case other == nil && f != nil && f.end < c.start && c.revision == f.revision:
 		other = f
 		fallthrough
 	case other != nil:
-		r.found.Add("revision reused", func() (string, []Step) {
+		r.found.Add("revision reused", func() (string, []checker.Step) {
 			return fmt.Sprintf("a write got revision %d, which another operation already had", c.revision),
-				[]Step{other.step(), c.step()}
+				[]checker.Step{other.step(), c.step()}
 		})
 	default:
 		r.owners[c.revision] = c
@@ -197,35 +179,36 @@ func (r *revisions) grow(c *call) {
 		}
 		if r.unowned++; r.unowned > r.unknown {
 			r.consecutive = false // the counts are void from here on
-			r.found.Add("revision without a write", func() (string, []Step) {
+			r.found.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
-					"with an unknown outcome explain", f.revision, c.revision, r.unknown), []Step{f.step(), c.step()}
+					"with an unknown outcome explain", f.revision, c.revision, r.unknown), []checker.Step{f.step(), c.step()}
 			})
 			return
 		}
 	}
 }
 
-// check returns the result. A history without revisions is inconclusive.
-func (r *revisions) check() run.Check {
+// check returns the result.
+func (r *revisions) check() checker.Finding {
 	r.advance(math.MaxInt64)
 	passed := fmt.Sprintf("revisions consistent (%d operations", r.checked)
 	if r.ranges > 0 {
 		passed += fmt.Sprintf(", %d range reads", r.ranges)
 	}
-	c := r.found.Check("revisions", passed+")")
-	switch {
-	case r.malformed != nil:
-		return run.Check{Name: c.Name, Verdict: run.Inconclusive, Why: r.malformed.Error()}
-	case r.unnumbered > 0 && c.Verdict == run.Pass:
-		c.Verdict, c.Why = run.Inconclusive, fmt.Sprintf("%d range reads returned no revision", r.unnumbered)
-	case r.checked == 0:
-		c.Verdict, c.Reason, c.Why = run.Inconclusive, run.NothingSeen, "nothing observed: no reply had a revision"
+	c := anomaly.Check{
+		Name: "revisions", Main: true, N: r.checked, Unit: "replies with a revision", Passed: passed + ")",
+		Missing: "no reply had a revision",
 	}
-	return c
+	if r.malformed != nil {
+		return anomaly.Malformed(c.Name, r.malformed.Error())
+	}
+	if r.unnumbered > 0 {
+		c.Undecided = fmt.Sprintf("%d range reads returned no revision", r.unnumbered)
+	}
+	return r.found.Finding(c)
 }
 
-func (c *call) step() Step {
+func (c *call) step() checker.Step {
 	text := strings.Join(strings.Fields(fmt.Sprint(c.kind, " ", c.key, " ", c.value)), " ")
 	switch {
 	case c.outcome != history.OK:
@@ -233,7 +216,7 @@ func (c *call) step() Step {
 	case c.revision > 0:
 		text += fmt.Sprintf(" on %s: revision %d", c.node, c.revision)
 	}
-	return Step{Op: c.id, At: c.end, Text: text}
+	return checker.Step{Op: c.id, At: c.end, Text: text}
 }
 
 // byReturn is a heap of operations; the first returned first.

@@ -1,66 +1,20 @@
-package catalog
+package stream
 
 import (
-	"encoding/json"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"brownout/checker"
+	"brownout/checker/internal/checktest"
 	"brownout/internal/history"
-	"brownout/internal/run"
 )
 
-// A script is a history of the key k0, with times in milliseconds.
+func open() checker.Checker { return New(Options{}) }
+
 type script []history.Op
-
-func (s *script) add(kind history.Kind, from, to int64, outcome history.Outcome, request, reply any) *history.Op {
-	encode := func(v any) history.Data {
-		if v == nil {
-			return ""
-		}
-		return Encode(v)
-	}
-	*s = append(*s, history.Op{
-		ID: int64(len(*s) + 1), Key: "k0", Kind: kind, Outcome: outcome, Node: "n1", Call: from * 1e6, Return: to * 1e6,
-		Data: history.Payload(kind, encode(request), encode(reply)),
-	})
-	return &(*s)[len(*s)-1]
-}
-
-// judged returns the checks of a history, and a summary: the label of each violation, or "undecided".
-func (s script) judged(t testing.TB, w Workload, events ...run.Event) (report Report, summary string) {
-	t.Helper()
-	c := w.Checker()
-	defer c.Close()
-	if informed, ok := c.(Informed); ok {
-		informed.Inform(Run{Events: events})
-	}
-	for i := range s {
-		c.Add(&s[i])
-	}
-	report, err := c.Check(t.Context(), checker.Options{})
-	if err != nil {
-		t.Fatal(err)
-	}
-	var found []string
-	for _, check := range report.Checks {
-		label, _, _ := strings.Cut(check.Why, ":")
-		switch check.Verdict {
-		case run.Pass:
-		case run.Violation:
-			if found = append(found, label); len(check.Ops) == 0 || len(check.Ops) > 4 {
-				t.Errorf("%s is explained by the operations %v, want 1 to 4", label, check.Ops)
-			}
-		default:
-			found = append(found, "undecided")
-		}
-	}
-	return report, strings.Join(found, ", ")
-}
 
 // publish adds the publish of vN, which takes 1 ms.
 func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *history.Op {
@@ -68,7 +22,7 @@ func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *hi
 	if outcome == history.OK {
 		reply = Message{Offset: offset}
 	}
-	op := s.add(Publish, at, at+1, outcome, nil, reply)
+	op := checktest.Add(s, Publish, at, at+1, outcome, nil, reply)
 	op.Value = new(fmt.Sprint("v", n))
 	return op
 }
@@ -77,9 +31,9 @@ func (s *script) publish(at, n int64, outcome history.Outcome, offset int64) *hi
 func (s *script) consume(at, from int64, pairs ...int64) *history.Op {
 	var b Batch
 	for pair := range slices.Chunk(pairs, 2) {
-		b.Messages = append(b.Messages, Message{pair[0], fmt.Sprint("v", pair[1])})
+		b.Messages = append(b.Messages, Message{Offset: pair[0], Value: fmt.Sprint("v", pair[1])})
 	}
-	return s.add(Consume, at, at+1, history.OK, Fetch{From: from}, b)
+	return checktest.Add(s, Consume, at, at+1, history.OK, Fetch{From: from}, b)
 }
 
 // finalRead adds a marker at an offset, and a read that ends with it.
@@ -124,7 +78,7 @@ func TestStreamAnomalies(t *testing.T) {
 		{"a final read that is cut short", "undecided", func(s *script) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
-			s.add(Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
+			checktest.Add(s, Consume, 95, 4000, history.Fail, Fetch{From: 2}, nil).Phase = history.Final
 			s.consume(4001, 2).Phase = history.Final
 		}},
 		{"a final read that may be stale", "undecided", func(s *script) {
@@ -159,7 +113,7 @@ func TestStreamAnomalies(t *testing.T) {
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
 		{"a client that returns no list", "undecided", func(s *script) {
-			s.add(Consume, 30, 31, history.OK, Fetch{}, nil)
+			checktest.Add(s, Consume, 30, 31, history.OK, Fetch{}, nil)
 			s.finalRead(90, 9)
 		}},
 	} {
@@ -168,8 +122,8 @@ func TestStreamAnomalies(t *testing.T) {
 			s.publish(10, 1, history.OK, 1)
 			s.publish(20, 2, history.OK, 2)
 			tt.rest(&s)
-			if report, got := s.judged(t, streamWorkload); got != tt.want {
-				t.Errorf("found %q, want %q: %+v", got, tt.want, report.Checks)
+			if report, got := checktest.Judge(t, s, open()); got != tt.want {
+				t.Errorf("found %q, want %q: %+v", got, tt.want, report)
 			}
 		})
 	}
@@ -204,11 +158,12 @@ func TestGeneratedStreams(t *testing.T) {
 		s, log := correctStream(random, 100)
 		whole, lossy := slices.Clone(s), slices.Clone(s)
 		whole.finalRead(9000, 9000, slices.Clone(log)...)
-		report, got := whole.judged(t, streamWorkload)
+		c := open()
+		report, got := checktest.Judge(t, whole, c)
 		if got != "" {
-			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report.Checks)
+			t.Fatalf("seed %d: a correct store has %q: %+v", n, got, report)
 		}
-		lags := slices.Collect(report.Derived)
+		lags := slices.Collect(c.(checker.Deriver).Derived)
 		if len(lags) == 0 || lags[0].Return < lags[0].Due {
 			t.Fatalf("seed %d: %d delivery latencies", n, len(lags))
 		}
@@ -219,9 +174,9 @@ func TestGeneratedStreams(t *testing.T) {
 			continue
 		}
 		lossy.finalRead(9000, 9000, slices.Delete(log, at, at+2)...)
-		report, got = lossy.judged(t, streamWorkload)
-		if got != "lost message" || !strings.Contains(report.Checks[0].Why, victim+" ") {
-			t.Fatalf("seed %d: without %s: %+v", n, victim, report.Checks)
+		report, got = checktest.Judge(t, lossy, open())
+		if got != "lost message" || !strings.Contains(report[0].Why, victim+" ") {
+			t.Fatalf("seed %d: without %s: %+v", n, victim, report)
 		}
 	}
 }
@@ -230,33 +185,5 @@ func TestGeneratedStreams(t *testing.T) {
 func BenchmarkStreamCheck(b *testing.B) {
 	s, log := correctStream(rand.New(rand.NewPCG(1, 0)), 250_000)
 	s.finalRead(1e8, 1e8, log...)
-	benchmarkCheck(b, s, streamWorkload, 250_000+3*len(log)/2)
-}
-
-func benchmarkCheck(b *testing.B, s script, w Workload, events int) {
-	for b.Loop() {
-		if report, got := s.judged(b, w); got != "" {
-			b.Fatalf("%+v", report.Checks)
-		}
-	}
-	b.ReportMetric(float64(b.Elapsed())/float64(time.Second)/float64(b.N)*1e6/float64(events), "s/Mevents")
-}
-
-// FuzzRaw compares the payload scanner with encoding/json.
-func FuzzRaw(f *testing.F) {
-	f.Add(`{"a":{"b":[1,{"c":"}"}]},"x":"\"a\":,","b":null}`)
-	f.Add(`[[],"a","b"]`)
-	f.Add(`{"a":"`)
-	f.Fuzz(func(t *testing.T, text string) {
-		raw(text).field("b")
-		var data history.Data
-		var fields map[string]json.RawMessage
-		if data.UnmarshalJSON([]byte(text)) != nil || json.Unmarshal([]byte(data), &fields) != nil {
-			return
-		}
-		if got := raw(data).field("b"); !strings.Contains(text, `\u`) &&
-			len(slices.Collect(raw(data).items())) == 2*len(fields) && string(got) != string(fields["b"]) {
-			t.Errorf("field b of %s = %s, want %s", data, got, fields["b"])
-		}
-	})
+	checktest.Benchmark(b, s, open, 250_000+3*len(log)/2)
 }

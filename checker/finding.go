@@ -1,0 +1,75 @@
+package checker
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+)
+
+// A Checker judges one history, which it receives as a stream. [KeyValue] is one; the packages below this one have
+// those for watches, leases and streams.
+type Checker interface {
+	// Add takes the next operation, in the order of the calls. It retains neither the operation nor its texts.
+	Add(*Operation)
+	// Findings is called once, after the last Add. It returns the most important finding first. An error means that the
+	// history is malformed, or that the context ended.
+	Findings(context.Context, Options) ([]Finding, error)
+	// Close releases temporary files.
+	Close()
+}
+
+// A Deriver is a [Checker] that measures latencies across operations, such as from a write to its delivery.
+type Deriver interface {
+	// Derived yields each latency as an operation, which the next one may overwrite. Call Findings first.
+	Derived(yield func(*Operation) bool)
+}
+
+// NotChecked is the verdict of a check that saw no violation, and could not have seen one.
+const NotChecked Verdict = "not_checked"
+
+// A Finding is the result of checking one guarantee.
+type Finding struct {
+	Name      string
+	Verdict   Verdict // OK, Illegal, Unknown or NotChecked
+	Main      bool    // the history proves nothing unless this guarantee was checked
+	Evidence  Evidence
+	Why       string // a phrase that can stand alone
+	Conflicts []Conflict
+}
+
+// Evidence counts the observations that could have shown a violation.
+type Evidence struct {
+	N    int
+	Unit string // a plural, such as "reads" or "expired leases"
+}
+
+// A Step is an operation's part in a [Conflict].
+type Step struct {
+	Op   int64  // its id in the history
+	At   int64  // ns since the run's zero
+	Text string // what it did or saw, with the client and node
+}
+
+// A Span is a period in the times of a history, both ends included.
+type Span struct{ Start, End int64 }
+
+// RequireEvidence turns an OK without evidence into [NotChecked]. Every finding goes through it. The optional text
+// says why the evidence is missing.
+func (f Finding) RequireEvidence(missing string) Finding {
+	if f.Verdict == OK && f.Evidence.N <= 0 {
+		f.Verdict = NotChecked
+		f.Why = "nothing observed: " + cmp.Or(missing, "no "+cmp.Or(f.Evidence.Unit, "evidence"))
+	}
+	return f
+}
+
+// Summary returns the conflict's text, and counts the others like it.
+func (c Conflict) Summary() string {
+	switch {
+	case c.More == 0:
+		return c.Text
+	case c.Key == "":
+		return fmt.Sprintf("%s (and %d more)", c.Text, c.More)
+	}
+	return fmt.Sprintf("%s (and %d more conflicts on this key)", c.Text, c.More)
+}

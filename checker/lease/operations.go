@@ -1,0 +1,22 @@
+package lease
+
+import (
+	"brownout/internal/history"
+	"brownout/internal/payload"
+)
+
+// Kinds of operation. docs/guides/workloads.md describes them.
+const (
+	Acquire = history.Acquire
+	Renew   = history.Renew
+	Release = history.Release
+	Inspect = history.Inspect
+)
+
+// Their requests and replies; see [checker.Payload].
+type (
+	LeaseRequest = payload.LeaseRequest
+	Acquisition  = payload.Acquisition
+	Renewal      = payload.Renewal
+	Inspection   = payload.Inspection
+)

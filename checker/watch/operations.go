@@ -1,0 +1,23 @@
+package watch
+
+import (
+	"brownout/internal/history"
+	"brownout/internal/payload"
+)
+
+// Kinds of operation. docs/guides/workloads.md describes them.
+const (
+	Range    = history.Range
+	Txn      = history.Txn
+	Compact  = history.Compact
+	Revision = history.Revision
+	Watch    = history.Watch
+	Poll     = history.Poll
+)
+
+// Their requests and replies; see [checker.Payload].
+type (
+	Query  = payload.Query
+	Answer = payload.Answer
+	Entry  = payload.Entry
+)

@@ -1,0 +1,46 @@
+package judge
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/checker"
+	"brownout/checker/lease"
+	"brownout/internal/run"
+)
+
+// leaseChecker tells the checker of the run's faults, actions, elections and restarts.
+func leaseChecker(r Run) checker.Checker {
+	opt := lease.Options{Monitored: true}
+	ended := func(start run.Event, end int64) {
+		s := checker.Span{Start: start.T, End: end}
+		opt.Disturbed = append(opt.Disturbed, s)
+		if strings.HasPrefix(start.Kind, "clock.") {
+			opt.ClockFaults = append(opt.ClockFaults, s)
+		}
+	}
+	active := map[string]run.Event{}
+	for _, e := range slices.SortedStableFunc(slices.Values(r.Events), func(a, b run.Event) int {
+		return cmp.Compare(a.T, b.T)
+	}) {
+		switch id := cmp.Or(e.Fix, e.Fault); e.Type {
+		case run.FaultFired, run.ActionStarted:
+			if _, again := active[id]; !again {
+				active[id] = e
+			}
+		case run.FaultHealed, run.ActionEnded:
+			if start, ok := active[id]; ok {
+				ended(start, e.T)
+				delete(active, id)
+			}
+		case run.LeaderChanged, run.NodeStarted, run.NodeReady, run.NodeExited, run.NodeStood:
+			ended(e, e.T)
+		}
+	}
+	for _, start := range active {
+		ended(start, math.MaxInt64)
+	}
+	return lease.New(opt)
+}

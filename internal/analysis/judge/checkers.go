@@ -1,0 +1,121 @@
+package judge
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/checker"
+	"brownout/checker/watch"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A Run holds the facts from which a checker's options are filled.
+type Run struct {
+	Plan     *plan.Plan
+	Manifest *run.Manifest
+	Events   []run.Event
+}
+
+// Checkers maps the name of a workload to its checker.
+var Checkers = map[string]func(Run) checker.Checker{
+	"kv":     func(r Run) checker.Checker { return newKeyValue(watchOptions(r)) },
+	"watch":  watchChecker,
+	"lease":  leaseChecker,
+	"stream": streamChecker,
+}
+
+// workloadName returns the name of the plan's workload.
+func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv") }
+
+// openChecker sets the checker of the plan's workload.
+func (rec *record) openChecker() error {
+	if rec.plan.Load.Tool != nil {
+		rec.checker = unchecked{}
+		return nil
+	}
+	open := Checkers[rec.workloadName()]
+	if open == nil {
+		return fmt.Errorf("%s: unknown workload %q; want one of %s", run.PlanFile, rec.workloadName(),
+			strings.Join(slices.Sorted(maps.Keys(Checkers)), ", "))
+	}
+	rec.checker = open(Run{Plan: &rec.plan, Manifest: &rec.manifest, Events: rec.events})
+	return nil
+}
+
+// unchecked is the checker of a load tool, whose keys and values are unknown.
+type unchecked struct{}
+
+func (unchecked) Add(*history.Op) {}
+func (unchecked) Findings(context.Context, checker.Options) ([]checker.Finding, error) {
+	return nil, nil
+}
+func (unchecked) Close() {}
+
+// keyValue checks registers, and their revisions if the store has any.
+type keyValue struct {
+	*checker.KeyValue
+	revisions checker.Checker
+}
+
+func newKeyValue(opt watch.Options) keyValue {
+	return keyValue{checker.NewKeyValue(), watch.NewRevisions(opt)}
+}
+
+func (k keyValue) Add(op *history.Op) {
+	k.KeyValue.Add(op)
+	k.revisions.Add(op)
+}
+
+func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
+	found, err := k.KeyValue.Findings(ctx, opt)
+	if err != nil {
+		return nil, err
+	}
+	more, err := k.revisions.Findings(ctx, opt)
+	return append(found, more...), err
+}
+
+// checkOf returns a finding as a result stores it. A main check without evidence is inconclusive.
+func checkOf(f checker.Finding) run.Check {
+	f = f.RequireEvidence("")
+	c := run.Check{Name: f.Name, Why: f.Why}
+	switch f.Verdict {
+	case checker.OK:
+		c.Verdict = run.Pass
+	case checker.Illegal:
+		reasons := map[string]run.Reason{checker.Linearizable: run.NotLinearizable, checker.Durable: run.WriteLost}
+		c.Verdict = run.Violation
+		c.Reason = cmp.Or(reasons[f.Name], run.CheckFailed)
+	case checker.NotChecked:
+		c.Verdict = run.NotChecked
+		c.Reason = run.NothingSeen
+		if f.Main {
+			c.Verdict = run.Inconclusive
+		}
+	default:
+		c.Verdict = run.Inconclusive
+		c.Reason = run.Undecided
+	}
+	for i, found := range f.Conflicts {
+		v := run.Conflict{Label: found.Label, Text: found.Summary(), Ops: found.Ops, At: found.At}
+		if i == 0 {
+			c.Ops = v.Ops
+		} else {
+			c.Output = append(c.Output, v.Label+": "+v.Text)
+		}
+		for _, s := range found.Steps {
+			step := fmt.Sprintf("%s (op %d)", s.Text, s.Op)
+			v.Arrows = append(v.Arrows, step)
+			c.Output = append(c.Output, fmt.Sprintf("  %8s  %s", quantity.At(s.At), step))
+		}
+		c.Violations = append(c.Violations, v)
+	}
+	return c
+}

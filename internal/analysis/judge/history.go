@@ -1,0 +1,69 @@
+package judge
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"brownout/checker"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// History checks a standalone history in any supported format. A malformed history returns a [*history.LineError].
+func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
+	kv := checker.NewKeyValue()
+	defer kv.Close()
+	h, err := foreign.Stream(r, format, kv.Add)
+	if err != nil {
+		return run.Consistency{}, err
+	}
+	limits := opt.checker()
+	limits.Untimed, limits.Names, limits.Lock = h.Untimed, &h, h.Model == foreign.Mutex
+	var res checker.Result
+	var findings []checker.Finding
+	weaker := kv.Levels
+	if h.Format == foreign.Brownout {
+		findings, err = kv.Findings(ctx, limits)
+		res = kv.Consistency()
+	} else {
+		res, err = checker.Check(ctx, h.Ops, limits)
+		findings = []checker.Finding{res.Finding(h.Ops)}
+		weaker = func(ctx context.Context, mode func(*history.Op) string) ([]checker.Level, error) {
+			return checker.LevelsContext(ctx, h.Ops, mode)
+		}
+	}
+	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
+		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
+	}
+	if err != nil {
+		return run.Consistency{}, err
+	}
+	c := consistencyOf(res)
+	c.Model, c.Format, c.Untimed, c.NilReads, c.OldReads = string(h.Model), string(h.Format), h.Untimed, h.NilReads, h.OldReads
+	for i := range c.Violations {
+		v := &c.Violations[i]
+		v.Untimed = h.Untimed
+		if h.Model == foreign.CASRegister && h.Format != foreign.Brownout && format.Init == nil && v.Label == "phantom value" {
+			v.Context = append(v.Context, "if that was the initial value, set it with --init")
+		}
+	}
+	if res.Verdict == checker.Illegal && !h.Untimed {
+		c.Levels = levelsOf(weaker(ctx, func(*history.Op) string { return "all" }))
+	}
+	addEvidence(&c, checkOf(findings[0]))
+	return c, ctx.Err()
+}
+
+// ConsistencyVerdict returns the verdict of a standalone history. One that is ok without evidence is inconclusive.
+func ConsistencyVerdict(c run.Consistency) run.Verdict {
+	switch {
+	case c.Verdict == string(checker.Illegal):
+		return run.Violation
+	case c.Verdict == string(checker.OK) && c.Why == "":
+		return run.Pass
+	}
+	return run.Inconclusive
+}

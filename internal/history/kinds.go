@@ -1,0 +1,78 @@
+package history
+
+import "slices"
+
+// Operations of stores with revisions. docs/guides/workloads.md has their payloads.
+const (
+	Range    Kind = "range"    // reads the keys from its own up to payload.Query.End
+	Txn      Kind = "txn"      // writes several keys in one revision
+	Compact  Kind = "compact"  // discards the history before the current revision
+	Revision Kind = "revision" // returns the current revision
+	Watch    Kind = "watch"    // opens the client's watch of a key prefix, in place of any earlier one
+	Poll     Kind = "poll"     // takes the next response from the client's watch
+)
+
+// Operations of the lease workload. All but Inspect have a payload.LeaseRequest.
+const (
+	Acquire Kind = "acquire" // takes the lock if it is free; the reply is an payload.Acquisition
+	Renew   Kind = "renew"   // restarts the lease's TTL; the reply is a payload.Renewal
+	Release Kind = "release" // ends the lease
+	Inspect Kind = "inspect" // reads the lock linearizably; the reply is an payload.Inspection
+)
+
+// Operations of the stream workload.
+const (
+	Publish Kind = "publish" // appends the request's value; the reply is a payload.Message without its value
+	Consume Kind = "consume" // the request is a payload.Fetch, and the reply a payload.Batch
+)
+
+// Delivery is the derived latency from the call of a write to its arrival at a watcher or consumer.
+const Delivery Kind = "delivery"
+
+// A KindRow describes a kind of operation. A name means the same in every workload.
+type KindRow struct {
+	Kind      Kind
+	Workloads []string
+	Read      bool // it changes nothing in the store
+	// Background operations are not scheduled. Expectations can name them, but "all", the throughput and the diagnosis
+	// do not count them.
+	Background bool
+}
+
+// Kinds has a row for each operation that brownout generates or derives.
+var Kinds = []KindRow{
+	{Kind: Get, Workloads: []string{"kv", "watch"}, Read: true},
+	{Kind: Put, Workloads: []string{"kv", "watch"}},
+	{Kind: CAS, Workloads: []string{"kv"}},
+	{Kind: Append, Workloads: []string{"kv"}},
+	{Kind: Delete, Workloads: []string{"kv", "watch"}},
+	{Kind: Range, Workloads: []string{"kv", "watch"}, Read: true},
+	{Kind: Txn, Workloads: []string{"watch"}},
+	{Kind: Compact, Workloads: []string{"watch"}},
+	{Kind: Revision, Workloads: []string{"watch"}, Read: true, Background: true},
+	{Kind: Watch, Workloads: []string{"watch"}, Read: true, Background: true},
+	{Kind: Poll, Workloads: []string{"watch"}, Read: true, Background: true},
+	{Kind: Delivery, Workloads: []string{"watch", "stream"}, Background: true},
+	{Kind: Inspect, Workloads: []string{"lease"}, Read: true},
+	{Kind: Acquire, Workloads: []string{"lease"}, Background: true},
+	{Kind: Renew, Workloads: []string{"lease"}, Background: true},
+	{Kind: Release, Workloads: []string{"lease"}, Background: true},
+	{Kind: Publish, Workloads: []string{"stream"}},
+	{Kind: Consume, Workloads: []string{"stream"}, Read: true, Background: true},
+}
+
+// Row returns the kind's row of [Kinds], or the zero row.
+func (k Kind) Row() KindRow {
+	for i := range Kinds {
+		if Kinds[i].Kind == k {
+			return Kinds[i]
+		}
+	}
+	return KindRow{}
+}
+
+// IsRead reports whether an operation of kind k changes nothing in the store.
+func (k Kind) IsRead() bool { return k.Row().Read }
+
+// In reports whether a workload has operations of kind k.
+func (k Kind) In(workload string) bool { return slices.Contains(k.Row().Workloads, workload) }

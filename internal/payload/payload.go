@@ -1,0 +1,82 @@
+// Package payload defines the requests and replies of the watch, lease and stream workloads. Clients write them, and
+// checkers read them.
+package payload
+
+import (
+	"encoding/json"
+	"iter"
+	"strconv"
+	"strings"
+
+	"brownout/internal/history"
+)
+
+// Encode returns a request or reply of this package as a payload.
+func Encode(v any) history.Data {
+	b, _ := json.Marshal(v) // strings, numbers and booleans always encode
+	return history.Data(b)
+}
+
+// A Raw is a compact JSON value; "" is a missing one. Checkers read payloads through it, because encoding/json would
+// take most of their time.
+type Raw string
+
+// Items yields the elements of an array, or the names and values of an object in turn.
+func (r Raw) Items() iter.Seq[Raw] {
+	return func(yield func(Raw) bool) {
+		if len(r) <= 2 || r[0] != '{' && r[0] != '[' {
+			return
+		}
+		for i, start, depth := 1, 1, 0; i < len(r); i++ {
+			switch r[i] {
+			case '"':
+				for i++; i < len(r) && r[i] != '"'; i++ {
+					if r[i] == '\\' {
+						i++
+					}
+				}
+			case '{', '[':
+				depth++
+			case '}', ']':
+				if depth--; depth < 0 {
+					yield(r[start:i])
+					return
+				}
+			case ',', ':':
+				if depth > 0 {
+					continue
+				}
+				if !yield(r[start:i]) {
+					return
+				}
+				start = i + 1
+			}
+		}
+	}
+}
+
+// Field returns a field of an object.
+func (r Raw) Field(name string) Raw {
+	isName, found := true, false
+	for item := range r.Items() {
+		if found {
+			return item
+		}
+		found, isName = isName && r[0] == '{' && item.Text() == name, !isName
+	}
+	return ""
+}
+
+// Text returns a string without its quotes; escapes stay.
+func (r Raw) Text() string { return strings.TrimSuffix(strings.TrimPrefix(string(r), `"`), `"`) }
+
+// Number returns an integer, which may be quoted, or else the value otherwise.
+func (r Raw) Number(otherwise int64) int64 {
+	if r == "" {
+		return otherwise
+	}
+	if n, err := strconv.ParseInt(r.Text(), 10, 64); err == nil {
+		return n
+	}
+	return otherwise
+}

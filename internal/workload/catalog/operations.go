@@ -1,0 +1,48 @@
+package catalog
+
+import (
+	"encoding/json"
+
+	"brownout/internal/history"
+	"brownout/internal/payload"
+)
+
+// Operations that clients implement.
+const (
+	Range    = history.Range
+	Txn      = history.Txn
+	Compact  = history.Compact
+	Revision = history.Revision
+	Watch    = history.Watch
+	Poll     = history.Poll
+	Acquire  = history.Acquire
+	Renew    = history.Renew
+	Release  = history.Release
+	Inspect  = history.Inspect
+	Publish  = history.Publish
+	Consume  = history.Consume
+	Delivery = history.Delivery
+)
+
+// Their payloads.
+type (
+	Query        = payload.Query
+	Answer       = payload.Answer
+	Entry        = payload.Entry
+	LeaseRequest = payload.LeaseRequest
+	Acquisition  = payload.Acquisition
+	Renewal      = payload.Renewal
+	Inspection   = payload.Inspection
+	Fetch        = payload.Fetch
+	Batch        = payload.Batch
+	Message      = payload.Message
+)
+
+// Encode returns a request or reply as a payload.
+func Encode(v any) history.Data { return payload.Encode(v) }
+
+// QueryOf returns the payload of a request that this package made.
+func QueryOf(req history.Request) (q Query) {
+	_ = json.Unmarshal([]byte(req.Data), &q) // it is empty or valid
+	return q
+}
