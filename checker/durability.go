@@ -19,26 +19,35 @@ const final = history.Final
 // maxLost bounds the lost writes that a result lists.
 const maxLost = 50_000
 
-// A DurabilityResult compares acknowledged writes with the final reads.
+// maxAudits bounds the audit reads, at each end of a key's history, that are compared with all of its writes. A loss
+// that only another one shows still violates linearizability.
+const maxAudits = 64
+
+// A DurabilityResult compares acknowledged writes with the audit reads and the final reads.
 type DurabilityResult struct {
 	Verdict      Verdict // OK, Lost or Unknown
 	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged
 	Lost         []LostWrite
 	Unlisted     int    // lost writes beyond the 50 000 that Lost lists
 	Why          string // reason for Unknown
+
+	// Kept counts the acknowledged writes that such a read returned. No read could have shown the loss of the others.
+	Kept int
+	// Survived counts those of them that were written before a [Crash] and read after it.
+	Survived int
 }
 
-// A LostWrite is an acknowledged write that a final read cannot explain.
+// A LostWrite is an acknowledged write that a later read proves lost, or one of unknown outcome that was read before.
 type LostWrite struct {
 	Op   int64
 	Key  string
 	Text string
 }
 
-// Durability returns the acknowledged writes that the reads of phase "final" prove lost. It has no false positives. The
-// loss of an overwritten write is invisible, so appends detect the most.
+// Durability returns the acknowledged writes that the reads of the phases "audit" and "final" prove lost. It has no
+// false positives. The loss of a write that is overwritten before such a read is invisible.
 //
-// Let a final read r return a base write b followed by appended elements. An acknowledged write w that is none of these
+// Let such a read r return a base write b followed by appended elements. An acknowledged write w that is none of these
 // and returned before r was called must precede b. If w was called after b returned (or after an operation that saw b
 // returned), it cannot: w is lost. Without a base, the value grew from the absent key, and w must precede a delete that
 // left the key absent.
@@ -60,73 +69,84 @@ func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult,
 type durability struct {
 	res             DurabilityResult
 	unread, unclear keyList
+	crashes         []Crash
+	staleReads      bool
+	audited         map[int64]bool // the first writes that audit reads prove lost
 }
 
-// A writeCount counts the acknowledged writes and the final reads of a key.
-type writeCount struct {
-	key                     string
-	acked, preloaded, final int
-}
-
-func (c *writeCount) add(o *op) {
-	if c.key = o.Key; o.completed() && o.writes() {
-		if c.acked++; o.Phase == history.Preload {
-			c.preloaded++
-		}
-	}
-	if o.Phase == final && o.observes() {
-		c.final++
-	}
-}
-
-func countWrites(ops []op) (c writeCount) {
-	for i := range ops {
-		c.add(&ops[i])
-	}
-	return c
-}
-
-// addKept counts a key's writes as kept. It reports whether the key has both writes and final reads to compare.
+// addKept counts a key's writes. It reports whether the key has reads to compare.
 func (d *durability) addKept(c writeCount) bool {
 	switch {
-	case c.final == 0 && c.acked == c.preloaded: // the final reads may take a sample of the preloaded keys
+	case c.final+c.audits == 0 && c.acked == c.preloaded: // the final reads may take a sample of the preloaded keys
 		return false
-	case c.final == 0:
+	case c.final == 0 && c.acked > 0:
 		d.unread.add(c.key)
 	}
 	d.res.Acknowledged += c.acked
-	return c.acked > 0 && c.final > 0
+	d.res.Kept += c.kept
+	d.res.Survived += c.survived
+	return c.final+c.audits > 0
 }
 
 // addAll takes all operations of some keys.
 func (d *durability) addAll(ctx context.Context, ops []history.Op) {
 	for _, k := range split(ops) {
-		if ctx.Err() != nil || !d.addKept(countWrites(k.ops)) {
+		count := d.countWrites(k.ops)
+		if ctx.Err() != nil || !d.addKept(count) {
 			continue
 		}
 		kept, w, _, _ := prune(k.ops)
 		told := map[int64]bool{}
+		audits := 0
 		for i := range kept {
-			if r := &kept[i]; r.Phase == final && r.observes() && ctx.Err() == nil {
-				lost, p, clear := lostBy(r, kept, w)
-				if !clear {
-					d.unclear.add(k.key)
+			r := &kept[i]
+			if !r.witness() || ctx.Err() != nil {
+				continue
+			}
+			if r.Phase == history.Audit {
+				audits++
+				if audits > maxAudits && audits <= count.audits-maxAudits {
+					continue
 				}
-				d.lose(lost, r, p, told)
+			}
+			lost, p, clear := lostBy(r, kept, w)
+			if !clear && r.Phase == final && count.acked > 0 {
+				d.unclear.add(k.key)
+			}
+			d.lose(missingAfter(r, lost, kept, w), r, p, told)
+		}
+	}
+}
+
+// missingAfter removes from the writes that an audit read lacks those that a later read returned: r was only stale.
+func missingAfter(r *op, lost []*op, ops []op, w *words) []*op {
+	if r.Phase == final || len(lost) == 0 {
+		return lost
+	}
+	found := map[string]bool{}
+	for i := range ops {
+		if o := &ops[i]; o.observes() && o.Call > r.Return {
+			for _, v := range w.parse(o.Result).words {
+				found[v] = true
 			}
 		}
 	}
+	return slices.DeleteFunc(lost, func(x *op) bool { return x.Value != nil && found[*x.Value] })
 }
 
 // addLong takes a key that is too long to load. It loads the writes that made the final values, and compares the others
 // with them, n at a time.
 func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
-	var count writeCount
+	count := writeCount{crashes: d.crashes}
 	var finals, makers keyed
 	for o := range key.Ops() {
 		x := op{Op: o}
-		if count.add(&x); o.Phase == final && x.observes() {
+		count.add(&x)
+		if x.witness() {
 			finals.add(new(*o))
+			if len(finals.ops) > maxAudits && finals.ops[0].Phase != final {
+				finals.ops = finals.ops[1:]
+			}
 		}
 	}
 	if !d.addKept(count) {
@@ -152,7 +172,7 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 		}
 	}
 	for _, r := range finals.ops {
-		if w.parse(r.Result).ways != 1 {
+		if r.Phase == final && count.acked > 0 && w.parse(r.Result).ways != 1 {
 			d.unclear.add(r.Key)
 		}
 	}
@@ -164,7 +184,8 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 		all, told := append(slices.Clip(makers.ops), split(ops)[0].ops...), map[int64]bool{}
 		for i := range finals.ops {
 			lost, p, _ := lostBy(&finals.ops[i], all, w)
-			d.lose(slices.DeleteFunc(lost, isMaker), &finals.ops[i], p, told)
+			lost = missingAfter(&finals.ops[i], slices.DeleteFunc(lost, isMaker), finals.ops, w)
+			d.lose(lost, &finals.ops[i], p, told)
 		}
 	}
 }
@@ -172,8 +193,14 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 // lose lists the writes that r proves lost by finding p, unless they were told already.
 func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 	for _, x := range lost {
-		if told[x.ID] {
+		if told[x.ID] || d.staleReads && !x.completed() { // such a store may show a write before it is durable
 			continue
+		}
+		if d.audited == nil {
+			d.audited = map[int64]bool{}
+		}
+		if r.Phase == history.Audit && len(d.audited) < maxLost {
+			d.audited[x.ID] = true
 		}
 		if told[x.ID] = true; d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
 			d.res.Unlisted++
@@ -207,7 +234,7 @@ func (d *durability) result() DurabilityResult {
 	return res
 }
 
-// lostBy returns the acknowledged writes that final read r proves lost, and how
+// lostBy returns the applied writes that read r proves lost, and how
 // what it found was made. Not clear: it cannot be traced to its writes.
 func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 	p = w.parse(r.Result)
@@ -233,7 +260,7 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 	}
 	for i := range ops {
 		x := &ops[i]
-		if !x.completed() || !x.writes() || x.Return >= r.Call || x.Call <= since {
+		if !x.writes() || x.ret >= r.Call || x.Call <= since {
 			continue
 		}
 		// A bare delete that left nothing behind was called before since.
@@ -250,7 +277,11 @@ func tellLost(x, r *op, p parse) LostWrite {
 	if p.based {
 		why = fmt.Sprintf("which starts with the earlier write %s", show(&p.words[0]))
 	}
-	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was acknowledged, but %s found %s, %s", x.Key, what(x),
+	known := "acknowledged"
+	if !x.completed() {
+		known = "returned by a read"
+	}
+	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, what(x), known,
 		formatter{}.who(r), show(r.Result), why)}
 }
 

@@ -35,7 +35,7 @@ func (f *finder) lose() {
 		if r := &f.ops[i]; r.Phase == final && r.observes() {
 			lost, _, _ := lostBy(r, f.ops, f.w)
 			for _, x := range lost {
-				f.gone[x.ID] = true
+				f.gone[x.ID] = x.completed()
 			}
 		}
 	}

@@ -74,7 +74,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		keys, hard := split(ops), map[string]bool{}
 		for i, a := range checkKeys(keys, s.rules.touching, l, opt.Workers) {
 			if all.add(keys[i].key, &a); a.verdict == OK && a.unique {
-				s.durability.addKept(countWrites(keys[i].ops))
+				s.durability.addKept(s.durability.countWrites(keys[i].ops))
 			} else {
 				hard[keys[i].key] = true
 			}
@@ -83,7 +83,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		judged(len(hard) == 0)
 	}
 	s.each(ctx, some, func(p *history.Part) {
-		w := window{size: s.batch, who: s.rules.touching}
+		w := window{size: s.batch, who: s.rules.touching, writes: writeCount{crashes: s.durability.crashes}}
 		a := w.slide(ctx, p)
 		a.busy = time.Since(start)
 		if judged(true); a.verdict == Illegal && p.Len() > s.whole {
@@ -105,7 +105,9 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	if err := cmp.Or(ctx.Err(), s.store.Err()); err != nil {
 		return Result{}, err
 	}
-	return all.result(), nil
+	res := all.result()
+	s.durability.relabel(res.Conflicts)
+	return res, nil
 }
 
 // Durability returns what [Durability] does for the history. Call [Survey.Check] first.

@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"brownout/internal/analysis/judge"
 	"brownout/internal/clock"
@@ -69,6 +70,10 @@ func Record(dir string) (fsys fs.FS, done func(), err error) {
 		Spool: spool, History: filepath.Join(tmp, run.HistoryFile),
 	}
 	if of(run.PhaseHeld) >= 0 { // the load may have gone on for longer
+		s.End = clock.Never
+	} else if i := of(run.LoadEnded); i >= 0 { // a late heal extends the load
+		s.End = max(s.End, time.Duration(events[i].T))
+	} else if of(run.FaultFired) >= 0 {
 		s.End = clock.Never
 	}
 	if err := workload.Recover(s); err != nil {

@@ -21,6 +21,7 @@ func (s *session) startClients(ctx context.Context) (err error) {
 		return err
 	}
 	s.load = s.clients
+	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
 	s.clients.OnKeys(func(p workload.KeyProgress) {
 		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
 	})

@@ -176,6 +176,10 @@ type session struct {
 	holding  sync.Mutex       // while a phase is held
 	ended    atomic.Bool      // the record is closed
 
+	audit    workload.AuditSpec
+	heals    *heals
+	follower atomic.Pointer[func(run.Event)] // see [session.follow]
+
 	stopAdmitting  func()                    // ends [session.admit]; may be nil
 	marks          map[string][]nodelog.Mark // by node: where its log stood when each fault was due
 	commands       *testbed.Commands         // the load tool and the checks
@@ -220,7 +224,7 @@ func (s *session) open() error {
 	if err := s.number(); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
-	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.Event); err != nil {
+	if s.events, err = testbed.NewEventLog(s.path(run.EventsFile), s.onEvent); err != nil {
 		return &testbed.DirError{Dir: s.Dir, Err: err}
 	}
 	s.events.Groups = testbed.Groups(cluster.NewNodes(s.Dir, s.config.Groups))
@@ -375,7 +379,7 @@ func (s *session) calibrate(ctx context.Context) error {
 func (s *session) spec() workload.Spec {
 	sp := workload.Spec{
 		Zero: s.clock.Zero(), Load: s.Plan.Load.Calibrated(s.max), Seed: s.Plan.Seed, Rate: s.rate,
-		Watch: s.Watch, Nodes: testbed.Nodes(s.cluster),
+		Watch: s.Watch, Audit: s.audit, Nodes: testbed.Nodes(s.cluster),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
 	entry, routing := testbed.Entry(s.cluster, s.Plan.Load.Endpoints)
@@ -404,10 +408,12 @@ func (s *session) drive(ctx context.Context) error {
 	s.nemesis.Start(s.clock)
 	s.line, s.lasted = s.nemesis.Line(), s.Plan
 	s.events.Start(s.clock)
+	s.follow()
+	defer s.follower.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Compression: s.Plan.Load.Compression,
-		Zero:        s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
+		Compression: s.Plan.Load.Compression, Audits: s.clients != nil, StaleReads: s.audit.Converge,
+		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
 	// The load and the faults end by themselves; with the later of them ends the rest.
@@ -425,6 +431,9 @@ func (s *session) drive(ctx context.Context) error {
 	defer callOff(nil)
 	act("faults", func() error {
 		err := s.nemesis.Play(hurting, s.Plan.Faults)
+		for _, f := range s.Plan.Faults { // a fault that was called off has no event
+			s.heals.end(f.ID, 0)
+		}
 		if errors.Is(context.Cause(hurting), errNotBack) || byStore(err) {
 			return nil // the load goes on; a heal that failed is among the events
 		}

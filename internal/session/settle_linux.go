@@ -29,6 +29,11 @@ const (
 // settle runs after the last heal: wait until the nodes agree, read every key
 // once more, and run the checks. It records a store that does not recover.
 func (s *session) settle(ctx context.Context) error {
+	if s.clients != nil {
+		if err := s.clients.HangUp(ctx, s.spec()); err != nil {
+			return fmt.Errorf("close the load's clients: %w", err)
+		}
+	}
 	began := s.clock.Now()
 	measured, err := s.watchWait(ctx)
 	if err != nil {
@@ -50,6 +55,9 @@ func (s *session) settle(ctx context.Context) error {
 		}
 	}
 	failed := s.quiesce(ctx)
+	if failed != nil && failed.Stage == run.AtReady && s.readyWithoutActors(ctx) {
+		failed = s.quiesce(ctx)
+	}
 	record(failed)
 	// Also after a failure: a node whose disk server hangs is not to blame.
 	hangs := s.checkBoxes(ctx)
@@ -68,15 +76,33 @@ func (s *session) settle(ctx context.Context) error {
 	return cmp.Or(context.Cause(ctx), err)
 }
 
+// readyWithoutActors closes the connections of watchers, lease holders and consumers, which may be all that the store
+// accepts. It reports whether the nodes are ready then.
+func (s *session) readyWithoutActors(ctx context.Context) bool {
+	w, _ := catalog.Named(s.Plan.Load.Kind)
+	if w.Actors == nil || s.clients.Release(ctx, s.spec(), readHasty) != nil {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, boxWithin)
+	defer cancel()
+	return s.cluster.WaitReady(ctx) == nil
+}
+
 // readBack reads every written key, and records a settled store that serves no request.
 func (s *session) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
 	back, err := s.clients.ReadBack(ctx, s.spec(), nil, within)
+	if err == nil {
+		err = s.clients.Release(ctx, s.spec(), 0)
+	}
 	if err != nil && ctx.Err() == nil {
 		return fmt.Errorf("final reads: %w", err)
 	}
-	s.events.Emit(run.Event{Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
-		Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
-	})})
+	ended := s.clock.Now()
+	defer func() {
+		s.events.Emit(run.Event{T: int64(ended), Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
+			Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
+		})})
+	}()
 	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
 	// once can overload a correct store.
 	var failed *failure
@@ -85,6 +111,13 @@ func (s *session) readBack(ctx context.Context, within time.Duration, settled bo
 	case len(back.Missing) > 0:
 		failed, err = s.confirm(ctx, run.AtReads, w.Final(back.Missing[0]))
 		record(failed)
+		if failed == nil && err == nil { // the store serves one client, so that one reads the rest
+			rest, err := s.clients.ReadBack(ctx, s.spec(), back.Missing, within)
+			if err != nil {
+				return fmt.Errorf("final reads: %w", err)
+			}
+			back.Missing = rest.Missing
+		}
 	case s.unanswered && len(s.Plan.Faults)+len(s.Plan.Actions) > 0 && back.Keys > 0:
 		failed, err = s.confirm(ctx, run.AtWrites, w.Write(probeKey))
 		record(failed)

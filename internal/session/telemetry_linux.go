@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -120,27 +121,29 @@ func (s *session) createLog(name string) (*telemetry.Log, error) {
 // announce emits each phase as it begins, and what the host did beside us in
 // each as it ends: noise in one phase alone would drown in the sum of all.
 func (s *session) announce(ctx context.Context) error {
-	for _, p := range s.Plan.Phases {
-		if !s.line.Wait(ctx, func() time.Duration { return s.line.At(p.Start) }) {
-			return nil
+	var watch errgroup.Group // of the host, during the phase before
+	end := func() {}
+	for _, p := range append(slices.Clip(s.Plan.Phases), plan.Phase{Start: s.spec().End}) {
+		start, err := s.awaitPhase(ctx, p)
+		end()
+		if err := errors.Join(err, watch.Wait()); err != nil || ctx.Err() != nil || p.Name == "" {
+			return err
 		}
-		s.events.Emit(run.Event{T: max(int64(s.line.At(p.Start)), 1), Type: run.PhaseStarted, Phase: p.Name})
+		s.events.Emit(run.Event{T: max(int64(start), 1), Type: run.PhaseStarted, Phase: p.Name})
 		host, err := telemetry.NewHost(s.ownCPU)
 		if err != nil {
 			return err
 		}
 		host.Testbed = s.testbedCPU
-		if err := s.watchHost(ctx, host, p); err != nil {
-			return err
-		}
+		during, cancel := context.WithCancel(ctx)
+		end = cancel
+		watch.Go(func() error { return s.watchHost(during, host, p) })
 	}
 	return nil
 }
 
-// watchHost records what the host does beside us until a phase ends.
+// watchHost records what the host does beside us during a phase, which ends with ctx.
 func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Phase) error {
-	ctx, end := s.line.Until(ctx, func() time.Duration { return s.line.At(p.End) })
-	defer end()
 	var parts []run.HostPart
 	var watch errgroup.Group
 	watch.Go(func() (err error) {

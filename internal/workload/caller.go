@@ -15,6 +15,8 @@ type attempt struct {
 	req       history.Request
 	call, ret time.Duration
 	rep       history.Reply
+	epoch     uint32 // of the audit, when the request was sent
+	onWire    bool   // the event loop has sent some of the request
 }
 
 // A caller turns planned operations into requests, and their replies into the history.
@@ -53,6 +55,10 @@ func (l *load) work(ctx context.Context, first job) {
 }
 
 func (c *caller) do(ctx context.Context, a *attempt, it item) {
+	if it.audit {
+		c.readKey(a.slot, it.row.Key, c.clock.Now()+c.spec.Load.Timeout)
+		return
+	}
 	if it.begun != nil {
 		*a = *it.begun
 	} else {
@@ -114,6 +120,8 @@ func (c *caller) begin(a *attempt) {
 	n := c.inFlight.Add(1)
 	for m := c.maxInFlight.Load(); n > m && !c.maxInFlight.CompareAndSwap(m, n); m = c.maxInFlight.Load() {
 	}
+	a.onWire = false
+	c.audit.versions.begin(a.req.Key, a.row.Value)
 	a.call = c.clock.Now()
 }
 
@@ -127,7 +135,7 @@ func (c *caller) end(a *attempt, rep history.Reply) {
 func (c *caller) complete(ctx context.Context, a *attempt) {
 	c.retry.earn()
 	for retries := 0; ; retries++ {
-		c.end(a, c.ask(c.clients[a.slot], a.call, a.req))
+		c.send(a)
 		c.record(a)
 		if c.op.Outcome == history.OK || retries == c.spec.Load.Retries {
 			return
@@ -186,6 +194,7 @@ func (c *caller) record(a *attempt) {
 		c.written.add(op.Key)
 	}
 	c.fill(op, a.req, &a.rep, &c.result)
+	c.audit.ended(a, op)
 	switch op.Outcome {
 	case history.OK:
 		c.ok.Add(1)

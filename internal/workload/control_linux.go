@@ -8,13 +8,14 @@ const fdControl = 3
 // A call is one request line from the supervisor. Each gets an answer with the same id, in any order.
 type call struct {
 	ID     int64         `json:"id"`
-	Verb   string        `json:"verb"` // dial, preload, calibrate, run, end, stop, final, probe, finish, role, nodes
+	Verb   string        `json:"verb"` // see [service.control] and [service.do]
 	Spec   *Spec         `json:"spec,omitempty"`
 	Keys   []string      `json:"keys,omitempty"`
 	Within time.Duration `json:"within_ns,omitempty"`
 	End    time.Duration `json:"end_ns,omitempty"`
 	Probe  *Probe        `json:"probe,omitempty"`
 	Nodes  []Node        `json:"nodes,omitempty"`
+	Notice Notice        `json:"notice,omitzero"`
 
 	Roles    bool        `json:"roles,omitempty"`    // the supervisor answers questions for the leader
 	Question int64       `json:"question,omitempty"` // of role: the question that Role answers

@@ -11,6 +11,9 @@ import (
 type deadline struct {
 	at    time.Time
 	timed atomic.Pointer[timedContext]
+
+	audit *audit   // of a scheduled write or an audit read
+	write *attempt // see [BeforeSend]
 }
 
 type timedContext struct {

@@ -21,6 +21,7 @@ type item struct {
 	queued time.Duration // lateness when it was queued
 	idle   bool          // a client was free then
 	wire   string        // the padded value; "" if it is not padded yet
+	audit  bool          // only the audit read of the key
 	begun  *attempt      // in place of the other fields: an attempt to continue
 }
 
@@ -59,6 +60,19 @@ func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
 	}
 	d.record(now)
 	return slot, free
+}
+
+// borrow returns a client for an audit read if more than half of them are free.
+func (d *dispatcher) borrow(now time.Duration) (slot int, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if 2*int64(len(d.free)-1) < d.usage.clients {
+		return 0, false
+	}
+	slot = d.free[0]
+	d.free = d.free[1:]
+	d.record(now)
+	return slot, true
 }
 
 // release returns a queued operation for a client that has finished one, or else notes that the client is free.

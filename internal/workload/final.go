@@ -18,6 +18,8 @@ const (
 	finalEach = 5 * time.Millisecond
 	// finalTimeout is the least timeout of a read. Under a short one, the readers could overload the store for good.
 	finalTimeout = time.Second
+	// convergeWithin is how long the final reads of a store with stale reads may return old values.
+	convergeWithin = 10 * time.Second
 )
 
 // Written are the keys that a load sent a write of, whatever came of it: a bit for
@@ -27,7 +29,7 @@ type written []atomic.Uint64
 func newWritten(keys int) written { return make(written, (max(keys, 0)+63)/64) }
 
 func (w written) add(key string) {
-	if i, err := strconv.Atoi(key[1:]); err == nil && i/64 < len(w) {
+	if i := keyNumber(key); i >= 0 && i/64 < len(w) {
 		w[i/64].Or(1 << (i % 64))
 	}
 }
@@ -61,17 +63,26 @@ func (p *pool) finalReads(
 		name: "final", keys: len(keys), clients: min(max(finalReaders, len(keys)/keysEach), preloaders),
 		patience: within, news: news,
 	}
+	if p.alone {
+		pass.clients = 1
+	}
+	converged := p.clock.Now() + min(convergeWithin, within/2)
 	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, n int) bool {
 		req := p.workload.Final(keys[n])
 		op := history.Op{ID: p.op.Add(1), Client: c.number, Key: keys[n], Kind: req.Kind, Phase: pass.name}
 		op.Data = history.Payload(req.Kind, req.Data, "")
 		defer c.record(&op)
 		return untilDone(ctx, func() bool {
-			op.Call, op.Error = int64(p.clock.Now()), ""
+			op.Call = int64(p.clock.Now())
+			op.Error = ""
+			op.Result = nil
 			rep := c.within(ctx, max(finalTimeout, p.spec.Load.Timeout), req)
 			op.Due, op.Return = op.Call, int64(p.clock.Now())
 			p.fill(&op, req, &rep, new(string))
-			return op.Outcome == history.OK
+			if op.Outcome != history.OK {
+				return false
+			}
+			return !p.audit.Converge || op.Call >= int64(converged) || p.audit.versions.current(&op)
 		})
 	})
 	for _, n := range missed {

@@ -340,7 +340,7 @@ func (s Spec) late() time.Duration { return s.End + 2*s.Load.Timeout + 30*time.S
 // EndAt changes the end time of the running load.
 func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
 	if _, err := g.ask(ctx, call{Verb: "end", End: end}); err != nil {
-		return err
+		return restore(err, ErrNotRunning)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -364,6 +364,23 @@ func (g *Generator) Violated() <-chan Violation { return g.found }
 // Stop ends a run early. Requests in flight keep their timeout.
 func (g *Generator) Stop() {
 	_, _, _ = g.send(call{Verb: "stop"}) // an error means that it has exited
+}
+
+// Notify passes a notice to the audit, and does not wait for an answer.
+func (g *Generator) Notify(n Notice) {
+	_, _, _ = g.send(call{Verb: "notice", Notice: n}) // an error means that it has exited
+}
+
+// HangUp closes the clients of the scheduled operations. The load cannot run again.
+func (g *Generator) HangUp(ctx context.Context, s Spec) error {
+	_, err := g.askWithin(ctx, dialWithin, call{Verb: "hangup", Spec: &s})
+	return err
+}
+
+// Release gives the actors the duration within to finish, and closes all clients. Later final reads use one client.
+func (g *Generator) Release(ctx context.Context, s Spec, within time.Duration) error {
+	_, err := g.askWithin(ctx, within+dialWithin, call{Verb: "release", Spec: &s, Within: within})
+	return err
 }
 
 // FinalReads reads each key linearizably until it succeeds, records the reads as phase final, and returns the keys that

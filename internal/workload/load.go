@@ -43,10 +43,12 @@ type pool struct {
 	names    []int // client numbers, by slot
 	seen     seen
 	written  written
+	audit    *audit
 	sessions []*session // of the actors
 	actors   *actors    // nil until the load starts
 
 	preloaded bool // every key has a value
+	alone     bool // the final reads use one client
 }
 
 // seen is the value of each key that a client saw last. What a cas expects
@@ -77,7 +79,9 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), rec: rec, written: newWritten(spec.Load.Keys)}
+	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), rec: rec}
+	p.written = newWritten(2 * spec.Load.Keys) // each key has a spare; see [versions]
+	p.audit = newAudit(spec, w.Final)
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
 		p.seen.values = map[string]*string{}
 	}
@@ -116,10 +120,16 @@ func (p *pool) close() {
 	for _, s := range p.sessions {
 		p.clients = append(p.clients, s.client)
 	}
+	p.sessions = nil
+	p.hangUp()
+}
+
+// hangUp closes the clients of the scheduled operations, whose connections may be all that the store accepts.
+func (p *pool) hangUp() {
 	for _, c := range p.clients {
 		_ = c.Close() // a connection that does not close well is closed all the same
 	}
-	p.clients, p.sessions = nil, nil
+	p.clients = nil
 }
 
 // A load is one run of a pool.
@@ -154,7 +164,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	if p.spec.Watch && p.workload.Online != nil {
+	if p.spec.Watch && !p.audit.Converge && p.workload.Online != nil {
 		l.watcher = &watcher{online: p.workload.Online(), preloaded: p.preloaded, tell: func(v Violation) {
 			stop()
 			if news != nil {
@@ -254,6 +264,9 @@ func (p *pool) offers(at time.Duration) bool {
 	return false
 }
 
+// ErrNotRunning reports that the load has not started or is over.
+var ErrNotRunning = errors.New("no load is running")
+
 // endAt moves the end of a load that is offered.
 func (p *pool) endAt(end time.Duration) error {
 	for old := p.end.Load(); old != 0; old = p.end.Load() {
@@ -261,7 +274,7 @@ func (p *pool) endAt(end time.Duration) error {
 			return nil
 		}
 	}
-	return errors.New("no load is running")
+	return ErrNotRunning
 }
 
 // A driver gets the operations of an open loop to the clients.
@@ -288,7 +301,8 @@ func (g goroutines) start(slot int, it item) { g.assign(slot, it) }
 func (goroutines) stop()                     {}
 
 // pace offers every operation when it is due, late ones at once, until the end.
-func (l *load) pace(ctx context.Context, d driver) {
+func (l *load) pace(ctx context.Context, inner driver) {
+	d := &readAhead{driver: inner, load: l}
 	defer d.stop()
 	now := l.clock.Now()
 	for it := d.next(); l.offers(it.due); {
@@ -299,6 +313,7 @@ func (l *load) pace(ctx context.Context, d driver) {
 		}
 		now = l.clock.Now()
 		l.stood(wake, now)
+		offered := l.offered
 		for ; it.due <= now && l.offers(it.due); it = d.next() {
 			l.offered++
 			it.queued = now - it.due
@@ -307,6 +322,7 @@ func (l *load) pace(ctx context.Context, d driver) {
 				d.start(slot, it)
 			}
 		}
+		d.read(int(l.offered-offered)+1, now)
 	}
 }
 

@@ -103,7 +103,8 @@ func (e *eventLoop) start(slot int, it item) {
 		e.handle(e.poller.Poll()) // a node may have closed the connection
 	}
 	ln := &e.lanes[slot]
-	if ln.skip > 0 || processors.many.Load() {
+	epoch := e.audit.epoch.Load()
+	if ln.skip > 0 || processors.many.Load() || it.audit || e.audit.suspects(slot, it.row) {
 		ln.skip = max(ln.skip-1, 0)
 		e.handOver(slot, it)
 		return
@@ -117,6 +118,7 @@ func (e *eventLoop) start(slot int, it item) {
 	}
 	e.out = request
 	e.begin(a)
+	a.epoch = epoch
 	ln.fd = fd
 	e.active++
 	e.flying = append(e.flying, flight{slot, a.call})
@@ -156,6 +158,7 @@ func (e *eventLoop) handOver(slot int, it item) {
 func (e *eventLoop) resume(slot, written int, received []byte) {
 	ln := &e.lanes[slot]
 	if written > 0 {
+		ln.attempt.onWire = true
 		ln.direct.Resume(e.clock.Time(ln.attempt.call), written, slices.Clone(received))
 	}
 	ln.fd, ln.skip = -1, cooldown

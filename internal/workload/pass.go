@@ -65,10 +65,10 @@ func (k keyPass) run(
 			defer c.Close()
 			_ = warm(ctx, []Client{client}) // the operations report a client that is not ready
 			for n := int(next.Add(1)) - 1; n < k.keys; n = int(next.Add(1)) - 1 {
-				if ctx.Err() == nil && do(ctx, c, n) {
-					done.Add(1)
-				} else {
+				if ctx.Err() != nil || !do(ctx, c, n) {
 					failed[i] = append(failed[i], n)
+				} else if done.Add(1) == int64(k.keys) {
+					cancel() // other clients may still wait for a connection
 				}
 			}
 		})

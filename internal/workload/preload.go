@@ -56,6 +56,11 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 			if op.Outcome != history.Fail {
 				c.record(&op)
 				p.written.add(op.Key)
+				p.audit.wrote(op.Key, firstEpoch)
+				if op.Value != nil {
+					p.audit.versions.begin(op.Key, *op.Value)
+					p.audit.versions.ended(&op)
+				}
 				id += history.Again
 			}
 			return op.Outcome == history.OK

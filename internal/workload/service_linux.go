@@ -174,6 +174,12 @@ func (s *service) control(c call) (a answer, ok bool) {
 		s.roles.answer(c.Question, *c.Role)
 	case c.Verb == "nodes":
 		s.nodes.Store(&c.Nodes)
+	case c.Verb == "notice":
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		if s.pool != nil {
+			s.pool.audit.notice(c.Notice)
+		}
 	case c.Verb == "stop":
 		s.stopJob()
 	case c.Verb == "end":
@@ -199,7 +205,7 @@ func (s *service) endAt(end time.Duration) error {
 	p := s.pool
 	s.mu.Unlock()
 	if p == nil {
-		return errors.New("no load is running")
+		return ErrNotRunning
 	}
 	return p.endAt(end)
 }
@@ -240,6 +246,13 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		rep, err := s.pool.run(ctx, timer.Sleep, news)
 		a.Report = &rep
 		return err
+	case "hangup":
+		s.pool.hangUp()
+	case "release":
+		s.pool.actors.drain(ctx, c.Within)
+		s.pool.close()
+		s.pool.actors = nil
+		s.pool.alone = true
 	case "probe":
 		if c.Probe == nil {
 			return errors.New("no probe")

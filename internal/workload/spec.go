@@ -26,6 +26,7 @@ type Spec struct {
 	Spool     string            `json:"spool"`   // path of history.bin
 	History   string            `json:"history"` // path of history.jsonl
 	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
+	Audit     AuditSpec         `json:"audit,omitzero"`
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; likewise

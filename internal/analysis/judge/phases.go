@@ -87,6 +87,11 @@ func (rec *record) findEnd() int64 {
 	end := int64(math.MaxInt64)
 	if n := len(rec.plan.Phases); n > 0 {
 		end = int64(rec.plan.Phases[n-1].End)
+		if e, ok := rec.last(run.PhaseStarted); ok && e.Phase == "recovery" { // it waits for the last heal
+			if late := e.T - int64(rec.plan.Phases[n-1].Start); late > 1 { // no event has the time 0
+				end += late
+			}
+		}
 	}
 	if e, ok := rec.last(run.Violated); ok { // the load went on only for answers
 		end = min(end, e.T)
@@ -211,12 +216,37 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 		case !healed:
 			f.End = max(rec.end(), f.Start)
 		}
+		if healed {
+			f.Restart = rec.restartTime(&f)
+		}
 		if out = append(out, f); fired && healed {
 			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery}) // out never moves
 		}
 	}
 	rec.timeRecoveries(ended, phases)
 	return out
+}
+
+// restartTime returns the longest time from a start of one of a fault's nodes during the fault until it was ready.
+func (rec *record) restartTime(f *run.Fault) (longest int64) {
+	if !strings.HasPrefix(f.Kind, "process.") && f.Kind != "power.loss" {
+		return 0
+	}
+	events := rec.index().sorted
+	first, _ := slices.BinarySearchFunc(events, f.Start, func(e run.Event, t int64) int { return cmp.Compare(e.T, t) })
+	started := map[string]int64{}
+	for _, e := range events[first:] {
+		switch at, starting := started[e.Node]; {
+		case e.T > f.End+slack:
+			return longest
+		case e.Type == run.NodeStarted && slices.Contains(f.Nodes, e.Node):
+			started[e.Node] = e.T
+		case e.Type == run.NodeReady && starting:
+			longest = max(longest, e.T-at)
+			delete(started, e.Node)
+		}
+	}
+	return longest
 }
 
 // follow reads the events of one fault into f.

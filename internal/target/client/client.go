@@ -217,7 +217,11 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 	resumed := !sent.IsZero()
 	if c.direct.resumed = (time.Time{}); !resumed {
 		var err error
-		if addr, err = c.route(ctx, deadline, shard, req); err != nil {
+		routed := req
+		if workload.IsAudit(ctx) {
+			routed.Kind = history.Put
+		}
+		if addr, err = c.route(ctx, deadline, shard, routed); err != nil {
 			return Attempt{}, err
 		}
 	}
@@ -226,6 +230,9 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		if !resumed || redirects > 0 {
 			sent = time.Now()
 			err = c.open(ctx, addr, deadline)
+			if held := workload.BeforeSend(ctx, c.node(addr)); held != nil {
+				return Attempt{Result: Refused, Err: held, From: addr}, nil
+			}
 		}
 		a := Attempt{Result: Never, Err: err, Broken: true}
 		if err == nil {

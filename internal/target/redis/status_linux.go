@@ -35,6 +35,9 @@ func (a *asker) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 		question, into = resp.AppendCommand(question, c...), append(into, &answers[i])
 	}
 	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, resp.Into(into...))
+	if err != nil && answers[0].Kind == '-' { // the server said why it closes the connection
+		err = errors.New(answers[0].Text)
+	}
 	return answers, err
 }
 

@@ -1,0 +1,142 @@
+package checker
+
+import (
+	"cmp"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+)
+
+// A Crash is a moment at which a store could lose writes: the exit of a node, or a failover. It happened between From
+// and To, in the history's time.
+type Crash struct{ From, To int64 }
+
+// SetCrashes names the crashes for [DurabilityResult.Survived], in the order of their times.
+func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
+
+// AllowStaleReads limits durability to acknowledged writes. Otherwise a write must also last once a read returned it.
+func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
+
+// witness reports whether o is a read that checks durability.
+func (o *op) witness() bool { return (o.Phase == final || o.Phase == history.Audit) && o.observes() }
+
+// A writeCount counts a key's acknowledged writes, its witnesses, and the writes that these returned. It takes the
+// operations in the order of their calls; in another order it counts too few as kept.
+type writeCount struct {
+	crashes []Crash
+
+	key              string
+	acked, preloaded int
+	audits, final    int
+	kept, survived   int
+
+	open []openWrite // includes every acknowledged write that is not certainly overwritten
+	full int         // the length of open at which the overwritten ones are removed
+}
+
+type openWrite struct {
+	value                   string // "" for a delete without a tombstone
+	call, ret               int64
+	appends, kept, survived bool
+}
+
+func (c *writeCount) add(o *op) {
+	c.key = o.Key
+	if o.witness() {
+		c.read(o)
+	}
+	if !o.completed() || !o.writes() {
+		return
+	}
+	c.acked++
+	if o.Phase == history.Preload {
+		c.preloaded++
+	}
+	if len(c.open) > c.full {
+		c.forget(o.Call)
+	}
+	w := openWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append}
+	if o.Value != nil {
+		w.value = *o.Value
+	}
+	c.open = append(c.open, w)
+}
+
+// forget removes the writes that were overwritten before a time.
+func (c *writeCount) forget(now int64) {
+	last := int64(math.MinInt64)
+	for _, w := range c.open {
+		if !w.appends && w.ret < now {
+			last = max(last, w.call)
+		}
+	}
+	c.open = slices.DeleteFunc(c.open, func(w openWrite) bool { return w.ret < last })
+	c.full = 2 * len(c.open)
+}
+
+// read counts the writes that a witness returned.
+func (c *writeCount) read(r *op) {
+	if r.Phase == final {
+		c.final++
+	} else {
+		c.audits++
+	}
+	c.forget(r.Call)
+	var value string
+	if r.Result != nil {
+		value = *r.Result
+	}
+	parts := map[string]bool{value: true} // "v1+a2" also has "v1" and "+a2"
+	for rest := value; rest != ""; {
+		last := lastToken(&rest)
+		parts[last] = true
+		rest = rest[:len(rest)-len(last)]
+	}
+	before, _ := slices.BinarySearchFunc(c.crashes, r.Return, func(x Crash, t int64) int {
+		return cmp.Compare(x.From, t)
+	})
+	for i := range c.open {
+		w := &c.open[i]
+		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // in another tool's history
+		if w.ret >= r.Call || !parts[w.value] && !(unmarked && strings.Contains(value, w.value)) {
+			continue
+		}
+		if !w.kept {
+			w.kept = true
+			c.kept++
+		}
+		if !w.survived && before > 0 && w.ret <= c.crashes[before-1].To {
+			w.survived = true
+			c.survived++
+		}
+	}
+}
+
+func (d *durability) countWrites(ops []op) writeCount {
+	byCall := func(a, b op) int { return cmp.Compare(a.Call, b.Call) }
+	if !slices.IsSortedFunc(ops, byCall) {
+		ops = slices.SortedStableFunc(slices.Values(ops), byCall)
+	}
+	c := writeCount{crashes: d.crashes}
+	for i := range ops {
+		c.add(&ops[i])
+	}
+	return c
+}
+
+// relabel names a conflict after the loss that an audit read proves. By itself, that read looks merely stale.
+func (d *durability) relabel(conflicts []Conflict) {
+	for i := range conflicts {
+		c := &conflicts[i]
+		if rank(c.Label) == 0 {
+			continue
+		}
+		for j := range c.Core {
+			if o := (op{Op: &c.Core[j]}); o.completed() && d.audited[o.ID] {
+				c.Label = lostLabel(&o)
+			}
+		}
+	}
+}

@@ -1,0 +1,52 @@
+package checker
+
+import (
+	"testing"
+
+	"brownout/internal/history"
+)
+
+func (s *script) audit() *script {
+	s.ops[len(s.ops)-1].Phase = history.Audit
+	return s
+}
+
+func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
+	two := func() *script { return with().put("a", 0, 1).put("b", 2, 3) }
+	for _, tt := range []struct {
+		name                 string
+		h                    *script // the crash is at 10; a last write and its final read follow
+		kept, survived, lost int
+		label                string
+	}{
+		{"overwritten unread", two(), 1, 0, 0, ""},
+		{"read first", two().get("b", 11, 12).audit(), 2, 1, 0, ""},
+		{"read twice", two().get("b", 4, 5).audit().get("b", 11, 12).audit(), 2, 1, 0, ""},
+		{"read before the crash", two().get("b", 4, 5).audit(), 2, 0, 0, ""},
+		{"appends", two().app("+c", 4, 5).get("b+c", 11, 12).audit(), 3, 2, 0, ""},
+		{"a delete", two().add("delete", 4, 5, none).get("-", 11, 12).audit(), 2, 1, 0, ""},
+		{"lost", two().get("a", 11, 12).audit(), 1, 0, 1, "lost acknowledged write"},
+		{"only stale", two().get("a", 11, 12).audit().get("b", 13, 14), 1, 0, 0, labelStale},
+		{"unknown and unseen", two().unknown().get("a", 11, 12).audit(), 2, 1, 0, ""},
+		{"unknown and seen", two().unknown().get("b", 4, 5).get("a", 11, 12).audit(), 2, 1, 1, labelBackwards},
+	} {
+		s := NewSurvey()
+		defer s.Close()
+		s.SetCrashes([]Crash{{10e6, 10e6}})
+		for _, o := range tt.h.put("z", 20, 21).get("z", 22, 23).final().ops {
+			s.Add(&o)
+		}
+		res, err := s.Check(t.Context(), Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		var label string
+		if len(res.Conflicts) > 0 {
+			label = res.Conflicts[0].Label
+		}
+		d := s.Durability()
+		if d.Kept != tt.kept || d.Survived != tt.survived || len(d.Lost) != tt.lost || label != tt.label {
+			t.Errorf("%s: %+v, conflict %q; want %+v", tt.name, d, label, tt)
+		}
+	}
+}

@@ -1,0 +1,117 @@
+package session
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+	"brownout/internal/workload"
+)
+
+// healSlip is how long after the planned start of the recovery a fault may heal without postponing it.
+const healSlip = 200 * time.Millisecond
+
+// heals tracks the end of a plan's faults and actions.
+type heals struct {
+	done   <-chan struct{} // closed when all have ended
+	finish context.CancelFunc
+
+	mu      sync.Mutex
+	pending map[string]bool // by id
+	last    time.Duration   // the latest end so far
+}
+
+func newHeals(p *plan.Plan) *heals {
+	ctx, finish := context.WithCancel(context.Background())
+	h := &heals{done: ctx.Done(), finish: finish, pending: map[string]bool{}}
+	for _, f := range p.Faults {
+		h.pending[f.ID] = true
+	}
+	for _, a := range p.Actions {
+		h.pending[a.ID] = true
+	}
+	h.end("", 0)
+	return h
+}
+
+func (h *heals) take(e run.Event) {
+	switch e.Type {
+	case run.FaultHealed, run.FaultFailed, run.TriggerExpired:
+		h.end(e.Fault, time.Duration(e.T))
+	case run.ActionEnded:
+		h.end(e.Fix, time.Duration(e.T))
+	}
+}
+
+func (h *heals) end(id string, at time.Duration) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	delete(h.pending, id)
+	h.last = max(h.last, at)
+	if len(h.pending) == 0 {
+		h.finish()
+	}
+}
+
+func (h *heals) latest() time.Duration {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	return h.last
+}
+
+// waitsForHeals reports whether a phase is a recovery that nothing is planned to reach into.
+func waitsForHeals(p *plan.Plan, phase plan.Phase) bool {
+	return phase.Name == "recovery" &&
+		!slices.ContainsFunc(p.Faults, func(f plan.Fault) bool { return max(f.Start, f.End) > phase.Start }) &&
+		!slices.ContainsFunc(p.Actions, func(a plan.Action) bool { return a.At+a.For > phase.Start })
+}
+
+// awaitPhase waits for the start of a phase, and returns its time on the clock. The recovery starts when the last fault
+// has healed and keeps its length. plan.json is not rewritten for that; the phase's event has the time.
+func (s *session) awaitPhase(ctx context.Context, phase plan.Phase) (time.Duration, error) {
+	if !s.line.Wait(ctx, func() time.Duration { return s.line.At(phase.Start) }) {
+		return 0, nil
+	}
+	planned := s.line.At(phase.Start)
+	if s.Pair != nil || !waitsForHeals(s.Plan, phase) { // the runs of a comparison share one timeline
+		return planned, nil
+	}
+	select {
+	case <-s.heals.done:
+		return planned, nil
+	default:
+	}
+	s.holding.Lock()
+	defer s.holding.Unlock()
+	// The hold begins after the faults' planned end, which must stay due.
+	if err := s.hold(ctx, phase.Start+1); err != nil {
+		if ctx.Err() == nil {
+			s.note("recovery   the load ended before the last fault had healed: %v", err)
+		}
+		return planned, nil
+	}
+	select {
+	case <-s.heals.done:
+	case <-ctx.Done():
+	}
+	start := s.heals.latest()
+	if start < planned+healSlip {
+		start = planned
+	}
+	late := s.line.ReleaseAt(start + 1)
+	s.lasted = s.lasted.PutOff(planned, late)
+	if late > 0 {
+		s.note("recovery   starts %s later than planned, after the last fault or action", quantity.Time(int64(late)))
+	}
+	// A load that a violation has stopped needs no new end.
+	err := s.load.EndAt(ctx, s.line.At(phase.End))
+	if ctx.Err() != nil || errors.Is(err, workload.ErrNotRunning) {
+		err = nil
+	}
+	return start, err
+}

@@ -1,0 +1,156 @@
+package workload
+
+import (
+	"errors"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// send has the client do an attempt that has begun. A write first waits for the audit of its key, within the same
+// timeout.
+func (c *caller) send(a *attempt) {
+	if a.req.Kind.IsRead() {
+		c.end(a, c.ask(c.clients[a.slot], a.call, a.req))
+		return
+	}
+	until := a.call + c.spec.Load.Timeout
+	var reading time.Duration
+	for {
+		if !a.onWire {
+			a.epoch = c.audit.epoch.Load()
+		}
+		if !a.onWire && c.audit.needs(a.req.Kind, a.req.Key) {
+			began := c.clock.Now()
+			if rep, ok := c.clear(a, until); !ok {
+				c.end(a, history.Reply{Outcome: history.Fail, Node: rep.Node, Err: rep.Err})
+				return
+			}
+			reading += c.clock.Now() - began
+		}
+		a.onWire = false
+		ctx := &deadline{at: c.clock.Time(until), audit: c.audit, write: a}
+		rep := c.clients[a.slot].Do(ctx, a.req)
+		ctx.stop()
+		if !errors.Is(rep.Err, errAuditFirst) {
+			c.end(a, rep)
+			break
+		}
+	}
+	if reading == 0 || a.rep.Outcome != history.OK {
+		return
+	}
+	// The read is no part of the write's service time. What it took beyond the time of the write is an outage, which
+	// the write would have waited for. The call stays before the moment at which the write was sent.
+	own := min(reading, a.ret-a.call-reading)
+	if c.spec.Load.Closed && a.due == a.call {
+		a.due += own
+	}
+	a.call += own
+}
+
+// clear audits the key of a write, and reports whether the write may be sent. If not, the write fails as the read did.
+func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
+	key, v := a.req.Key, c.audit.versions
+	if v.rereadDue(key, c.clock.Now()) {
+		if rep := c.readKey(a.slot, key, until); rep.Outcome != history.OK && !v.behind(key) {
+			if c.audit.unsettled() {
+				return rep, false
+			}
+			c.audit.stamp(key).Store(a.epoch) // a store that serves no read of the key may still serve writes
+			return rep, c.clock.Now() < until
+		}
+	}
+	if v.behind(key) {
+		v.ended(&history.Op{Key: key, Kind: a.req.Kind, Value: &a.row.Value, Outcome: history.Fail})
+		a.req.Key = keyName(c.spec.Load.Keys + keyNumber(key))
+		v.begin(a.req.Key, a.row.Value)
+	}
+	return history.Reply{}, true
+}
+
+// readKey sends an audit read with a client of the load, and records it if it is evidence.
+func (l *load) readKey(slot int, key string, until time.Duration) history.Reply {
+	epoch, req := l.audit.epoch.Load(), l.workload.Final(key)
+	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
+	ctx := &deadline{at: l.clock.Time(until), audit: l.audit}
+	defer ctx.stop()
+	rep := l.clients[slot].Do(ctx, req)
+	op.Due = op.Call
+	op.Return = int64(l.clock.Now())
+	l.fill(&op, req, &rep, new(string))
+	l.audit.failing.Store(op.Outcome != history.OK)
+	if op.Outcome != history.OK || !l.audit.versions.current(&op) {
+		return rep
+	}
+	l.audit.stamp(key).Store(epoch)
+	s := &l.audit.slots[slot]
+	if s.log == nil {
+		s.log = l.rec.Log()
+		s.number = l.newNumber()
+	}
+	op.ID = history.AuditIDs + l.audit.ids.Add(1)
+	op.Client = s.number
+	if l.audit.Lagging {
+		op.Data = "" // a replica's revision may be old even if the value is not
+	}
+	s.log.Add(&op)
+	if l.watcher != nil {
+		l.watcher.look(&op, l.clock.Now)
+	}
+	return rep
+}
+
+// Bounds of the operations that a [readAhead] looks at.
+const (
+	leastAhead = 16
+	mostAhead  = 1024
+)
+
+// A readAhead has idle clients audit the keys of an open loop's next writes, so that these need not wait.
+type readAhead struct {
+	driver
+	load    *load
+	planned []item // taken from the driver, and not yet due
+	looked  int    // how many of them were considered in the epoch
+	epoch   uint32
+}
+
+func (r *readAhead) next() item {
+	if len(r.planned) == 0 {
+		return r.driver.next()
+	}
+	it := r.planned[0]
+	r.planned = r.planned[1:]
+	r.looked = max(r.looked-1, 0)
+	return it
+}
+
+// read starts at most n audit reads. It leaves half of the clients to the load, and adds nothing to an outage.
+func (r *readAhead) read(n int, now time.Duration) {
+	l := r.load
+	epoch := l.audit.epoch.Load()
+	if epoch == firstEpoch || l.audit.EveryWrite || l.audit.failing.Load() || l.spec.Load.Turns != nil {
+		return
+	}
+	if epoch != r.epoch {
+		r.epoch = epoch
+		r.looked = 0
+	}
+	ahead := min(max(leastAhead, int(l.spec.Rate*l.spec.Load.Timeout.Seconds())), mostAhead)
+	for ; n > 0 && r.looked < ahead; r.looked++ {
+		if r.looked == len(r.planned) {
+			r.planned = append(r.planned, r.driver.next())
+		}
+		row := r.planned[r.looked].row
+		if !l.audit.needs(history.Kind(row.Kind), row.Key) || l.audit.versions.behind(row.Key) {
+			continue
+		}
+		slot, ok := l.queue.borrow(now)
+		if !ok {
+			return
+		}
+		r.start(slot, item{row: row, audit: true})
+		n--
+	}
+}
