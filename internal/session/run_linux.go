@@ -105,12 +105,13 @@ func Run(ctx context.Context, o Options) (err error) {
 		return err
 	}
 	noted := make(chan struct{})
+	caller := ctx // ctx is replaced below
 	stop := context.AfterFunc(ctx, func() {
 		defer close(noted)
 		if s.ended.Load() {
 			return // the record is closed, and only the nodes were kept
 		}
-		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(ctx).Error()})
+		s.events.Emit(run.Event{Type: run.Interrupted, Text: context.Cause(caller).Error()})
 	})
 	defer func() {
 		interrupted := !stop()
