@@ -1,8 +1,6 @@
 package main
 
 import (
-	"io"
-	"slices"
 	"strings"
 	"testing"
 )
@@ -21,31 +19,30 @@ const (
 `
 )
 
-func TestWhatFailed(t *testing.T) {
-	const stolen = `{"Action":"output","Package":"p","Test":"TestA","Output":"    needs.go:9: host: 23 % of the CPU time wanted meanwhile was stolen\n"}` + "\n"
-	leaf := failure{pkg: "p", test: "TestA/a+b"}
-	onBusy := leaf
-	onBusy.stolen = 23
+func TestExitCode(t *testing.T) {
+	const (
+		passes = `{"Action":"pass","Package":"p","Test":"TestA"}` + "\n"
+		skips  = `{"Action":"skip","Package":"p","Test":"TestB"}` + "\n"
+		hangs  = `{"Action":"output","Package":"p","Test":"TestB","Output":"panic: timed out"}` + "\n"
+		typo   = `{"Action":"build-output","ImportPath":"p","Output":"undefined: x"}` + "\n"
+	)
 	for _, tt := range []struct {
 		name, in string
-		want     []failure
-		crashed  bool
+		want     int
+		prints   string
 	}{
-		{"the innermost tests that failed", failingSubtest + packageFails, []failure{leaf}, false},
-		{"on a busy host", stolen + failingSubtest + packageFails, []failure{onBusy}, false},
-		{"while another test's host was busy", strings.ReplaceAll(stolen, "TestA", "Test") + `{"Action":"fail","Package":"p","Test":"Test"}` + "\n" + failingSubtest + packageFails, []failure{{pkg: "p", test: "Test", stolen: 23}, leaf}, false},
-		{"nothing failed", `{"Action":"pass","Package":"p","Test":"TestA"}`, nil, false},
-		{"a panic", `{"Action":"output","Package":"p","Test":"TestA","Output":"panic: x\n"}` + "\n" + failingSubtest + packageFails, []failure{leaf}, true},
-		{"a test that never ended", failingSubtest + `{"Action":"output","Package":"p","Test":"TestB","Output":"=== RUN TestB\n"}` + "\n" + packageFails, []failure{leaf}, true},
-		{"a package without a failed test", packageFails, nil, true},
-		{"another package without a failed test", failingSubtest + packageFails + strings.ReplaceAll(packageFails, `"p"`, `"q"`), []failure{leaf}, true},
-		{"a build error", "# p\n" + failingSubtest + packageFails, []failure{leaf}, true},
+		{"a pass and a skip", passes + skips, exitPassed, "SKIPPED 1"},
+		{"only skips", skips, exitFailed, "0 passed"},
+		{"a failure", failingSubtest + packageFails, exitFailed, "3, want 2"},
+		{"a failure that passes later", failingSubtest + passes, exitFailed, "FAILED ===\np TestA/a+b"},
+		{"a test that never ends", passes + hangs + packageFails, exitFailed, "timed out"},
+		{"a build error", passes + typo + packageFails, exitFailed, "undefined: x"},
+		{"an error of go", passes + "go: no module\n", exitFailed, "no module"},
 	} {
-		t.Run(tt.name, func(t *testing.T) {
-			got, err := summarize(strings.NewReader(tt.in), io.Discard)
-			if err != nil || !slices.Equal(got.failures, tt.want) || got.crashed != tt.crashed {
-				t.Errorf("%+v, %v, want %v, crashed %v", got, err, tt.want, tt.crashed)
-			}
-		})
+		var out strings.Builder
+		got := exitCode(summarize(strings.NewReader(tt.in), &out))
+		if got != tt.want || !strings.Contains(out.String(), tt.prints) {
+			t.Errorf("%s: exit code %d, want %d and %q in\n%s", tt.name, got, tt.want, tt.prints, &out)
+		}
 	}
 }
