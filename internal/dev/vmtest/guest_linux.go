@@ -128,11 +128,6 @@ func load(file string) error {
 	return nil
 }
 
-// inconclusive is brownout's exit code for a run of which nothing can be said.
-const inconclusive = 4
-
-const secondCPU = "/sys/devices/system/cpu/cpu1/online"
-
 // run prints what a suite prints; a command as if it were a test.
 func (s suite) run(out *os.File) error {
 	argv, dir := s.Args, "/tmp"
@@ -160,22 +155,10 @@ func (s suite) run(out *os.File) error {
 	if s.Test {
 		return start()
 	}
-	if !timed(s.Name) { // the doctor enables tracepoints, which can lock up two emulated CPUs
-		if err := os.WriteFile(secondCPU, []byte("0"), 0); err != nil {
-			return err
-		}
-		defer func() { _ = os.WriteFile(secondCPU, []byte("1"), 0) }() // else the timed suites are slow, and fail
-	}
 	name := filepath.Base(s.Name)
 	fmt.Fprintf(out, "\x16=== RUN   %s\n", name)
 	begin := time.Now()
 	err := start()
-	for range 2 { // a busy host makes a run inconclusive, which says nothing
-		if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.ExitCode() == inconclusive {
-			os.RemoveAll(filepath.Join(dir, "runs")) // what there is room for once
-			err = start()
-		}
-	}
 	verdict, last := "PASS", "PASS"
 	if err != nil {
 		fmt.Fprintf(out, "\n%v: %v\n", argv, err)

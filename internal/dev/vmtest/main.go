@@ -20,12 +20,10 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"time"
 
 	"brownout/internal/sys/cgroup/cgrouptest"
-	"brownout/internal/sys/proc"
 )
 
 // A suite is a package's tests, or a command, that runs in the machine.
@@ -70,57 +68,8 @@ func container(name string, argv ...string) suite {
 	return suite{Name: name, Args: argv, Container: true}
 }
 
-// timed reports whether a suite measures doses, which an emulated machine on a
-// busy host cannot give.
-func timed(name string) bool { return name == "brownout/faults" || wholeRun(name) }
-
 // wholeRun reports whether a suite runs a scenario from end to end.
 func wholeRun(name string) bool { return strings.HasPrefix(name, "brownout/cmd/run") }
-
-// errBusy says that suites failed of which a busy host says nothing.
-var errBusy = errors.New("suites that measure times failed on a busy host")
-
-// errMachine says that the machine hung or died: as a whole, it is tried once more.
-type errMachine struct {
-	what    string
-	doubted bool // others had so much of the CPUs that it may only have been slow
-}
-
-func (e *errMachine) Error() string { return "the machine " + e.what }
-
-// errFailed are suites that did not pass in a machine that ran to its end.
-type errFailed struct {
-	suites  []string
-	doubted bool // all of them measure times, and others had much of the CPUs meanwhile
-}
-
-func (e *errFailed) Error() string { return "failed: " + strings.Join(e.suites, ", ") }
-
-// othersMost is the share of all CPU time that others may have while suites
-// measure times in the machine, which wants all of two CPUs.
-const othersMost = 0.05
-
-// othersSlow is the share from which on a machine may not end in time for that alone.
-const othersSlow = 0.15
-
-// cpuTime is what the host's CPUs have done since it booted; nothing if that cannot be read.
-func cpuTime() proc.CPU {
-	b, err := os.ReadFile("/proc/stat")
-	if err != nil {
-		return proc.CPU{}
-	}
-	h, _ := proc.ParseHost(b)
-	return h.CPU
-}
-
-// others is the share of all CPU time, the hypervisor's steal included, that was
-// not the machine's.
-func others(spent proc.CPU, machine *os.ProcessState) float64 {
-	if spent.Total() <= 0 {
-		return 0
-	}
-	return max(0, float64(spent.Busy()+spent.Steal-machine.UserTime()-machine.SystemTime())/float64(spent.Total()))
-}
 
 const module = "brownout/"
 
@@ -158,14 +107,9 @@ func main() {
 	}
 	if err := host(*kernel, *keep, *within, chosen); err != nil {
 		fmt.Fprintln(os.Stderr, "vmtest:", err)
-		if errors.Is(err, errBusy) {
-			os.Exit(exitBusy)
-		}
 		os.Exit(1)
 	}
 }
-
-const exitBusy = 3
 
 func host(kernel, dir string, within time.Duration, chosen []suite) error {
 	if dir == "" {
@@ -181,66 +125,20 @@ func host(kernel, dir string, within time.Duration, chosen []suite) error {
 		return fmt.Errorf("%s holds %d kernels, want one boot/vmlinuz-*", kernel, len(images))
 	}
 	image := filepath.Join(dir, "initramfs")
-	once := func() error {
-		if err := pack(image, kernel, chosen); err != nil {
-			return fmt.Errorf("pack: %w", err)
-		}
-		ctx, cancel := context.WithTimeout(context.Background(), within)
-		defer cancel()
-		drive := filepath.Join(dir, "drive") // empty each time
-		if err := errors.Join(os.WriteFile(drive, nil, 0o600), os.Truncate(drive, driveBytes)); err != nil {
-			return err
-		}
-		return boot(ctx, images[0], image, drive, filepath.Join(dir, "console"), os.Stdout)
+	if err := pack(image, kernel, chosen); err != nil {
+		return fmt.Errorf("pack: %w", err)
 	}
-	err = once()
-	// As internal/dev/testgate does with tests that need this host's kernel.
-	var first *errFailed
-	var broken *errMachine
-	all := "everything"
-	switch {
-	case errors.As(err, &broken):
-		fmt.Fprintf(os.Stderr, "=== %v\n=== tried again, whole ===\n", err)
-	case errors.As(err, &first) && len(first.suites) <= fewFailures:
-		all = strings.Join(first.suites, ", ")
-		fmt.Fprintf(os.Stderr, "=== tried again, in a machine of their own: %s ===\n", all)
-		chosen = slices.DeleteFunc(slices.Clone(chosen), func(s suite) bool { return !slices.Contains(first.suites, s.Name) })
-	default:
+	ctx, cancel := context.WithTimeout(context.Background(), within)
+	defer cancel()
+	drive := filepath.Join(dir, "drive")
+	if err := errors.Join(os.WriteFile(drive, nil, 0o600), os.Truncate(drive, driveBytes)); err != nil {
 		return err
 	}
-	for try := 0; ; try++ {
-		if err = once(); !doubted(err) || try == busyRetries {
-			break
-		}
-		fmt.Fprintf(os.Stderr, "=== tried again, since this host was busy: %v ===\n", err)
-	}
-	switch {
-	case err == nil:
-		fmt.Fprintf(os.Stderr, "=== FLAKY: failed once, passed when tried again alone; see below why: %s ===\n", all)
-	case doubted(err):
-		fmt.Fprintln(os.Stderr, "vmtest:", err)
-		return errBusy
-	}
-	return err
-}
-
-// busyRetries is how many more machines are started while each one fails on a busy host.
-const busyRetries = 3
-
-// doubted reports whether a busy host can explain err. A machine that never started is not doubted.
-func doubted(err error) bool {
-	if failed, ok := errors.AsType[*errFailed](err); ok {
-		return failed.doubted
-	}
-	broken, ok := errors.AsType[*errMachine](err)
-	return ok && broken.doubted
+	return boot(ctx, images[0], image, drive, filepath.Join(dir, "console"), os.Stdout)
 }
 
 // driveBytes is the size of the machine's drive, a sparse file.
 const driveBytes = 1 << 30
-
-// fewFailures are tried again.
-const fewFailures = 2
 
 // These switch off features that an emulator has to do in software: fast string instructions,
 // five-level page tables, and zeroing memory on allocation, huge pages included.
@@ -249,8 +147,12 @@ const (
 	lessZeroing = "init_on_alloc=0 transparent_hugepage=madvise"
 )
 
-// lockupPanics ends a machine at once, not at its time limit, if its CPUs spin for good. Two emulated CPUs did so at a
-// jump that the kernel patches to enable the tracepoints of system calls.
+// virtualTime derives the machine's clock from the instructions that it has executed, 8 ns for each, and skips idle
+// time. A busy host then makes the machine take longer, but does not change what a test measures in it. The machine has one
+// CPU: QEMU 7 cannot start a second one on this clock, and on the host's clock two can lock up.
+const virtualTime = "shift=3,sleep=off"
+
+// lockupPanics ends a machine at once, not at its time limit, if its CPU spins for good.
 const lockupPanics = "softlockup_panic=1"
 
 // boot runs the machine and turns what it says on its second serial port into
@@ -264,7 +166,7 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	defer heard.watchdog.Stop()
 	cmd := exec.CommandContext(ctx, "qemu-system-x86_64",
 		// Not microvm: its clock is wrong or does not start without KVM.
-		"-M", "pc", "-accel", "tcg,thread=multi", "-cpu", cpu, "-smp", "2", "-m", "1024",
+		"-M", "pc", "-accel", "tcg", "-icount", virtualTime, "-cpu", cpu, "-smp", "1", "-m", "1024",
 		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
 		"-kernel", kernel, "-initrd", image, "-drive", "if=virtio,format=raw,cache=unsafe,file="+drive,
 		"-append", "console=ttyS0 loglevel=6 panic=-1 reboot=t mitigations=off tsc=nowatchdog no_timer_check psi=1 "+
@@ -275,27 +177,24 @@ func boot(ctx context.Context, kernel, image, drive, console string, out io.Writ
 	if err != nil {
 		return err
 	}
-	begin, used := time.Now(), cpuTime()
+	begin := time.Now()
 	if err := cmd.Start(); err != nil {
 		return err
 	}
 	ended, failed, parseErr := report(ctx, io.TeeReader(said, &heard), out)
 	err = cmd.Wait()
-	rest := others(cpuTime().Sub(used), cmd.ProcessState)
-	fmt.Fprintf(os.Stderr, "vmtest: the machine ran for %.0fs; others had %.0f %% of the CPUs\n", time.Since(begin).Seconds(), 100*rest)
-	speed := !slices.ContainsFunc(failed, func(s string) bool { return !timed(s) }) // is all that is in doubt
+	fmt.Fprintf(os.Stderr, "vmtest: the machine ran for %.0fs\n", time.Since(begin).Seconds())
 	switch {
 	case parseErr != nil:
 		return parseErr
 	case heard.bytes == 0:
-		return &errMachine{fmt.Sprintf("never started (%v); its console:\n%s", err, tail(console)), false}
+		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, tail(console))
 	case context.Cause(ctx) != nil && !ended:
-		what := fmt.Sprintf("did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(console))
-		return &errMachine{what, speed && rest > othersSlow}
+		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(console))
 	case !ended:
-		return &errMachine{fmt.Sprintf("died (%v); its console:\n%s", err, tail(console)), false}
+		return fmt.Errorf("the machine died (%v); its console:\n%s", err, tail(console))
 	case len(failed) > 0:
-		return &errFailed{failed, speed && rest > othersMost}
+		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
 	}
 	return nil
 }

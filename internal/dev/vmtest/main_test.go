@@ -28,7 +28,6 @@ func TestReport(t *testing.T) {
 		{"a suite that fails without a word", markBegin + "p\n" + markEnd + "fail\n" + markOver + "\n", true, []string{"p"}, "fail"},
 		{"a machine that dies in a suite", markBegin + "p\n\x16=== RUN   TestA\n", false, []string{"p"}, "fail"},
 		{"a machine that dies between suites", markBegin + "p\n" + pass + markEnd + "ok\n", false, nil, "pass"},
-		{"a suite that measures times", markBegin + "brownout/faults\n" + markEnd + "fail\n" + markOver + "\n", true, []string{"brownout/faults"}, "fail"},
 		{"nothing at all", "", false, nil, ""},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

@@ -89,13 +89,13 @@ func compile(dir string, suites []suite) error {
 			pkgs = append(pkgs, s.Name)
 		}
 	}
-	calls := [][]string{{"build", "-o", dir, "./cmd/brownout"}}
+	calls := [][]string{{"build", "-ldflags=-w", "-o", dir, "./cmd/brownout"}}
 	if pkgs != nil {
-		calls = append(calls, append([]string{"test", "-c", "-o", dir + "/"}, pkgs...))
+		calls = append(calls, append([]string{"test", "-c", "-vet=off", "-ldflags=-w", "-o", dir + "/"}, pkgs...))
 	}
 	for _, args := range calls {
 		cmd := exec.Command("go", args...)
-		cmd.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-ldflags=-w") // without what only debuggers read
+		cmd.Env = append(os.Environ(), "CGO_ENABLED=0") // other GOFLAGS would miss the build cache
 		if out, err := cmd.CombinedOutput(); err != nil {
 			return fmt.Errorf("%s: %w\n%s", cmd, err, out)
 		}
