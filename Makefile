@@ -86,7 +86,7 @@ container: build ## the demo in a privileged container, exit 5 with the reason i
 installtest: ## the README's install command, from a local git URL into an empty directory
 	@.ci/install
 
-lint: ## gofumpt, go vet, staticcheck, tidy modules, other systems still compile
+lint: ## gofumpt, go vet, staticcheck, tidy modules
 	@GO="$(GO)" .ci/lint
 
 fmt: ## format all files
