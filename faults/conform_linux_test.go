@@ -281,25 +281,9 @@ func TestCPUFaultsConform(t *testing.T) {
 }
 
 // TestNemesisPlaysOnARealCluster plays faults of all families, overlapping
-// where they do not disturb each other. A host that is too busy to give a dose
-// makes the answer no, rightly; so it may try again.
+// where they do not disturb each other.
 func TestNemesisPlaysOnARealCluster(t *testing.T) {
 	t.Parallel()
-	const tries = 3
-	for try := 1; ; try++ {
-		doubts := playAll(t)
-		if doubts == nil {
-			return
-		}
-		if try == tries {
-			t.Fatalf("%d times in a row; at last %v", tries, doubts)
-		}
-		t.Logf("again, because of %v", doubts)
-	}
-}
-
-// playAll returns which faults were not seen biting and healed.
-func playAll(t *testing.T) (doubts []string) {
 	c := up(t, 3)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
@@ -327,7 +311,9 @@ func playAll(t *testing.T) (doubts []string) {
 	if raced {
 		fs = slices.DeleteFunc(fs, func(f plan.Fault) bool { return f.Kind == "gc.pause" })
 	}
-	return play(t, c, fs)
+	for _, doubt := range play(t, c, fs) {
+		t.Error(doubt)
+	}
 }
 
 // play returns which faults were not seen biting and healed.
@@ -357,17 +343,18 @@ func play(t *testing.T, c *cluster.Cluster, fs []plan.Fault) (doubts []string) {
 		t.Error(err)
 	}
 	for _, f := range fs {
-		bit, healed := run.BitUnmeasured, run.HealedNo
+		var measured run.Event
+		healed := run.HealedNo
 		for _, e := range events {
 			if e.Fault == f.ID && e.Type == run.FaultMeasured {
-				bit = e.Bit
+				measured = e
 			}
 			if e.Fault == f.ID && e.Type == run.FaultVerified {
 				healed = e.Healed
 			}
 		}
-		if bit != run.BitYes || healed != run.HealedYes {
-			doubts = append(doubts, fmt.Sprintf("%s %s: bit %s, healed %s", f.ID, f.Kind, bit, healed))
+		if !tookEffect(measured, f.Params) || healed != run.HealedYes {
+			doubts = append(doubts, fmt.Sprintf("%s %s: bit %s, healed %s", f.ID, f.Kind, measured.Bit, healed))
 		}
 	}
 	return doubts

@@ -279,7 +279,7 @@ func TestPowerLossOfAStore(t *testing.T) {
 // when the node is back.
 func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.Provider, d faults.Dose, round int) map[string]string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -330,7 +330,7 @@ func writeUntilCut(t *testing.T, c *cluster.Cluster, n *cluster.Node, p faults.P
 
 func missing(t *testing.T, c *cluster.Cluster, n *cluster.Node, acked map[string]string) (lost int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	conn, err := netns.Dial(ctx, c.ClientNetNS(), "tcp", net.JoinHostPort(n.IP4().String(), "6379"))
 	if err != nil {
@@ -388,7 +388,7 @@ func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 	defer cancel()
 	power := bench.Source("power.loss", "fuse")
 	if err := power.Probe(ctx); err != nil {
@@ -420,17 +420,10 @@ func TestAFaultOfADiskOutlivesAPowerLoss(t *testing.T) {
 		if err := lost.Heal(ctx); err != nil {
 			t.Fatal(err)
 		}
-		look, over := context.WithTimeout(ctx, time.Second)
-		_, answer, err := m.Measure(look, dose)
-		over()
-		if err != nil || !answer.Yes {
-			t.Errorf("Measure = %v, %q, %v", answer.Yes, answer.Why, err)
-		}
+		awaitReading(t, m, dose, time.Second, reading.verified)
 	}
 	if err := slow.Heal(ctx); err != nil {
 		t.Error(err)
 	}
-	if _, answer, err := m.Healed(ctx); err != nil || !answer.Yes {
-		t.Errorf("Healed = %v, %q, %v", answer.Yes, answer.Why, err)
-	}
+	awaitHealed(t, m)
 }

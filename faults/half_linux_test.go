@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"brownout/faults"
-	"brownout/internal/run"
 )
 
 // TestHalfADoseIsNotTheWhole: each mechanism gives half of what was asked for, and
@@ -34,26 +33,26 @@ func halfADose(t *testing.T, ofCPU bool) {
 		{"cpu.quota", "cgroup2 cgroup1", faults.Dose{"percent": 10.0, "period_ns": 50 * ms}, faults.Dose{"percent": 20.0, "period_ns": 50 * ms}},
 		{"cpu.steal", "cgroup2 cgroup1", faults.Dose{"percent": 60.0, "burst_ns": 10 * ms}, faults.Dose{"percent": 30.0, "burst_ns": 10 * ms}},
 		{"cpu.contend", "cgroup2 cgroup1", faults.Dose{"burners": int64(4), "weight": int64(4096)}, faults.Dose{"burners": int64(4), "weight": int64(1024)}},
-		{"disk.delay", "fuse", faults.Dose{"op": "fsync", "add_ns": 10 * ms}, faults.Dose{"op": "fsync", "add_ns": 5 * ms}},
+		{"disk.delay", "fuse", faults.Dose{"op": "fsync", "add_ns": 40 * ms}, faults.Dose{"op": "fsync", "add_ns": 20 * ms}},
 		{"disk.rate", "fuse", faults.Dose{"op": "write", "limit_bytes_per_s": int64(1 << 20)}, faults.Dose{"op": "write", "limit_bytes_per_s": int64(2 << 20)}},
 		{"disk.iops", "fuse", faults.Dose{"op": "write", "limit": int64(100)}, faults.Dose{"op": "write", "limit": int64(200)}},
-		{"disk.error", "fuse", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 40.0}, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}},
-		{"disk.corrupt", "fuse", faults.Dose{"percent": 40.0, "bits": int64(1)}, faults.Dose{"percent": 20.0, "bits": int64(1)}},
+		{"disk.error", "fuse", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 90.0}, faults.Dose{"op": "fsync", "errno": "EIO", "percent": 45.0}},
+		{"disk.corrupt", "fuse", faults.Dose{"percent": 90.0, "bits": int64(1)}, faults.Dose{"percent": 45.0, "bits": int64(1)}},
 		{"disk.contend", "tenant", faults.Dose{"rate": int64(200), "size_bytes": int64(16 << 10), "workers": int64(4)}, faults.Dose{"rate": int64(100), "size_bytes": int64(16 << 10), "workers": int64(4)}},
 		{"memory.pressure", "cgroup2 cgroup1", faults.Dose{"limit_bytes": int64(16 << 20), "rate_bytes_per_s": int64(64 << 20)}, faults.Dose{"limit_bytes": int64(32 << 20), "rate_bytes_per_s": int64(64 << 20)}},
-		{"process.pause", "freezer2 sigstop", faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms}, faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms}},
-		{"gc.pause", "agent", faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms}, faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms}},
+		{"process.pause", "freezer2 sigstop", faults.Dose{"length_ns": 400 * ms, "every_ns": 600 * ms}, faults.Dose{"length_ns": 200 * ms, "every_ns": 600 * ms}},
+		{"gc.pause", "agent", faults.Dose{"length_ns": 400 * ms, "every_ns": 600 * ms}, faults.Dose{"length_ns": 200 * ms, "every_ns": 600 * ms}},
 		{
 			"gc.pause", "emulated",
-			faults.Dose{"length_ns": 200 * ms, "every_ns": 500 * ms},
-			faults.Dose{"length_ns": 100 * ms, "every_ns": 500 * ms},
+			faults.Dose{"length_ns": 400 * ms, "every_ns": 600 * ms},
+			faults.Dose{"length_ns": 200 * ms, "every_ns": 600 * ms},
 		},
 		{"gc.storm", "agent", faults.Dose{"heap_bytes": int64(64 << 20), "gogc": int64(10), "alloc_bytes_per_s": int64(64 << 20)}, faults.Dose{"heap_bytes": int64(64 << 20), "gogc": int64(20), "alloc_bytes_per_s": int64(64 << 20)}},
 		{"process.crashloop", "signal", faults.Dose{"every_ns": 150 * ms}, faults.Dose{"every_ns": 400 * ms}},
 		{"clock.skew", "agent", faults.Dose{"add_ns": 5000 * ms}, faults.Dose{"add_ns": 2500 * ms}},
 		{"clock.skew", "agent", faults.Dose{"rate": 20.0}, faults.Dose{"rate": 10.0}},
 		{"clock.offset", "timens", faults.Dose{"add_ns": 60_000 * ms}, faults.Dose{"add_ns": 30_000 * ms}},
-		{"lock.hold", "agent", faults.Dose{"add_ns": 20 * ms, "which": "apply", "share": 100.0}, faults.Dose{"add_ns": 10 * ms, "which": "apply", "share": 100.0}},
+		{"lock.hold", "agent", faults.Dose{"add_ns": 40 * ms, "which": "apply", "share": 100.0}, faults.Dose{"add_ns": 20 * ms, "which": "apply", "share": 100.0}},
 		{"lock.convoy", "agent", faults.Dose{"hold_ns": 40 * ms, "period_ns": 100 * ms}, faults.Dose{"hold_ns": 20 * ms, "period_ns": 100 * ms}},
 		{"codec.switch", "agent", faults.Dose{"bloat_bytes": int64(2 << 10)}, faults.Dose{"bloat_bytes": int64(1 << 10)}},
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"cpu": 60.0}, faults.Dose{"cpu": 30.0}},
@@ -109,12 +108,8 @@ func halfADose(t *testing.T, ofCPU bool) {
 					}
 					return
 				}
-				look, cancel := context.WithTimeout(t.Context(), hold)
-				defer cancel()
-				r, a, err := m.Measure(look, tt.whole)
-				t.Log(r.Values, a.Why, err)
-				if unsure := run.CauseOf(r.Values) == run.TooShort; err != nil && !unsure || a.Yes {
-					t.Errorf("Measure = %v, %v; want no, or too few samples", a.Yes, err)
+				if r := awaitReading(t, m, tt.whole, hold, reading.decided); r.Yes {
+					t.Errorf("verified: %s", r.Why)
 				}
 			})
 		}

@@ -1,7 +1,6 @@
 package faults_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -47,7 +46,7 @@ func upForking(t *testing.T, onTerm ...string) *cluster.Cluster {
 // TestTermIsActiveFromTheSignal: three nodes exit at once, late and never.
 func TestTermIsActiveFromTheSignal(t *testing.T) {
 	t.Parallel()
-	const grace, restart = 900 * time.Millisecond, 300 * time.Millisecond
+	const grace, restart = 2 * time.Second, 300 * time.Millisecond
 	c := upForking(t, "exit", "sleep 0.5; exit", "")
 	var mu sync.Mutex
 	events := map[run.EventType]run.Event{}
@@ -70,8 +69,10 @@ func TestTermIsActiveFromTheSignal(t *testing.T) {
 	if span := time.Duration(events[run.FaultHealed].T - events[run.FaultFired].T); span < grace+restart {
 		t.Errorf("the fault was active for %v, less than the shutdown and the downtime", span)
 	}
-	// Each node's downtime is verified, so none waited for another's shutdown.
-	if e := events[run.FaultMeasured]; e.Bit != run.BitYes || !strings.Contains(e.Text, "; n3 did not exit within") {
+	// A node that waited for n3's shutdown would be down for the grace period.
+	e := events[run.FaultMeasured]
+	waited := plan.Params(e.Measured).Duration("down") >= grace
+	if !tookEffect(e, nil) || waited || !strings.Contains(e.Text, "; n3 did not exit within") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 }
@@ -79,8 +80,8 @@ func TestTermIsActiveFromTheSignal(t *testing.T) {
 func TestCrashLoopCountsCrashesNotProcesses(t *testing.T) {
 	t.Parallel()
 	c := upForking(t, "exit")
-	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 2 * time.Second}
-	loop.Params = plan.Params{"every_ns": 400 * ms}
+	loop := plan.Fault{ID: "f1", Kind: "process.crashloop", On: "n1", Start: time.Second, End: 4 * time.Second}
+	loop.Params = plan.Params{"every_ns": 1000 * ms}
 	if doubts := play(t, c, []plan.Fault{loop}); doubts != nil {
 		t.Error(doubts)
 	}
@@ -129,7 +130,11 @@ func TestOnlyAPowerLossIsSilent(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if err := ping(100 * time.Millisecond); err == nil || os.IsTimeout(err) != tt.silent {
+			within := patience
+			if tt.silent {
+				within = 100 * time.Millisecond
+			}
+			if err := ping(within); err == nil || os.IsTimeout(err) != tt.silent {
 				t.Errorf("request while the node is down: %v; want a timeout: %t", err, tt.silent)
 			}
 			if err := inj.Heal(t.Context()); err != nil {
@@ -153,24 +158,15 @@ func TestProbeHearsANodeThatShouldBeSilent(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	measure := func() faults.Answer {
-		ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
-		defer cancel()
-		_, answer, err := m.Measure(ctx, faults.Dose{})
-		if err != nil {
-			t.Error(err)
-		}
-		return answer
-	}
-	if a := measure(); !a.Yes || !strings.Contains(a.Why, "no reply to") {
-		t.Errorf("silent: %+v", a)
-	}
+	awaitReading(t, m, faults.Dose{}, 300*time.Millisecond, func(r reading) bool {
+		return r.Yes && strings.Contains(r.Why, "no reply to")
+	})
 	if err := c.Nodes()[0].PowerOn(); err != nil {
 		t.Error(err)
 	}
-	if a := measure(); a.Yes || !strings.Contains(a.Why, "while it had no power") {
-		t.Errorf("replying: %+v", a)
-	}
+	awaitReading(t, m, faults.Dose{}, 300*time.Millisecond, func(r reading) bool {
+		return !r.Yes && strings.Contains(r.Why, "while it had no power")
+	})
 	if err := inj.Heal(t.Context()); err != nil {
 		t.Error(err)
 	}
@@ -183,7 +179,7 @@ func TestLinkFaultIsMeasuredAcrossAPowerLoss(t *testing.T) {
 	doubts := play(t, c, []plan.Fault{
 		{ID: "f1", Kind: "power.loss", On: "n1", Start: s, End: 3 * s, Params: plan.Params{}},
 		{
-			ID: "f2", Kind: "net.delay", From: "n1", To: "n2", Start: 2 * s, End: 3500 * time.Millisecond,
+			ID: "f2", Kind: "net.delay", From: "n1", To: "n2", Start: 2 * s, End: 5 * s,
 			Params: plan.Params{"add_ns": 50 * ms},
 		},
 	})

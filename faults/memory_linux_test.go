@@ -37,16 +37,13 @@ func TestMemoryFaultsConform(t *testing.T) {
 	} {
 		t.Run(s.kind, func(t *testing.T) {
 			_, version, _ := n.Group().Dir("memory")
-			if s.kind == "memory.pressure" && version == 2 {
-				s.hold = 5 * time.Second // v2 is tested in an emulated machine, where the helper needs seconds to reach the limit
-			}
 			if s.kind == "memory.oom" && version == 2 {
-				s.dose, s.hold = faults.Dose{"restart_ns": 3000 * ms}, 4*time.Second // the kill alone may take a second there
+				s.dose, s.hold = faults.Dose{"restart_ns": 3000 * ms}, 4*time.Second // the kill alone may take a second in an emulated machine
 			}
 			if s.kind == "memory.stall" {
 				if version == 2 {
 					s.dose = faults.Dose{"length_ns": 2000 * ms, "every_ns": 5000 * ms}
-					s.hold = 9 * time.Second
+					s.hold = 4 * time.Second
 				}
 				bench.KeepGrowing(t.Context(), t.Cleanup, n)
 			}
@@ -66,12 +63,9 @@ func TestMemoryFaultsConform(t *testing.T) {
 			t.Errorf("a limit that would kill: %v", err)
 		}
 		bench.KeepHungry(t.Context(), t.Cleanup, n)
-		least, hold := (m.Usage-m.File)+12<<20, time.Second
-		if _, version, _ := n.Group().Dir("memory"); version == 2 {
-			hold = 5 * time.Second // the emulated machine may fill the page cache at 5 MiB/s
-		}
+		least := (m.Usage - m.File) + 12<<20
 		faultstest.Conform(t, faultstest.Subject{
-			Provider: p, Site: site, Nowhere: nowhere, Hold: hold, Residue: residue,
+			Provider: p, Site: site, Nowhere: nowhere, Hold: 2 * time.Second, Residue: residue,
 			Dose: faults.Dose{"limit_bytes": least + 16<<20}, Changed: faults.Dose{"limit_bytes": least + 8<<20},
 			Meter: func(site faults.Site, d faults.Dose) (faults.Meter, error) {
 				return bench.Meter("memory.limit", site, d)
@@ -104,7 +98,7 @@ func seeOnce(t *testing.T, bench faults.Bench, kind string, p faults.Provider, s
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, over := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, over := context.WithTimeout(t.Context(), patience)
 	defer over()
 	go func() {
 		<-inj.(interface{ Done() <-chan struct{} }).Done()

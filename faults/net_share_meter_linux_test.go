@@ -1,7 +1,6 @@
 package faults_test
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -40,19 +39,14 @@ func TestShareMetersSeeWhatTheWireDoes(t *testing.T) {
 			if err := c.Switch().Impair(t.Context(), 0, 1, tt.imp); err != nil {
 				t.Fatal(err)
 			}
-			ctx, cancel := context.WithTimeout(t.Context(), 800*time.Millisecond)
-			defer cancel()
-			r, answer, err := m.Measure(ctx, dose)
+			r := awaitReading(t, m, dose, 800*time.Millisecond, reading.decided)
 			if e := c.Switch().Impair(t.Context(), 0, 1, wire.Impairment{}); e != nil {
 				t.Fatal(e)
 			}
-			t.Log(r.Values, answer.Why)
-			if err != nil || answer.Yes != tt.want {
-				t.Errorf("Measure = %v, %v; want %v", answer.Yes, err, tt.want)
+			if r.Yes != tt.want {
+				t.Errorf("verified: %t, want %t", r.Yes, tt.want)
 			}
-			if _, healed, err := m.Healed(t.Context()); err != nil || !healed.Yes {
-				t.Errorf("Healed = %v, %q, %v", healed.Yes, healed.Why, err)
-			}
+			awaitHealed(t, m)
 		})
 	}
 }

@@ -33,16 +33,16 @@ func TestNetemProvidersConform(t *testing.T) {
 		dose, changed faults.Dose
 		hold          time.Duration
 	}{
-		{"net.delay", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 400 * ms}, 2 * time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 60 * ms, "dist": "normal"}, nil, 2 * time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "uniform"}, nil, 2 * time.Second},
-		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "pareto"}, nil, 2 * time.Second},
+		{"net.delay", faults.Dose{"add_ns": 200 * ms}, faults.Dose{"add_ns": 400 * ms}, time.Second},
+		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 60 * ms, "dist": "normal"}, nil, time.Second},
+		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "uniform"}, nil, time.Second},
+		{"net.delay", faults.Dose{"add_ns": 200 * ms, "jitter_ns": 80 * ms, "dist": "pareto"}, nil, time.Second},
 		{"net.rate", faults.Dose{"limit_bits_per_s": int64(500e3), "queue_bytes": int64(64 << 10)}, nil, 3 * time.Second},
-		{"net.loss", faults.Dose{"percent": 10.0}, faults.Dose{"percent": 30.0}, 2 * time.Second},
-		{"net.loss", faults.Dose{"percent": 20.0, "burst": 4.0}, nil, 2 * time.Second},
-		{"net.duplicate", faults.Dose{"percent": 20.0}, nil, 2 * time.Second},
-		{"net.reorder", faults.Dose{"percent": 25.0, "add_ns": 20 * ms}, nil, 2 * time.Second},
-		{"net.corrupt", faults.Dose{"percent": 20.0}, nil, 2 * time.Second},
+		{"net.loss", faults.Dose{"percent": 10.0}, faults.Dose{"percent": 30.0}, time.Second},
+		{"net.loss", faults.Dose{"percent": 20.0, "burst": 4.0}, nil, time.Second},
+		{"net.duplicate", faults.Dose{"percent": 20.0}, nil, time.Second},
+		{"net.reorder", faults.Dose{"percent": 25.0, "add_ns": 20 * ms}, nil, time.Second},
+		{"net.corrupt", faults.Dose{"percent": 20.0}, nil, time.Second},
 	} {
 		t.Run(fmt.Sprint(s.kind, " ", s.dose["dist"], s.dose["burst"]), func(t *testing.T) {
 			faultstest.Conform(t, faultstest.Subject{

@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/run/runtest"
 	"brownout/kvserver"
 )
 
@@ -66,8 +67,11 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 	if err := n.WaitReady(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if got, least := off(), gained+9*time.Since(up); got < least {
-		t.Errorf("the clock of the next program is off by %v, want %v or more", got, least)
+	least := time.Now().Add(gained + 9*time.Since(up))
+	var next kvserver.Clocks
+	adminGet(t, n, "/clock", &next)
+	if got := time.Unix(0, next.WallNS); got.Before(least) {
+		t.Errorf("the clock of the next program shows %v, want %v or later", got, least)
 	}
 	var m kvserver.Metrics
 	if adminGet(t, n, "/metrics", &m); m.Runtime.GOGC != 7 {
@@ -87,7 +91,7 @@ func TestAProgramThatIsBackAtOnceWasAway(t *testing.T) {
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, kind := range []string{"process.term", "process.kill"} {
 		r, answer := seeOnce(t, bench, kind, bench.Source(kind, "signal"), faults.Site{Nodes: []string{"n1"}}, faults.Dose{"restart_ns": 5 * ms})
-		if !answer.Yes {
+		if !answer.Yes && !runtest.Overshot(nil, r.Values) {
 			t.Errorf("%s: %v, %s", kind, r.Values, answer.Why)
 		}
 	}
@@ -105,12 +109,7 @@ func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 500*time.Millisecond)
-		_, answer, err := m.Measure(ctx, dose)
-		cancel()
-		if err != nil || !answer.Yes {
-			t.Errorf("Measure = %s, %v", answer.Why, err)
-		}
+		awaitReading(t, m, dose, 500*time.Millisecond, reading.verified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
 		}
@@ -120,6 +119,7 @@ func TestAClockThatIsFastByTurnsIsMeasuredInEach(t *testing.T) {
 
 // TestAClockIsMeasuredBeforeAnotherFaultSetsItToo, which ends the look.
 func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"add_ns": 5000 * ms}
@@ -133,10 +133,10 @@ func TestAClockIsMeasuredBeforeAnotherFaultSetsItToo(t *testing.T) {
 		t.Cleanup(func() { _ = inj.Heal(context.Background()) })
 	}
 	set(dose)
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
+	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	go func() {
 		defer cancel()
-		time.Sleep(300 * time.Millisecond)
+		time.Sleep(2 * time.Second)
 		set(faults.Dose{"add_ns": 7000 * ms})
 	}()
 	for range 2 { // the second has no time

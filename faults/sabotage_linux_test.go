@@ -15,21 +15,13 @@ import (
 // why: by one of some reasons, with | between them.
 func notFooled(t *testing.T, bench faults.Bench, kind string, site faults.Site, dose faults.Dose, look time.Duration, why string) {
 	t.Helper()
-	m, err := bench.Meter(kind, site, dose)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer m.Close()
-	if _, err := m.Baseline(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	ctx, cancel := context.WithTimeout(t.Context(), look)
-	defer cancel()
-	r, answer, err := m.Measure(ctx, dose)
-	t.Log(r.Values, answer.Why)
-	told := slices.ContainsFunc(strings.Split(why, "|"), func(one string) bool { return strings.Contains(answer.Why, one) })
-	if err != nil || answer.Yes || !told {
-		t.Errorf("Measure = %v, %q, %v; want no, because of %q", answer.Yes, answer.Why, err, why)
+	m := readyMeter(t.Context(), t, bench, kind, site, dose)
+	r := awaitReading(t, m, dose, look, func(r reading) bool {
+		told := func(one string) bool { return strings.Contains(r.Why, one) }
+		return r.Yes || r.decided() && slices.ContainsFunc(strings.Split(why, "|"), told)
+	})
+	if r.Yes {
+		t.Errorf("verified: %s; want no, because of %q", r.Why, why)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 
 	"brownout/faults"
 	"brownout/internal/dev/needs"
+	"brownout/internal/run/runtest"
 )
 
 // TestAPauseBesideAHungDisk: a thread that waits for a disk which hangs cannot
@@ -17,13 +18,13 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 	t.Parallel()
 	for _, how := range []string{"freezer2", "sigstop", "freezer1"} {
 		t.Run(how, func(t *testing.T) {
-			c := up(t, 1)
+			c := upWith(t, 1, map[string]string{"timeout": "1m"})
 			bench := faults.NewBench(faults.Bed{Cluster: c})
 			by := bench.Source("process.pause", how)
 			needs.Supported(t, by.Probe(t.Context()))
 			site := faults.Site{Nodes: []string{"n1"}}
 			n, _ := c.Node("n1")
-			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			ctx, cancel := context.WithTimeout(t.Context(), 3*patience)
 			defer cancel()
 			hang, err := bench.Source("disk.hang", "fuse").Inject(ctx, site, faults.Dose{"op": "fsync"})
 			if err != nil {
@@ -41,20 +42,15 @@ func TestAPauseBesideAHungDisk(t *testing.T) {
 			if err != nil {
 				t.Fatalf("pause a node whose disk hangs: %v", err)
 			}
-			look, over := context.WithTimeout(ctx, time.Second)
-			defer over()
-			_, answer, err := m.Measure(look, dose)
-			t.Log(answer.Why)
+			r := awaitReading(t, m, dose, time.Second, reading.tookEffect)
 			// v1's freezer reaches a thread in the kernel where that allows for it.
-			if err != nil || !answer.Yes || how == "freezer2" && !strings.Contains(answer.Why, "in uninterruptible sleep") {
-				t.Errorf("Measure = %v, %q, %v; want yes, and who is in uninterruptible sleep", answer.Yes, answer.Why, err)
+			if r.Yes && how == "freezer2" && !strings.Contains(r.Why, "in uninterruptible sleep") {
+				t.Errorf("%q does not name the thread in uninterruptible sleep", r.Why)
 			}
 			if err := pause.Heal(ctx); err != nil {
 				t.Error(err)
 			}
-			if _, answer, err := m.Healed(ctx); err != nil || !answer.Yes {
-				t.Errorf("Healed = %v, %q, %v", answer.Yes, answer.Why, err)
-			}
+			awaitHealed(t, m)
 			if err := hang.Heal(ctx); err != nil {
 				t.Error(err)
 			}
@@ -79,7 +75,7 @@ func TestAPauseThatOutlastsALook(t *testing.T) {
 	}
 	look, over := context.WithTimeout(t.Context(), 500*time.Millisecond)
 	defer over()
-	if r, answer, err := m.Measure(look, dose); err != nil || !answer.Yes {
+	if r, answer, err := m.Measure(look, dose); err != nil || !answer.Yes && !runtest.Overshot(dose, r.Values) {
 		t.Errorf("Measure = %v, %v, %q, %v; want a pause of 800ms", r.Values, answer.Yes, answer.Why, err)
 	}
 	if err := pause.Heal(t.Context()); err != nil {

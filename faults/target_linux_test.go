@@ -86,13 +86,13 @@ func TestAnyTargetCanBeHurt(t *testing.T) {
 	if err := n.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
-	const at, end = time.Second, 2 * time.Second
+	const at, end = time.Second, 4 * time.Second
 	for _, doubt := range play(t, c, []plan.Fault{
 		{ID: "f1", Kind: "process.pause", On: "n1", Start: at, End: end, Params: plan.Params{"length_ns": 200 * ms, "every_ns": 500 * ms}},
 		{ID: "f2", Kind: "process.kill", On: "n2", Start: at, End: end, Params: plan.Params{"restart_ns": 300 * ms}},
 		{ID: "f3", Kind: "net.delay", From: "client", To: "n3", Start: at, End: end, Params: plan.Params{"add_ns": 20 * ms}},
 		{ID: "f4", Kind: "gc.pause", On: "n4", Start: at, End: end, Params: plan.Params{"length_ns": 500 * ms}},
-		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 300 * ms}},
+		{ID: "f5", Kind: "process.crashloop", On: "n5", Start: at, End: end, Params: plan.Params{"every_ns": 1000 * ms}},
 	}) {
 		t.Error(doubt)
 	}
@@ -159,15 +159,13 @@ func TestAnIdleProgramWithoutAPortIsVerified(t *testing.T) {
 			t.Fatal(err)
 		}
 		<-inj.(interface{ Done() <-chan struct{} }).Done()
-		look, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
-		_, during, err1 := m.Measure(look, tt.dose)
-		cancel()
-		err2 := inj.Heal(t.Context())
-		_, after, err3 := m.Healed(t.Context())
-		if err := errors.Join(err1, err2, err3); err != nil || !during.Yes || !after.Yes ||
-			!strings.Contains(during.Why, tt.want) {
-			t.Errorf("%s by %s: %+v, then %+v, %v", tt.kind, tt.provider, during, after, err)
+		r := awaitReading(t, m, tt.dose, 100*time.Millisecond, reading.tookEffect)
+		if r.Yes && !strings.Contains(r.Why, tt.want) {
+			t.Errorf("%s by %s: %q, want %q", tt.kind, tt.provider, r.Why, tt.want)
 		}
-		t.Log(tt.provider, during.Why, "|", after.Why)
+		if err := inj.Heal(t.Context()); err != nil {
+			t.Error(err)
+		}
+		awaitHealed(t, m)
 	}
 }

@@ -68,27 +68,18 @@ func TestFaultsThatBeginTogetherAreMeasuredEach(t *testing.T) {
 					}
 				}()
 			}
-			looks := 1
-			if all {
-				looks = 5 // as in a run, a meter that is not sure looks on
-			}
 			var wg sync.WaitGroup
 			defer wg.Wait()
 			for i, f := range tt.faults {
 				wg.Go(func() {
-					var answer faults.Answer
-					var err error
-					for range looks {
-						ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-						_, answer, err = meters[i].Measure(ctx, f.dose)
-						if cancel(); err == nil && answer.Yes {
-							break
-						}
+					if all {
+						awaitReading(t, meters[i], f.dose, 3*time.Second, reading.verified)
+						return
 					}
-					t.Logf("%s %v: %v %s (%v)", f.kind, f.dose, answer.Yes, answer.Why, err)
 					// What a fault looks like beside one that is not there, is not known.
-					if f.nothing && answer.Yes || all && (err != nil || !answer.Yes) {
-						t.Errorf("%s %v: bit %v", f.kind, f.dose, answer.Yes)
+					r := awaitReading(t, meters[i], f.dose, 3*time.Second, func(reading) bool { return true })
+					if f.nothing && r.Yes {
+						t.Errorf("%s %v is verified: %s", f.kind, f.dose, r.Why)
 					}
 				})
 			}
@@ -128,14 +119,9 @@ func TestConnectionsOfASlowLinkAreCut(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 2500*time.Millisecond)
-		_, answer, err := m.Measure(ctx, f.dose)
-		cancel()
+		awaitReading(t, m, f.dose, 2500*time.Millisecond, reading.verified)
 		if err := inj.Heal(t.Context()); err != nil {
 			t.Error(err)
-		}
-		if err != nil || !answer.Yes {
-			t.Errorf("%s: %v, %s (%v)", f.kind, answer.Yes, answer.Why, err)
 		}
 	}
 }

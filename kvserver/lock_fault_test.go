@@ -55,16 +55,16 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 					t.Fatal(status, why)
 				}
 				hold := k.nodes[0].s.locks.applyHold.summary().Count
-				if got := quickest(c, 3, "SET", "k", "v"); (got >= add) != tt.write {
-					t.Errorf("a write took %v", got)
+				wantHeld := func(held bool, words ...string) {
+					t.Helper()
+					if !held {
+						eventually(t, words[0]+" without a hold", func() bool { return quickest(c, 3, words...) < add })
+					} else if got := quickest(c, 3, words...); got < add {
+						t.Errorf("%s took only %v", words[0], got)
+					}
 				}
-				reads := 20 // one of them must be fast despite noise
-				if tt.read {
-					reads = 3
-				}
-				if got := quickest(c, reads, "GET", "k"); (got >= add) != tt.read {
-					t.Errorf("a read took %v", got)
-				}
+				wantHeld(tt.write, "SET", "k", "v")
+				wantHeld(tt.read, "GET", "k")
 				var m Metrics
 				k.admin(0, "GET", "/metrics", "", &m)
 				if m.Locks.Mode != mode || m.Locks.ApplyHold.Count < hold+3 || tt.write && m.Locks.ApplyHold.MaxNS < int64(add) || tt.read && m.Locks.ReadHold.MaxNS < int64(add) {
@@ -73,9 +73,7 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 				if status, why := k.lockFault(LockRequest{}); status != 200 {
 					t.Fatal(status, why)
 				}
-				if got := quickest(c, 20, "SET", "k", "v"); got >= add {
-					t.Errorf("afterwards a write took %v", got)
-				}
+				wantHeld(false, "SET", "k", "v")
 			})
 		}
 	}
@@ -150,13 +148,13 @@ func TestAConvoyIsWaitedFor(t *testing.T) {
 			if status, why := k.lockFault(LockRequest{}); status != 200 {
 				t.Fatal(status, why)
 			}
-			before := k.nodes[0].s.locks.applyWait.summary()
-			for range 50 {
-				c.must("OK", "SET", "k", "v")
-			}
-			if after := k.nodes[0].s.locks.applyWait.summary(); after.SumNS-before.SumNS >= int64(hold) {
-				t.Errorf("50 writes after the end waited for %v", time.Duration(after.SumNS-before.SumNS))
-			}
+			eventually(t, "period without a convoy", func() bool {
+				before := k.nodes[0].s.locks.applyWait.summary()
+				for began := time.Now(); time.Since(began) < 100*time.Millisecond; {
+					c.must("OK", write...)
+				}
+				return k.nodes[0].s.locks.applyWait.summary().SumNS-before.SumNS < int64(hold)
+			})
 		})
 	}
 }

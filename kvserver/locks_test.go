@@ -7,6 +7,8 @@ import (
 	"io"
 	"maps"
 	"math/rand/v2"
+	"regexp"
+	"runtime"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -169,6 +171,8 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 	}
 }
 
+var blockedReader = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
+
 // TestWaitsAndHoldsAreCounted holds a reader up behind one who applies.
 func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
@@ -183,6 +187,10 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 				res := make([]result, 1)
 				waits <- f.read([]op{o}, res, true)
 			}()
+			eventually(t, "blocked reader", func() bool {
+				stacks := make([]byte, 1<<20)
+				return blockedReader.Match(stacks[:runtime.Stack(stacks, true)])
+			})
 			const pause = 20 * time.Millisecond
 			time.Sleep(pause) // how long it is held is what is tested
 			f.locks.unlock(&mine, f.locks.all())
@@ -193,7 +201,6 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 			if got := time.Duration(m.applyHold.summary().MaxNS); got < pause {
 				t.Errorf("held for %v, counted as %v", pause, got)
 			}
-			// The reader may have come late.
 			if got := time.Duration(m.readWait.summary().MaxNS); got != waited || waited == 0 {
 				t.Errorf("it waited for %v, counted as %v", waited, got)
 			}

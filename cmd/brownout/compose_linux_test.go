@@ -75,8 +75,8 @@ func TestComposeExample(t *testing.T) {
 	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
 		t.Fatalf("%v\n%s", err, stderr)
 	}
-	if res.Verdict != run.Pass && (res.Verdict != run.Inconclusive || res.Host.Noise != "noisy") ||
-		len(res.Faults) != 2 {
+	wantPass(t, res)
+	if len(res.Faults) != 2 {
 		t.Fatalf("%s: %s\n%s", res.Verdict, res.Why, stderr)
 	}
 	for _, f := range res.Faults {

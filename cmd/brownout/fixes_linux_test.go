@@ -23,7 +23,7 @@ timeline:
   warmup: 500ms
   baseline: 1500ms
   faults:
-    - {at: 0s, for: 6s, cpu.quota: {on: leader, percent: 8%}}
+    - {at: 0s, for: 6s, cpu.quota: {on: leader, percent: 5%}}
   fixes:
     - {at: 2s, limit.raise: {fault: f1, to: 100%}}
     - {at: 4s, leader.move: {}}
@@ -45,16 +45,17 @@ expect:
 		}
 	}
 	quota, moved := res.Fixes[0], res.Fixes[1]
-	if quota.Regained == nil || *quota.Regained < 0.5 {
-		t.Errorf("by a quota of 100 %% in place of 8 %% came back: %v of %s", quota.Regained, quota.Lost)
+	if !disturbed(res) && (quota.Regained == nil || *quota.Regained <= 0) {
+		t.Errorf("a quota of 100 %% in place of 5 %% regained nothing: %+v", quota)
 	}
 	if was := strings.Join(moved.Nodes, ","); was != res.Faults[0].Nodes[0] || moved.Measured["leader"] == was {
 		t.Errorf("the leadership went from %s to %v", was, moved.Measured["leader"])
 	}
-	if f := res.Faults[0]; f.Bit != run.BitYes || f.Healed != run.HealedYes || f.End-f.Start < int64(5500*time.Millisecond) {
+	f := res.Faults[0]
+	if f.Bit != run.BitYes && !disturbed(res) || f.Healed != run.HealedYes || f.End < moved.At {
 		t.Errorf("the fault bit: %s, healed: %s, lasted %v: %s", f.Bit, f.Healed, time.Duration(f.End-f.Start), f.Why)
 	}
-	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
+	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

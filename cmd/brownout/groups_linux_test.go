@@ -38,12 +38,11 @@ func TestPostgreSQLExamples(t *testing.T) {
 				t.Fatal(err)
 			}
 			res, _ := runForResult(t, file, "timeline.baseline=2s", "timeline.recovery=3s")
-			want := run.Pass
-			if durability == "lost" {
-				want = run.Violation
+			if durability != "lost" {
+				wantPass(t, res)
 			}
-			busy := want == run.Pass && res.Verdict == run.Inconclusive && res.Host.Noise == "noisy"
-			if res.Verdict != want && !busy || durability != "" && string(res.Durability.Verdict) != durability {
+			if (res.Verdict == run.Violation) != (durability == "lost") ||
+				durability != "" && string(res.Durability.Verdict) != durability {
 				t.Errorf("%s, durability %s: %s", res.Verdict, res.Durability.Verdict, res.Why)
 			}
 			if lines := strings.Count(textOf(t, file), "\n"); name == "pgbench" && lines > 25 {

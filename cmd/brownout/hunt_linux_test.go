@@ -5,7 +5,6 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/dev/needs"
@@ -18,7 +17,7 @@ import (
 func TestHuntFindsAPlantedBug(t *testing.T) {
 	needs.Host(t, needs.Root)
 	before, dir := hostFootprint(t), t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1", "--shrink", "20s", "-o", "json",
+	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1", "--shrink", "3m", "-o", "json",
 		"--set", "target.config.bug=cas-ignores-expected", "--set", "target.config.allow_bugs=true")
 	var got hunt.Report
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 3 || len(got.Found) != 1 {
@@ -35,7 +34,7 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	if err != nil || len(left) != 4 { // the scenario, the run, the report and the lock
 		t.Errorf("%v, %v", left, err)
 	}
-	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
+	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind: %v", left)
 	}
 }

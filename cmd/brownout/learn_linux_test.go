@@ -5,7 +5,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
@@ -20,7 +19,7 @@ func TestALessonIsTold(t *testing.T) {
 	at := 0
 	for _, want := range []string{
 		"A SLOW NETWORK", "BASELINE", "is the leader", "→ Median latency is", "FAULT on",
-		"x the baseline", "FIX", "DIAGNOSIS", "network on n", "baseline", "fault", "fixed", "Verdict",
+		"x the baseline", "FIX", "DIAGNOSIS", "baseline", "fault", "fixed", "Verdict",
 		"brownout diagnose latest",
 	} {
 		i := strings.Index(stdout[at:], want)
@@ -36,10 +35,11 @@ func TestALessonIsTold(t *testing.T) {
 	if code != res.ExitCode {
 		t.Errorf("exit %d, of a run that came to %d", code, res.ExitCode)
 	}
-	if res.Verdict != run.Pass && res.Host.Noise != "noisy" && res.Load.Verdict != "starved" { // the diagnosis blames a busy host, too
+	// The lesson expects latencies and a diagnosis, and a busy host changes both.
+	if !disturbed(res) && (res.Verdict != run.Pass || !strings.Contains(stdout, "network on n")) {
 		t.Errorf("verdict %s: %s", res.Verdict, res.Why)
 	}
-	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
+	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

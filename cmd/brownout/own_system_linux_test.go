@@ -60,7 +60,8 @@ func TestYourOwnSystemLiterally(t *testing.T) {
 		t.Errorf("without file.Sync: %s, durability %s: %s", first.Verdict, first.Durability.Verdict, first.Why)
 	}
 	second := results[1]
-	if second.Verdict != run.Pass && !(second.Verdict == run.Inconclusive && second.Host.Noise == "noisy") || second.Durability.Verdict != "ok" {
+	wantPass(t, second)
+	if second.Durability.Verdict != "ok" {
 		t.Errorf("with file.Sync: %s, durability %s: %s", second.Verdict, second.Durability.Verdict, second.Why)
 	}
 }

@@ -130,9 +130,9 @@ func (f footprint) since(before footprint) []string {
 }
 
 // awaitClean polls until nothing is left but what was there before.
-func awaitClean(t *testing.T, before footprint, within time.Duration) []string {
+func awaitClean(t *testing.T, before footprint) []string {
 	t.Helper()
-	deadline := time.Now().Add(within)
+	deadline := time.Now().Add(patience)
 	for {
 		left := hostFootprint(t).since(before)
 		if len(left) == 0 || time.Now().After(deadline) {
@@ -196,11 +196,11 @@ func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
 		timer := time.AfterFunc(at, func() { _ = cmd.Process.Signal(syscall.SIGKILL) })
 		_ = cmd.Wait()
 		timer.Stop()
-		if left := awaitClean(t, before, 5*time.Second); len(left) > 0 {
+		if left := awaitClean(t, before); len(left) > 0 {
 			t.Errorf("round %d, killed after %v: left behind:\n  %s\nit had said:\n%s", i, at, strings.Join(left, "\n  "), talk.String())
 			out, err := cli(t.Context(), dir, "clean").CombinedOutput()
 			t.Logf("brownout clean: %v\n%s", err, out)
-			if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
+			if left := awaitClean(t, before); len(left) > 0 {
 				t.Fatalf("and brownout clean did not find:\n  %s", strings.Join(left, "\n  "))
 			}
 		}
@@ -249,7 +249,7 @@ func TestKilledDuringAHangLeavesNothing(t *testing.T) {
 	if !hung {
 		t.Fatalf("the disk did not hang; it had said:\n%s", talk.String())
 	}
-	if left := awaitClean(t, before, 5*time.Second); len(left) > 0 {
+	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 		said, err := cli(t.Context(), dir, "clean").CombinedOutput()
 		t.Logf("brownout clean: %v\n%s", err, said)

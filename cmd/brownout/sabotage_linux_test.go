@@ -81,7 +81,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		why   string // a regular expression of the reason
 	}{
 		{
-			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "", mid, prey.unfilter,
+			"network: no filters", "net.delay: {from: n1, to: n2, add: 30ms}", "5s", mid, prey.unfilter,
 			"did not take effect as requested.*( expected 30ms|undone by another program)",
 		},
 		{
@@ -95,7 +95,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 		{"network: no wire", "net.loss: {from: n1, to: n2, percent: 20%}", "", mid, func(p prey) error { return p.kill("_wire") }, "the testbed failed: the wire ended.*fault f1 net.loss"},
 		{
 			"cpu: no quota", "cpu.quota: {on: n1, percent: 5%, period: 50ms}",
-			"", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
+			"5s", mid, func(p prey) error { return p.either("cpu.cfs_quota_us", "-1", "cpu.max", "max") },
 			"undone .*n1's CPU quota is now: no limit",
 		},
 		{
@@ -118,7 +118,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			return p.put("cpuset.cpus", string(bytes.TrimSpace(all)))
 		}, "undone .*n1 may run on CPUs"},
 		{
-			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "", mid, prey.uncover,
+			"disk: not slow", "disk.delay: {on: n1, op: open, add: 20ms}", "5s", mid, prey.uncover,
 			"undone .*n1's data changed to ",
 		},
 		{
@@ -184,7 +184,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			func(p prey) error { return p.kill("_tenant") }, "did not take effect as requested.*the neighbour",
 		},
 		{
-			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "", mid,
+			"server: lock let go", "lock.hold: {on: n1, add: 20ms}", "5s", mid,
 			func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not take effect as requested",
 		},
 	} {
@@ -223,10 +223,11 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 		late   time.Duration // at p99, at least
 		why    string        // a regular expression of the reason
 	}{
-		// Lateness matters where it can turn an expectation: here all writes wait for the wire.
+		// Lateness matters where it can turn an expectation: here all writes wait for the wire. The reason
+		// names the longest disturbance, which may be one of the host.
 		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
 			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
-		}, 100 * time.Millisecond, `the link emulator stalled for 2`},
+		}, 100 * time.Millisecond, `the link emulator stalled for|; but .*(host|hypervisor|stalled)`},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p prey) error {
 			return p.stall(func() error { return p.flood(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},
@@ -236,7 +237,7 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			scenario := strings.Replace(fmt.Sprintf(sabotaged, "64B", 60, "2500ms", tt.fault), "expect:\n", tt.expect, 1)
+			scenario := strings.Replace(fmt.Sprintf(sabotaged, "64B", 60, "4s", tt.fault), "expect:\n", tt.expect, 1)
 			res := sabotage(t, scenario, soon, tt.do)
 			if !regexp.MustCompile(tt.why).MatchString(res.Why) {
 				t.Errorf("why = %q, want %q", res.Why, tt.why)
@@ -249,25 +250,8 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 }
 
 // sabotage runs a scenario, does something to it at a moment and returns its
-// result, which must be inconclusive. A host that is too busy to show the moment, or
-// shows it when the fault is over, has the run made again.
-func sabotage(t *testing.T, scenario string, when moment, do func(prey) error) run.Result {
-	t.Helper()
-	const tries = 3
-	var why string
-	for range tries {
-		res, missed := sabotageOnce(t, scenario, when, do)
-		if missed == "" {
-			return res
-		}
-		t.Log(missed)
-		why = missed
-	}
-	t.Fatalf("%d times in a row: %s", tries, why)
-	return run.Result{}
-}
-
-func sabotageOnce(t *testing.T, scenario string, when moment, do func(prey) error) (res run.Result, missed string) {
+// result, which must be inconclusive.
+func sabotage(t *testing.T, scenario string, when moment, do func(prey) error) (res run.Result) {
 	t.Helper()
 	dir, file := writeScenario(t, scenario)
 	cmd := cli(t.Context(), dir, "run", file, "--out", "r")
@@ -279,19 +263,18 @@ func sabotageOnce(t *testing.T, scenario string, when moment, do func(prey) erro
 	ended := make(chan struct{})
 	go func() { _ = cmd.Wait(); close(ended) }()
 	p := prey{cmd, filepath.Join(dir, "r"), ended}
-	over := false
+	missed := ""
 	if p.await(when.shown) {
 		time.Sleep(when.then)
 		if err := do(p); err != nil {
 			missed = fmt.Sprintf("sabotage: %v\n", err)
 		}
-		over = p.shown(func(e run.Event) bool { return e.Type == run.FaultHealed })
 	} else {
 		missed = fmt.Sprintf("nothing to undo: the run never showed %s\n", when.what)
 	}
 	<-ended
 	if missed != "" {
-		return res, missed + talk.String()
+		t.Fatal(missed + talk.String())
 	}
 	b, err := os.ReadFile(filepath.Join(dir, "r", run.ResultFile))
 	if err == nil {
@@ -300,12 +283,9 @@ func sabotageOnce(t *testing.T, scenario string, when moment, do func(prey) erro
 	if err != nil {
 		t.Fatalf("%v\n%s", err, talk.String())
 	}
-	if over && res.Verdict == run.Pass {
-		return res, "the fault was over before it was undone\n" + talk.String()
-	}
 	t.Log(res.Why)
 	if code := cmd.ProcessState.ExitCode(); code != 4 || res.Verdict != run.Inconclusive {
 		t.Errorf("exit %d, verdict %s: %s\n%s", code, res.Verdict, res.Why, talk.String())
 	}
-	return res, ""
+	return res
 }

@@ -9,7 +9,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"brownout/internal/dev/needs"
 	"brownout/internal/run"
@@ -82,7 +81,7 @@ expect:
 			t.Errorf("%s has %d suites, want 2; %v", file, len(all.Suites), err)
 		}
 	}
-	if left := awaitClean(t, before, 2*time.Second); len(left) > 0 {
+	if left := awaitClean(t, before); len(left) > 0 {
 		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
 	}
 }

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/faults"
+	"brownout/internal/run"
 )
 
 // A Subject is a provider under test, with a site where it works.
@@ -30,7 +31,7 @@ const healWithin = 20 * time.Second
 
 // Conform tests a provider. It takes a few times Hold.
 func Conform(t *testing.T, s Subject) {
-	ctx, cancel := context.WithTimeout(t.Context(), 16*s.Hold+2*healWithin)
+	ctx, cancel := context.WithTimeout(t.Context(), 2*(8*s.Hold+verifyWithin+healWithin))
 	defer cancel()
 	if err := s.Provider.Probe(ctx); err != nil {
 		t.Fatalf("Probe = %v, want nil", err)
@@ -56,12 +57,12 @@ func Conform(t *testing.T, s Subject) {
 			heal(t, inj)
 		}
 	}()
-	bites(ctx, t, s, first, s.Dose, "injected")
+	awaitVerified(ctx, t, s, first, s.Dose, "injected")
 	if s.Changed != nil {
 		if err := inj.Set(ctx, s.Changed); err != nil {
 			t.Errorf("Set = %v", err)
 		}
-		bites(ctx, t, s, second, s.Changed, "changed")
+		awaitVerified(ctx, t, s, second, s.Changed, "changed")
 	}
 	heal(t, inj)
 	gone(ctx, t, first)
@@ -79,43 +80,43 @@ func Conform(t *testing.T, s Subject) {
 	left(t, s, "an interrupted Inject")
 }
 
-// tries is how often a meter is asked: the host may be busy or slow.
-const tries = 3
-
 func open(ctx context.Context, t *testing.T, s Subject, d faults.Dose) faults.Meter {
 	t.Helper()
-	for try := 1; ; try++ {
-		m, err := s.Meter(s.Site, d)
-		if err != nil {
-			t.Fatalf("meter: %v", err)
-		}
-		r, err := m.Baseline(ctx)
-		if err == nil {
-			t.Cleanup(func() { m.Close() })
-			t.Logf("baseline  %v", r.Values)
-			return m
-		}
-		m.Close()
-		if try == tries {
-			t.Fatalf("baseline: %v", err)
-		}
-		t.Logf("baseline  %v", err)
+	m, err := s.Meter(s.Site, d)
+	if err != nil {
+		t.Fatalf("meter: %v", err)
 	}
+	t.Cleanup(func() { m.Close() })
+	r, err := m.Baseline(ctx)
+	if err != nil {
+		t.Fatalf("baseline: %v", err)
+	}
+	t.Logf("baseline  %v", r.Values)
+	return m
 }
 
-// bites looks again if it has to, each time twice as long.
-func bites(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
+// verifyWithin is the time that a meter gets on top of a few times Hold.
+const verifyWithin = 45 * time.Second
+
+// awaitVerified lets the meter accumulate samples of one injection until it verifies the fault, as a run does. A crash
+// has only one sample, so a restart that the host delayed counts as verified.
+func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter, d faults.Dose, what string) {
 	t.Helper()
-	for try := range tries {
-		look, cancel := context.WithTimeout(ctx, s.Hold<<try)
+	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyWithin)
+	defer stop()
+	for window := max(s.Hold, time.Millisecond); ; window *= 2 {
+		look, cancel := context.WithTimeout(ctx, window)
 		r, answer, err := m.Measure(look, d)
-		cancel()
 		t.Logf("%-9s %v\n  %s", what, r.Values, answer.Why)
-		if err == nil && answer.Yes {
+		if err == nil && (answer.Yes || r.Values[run.OnlyLate] == true) {
+			cancel()
 			return
 		}
-		if try == tries-1 {
+		<-look.Done()
+		cancel()
+		if ctx.Err() != nil {
 			t.Errorf("%s %v: not verified: %s (%v)", what, d, answer.Why, err)
+			return
 		}
 	}
 }

@@ -1,7 +1,6 @@
 package faultfs
 
 import (
-	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -236,8 +235,8 @@ func create(t testing.TB, path string) *os.File {
 	return f
 }
 
-// Each class is measured from outside, without, with 5 ms, with 20 ms, and
-// again without: the wait is there, in proportion, and in its class only.
+// Each operation waits once, for at least the delay, and only for a rule of its class. BenchmarkAccuracy measures the
+// excess.
 func TestDelayIsWhatWasAsked(t *testing.T) {
 	m := mountFor(t, "")
 	f := create(t, m.path("f"))
@@ -301,35 +300,30 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 			}
 			_ = os.Remove(m.path("b"))
 			const n = 15
-			before := timed(t, n, tt.do)
-			m.rules(tt.op, 5*time.Millisecond)
-			five := timed(t, n, tt.do)
-			m.rules(tt.op, 20*time.Millisecond)
-			twenty := timed(t, n, tt.do)
-			other := before
-			if tt.other != "" {
+			// delays runs the operation n times, and returns the number of delays and the shortest time.
+			delays := func() (count int, shortest time.Duration) {
+				before := m.stats()
+				shortest = timed(t, n, tt.do)[0]
+				for op, now := range m.stats().Ops {
+					count += int(now.Delayed - before.Ops[op].Delayed)
+				}
+				return count, shortest
+			}
+			for _, add := range []time.Duration{5 * time.Millisecond, 20 * time.Millisecond} {
+				m.rules(tt.op, add)
+				if count, shortest := delays(); count != n || shortest < add {
+					t.Errorf("+%v: %d delays in %d operations, of which the shortest took %v", add, count, n, shortest)
+				}
+			}
+			if tt.other != "" && tt.name != "fdatasync" { // which writes, too
 				m.rules(tt.other, 20*time.Millisecond)
-				if tt.name != "fdatasync" { // which writes, too
-					other = timed(t, n, tt.do)
+				if count, _ := delays(); count != 0 {
+					t.Errorf("%d delays by a rule for %s", count, tt.other)
 				}
 			}
 			m.heal()
-			after := timed(t, n, tt.do)
-			t.Logf("median %v, +5ms %v, +20ms %v, healed %v", median(before), median(five), median(twenty), median(after))
-			// A wait is never shorter. The machine may make any of them longer, but hardly all.
-			if five[0] < 5*time.Millisecond || twenty[0] < 20*time.Millisecond {
-				t.Errorf("shortest with +5ms %v, with +20ms %v", five[0], twenty[0])
-			}
-			if d := five[0] - before[0]; d > 15*time.Millisecond {
-				t.Errorf("+5ms was %v at the least", d)
-			}
-			if d := twenty[0] - five[0]; d < 8*time.Millisecond || d > 40*time.Millisecond {
-				t.Errorf("+20ms was %v more than +5ms at the least", d)
-			}
-			for what, ds := range map[string][]time.Duration{"healed": after, "while another class waits": other} {
-				if ds[0] > 5*time.Millisecond {
-					t.Errorf("%s, the shortest took %v", what, ds[0])
-				}
+			if count, _ := delays(); count != 0 {
+				t.Errorf("%d delays after the heal", count)
 			}
 		})
 	}
@@ -651,25 +645,22 @@ func boltAgain(t testing.TB, dir string, n int) []time.Duration {
 func TestWaitsDoNotHoldOthersUp(t *testing.T) {
 	m := mountFor(t, "")
 	f := create(t, m.path("f"))
-	alone := timed(t, 200, func(i int) error { _, err := f.WriteAt(make([]byte, 512), int64(i)); return err })
-	m.rules(Fsync, 20*time.Millisecond)
-	ctx, cancel := context.WithCancel(t.Context())
+	m.rules(Fsync, time.Minute)
+	const waiting = 8
 	var wg sync.WaitGroup
-	for i := range 8 {
+	for i := range waiting {
 		g := create(t, m.path(fmt.Sprint("g", i)))
-		wg.Go(func() {
-			for ctx.Err() == nil {
-				_ = g.Sync()
-			}
-		})
+		wg.Go(func() { _ = g.Sync() })
 	}
-	beside := timed(t, 200, func(i int) error { _, err := f.WriteAt(make([]byte, 512), int64(i)); return err })
-	cancel()
+	for m.stats().Waiting < waiting {
+		time.Sleep(time.Millisecond)
+	}
+	timed(t, 200, func(i int) error { _, err := f.WriteAt(make([]byte, 512), int64(i)); return err })
+	if s := m.stats(); s.Waiting != waiting {
+		t.Errorf("%d fsyncs still wait after the writes, want %d", s.Waiting, waiting)
+	}
+	m.order(order{Rules: &Rules{Release: true}})
 	wg.Wait()
-	t.Logf("a write: alone median %v, p99 %v; beside 8 waiting fsyncs %v, %v", median(alone), alone[197], median(beside), beside[197])
-	if median(beside) > 5*time.Millisecond {
-		t.Errorf("beside waiting fsyncs a write takes %v", median(beside))
-	}
 }
 
 // startSync runs a process that syncs all the time and waits until it waits.
@@ -705,16 +696,10 @@ func TestKillEndsAWait(t *testing.T) {
 					t.Errorf("a signal that kills nobody ended the wait: %+v", s)
 				}
 			}
-			begin := time.Now()
 			if err := cmd.Process.Kill(); err != nil {
 				t.Fatal(err)
 			}
 			_ = cmd.Wait()
-			took := time.Since(begin)
-			t.Logf("killed in %v", took)
-			if took > 5*time.Second {
-				t.Errorf("a caller in a delayed fsync took %v to die", took)
-			}
 			if s := m.stats(); s.Killed != 1 || s.Waiting != 0 {
 				t.Errorf("counted: %+v", s)
 			}

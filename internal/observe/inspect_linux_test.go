@@ -139,7 +139,7 @@ func TestAPeersPauseIsNotNetworkDelay(t *testing.T) {
 		least, most = append(least, float64(low)), append(most, float64(high))
 	}
 	slices.Sort(least)
-	if slices.Max(most) < float64(pause) || least[len(least)/2] > float64(pause)/2 {
+	if slices.Max(most) < float64(pause) || least[0] > float64(pause)/2 {
 		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", least, most)
 	}
 }

@@ -40,7 +40,7 @@ func TestAShareOfTheTimeADiskStoodStill(t *testing.T) {
 }
 
 func TestStallsEndWithTheirContext(t *testing.T) {
-	ctx, stop := context.WithTimeout(t.Context(), 100*time.Millisecond)
+	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
 	if got, err := StartProbe(ctx, t.TempDir()).Stalls(ctx); err != nil || got.Longest <= 0 {
 		t.Errorf("Stalls = %+v, %v; want some waits", got, err)

@@ -114,10 +114,14 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.Probe = StartProbe(t.Context(), t.TempDir())
-	time.Sleep(2 * timerEvery) // until a timer has woken it
-	v, err := h.Source().Read(t.Context())
-	if err != nil {
-		t.Fatal(err)
+	v := map[string]float64{}
+	for v[run.HostTimerLate] == 0 { // until a timer has woken it
+		time.Sleep(2 * timerEvery)
+		sample, err := h.Source().Read(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		maps.Copy(v, sample)
 	}
 	if len(stalled()) == 0 { // a kernel without PSI
 		pressure(v, run.IOSome, run.IOFull, proc.Pressure{})

@@ -77,9 +77,9 @@ func TestRun(t *testing.T) {
 		}
 	})
 	t.Run("a time", func(t *testing.T) {
-		got, err := Run(Spec{Conns: []net.Conn{pipe(t, answer)}, Clients: 2, Warm: time.Millisecond, Time: 20 * time.Millisecond, Command: get, Want: "$"})
-		if err != nil || got.Ops == 0 || got.Elapsed != 20*time.Millisecond {
-			t.Errorf("Run = %d in %v, %v; want some in 20ms", got.Ops, got.Elapsed, err)
+		got, err := Run(Spec{Conns: []net.Conn{pipe(t, answer)}, Clients: 2, Warm: time.Millisecond, Time: time.Second, Command: get, Want: "$"})
+		if err != nil || got.Ops == 0 || got.Elapsed != time.Second {
+			t.Errorf("Run = %d in %v, %v; want some in 1s", got.Ops, got.Elapsed, err)
 		}
 	})
 	t.Run("a wrong reply is an error", func(t *testing.T) {

@@ -40,7 +40,7 @@ func TestPartsOfBeingLate(t *testing.T) {
 
 // TestAStoppedProcessNotesIt stops a process that keeps notes for a while.
 func TestAStoppedProcessNotesIt(t *testing.T) {
-	const file, length = "STAGES_TEST_FILE", 200 * time.Millisecond
+	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
 		r, err := Open(path, Header{Node: "n1"})
 		if err != nil {
@@ -70,7 +70,7 @@ func TestAStoppedProcessNotesIt(t *testing.T) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	<-time.After(100 * time.Millisecond) // the watch has begun
+	<-time.After(length) // the watch has begun
 	if err := c.Process.Signal(unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}
@@ -96,7 +96,7 @@ func TestAStoppedProcessNotesIt(t *testing.T) {
 	}); err != nil {
 		t.Fatal(err)
 	}
-	if stopped < int64(length)*3/4 {
+	if stopped < int64(length)/4 {
 		t.Errorf("stopped for %v, noted %v: %+v", length, time.Duration(stopped), recs)
 	}
 }

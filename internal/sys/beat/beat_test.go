@@ -6,26 +6,19 @@ import (
 )
 
 func TestTickersGoOffTogether(t *testing.T) {
-	fast := New(10*time.Millisecond, 0)
-	defer fast.Stop()
+	const period = 30 * time.Millisecond
+	first := New(period, 0)
+	defer first.Stop()
 	time.Sleep(3 * time.Millisecond) // an ordinary ticker would keep this distance
-	slow := New(30*time.Millisecond, 0)
-	defer slow.Stop()
-	for range 3 {
-		due := <-slow.C
+	second := New(period, 0)
+	defer second.Stop()
+	for _, k := range []*Ticker{first, second, first, second} {
+		due := <-k.C
 		if d := time.Since(due); d < 0 {
 			t.Errorf("%v early", -d)
 		}
-		if at := due.Sub(zero); at%(30*time.Millisecond) != 0 {
-			t.Errorf("due at %v, which is no multiple of 30ms", at)
-		}
-		select {
-		case at := <-fast.C: // full since, or for the same time
-			if at.After(due) {
-				t.Errorf("the fast one was due %v after the slow one", at.Sub(due))
-			}
-		default:
-			t.Error("the fast one did not go off")
+		if at := due.Sub(zero); at%period != 0 {
+			t.Errorf("due at %v, which is no multiple of %v", at, period)
 		}
 	}
 }
@@ -53,16 +46,21 @@ func TestATickerThatIsLateMissesTicks(t *testing.T) {
 	k := New(5*time.Millisecond, 0)
 	defer k.Stop()
 	time.Sleep(40 * time.Millisecond)
-	<-k.C
-	if first := <-k.C; time.Since(first) > 30*time.Millisecond {
-		t.Errorf("a tick of %v ago was kept", time.Since(first))
+	resumed := time.Now()
+	for range 3 { // one is buffered, one may be on its way, and one may be overdue
+		<-k.C
+	}
+	if due := <-k.C; due.Before(resumed) {
+		t.Errorf("a tick from %v before the reader resumed was kept", resumed.Sub(due))
 	}
 }
 
 func TestPhaseAndLateness(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
-	if _, ok := k.Late(); ok {
+	idle := New(time.Hour, 0)
+	defer idle.Stop()
+	if _, ok := idle.Late(); ok {
 		t.Error("late before it went off")
 	}
 	for range 3 {

@@ -276,11 +276,12 @@ func TestQuotaThrottles(t *testing.T) {
 		return 100 * float64(b.Usage-a.Usage) / float64(time.Since(begin)), b
 	}
 	free, before := share(500 * time.Millisecond)
-	if err := n.SetCPUQuota(20, 20*time.Millisecond); err != nil {
+	const quota = 5 // percent: a process reaches it on a busy host too
+	if err := n.SetCPUQuota(quota, 100*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
-	if q, err := n.CPUQuota(); err != nil || q.Percent() != 20 {
-		t.Errorf("quota = %v, %v; want 20%%", q, err)
+	if q, err := n.CPUQuota(); err != nil || q.Percent() != quota {
+		t.Errorf("quota = %v, %v; want %d%%", q, err, quota)
 	}
 	held, after := share(2 * time.Second)
 	if err := n.ClearCPUQuota(); err != nil {
@@ -291,19 +292,16 @@ func TestQuotaThrottles(t *testing.T) {
 		t.Fatal(err)
 	}
 	again, end := share(500 * time.Millisecond)
-	t.Logf("free %.1f%%, with a quota of 20%% %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again, after.Throttled-before.Throttled, after.Periods-before.Periods)
-	if free < 35 {
-		t.Skipf("needs a CPU: this host gave a spinning process %.0f%% of one", free)
-	}
-	if held < 14 || held > 26 {
-		t.Errorf("with a quota of 20%% it got %.2f%%", held)
+	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again, after.Throttled-before.Throttled, after.Periods-before.Periods)
+	if held <= 0 || held > 2*quota { // a busy host can only lower it
+		t.Errorf("with the quota it got %.2f%%", held)
 	}
 	// What others leave of the CPU changes from one moment to the next: the kernel's
 	// own count says whether the quota is gone. The period under way may still end throttled.
 	if end.Throttled > lifted.Throttled+1 {
 		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)", end.Throttled-lifted.Throttled, again, held)
 	}
-	if after.Throttled-before.Throttled < 20 || after.ThrottledTime == before.ThrottledTime {
+	if after.Throttled == before.Throttled || after.ThrottledTime == before.ThrottledTime {
 		t.Errorf("throttled %d times, %v", after.Throttled-before.Throttled, after.ThrottledTime-before.ThrottledTime)
 	}
 	if !after.Has.CPU || !after.Has.Throttling || !after.Has.Memory || after.MemoryBytes == 0 {

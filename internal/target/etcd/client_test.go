@@ -177,7 +177,7 @@ func TestAppendsOfManyClients(t *testing.T) {
 
 func TestAnEtcdThatIsNotThere(t *testing.T) {
 	c := newClient(t, "leader", nil, &member{Endpoint: workload.Endpoint{Node: "n1", Addr: freeAddr(t)}})
-	r := do(t, c, 300*time.Millisecond, history.Request{Kind: history.Put, Key: "k", Value: "v"})
+	r := do(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 	if r.Outcome != history.Fail || r.Err == nil || !strings.Contains(r.Err.Error(), "refused") {
 		t.Errorf("a put to nobody: %s, %v; want that it certainly failed", r.Outcome, r.Err)
 	}
@@ -191,7 +191,7 @@ func TestAnEtcdThatStands(t *testing.T) {
 		t.Fatal(r.Err)
 	}
 	needs.Supported(t, pause(members[0].cmd.Process))
-	r := do(t, c, 300*time.Millisecond, history.Request{Kind: history.Put, Key: "k", Value: "w"})
+	r := do(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"})
 	if r.Outcome != history.Unknown {
 		t.Errorf("a put to a process that stands: %s, %v; want unknown", r.Outcome, r.Err)
 	}
@@ -240,7 +240,7 @@ func TestClientsFollowTheLeader(t *testing.T) {
 	now, _, _ := leader()
 	began := time.Now()
 	for now != was && ask() != now {
-		if took := time.Since(began); took > time.Second {
+		if took := time.Since(began); took > 30*time.Second {
 			t.Fatalf("after %v the client is not at %s, which leads instead of %s", took, now, was)
 		}
 	}

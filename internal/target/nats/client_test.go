@@ -132,6 +132,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		{"an append that read nothing: nothing was written", add, "hang up", "", history.Fail, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
 			var mu sync.Mutex
 			n := 0
 			addr := serve(t, func(subject string) string {
@@ -141,6 +142,9 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 					return "{}"
 				}
 				n++
+				if n > 4 { // a deadline could end the retries in the middle of an attempt
+					return failure(10054)
+				}
 				if subject == apiGet {
 					return tt.got
 				}
@@ -152,7 +156,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 				}
 				return tt.done
 			})
-			rep := do(t, dial(t, workload.Cluster{}, addr), 150*time.Millisecond, tt.req)
+			rep := do(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
 			mu.Lock()
 			defer mu.Unlock()
 			if rep.Outcome != tt.want || n > 2 != tt.again {

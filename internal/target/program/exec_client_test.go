@@ -3,6 +3,8 @@ package program
 import (
 	"context"
 	"encoding/json"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -83,7 +85,10 @@ func TestDataPassesThrough(t *testing.T) {
 
 // TestAnAnswerThatComesLateIsNotTakenForTheNext: the second request's answer is the second line.
 func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
-	c := dialShell(t, `n=0; while read x; do n=$((n+1)); [ $n = 2 ] && sleep 0.3; echo '{"outcome":"ok","result":"'$n'"}'; done`)
+	release := filepath.Join(t.TempDir(), "release")
+	c := dialShell(t, `n=0; while read x; do n=$((n+1))
+		while [ $n = 2 ] && [ ! -e `+release+` ]; do sleep 0.01; done
+		echo '{"outcome":"ok","result":"'$n'"}'; done`)
 	if err := c.(workload.Warmer).Warm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
@@ -92,8 +97,11 @@ func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 		defer cancel()
 		return c.Do(ctx, history.Request{Kind: history.Get, Key: "k"})
 	}
-	if got := get(100 * time.Millisecond); got.Outcome != history.Unknown {
+	if got := get(500 * time.Millisecond); got.Outcome != history.Unknown {
 		t.Fatalf("a slow answer: %+v", got)
+	}
+	if err := os.WriteFile(release, nil, 0o644); err != nil {
+		t.Fatal(err)
 	}
 	if got := get(10 * time.Second); got.Found == nil || *got.Found != "3" {
 		t.Errorf("the next one: %+v, want the answer 3", got)

@@ -1,0 +1,39 @@
+package main
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/run/runtest"
+)
+
+// patience ends a wait that would otherwise hang.
+const patience = time.Minute
+
+// tookEffect reports whether a fault was verified, or measured at more than its intensity.
+func tookEffect(f run.Fault) bool {
+	return f.Bit == run.BitYes || runtest.Overshot(f.Requested, f.Measured)
+}
+
+// disturbed reports whether a run itself recorded that the host was busy.
+func disturbed(res run.Result) bool {
+	return res.Host.Noise == "noisy" || res.Load.Verdict == "starved" ||
+		slices.Contains([]run.Reason{run.HostBusy, run.TestbedLate, run.Unsteady, run.LoadNotSent}, res.Reason)
+}
+
+// wantPass checks the verdict on a correct store. A busy host makes a run inconclusive by design, so that verdict is
+// right if the run has evidence of the noise. The caller still checks the results that do not depend on timing.
+func wantPass(t *testing.T, res run.Result) {
+	t.Helper()
+	overshot := res.Reason == run.FaultNotSeen &&
+		!slices.ContainsFunc(res.Faults, func(f run.Fault) bool { return !tookEffect(f) })
+	switch {
+	case res.Verdict == run.Pass:
+	case res.Verdict == run.Inconclusive && (overshot || disturbed(res)):
+		t.Logf("inconclusive on a busy host: %s", res.Why)
+	default:
+		t.Errorf("verdict %s (%s), want a pass: %s", res.Verdict, res.Reason, res.Why)
+	}
+}

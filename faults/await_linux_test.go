@@ -1,0 +1,77 @@
+package faults_test
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"brownout/faults"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/run/runtest"
+)
+
+// patience ends a wait that would otherwise hang.
+const patience = time.Minute
+
+// A reading is the result of Meter.Measure for a dose.
+type reading struct {
+	faults.Reading
+	faults.Answer
+	dose faults.Dose
+	err  error
+}
+
+// decided reports whether the meter had enough samples for an answer.
+func (r reading) decided() bool { return r.err == nil }
+
+func (r reading) verified() bool { return r.err == nil && r.Yes }
+
+// tookEffect is the condition for a fault that occurs once, which more samples cannot verify.
+func (r reading) tookEffect() bool {
+	return r.err == nil && (r.Yes || runtest.Overshot(r.dose, r.Values))
+}
+
+// awaitReading lets a meter accumulate samples in growing windows until its reading meets a condition. The test fails
+// if that never happens.
+func awaitReading(t *testing.T, m faults.Meter, d faults.Dose, window time.Duration, met func(reading) bool) reading {
+	t.Helper()
+	ctx, stop := context.WithTimeout(t.Context(), patience)
+	defer stop()
+	r := reading{dose: d}
+	for ; ctx.Err() == nil; window *= 2 {
+		look, cancel := context.WithTimeout(ctx, window)
+		r.Reading, r.Answer, r.err = m.Measure(look, d)
+		t.Log(r.Values, r.Why, r.err)
+		if met(r) {
+			cancel()
+			return r
+		}
+		<-look.Done()
+		cancel()
+	}
+	t.Errorf("%v: not the expected reading within %v: verified %t, %q, %v", d, patience, r.Yes, r.Why, r.err)
+	return r
+}
+
+// awaitHealed waits until a meter sees that its fault is gone.
+func awaitHealed(t *testing.T, m faults.Meter) {
+	t.Helper()
+	ctx, stop := context.WithTimeout(t.Context(), patience)
+	defer stop()
+	for ; ; time.Sleep(10 * time.Millisecond) {
+		_, answer, err := m.Healed(ctx)
+		if err == nil && answer.Yes {
+			return
+		}
+		if ctx.Err() != nil {
+			t.Errorf("not healed: %s (%v)", answer.Why, err)
+			return
+		}
+	}
+}
+
+// tookEffect is [reading.tookEffect] for the event of a measurement.
+func tookEffect(e run.Event, requested plan.Params) bool {
+	return e.Bit == run.BitYes || runtest.Overshot(requested, e.Measured)
+}
