@@ -33,7 +33,7 @@ type DurabilityResult struct {
 
 	// Kept counts the acknowledged writes that such a read returned. No read could have shown the loss of the others.
 	Kept int
-	// Survived counts those of them that were written before a [Crash] and read after it.
+	// Survived counts the writes of any outcome that were sent before a [Crash], and that such a read returned after it.
 	Survived int
 }
 

@@ -2,8 +2,20 @@ package checker
 
 import "fmt"
 
-func (d DurabilityResult) finding() Finding {
-	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Acknowledged, "acknowledged writes"}}
+// durable returns the finding [Durable]. After a crash, only the writes from before it are evidence.
+func (k *KeyValue) durable(d DurabilityResult) Finding {
+	f := Finding{Name: Durable, Verdict: d.Verdict, Evidence: Evidence{d.Kept, "writes read back"}}
+	f.Main = k.durability.staleReads
+	missing := "no acknowledged write was read back"
+	crashed := len(k.durability.crashes) > 0
+	if crashed && !k.Unaudited {
+		f.Evidence = Evidence{d.Survived, "writes read back after a crash or failover"}
+		missing = "no write from before the crash or failover was read back after it; lengthen timeline.baseline"
+	}
+	if d.Acknowledged == 0 {
+		f.Evidence.N = 0
+		missing = "no write was acknowledged"
+	}
 	switch d.Verdict {
 	case Lost:
 		f.Verdict = Illegal
@@ -13,7 +25,12 @@ func (d DurabilityResult) finding() Finding {
 	case Unknown:
 		f.Why = "durability undecided: " + d.Why
 	default:
-		f.Why = fmt.Sprintf("%d acknowledged writes kept", d.Acknowledged)
+		f.Why = fmt.Sprintf("%d acknowledged writes kept", d.Kept)
+		if crashed && k.Unaudited {
+			f.Why += " (keys were read only at the end, so a loss that was overwritten is not visible)"
+		} else if crashed {
+			f.Why += fmt.Sprintf(" (%d across a crash or failover)", d.Survived)
+		}
 	}
-	return f.RequireEvidence("no write was acknowledged")
+	return f.RequireEvidence(missing)
 }

@@ -16,7 +16,8 @@ type Crash struct{ From, To int64 }
 // SetCrashes names the crashes for [DurabilityResult.Survived], in the order of their times.
 func (s *Survey) SetCrashes(crashes []Crash) { s.durability.crashes = crashes }
 
-// AllowStaleReads limits durability to acknowledged writes. Otherwise a write must also last once a read returned it.
+// AllowStaleReads declares that only audit reads and final reads are current. [KeyValue] then reports no conflict that
+// a stale read explains, and a write of unknown outcome need not last although a read returned it.
 func (s *Survey) AllowStaleReads() { s.durability.staleReads = true }
 
 // witness reports whether o is a read that checks durability.
@@ -37,9 +38,10 @@ type writeCount struct {
 }
 
 type openWrite struct {
-	value                   string // "" for a delete without a tombstone
-	call, ret               int64
-	appends, kept, survived bool
+	value            string // "" for a delete without a tombstone
+	call, ret        int64
+	appends, unknown bool
+	kept, survived   bool
 }
 
 func (c *writeCount) add(o *op) {
@@ -47,17 +49,19 @@ func (c *writeCount) add(o *op) {
 	if o.witness() {
 		c.read(o)
 	}
-	if !o.completed() || !o.writes() {
+	if !o.writes() {
 		return
 	}
-	c.acked++
-	if o.Phase == history.Preload {
-		c.preloaded++
+	if o.completed() {
+		c.acked++
+		if o.Phase == history.Preload {
+			c.preloaded++
+		}
 	}
 	if len(c.open) > c.full {
 		c.forget(o.Call)
 	}
-	w := openWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append}
+	w := openWrite{call: o.Call, ret: o.Return, appends: o.Kind == history.Append, unknown: !o.completed()}
 	if o.Value != nil {
 		w.value = *o.Value
 	}
@@ -68,7 +72,7 @@ func (c *writeCount) add(o *op) {
 func (c *writeCount) forget(now int64) {
 	last := int64(math.MinInt64)
 	for _, w := range c.open {
-		if !w.appends && w.ret < now {
+		if !w.appends && !w.unknown && w.ret < now {
 			last = max(last, w.call)
 		}
 	}
@@ -100,14 +104,17 @@ func (c *writeCount) read(r *op) {
 	for i := range c.open {
 		w := &c.open[i]
 		unmarked := w.appends && !strings.HasPrefix(w.value, "+") // in another tool's history
-		if w.ret >= r.Call || !parts[w.value] && !(unmarked && strings.Contains(value, w.value)) {
+		if w.unknown && w.value == "" || !w.unknown && w.ret >= r.Call {
 			continue
 		}
-		if !w.kept {
+		if !parts[w.value] && !(unmarked && strings.Contains(value, w.value)) {
+			continue
+		}
+		if !w.kept && !w.unknown {
 			w.kept = true
 			c.kept++
 		}
-		if !w.survived && before > 0 && w.ret <= c.crashes[before-1].To {
+		if !w.survived && before > 0 && w.call <= c.crashes[before-1].To {
 			w.survived = true
 			c.survived++
 		}

@@ -28,6 +28,7 @@ func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
 		{"lost", two().get("a", 11, 12).audit(), 1, 0, 1, "lost acknowledged write"},
 		{"only stale", two().get("a", 11, 12).audit().get("b", 13, 14), 1, 0, 0, labelStale},
 		{"unknown and unseen", two().unknown().get("a", 11, 12).audit(), 2, 1, 0, ""},
+		{"unknown and read back", two().unknown().get("b", 11, 12).audit(), 1, 1, 0, ""},
 		{"unknown and seen", two().unknown().get("b", 4, 5).get("a", 11, 12).audit(), 2, 1, 1, labelBackwards},
 	} {
 		s := NewSurvey()
@@ -47,6 +48,35 @@ func TestOnlyWritesThatWereReadBackCountAsKept(t *testing.T) {
 		d := s.Durability()
 		if d.Kept != tt.kept || d.Survived != tt.survived || len(d.Lost) != tt.lost || label != tt.label {
 			t.Errorf("%s: %+v, conflict %q; want %+v", tt.name, d, label, tt)
+		}
+	}
+}
+
+func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
+	crash := func(k *KeyValue) { k.SetCrashes([]Crash{{2e6, 2e6}}) }
+	stale := (*KeyValue).AllowStaleReads
+	for _, tt := range []struct {
+		name        string
+		set         func(*KeyValue)
+		read, final string
+		want        [2]Verdict // linearizable, durable
+	}{
+		{"overwritten unread", crash, "b", "b", [2]Verdict{OK, NotChecked}},
+		{"in an older run", func(k *KeyValue) { crash(k); k.Unaudited = true }, "b", "b", [2]Verdict{OK, OK}},
+		{"undeclared stale read", func(*KeyValue) {}, "a", "b", [2]Verdict{Illegal, OK}},
+		{"declared stale read", stale, "a", "b", [2]Verdict{NotChecked, OK}},
+		{"never converged", stale, "a", "a", [2]Verdict{NotChecked, Illegal}},
+		{"invented value", stale, "x", "b", [2]Verdict{Illegal, OK}},
+	} {
+		k := NewKeyValue()
+		defer k.Close()
+		tt.set(k)
+		for _, o := range with().put("a", 0, 1).put("b", 3, 4).get(tt.read, 5, 6).get(tt.final, 7, 8).final().ops {
+			k.Add(&o)
+		}
+		f, err := k.Findings(t.Context(), Options{})
+		if err != nil || [2]Verdict{f[0].Verdict, f[1].Verdict} != tt.want {
+			t.Errorf("%s: %+v, %v; want %v", tt.name, f, err, tt.want)
 		}
 	}
 }

@@ -2,6 +2,7 @@ package checker
 
 import (
 	"context"
+	"slices"
 
 	"brownout/internal/history"
 )
@@ -15,6 +16,9 @@ const (
 // KeyValue is the [Checker] of registers. It skips range reads, which package watch checks by their revisions.
 type KeyValue struct {
 	*Survey
+	// Unaudited marks a history whose load sent no audit reads. Its final reads then count as evidence after a crash.
+	Unaudited bool
+
 	seen   readEvidence
 	result Result
 }
@@ -36,7 +40,24 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 		return nil, err
 	}
 	d := k.Durability()
-	return []Finding{k.seen.linearizable(k.result, d), d.finding()}, nil
+	if k.durability.staleReads && k.result.Verdict != OK {
+		k.result.Conflicts = slices.DeleteFunc(k.result.Conflicts, staleExplains)
+		if len(k.result.Conflicts) == 0 {
+			allowed := Finding{Name: Linearizable, Verdict: NotChecked, Why: "stale reads allowed as declared"}
+			return []Finding{allowed, k.durable(d)}, nil
+		}
+	}
+	return []Finding{k.seen.linearizable(k.result, d), k.durable(d)}, nil
+}
+
+// staleExplains reports whether a stale read can cause a conflict. The check of durability decides what is lost.
+func staleExplains(c Conflict) bool {
+	switch c.Label {
+	case labelStale, labelBackwards, "cas refused a match", "not linearizable", "lost acknowledged write",
+		"lost append", "resurrected value":
+		return true
+	}
+	return false
 }
 
 // Consistency returns the details of the finding [Linearizable]. Call [KeyValue.Findings] first.

@@ -112,6 +112,9 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
 		},
 	}}
+	if p := base.Target.Program; p != nil {
+		s.Like.StaleReads = p.Guarantees["consistency"] == "stale_reads"
+	}
 	if opt.seedSet {
 		s.Campaign.Seed = &opt.seed
 	}

@@ -25,7 +25,7 @@ type Run struct {
 
 // Checkers maps the name of a workload to its checker.
 var Checkers = map[string]func(Run) checker.Checker{
-	"kv":     func(r Run) checker.Checker { return newKeyValue(watchOptions(r)) },
+	"kv":     keyValueChecker,
 	"watch":  watchChecker,
 	"lease":  leaseChecker,
 	"stream": streamChecker,

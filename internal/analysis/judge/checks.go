@@ -62,6 +62,9 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		case checker.Linearizable:
 			addEvidence(&res.Consistency, check)
 		case checker.Durable:
+			if check.Verdict == run.Pass {
+				res.Durability.Why = strings.Replace(check.Why, " acknowledged writes kept", " read back", 1)
+			}
 			if check.Reason == run.NothingSeen {
 				res.Durability.Verdict = run.NotChecked
 				res.Durability.Why = strings.TrimPrefix(check.Why, "nothing observed: ")
@@ -166,6 +169,7 @@ func (rec *record) readMode() func(*history.Op) string {
 
 func durabilityOf(d checker.DurabilityResult) run.Durability {
 	out := run.Durability{Verdict: string(d.Verdict), Acknowledged: d.Acknowledged, Lost: []run.LostWrite{}, Why: d.Why}
+	out.Kept = d.Kept
 	out.Unlisted = d.Unlisted
 	for _, l := range d.Lost {
 		out.Lost = append(out.Lost, run.LostWrite{Op: l.Op, Key: l.Key, Text: l.Text})

@@ -263,7 +263,7 @@ func TestVerdict(t *testing.T) {
 		want  run.Verdict
 		why   string
 	}{
-		{"a healthy run passes", func(*story) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 400 acknowledged writes kept"},
+		{"a healthy run passes", func(*story) {}, run.Pass, "5 of 5 expectations met, linearizable (605 operations, 5 keys), 5 acknowledged writes kept"},
 		{"an expectation is missed", missed, run.Fail, "p99(put) during disk.delay < 1x baseline: "},
 		{"an edited value is a violation", func(st *story) { st.ops[420].Result = st.ops[1].Value }, run.Violation, "not linearizable: phantom value: k0: "},
 		{"a lost write is a violation, even where no expectation names it", func(st *story) {

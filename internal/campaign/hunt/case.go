@@ -27,6 +27,8 @@ type Case struct {
 	Before    time.Duration // load before the first fault
 	After     time.Duration // load after the last one
 	Recover   time.Duration // recovery timeout after a plan; at least [MinRecover]
+
+	StaleReads bool `json:",omitempty"` // the scenario declares them, so only durability is expected
 }
 
 const (
@@ -117,6 +119,8 @@ func (c Case) Set(own []string) []string {
 	expect := "expect=[linearizable, no acknowledged write is lost]"
 	if c.OwnChecks || c.Workload != "" {
 		expect = "expect=[]" // a workload's checks always run
+	} else if c.StaleReads {
+		expect = "expect=[no acknowledged write is lost]"
 	}
 	if c.Workload != "" {
 		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")

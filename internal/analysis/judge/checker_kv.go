@@ -1,0 +1,49 @@
+package judge
+
+import (
+	"slices"
+	"time"
+
+	"brownout/checker"
+	"brownout/internal/run"
+)
+
+// noticeTakes bounds the time until the load learns of a crash. Other nodes may acknowledge writes meanwhile.
+const noticeTakes = int64(250 * time.Millisecond)
+
+// keyValueChecker returns the checker of a run of the workload kv.
+func keyValueChecker(r Run) checker.Checker {
+	k := newKeyValue(watchOptions(r))
+	var load run.LoadStartData
+	if i := slices.IndexFunc(r.Events, func(e run.Event) bool { return e.Type == run.LoadStarted }); i >= 0 {
+		load, _ = run.Unpack[run.LoadStartData](r.Events[i]) // the events were checked when they were read
+	}
+	if load.StaleReads {
+		k.AllowStaleReads()
+	}
+	k.SetCrashes(crashes(r))
+	k.Unaudited = !load.Audits
+	return k
+}
+
+// crashes returns the exits and failovers during the load. A run that empties a disk has none: it may test a first
+// start, which no write precedes.
+func crashes(r Run) (all []checker.Crash) {
+	replicated := r.Plan.Target.Nodes > 1
+	for _, e := range r.Events {
+		switch {
+		case e.Type == run.LoadEnded:
+			return all
+		case e.Type == run.FaultFired && emptiesDisk(e):
+			return nil
+		case e.T <= 0:
+		case e.Type == run.NodeExited, e.Type == run.LeaderChanged && e.Node != "" && replicated:
+			c := checker.Crash{From: e.T, To: e.T}
+			if replicated || len(r.Plan.Target.Groups) > 1 || r.Plan.Target.Downstream != nil {
+				c.To += noticeTakes
+			}
+			all = append(all, c)
+		}
+	}
+	return all
+}

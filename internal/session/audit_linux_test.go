@@ -1,0 +1,72 @@
+package session
+
+import (
+	"context"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/internal/clock"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/testbed"
+)
+
+func TestWhichEventsMayLoseWrites(t *testing.T) {
+	for _, tt := range []struct {
+		name            string
+		replicated, led bool
+		before, event   run.EventType
+		want            bool
+	}{
+		{"exit", false, false, run.Note, run.NodeExited, true},
+		{"only node is back", false, false, run.NodeExited, run.NodeReady, false},
+		{"replica is back", true, true, run.NodeExited, run.NodeReady, true},
+		{"failover", true, true, run.Note, run.LeaderChanged, true},
+		{"heal without a failover", true, true, run.Note, run.FaultHealed, false},
+		{"heal after a failover", true, true, run.LeaderChanged, run.FaultHealed, true},
+		{"heal without a leader probe", true, false, run.Note, run.FaultHealed, true},
+	} {
+		w := lossWatch{replicated: tt.replicated, led: tt.led, open: map[string]bool{"f1": true}}
+		w.notice(run.Event{Type: tt.before, Node: "n1"})
+		if n, _ := w.notice(run.Event{Type: tt.event, Node: "n1", Fault: "f1"}); n.Loss != tt.want {
+			t.Errorf("%s: loss %t, want %t", tt.name, n.Loss, tt.want)
+		}
+	}
+}
+
+type endingLoad struct {
+	loadSource
+	end time.Duration
+}
+
+func (l *endingLoad) EndAt(_ context.Context, end time.Duration) error {
+	l.end = end
+	return nil
+}
+
+func TestRecoveryStartsAtTheLastHealAndKeepsItsLength(t *testing.T) {
+	const planned, length = time.Minute, 4 * time.Second
+	for late, want := range map[time.Duration]time.Duration{healSlip / 2: planned, 2 * length: planned + 2*length} {
+		synctest.Test(t, func(t *testing.T) {
+			recovery := plan.Phase{Name: "recovery", Start: planned, End: planned + length}
+			p := &plan.Plan{Faults: []plan.Fault{{ID: "f1", End: planned}}, Phases: []plan.Phase{recovery}}
+			events, err := testbed.NewEventLog(filepath.Join(t.TempDir(), "events"), nil)
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer events.Close()
+			c, load := clock.At(clock.Raw()), &endingLoad{}
+			s := &session{
+				Options: Options{Plan: p}, lasted: p, line: clock.NewLine(c), heals: newHeals(p), load: load, events: events,
+			}
+			time.AfterFunc(time.Until(c.Time(planned+late)), func() {
+				s.heals.take(run.Event{Type: run.FaultHealed, Fault: "f1", T: int64(planned + late)})
+			})
+			if start, err := s.awaitPhase(t.Context(), recovery); err != nil || start != want || load.end != want+length {
+				t.Errorf("healed %v late: recovery from %v to %v, %v; want from %v", late, start, load.end, err, want)
+			}
+		})
+	}
+}
