@@ -130,6 +130,11 @@ func (m *Model) Event(e run.Event, now time.Time) {
 	}
 	switch e.Type {
 	case run.PhaseStarted:
+		if n := len(m.plan.Phases); n > 1 && e.Phase == "recovery" { // it waits for the last heal
+			planned := m.plan.Phases[n-1].Start
+			m.plan = m.plan.PutOff(planned, max(time.Duration(e.T)-planned, 0))
+			m.total = m.plan.Phases[n-1].End
+		}
 		m.phase = e.Phase
 		if e.Phase != "warmup" && e.Phase != "baseline" && m.baseline == nil {
 			m.baseline = m.settled()
