@@ -11,6 +11,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 )
 
@@ -252,8 +253,8 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Foreign {
 		relaxLimits()
 		var err1, err2 error
-		in.stdout, err1 = newDrain(os.NewFile(fdStdout, "stdout.log"))
-		in.stderr, err2 = newDrain(os.NewFile(fdStderr, "stderr.log"))
+		in.stdout, err1 = newDrain(secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
+		in.stderr, err2 = newDrain(secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
 		if err := errors.Join(err1, err2); err != nil {
 			return fmt.Errorf("build sandbox: %w", err)
 		}

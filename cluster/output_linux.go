@@ -7,6 +7,8 @@ import (
 	"strings"
 	"sync"
 	"syscall"
+
+	"brownout/internal/escape/secret"
 )
 
 // A drain is a pipe for a program's output, which init copies to a writer. Unlike a log file, a pipe can be opened
@@ -74,6 +76,11 @@ func (d *drain) flush() {
 			left -= n
 		}
 	})
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if w, ok := d.to.(*secret.Writer); ok {
+		_ = w.Flush() // as in copyOnce
+	}
 }
 
 // Bounds of an [ExecResult].
@@ -110,7 +117,7 @@ func (w jobStream) Write(p []byte) (int, error) {
 func (c *jobOutput) result(code int) *ExecResult {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return &ExecResult{Code: code, Stdout: c.stdout, Tail: lastLines(string(c.tail), tailLines)}
+	return &ExecResult{Code: code, Stdout: c.stdout, Tail: lastLines(secret.Mask(string(c.tail)), tailLines)}
 }
 
 func lastLines(text string, n int) string {

@@ -5,6 +5,7 @@ import (
 	"strings"
 	"unicode"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/testbed"
 )
 
@@ -31,7 +32,7 @@ func (e *Error) Error() string {
 	case e.Line > 0:
 		fmt.Fprintf(&b, "%s:%d:%d  ", e.File, e.Line, e.Col)
 	case e.File != "":
-		fmt.Fprintf(&b, "%s  ", e.File)
+		fmt.Fprintf(&b, "%s  ", secret.Mask(e.File))
 	case e.Path != "":
 		fmt.Fprintf(&b, "%s: ", e.Path)
 	}
@@ -54,6 +55,7 @@ const maxMessage = 1000
 // shortened leaves out the middle of a text that nobody could read: what is said of a
 // quotation stands before and behind it.
 func shortened(s string) string {
+	s = secret.Mask(s)
 	if len(s) <= maxMessage {
 		return s
 	}
@@ -115,7 +117,7 @@ func excerpt(lines []string, shown func(line int) int, line, col, width int) str
 // window returns a line's characters from one on, one cell each and none that
 // could play with a terminal.
 func window(line string, from int) string {
-	runes := []rune(line)
+	runes := []rune(secret.MaskSource(line))
 	if from >= len(runes) {
 		return ""
 	}

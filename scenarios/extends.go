@@ -27,16 +27,23 @@ type parent struct {
 
 // open reads a scenario or sweep file and resolves its aliases, extends and variables.
 func open(src []byte, name string) (*document, Errors) {
-	doc := &document{name: name, text: normalize(src)}
+	return (&document{name: name, text: normalize(src)}).open()
+}
+
+func (doc *document) open() (*document, Errors) {
 	if err := doc.read(); err != nil {
 		return nil, Errors{doc.yamlMistake(err)}
 	}
 	doc.root.eachNode(func(n *node) { doc.composed = doc.composed || n.aliased })
+	doc.hadSecrets = doc.findSecrets().Len() > 0
 	if e := doc.root.entry("extends"); e != nil {
+		if doc.recorded {
+			return nil, Errors{doc.errorAt(e.value, errors.New("a stored file cannot extend another"))}
+		}
 		doc.composed, doc.external, doc.extendsLine = true, true, e.at.line
 	}
 	keys := len(doc.root.keys)
-	if err := doc.inherit(doc.root, []string{name}); err != nil {
+	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
 	doc.composed = doc.composed || len(doc.root.keys) != keys // x- blocks are gone
@@ -240,7 +247,7 @@ func rebaseCommand(n, command *node, dir string, moved func(string) string) {
 		}
 		n.kind = list
 		for _, w := range words {
-			n.items = append(n.items, &node{at: n.at, text: w}) // eachScalar visits them next
+			n.items = append(n.items, &node{at: n.at, text: w, variables: n.variables}) // visited next
 		}
 		return
 	}

@@ -105,6 +105,8 @@ func scenarioSpec(s *Scenario) *spec {
 			}}},
 			{"description", false, text("what the scenario tests, shown in reports", "A slow disk", &s.Description)},
 			{"tags", false, tagsSpec(&s.Tags)},
+			{"secrets", false, oneOrMore("further names of variables, flags and settings whose values are masked",
+				"LICENSE", func() *[]string { return &s.Secrets })},
 			{"target", false, targetSpec(&s.Target)},
 			{"network", false, networkSpec(&s.Network)},
 			{"workload", false, workloadSpec(&s.Workload)},

@@ -164,7 +164,10 @@ func (s *Scenario) loadProblems() (out []problem) {
 			out = append(out, p)
 		}
 	}
-	return out
+	if out != nil {
+		return out
+	}
+	return append(s.overlapProblems(), s.zipfProblems()...)
 }
 
 func (e LoadEntry) problems(w *Workload) (out []problem) {

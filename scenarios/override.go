@@ -22,6 +22,7 @@ type override struct {
 // so that the text with its overrides is a scenario file of its own. Comments,
 // order and the user's line numbers stay.
 func (doc *document) apply(set []string) (errs Errors) {
+	maskOverrides(set)
 	for _, text := range set {
 		if err := doc.override(text); err != nil {
 			e := &Error{File: "--set " + text, Msg: err.Error()}

@@ -12,13 +12,15 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 )
 
 // Load reads the scenario file or built-in scenario named arg and applies the overrides in set, each PATH=VALUE. It
 // also returns a source that parses to the same scenario by itself: with the overrides applied, and flattened if the
-// file extends another or uses variables. All validation errors are returned as one [Errors].
+// file extends another or uses variables. The source has references to variables in place of secrets.
+// All validation errors are returned as one [Errors].
 func Load(arg string, set []string) (*Scenario, []byte, error) {
 	src, name, err := readScenario(arg)
 	if err != nil {
@@ -119,9 +121,12 @@ type document struct {
 
 	composed    bool // the tree differs from the text, so overrides change the tree
 	external    bool // the tree depends on another file or on the environment
+	hadSecrets  bool // the text has secrets, if only in x- blocks
+	recorded    bool // it is a stored source that will not run, so its references stay as they are
 	clusterOnly bool // see [LoadCluster]
 	parents     []parent
 	extendsLine int
+	inherited   *secret.Set // the secrets of the sweep that it is a setting of; may be nil
 }
 
 func (doc *document) read() (err error) {

@@ -4,25 +4,30 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"brownout/internal/escape/secret"
 )
 
 // flattenedHeader is the first line of a source that was rendered from a tree. Its line numbers are not the user's.
 const flattenedHeader = "# Flattened by brownout: extends, aliases, variables and overrides are resolved.\n"
 
 // source returns a self-contained file for the document as it is now. original is the file as it was read.
+// Each secret becomes a reference to a variable.
 func (doc *document) source(original []byte) []byte {
+	secrets := doc.findSecrets()
+	root, masked := doc.root.stored("", secrets)
 	switch {
+	case doc.composed && (masked || doc.hadSecrets):
+	case masked: // keep the user's lines if that gives the same tree
+		text := secret.Replace(doc.text, secrets.Find(secret.Field{Text: doc.text}, true), secretReference)
+		if same := (&document{text: text}); same.read() == nil && same.root.inline() == root.inline() {
+			return []byte(text)
+		}
 	case !doc.external && len(doc.set) == 0:
 		return original
 	case !doc.composed:
 		return []byte(doc.text)
 	}
-	root := doc.root.clone()
-	root.eachScalar("", func(n *node, path string) {
-		if strings.Contains(n.text, "${") && !verbatim(path, n.text) {
-			n.text = strings.ReplaceAll(n.text, "${", "$${")
-		}
-	})
 	return []byte(flattenedHeader + root.block(""))
 }
 

@@ -75,6 +75,7 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	if err := workload.Check(p.Load); err != nil {
 		return nil, Errors{{File: s.File, Path: "workload", Msg: err.Error()}}
 	}
+	registerSecrets(p, full.Secrets)
 	p.Ops = describe(p.Load, seed)
 	return p, nil
 }

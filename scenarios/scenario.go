@@ -20,6 +20,8 @@ type Scenario struct {
 	Description string   `json:",omitempty"` // what the scenario tests
 	Tags        []string `json:",omitempty"` // labels, shown with the description
 
+	Secrets []string `json:",omitempty"` // further names of variables, flags and settings whose values are masked
+
 	Checks []plan.Check `json:",omitempty"` // commands that run after recovery
 
 	File string // file name as given, builtin:NAME, or empty for a literal

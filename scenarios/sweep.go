@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -10,6 +11,8 @@ import (
 	"strings"
 	"time"
 	"unicode/utf8"
+
+	"brownout/internal/escape/secret"
 )
 
 // A Sweep is a scenario with fields that vary over lists of values, and the rules for repeating its runs.
@@ -33,6 +36,9 @@ type Sweep struct {
 	whole *document // the file
 	base  *document // the scenario alone, with the file's line numbers
 	vary  *node
+
+	secrets  *secret.Set
+	unmasked map[string]string // the values of the levels that have references in place of secrets
 }
 
 // A Factor is a field of the scenario that varies.
@@ -111,13 +117,37 @@ func LoadSweepUpTo(file string, set []string, settings int) (*Sweep, error) {
 	return parseSweep(src, file, set, min(settings, MaxSettings))
 }
 
+// LoadStoredSweep reads a copy of [Sweep.Source], to analyze recorded runs. It needs none of the sweep's secrets.
+func LoadStoredSweep(file string, set []string) (*Sweep, error) {
+	src, err := readFile(file)
+	if err != nil {
+		return nil, fmt.Errorf("read sweep: %w", err)
+	}
+	whole, errs := (&document{name: file, text: normalize(src), recorded: true}).open()
+	if errs != nil {
+		return nil, errs
+	}
+	return sweepOf(whole, src, set, MaxSettings)
+}
+
 func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, error) {
 	whole, errs := open(src, name)
 	if errs != nil {
 		return nil, errs
 	}
+	return sweepOf(whole, src, set, settings)
+}
+
+func sweepOf(whole *document, src []byte, set []string, settings int) (*Sweep, error) {
+	maskedSet := maskOverrides(set)
 	whole.composed = whole.composed || whole.root.flow // its fields have no lines of their own to remove
-	s := &Sweep{File: name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole}
+	s := &Sweep{
+		File: whole.name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole,
+		secrets: whole.findSecrets(), unmasked: map[string]string{},
+	}
+	if _, masked := whole.root.stored("", s.secrets); masked {
+		whole.composed = true // as its stored source will be, so that both spell the levels alike
+	}
 	if errs := s.decode(); len(errs) > 0 {
 		return nil, errs
 	}
@@ -125,7 +155,7 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 		return nil, errs
 	}
 	s.Source = whole.source(src)
-	sum := sha256.Sum256(append([]byte(strings.Join(set, "\n")), s.Source...))
+	sum := sha256.Sum256(append([]byte(strings.Join(maskedSet, "\n")), s.Source...))
 	s.Hash = hex.EncodeToString(sum[:])
 	return s, s.validateLevels(s.Settings() <= float64(settings))
 }
@@ -310,9 +340,20 @@ func (f *Factor) add(s *Sweep, n *node) bool {
 	return true
 }
 
-// textOf returns a value of the field at path as an override takes it. A unit is respelled if it could be taken for
-// another without the field: 500m is a share of a CPU, a size or a duration.
+// textOf returns the level for a value of the field at path. Levels are stored and shown, so they have no secrets.
 func (s *Sweep) textOf(path string, n *node) string {
+	stored, masked := n.stored(path, s.secrets)
+	if !masked || s.whole.recorded {
+		return s.valueOf(path, n)
+	}
+	level := s.valueOf(path, stored)
+	s.unmasked[level] = s.valueOf(path, n)
+	return level
+}
+
+// valueOf returns a value of the field at path as an override takes it. A unit is respelled if it could be taken for
+// another without the field: 500m is a share of a CPU, a size or a duration.
+func (s *Sweep) valueOf(path string, n *node) string {
 	switch {
 	case n.flow && n.end.line == n.at.line && !s.whole.composed:
 		return s.whole.text[s.whole.offset(n.at) : s.whole.offset(n.end)+1]
@@ -401,11 +442,14 @@ func (s *Sweep) Scenario(setting []string) (*Scenario, []byte, error) {
 	set := make([]string, len(setting))
 	var given []string
 	for i, f := range s.Factors {
-		if set[i] = f.Path + "=" + setting[i]; setting[i] != AsWritten {
+		set[i] = f.Path + "=" + cmp.Or(s.unmasked[setting[i]], setting[i])
+		if setting[i] != AsWritten {
 			given = append(given, set[i])
 		}
 	}
-	sc, src, err := s.base.clone().load(nil, given)
+	doc := s.base.clone()
+	doc.inherited = s.secrets
+	sc, src, err := doc.load(nil, given)
 	if err == nil {
 		return sc, src, nil
 	}

@@ -34,6 +34,8 @@ type node struct {
 	aliased bool    // it has an anchor or a merge key, or is the copy for an alias
 	items   []*node // of a list
 	keys    []entry // of a mapping
+
+	variables []variable // of a scalar: those that were expanded in it
 }
 
 // An entry is a key with its value.

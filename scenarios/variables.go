@@ -14,27 +14,60 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// reference matches ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape $${, and any other ${.
+// reference matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape $${,
+// and any other ${.
 var reference = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`\$\$\{|\$\{(?:([A-Za-z_][A-Za-z0-9_]*)(?:(:?[-?])([^{}]*))?\})?`)
+	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
+
+// A variable is a reference that was expanded.
+type variable struct {
+	name, value string
+	marked      bool // written as ${secret:NAME}
+}
+
+func (v variable) reference() string {
+	if v.marked {
+		return secretPrefix + v.name + "}"
+	}
+	return "${" + v.name + "}"
+}
 
 // expand replaces the references to environment variables in text. A value is never read as YAML or expanded again.
 func expand(text string) (string, error) {
-	var failed error
-	out := reference().ReplaceAllStringFunc(text, func(whole string) string {
+	out, _, err := expandSome(text, func(string) bool { return true })
+	return out, err
+}
+
+// expandSome is [expand] for the references that wanted accepts. It also returns their values.
+func expandSome(text string, wanted func(reference string) bool) (out string, used []variable, failed error) {
+	size := 0
+	out = reference().ReplaceAllStringFunc(text, func(whole string) string {
+		if !wanted(whole) || size > maxBytes {
+			return whole
+		}
 		m := reference().FindStringSubmatch(whole)
-		name, operator, operand := m[1], m[2], m[3]
+		name, operator, operand := m[2], m[3], m[4]
+		use := func(value string) string {
+			if v := (variable{name, value, m[1] != ""}); !slices.Contains(used, v) {
+				used = append(used, v)
+			}
+			size += len(value)
+			return value
+		}
 		value, set := os.LookupEnv(name)
 		switch {
-		case whole == "$${":
-			return "${"
+		case strings.HasPrefix(whole, "$${"):
+			return whole[1:]
 		case name == "":
 			failed = &hinted{"invalid variable reference", "write ${NAME} or ${NAME:-default}, or $${ for a literal ${"}
 		case set && (value != "" || !strings.HasPrefix(operator, ":")):
-			return value
+			return use(value)
 		case strings.HasSuffix(operator, "-"):
-			return operand
+			return use(operand)
+		case m[1] != "":
+			hint := fmt.Sprintf("set the environment variable (sudo %s=VALUE brownout ...)", name)
+			failed = &hinted{"the secret " + name + " is not set", cmp.Or(operand, hint)}
 		default:
 			hint := fmt.Sprintf("set it (sudo %s=VALUE brownout ...), or write ${%[1]s:-DEFAULT}", name)
 			failed = &hinted{"the environment variable " + name + " is not set", cmp.Or(operand, hint)}
@@ -44,7 +77,7 @@ func expand(text string) (string, error) {
 	if failed == nil && (len(out) > maxBytes || !utf8.ValidString(out)) {
 		failed = fmt.Errorf("the expanded value is not UTF-8 text of at most %d bytes", maxBytes)
 	}
-	return out, failed
+	return out, used, failed
 }
 
 // verbatim reports whether ${ is ordinary text in a value, because it may be meant for a shell or for the target.
@@ -95,11 +128,19 @@ func (n *node) eachScalar(path string, visit func(n *node, path string)) {
 // substitute expands the variable references of the whole document.
 func (doc *document) substitute() (errs Errors) {
 	doc.root.eachScalar("", func(n *node, path string) {
-		if !strings.Contains(n.text, "${") || verbatim(path, n.text) {
+		if !strings.Contains(n.text, "${") {
 			return
 		}
+		onlySecrets := verbatim(path, n.text)
+		if onlySecrets && !strings.Contains(n.text, secretPrefix) {
+			return
+		}
+		wanted := func(reference string) bool {
+			return (!onlySecrets || strings.Contains(reference, secretPrefix)) &&
+				(!doc.recorded || strings.HasPrefix(reference, "$$"))
+		}
 		var err error
-		if n.text, err = expand(n.text); err != nil {
+		if n.text, n.variables, err = expandSome(n.text, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
 		doc.composed, doc.external = true, true

@@ -186,7 +186,7 @@ func promptly[T any](ctx context.Context, grace time.Duration, do func() (T, err
 
 // sourcesOf returns the histories in a directory of another tool, or else arg itself.
 func sourcesOf(arg string, format foreign.Format) []foreign.Source {
-	found, err := foreign.Find(arg, func(dir string) bool { return run.Is(os.DirFS(dir)) })
+	found, err := foreign.Find(arg, func(dir string) bool { return run.Is(run.FS(dir)) })
 	if err != nil || len(found) == 0 || arg == "-" {
 		return []foreign.Source{{Path: arg, Err: err}}
 	}
@@ -258,7 +258,7 @@ func checkHistory(ctx context.Context, o *output, f *os.File, path string, opt c
 	c, err := judge.History(ctx, r, opt.history, opt.budget)
 	r.done()
 	if err == nil && filepath.Base(path) == run.HistoryFile {
-		err = judge.Whole(os.DirFS(filepath.Dir(path)), c.Ops)
+		err = judge.Whole(run.FS(filepath.Dir(path)), c.Ops)
 	}
 	if err != nil {
 		return checkResult{}, located(path, err)

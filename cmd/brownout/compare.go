@@ -74,7 +74,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 				return compareRuns(cmd.Context(), o, args, opt)
 			}
 			if isComparison(args[0]) {
-				e, err := compare.Read(os.DirFS(args[0]))
+				e, err := compare.Read(run.FS(args[0]))
 				if err != nil {
 					return &usageError{fmt.Errorf("%s: %w", args[0], err)}
 				}
@@ -112,7 +112,7 @@ func checkCompareOut(out string, args []string) error {
 	switch {
 	case isComparison(out):
 		return fmt.Errorf("--out %s: the directory already holds a comparison; choose another one", out)
-	case run.Is(os.DirFS(out)):
+	case run.Is(run.FS(out)):
 		return fmt.Errorf("--out %s: the directory holds a run; choose another one", out)
 	}
 	return nil

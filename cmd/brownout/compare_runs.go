@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"os"
 	"path/filepath"
 
 	"brownout/internal/analysis/judge"
@@ -26,7 +25,7 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		if err != nil {
 			return &usageError{err}
 		}
-		res, err := run.ReadResult(os.DirFS(dir))
+		res, err := run.ReadResult(run.FS(dir))
 		if err != nil { // it was cut short, or is damaged there: its other files may do
 			var again error
 			if res, again = runner.Judge(ctx, dir, judge.Options{}); again != nil {

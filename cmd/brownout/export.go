@@ -107,7 +107,7 @@ func runsNamed(words []string) (dirs []string, err error) {
 			dirs = append(dirs, dir)
 			continue
 		}
-		ids, _ := run.List(word) // what it is not, Find has said
+		ids := run.Members(word)
 		if len(ids)+len(swept) == 0 {
 			if isSweepResult(word) {
 				err = fmt.Errorf("%s has a merged sweep, but not its runs: name the directories that were merged", word)
@@ -124,7 +124,7 @@ func runsNamed(words []string) (dirs []string, err error) {
 
 // resultOf reads a run's result. A run that was not judged, as it was killed, is judged now.
 func resultOf(ctx context.Context, dir string) (run.Result, error) {
-	res, err := run.ReadResult(os.DirFS(dir))
+	res, err := run.ReadResult(run.FS(dir))
 	if errors.Is(err, fs.ErrNotExist) {
 		return runner.Judge(ctx, dir, judge.Options{})
 	}

@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"strings"
 
 	"brownout/internal/plan"
@@ -24,7 +23,7 @@ func faultAdd(ctx context.Context, name, kind string, words []string) error {
 		return err
 	}
 	var p plan.Plan
-	if err := run.ReadJSON(os.DirFS(info.Dir), run.PlanFile, &p); err != nil {
+	if err := run.ReadJSON(run.FS(info.Dir), run.PlanFile, &p); err != nil {
 		return err
 	}
 	f, err := scenarios.ParseFaultFor(kind, words, p.Target)

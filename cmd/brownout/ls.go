@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -45,7 +44,7 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 		if row.Dir, err = run.Find(run.StoreDir, id); err != nil {
 			continue // removed this moment
 		}
-		if res, err := run.ReadResult(os.DirFS(row.Dir)); err == nil {
+		if res, err := run.ReadResult(run.FS(row.Dir)); err == nil {
 			row.Scenario, row.Verdict, row.Why = res.Scenario, string(res.Verdict), res.Why
 			row.Notes = text.Notes(res)
 		}

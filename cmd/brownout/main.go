@@ -13,6 +13,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 	"brownout/internal/runner"
 )
@@ -109,6 +110,7 @@ func rootCommand() *cobra.Command {
 		SilenceErrors: true,
 		Version:       version,
 	}
+	root.PersistentPreRun = limitDryRun
 	addCommands(root)
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // else an unknown subcommand is a success with help
@@ -156,7 +158,7 @@ func exitCode(err error) int {
 		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", err)
+	fmt.Fprintln(stderr, "brownout:", secret.Mask(err.Error()))
 	if errors.Is(err, errors.ErrUnsupported) {
 		return exitUnsupported
 	}

@@ -8,11 +8,13 @@ import (
 	"io"
 	"os"
 	"strings"
+	"sync/atomic"
 
 	"github.com/mattn/go-isatty"
 	"github.com/spf13/cobra"
 
 	"brownout/internal/escape"
+	"brownout/internal/escape/secret"
 	"brownout/internal/report/text"
 )
 
@@ -67,7 +69,7 @@ func (o *output) allowScreen() {
 
 // quoteLog marks the lines after the first, which in the errors and events of a run quote a log.
 func quoteLog(text string) string {
-	return strings.ReplaceAll(strings.TrimRight(text, "\n"), "\n", "\n    | ")
+	return strings.ReplaceAll(strings.TrimRight(secret.Mask(text), "\n"), "\n", "\n    | ")
 }
 
 // redraw replaces the last line of the terminal with text.
@@ -86,11 +88,13 @@ var (
 var stdoutFile = &checked{w: os.Stdout}
 
 type checked struct {
-	w   io.Writer
-	err error // the first
+	w    io.Writer
+	err  error // the first
+	used atomic.Bool
 }
 
 func (c *checked) Write(b []byte) (int, error) {
+	c.used.Store(true)
 	n, err := c.w.Write(b)
 	if err != nil && c.err == nil {
 		c.err = err

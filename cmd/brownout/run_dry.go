@@ -1,11 +1,14 @@
 package main
 
 import (
+	"bytes"
 	_ "embed"
+	"encoding/json"
 	"fmt"
 	"os"
 	"path/filepath"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/target"
@@ -14,11 +17,19 @@ import (
 // dryRun prints plans: as text on a terminal or if the format was set to text, otherwise as JSON.
 func dryRun(o *output, all []loaded, formatSet bool) error {
 	for i, l := range all {
+		encoded := plan.Encode(l.plan)
+		masked := secret.MaskJSON(encoded)
 		if o.json || !formatSet && !isTerminal(os.Stdout) {
-			if _, err := o.out.Write(plan.Encode(l.plan)); err != nil {
+			if _, err := o.out.Write(masked); err != nil {
 				return err
 			}
 			continue
+		}
+		if !bytes.Equal(masked, encoded) {
+			l.plan = new(plan.Plan)
+			if err := json.Unmarshal(masked, l.plan); err != nil {
+				return err
+			}
 		}
 		if i > 0 {
 			fmt.Fprintln(o.out)

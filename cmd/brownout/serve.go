@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"net"
-	"os"
 
 	"github.com/spf13/cobra"
 
@@ -35,7 +34,7 @@ The server writes nothing and reads nothing outside the directory.`,
 }
 
 func serveRuns(ctx context.Context, dir, address string) error {
-	if run.Is(os.DirFS(dir)) {
+	if run.Is(run.FS(dir)) {
 		return &usageError{fmt.Errorf("%s is one run: want a directory of runs (for its report: brownout report %[1]s)",
 			dir)}
 	}

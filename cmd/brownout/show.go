@@ -33,7 +33,7 @@ scenario and of no run, show prints that scenario.`,
 		} else if err != nil {
 			return &usageError{err}
 		}
-		res, err := run.ReadResult(os.DirFS(dir))
+		res, err := run.ReadResult(run.FS(dir))
 		if errors.Is(err, os.ErrNotExist) {
 			err = fmt.Errorf("%s has no result; compute it with: brownout check %s", dir, name)
 		}

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -122,7 +121,7 @@ func sweepRun(ctx context.Context, o *output, d *sweep.Design, j sweep.Job, dir 
 	if _, unjudged := errors.AsType[*runner.UnjudgedError](done.Err); done.Err != nil && !unjudged {
 		return nil, done.Err
 	}
-	trials, err := j.Measure(os.DirFS(dir), done.Result, done.Err, time.Since(began))
+	trials, err := j.Measure(run.FS(dir), done.Result, done.Err, time.Since(began))
 	if err != nil {
 		return nil, err
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"time"
 
@@ -78,7 +77,7 @@ func awaitNotes(ctx context.Context, dir string, op history.Op, active []run.Eve
 	defer tick.Stop()
 	late := time.After(notesWithin)
 	for last := false; ; {
-		notes, err := trace.Live(os.DirFS(dir), op, clock.At(op.Due).Time(0), active)
+		notes, err := trace.Live(run.FS(dir), op, clock.At(op.Due).Time(0), active)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s: %w", dir, err)
 		}

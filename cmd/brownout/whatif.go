@@ -62,7 +62,7 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 			return opt.experiment(ctx, o, l)
 		}
 		dir, missing := run.Find(run.StoreDir, args[0])
-		if missing != nil || !run.Is(os.DirFS(dir)) {
+		if missing != nil || !run.Is(run.FS(dir)) {
 			return err
 		}
 		for _, name := range []string{"during", "for", "slice", "set", "target", "nodes", "seed", "out", "dry-run"} {
@@ -117,7 +117,7 @@ func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (e
 
 // showRanking prints the ranking of the run in dir, and returns its exit code as an error.
 func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
-	r, err := whatif.Analyze(os.DirFS(dir), opt.Metric)
+	r, err := whatif.Analyze(run.FS(dir), opt.Metric)
 	if err != nil {
 		return &usageError{fmt.Errorf("%s: %w", dir, err)}
 	}

@@ -13,12 +13,16 @@ import (
 	"unicode"
 	"unicode/utf16"
 	"unicode/utf8"
+
+	"brownout/internal/escape/secret"
 )
 
 // Visible escapes invalid UTF-8 and every character that is not graphic, except line feeds and tabs.
 // That includes the characters that reverse the direction of writing. Use it for text that goes
 // to an encoder that escapes markup itself, such as encoding/xml and html/template.
+// It also masks secrets, and so does every function that builds on it.
 func Visible(s string) string {
+	s = secret.MaskOutput(s)
 	var b []byte
 	done := 0
 	for i := 0; i < len(s); {

@@ -94,7 +94,7 @@ func Number(dir, scenario string) int {
 		if !e.IsDir() || e.Name() == filepath.Base(dir) {
 			continue
 		}
-		if m, err := ReadManifest(os.DirFS(filepath.Join(folder, e.Name()))); err == nil && m.Scenario == scenario {
+		if m, err := ReadManifest(FS(filepath.Join(folder, e.Name()))); err == nil && m.Scenario == scenario {
 			n = max(n, m.Number, 1)
 		}
 	}
@@ -120,12 +120,12 @@ func List(store string) ([]string, error) {
 	return ids, nil
 }
 
-func isRun(dir string) bool { return Is(os.DirFS(dir)) }
+func isRun(dir string) bool { return Is(FS(dir)) }
 
 // Is reports whether fsys is a run directory, judging by file names.
 func Is(fsys fs.FS) bool {
 	for _, name := range []string{ManifestFile, ResultFile, HistoryFile} { // a standing cluster has a plan, and is no run
-		if _, err := fs.Stat(fsys, name); err == nil {
+		if _, err := fs.Lstat(fsys, name); err == nil {
 			return true
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults"
+	"brownout/internal/escape/secret"
 	"brownout/internal/standing"
 	"brownout/internal/target"
 	"brownout/internal/wire"
@@ -24,6 +25,7 @@ func Helper(argv []string) (code int, ok bool) {
 	if len(argv) < 2 {
 		return 0, false
 	}
+	secret.Inherit()
 	args := argv[2:]
 	switch argv[1] {
 	case "_init":

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
@@ -194,7 +195,7 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	}
 	code := res.ExitCode
 	a.result = res
-	if err := text.Write(a.Dir, os.DirFS(a.Dir), res); err != nil { // a full disk: what is known is still said
+	if err := text.Write(a.Dir, run.FS(a.Dir), res); err != nil { // a full disk: what is known is still said
 		a.warn(fmt.Errorf("write the results: %w", err))
 		code = cmp.Or(code, run.Inconclusive.ExitCode())
 	} else if err := html.Write(a.Dir, filepath.Join(a.Dir, html.File)); err != nil { // all that it shows is in other files
@@ -234,13 +235,13 @@ func (a *attempt) register() {
 // recorded reports whether the run called id got as far as leaving something to
 // judge in dir. A directory that was refused may hold another run.
 func recorded(dir, id string) bool {
-	m, err := run.ReadManifest(os.DirFS(dir))
+	m, err := run.ReadManifest(run.FS(dir))
 	return err == nil && m.Run == id
 }
 
 // idle reports whether no operation was recorded in dir.
 func idle(dir string) bool {
-	st, err := os.Stat(filepath.Join(dir, run.HistoryFile))
+	st, err := fs.Stat(run.FS(dir), run.HistoryFile)
 	return err == nil && st.Size() == 0
 }
 

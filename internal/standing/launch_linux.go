@@ -2,6 +2,7 @@ package standing
 
 import (
 	"bufio"
+	"bytes"
 	"cmp"
 	"context"
 	"encoding/json"
@@ -20,6 +21,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/clock"
+	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 	"brownout/internal/observe"
 	"brownout/internal/plan"
@@ -95,7 +97,7 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 }
 
 // serverCommand prepares the process that holds a standing cluster. It reads
-// its plan from the run's directory and reports once on the returned pipe.
+// its plan from stdin, because plan.json lacks the secrets, and reports once on the returned pipe.
 func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
 		return nil, nil, err
@@ -113,6 +115,8 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 		return nil, nil, err
 	}
 	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
+	cmd.Stdin = bytes.NewReader(plan.Encode(o.Plan))
+	cmd.Env = append(os.Environ(), secret.Environ()...)
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{w}
 	return cmd, r, nil
@@ -135,7 +139,7 @@ func ServeMain(args []string) int {
 	if err := serve(ctx, *dir, *id, *wait, *blind, ready); err != nil {
 		// Too late for the pipe if it was ready before: then only the log has it.
 		_ = json.NewEncoder(ready).Encode(reply{Error: err.Error(), Unsupported: errors.Is(err, errors.ErrUnsupported)})
-		fmt.Fprintln(os.Stderr, "brownout:", err)
+		fmt.Fprintln(os.Stderr, "brownout:", secret.Mask(err.Error()))
 		return 1
 	}
 	return 0
@@ -143,8 +147,8 @@ func ServeMain(args []string) int {
 
 func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
 	p := new(plan.Plan)
-	if err := run.ReadJSON(os.DirFS(dir), run.PlanFile, p); err != nil {
-		return err
+	if err := json.NewDecoder(os.Stdin).Decode(p); err != nil {
+		return fmt.Errorf("read the plan: %w", err)
 	}
 	events, err := testbed.NewEventLog(filepath.Join(dir, run.EventsFile), nil)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 )
 
@@ -82,8 +83,11 @@ func WriteJSON(path string, v any) error {
 	return WriteFile(path, append(b, '\n'))
 }
 
-// WriteFile replaces a file atomically.
+// WriteFile replaces a file atomically and durably. It masks the secrets in a JSON file.
 func WriteFile(path string, b []byte) error {
+	if filepath.Ext(path) == ".json" {
+		b = secret.MaskJSON(b)
+	}
 	tmp, err := os.CreateTemp(filepath.Dir(path), ".tmp-")
 	if err != nil {
 		return err

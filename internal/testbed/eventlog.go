@@ -11,6 +11,7 @@ import (
 	"sync"
 
 	"brownout/internal/clock"
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 )
 
@@ -47,6 +48,7 @@ func NewEventLog(path string, watch func(run.Event)) (*EventLog, error) {
 func (l *EventLog) Emit(e run.Event) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	e.Text = secret.Mask(e.Text) // for watch
 	e.Group = cmp.Or(e.Group, l.Groups[e.Node])
 	if !l.started {
 		l.watch(e)
@@ -93,7 +95,7 @@ func (l *EventLog) write(e run.Event) {
 	enc.SetEscapeHTML(false) // a link is "n1>n2"
 	err := enc.Encode(e)
 	if err == nil {
-		_, err = l.f.Write(b.Bytes())
+		_, err = l.f.Write(secret.MaskJSON(b.Bytes()))
 	}
 	if err != nil && l.err == nil {
 		l.err = fmt.Errorf("write %s: %w", run.EventsFile, err)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"brownout/internal/clock"
+	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -435,7 +436,7 @@ func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, res
 // reason is an error in one line of bounded length: a run may fail a million times.
 func reason(err error) string {
 	const most = 200
-	s := strings.ToValidUTF8(strings.Join(strings.Fields(err.Error()), " "), "?")
+	s := strings.ToValidUTF8(strings.Join(strings.Fields(secret.Mask(err.Error())), " "), "?")
 	if len(s) > most {
 		s = strings.ToValidUTF8(s[:most], "") + "…"
 	}

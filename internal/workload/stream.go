@@ -24,6 +24,9 @@ const (
 	HashedOps     = 100_000
 )
 
+// describedSteps bounds the work of [Describe] on a load with entries. It covers a day of slots.
+const describedSteps = 6_000_000
+
 // MaxKeys bounds the table of the zipf distribution (8 bytes a key).
 const MaxKeys = 10_000_000
 
@@ -203,18 +206,22 @@ func (s *Stream) key(in keySpace) int {
 }
 
 // Describe returns the beginning of the stream of l and seed, and a digest of
-// its first [HashedOps] operations. It lists none if they depend on the calibration.
+// its first [HashedOps] operations. It lists none if they depend on the calibration. It covers fewer if a
+// load with entries is so sparse or so layered that they take more than [describedSteps].
 func Describe(l plan.Load, seedOf uint64) plan.Ops {
 	if l.Tool != nil || l.Entries != nil && l.NeedsMax() {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
-	ops := plan.Ops{Unit: "ns", Hashed: HashedOps, Rows: make([]plan.Row, 0, DescribedRows)}
+	ops := plan.Ops{Unit: "ns", Rows: make([]plan.Row, 0, DescribedRows)}
 	if !l.Closed && l.Rate <= 0 {
 		ops.Unit = "gaps"
 	}
 	s, h := NewStream(l, seedOf), sha256.New()
 	var line []byte
-	for range HashedOps {
+	for ; ops.Hashed < HashedOps; ops.Hashed++ {
+		if s.shaper != nil && !s.shaper.fill(s.arrivals, describedSteps) {
+			break
+		}
 		row := s.Next()
 		if len(ops.Rows) < DescribedRows {
 			ops.Rows = append(ops.Rows, row)

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"math"
 	"math/rand/v2"
 	"slices"
 	"strconv"
@@ -20,12 +21,14 @@ type shaper struct {
 	dues     []time.Duration // of the slot, sorted
 	taken    int
 	layers   *rand.Rand
+	steps    int64 // slots and layers visited so far
 }
 
-// next returns the due time of the next operation, and leaves its slot in s.slot.
-func (s *shaper) next(arrivals *rand.Rand) time.Duration {
-	for s.taken == len(s.dues) {
+// fill advances to a slot that has an operation left. It reports false if that takes the steps beyond a limit.
+func (s *shaper) fill(arrivals *rand.Rand, limit int64) bool {
+	for s.taken == len(s.dues) && s.steps <= limit {
 		s.slot = s.schedule.Next()
+		s.steps += 1 + int64(len(s.slot.Layers))
 		length := s.slot.End - s.slot.Start
 		s.owed += s.slot.Rate * float64(length) / 1e9
 		s.dues, s.taken = s.dues[:0], 0
@@ -34,6 +37,13 @@ func (s *shaper) next(arrivals *rand.Rand) time.Duration {
 		}
 		slices.Sort(s.dues)
 	}
+	return s.taken < len(s.dues)
+}
+
+// next returns the due time of the next operation, and leaves its slot in s.slot.
+func (s *shaper) next(arrivals *rand.Rand) time.Duration {
+	s.fill(arrivals, math.MaxInt64)
+	s.steps += int64(len(s.slot.Layers))
 	s.taken++
 	return s.dues[s.taken-1]
 }

@@ -13,6 +13,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 )
 
@@ -48,7 +49,8 @@ func armLog(n *cluster.Node, want *plan.Trigger, fire func(string)) (fault.Armed
 
 func followLogs(want *plan.Trigger, fire func(string), paths ...string) (_ fault.Armed, err error) {
 	t := &logTrigger{want: want, done: make(chan struct{})}
-	if t.pattern, err = regexp.Compile(regexp.QuoteMeta(want.Log) + "|(?:" + want.Log + ")"); err != nil {
+	expr := secret.Pattern(regexp.QuoteMeta(want.Log) + "|(?:" + want.Log + ")")
+	if t.pattern, err = regexp.Compile(expr); err != nil {
 		return nil, err
 	}
 	for _, path := range paths {

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -128,7 +127,7 @@ func CheckGate(p *plan.Plan, q expect.Question) error {
 
 // Measure sets arm.Figures from the judged run in dir.
 func (e *Experiment) Measure(dir string, arm *Arm) error {
-	figures, err := Figures(os.DirFS(dir), slices.Concat(e.questions, e.details))
+	figures, err := Figures(run.FS(dir), slices.Concat(e.questions, e.details))
 	arm.Figures = figures
 	return err
 }

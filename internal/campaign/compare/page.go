@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"brownout/internal/escape"
+	"brownout/internal/run"
 )
 
 // Names of the reports in a comparison's directory.
@@ -58,16 +59,8 @@ func (r *Report) WriteFiles(dir string) error {
 	if err := errors.Join(r.HTML(&page, dir), r.JUnit(&junit), os.MkdirAll(dir, 0o755)); err != nil {
 		return err
 	}
-	if err := replaceFile(filepath.Join(dir, PageFile), page.Bytes()); err != nil {
+	if err := run.WriteFile(filepath.Join(dir, PageFile), page.Bytes()); err != nil {
 		return err
 	}
-	return replaceFile(filepath.Join(dir, JUnitFile), junit.Bytes())
-}
-
-// replaceFile removes a file before it writes it: in a directory from elsewhere, the name may be a symbolic link.
-func replaceFile(path string, b []byte) error {
-	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
-		return err
-	}
-	return os.WriteFile(path, b, 0o644)
+	return run.WriteFile(filepath.Join(dir, JUnitFile), junit.Bytes())
 }

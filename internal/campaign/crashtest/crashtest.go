@@ -175,7 +175,7 @@ func (t *Tester) fail(ctx context.Context, slots []slot, where string, r hunt.Ro
 
 // learn adds the kinds that a run has seen for the first time.
 func (t *Tester) learn(r hunt.Round, o hunt.Played, causes []cause) error {
-	ops, err := run.ReadFileOps(os.DirFS(r.Dir))
+	ops, err := run.ReadFileOps(run.FS(r.Dir))
 	if err != nil {
 		return fmt.Errorf("%s: %w", r.Dir, err)
 	}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"slices"
 	"time"
@@ -45,7 +44,7 @@ type Coverage struct {
 
 // Read returns the report in a crashtest's directory, with paths that are valid from the working directory.
 func Read(dir string) (r Report, _ shard.Identity, err error) {
-	if err := run.ReadJSON(os.DirFS(dir), ReportFile, &r); err != nil {
+	if err := run.ReadJSON(run.FS(dir), ReportFile, &r); err != nil {
 		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
 	}
 	if slices.ContainsFunc(r.Kinds, func(k *Kind) bool {

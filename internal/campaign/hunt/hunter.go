@@ -95,10 +95,10 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 		return nil
 	}
 	s.Plans = s.Until(o.At) // the store was broken for those that followed
-	if err := h.tally.Add(s, os.DirFS(r.Dir)); err != nil {
+	if err := h.tally.Add(s, run.FS(r.Dir)); err != nil {
 		return err
 	}
-	if ops, err := run.ReadFileOps(os.DirFS(r.Dir)); err == nil { // a run without triggers has none
+	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers has none
 		h.Report.FileOps = withFrequent(h.Report.FileOps, ops)
 		h.Generator.FileOps = h.Report.FileOps
 	}

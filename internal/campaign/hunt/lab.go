@@ -102,7 +102,7 @@ func (l *Lab) Play(ctx context.Context, r Round) (Played, error) {
 	if err != nil || res.Verdict == "" {
 		return Played{Outcome: Outcome{Why: res.Why}}, err
 	}
-	events, err := run.ReadEvents(os.DirFS(r.Dir))
+	events, err := run.ReadEvents(run.FS(r.Dir))
 	return Played{r.OutcomeOf(res, events), events}, err
 }
 
@@ -147,7 +147,7 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 		return "", err
 	}
 	path := filepath.Join(l.Dir, name+".yaml")
-	if err := os.WriteFile(path, c.File(moved(source, l.From, l.Dir), comment), 0o644); err != nil {
+	if err := run.WriteFile(path, c.File(moved(source, l.From, l.Dir), comment)); err != nil {
 		return "", err
 	}
 	return path, nil

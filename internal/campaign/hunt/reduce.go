@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"golang.org/x/sync/errgroup"
+
+	"brownout/internal/run"
 )
 
 const (
@@ -144,5 +146,5 @@ func (l *Lab) writeFinding(c Case, f *Finding, name string) (err error) {
 	if len(f.Curve) == 0 {
 		return nil
 	}
-	return os.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(curveOf(f).SVG()), 0o644)
+	return run.WriteFile(strings.TrimSuffix(f.File, ".yaml")+".svg", []byte(curveOf(f).SVG()))
 }

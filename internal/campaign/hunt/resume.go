@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -23,7 +22,7 @@ type CellCount struct {
 
 // Read returns the report in a hunt's directory, with paths that are valid from the working directory.
 func Read(dir string) (r Report, _ shard.Identity, err error) {
-	if err := run.ReadJSON(os.DirFS(dir), ReportFile, &r); err != nil {
+	if err := run.ReadJSON(run.FS(dir), ReportFile, &r); err != nil {
 		return r, r.Campaign, fmt.Errorf("%s: %w", dir, err)
 	}
 	r.Findings.MoveTo(dir)
@@ -124,13 +123,16 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	return all, run.WriteDocument(filepath.Join(dir, ReportFile), all)
 }
 
-// MoveTo points the paths into dir, where the campaign's directory is now. Paths outside of it stay.
+// MoveTo points the paths into dir, where the campaign's directory is now. The path of a run elsewhere stays.
+// That of a scenario file never does, because a merge copies the file.
 func (f *Findings) MoveTo(dir string) {
-	move := func(paths ...*string) {
-		for _, p := range paths {
-			now := filepath.Join(dir, filepath.Base(*p))
-			if _, err := os.Stat(now); *p != "" && err == nil {
-				*p = now
+	move := func(runDir *string, files ...*string) {
+		if _, err := fs.Stat(run.FS(dir), filepath.Base(*runDir)); *runDir != "" && err == nil {
+			*runDir = filepath.Join(dir, filepath.Base(*runDir))
+		}
+		for _, file := range files {
+			if *file != "" {
+				*file = filepath.Join(dir, filepath.Base(*file))
 			}
 		}
 	}
@@ -158,13 +160,13 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 	all.Resume()
 	all.Stopped = strings.Join(stopped, "; ")
 	copyAs := func(file *string, name string, number int) {
-		source, missing := os.ReadFile(*file)
+		source, missing := fs.ReadFile(run.FS(filepath.Dir(*file)), filepath.Base(*file))
 		if missing != nil {
 			return // the report keeps the shard's path
 		}
 		source = moved(source, filepath.Dir(*file), dir)
 		*file = filepath.Join(dir, fmt.Sprintf("%s-%d.yaml", name, number))
-		err = cmp.Or(err, os.WriteFile(*file, source, 0o644))
+		err = cmp.Or(err, run.WriteFile(*file, source))
 	}
 	for i := range all.Found {
 		copyAs(&all.Found[i].File, "found", i+1)

@@ -18,7 +18,10 @@ func (c Case) File(source []byte, comment string) []byte {
 		fmt.Fprintln(&out, strings.TrimSpace("# "+line))
 	}
 	flow := "timeline: " + c.timeline()
-	head, tail, _ := strings.Cut(string(source), flow)
+	head, tail, found := strings.Cut(string(source), flow)
+	if !found {
+		head = blockTimeline.ReplaceAllString(head, "")
+	}
 	for line := range strings.Lines(head) { // what it said of itself holds no more
 		if !strings.HasPrefix(line, "#") && strings.TrimSpace(line) != "" {
 			out.WriteString(line)
@@ -31,6 +34,9 @@ func (c Case) File(source []byte, comment string) []byte {
 	fmt.Fprintf(&out, "  recovery: %s\n%s", quantity.Duration(c.After), strings.TrimLeft(tail, "\n"))
 	return out.Bytes()
 }
+
+// blockTimeline matches the timeline of a flattened source.
+var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
 // relativePath is one that begins with ./ or ../, and the character before it.
 var relativePath = regexp.MustCompile(`[\s"'\[,]\.\.?/[^\s"',\]}]+`)

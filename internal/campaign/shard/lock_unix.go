@@ -7,6 +7,8 @@ import (
 	"os"
 	"path/filepath"
 	"syscall"
+
+	"brownout/internal/run"
 )
 
 // LockFile is the file that [Lock] creates.
@@ -14,7 +16,10 @@ const LockFile = ".lock"
 
 // Lock keeps a second campaign out of a directory until the file is closed or the process ends.
 func Lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR, 0o644)
+	if err := run.Inside(dir, LockFile); err != nil {
+		return nil, err
+	}
+	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
 	if err != nil {
 		return nil, err
 	}

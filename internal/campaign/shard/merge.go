@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+
+	"brownout/internal/run"
 )
 
 // An Identity names the campaign that a directory belongs to, and its shard.
@@ -52,7 +54,7 @@ func (id Identity) apart(o Identity) string {
 // Find returns the directories that contain a file, among dirs and their subdirectories. none lists the dirs without.
 func Find(dirs []string, file string) (found, none []string, err error) {
 	has := func(dir string) bool {
-		_, err := os.Stat(filepath.Join(dir, file))
+		_, err := os.Lstat(filepath.Join(dir, file))
 		return err == nil
 	}
 	for _, dir := range dirs {
@@ -66,7 +68,7 @@ func Find(dirs []string, file string) (found, none []string, err error) {
 		}
 		before := len(found)
 		for _, e := range entries {
-			if below := filepath.Join(dir, e.Name()); has(below) {
+			if below := filepath.Join(dir, e.Name()); run.Inside(dir, e.Name()) == nil && has(below) {
 				found = append(found, below)
 			}
 		}

@@ -3,7 +3,6 @@ package suite
 import (
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -49,7 +48,7 @@ func Save(dir string, id shard.Identity, done []text.Outcome, notStarted int) er
 
 // Read returns the state in a suite's directory.
 func Read(dir string) (s State, _ shard.Identity, err error) {
-	if err := run.ReadJSON(os.DirFS(dir), StateFile, &s); err != nil {
+	if err := run.ReadJSON(run.FS(dir), StateFile, &s); err != nil {
 		return s, s.Campaign, fmt.Errorf("%s: %w", dir, err)
 	}
 	return s, s.Campaign, nil
@@ -72,7 +71,10 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 			}
 			if r.Error != "" {
 				o.Err = errors.New(r.Error)
-			} else if o.Result, o.Err = run.ReadResult(os.DirFS(o.Dir)); o.Err != nil {
+			} else if err := run.Inside(p.Dir, filepath.Base(r.Dir)); err != nil {
+				o.Err = err
+				o.Dir = ""
+			} else if o.Result, o.Err = run.ReadResult(run.FS(o.Dir)); o.Err != nil {
 				o.Result, o.Err = run.Result{}, fmt.Errorf("%s: %w", o.Dir, o.Err)
 			}
 			if o.Code == exitInterrupted || o.Code == 0 && o.Err != nil {

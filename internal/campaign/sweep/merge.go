@@ -2,12 +2,12 @@ package sweep
 
 import (
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -44,7 +44,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			for n < len(rest) && rest[n].dir == rest[0].dir {
 				n++
 			}
-			if err := chargeFailures(os.DirFS(rest[0].dir), rest[:n]); err != nil {
+			if err := chargeFailures(run.FS(rest[0].dir), rest[:n]); err != nil {
 				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v",
 					rest[0].dir, err))
 			}

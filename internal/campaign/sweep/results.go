@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -233,7 +232,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 	var rows []export.Marked
 	for _, v := range trials {
 		m := export.Marked{Result: run.Result{Scenario: d.Sweep.Name}}
-		if res, err := run.ReadResult(os.DirFS(v.dir)); err == nil { // one that could not be judged has none
+		if res, err := run.ReadResult(run.FS(v.dir)); err == nil { // one that could not be judged has none
 			m.Result = res
 		}
 		m.Result.Run, m.Result.Phases = cmp.Or(m.Result.Run, v.Run), v.Phases

@@ -52,6 +52,9 @@ type Store struct {
 // Open creates or resumes a sweep's directory and locks it. It refuses the directory of another sweep.
 func Open(dir string, want State, source []byte) (*Store, error) {
 	want.Schema = Schema
+	if err := run.Inside(dir, RunsDir); err != nil {
+		return nil, err
+	}
 	if err := os.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
 		return nil, err
 	}
@@ -63,7 +66,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	have, err := readState(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		err = errors.Join(replace(filepath.Join(dir, SourceFile), source), writeJSON(filepath.Join(dir, StateFile), want))
+		err = errors.Join(run.WriteFile(filepath.Join(dir, SourceFile), source), writeJSON(filepath.Join(dir, StateFile), want))
 	case err == nil:
 		if why := have.identity().Differs(want.identity()); why != "" {
 			err = fmt.Errorf("%s holds another sweep: %s; choose another directory with --out, or remove this one", dir, why)
@@ -84,7 +87,7 @@ func (s State) identity() shard.Identity {
 }
 
 func readState(dir string) (s State, err error) {
-	if err = run.ReadJSON(os.DirFS(dir), StateFile, &s); err == nil && s.Schema != Schema {
+	if err = run.ReadJSON(run.FS(dir), StateFile, &s); err == nil && s.Schema != Schema {
 		err = fmt.Errorf("%s: schema %q, want %s", filepath.Join(dir, StateFile), s.Schema, Schema)
 	}
 	return s, err
@@ -92,13 +95,16 @@ func readState(dir string) (s State, err error) {
 
 // Trials returns all stored trials. It skips runs that were killed before they stored theirs.
 func Trials(dir string) (all []Trial, err error) {
-	entries, err := os.ReadDir(filepath.Join(dir, RunsDir))
+	entries, err := fs.ReadDir(run.FS(dir), RunsDir)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("%s: %w", dir, err)
 	}
 	for _, e := range entries {
+		if err := run.Inside(dir, filepath.Join(RunsDir, e.Name())); err != nil {
+			return nil, err
+		}
 		var some []Trial
-		err := run.ReadJSON(os.DirFS(filepath.Join(dir, RunsDir, e.Name())), TrialsFile, &some)
+		err := run.ReadJSON(run.FS(filepath.Join(dir, RunsDir, e.Name())), TrialsFile, &some)
 		if errors.Is(err, fs.ErrNotExist) {
 			continue
 		}
@@ -168,16 +174,7 @@ func writeJSON(path string, v any) error {
 	if err != nil {
 		return err
 	}
-	return replace(path, append(b, '\n'))
-}
-
-// replace writes a file whole or not at all, whenever the process is killed.
-func replace(path string, b []byte) error {
-	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, b, 0o644); err != nil {
-		return err
-	}
-	return os.Rename(tmp, path)
+	return run.WriteFile(path, append(b, '\n'))
 }
 
 // Load reads the design of a stored sweep.
@@ -186,7 +183,10 @@ func Load(dir string) (*Design, State, error) {
 	if err != nil {
 		return nil, st, err
 	}
-	sw, err := scenarios.LoadSweep(filepath.Join(dir, SourceFile), st.Set)
+	if err := run.Inside(dir, SourceFile); err != nil {
+		return nil, st, err
+	}
+	sw, err := scenarios.LoadStoredSweep(filepath.Join(dir, SourceFile), st.Set)
 	if err != nil {
 		return nil, st, err
 	}

@@ -49,7 +49,7 @@ func writeOne(folder string, format Format, r Run) (Table, error) {
 		return Table{}, fmt.Errorf("%s: the run's id is not a file name: use parquet or csv", run.ResultFile)
 	}
 	name := filepath.Join(folder, base)
-	f, err := os.Create(name + ".tmp")
+	f, err := run.Create(name + ".tmp")
 	if err != nil {
 		return Table{}, err
 	}

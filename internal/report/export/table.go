@@ -10,6 +10,7 @@ import (
 	"reflect"
 
 	"brownout/internal/escape"
+	"brownout/internal/run"
 )
 
 // batchRows is how many rows are encoded at a time.
@@ -41,7 +42,7 @@ type table[Row any] struct {
 func newTable[Row any](folder, name string, format Format, row reflect.Type) (*table[Row], error) {
 	t := &table[Row]{name: filepath.Join(folder, name+"."+string(format))}
 	var err error
-	if t.file, err = os.Create(t.name + ".tmp"); err != nil {
+	if t.file, err = run.Create(t.name + ".tmp"); err != nil {
 		return nil, err
 	}
 	if format == CSV {

@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"brownout/internal/escape"
+	"brownout/internal/run"
 )
 
 // File is the page's name in a run's directory.
@@ -43,7 +44,7 @@ var modules = []string{"units.js", "colours.js", "labels.js", "marks.js", "chart
 
 // Write renders the report of the run in dir and writes it to path atomically.
 func Write(dir, path string) error {
-	b, err := Make(os.DirFS(dir))
+	b, err := Make(run.FS(dir))
 	if err != nil {
 		return fmt.Errorf("%s: %w", dir, err)
 	}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -39,12 +40,10 @@ func (r *runs) open(name string) (fs.FS, error) {
 	if strings.ContainsRune(name, '/') || !fs.ValidPath(name) || name == "." {
 		return nil, fmt.Errorf("run %q: invalid run name", name)
 	}
-	fsys, err := fs.Sub(regular{r.root.FS()}, name)
-	if err == nil && !run.Is(fsys) {
-		err = errors.New("no such run in this directory")
-	}
-	if err != nil {
-		return nil, fmt.Errorf("run %q: %w", name, err)
+	fsys := run.FS(filepath.Join(r.root.Name(), name))
+	_, err := r.root.Stat(name)
+	if err != nil || !run.Is(fsys) {
+		return nil, fmt.Errorf("run %q: no such run in this directory", name)
 	}
 	return fsys, nil
 }
@@ -116,18 +115,4 @@ func (r *runs) summary(e fs.DirEntry, now time.Time) *html.Summary {
 		r.mu.Unlock()
 	}
 	return &s
-}
-
-// regular opens files and folders alone: reading a pipe might never end.
-type regular struct{ fs.FS }
-
-func (r regular) Open(name string) (fs.File, error) {
-	st, err := fs.Stat(r.FS, name)
-	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
-		err = &fs.PathError{Op: "open", Path: name, Err: errors.New("not a regular file or directory")}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return r.FS.Open(name)
 }

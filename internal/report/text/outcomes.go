@@ -171,7 +171,7 @@ func Folder(folder string, all []Outcome) error {
 		if !e.IsDir() || known[dir] {
 			continue
 		}
-		if r, err := run.ReadResult(os.DirFS(dir)); err == nil {
+		if r, err := run.ReadResult(run.FS(dir)); err == nil {
 			before = append(before, Outcome{Scenario: r.Scenario, Number: r.Number, Seed: r.Seed, Dir: dir, Code: r.ExitCode, Result: r})
 		}
 	}
@@ -181,7 +181,7 @@ func Folder(folder string, all []Outcome) error {
 		return err
 	}
 	return errors.Join(
-		os.WriteFile(filepath.Join(folder, run.JUnitFile), junit.Bytes(), 0o644),
-		os.WriteFile(filepath.Join(folder, run.SummaryFile), page.Bytes(), 0o644),
+		run.WriteFile(filepath.Join(folder, run.JUnitFile), junit.Bytes()),
+		run.WriteFile(filepath.Join(folder, run.SummaryFile), page.Bytes()),
 	)
 }

@@ -60,7 +60,7 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 			ext  string
 			text []byte
 		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, faults, say)}, {".html", page.Bytes()}} {
-			if err := os.WriteFile(filepath.Join(dir, fmt.Sprint(i+1)+f.ext), f.text, 0o644); err != nil {
+			if err := run.WriteFile(filepath.Join(dir, fmt.Sprint(i+1)+f.ext), f.text); err != nil {
 				return err
 			}
 		}
@@ -72,7 +72,7 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 func clear(dir string) error {
 	for n := range maxPictures {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
-		doc, err := os.ReadFile(base + ".json")
+		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict
 		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core) > 0
 		for _, ext := range []string{".svg", ".html", ".json"} { // the last one says whose they are

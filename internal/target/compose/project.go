@@ -81,6 +81,10 @@ func (p *project) open(dir string) bool {
 	if p.errors != nil {
 		return false
 	}
+	if err := checkDotEnv(filepath.Dir(p.files[0].name)); err != nil {
+		p.failField("file", "", "%v", err)
+		return false
+	}
 	var env []string
 	for name, value := range p.shared.Env {
 		env = append(env, name+"="+value)
@@ -89,7 +93,13 @@ func (p *project) open(dir string) bool {
 		var options *cli.ProjectOptions
 		options, err = cli.NewProjectOptions(paths, cli.WithEnv(env), cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv,
 			cli.WithDefaultProfiles(p.spec.Profiles...))
-		if err == nil {
+		if err != nil {
+			return
+		}
+		registerVariables(options.Environment)
+		if excess := p.checkBounds(options.Environment); excess != nil {
+			p.errors = append(p.errors, *excess)
+		} else {
 			p.Project, err = options.LoadProject(context.Background())
 		}
 	})
@@ -102,19 +112,33 @@ func (p *project) open(dir string) bool {
 	if err != nil {
 		p.failLoad(err)
 	}
-	return err == nil
+	if p.errors != nil {
+		return false
+	}
+	p.registerSecrets()
+	return true
+}
+
+// readFile reads a regular file of bounded size. It never opens a device or a FIFO.
+func readFile(name string, limit int64) ([]byte, error) {
+	st, err := os.Stat(name)
+	if err != nil {
+		return nil, err
+	}
+	if !st.Mode().IsRegular() || st.Size() > limit {
+		return nil, fmt.Errorf("%s is not a file of at most %d bytes", name, limit)
+	}
+	f, err := os.Open(name)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	return io.ReadAll(io.LimitReader(f, st.Size())) // a file of /proc has size 0, and may never end
 }
 
 // read parses a file for its positions, and reports errors in its syntax.
 func (p *project) read(name string) {
-	st, err := os.Stat(name)
-	if err == nil && (!st.Mode().IsRegular() || st.Size() > maxFile) {
-		err = fmt.Errorf("%s is not a file of at most %d bytes", name, maxFile)
-	}
-	var text []byte
-	if err == nil {
-		text, err = os.ReadFile(name)
-	}
+	text, err := readFile(name, maxFile)
 	if err != nil {
 		p.failField("file", "paths are relative to the scenario's directory", "%v", err)
 		return
@@ -256,9 +280,11 @@ func (p *project) failField(field, hint, format string, a ...any) {
 // ordered returns the services after their dependencies, and otherwise in the order of the file.
 func (p *project) ordered() (out []types.ServiceConfig) {
 	names := slices.Sorted(maps.Keys(p.Services))
-	slices.SortStableFunc(names, func(a, b string) int {
-		return p.about(a, "", "", "").Line - p.about(b, "", "", "").Line
-	})
+	lines := map[string]int{}
+	for _, name := range names {
+		lines[name] = p.about(name, "", "", "").Line
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return lines[a] - lines[b] })
 	seen := map[string]bool{}
 	var visit func(name string)
 	visit = func(name string) {

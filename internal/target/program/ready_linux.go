@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/target/inside"
 )
@@ -121,7 +122,7 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 	if s.found != nil {
 		return s.found, nil
 	}
-	re, err := regexp.Compile(expr)
+	re, err := regexp.Compile(secret.Pattern(expr))
 	if err != nil {
 		return nil, err
 	}

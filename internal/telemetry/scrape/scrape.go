@@ -16,6 +16,7 @@ import (
 	"github.com/prometheus/common/expfmt"
 	"github.com/prometheus/common/model"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 )
 
@@ -89,7 +90,7 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 		for _, m := range family.GetMetric() {
 			clear(labels)
 			for _, l := range m.GetLabel() {
-				labels[plain(l.GetName())] = l.GetValue()
+				labels[plain(l.GetName())] = secret.MaskOutput(l.GetValue())
 			}
 			if x := m.GetUntyped().GetValue(); !math.IsNaN(x) && !math.IsInf(x, 0) {
 				values[run.SeriesName(plain(name), labels)] = x

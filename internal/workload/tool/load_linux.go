@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"brownout/internal/clock"
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/capture"
@@ -85,6 +86,7 @@ type Load struct {
 	usedCPU  time.Duration
 
 	// Only the supervising goroutine uses the following.
+	masked    *secret.Writer // writes to log
 	tail      *Tail
 	lines     *lineWriter
 	started   time.Duration
@@ -132,6 +134,7 @@ func (l *Load) open() error {
 		return err
 	}
 	l.log = &boundedLog{w: file}
+	l.masked = secret.NewWriter(l.log)
 	if l.socket, err = capture.Open(l.Shell.NetNS, linkDevice); err != nil {
 		return errors.Join(err, file.Close())
 	}
@@ -292,7 +295,7 @@ func (l *Load) launch(now time.Duration) error {
 	defer l.mu.Unlock()
 	l.succeeded, l.report.Command = 0, cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
 	var err error
-	if l.process, err = l.Shell.start(c, io.MultiWriter(l.log, l.tail, l.lines), true); err != nil {
+	if l.process, err = l.Shell.start(c, io.MultiWriter(l.masked, l.tail, l.lines), true); err != nil {
 		return fmt.Errorf("start the load tool: %w", err)
 	}
 	return nil
@@ -395,7 +398,7 @@ func (l *Load) Finish(context.Context) error { return l.finish() }
 func (l *Load) writeHistory() error {
 	l.cancel()
 	<-l.done
-	err := errors.Join(l.err, l.log.Close())
+	err := errors.Join(l.err, l.masked.Flush(), l.log.Close())
 	if l.spool != nil {
 		err = errors.Join(err, l.spool.close())
 	}

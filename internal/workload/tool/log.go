@@ -7,6 +7,8 @@ import (
 	"regexp"
 	"strings"
 	"sync"
+
+	"brownout/internal/escape/secret"
 )
 
 // Bounds of a command's output.
@@ -30,7 +32,8 @@ func (t *Tail) Write(b []byte) (int, error) {
 // String returns the last lines that are not blank, each of bounded length.
 func (t *Tail) String() string {
 	var lines []string
-	for line := range strings.FieldsFuncSeq(string(plain(t.b)), func(r rune) bool { return r == '\n' || r == '\r' }) {
+	text := secret.Mask(string(plain(t.b)))
+	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
 		if line = strings.TrimSpace(line); line != "" {
 			lines = append(lines, fmt.Sprintf("%.300s", strings.ToValidUTF8(line, "?")))
 		}

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sort"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 )
 
@@ -40,8 +41,9 @@ func createSpool(path string) (*spool, error) {
 func (s *spool) add(r request) {
 	s.ops++
 	op := history.Op{
-		ID: s.ops, Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node, Error: r.err,
-		Due: int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(history.ToolRequest, "", ""),
+		ID: s.ops, Client: r.client, Kind: history.ToolRequest, Outcome: r.outcome, Node: r.node,
+		Error: secret.Mask(r.err),
+		Due:   int64(r.due), Call: max(int64(r.call), 0), Data: history.Payload(history.ToolRequest, "", ""),
 	}
 	if r.mean {
 		op.Kind = history.IntervalMean

@@ -3,7 +3,6 @@ package page
 import (
 	"fmt"
 	"math"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -31,7 +30,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		if seen[v.Dir()] {
 			continue
 		}
-		m, err := run.ReadManifest(os.DirFS(v.Dir()))
+		m, err := run.ReadManifest(run.FS(v.Dir()))
 		if err != nil {
 			continue // a run that was not begun has none
 		}

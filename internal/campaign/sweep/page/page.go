@@ -16,6 +16,7 @@ import (
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
 	"brownout/internal/report/plot"
+	"brownout/internal/run"
 )
 
 // Names in a sweep's directory.
@@ -38,6 +39,9 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err != nil {
 		return err
 	}
+	if err := run.Inside(dir, FiguresDir); err != nil {
+		return err
+	}
 	if err := os.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
 		return err
 	}
@@ -52,7 +56,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 			return fmt.Errorf("draw %s: %w", name, err)
 		}
 		path := filepath.Join(dir, FiguresDir, name)
-		return errors.Join(os.WriteFile(path+".svg", []byte(svg), 0o644), os.WriteFile(path+".pdf", pdf.Bytes(), 0o644))
+		return errors.Join(run.WriteFile(path+".svg", []byte(svg)), run.WriteFile(path+".pdf", pdf.Bytes()))
 	}
 	if chart, ok := mapOf(d, results); ok {
 		if err := draw(mapFile, chart); err != nil {
@@ -66,7 +70,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 			}
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, MethodsFile), []byte(escape.Markdown(methods)+"\n"), 0o644); err != nil {
+	if err := run.WriteFile(filepath.Join(dir, MethodsFile), []byte(escape.Markdown(methods)+"\n")); err != nil {
 		return err
 	}
 	var b strings.Builder
@@ -81,7 +85,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err := page.Execute(&b, data); err != nil {
 		return fmt.Errorf("render %s: %w", File, err)
 	}
-	return os.WriteFile(filepath.Join(dir, File), []byte(b.String()), 0o644)
+	return run.WriteFile(filepath.Join(dir, File), []byte(b.String()))
 }
 
 // fileName keeps of a figure's name what every system takes in a file's.

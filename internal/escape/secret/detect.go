@@ -1,0 +1,196 @@
+package secret
+
+import (
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+)
+
+func lazy(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+var (
+	// hints are parts of every secret name. They keep most text away from the regular expressions.
+	hints = strings.Fields("pass pwd secret token key auth credential bearer")
+	// attributes end the name of a fact about a secret, as in PASSWORD_FILE.
+	attributes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
+		enabled encryption endpoint expiry field file format host ini interval js json len length limit local max
+		maximum mechanism method min minimum mode name path pattern plugin policy port prefix provider py range rate
+		required serializer sh size sock space sql timeout toml ttl type uri url user username warning xml yaml yml`)
+	// switches are settings, whatever their name.
+	switches = strings.Fields("0 1 true false yes no on off none null nil enabled disabled trust md5 scram-sha-256")
+
+	camelCase    = lazy(`([a-z])([A-Z])`)
+	passwordWord = lazy(`^(.*(password|passwd|passphrase|secret)s?|(require|db|pg|ssh|store|key|root|admin)?pass|pwd)$`)
+	keyWord      = lazy(`^(.*token|(api|access|secret|private|auth|master|license)?key|(master|basic|o)?auth|` +
+		`authorization|credentials?|bearer)$`)
+	// indirect matches a variable, a placeholder, a path, and a value that is masked already.
+	indirect = lazy(`^(\$+([{(]|[A-Z_0-9]+$|[a-z_]+$)|\{[a-z0-9._-]+\}|\.{0,2}/[a-z0-9._/{}-]*$|\*+$|%[sv]$)|\$\{\w`)
+	amount   = lazy(`^[0-9.]{1,9}(%|x|/s|[mun]?s|[mh]|[kKMG]i?B?|B)?$`)
+)
+
+// Named reports whether the name of a variable, flag or setting says that its value is secret.
+func Named(name string) bool {
+	named, _ := classify(name)
+	return named
+}
+
+// classify also reports whether even a short number is secret under that name.
+func classify(name string) (named, password bool) {
+	if isMarked(name) {
+		return true, true
+	}
+	lower := strings.ToLower(name)
+	if !slices.ContainsFunc(hints, func(h string) bool { return strings.Contains(lower, h) }) || name == "PWD" {
+		return false, false
+	}
+	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
+	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
+	if words[0] == "no" || slices.Contains(attributes, words[len(words)-1]) ||
+		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // etcd's name for a cluster
+		return false, false
+	}
+	password = slices.ContainsFunc(words, passwordWord().MatchString)
+	return password || slices.ContainsFunc(words, keyWord().MatchString), password
+}
+
+// Is reports whether a value is secret under a name.
+func Is(name, value string) bool {
+	named, password := classify(name)
+	return named && strings.TrimSpace(value) != "" && !slices.Contains(switches, strings.ToLower(value)) &&
+		!indirect().MatchString(value) && (password || !amount().MatchString(value))
+}
+
+// argument is a quoted or a bare value. One of its groups matches.
+const argument = `(?:\\"([^"\\\n]*)\\"|"((?:[^"\\\n]|\\.)*)"|'([^'\n]*)'|([^\s"']*[^\s"',;)}\]\\]))`
+
+var (
+	assignment = lazy(`^(\\?["']?[ \t]*(?::-|=>|[=:])[ \t]*|[ \t]+|>)(?:(?i:bearer|basic|token) )?` + argument)
+	// idioms are the places of a password that has no name. Each applies to text that contains its hint.
+	idioms = []struct {
+		hint string
+		expr func() *regexp.Regexp
+	}{
+		{"://", lazy(`://[^/\s:"']*:([^\s/"]+)@`)},
+		{"@tcp(", lazy(`\w:([^\s"']+)@tcp\(`)},
+		{" -a ", lazy(`(?:redis|valkey|keydb|memtier)[-_]\w+(?: [^\n;|&]*?)? -a +` + argument)},
+		{" -p", lazy(`(?:mysql|mariadb)(?:-?admin|-?dump|-?slap)?(?: [^\n;|&]*?)? -p` + argument)},
+		{" -u ", lazy(`curl(?: [^\n;|&]*?)? -u +["']?[^\s:]*:([^\s"';]+)`)},
+		{"--user", lazy(`(?:curl|etcdctl)(?: [^\n;|&]*?)? --user[= ]["']?[^\s:]*:([^\s"';]+)`)},
+		{" '", lazy(`(?i)identified (?:with \w+ )?by '([^'\n]+)'`)},
+	}
+)
+
+// detect returns the places where text declares a secret, as in --password X, TOKEN=X and redis://user:X@host.
+func detect(text string) (spans []Span) {
+	add := func(s Span) {
+		if Is(s.Name, text[s.Start:s.End]) {
+			spans = append(spans, s)
+		}
+	}
+	for _, idiom := range idioms {
+		if strings.Contains(text, idiom.hint) {
+			for _, m := range idiom.expr().FindAllStringSubmatchIndex(text, -1) {
+				add(lastGroup("password", m, 0))
+			}
+		}
+	}
+	for start := 0; start < len(text); start++ {
+		end := start
+		for end < len(text) && (isAlnum(text[end]) || strings.IndexByte("_.-", text[end]) >= 0) {
+			end++
+		}
+		if end > start && Named(text[start:end]) {
+			s := valueAfter(text, start, end)
+			add(s)
+			end = max(end, s.End-1)
+		}
+		start = end
+	}
+	return spans
+}
+
+// valueAfter returns the value of the name text[start:end], or an empty span if the name is only a word of prose or
+// of a script.
+func valueAfter(text string, start, end int) Span {
+	m := assignment().FindStringSubmatchIndex(text[end:])
+	if m == nil {
+		return Span{}
+	}
+	before, name, separator := text[:start], text[start:end], text[end:end+m[3]]
+	s := lastGroup(name, m, end)
+	value, quoted := text[s.Start:s.End], m[len(m)-1] < 0
+	upTo := func(stop string) Span {
+		value, _, _ := strings.Cut(value, stop)
+		return Span{name, s.Start, s.Start + len(value)}
+	}
+	declared := true
+	switch {
+	case strings.HasSuffix(before, "${"):
+		declared = separator == ":-"
+		s = upTo("}")
+	case strings.HasSuffix(before, "$"), strings.HasSuffix(before, "/"), strings.HasSuffix(before, "@"), name == "key":
+		declared = false
+	case separator == ">":
+		declared = strings.HasSuffix(before, "<")
+		s = upTo("<")
+	case strings.HasSuffix(before, "?"), strings.HasSuffix(before, "&"):
+		s = upTo("&")
+	case quoted, separator == "=":
+	case strings.TrimSpace(separator) == "":
+		indented := strings.TrimRight(before, " \t")
+		wholeLine := (indented == "" || strings.HasSuffix(indented, "\n")) && (s.End == len(text) || text[s.End] == '\n')
+		directive := slices.Contains([]string{"requirepass", "masterauth", "AUTH", "Bearer"}, name)
+		declared = !strings.ContainsAny(value[:1], "-&|<>=") && (name[0] == '-' || wholeLine || directive)
+	default: // not a JSON number, an expression, or a host with its port
+		declared = !strings.Contains(separator, `"`) && !strings.ContainsAny(value, "([{|") && value != "=" &&
+			(separator != ":" || !amount().MatchString(value))
+	}
+	if !declared {
+		return Span{}
+	}
+	return s
+}
+
+// lastGroup returns the last group that took part in a match.
+func lastGroup(name string, match []int, offset int) Span {
+	for match[len(match)-1] < 0 {
+		match = match[:len(match)-2]
+	}
+	return Span{name, offset + match[len(match)-2], offset + match[len(match)-1]}
+}
+
+func isAlnum(c byte) bool { return c >= '0' && c <= '9' || c|0x20 >= 'a' && c|0x20 <= 'z' }
+
+// A Field is a text of a structured document.
+type Field struct {
+	Name   string   // its key in a mapping
+	Before []string // the earlier items of its list, which may be a command
+	Text   string
+}
+
+// declared returns the places of the secrets that the field declares.
+func (f Field) declared() []Span {
+	name := f.Name
+	context := ""
+	if n := len(f.Before); n > 0 {
+		last := f.Before[n-1]
+		if strings.HasPrefix(last, "-") && !strings.ContainsAny(last, "= ") && !strings.HasPrefix(f.Text, "-") {
+			name = last
+		}
+		program := f.Before[0]
+		context = program[max(0, len(program)-32):] + " " + last[max(0, len(last)-32):] + " "
+	}
+	var spans []Span
+	if Is(name, f.Text) {
+		spans = append(spans, Span{name, 0, len(strings.TrimRight(f.Text, "\r\n"))})
+	}
+	for _, s := range detect(context + f.Text) {
+		if s.Start >= len(context) {
+			spans = append(spans, Span{s.Name, s.Start - len(context), s.End - len(context)})
+		}
+	}
+	return spans
+}

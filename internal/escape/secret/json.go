@@ -1,0 +1,104 @@
+package secret
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"strings"
+)
+
+var (
+	// inputs are the fields of scenarios and plans whose text goes to a user's program.
+	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
+		config exec run node verify`)
+	// quotations are the other fields with free text.
+	quotations = strings.Fields("argv set a b description warnings text output error why first_error log reason requested")
+	// identifiers are never masked: the files of a run refer to each other by them.
+	identifiers = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
+)
+
+// IsInput reports whether the field at a path of a scenario or plan may declare secrets.
+func IsInput(path []string) bool { return hasAny(path, inputs) }
+
+// IsFree reports whether the field at a path is free text.
+func IsFree(path []string) bool { return hasAny(path, inputs) || hasAny(path, quotations) }
+
+func hasAny(path, keys []string) bool {
+	return slices.ContainsFunc(path, func(key string) bool { return slices.Contains(keys, key) })
+}
+
+// LearnJSON adds the secrets that the inputs of a plan declare.
+func (s *Set) LearnJSON(doc []byte) {
+	rewrite(doc, func(path []string, f Field) string {
+		if IsInput(path) {
+			s.Learn(f)
+		}
+		return f.Text
+	})
+}
+
+// MaskJSON masks the string values of a JSON document. Its keys, numbers and layout stay.
+func MaskJSON(doc []byte) []byte {
+	s := registered()
+	if s.Len() == 0 {
+		return doc
+	}
+	return rewrite(doc, func(path []string, f Field) string {
+		switch {
+		case slices.Contains(identifiers, f.Name) && !slices.Contains(path, "env"):
+			return f.Text
+		case f.Name == "content" && s.Has(strings.TrimRight(f.Text, "\r\n")): // a compose secret
+			return Masked
+		case IsFree(path):
+			return Replace(f.Text, s.inText(f), stars)
+		}
+		f.Name = "" // "key" is a key of the store here
+		return Replace(f.Text, s.Find(f, false), stars)
+	})
+}
+
+// rewrite replaces each string value of valid JSON. path has the key at each level, and "" for a list.
+func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
+	var out bytes.Buffer
+	enc := json.NewEncoder(&out)
+	enc.SetEscapeHTML(false)
+	path := []string{""}
+	var before []string
+	done := 0
+	for i := 0; i < len(doc); i++ {
+		switch doc[i] {
+		case '{', '[':
+			path = append(path, "")
+			before = nil
+		case '}', ']':
+			path = path[:max(1, len(path)-1)]
+		case '"':
+			start := i
+			for i++; i < len(doc) && doc[i] != '"'; i++ {
+				if doc[i] == '\\' {
+					i++
+				}
+			}
+			var text string
+			if i >= len(doc) || json.Unmarshal(doc[start:i+1], &text) != nil {
+				continue
+			}
+			if bytes.HasPrefix(bytes.TrimLeft(doc[i+1:], " \t\r\n"), []byte(":")) {
+				path[len(path)-1] = text
+				before = nil
+				continue
+			}
+			if masked := with(path, Field{path[len(path)-1], before, text}); masked != text {
+				out.Write(doc[done:start])
+				_ = enc.Encode(masked) // a string always encodes
+				out.Truncate(out.Len() - 1)
+				done = i + 1
+			}
+			before = append(before, text)
+		}
+	}
+	if done == 0 {
+		return doc
+	}
+	return append(out.Bytes(), doc[done:]...)
+}

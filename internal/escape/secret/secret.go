@@ -1,0 +1,149 @@
+// Package secret finds the passwords and tokens of a scenario, and masks them in what brownout writes.
+//
+// Loading a scenario registers its secrets for the whole process, and helper processes inherit them. Plans in memory
+// keep the real values. Text is masked before it is written, so a killed run leaves no secret either.
+package secret
+
+import (
+	"encoding/hex"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"unicode/utf8"
+)
+
+// Masked stands in for a secret.
+const Masked = "***"
+
+var (
+	registering sync.Mutex
+	registry    atomic.Pointer[Set] // a stored set is never changed
+	marked      sync.Map            // names that scenarios declare secret
+	none        Set
+)
+
+func registered() *Set {
+	if s := registry.Load(); s != nil {
+		return s
+	}
+	return &none
+}
+
+// environment returns the secrets among brownout's own variables, which load tools and checks inherit.
+var environment = sync.OnceValue(func() *Set {
+	s := new(Set)
+	for _, variable := range os.Environ() {
+		name, text, _ := strings.Cut(variable, "=")
+		for _, span := range (Field{Name: name, Text: text}).declared() {
+			s.Add(span.Name, text[span.Start:span.End])
+		}
+	}
+	for i := range s.values {
+		s.values[i].ambient = true
+	}
+	return s
+})
+
+// Register makes this process mask the secrets of s, and those of its environment.
+func (s *Set) Register() {
+	registering.Lock()
+	defer registering.Unlock()
+	all := &Set{slices.Clone(registered().values)}
+	for _, v := range slices.Concat(s.values, environment().values) {
+		if i := all.index(v.forms[0]); i < 0 {
+			all.values = append(all.values, v)
+		} else if !v.ambient {
+			all.values[i].ambient = false
+			all.values[i].reach = min(all.values[i].reach, v.reach)
+		}
+	}
+	registry.Store(all)
+}
+
+// Mark declares the name of a variable, flag or setting secret.
+func Mark(name string) { marked.Store(strings.TrimLeft(name, "-"), true) }
+
+func isMarked(name string) bool {
+	_, whole := marked.Load(strings.TrimLeft(name, "-"))
+	_, last := marked.Load(name[strings.LastIndexByte(name, '.')+1:]) // of a path, as in --set
+	return whole || last
+}
+
+func stars(Span) string { return Masked }
+
+// Mask masks free text: a command, a program's output or an error message.
+func Mask(text string) string { return Replace(text, registered().inText(Field{Text: text}), stars) }
+
+// MaskOutput masks text that may have a structure. A secret that could be one of brownout's own words or numbers is
+// masked only where the text declares it.
+func MaskOutput(text string) string {
+	return Replace(text, registered().Find(Field{Text: text}, false), stars)
+}
+
+// MaskSource masks a line of a file that may not have loaded, and keeps its columns.
+func MaskSource(line string) string {
+	spans := append(detect(line), registered().inText(Field{Text: line})...)
+	return Replace(line, spans, func(s Span) string {
+		return strings.Repeat("*", utf8.RuneCountInString(line[s.Start:s.End]))
+	})
+}
+
+// Pattern extends a regular expression that contains a secret, so that it also matches a masked log.
+func Pattern(expr string) string {
+	spans := registered().Find(Field{Text: expr}, true)
+	for _, v := range registered().values {
+		spans = append(spans, Occurrences(v.name, expr, regexp.QuoteMeta(v.forms[0]))...)
+	}
+	masked := Replace(expr, spans, func(s Span) string {
+		return "(?:" + expr[s.Start:s.End] + "|" + regexp.QuoteMeta(Masked) + ")"
+	})
+	if _, err := regexp.Compile(masked); err != nil || masked == expr {
+		return expr
+	}
+	return "(?:" + expr + ")|" + masked
+}
+
+// Variables that hand secrets and marked names to a helper process.
+const (
+	valuePrefix = "BROWNOUT_MASK_"
+	namePrefix  = "BROWNOUT_MARK_"
+	maxHanded   = 32 << 10 // bytes of one value; the kernel limits the size of a variable
+)
+
+// Environ returns the variables from which a helper process inherits the scenarios' secrets.
+func Environ() (env []string) {
+	for _, v := range registered().values {
+		if text := v.forms[0]; !v.ambient {
+			env = append(env, fmt.Sprintf("%s%d=%02x%x", valuePrefix, len(env), v.reach, text[:min(len(text), maxHanded)]))
+		}
+	}
+	for name := range marked.Range {
+		env = append(env, fmt.Sprintf("%s%d=%x", namePrefix, len(env), name))
+	}
+	return env
+}
+
+// Inherit registers the secrets of [Environ], and hides its variables from child processes.
+func Inherit() {
+	var s Set
+	for _, variable := range os.Environ() {
+		name, encoded, _ := strings.Cut(variable, "=")
+		b, _ := hex.DecodeString(encoded) // only ours are used
+		switch {
+		case strings.HasPrefix(name, valuePrefix) && len(b) > 1:
+			s.values = append(s.values, value{forms: formsOf(string(b[1:])), reach: reach(b[0])})
+		case strings.HasPrefix(name, namePrefix):
+			Mark(string(b))
+		default:
+			continue
+		}
+		_ = os.Unsetenv(name) // the name is valid
+	}
+	if s.Len() > 0 {
+		s.Register()
+	}
+}

@@ -1,0 +1,108 @@
+package secret
+
+import (
+	"encoding/json"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// only makes the values the only registered secrets.
+func only(t *testing.T, values ...string) {
+	s := new(Set)
+	for _, v := range values {
+		s.Add("password", v)
+	}
+	registry.Store(s)
+	t.Cleanup(func() { registry.Store(nil) })
+}
+
+func TestDetect(t *testing.T) {
+	// Secrets stand between « and ».
+	for _, want := range []string{
+		"redis-server --requirepass «pw» --masterauth «a,b»", "db --api-key=«abc» --port 1", "PGPASSWORD=«1234» psql",
+		"db --password '«two words»'", "postgres://u:«p@ss»@h/db?token=«t1»&x=1", "redis://:«pw»@{leader}:6379",
+		"port 1\nrequirepass «pw»\n", `{"apiKey": "«abc»", "key": "k1", "token": 1234}`, "{DB_SECRET: «s», A: b}",
+		"redis-cli -h n1 -a «pw» --no-auth-warning ping", "mysql -uroot -p«pw»", "curl -u me:«pw» n1",
+		`curl -H "Authorization: Bearer «abc»"`, "create user u password '«pw»'", "<password>«pw»</password>",
+		"${DB_PASSWORD:-«pw»}", "root:«pw»@tcp(n1)/db", "redis-cli AUTH «pw»",
+		"redis-cli set key value", "--key-maximum 1000 --keys 5 --key-pattern R:R", "AUTH=true MONKEY=x PWD=/Home",
+		"--password-file x --tls-key /etc/k.pem", `--password "$PW" --token ${T} --auth ${secret:A}`,
+		"initdb --auth trust", "--initial-cluster-token t", "token = line.split()", "the password is wrong",
+		"psql --password --host h", "http://auth:8080/", "key = k", "HOT_KEY=90%",
+	} {
+		text := strings.NewReplacer("«", "", "»", "").Replace(want)
+		got := Replace(text, detect(text), func(s Span) string { return "«" + text[s.Start:s.End] + "»" })
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
+func TestMask(t *testing.T) {
+	only(t, `made"up <&/é`, "postgres", "swordfish", "made-up-long-token-1")
+	for text, want := range map[string]string{
+		`made"up <&/é made\"up \u003c\u0026/é made\"up <&/\u00e9`:      "*** *** ***",
+		`made%22up+%3C%26%2F%C3%A9 made&quot;up &lt;&amp;/é`:           "*** ***",
+		"postgres://postgres:postgres@n1 PGPASSWORD=postgres postgres": "postgres://postgres:***@n1 PGPASSWORD=*** postgres",
+		`bad swordfish, "made-up-long-to"...`:                          `bad ***, "***"...`,
+	} {
+		if got := Mask(text); got != want {
+			t.Errorf("Mask(%q) = %q, want %q", text, got, want)
+		}
+	}
+	if expr := Pattern(`^up with swordfish$`); !regexp.MustCompile(expr).MatchString("up with ***") {
+		t.Errorf("%s does not match the masked line", expr)
+	}
+}
+
+func TestMaskJSONKeepsTheStructure(t *testing.T) {
+	only(t, "pass", "uniform", "100000", "k1")
+	const same = `{"verdict":"pass","dist":"uniform","uniform":100000,"key":"k1",`
+	got := MaskJSON([]byte(same + `"env":{"TOKEN":"k1","N":"k1"},"command":["redis-cli","-a","pass","uniform"]}`))
+	want := same + `"env":{"TOKEN":"***","N":"k1"},"command":["redis-cli","-a","***","***"]}`
+	if string(got) != want || MaskOutput(same) != same {
+		t.Errorf("got %s, want %s; on a terminal %s", got, want, MaskOutput(same))
+	}
+}
+
+func TestWriterMasksAcrossWrites(t *testing.T) {
+	only(t, "made-up-long-token-1")
+	const text = "a made-up-long-token-1 b made"
+	want := regexp.MustCompile(`^a m?a?d?\*\*\* b made$`)
+	for cut := range text {
+		var b strings.Builder
+		w := NewWriter(&b)
+		_, _ = w.Write([]byte(text[:cut]))
+		_, _ = w.Write([]byte(text[cut:]))
+		if err := w.Flush(); err != nil || !want.MatchString(b.String()) {
+			t.Errorf("cut at %d: %q, %v", cut, &b, err)
+		}
+	}
+}
+
+func TestHelpersInherit(t *testing.T) {
+	only(t, "made-up-1")
+	name, encoded, _ := strings.Cut(Environ()[0], "=")
+	t.Setenv(name, encoded)
+	only(t)
+	Inherit()
+	if got := Mask("made-up-1"); got != Masked || os.Getenv(name) != "" {
+		t.Errorf("got %q, and %s=%q", got, name, os.Getenv(name))
+	}
+}
+
+func FuzzMaskJSON(f *testing.F) {
+	f.Add(`--token "a\"b" x://u:p@h password ""`, `<\`)
+	f.Fuzz(func(t *testing.T, text, tail string) {
+		value := "Z9-" + strings.ToValidUTF8(tail, "") + "-Z9"
+		only(t, value)
+		doc, _ := json.Marshal(map[string][]string{"command": {text, text + value + text}})
+		registered().LearnJSON(doc)
+		var back map[string][]string
+		if err := json.Unmarshal(MaskJSON(doc), &back); err != nil || strings.Contains(back["command"][1], value) {
+			t.Errorf("%s became %q, %v", doc, back, err)
+		}
+	})
+}

@@ -1,0 +1,239 @@
+package secret
+
+import (
+	"cmp"
+	"encoding/base64"
+	"encoding/json"
+	"html"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf16"
+)
+
+// A reach says where a value is masked. The likelier it is to occur by chance, the fewer places.
+type reach int
+
+const (
+	whereDeclared reach = iota // short or common: only after a secret name, and as a URL's password
+	inFreeText                 // a word or a number: also in commands, logs and messages
+	everywhere
+)
+
+var (
+	// common are default passwords, and the words by which brownout classifies errors and logs.
+	common = strings.Fields(`baseline brownout cassandra clickhouse client closed cluster connection database deadline
+		default docker elastic example exited failed follower grafana killed kvserver leader localhost mariadb master
+		memory mongodb passwd password postgres postgresql primary rabbitmq recovery refused replica replication
+		replicator secret server signal standby system testing timeout unknown valkey zookeeper 127.0.0.1`)
+	wordOrNumber = lazy(`^([A-Za-z][a-z_.]{0,18}|[a-z]{1,8}-[a-z]{1,8}|[0-9.]{1,19})$`)
+	notInName    = lazy(`[^A-Za-z0-9]+`)
+)
+
+func reachOf(text string) reach {
+	switch {
+	case len(text) < 6 || slices.Contains(common, strings.ToLower(text)):
+		return whereDeclared
+	case wordOrNumber().MatchString(text):
+		return inFreeText
+	}
+	return everywhere
+}
+
+// A value is one secret.
+type value struct {
+	name    string   // a variable name, unique in its set
+	forms   []string // the value itself, then its escaped forms
+	reach   reach
+	ambient bool // of brownout's own environment; no scenario uses it
+}
+
+// formsOf returns text and the ways in which programs quote it.
+func formsOf(text string) []string {
+	inner := func(quoted string) string { return quoted[1 : len(quoted)-1] }
+	encoded, _ := json.Marshal(text) // a string always encodes
+	quoted, query, markup := inner(strconv.Quote(text)), url.QueryEscape(text), html.EscapeString(text)
+	percent := strings.ReplaceAll(query, "+", "%20")
+	decoded, _ := url.PathUnescape(text) // "" if it is not encoded
+	unquoted, _ := strconv.Unquote(`"` + text + `"`)
+	others := []string{
+		inner(string(encoded)), quoted, inner(strconv.Quote(quoted)), strings.ReplaceAll(quoted, "/", `\/`),
+		asciiJSON(quoted), query, percent, strings.ReplaceAll(percent, "%2F", "/"), url.PathEscape(text),
+		url.User(text).String(), decoded, unquoted, markup,
+		strings.NewReplacer("&#34;", "&quot;", "&#39;", "&#x27;").Replace(markup),
+		strings.ReplaceAll(markup, "&#34;", "&quot;"), strings.NewReplacer("&#34;", `"`, "&#39;", "'").Replace(markup),
+		strings.ReplaceAll(text, "'", `'\''`), base64.RawStdEncoding.EncodeToString([]byte(text)),
+	}
+	for line := range strings.Lines(text) { // a logger puts a prefix before each line of a key
+		if line := strings.TrimSpace(line); len(line) >= 16 && len(others) < 200 {
+			others = append(others, line)
+		}
+	}
+	others = slices.DeleteFunc(others, func(f string) bool { return f == text || reachOf(f) < reachOf(text) || f == "" })
+	slices.Sort(others)
+	return append([]string{text}, slices.Compact(others)...)
+}
+
+func asciiJSON(text string) string {
+	var b strings.Builder
+	for _, unit := range utf16.Encode([]rune(text)) {
+		if unit < 0x80 {
+			b.WriteByte(byte(unit))
+		} else {
+			b.WriteString(`\u` + strconv.FormatInt(0x10000+int64(unit), 16)[1:])
+		}
+	}
+	return b.String()
+}
+
+// A Set holds the secrets of one scenario. The zero value is empty.
+type Set struct{ values []value }
+
+// Clone returns a copy of s, which may be nil.
+func (s *Set) Clone() *Set { return &Set{slices.Clone(cmp.Or(s, &none).values)} }
+
+// Len returns the number of secrets.
+func (s *Set) Len() int { return len(s.values) }
+
+func (s *Set) index(text string) int {
+	return slices.IndexFunc(s.values, func(v value) bool { return v.forms[0] == text })
+}
+
+// Has reports whether text is one of the secrets.
+func (s *Set) Has(text string) bool { return s.index(text) >= 0 }
+
+// Add adds a secret, whatever its name.
+func (s *Set) Add(name, text string) {
+	text = strings.TrimRight(text, "\r\n")
+	if text == "" || s.Has(text) {
+		return
+	}
+	name = strings.ToUpper(strings.Trim(notInName().ReplaceAllString(name, "_"), "_"))
+	if name == "" || name[0] <= '9' {
+		name = "SECRET" + name
+	}
+	for slices.ContainsFunc(s.values, func(v value) bool { return v.name == name }) {
+		name += "_" + strconv.Itoa(len(s.values)+1)
+	}
+	s.values = append(s.values, value{name: name, forms: formsOf(text), reach: reachOf(text)})
+}
+
+// Learn adds the secrets that a field declares, and those of brownout's environment that it contains.
+func (s *Set) Learn(f Field) {
+	for _, span := range f.declared() {
+		s.Add(span.Name, f.Text[span.Start:span.End])
+	}
+	for _, v := range environment().values {
+		if v.reach > whereDeclared && strings.Contains(f.Text, v.forms[0]) {
+			s.Add(v.name, v.forms[0])
+		}
+	}
+}
+
+// Public declares a name that identifies something, such as a scenario or a node. A secret that is part of it counts
+// as common, so that the name stays intact.
+func (s *Set) Public(name string) {
+	for i, v := range s.values {
+		if strings.Contains(name, v.forms[0]) {
+			s.values[i].reach = whereDeclared
+		}
+	}
+}
+
+// A Span is the place of a secret in a text.
+type Span struct {
+	Name       string
+	Start, End int
+}
+
+// Find returns the places of the secrets in a field, each with a variable name for exactly that text. free says that
+// the field is free text.
+func (s *Set) Find(f Field, free bool) (spans []Span) {
+	unsure := false
+	for _, v := range s.values {
+		unsure = unsure || v.reach != everywhere && strings.Contains(f.Text, v.forms[0])
+		if v.reach == whereDeclared || v.reach == inFreeText && !free {
+			continue
+		}
+		for i, form := range v.forms {
+			for _, span := range Occurrences(v.name, f.Text, form) {
+				if i > 0 {
+					span.Name += "_ENCODED_" + strconv.Itoa(i)
+				}
+				if v.reach == everywhere || len(form) > 8 || standsAlone(f.Text, span) {
+					spans = append(spans, span)
+				}
+			}
+		}
+	}
+	if !unsure {
+		return spans
+	}
+	for _, span := range f.declared() {
+		if i := s.index(f.Text[span.Start:span.End]); i >= 0 {
+			spans = append(spans, Span{s.values[i].name, span.Start, span.End})
+		}
+	}
+	return spans
+}
+
+// Occurrences returns the places of part in text, under a name.
+func Occurrences(name, text, part string) (spans []Span) {
+	for from := 0; part != ""; {
+		i := strings.Index(text[from:], part)
+		if i < 0 {
+			break
+		}
+		from += i + len(part)
+		spans = append(spans, Span{name, from - len(part), from})
+	}
+	return spans
+}
+
+func standsAlone(text string, s Span) bool {
+	return (s.Start == 0 || !isAlnum(text[s.Start-1])) && (s.End == len(text) || !isAlnum(text[s.End]))
+}
+
+// headBytes is the length from which the start of a secret identifies it.
+const headBytes = 12
+
+// inText is [Set.Find] for free text, in which a quotation may also cut a secret short.
+func (s *Set) inText(f Field) []Span {
+	spans := s.Find(f, true)
+	for _, v := range s.values {
+		whole := v.forms[0]
+		if v.reach != everywhere || len(whole) <= headBytes {
+			continue
+		}
+		for _, span := range Occurrences(v.name, f.Text, whole[:headBytes]) {
+			for span.End < min(len(f.Text), span.Start+len(whole)) && f.Text[span.End] == whole[span.End-span.Start] {
+				span.End++
+			}
+			if span.End == len(f.Text) || !isAlnum(f.Text[span.End]) {
+				spans = append(spans, span)
+			}
+		}
+	}
+	return spans
+}
+
+// Replace replaces the spans of text. Of spans that start together the longest counts, and of equal ones the first.
+// No byte of any span remains.
+func Replace(text string, spans []Span, with func(Span) string) string {
+	if len(spans) == 0 {
+		return text
+	}
+	slices.SortStableFunc(spans, func(a, b Span) int { return cmp.Or(a.Start-b.Start, b.End-a.End) })
+	var b strings.Builder
+	done := 0
+	for _, s := range spans {
+		if s.End > done {
+			s.Start = max(s.Start, done)
+			b.WriteString(text[done:s.Start])
+			b.WriteString(with(s))
+			done = s.End
+		}
+	}
+	return b.String() + text[done:]
+}

@@ -1,0 +1,76 @@
+package secret
+
+import (
+	"io"
+	"strings"
+)
+
+const (
+	// holdFrom is the length from which the start of a secret waits for the next write. Shorter ones are written at
+	// once, because a readiness probe may be waiting for a line that has no end yet.
+	holdFrom = 4
+	// contextBytes bounds the written text in which a secret or its name may have begun.
+	contextBytes = 128
+)
+
+// A Writer applies [Mask] to a program's output. However the output is split into writes, fewer than holdFrom bytes of
+// a secret get through. It is not safe for concurrent use.
+type Writer struct {
+	to      io.Writer
+	context string // the end of what was written, unmasked
+	held    string // follows context, and may be the start of a secret
+}
+
+// NewWriter returns a Writer that writes to w. Call [Writer.Flush] when the program has exited.
+func NewWriter(w io.Writer) *Writer { return &Writer{to: w} }
+
+func (w *Writer) Write(p []byte) (int, error) {
+	s := registered()
+	if s.Len() == 0 {
+		return w.to.Write(p)
+	}
+	text := w.context + w.held + string(p)
+	return len(p), w.emit(text, max(len(w.context), s.unfinished(text)))
+}
+
+// Flush writes what is held back.
+func (w *Writer) Flush() error {
+	text := w.context + w.held
+	return w.emit(text, len(text))
+}
+
+// emit writes text from the end of the context up to end, and holds the rest.
+func (w *Writer) emit(text string, end int) error {
+	from := len(w.context)
+	var spans []Span
+	for _, s := range registered().inText(Field{Text: text}) {
+		if s.End > from && s.Start < end {
+			spans = append(spans, Span{s.Name, max(s.Start, from) - from, min(s.End, end) - from})
+		}
+	}
+	w.context = text[max(0, end-contextBytes):end]
+	w.held = text[end:]
+	if end == from {
+		return nil
+	}
+	_, err := io.WriteString(w.to, Replace(text[from:end], spans, stars))
+	return err
+}
+
+// unfinished returns the start of the earliest secret that more text could complete, or the length of text.
+func (s *Set) unfinished(text string) int {
+	first := len(text)
+	for _, v := range s.values {
+		if v.reach == whereDeclared {
+			continue
+		}
+		for _, form := range v.forms {
+			for i := max(0, len(text)-len(form)+1); i < first && i <= len(text)-holdFrom; i++ {
+				if strings.HasPrefix(form, text[i:]) {
+					first = i
+				}
+			}
+		}
+	}
+	return first
+}

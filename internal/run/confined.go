@@ -1,0 +1,118 @@
+package run
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"syscall"
+
+	"brownout/internal/escape/secret"
+)
+
+// FS returns the files of a run's or campaign's directory, which may come from anybody. It opens only regular files
+// and directories, and follows no link that leaves dir. dir itself may be a link, as runs/latest is.
+func FS(dir string) fs.FS { return confined(dir) }
+
+type confined string
+
+// inRoot calls use with the open directory, so that an FS needs no Close.
+func inRoot[T any](dir confined, name string, use func(*os.Root, string) (T, error)) (v T, err error) {
+	if !fs.ValidPath(name) || dir == "" {
+		return v, &fs.PathError{Op: "open", Path: name, Err: fs.ErrInvalid}
+	}
+	root, err := os.OpenRoot(string(dir) + "/.") // the dot refuses a FIFO without opening it
+	if err == nil {
+		defer root.Close()
+		v, err = use(root, name)
+	}
+	if e, ok := errors.AsType[*fs.PathError](err); ok {
+		cause := e.Err
+		if cause.Error() == "path escapes from parent" { // package os does not export it
+			cause = errLeaves
+		}
+		err = &fs.PathError{Op: "open", Path: name, Err: cause}
+	}
+	return v, err
+}
+
+var (
+	errLeaves  = errors.New("a symbolic link leads out of the directory; replace the link with a copy")
+	errSpecial = errors.New("not a regular file or directory")
+)
+
+func (dir confined) Open(name string) (fs.File, error) {
+	return inRoot(dir, name, func(root *os.Root, name string) (fs.File, error) {
+		if _, err := statPlain(root, name); err != nil { // even opening a device can have an effect
+			return nil, err
+		}
+		f, err := root.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+		if err != nil {
+			return nil, err
+		}
+		return f, nil
+	})
+}
+
+func (dir confined) Stat(name string) (fs.FileInfo, error) { return inRoot(dir, name, statPlain) }
+
+func (dir confined) Lstat(name string) (fs.FileInfo, error) {
+	return inRoot(dir, name, (*os.Root).Lstat)
+}
+
+func (dir confined) ReadLink(name string) (string, error) {
+	return inRoot(dir, name, (*os.Root).Readlink)
+}
+
+func statPlain(root *os.Root, name string) (fs.FileInfo, error) {
+	st, err := root.Stat(name)
+	if err == nil && !st.Mode().IsRegular() && !st.IsDir() {
+		return nil, &fs.PathError{Op: "open", Path: name, Err: errSpecial}
+	}
+	return st, err
+}
+
+// Inside returns an error if [FS] refuses a name in dir. A name that does not exist is inside. Call it before a path
+// below dir is used as a directory of its own.
+func Inside(dir, name string) error {
+	_, err := fs.Stat(FS(dir), filepath.ToSlash(name))
+	if err == nil || errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return &fs.PathError{Op: "open", Path: filepath.Join(dir, name), Err: errors.Unwrap(err)}
+}
+
+// Members is [List] for a directory that may be a campaign's. Only a store has links to runs elsewhere.
+func Members(dir string) []string {
+	ids, _ := List(dir) // a directory that cannot be read has none
+	if filepath.Base(dir) == StoreDir {
+		return ids
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return Inside(dir, id) != nil })
+}
+
+// Create creates a file in place of whatever has its name. It never writes through a link.
+func Create(path string) (*os.File, error) {
+	_ = syscall.Unlink(path) // if the name stays, the next call fails
+	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+}
+
+// WriteFile replaces a file atomically, and never writes through a link. It masks the secrets in a JSON file.
+func WriteFile(path string, b []byte) error {
+	if filepath.Ext(path) == ".json" {
+		b = secret.MaskJSON(b)
+	}
+	f, err := Create(path + ".tmp")
+	if err != nil {
+		return err
+	}
+	_, err = f.Write(b)
+	if err = errors.Join(err, f.Close()); err == nil {
+		err = os.Rename(f.Name(), path)
+	}
+	if err != nil {
+		_ = os.Remove(f.Name())
+	}
+	return err
+}

@@ -1,0 +1,142 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"os"
+	"slices"
+	"strings"
+
+	"brownout/internal/escape/secret"
+	"brownout/internal/plan"
+)
+
+// secretPrefix starts ${secret:NAME}, which is expanded in every field.
+const secretPrefix = "${secret:"
+
+// eachField calls visit for every scalar at or below n. name is the key of n.
+func (n *node) eachField(path, name string, before []string, visit func(*node, string, secret.Field)) {
+	if n.kind == scalar {
+		if !isInput(path) {
+			name = "" // a field of brownout's own, such as key
+		}
+		visit(n, path, secret.Field{Name: name, Before: before, Text: n.text})
+	}
+	var earlier []string
+	for _, item := range n.items {
+		text := item.text // visit may change it
+		item.eachField(path, name, earlier, visit)
+		earlier = append(earlier, text)
+	}
+	for _, e := range n.keys {
+		e.value.eachField(join(path, e.key), e.key, nil, visit)
+	}
+}
+
+// isInput reports whether the text at a path may reach a user's program.
+func isInput(path string) bool {
+	return secret.IsInput(strings.Split(path, ".")) || strings.HasPrefix(path, "x-") ||
+		strings.HasPrefix(path, "target.actions.")
+}
+
+// findSecrets returns the secrets of the tree, and registers them. Their names depend only on the tree.
+func (doc *document) findSecrets() *secret.Set {
+	s := doc.inherited.Clone()
+	if e := doc.root.entry("secrets"); e != nil {
+		e.value.eachScalar("", func(n *node, _ string) {
+			secret.Mark(n.text)
+			s.Add(n.text, os.Getenv(n.text))
+		})
+	}
+	doc.root.eachNode(func(n *node) {
+		for _, v := range n.variables {
+			if v.marked {
+				s.Add(v.name, v.value)
+			}
+			s.Learn(secret.Field{Name: v.name, Text: v.value})
+		}
+	})
+	doc.root.eachField("", "", nil, func(_ *node, path string, f secret.Field) {
+		if isInput(path) {
+			s.Learn(f)
+			return
+		}
+		for word := range strings.FieldsSeq(f.Text) {
+			if strings.Contains(word, "://") {
+				s.Learn(secret.Field{Text: word})
+			}
+		}
+	})
+	if e := doc.root.entry("name"); e != nil && e.value.variables == nil {
+		s.Public(e.value.text)
+	}
+	s.Register()
+	return s
+}
+
+// maskOverrides registers the secrets of overrides, which may be invalid, and returns the overrides without them.
+func maskOverrides(set []string) (masked []string) {
+	var s secret.Set
+	for _, text := range set {
+		path, value, _ := strings.Cut(text, "=")
+		f := secret.Field{Name: path[strings.LastIndexByte(path, '.')+1:], Text: value}
+		if isInput(path) || f.Name != "key" && secret.Named(f.Name) {
+			s.Learn(f)
+		}
+		masked = append(masked, path+"="+secret.Replace(value, s.Find(f, true), secretReference))
+	}
+	s.Register()
+	return masked
+}
+
+func secretReference(s secret.Span) string { return secretPrefix + s.Name + "}" }
+
+// stored returns a copy of the tree at path as a file has it: with a reference in place of each secret, and with a
+// literal ${ escaped. masked reports whether it had a secret.
+func (n *node) stored(path string, secrets *secret.Set) (out *node, masked bool) {
+	out = n.clone()
+	out.eachField(path, path, nil, func(n *node, path string, f secret.Field) {
+		found := secrets.Find(f, isInput(path) || path == "description")
+		if path == "secrets" {
+			found = nil
+		}
+		var spans []secret.Span // each is named by its replacement
+		for _, v := range n.variables {
+			for _, at := range secret.Occurrences(v.reference(), n.text, v.value) {
+				holds := func(s secret.Span) bool { return at.Start <= s.Start && s.End <= at.End }
+				if v.marked || secret.Is(v.name, v.value) || slices.ContainsFunc(found, holds) {
+					spans = append(spans, at)
+				}
+			}
+		}
+		for _, s := range found {
+			s.Name = secretReference(s)
+			spans = append(spans, s)
+		}
+		masked = masked || spans != nil
+		literal := "${"
+		if verbatim(path, n.text) {
+			literal = secretPrefix
+		}
+		spans = append(spans, secret.Occurrences("$"+literal, n.text, literal)...)
+		n.text = secret.Replace(n.text, spans, func(s secret.Span) string { return s.Name })
+	})
+	return out, masked
+}
+
+// registerSecrets registers the secrets of a plan, which may come from a Go literal or from container images.
+func registerSecrets(p *plan.Plan, names []string) {
+	var s secret.Set
+	for _, name := range names {
+		secret.Mark(name)
+		s.Add(name, os.Getenv(name))
+	}
+	actions := p.Actions[:min(len(p.Actions), maxActions)] // the rest are repetitions
+	// Plain data always encodes.
+	doc, _ := json.Marshal([]any{p.Target, p.Load.Tool, p.Checks, p.Fixes, actions})
+	s.LearnJSON(doc)
+	s.Public(p.Scenario)
+	for _, g := range p.Target.Groups {
+		s.Public(g.Name)
+	}
+	s.Register()
+}
