@@ -46,6 +46,8 @@ func toolFields(w *Workload) []field {
 			}},
 			{"json", false, namedTexts("path in a JSON line, by measurement",
 				func() *map[string]string { return &t().Output.Keys })},
+			{"where", false, namedTexts("value that a JSON line must have to be measured, by path",
+				func() *map[string]string { return &t().Output.Where })},
 		},
 	}
 	return []field{

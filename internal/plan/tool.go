@@ -14,6 +14,7 @@ type Output struct {
 	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored] or ""
 	Regex  string            `json:"regex,omitempty"`  // its named groups are the measurements
 	Keys   map[string]string `json:"json,omitempty"`   // path in a JSON line, by measurement
+	Where  map[string]string `json:"where,omitempty"`  // value that a JSON line must have, by path
 }
 
 // Values of [Output.Format].

@@ -133,6 +133,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		{"-MISCONF Errors writing to the AOF file: No space left on device", history.Fail, true},
 		{"-OOM command not allowed when used memory > 'maxmemory'.", history.Fail, true},
 		{"-READONLY You can't write against a read only replica.", history.Fail, true},
+		{"-ERR Error running script (call to f_1): @user_script:1: @user_script: 1: -READONLY You can't", history.Fail, true},
 		{"-CLUSTERDOWN Hash slot not served", history.Fail, true},
 		{"-MASTERDOWN Link with MASTER is down and replica-serve-stale-data is set to 'no'.", history.Fail, true},
 		{"-WRONGTYPE Operation against a key holding the wrong kind of value", history.Fail, false},

@@ -38,6 +38,14 @@ var refusals = []string{
 
 // outcome says what an error means, and where else to ask if it names an address.
 func outcome(text string) (result client.Result, to string) {
+	// Before Redis 7, ERR wraps the error of a command in a script. These come before a script's first write.
+	if strings.HasPrefix(text, "ERR Error running script") {
+		for _, word := range []string{"READONLY", "OOM", "MISCONF", "NOREPLICAS"} {
+			if strings.Contains(text, " -"+word+" ") {
+				return outcomes[word], ""
+			}
+		}
+	}
 	f := strings.Fields(text)
 	if len(f) == 0 {
 		return client.Maybe, ""

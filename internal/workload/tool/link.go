@@ -3,10 +3,8 @@ package tool
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"net/netip"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/history"
@@ -54,8 +52,8 @@ type conn struct {
 	pending  bool // a request is open
 	answered bool
 	turn     request
-	size     int           // of the request
-	first    byte          // of the request
+	size     int // of the request
+	reader   replyReader
 	lastSent time.Duration // the request's last new byte
 }
 
@@ -106,10 +104,11 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 		l.sendData(c, s)
 	}
 	if s.flags&(fin|rst) != 0 && !c.closed {
-		c.closed = true
-		if c.pending && !c.answered && s.at-c.lastSent > hangUp {
+		unanswered := c.pending && !c.answered && s.at-c.lastSent > hangUp
+		if unanswered || c.partlyAnswered() && s.at-c.turn.done > replyEnds {
 			l.fail(c, s.at, "the tool closed the connection before a reply")
 		}
+		c.closed = true
 	}
 	if s.flags&rst != 0 {
 		l.abandon(c, s.at)
@@ -120,6 +119,7 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 func (c *conn) establish(at time.Duration, next uint32) {
 	c.established, c.setup = true, at-c.opened
 	c.received, c.acked, c.gap = next, next, next
+	c.reader = replyReader{fresh: true, next: next}
 }
 
 func (l *link) sendData(c *conn, s segment) {
@@ -132,10 +132,8 @@ func (l *link) sendData(c *conn, s segment) {
 		}
 		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
 		c.turn = request{due: s.at - c.setup, call: s.at, outcome: history.OK, node: c.node, client: c.number}
-		c.pending, c.answered, c.size, c.setup, c.first = true, false, 0, 0, 0
-		if len(s.head) > 0 {
-			c.first = s.head[0]
-		}
+		c.pending, c.answered, c.size, c.setup = true, false, 0, 0
+		c.reader.request(s.head, c.received, c.acked)
 	}
 	c.size, c.lastSent = c.size+s.size, s.at
 }
@@ -159,13 +157,11 @@ func (l *link) fromNode(c *conn, s segment) (over bool) {
 		if after(end, c.received) {
 			c.received = end
 		}
-		if c.pending && !c.answered {
-			c.answered = true
-			if c.turn.err = errorReply(c.first, s.head); c.turn.err != "" {
-				c.turn.outcome = history.Fail
-			}
-		}
+		c.answered = true
 		c.turn.done = s.at
+		if failure := c.reader.add(s); failure != "" {
+			l.errorReply(c, s.at, failure)
+		}
 	}
 	if s.flags&rst == 0 && (s.flags&fin == 0 || after(end, c.received) || after(c.gap, c.acked)) {
 		return false
@@ -173,6 +169,8 @@ func (l *link) fromNode(c *conn, s segment) (over bool) {
 	goodbye := c.closed || c.size <= goodbyeSize && c.replies > 0 && s.at-c.lastSent <= hangUp
 	switch {
 	case !c.pending:
+	case c.partlyAnswered():
+		l.fail(c, s.at, "the connection ended in the middle of a reply")
 	case c.answered:
 		l.finish(c)
 	case goodbye:
@@ -182,6 +180,23 @@ func (l *link) fromNode(c *conn, s segment) (over bool) {
 		l.fail(c, s.at, "the node closed the connection before a reply")
 	}
 	return true
+}
+
+// errorReply fails the open request. An error without one counts by itself: the node refuses a new connection, or
+// answers a pipelined request late.
+func (l *link) errorReply(c *conn, at time.Duration, why string) {
+	switch {
+	case c.pending:
+		c.turn.outcome = history.Fail
+		c.turn.err = cmp.Or(c.turn.err, why)
+	case !c.closed:
+		l.emit(request{due: at, call: at, done: at, outcome: history.Fail, err: why, node: c.node, client: c.number})
+	}
+}
+
+// partlyAnswered reports whether the client waits for the rest of a reply that has no error so far.
+func (c *conn) partlyAnswered() bool {
+	return c.pending && c.answered && !c.closed && c.turn.err == "" && c.reader.incomplete()
 }
 
 func (l *link) finish(c *conn) {
@@ -207,7 +222,7 @@ func (l *link) abandon(c *conn, at time.Duration) {
 	switch {
 	case !c.established && at-c.opened > l.timeout:
 		l.notConnected(c, c.opened+l.timeout, "connection timed out")
-	case c.pending && c.answered:
+	case c.pending && c.answered && !c.partlyAnswered():
 		l.finish(c)
 	case c.pending && !c.closed && at-c.turn.call > l.timeout:
 		l.fail(c, at, "no reply")
@@ -221,7 +236,8 @@ func (l *link) expire(now time.Duration, all bool) {
 		return all || (c.closed || !c.established) && now-max(c.opened, c.lastSent) > forgetAfter
 	}
 	for key, c := range l.conns {
-		if dead(c) || c.pending && c.answered && now-c.turn.done > replyEnds && !after(c.gap, c.acked) {
+		silent := c.pending && c.answered && now-c.turn.done > replyEnds
+		if dead(c) || silent && !after(c.gap, c.acked) && !c.partlyAnswered() {
 			due = append(due, key)
 		}
 	}
@@ -237,23 +253,4 @@ func (l *link) expire(now time.Duration, all bool) {
 // isTLSAlert recognizes a close_notify: an alert record, or a TLS 1.3 record of that size.
 func isTLSAlert(head []byte) bool {
 	return bytes.HasPrefix(head, []byte{21, 3, 3, 0}) || bytes.HasPrefix(head, []byte{23, 3, 3, 0, 19})
-}
-
-// errorReply recognizes the error replies of HTTP/1, RESP, memcached, PostgreSQL and MySQL by their first bytes. first
-// is the first byte of the request. It returns "" for any other reply.
-func errorReply(first byte, head []byte) string {
-	line, _, _ := bytes.Cut(head, []byte("\r\n"))
-	switch {
-	case len(head) >= 12 && bytes.HasPrefix(head, []byte("HTTP/1.")) && head[9] == '5',
-		first == '*' && len(head) > 1 && head[0] == '-' && head[1] >= 'A' && head[1] <= 'Z',
-		bytes.HasPrefix(head, []byte("SERVER_ERROR ")):
-		return strings.ToValidUTF8(string(line), "")
-	case len(head) > 6 && head[0] == 'E' && binary.BigEndian.Uint16(head[1:]) == 0 && head[5] == 'S':
-		_, message, _ := bytes.Cut(head, []byte("\x00M"))
-		message, _, _ = bytes.Cut(message, []byte{0})
-		return "PostgreSQL error: " + strings.ToValidUTF8(string(message), "")
-	case len(head) > 8 && head[2] == 0 && head[4] == 0xff && head[7] == '#':
-		return "MySQL error packet"
-	}
-	return ""
 }

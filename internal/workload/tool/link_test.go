@@ -126,7 +126,8 @@ func FuzzParseFrame(f *testing.F) {
 		if s, ok := parseFrame(b); ok && len(s.head) > s.size {
 			t.Errorf("%d bytes captured of %d", len(s.head), s.size)
 		} else {
-			errorReply('*', s.head)
+			protocolOfRequest(s.head)
+			protocolOfReply(s.head)
 		}
 	})
 }

@@ -48,6 +48,7 @@ const (
 type parser struct {
 	regex *regexp.Regexp
 	keys  map[string]string // JSON path by measurement
+	where map[string]string // required value by JSON path
 
 	since   time.Duration // arrival of the previous summary, or start of the tool
 	elapsed float64       // elapsed_s of the previous summary
@@ -62,7 +63,7 @@ func CheckOutput(o plan.Output) error {
 }
 
 func newParser(o plan.Output) (*parser, error) {
-	p := &parser{keys: map[string]string{}}
+	p := &parser{keys: map[string]string{}, where: o.Where}
 	for _, name := range Measurements() {
 		p.keys[name] = name
 	}
@@ -70,6 +71,8 @@ func newParser(o plan.Output) (*parser, error) {
 	switch {
 	case o.Regex != "" && len(o.Keys) > 0:
 		return nil, errors.New("output has both regex and json; remove one of them")
+	case o.Regex != "" && len(o.Where) > 0:
+		return nil, errors.New("where selects JSON lines; remove it, and select the lines with the regex")
 	case o.Regex != "":
 		var err error
 		if p.regex, err = regexp.Compile(o.Regex); err != nil {
@@ -113,20 +116,38 @@ func (p *parser) fields(line []byte) map[string]string {
 	}
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))
-	if dec.UseNumber(); dec.Decode(&object) != nil {
+	if dec.UseNumber(); dec.Decode(&object) != nil || !p.selects(object) {
 		return nil
 	}
 	for name, path := range p.keys {
-		var v any = object
-		for key := range strings.SplitSeq(path, ".") {
-			inner, _ := v.(map[string]any)
-			v = inner[key]
-		}
-		if v != nil {
+		if v := valueAt(object, path); v != nil {
 			out[name] = fmt.Sprint(v)
 		}
 	}
 	return out
+}
+
+// selects reports whether a JSON line has measurements.
+func (p *parser) selects(object map[string]any) bool {
+	for path, want := range p.where {
+		if fmt.Sprint(valueAt(object, path)) != want {
+			return false
+		}
+	}
+	// k6 prints a dozen samples of one shape for each request.
+	if metric, ok := object["metric"].(string); ok && object["type"] == "Point" && p.where["metric"] == "" {
+		return metric == "http_req_duration" || metric == "grpc_req_duration"
+	}
+	return true
+}
+
+// valueAt returns the value at a path of keys with dots between them, or nil.
+func valueAt(v any, path string) any {
+	for key := range strings.SplitSeq(path, ".") {
+		inner, _ := v.(map[string]any)
+		v = inner[key]
+	}
+	return v
 }
 
 func number(text string) (float64, bool) {
@@ -167,7 +188,7 @@ func failure(f map[string]string) string {
 		return strings.ToValidUTF8(fmt.Sprintf("%.200s", f["error"]), "")
 	case f["ok"] == "false" || f["ok"] == "0":
 		return "the tool reported a failure"
-	case err == nil && (status == 0 || status >= 500):
+	case err == nil && (status == 0 || errorStatus(status)):
 		return "status " + f["status"]
 	}
 	return ""

@@ -24,8 +24,8 @@ const (
 	ack = 1 << 4
 )
 
-// snapLength covers all headers and the start of the payload.
-const snapLength = 160
+// snapLength covers the largest frame, because an error can be anywhere in a reply.
+const snapLength = 65 << 10
 
 // parseFrame reads an Ethernet frame, which may be truncated. It returns false unless the frame carries TCP.
 func parseFrame(b []byte) (s segment, ok bool) {
