@@ -27,6 +27,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 	t.exited = true
 	expect, oomsBefore := t.expect || n.mayExit.Load(), t.ooms
 	b.mu.Unlock()
+	n.checkOOM()
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {
 			cause += " " + run.OutOfMemory
@@ -116,6 +117,8 @@ const startGrace = 5 * time.Second
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
 	t := &process{cmd: n.Target().Command(n), done: make(chan struct{}), ending: make(chan struct{})}
+	n.checkOOM() // earlier kills are not this process's
+	b.oom.start.Do(func() { go n.watchOOM() })
 	t.ooms, _ = b.group.OOMKills()
 	t.logs = n.logSizes()
 	b.mu.Lock()

@@ -48,6 +48,8 @@ type sandbox struct {
 	up       atomic.Bool  // see markUp
 	probeCPU atomic.Int64 // see [Node.ProbeCPU]
 
+	oom oomWatch
+
 	power  sync.Mutex      // guards the next three
 	off    bool            // see [Node.PowerOff]
 	boot   context.Context // see untilReboot

@@ -79,6 +79,11 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	if known {
 		fmt.Fprintf(o.out, "\nHost now: %s (in %s)\n", now, os.TempDir())
 	}
+	for _, q := range now.Quotas {
+		fmt.Fprintf(o.out, "An outer CPU quota of %.3g CPUs (%s) has throttled this job for %v so far. "+
+			"Throttling distorts latencies: raise the quota, or limit the job with a cpuset.\n",
+			q.CPUs, q.Cgroup, q.Throttled.Round(time.Millisecond))
+	}
 	if err := stacks.Check(); err != nil {
 		fmt.Fprintf(o.out, "Thread stack sampling is not available: %v\n", err)
 	} else {

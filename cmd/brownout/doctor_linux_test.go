@@ -43,6 +43,7 @@ func TestDoctorTellsEveryFieldOfEveryFault(t *testing.T) {
 			t.Errorf("%v: other_providers is %v, want a list", r["kind"], r["other_providers"])
 		}
 		host, _ := r["host"].(map[string]any)
+		delete(host, "outer_quotas") // only in a job that has one
 		if diff := cmp.Diff(noise, slices.Sorted(maps.Keys(host))); diff != "" {
 			t.Errorf("host of %v (-want +got):\n%s", r["kind"], diff)
 		}

@@ -11,6 +11,7 @@ import (
 // dataOf is the struct of each type of event's data. Events of other types have none.
 var dataOf = map[EventType]reflect.Type{
 	SliceStarted: reflect.TypeFor[SliceData](),
+	NodeOOM:      reflect.TypeFor[OOMData](),
 	SpaceShort:   reflect.TypeFor[SpaceData](),
 	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	Violated: reflect.TypeFor[ViolatedData](), FaultMeasured: reflect.TypeFor[MeasureData](), FaultChanged: reflect.TypeFor[ChangeData](),

@@ -13,9 +13,10 @@ type FailureData struct {
 	ForeignCPU  float64  `json:"foreign_cpu"` // at the first start, this includes the nodes' own CPU time
 	StolenCPU   float64  `json:"stolen_cpu"`
 	DiskStalled float64  `json:"disk_stalled"`
-	CPUWait     *float64 `json:"cpu_wait,omitempty"` // run-queue wait of the node that waited longest
-	Stopped     float64  `json:"stopped"`            // a node was stopped, frozen, throttled or cut off
-	Unwatched   float64  `json:"unwatched"`          // brownout itself was stalled
+	CPUWait     *float64 `json:"cpu_wait,omitempty"`  // run-queue wait of the node that waited longest
+	Stopped     float64  `json:"stopped"`             // a node was stopped, frozen, throttled or cut off
+	Unwatched   float64  `json:"unwatched"`           // brownout itself was stalled
+	Throttled   float64  `json:"throttled,omitempty"` // an outer CPU quota stalled brownout
 }
 
 // A Stage is the step that a store did not complete.

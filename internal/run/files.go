@@ -122,7 +122,7 @@ var eventTypes = []EventType{
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
-	SpaceShort, ResourceMeasured,
+	NodeOOM, SpaceShort, ResourceMeasured,
 	ActionStarted, ActionEnded, MemberChanged,
 	TriggerFired, TriggerExpired,
 }

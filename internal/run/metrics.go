@@ -98,6 +98,7 @@ const (
 	HostLoad       = "loadavg"
 	HostOwn        = "own_ns"
 	HostForeignCPU = "foreign_cpu"
+	HostThrottled  = "outer_throttled_ns"
 	HostFsync      = "fsync_ns"
 	HostTimerLate  = "timer_late_ns"
 )

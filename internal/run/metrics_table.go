@@ -51,6 +51,7 @@ var Metrics = []Metric{
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "total CPU time, idle time included"},
 	{HostSource, HostIOWait, Nanoseconds, Counter, FromHost, "iowait: idle CPU time while tasks waited for disk I/O"},
 	{HostSource, HostSteal, Nanoseconds, Counter, FromHost, "CPU steal: time that the hypervisor gave to other guests"},
+	{HostSource, HostThrottled, Nanoseconds, Counter, FromHost, "throttled time, if a CPU quota applies to brownout"},
 	{HostSource, HostCPUs, Count, Gauge, FromHost, "online CPUs"},
 	{HostSource, HostRunning, Count, Gauge, FromHost, "running or runnable tasks"},
 	{HostSource, HostBlocked, Count, Gauge, FromHost, "tasks blocked on disk I/O"},

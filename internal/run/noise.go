@@ -9,7 +9,7 @@ type CPUUse struct {
 
 // A NoiseCause is the measurement that made a host noisy, and the threshold that it exceeded.
 type NoiseCause struct {
-	Metric string  `json:"metric"` // foreign_cpu, stolen_cpu, testbed_cpu or disk_stalled
+	Metric string  `json:"metric"` // foreign_cpu, stolen_cpu, testbed_cpu, disk_stalled or outer_quota
 	Period string  `json:"period"` // a phase, or "from … to …"
 	Start  int64   `json:"start_ns"`
 	End    int64   `json:"end_ns"`
@@ -18,3 +18,6 @@ type NoiseCause struct {
 	// Expectation is the expectation that the noise made inconclusive; "" if the limit applies to a whole phase.
 	Expectation string `json:"expectation,omitempty"`
 }
+
+// OuterQuota is the metric of a [NoiseCause] for a CPU quota on brownout's own cgroup or an ancestor.
+const OuterQuota = "outer_quota"

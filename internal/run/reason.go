@@ -17,6 +17,8 @@ const (
 	NotRecovered Reason = "not_recovered" // the store did not recover after all faults were healed
 	NeverReady   Reason = "never_ready"   // the store did not start
 
+	MemoryExceeded Reason = "out_of_memory" // an OOM kill at a limit that the scenario declares
+
 	WasInterrupted  Reason = "interrupted"
 	ChangedByHand   Reason = "changed_by_hand" // the user healed a fault early or held a phase
 	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
@@ -42,6 +44,7 @@ const (
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
 	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
 	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
+	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
 	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	NotUnderstood   Reason = "not_understood"      // an expectation from another version
@@ -54,6 +57,6 @@ func Reasons() []Reason {
 		WasInterrupted, ChangedByHand, TestbedBroken, NodeEnded, EndedEarly, TestbedLate, HostBusy, HostUnknown,
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
-		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen,
+		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
 	}
 }

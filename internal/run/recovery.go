@@ -37,6 +37,9 @@ type Recovery struct {
 	Backlog       int64   `json:"backlog"`          // requests that were due and not finished
 	PoolFull      bool    `json:"client_pool_full"` // most requests waited for one of brownout's own clients
 
+	// Abandoned is set if the class is unknown because the store may still work on so many requests that timed out.
+	Abandoned int64 `json:"abandoned,omitempty"`
+
 	// BeforeFix classifies the time up to the first fix that came after the trigger. Start is then that fix's time.
 	BeforeFix *Recovery `json:"before_fix,omitempty"`
 }

@@ -100,7 +100,13 @@ type Ops struct {
 	Service  Quantiles `json:"service"`    // service time, from call to return
 	// Mean replaces the quantiles if a load tool printed only interval summaries.
 	Mean int64 `json:"mean_ns,omitempty"`
+
+	Late   int64 `json:"late,omitempty"`   // those of OK that were not answered within the timeout of their due time
+	Queued int64 `json:"queued,omitempty"` // errors that only the wait for one of brownout's clients explains
 }
+
+// Errors returns the number of operations that did not succeed in time.
+func (o Ops) Errors() int64 { return o.Fail + o.Unknown + o.Late }
 
 // Quantiles are computed from a merged histogram, never from other quantiles.
 type Quantiles struct {
@@ -386,6 +392,7 @@ type Noise struct {
 
 	TestbedCPU float64     `json:"testbed_cpu,omitempty"` // brownout's own share of the CPU time in the worst phase
 	Cause      *NoiseCause `json:"cause,omitempty"`       // set if the host was noisy
+	Throttled  float64     `json:"throttled,omitempty"`   // share of the time that an outer CPU quota took
 }
 
 // Downstream sums the write-through metrics of all nodes, each since its process started.

@@ -157,6 +157,9 @@ type HostPart struct {
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
+
+	Throttled float64 `json:"throttled,omitempty"` // share of the interval in which an outer CPU quota stalled brownout
+	Quota     string  `json:"quota,omitempty"`     // that quota in words
 }
 
 // WireData is the data of a [WireReport] event.

@@ -48,6 +48,7 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 		share := func(part time.Duration) float64 { return float64(part) / float64(time.Since(began)) }
 		if noise, err := host.Noise(); err == nil {
 			d.ForeignCPU, d.StolenCPU = noise.ForeignCPU, noise.StolenCPU
+			d.Throttled = noise.Throttled
 		}
 		d.DiskStalled, d.Unwatched = disk.Share, share(stood[""])
 		for node, now := range cpuWaits(nodes) {

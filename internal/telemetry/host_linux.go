@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/clock"
 	"brownout/internal/run"
+	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 )
 
@@ -19,13 +20,14 @@ type Host struct {
 	// Testbed optionally returns brownout's own CPU time without the nodes'. Parts then include a [run.CPUUse].
 	Testbed func() time.Duration
 	own     func() time.Duration
+	quotas  []cgroup.OuterQuota
 	mu      sync.Mutex
 	first   reading
 	last    reading
 }
 
 type reading struct {
-	cpu      proc.CPU
+	quotas   []throttling
 	usable   proc.CPU // of the CPUs that this process may run on
 	own      time.Duration
 	testbed  time.Duration
@@ -35,7 +37,7 @@ type reading struct {
 
 // NewHost starts measuring. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
 func NewHost(own func() time.Duration) (*Host, error) {
-	h := &Host{own: own}
+	h := &Host{own: own, quotas: cgroup.OuterQuotas()}
 	r, _, err := h.read()
 	if err != nil {
 		return nil, fmt.Errorf("watch host: %w", err)
@@ -49,7 +51,7 @@ func (h *Host) read() (reading, proc.Host, error) {
 	if err != nil {
 		return reading{}, st, err
 	}
-	r := reading{cpu: st.CPU, usable: usable(st), at: time.Now()}
+	r := reading{quotas: readThrottling(h.quotas), usable: usable(st), at: time.Now()}
 	if h.Testbed != nil {
 		r.testbed = h.Testbed()
 	}
@@ -79,6 +81,10 @@ func (h *Host) Source() Source {
 			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked), run.HostCPUs: float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
+		if h.quotas != nil {
+			_, throttled := mostThrottled(h.first.quotas, r.quotas)
+			v[run.HostThrottled] = float64(throttled)
+		}
 		if load, ok := loadAverage(); ok {
 			v[run.HostLoad] = load
 		}
@@ -106,7 +112,7 @@ func (h *Host) Noise() (run.Noise, error) {
 // since compares two readings. Host times are in ticks of 10 ms, so that the
 // share is rough below a second.
 func (r reading) since(first reading) run.Noise {
-	d := r.cpu.Sub(first.cpu)
+	d := r.usable.Sub(first.usable)
 	var n run.Noise
 	if total := d.Total(); total > 0 {
 		n.ForeignCPU = min(1, max(0, float64(d.Busy()-(r.own-first.own))/float64(total)))
@@ -114,12 +120,14 @@ func (r reading) since(first reading) run.Noise {
 	n.StolenCPU = d.Stolen()
 	if wall := r.at.Sub(first.at); wall > 0 {
 		n.CPUPressure = min(1, float64(r.pressure-first.pressure)/float64(wall))
+		_, throttled := mostThrottled(first.quotas, r.quotas)
+		n.Throttled = min(1, float64(throttled)/float64(wall))
 	}
 	return n
 }
 
 // usable adds up the CPUs that this process could use at its start: under taskset or a cpuset, other idle CPUs
-// are of no use to the nodes.
+// are of no use to the nodes, and busy ones do not disturb them.
 func usable(st proc.Host) (sum proc.CPU) {
 	for _, i := range proc.AllowedCPUs() {
 		if i < len(st.PerCPU) {
@@ -163,9 +171,10 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (par
 		}
 		if now.at.Sub(last.at) >= partEvery/2 {
 			n := now.since(last)
+			quota, _ := mostThrottled(last.quotas, now.quotas)
 			parts = append(parts, run.HostPart{
 				Still:      run.Still{Start: int64(c.Now() - time.Since(last.at)), End: int64(c.Now() - time.Since(now.at))},
-				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU,
+				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU, Throttled: n.Throttled, Quota: quota,
 			})
 			if h.Testbed != nil {
 				parts[len(parts)-1].Use = now.useSince(last)

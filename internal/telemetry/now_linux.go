@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/proc"
 )
 
@@ -20,6 +21,15 @@ type Now struct {
 	MemoryPressure *float64 `json:"memory_pressure"`
 	FsyncP50       int64    `json:"fsync_p50_ns"`
 	Watched        int64    `json:"watched_ns"`
+
+	Quotas []Quota `json:"outer_quotas,omitempty"`
+}
+
+// A Quota is a CPU quota on this process's cgroup or an ancestor.
+type Quota struct {
+	Cgroup    string        `json:"cgroup"`
+	CPUs      float64       `json:"cpus"`
+	Throttled time.Duration `json:"throttled_ns"` // since the cgroup was created
 }
 
 // Look measures the host for d, and fsync latency in dir.
@@ -39,11 +49,14 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 		return Now{}, err
 	}
 	took := time.Since(began)
-	n := Now{CPUs: len(after.PerCPU), FsyncP50: int64(fsync), Watched: int64(took)}
+	n := Now{CPUs: len(proc.AllowedCPUs()), FsyncP50: int64(fsync), Watched: int64(took)}
 	if load, ok := loadAverage(); ok {
 		n.Load1 = &load
 	}
-	cpu := after.CPU.Sub(before.CPU)
+	for _, q := range cgroup.OuterQuotas() {
+		n.Quotas = append(n.Quotas, Quota{q.Dir, q.Quota.Percent() / 100, min(q.Throttled())})
+	}
+	cpu := usable(after).Sub(usable(before))
 	if total := float64(cpu.Total()); total > 0 {
 		n.ForeignCPU = min(1, max(0, float64(cpu.Busy()-(CPUTime(0)-own))/total))
 		n.Steal = min(1, float64(cpu.Steal)/total)

@@ -116,6 +116,7 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 		return 0, err
 	}
 	defer f.Close()
+	defer n.AllowProbeKill()()
 	t, err := tenant.StartTenant(m.b.Bench, n.Group(), tenant.Load{Churn: size}, nil, f)
 	if err != nil {
 		return 0, err

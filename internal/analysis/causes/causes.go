@@ -73,6 +73,9 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 	if e == nil || w.length() <= 0 {
 		return w.Suspects
 	}
+	if suspects := e.outOfMemory(w); suspects != nil {
+		return suspects
+	}
 	q := e.inquire(w)
 	if q.load.offered < fewest {
 		return w.Suspects

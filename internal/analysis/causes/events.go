@@ -18,6 +18,7 @@ type events struct {
 	exits      map[string][]int64 // the same for their ends
 	elected    []activity         // a node became leader
 	stalls     []Span             // a node was down, stopped or unreachable
+	oomKills   []run.Event
 }
 
 func readEvents(fsys fs.FS) *events {
@@ -36,6 +37,8 @@ func readEvents(fsys fs.FS) *events {
 		case run.LoadEnded:
 			d, _ := run.Unpack[run.LoadData](e)
 			out.dropped = d.Dropped
+		case run.NodeOOM:
+			out.oomKills = append(out.oomKills, e)
 		case run.NodeStarted:
 			out.starts[e.Node] = append(out.starts[e.Node], e.T)
 			out.stalls = append(out.stalls, Span{e.T, e.T}) // a quick restart has no event for its downtime

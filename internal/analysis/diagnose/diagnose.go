@@ -134,12 +134,29 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	d.Text = "no operations to diagnose"
 	o.addStages(slow, whole)
 	var worst *finding
+	outside := ""
 	for _, f := range slow {
 		t := o.slowTime(f)
+		if why := o.outside(f, t.Suspects); why != "" {
+			outside = why
+			continue
+		}
 		d.Slow, d.Suspects = append(d.Slow, t), append(d.Suspects, t.Suspects...)
 		if worst == nil || f.harm() > worst.harm() {
 			worst, d.Answer, d.Text = f, t.Answer, t.Text
 		}
+	}
+	if whole != nil {
+		if why := o.outside(whole, nil); why != "" {
+			outside = why
+			whole = nil
+		}
+	}
+	if outside != "" && worst == nil {
+		d.Answer = run.NotChecked
+		d.Text = "not checked: " + outside
+		d.Missing = append(slices.Clone(o.missing), outside)
+		return d
 	}
 	if whole != nil && whole.now.latency > 0 && worst == nil {
 		d.Text = "no period was slower than the rest (" + level(whole.impact) + "), so there is no baseline"

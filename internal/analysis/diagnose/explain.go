@@ -21,6 +21,7 @@ type finding struct {
 	alone           []wait               // causes that led while no stronger one was active
 	functions       map[cause]run.Signal // where in the program a cause shows
 	offered, served [2]float64           // requests per second, now and before
+	throttled       float64              // share of the time that an outer CPU quota took
 }
 
 // Least shares of a latency that a cause must explain.
@@ -32,6 +33,7 @@ const (
 // examine makes the accounts of a group and of the nearest baseline.
 func (o *Observed) examine(g *group, baselines []span) *finding {
 	f := &finding{group: g, baselines: baselines, times: 1, functions: map[cause]run.Signal{}}
+	f.throttled, _ = o.nodes[host]["host.outer_throttled_ns"].rate(g.from, g.to)
 	leader := o.leading(span{g.from - 3*lookFor, g.from - lookFor})
 	base := o.fasterBaseline(baselines, g.span)
 	if f.offered[0], f.served[0] = o.rates(g.span); base.length() == 0 {

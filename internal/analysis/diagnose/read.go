@@ -57,7 +57,7 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	tcp.client_lost tcp.client_received_bytes tcp.client_retrans tcp.client_segments tcp.client_sent_bytes
 	tcp.interface_received_bytes tcp.interface_sent_bytes
 	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
-	threads.in_fault threads.in_file threads.in_fsync`)
+	host.outer_throttled_ns threads.in_fault threads.in_file threads.in_fsync`)
 
 // seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
 func (o *Observed) seriesOf(id run.Series) *series {

@@ -23,10 +23,10 @@ var permitted = []string{
 
 // known are the events that an operator knows of without knowing what was injected: when the
 // load began and ended, which node leads, which nodes are members, and when the kernel had a node
-// stopped, frozen or without a route.
+// stopped, frozen, OOM-killed or without a route.
 var known = []run.EventType{
 	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.NodeReady,
-	run.MemberChanged,
+	run.MemberChanged, run.NodeOOM,
 }
 
 // View returns the part of a run directory that a diagnosis may read: no plan, scenario, result or fault events. The

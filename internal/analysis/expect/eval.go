@@ -413,7 +413,7 @@ func (e *evaluation) counted(spans []Span, words string) {
 		e.unclear(run.TooLittle, "no %soperation%s was due %s", opWord(m.Op), m.ofShard(), words)
 		return
 	}
-	v, what := float64(c.Fail+c.Unknown), "error"
+	v, what := float64(c.Errors()), "error"
 	switch m.Name {
 	case "unknown":
 		v, what = float64(c.Unknown), "unknown outcome"
@@ -421,6 +421,9 @@ func (e *evaluation) counted(spans []Span, words string) {
 		v, what = float64(c.Fail), "fail"
 	}
 	show := fmt.Sprintf("%s of %d operations%s %s", plural(v, what), c.All(), m.ofShard(), words)
+	if m.Name == "errors" && c.Late > 0 {
+		show += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
+	}
 	if e.s.Limit.Form == Percent {
 		e.judge(v/float64(c.All())*100, e.s.Limit.Value, "%", show)
 		return

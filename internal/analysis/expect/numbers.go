@@ -63,7 +63,13 @@ type Numbers struct {
 type Span struct{ Start, End int64 }
 
 // Counts are numbers of operations.
-type Counts struct{ OK, Fail, Unknown int64 }
+type Counts struct {
+	OK, Fail, Unknown int64
+	Late, Queued      int64 // as in [run.Ops]
+}
+
+// Errors is the number of operations that did not succeed in time.
+func (c Counts) Errors() int64 { return c.Fail + c.Unknown + c.Late }
 
 // All is the number of operations.
 func (c Counts) All() int64 { return c.OK + c.Fail + c.Unknown }

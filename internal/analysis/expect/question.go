@@ -90,6 +90,7 @@ type Figure struct {
 	Problem string  `json:"why,omitempty"`     // reason why there is no value
 	Idle    bool    `json:"idle,omitempty"`    // no value because no operation completed
 	TooFew  bool    `json:"too_few,omitempty"` // no value because N is too small
+	Queued  float64 `json:"queued,omitempty"`  // percentage points of errors that a lack of clients explains
 }
 
 // steady is how many operations must lie beyond a quantile for it to be compared:
@@ -124,8 +125,12 @@ func (q Question) Measure(n Numbers) Figure {
 		if c.All() < fewest {
 			return Figure{N: c.All(), TooFew: true, Problem: tooFew(c.All(), q, words, fewest)}
 		}
-		bad := map[string]int64{"errors": c.Fail + c.Unknown, "unknown": c.Unknown, "fails": c.Fail}[q.Metric.Name]
-		return Figure{Value: 100 * float64(bad) / float64(c.All()), N: c.All()}
+		bad := map[string]int64{"errors": c.Errors(), "unknown": c.Unknown, "fails": c.Fail}[q.Metric.Name]
+		f := Figure{Value: 100 * float64(bad) / float64(c.All()), N: c.All()}
+		if q.Metric.Name == "errors" {
+			f.Queued = 100 * float64(c.Queued) / float64(c.All())
+		}
+		return f
 	}
 	if n.Summaries && q.Metric.Name != Mean {
 		return Figure{Problem: q.Metric.Name + " is unknown: the load tool prints only the mean of each interval"}

@@ -41,7 +41,7 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 		}
 		a.During = rec.pace(a.Start, a.End)
 		for o := range rec.during(a.Start, a.End) {
-			if o.Outcome != history.OK && o.Due >= a.Start && o.Due < a.End {
+			if (o.Outcome != history.OK || rec.index().deadline.Late(o)) && o.Due >= a.Start && o.Due < a.End {
 				a.Errors++
 			}
 		}

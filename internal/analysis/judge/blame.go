@@ -125,6 +125,12 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
 		return finding{}, broken
 	}
+	if len(f.Nodes) > 0 && run.IsClientCrash(f.Nodes[0].State) {
+		_, why, _ := strings.Cut(f.Nodes[0].State, ": ")
+		crash, _ := j.rec.clientCrash()
+		j.res.FailedNodes = nil
+		return finding{}, cmp.Or(crash, finding{run.ClientBroken, why})
+	}
 	failed = j.describeFailure(f)
 	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive())
 	if f.Advancing {
@@ -214,6 +220,7 @@ func starvedWait(f *run.FailureData) finding {
 	}
 	return cmp.Or(
 		during(run.NodesStood, "something other than a fault stopped or cut off a node", f.Stopped, maxWaitLost),
+		during(run.HostBusy, "an outer CPU quota throttled brownout", f.Throttled, maxWaitLost),
 		cpu,
 		during(run.HostBusy, "the hypervisor stole the CPUs", f.StolenCPU, maxWaitLost),
 		during(run.HostBusy, "the host's disk stalled", f.DiskStalled, maxWaitLost),

@@ -17,6 +17,7 @@ type source int
 
 const (
 	ofNodes source = iota
+	ofQuota
 	ofLoad
 	ofWire
 	ofCPU
@@ -64,7 +65,7 @@ func (rec *record) disturbances() []disturbance {
 			out = append(out, stallOf(ofWire, s, "the link emulator stalled "+forAt(s)))
 		}
 	}
-	out = append(out, rec.lostCPU()...)
+	out = slices.Concat(out, rec.lostCPU(), rec.quotaStalls())
 	for _, h := range rec.bed.hosts {
 		for _, s := range h.DiskStill {
 			if !rec.faulty("", s, writers) {
@@ -192,6 +193,7 @@ func forAt(s run.Still) string {
 type lens struct {
 	off    []span        // times that are taken off, in order and apart
 	part   []disturbance // of which only their share is; apart and in order
+	quota  []disturbance // the same, but a single operation may have met all of that share
 	moves  []span        // in which leaders may have changed because a node stood still,
 	shaken []span        // or because of anything else
 	closed bool          // the load was a closed loop: what was not sent meanwhile is missing
@@ -213,9 +215,12 @@ func newLens(ds []disturbance, closed bool) *lens {
 	l := &lens{closed: closed}
 	var off, moves, shaken []expect.Span
 	for _, d := range ds {
-		if d.share > 0 {
+		switch {
+		case d.of == ofQuota:
+			l.quota = append(l.quota, d)
+		case d.share > 0:
 			l.part = append(l.part, d)
-		} else {
+		default:
 			off = append(off, expect.Span{Start: d.start, End: d.tail()})
 		}
 		election := expect.Span{Start: d.start, End: d.end + int64(hangAfter)}
@@ -253,6 +258,11 @@ func (l *lens) lost(start, end int64) int64 {
 	i, _ := slices.BinarySearchFunc(l.part, start, func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
 	for ; i < len(l.part) && l.part[i].start < end; i++ {
 		sum += l.part[i].share * float64(max(0, min(l.part[i].end, end)-max(l.part[i].start, start)))
+	}
+	i, _ = slices.BinarySearchFunc(l.quota, start, func(d disturbance, t int64) int { return cmp.Compare(d.end, t) })
+	for ; i < len(l.quota) && l.quota[i].start < end; i++ {
+		d := &l.quota[i]
+		sum += min(d.share*float64(d.end-d.start), float64(min(d.end, end)-max(d.start, start)))
 	}
 	return min(int64(sum), end-start)
 }
@@ -371,7 +381,7 @@ func kindOf(of source) run.Reason {
 	switch of {
 	case ofNodes:
 		return run.NodesStood
-	case ofCPU, ofDisk:
+	case ofCPU, ofDisk, ofQuota:
 		return run.HostBusy
 	}
 	return run.TestbedLate
@@ -385,6 +395,14 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		n.mark(&j.res.Host)
 	}
 	markLoad := func(why string) { j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why) }
+	if p.err == nil && e.Verdict == run.Fail { // first, because it also makes clients busy and the generator late
+		own, _ := expect.Periods(p.Sentence, j.numbersOf())
+		if n, ok := j.rec.throttled(united(own), busyThrottled); ok && wantsFast(p.Sentence) {
+			markHost(n)
+			doubtful(e, finding{run.HostBusy, n.why})
+			return true
+		}
+	}
 	if n, ok := j.starvedMiss(p, e.Verdict); ok {
 		markHost(n)
 		markLoad(n.why)
@@ -411,7 +429,7 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 	switch d.of {
 	case ofLoad:
 		markLoad(d.why)
-	case ofCPU, ofDisk:
+	case ofCPU, ofDisk, ofQuota:
 		markHost(noise{d.cause, d.why})
 	}
 	doubtful(e, finding{kindOf(d.of), d.why})

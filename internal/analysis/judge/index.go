@@ -15,10 +15,11 @@ import (
 // An index holds what many rules ask of a record, so that the time to judge stays linear in faults and events. None of
 // it depends on a lens.
 type index struct {
-	sorted  []run.Event            // by time; equal times keep the file's order
-	byFault map[string][]run.Event // in that order
-	last    map[run.EventType]int  // positions in the file
-	bands   map[span]stats.Band    // by baseline
+	sorted   []run.Event            // by time; equal times keep the file's order
+	byFault  map[string][]run.Event // in that order
+	last     map[run.EventType]int  // positions in the file
+	deadline Deadline
+	bands    map[span]stats.Band // by baseline
 
 	end          func() int64
 	active       func() []activeFault
@@ -40,6 +41,7 @@ func (rec *record) index() *index {
 		waiting: sync.OnceValue(rec.waiting), disturbances: sync.OnceValue(rec.disturbances),
 		starvation: sync.OnceValue(rec.findStarvation), intervals: sync.OnceValue(rec.intervals),
 	}
+	x.deadline = NewDeadline(rec.table, rec.plan.Load.Timeout)
 	slices.SortStableFunc(x.sorted, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
 	for _, e := range x.sorted {
 		if e.Fault != "" {

@@ -100,14 +100,24 @@ func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, 
 
 func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 	var c expect.Counts
+	deadline := rec.index().deadline
+	scheduled := !rec.background(ops.Kind)
+	due := rec
+	if ops == (expect.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
+		due = rec.with(asSlowest)
+	}
 	of := rec.of(ops)
-	for o := range rec.dueOf(ops, spans) {
+	for o := range due.dueOf(ops, spans) {
 		if !of(o) {
 			continue
 		}
 		outcome := rec.lens.outcome(o)
-		if rec.never == asDone && unsent(o) {
-			outcome = history.OK
+		switch {
+		case !scheduled:
+		case rec.never == asSent && deadline.heldBack(o):
+			outcome = deadline.ifSent(o)
+		case deadline.Late(o) && rec.lens.returned(o)-o.Due > deadline.timeout:
+			c.Late++
 		}
 		switch outcome {
 		case history.OK:

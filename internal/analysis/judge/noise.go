@@ -103,6 +103,11 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 		}
 	}
 	out.ForeignCPU, out.StolenCPU, out.TestbedCPU = foreign.Share, stolen.Share, testbed.Share
+	quota, exceeded := rec.throttled([]span{{0, rec.end()}}, maxThrottled)
+	out.Throttled = quota.Share
+	if exceeded {
+		quota.mark(&out)
+	}
 	for _, n := range []noise{foreign, stolen} {
 		if n.Share > n.Limit {
 			n.exceeding(during(n.Period), "limit").mark(&out)
@@ -158,6 +163,9 @@ func (rec *record) busy() finding {
 // expectation was missed. It finds nothing for runs that do not say when it was. What passed in
 // spite of them needs no excuse, and what passed because of them is found by [judgement.shaken].
 func (rec *record) crowded(spans []span) (noise, bool) {
+	if n, ok := rec.throttled(spans, busyThrottled); ok {
+		return n, true
+	}
 	var all, foreign, stolen float64
 	for _, h := range rec.bed.hosts {
 		for _, p := range h.Parts {

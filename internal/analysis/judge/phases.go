@@ -116,11 +116,18 @@ func (rec *record) findEnd() int64 {
 // A tally collects the operations of one kind in an interval.
 type tally struct {
 	ok, fail, unknown, done int64
+	late, queued            int64
 	response, service       stats.Hist
 	means, meanSum          int64 // of requests from interval summaries
 }
 
-func (t *tally) add(o *history.Op) {
+func (t *tally) add(o *history.Op, d Deadline) {
+	if d.Late(o) {
+		t.late++
+	}
+	if d.Queued(o) {
+		t.queued++
+	}
 	switch o.Outcome {
 	case history.OK:
 		t.ok++
@@ -139,6 +146,8 @@ func (t *tally) add(o *history.Op) {
 
 func (t *tally) ops(seconds float64) run.Ops {
 	out := run.Ops{OK: t.ok, Fail: t.fail, Unknown: t.unknown, Response: quantiles(&t.response), Service: quantiles(&t.service)}
+	out.Late = t.late
+	out.Queued = t.queued
 	out.Mean = t.meanSum / max(t.means, 1)
 	if seconds > 0 {
 		out.Rate = float64(t.done) / seconds
@@ -156,7 +165,9 @@ const allKinds = "all"
 // Numbers returns counts and latencies of the operations due in [start, end): by kind, in total, and by shard if there
 // are several. The rate counts completions in the interval, whenever they were due, so a backlog is not credited to the
 // stall that caused it.
-func Numbers(ops *history.Table, ofShards int, start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
+func Numbers(
+	ops *history.Table, d Deadline, ofShards int, start, end int64,
+) (kinds map[string]run.Ops, shards []run.Ops) {
 	tallies := map[string]*tally{allKinds: {}}
 	all, byShard := tallies[allKinds], make([]tally, ofShards)
 	for o := range ops.During(start, end) {
@@ -171,7 +182,7 @@ func Numbers(ops *history.Table, ofShards int, start, end int64) (kinds map[stri
 		into := []*tally{tallies[string(o.Kind)], all, &byShard[slots.ShardOf(o.Key, ofShards)]}
 		for _, t := range into[:min(ofShards+1, len(into))] { // one shard has no numbers of its own
 			if due {
-				t.add(o)
+				t.add(o, d)
 			}
 			if done {
 				t.done++

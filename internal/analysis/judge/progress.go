@@ -84,14 +84,26 @@ func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.O
 
 // progressOf judges a shard by its silences in the whole run and in the fault-free periods.
 func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
-	longest, excused := run.Progress{}, run.Progress{}
+	var longest, excused, drained run.Progress
 	for _, s := range inQuiet {
 		p := s.longest
 		silent := p.End - p.Start
 		if silent < int64(hangAfter) || p.Tried < hangTried || rec.ranFull(s) {
 			continue
 		}
+		if rec.drained(p) {
+			drained = p
+			continue
+		}
+		if rec.crashedWrites(p) {
+			excused = p
+			excused.Verdict = unknown
+			excused.Why = "the client program crashed on most writes " + fromTo(span{p.Start, p.End})
+			continue
+		}
 		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
+		quota, _ := rec.throttled([]span{{p.Start, p.End}}, 0)
+		starved = max(starved, int64(quota.Share*float64(silent)))
 		if silent-stood-starved < int64(hangAfter) {
 			excuse := "the load generator itself stalled"
 			if starved > stood {
@@ -118,6 +130,10 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 		return longest
 	case excused.End > excused.Start:
 		return excused
+	case drained.End > drained.Start && drained.End == whole.longest.End:
+		drained.Verdict = stalled
+		drained.Why = "no write was acknowledged " + fromTo(span{drained.Start, drained.End}) + ", while a backlog drained"
+		return drained
 	}
 	longest = whole.longest
 	longest.Verdict = progressOK

@@ -7,6 +7,7 @@ import (
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/recovery"
+	"brownout/internal/history"
 	"brownout/internal/run"
 )
 
@@ -29,6 +30,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	r := recovery.Run{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
 		Closed: load.Closed || load.Tool != nil, Clients: load.Clients, Queue: storeQueue(rec.fsys, after),
+		Busy: rec.busyAfterLoad(),
 	}
 	var beforeFix *run.Recovery
 	for _, f := range slices.SortedFunc(slices.Values(res.Fixes), func(a, b run.Fix) int { return cmp.Compare(a.At, b.At) }) {
@@ -38,15 +40,22 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		if beforeFix == nil {
 			until := r
 			until.End = f.At
+			until.Busy = 0
 			beforeFix = rec.unlessHostBusy(meter.Classify(until), base)
 		}
 		r.Start = f.At
 	}
-	if rec.bed.failure != nil || rec.failed != nil {
+	if _, failed := rec.last(run.StoreFailed); failed || rec.bed.failure != nil || rec.failed != nil {
 		r.Stuck = "it was not serving when the run ended"
 	}
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
+	crashed := func(o *history.Op) bool { return run.IsClientCrash(o.Error) }
+	if res.Recovery.Class != run.Recovered && rec.find(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
+		res.Recovery = &run.Recovery{
+			Class: run.RecoveryUnknown, Why: "the client program kept crashing", Start: r.Start, End: r.End,
+		}
+	}
 	if p := &res.Progress; p.Verdict == hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
@@ -95,6 +104,13 @@ func (rec *record) explainHang(res *run.Result) {
 	}
 	if p.Verdict == hang && r.Class == run.Overloaded {
 		p.Why += "; " + r.Why
+	}
+	if p.Verdict == hang && r.Abandoned > 0 && p.End >= r.End && 2*rec.abandoned(span{p.Start, p.End}) > p.Tried {
+		p.Verdict = unknown
+		p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": " + r.Why
+		if fixed {
+			p.Verdict = stalled
+		}
 	}
 	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||
 		r.Class != run.Metastable && r.Class != run.Draining {

@@ -28,6 +28,9 @@ type recorded struct {
 	unsent   bool       // some of those were never sent
 	errors   errorTally // of those
 	stray    error      // the first operation that the workload does not have
+
+	crashes    clientCrashes
+	firstFinal int64 // when the first final read succeeded; 0 if none did
 }
 
 // readHistory makes the one pass.
@@ -39,6 +42,10 @@ func (rec *record) readHistory() error {
 func (rec *record) take(o *history.Op) {
 	h := &rec.history
 	h.n++
+	h.crashes.add(o)
+	if o.Phase == history.Final && o.Outcome == history.OK {
+		h.firstFinal = min(cmp.Or(h.firstFinal, o.Return), o.Return)
+	}
 	h.readOK = h.readOK || o.Outcome == history.OK && o.Kind.IsRead()
 	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) && !rec.background(string(o.Kind)) {
 		h.stray = &history.LineError{

@@ -13,8 +13,8 @@ import (
 
 // Operations that were due and never sent are of two kinds: those that still waited
 // for a client when the load ended, which the history has as failed, and those for
-// which there was no room to wait, which it lacks. Nobody knows how they would have
-// gone. A verdict is certain if it stays the same whatever they had done.
+// which there was no room to wait, which it lacks. Both are errors.
+// A verdict is certain if it would be the same with enough clients.
 
 // A neverSent says how they count.
 type neverSent int
@@ -22,7 +22,7 @@ type neverSent int
 const (
 	asRecorded neverSent = iota
 	asSlowest            // all of them, as failed after an endless time
-	asDone               // those of the history, as done
+	asSent               // they and those that were sent too late, as if sent when due: see [Deadline.ifSent]
 )
 
 // unsent reports whether an operation was never sent.
@@ -91,29 +91,34 @@ func (rec *record) findDropped() {
 	lose(left, last.due, max(last.due, rec.end()))
 }
 
-// notSent says that operations which were never sent might have given an expectation
-// another verdict; empty if not.
+// notSent says that operations which were sent too late or never might have given an expectation another verdict;
+// empty if not.
 func (j *judgement) notSent(p expectation, v run.Verdict) string {
-	if l := j.rec.bed.load; l == nil || !j.rec.bed.byPeriod() || l.Dropped+l.Unsent == 0 {
+	if p.err != nil || !j.rec.bed.byPeriod() {
 		return ""
 	}
-	if p.err != nil {
+	counted := slices.Contains([]string{"errors", "fails", "unknown"}, p.Metric.Name)
+	if l := j.rec.bed.load; l.Dropped+l.Unsent == 0 && (!counted || j.shaken(p, v).of == ofLoad) {
 		return ""
+	}
+	what := "never sent"
+	if counted {
+		what = "sent too late or never"
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
 	spans, n := slices.Concat(own, base), 0
 	for o := range j.rec.with(asSlowest).dueIn(spans) {
-		if unsent(o) {
+		if unsent(o) || counted && j.rec.index().deadline.heldBack(o) {
 			n++
 		}
 	}
 	if n == 0 {
 		return ""
 	}
-	for _, how := range []neverSent{asSlowest, asDone} {
+	for _, how := range []neverSent{asSlowest, asSent} {
 		if j.as(p, func(rec *record) { rec.never = how }) != v {
-			return fmt.Sprintf("%d operations scheduled in that period were never sent "+
-				"because all clients were busy: %s", n, j.rec.moreLoadAdvice(united(spans)))
+			return fmt.Sprintf("%d operations scheduled in that period were %s "+
+				"because all clients were busy: %s", n, what, j.rec.moreLoadAdvice(united(spans)))
 		}
 	}
 	return ""

@@ -48,7 +48,8 @@ func (j *judgement) decide() {
 	broken, late := j.broken(), j.rec.unfit(res)
 	failed, excused := j.storeFailed(broken)
 	broken = cmp.Or(excused, broken, j.tool)
-	j.expectations(cmp.Or(broken, late))
+	crash, _ := j.rec.clientCrash()
+	j.expectations(cmp.Or(broken, crash, late))
 	if !j.timed {
 		late = finding{}
 	}
@@ -60,7 +61,9 @@ func (j *judgement) decide() {
 		}
 	}
 	note(run.Violation, j.violated())
-	if res.Progress.Verdict == hang {
+	oom, outsideOOM := j.oomKills()
+	note(run.Fail, oom)
+	if res.Progress.Verdict == hang && outsideOOM.why == "" {
 		note(run.Fail, finding{run.Hang, res.Progress.Why})
 	}
 	note(run.Fail, j.crashed())
@@ -70,7 +73,7 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, doubt)
 	note(run.Inconclusive, j.notResumed())
 	note(run.Inconclusive, j.command(run.Inconclusive, finding{}))
-	note(run.Inconclusive, j.generatorStall())
+	note(run.Inconclusive, j.excusedSilence())
 	note(run.Inconclusive, j.undecided())
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
 	note(run.Inconclusive, j.rec.unverifiedResource())
@@ -90,6 +93,12 @@ func (j *judgement) decide() {
 	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
 		res.Warnings, res.HiddenReason = append(res.Warnings, oneLine(also.why)), also.kind
 	}
+	if crash.why != "" && found.kind != run.ClientBroken {
+		res.Warnings = append(res.Warnings, oneLine(crash.why))
+	}
+	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {
+		res.Warnings = append(res.Warnings, res.Host.Why)
+	}
 	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Tool == nil {
 		res.Warnings = append(res.Warnings, oneLine(refused))
 	}
@@ -106,13 +115,19 @@ func (j *judgement) decide() {
 	j.excuseFullDisk()
 }
 
-// generatorStall says that writes were silent for so long that it would be a hang,
-// had not the load generator stood still; empty if there was no such time.
-func (j *judgement) generatorStall() finding {
-	if p := j.res.Progress; p.Verdict == unknown && p.End > p.Start { // else nothing was tried
-		return finding{run.TestbedLate, p.Why}
+// excusedSilence says why writes that were silent for as long as a hang may not be one; empty if there were none.
+func (j *judgement) excusedSilence() finding {
+	p := j.res.Progress
+	switch r := j.res.Recovery; {
+	case p.Verdict != unknown || p.End <= p.Start: // or nothing was tried
+		return finding{}
+	case j.rec.history.crashes.n > 0 && j.rec.crashedWrites(p):
+		crash, _ := j.rec.clientCrash()
+		return crash
+	case r != nil && r.Abandoned > 0 && strings.HasSuffix(p.Why, r.Why):
+		return finding{run.TooLittle, p.Why}
 	}
-	return finding{}
+	return finding{run.TestbedLate, p.Why}
 }
 
 // headline is the first line of a text that may quote a log, which the event keeps.
@@ -148,6 +163,12 @@ func (j *judgement) broken() finding {
 	if e, ok := j.rec.last(run.StepFailed); ok {
 		return finding{run.SetupFailed, withLastWords(e.Text)}
 	}
+	if _, outside := j.oomKills(); outside.why != "" {
+		return outside
+	}
+	if crash, voids := j.rec.clientCrash(); voids && (j.rec.bed.ended == nil || j.rec.bed.ended.Type != run.NodeExited) {
+		return crash
+	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
 		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
 	} else if e != nil {
@@ -167,9 +188,12 @@ func (j *judgement) broken() finding {
 	return finding{}
 }
 
-// crashed reports a node whose process exited by itself. The store is not blamed if another program killed the
-// process, or interfered with a fault on that node.
+// crashed reports a node whose process exited by itself or exceeded its memory limit. The store is not blamed if
+// another program killed the process, or interfered with a fault on that node.
 func (j *judgement) crashed() finding {
+	if declared, outside := j.oomKills(); declared.why != "" || outside.why != "" {
+		return declared
+	}
 	e := j.rec.bed.ended
 	if e == nil || e.Type != run.NodeExited {
 		return finding{}
@@ -302,7 +326,10 @@ func (j *judgement) passed() string {
 // expectations evaluates every sentence, and weakens what cannot be known.
 func (j *judgement) expectations(doubt finding) {
 	unsteady := j.unsteady()
-	excuse := cmp.Or(doubt, j.generatorStall())
+	excuse := doubt
+	if silence := j.excusedSilence(); silence.kind != run.TooLittle { // a backlog is the store's own
+		excuse = cmp.Or(excuse, silence)
+	}
 	if !j.rec.bed.byPeriod() {
 		excuse = cmp.Or(excuse, j.rec.busy())
 	}

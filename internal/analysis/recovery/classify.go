@@ -2,6 +2,7 @@ package recovery
 
 import (
 	"fmt"
+	"math"
 	"time"
 
 	"brownout/internal/quantity"
@@ -18,6 +19,9 @@ type Run struct {
 
 	// Stuck is why the store was still down after the load had ended; "" if it was not.
 	Stuck string
+
+	// Busy is how long the store took to answer again after the load had ended at End; 0 if that is unknown.
+	Busy int64
 
 	// Queue returns the mean number of requests that waited inside the store between two times, and whether the store
 	// reports that. It may be nil.
@@ -73,7 +77,7 @@ func (m *Meter) Classify(r Run) run.Recovery {
 	default:
 		c.stillDown(since)
 	}
-	if c.out.PoolFull {
+	if c.out.PoolFull && c.out.Class != run.Stuck {
 		c.out.Why += fmt.Sprintf("; brownout's own client pool was full: requests waited for one of its %d clients "+
 			"and not in the store (raise workload.load.clients to pass the whole load on)", r.Clients)
 	}
@@ -225,12 +229,13 @@ func (c *classifier) sustained(down window, state string) {
 	spare := c.capacity() - now.sent
 	switch {
 	case spare >= headroom*now.sent:
-	case storm: // the store never served this much, so wait only as long as the backlog took to build up
+	case storm && c.queuePersists(down, abandoned/now.sent): // wait only as long as the backlog took to build up
 		spare = now.sent
 	default:
 		spare = headroom * now.sent
 	}
 	if need := abandoned / max(spare, 1e-9) * 1e9; now.timedOut > now.ended/2 && need > float64(down.length()) {
+		c.out.Abandoned = int64(math.Ceil(abandoned))
 		c.say(run.RecoveryUnknown, "%s; the store may still be working on %.0f requests that timed out: "+
 			"lengthen timeline.recovery to %s", state, abandoned,
 			quantity.Time(down.start()-c.Start+int64(min(1.1*need, float64(24*time.Hour)))))
@@ -245,6 +250,19 @@ func (c *classifier) sustained(down window, state string) {
 	c.out.SustainedBy = run.ByLostCapacity
 	c.say(run.Metastable, "%s and does not improve; lost capacity sustains the overload: the store completes %s, "+
 		"and completed %s in the baseline", state, perSecond(now.ok), perSecond(c.base.ok))
+}
+
+// queuePersists reports whether there is evidence that the store's queue did not shrink during down. At its start, the
+// queue held the arrivals of so many seconds. A store that serves more than arrives needs less than that for what is
+// left when the load ends.
+func (c *classifier) queuePersists(down window, seconds float64) bool {
+	if c.Queue != nil {
+		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= fewest {
+			return true // improvement saw no fall
+		}
+	}
+	const startReads = 1.5 // seconds that brownout may take to send its first final read
+	return float64(c.Busy)/1e9 > seconds+startReads
 }
 
 // capacity returns the most requests that the store completed in one second of the run.

@@ -3,6 +3,7 @@ package recovery
 import (
 	"container/heap"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -72,6 +73,7 @@ func (s system) classify(seed uint64) run.Recovery {
 		m.Add(&o)
 	}
 	r := Run{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
+	r.Busy = max(free-slices.Max(returns), 0)
 	if s.reportsQueue {
 		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/bin], true }
 	}
@@ -181,6 +183,9 @@ func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
 		}
 		if s.clients > 0 {
 			s.timeout = time.Minute // with timeouts, a full pool feeds abandoned requests at a rate of its own
+		} else {
+			s.retries = int(seed % 3)
+			s.rate /= float64(1 + s.retries)
 		}
 		if r := s.classify(seed); r.Class == run.Metastable || r.Class == run.Overloaded {
 			t.Errorf("%+v: %s: %s", s, r.Class, r.Why)

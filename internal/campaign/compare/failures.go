@@ -127,6 +127,10 @@ func (e *Experiment) withhold() {
 	bFails := e.failsMore("b")
 	for i, q := range e.questions {
 		a := &e.Answers[i]
+		if why := e.queued(i); why != "" {
+			a.withhold(why)
+			continue
+		}
 		if a.Finding != Kept && a.Finding != Same && a.Finding != Unclear {
 			continue
 		}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -35,7 +36,7 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 	if err != nil {
 		return nil, err
 	}
-	r := record{p.Load.Turns, p.Load.Timeout, ops}
+	r := record{p.Load.Turns, p.Load.Timeout, ops, judge.NewDeadline(ops, p.Load.Timeout)}
 	n := expect.Numbers{
 		Quantile: r.quantile, Mean: r.mean, Trimmed: r.trimmed, Count: r.count, Completed: r.completed,
 		Length: r.length, Phases: res.Phases, Fixes: res.Fixes,
@@ -55,9 +56,10 @@ func Figures(fsys fs.FS, questions []expect.Question) ([]expect.Figure, error) {
 
 // A record is the load of a run.
 type record struct {
-	turns   *plan.Turns   // nil: it was offered all the time
-	timeout time.Duration // of the clients
-	ops     *history.Table
+	turns    *plan.Turns   // nil: it was offered all the time
+	timeout  time.Duration // of the clients
+	ops      *history.Table
+	deadline judge.Deadline
 }
 
 // end returns when an operation ended, for its latency. One that did not succeed took at least the
@@ -129,6 +131,12 @@ func (r record) trimmed(ops expect.Ops, spans []expect.Span) (ns, n int64) {
 
 func (r record) count(ops expect.Ops, spans []expect.Span) (c expect.Counts) {
 	r.each(ops, spans, due, func(o *history.Op) {
+		if r.deadline.Late(o) {
+			c.Late++
+		}
+		if r.deadline.Queued(o) {
+			c.Queued++
+		}
 		switch o.Outcome {
 		case history.OK:
 			c.OK++

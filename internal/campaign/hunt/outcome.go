@@ -107,7 +107,10 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Broken, o.At = Liveness, res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
 		o.Broken, o.At = Uptime, when(exitedUnexpectedly)
-	case excused, res.Reason == run.NeverReady:
+	case res.Reason == run.MemoryExceeded:
+		o.Broken = Uptime
+		o.At = when(func(e run.Event) bool { return e.Type == run.NodeOOM })
+	case excused, res.Reason == run.NeverReady, res.Reason == run.ClientBroken:
 	case wentDown >= 0:
 		gone := events[wentDown]
 		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again",

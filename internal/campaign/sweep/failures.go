@@ -2,6 +2,7 @@ package sweep
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"slices"
 
@@ -34,7 +35,7 @@ func chargeFailures(fsys fs.FS, trials []Trial) error {
 		trials[i].Charged = map[string]map[string]run.Ops{}
 		for _, phase := range v.Phases {
 			if failed(phase.Ops["all"]) > 0 {
-				trials[i].Charged[phase.Name], _ = judge.Numbers(ops, 1, phase.Start, phase.End)
+				trials[i].Charged[phase.Name], _ = judge.Numbers(ops, judge.NewDeadline(ops, 0), 1, phase.Start, phase.End)
 			}
 		}
 	}
@@ -66,7 +67,7 @@ func failedShare(f Metric, s Setting, trials []Trial) float64 {
 	for _, v := range trials {
 		if p, ok := f.phase(v); ok && v.Excluded == "" && v.equal(s) {
 			o := p.Ops[f.kind()]
-			bad, all = bad+failed(o), all+failed(o)+o.OK
+			bad, all = bad+o.Errors(), all+failed(o)+o.OK
 		}
 	}
 	return 100 * float64(bad) / float64(max(1, all))
@@ -91,4 +92,25 @@ func chargedOps(fsys fs.FS) (*history.Table, error) {
 		return nil, errors.Join(err, ops.Close())
 	}
 	return ops, nil
+}
+
+// errorMetrics returns the metrics of the design and its limits that count errors.
+func (d *Design) errorMetrics() []Metric {
+	all := []Metric{d.Metric}
+	for _, l := range d.Limits {
+		all = append(all, l.Metric)
+	}
+	return slices.DeleteFunc(all, func(m Metric) bool { return m.Name != "errors" })
+}
+
+// fewClients says that most errors in one of a trial's metrics come from brownout's lack of clients; empty if not.
+func fewClients(v Trial, metrics []Metric) string {
+	for _, m := range metrics {
+		p, _ := m.phase(v)
+		if o := p.Ops[m.kind()]; 2*o.Queued > o.Errors() {
+			return fmt.Sprintf("%d of %d errors are operations that waited for a free client: raise workload.load.clients",
+				o.Queued, o.Errors())
+		}
+	}
+	return ""
 }

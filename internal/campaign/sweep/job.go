@@ -30,6 +30,7 @@ type Job struct {
 
 	mapped    bool     // see [Design.Map]
 	latencies []Metric // see [Design.customLatencies]
+	errors    []Metric // see [Design.errorMetrics]
 	turns     []turn   // of a standing cluster: one for each visit
 }
 
@@ -52,6 +53,7 @@ const (
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.plan(next, version)
 	j.latencies, j.mapped = d.customLatencies(), d.Map
+	j.errors = d.errorMetrics()
 	return j, err
 }
 
@@ -255,6 +257,9 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
 		return nil, err
 	}
+	for i, v := range out {
+		out[i].Excluded = cmp.Or(v.Excluded, fewClients(v, j.errors))
+	}
 	return out, errors.Join(chargeFailures(fsys, out), measureLatencies(fsys, out, j.latencies))
 }
 
@@ -328,6 +333,7 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 	if err != nil {
 		return err
 	}
+	deadline := judge.NewDeadline(ops, j.Plan.Load.Timeout)
 	var baseline []float64
 	for i := range trials {
 		v := &trials[i]
@@ -337,7 +343,7 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 			before = [2]int64{start - j.turns[i].before, start}
 		}
 		for _, p := range []run.Phase{{Name: "baseline", Start: before[0], End: before[1]}, {Name: "fault", Start: start, End: end}} {
-			p.Ops, _ = judge.Numbers(ops, 1, p.Start, p.End)
+			p.Ops, _ = judge.Numbers(ops, deadline, 1, p.Start, p.End)
 			v.Phases = append(v.Phases, p)
 		}
 		if res.Verdict == run.Inconclusive && !slices.Contains(single, res.Reason) && !onlyRead(res) {

@@ -96,7 +96,7 @@ func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
 	case "fails":
 		return float64(o.Fail), ok
 	case "errors":
-		return float64(o.Unknown + o.Fail), ok
+		return float64(o.Errors()), ok
 	}
 	if timed && q.N == 0 { // a closed loop that hung for the whole phase
 		return float64(q.Max), true

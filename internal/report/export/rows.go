@@ -36,6 +36,7 @@ type runRow struct {
 	RecoveryTime  *int64   `parquet:"recovery_time_ns" doc:"time to recover, extrapolated if draining"`
 	Amplification *float64 `parquet:"amplification" doc:"attempts for each first attempt after the trigger"`
 	Overhead      *float64 `parquet:"overhead_ratio" doc:"brownout's CPU time divided by the nodes'"`
+	Late          int64    `parquet:"late_ops" doc:"successful operations that took longer than the timeout"`
 }
 
 // An operationRow is one operation of a client.

@@ -60,6 +60,7 @@ var eventLabels = map[run.EventType]struct {
 	run.ActionEnded:      {"ended", milestone},
 	run.MemberChanged:    {"membership", milestone},
 	run.LeaderChanged:    {"is leader", milestone},
+	run.NodeOOM:          {"out of memory", milestone},
 	run.NodeExited:       {"exited", milestone},
 	run.PhaseHeld:        {"phase held", routine},
 	run.PhaseReleased:    {"phase released", routine},

@@ -79,6 +79,8 @@ var reasonTexts = map[run.Reason]string{
 	run.NothingSeen:     "no read or no write succeeded",
 	run.TooLittle:       "an expectation had too few samples",
 	run.SetupFailed:     "a step of the scenario failed",
+	run.ClientBroken:    "the client program crashed",
+	run.MemoryExceeded:  "a node exceeded its memory limit",
 	run.ToolBroken:      "the load tool did not work, or did not resume",
 	run.CheckNotRun:     "a check did not run to its end",
 	run.NoPercentiles:   "the load tool's summaries cannot answer an expectation",

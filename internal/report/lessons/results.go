@@ -20,8 +20,8 @@ func figures(res run.Result) [][]string {
 		ops := res.Phases[i].Ops
 		all := ops["all"]
 		lost := "none"
-		if n := all.Fail + all.Unknown; n > 0 {
-			lost = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(n+all.OK))
+		if n := all.Errors(); n > 0 {
+			lost = fmt.Sprintf("%.2g %%", 100*float64(n)/float64(all.OK+all.Fail+all.Unknown))
 		}
 		rows = append(rows, []string{
 			phase, quantity.Time(ops["put"].Response.P50), quantity.Time(ops["get"].Response.P50),

@@ -42,7 +42,8 @@ var advice = map[run.Reason]string{
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
 		"/; if the store or the tool needs longer to recover, lengthen timeline.recovery",
-	run.CheckNotRun: "correct the check's command, or raise its timeout",
+	run.ClientBroken: "correct the client program (target.client); its standard error is in " + run.LoadLogFile,
+	run.CheckNotRun:  "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",
 	run.NotUnderstood: "check it with the version of brownout that recorded it",
@@ -63,6 +64,8 @@ func Next(r run.Result) string {
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("see %s for why the process exited. Reproduce with: %s", failedLog(r), again)
+		case run.MemoryExceeded:
+			return "raise the memory limit, or bound the store's memory use. Reproduce with: " + again
 		case run.NeverReady:
 			return fmt.Sprintf("read %s; for your own program, check target.port and target.ready", failedLog(r))
 		case run.NotRecovered:
@@ -71,6 +74,13 @@ func Next(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + again
 	case run.Inconclusive:
+		if c := r.Host.Cause; c != nil && c.Metric == run.OuterQuota &&
+			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.Unsteady) {
+			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"
+		}
+		if r.Reason == run.TooLittle && r.Recovery != nil && r.Recovery.Abandoned > 0 {
+			return "a backlog may still have been draining; lengthen timeline.recovery"
+		}
 		if r.Reason == run.LoadNotSent && strings.Contains(strings.ToLower(r.Why+r.Load.Why), "more clients") {
 			return "use more clients (workload.load.clients) or a lower rate (workload.load.rate)"
 		}

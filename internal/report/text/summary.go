@@ -142,14 +142,14 @@ func phasesPage(b *printer, r run.Result) {
 		meansPage(b, r.Phases)
 		return
 	}
-	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown |\n")
-	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|\n")
+	b.WriteString("\n## Phases\n\n| phase | op | rate/s | p50 | p90 | p99 | p99.9 | max | n | fail | unknown | late |\n")
+	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p) {
 			o, q := row.Ops, row.Response
-			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d |\n", p.Name, row.name, o.Rate,
+			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d | %d |\n", p.Name, row.name, o.Rate,
 				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
-				q.N, o.Fail, o.Unknown)
+				q.N, o.Fail, o.Unknown, o.Late)
 		}
 	}
 }

@@ -357,6 +357,12 @@ func phases(b *printer, r run.Result) {
 				row.Fail, row.Unknown)
 		}
 	}
+	for _, p := range r.Phases {
+		if n := p.Ops["all"].Late; n > 0 {
+			b.printf("  late in %s: %s succeeded after the timeout, which counts as an error\n", p.Name,
+				counted(int(n), "operation"))
+		}
+	}
 	if b.Details && r.Load.Tool == nil {
 		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
 	}

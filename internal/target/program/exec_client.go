@@ -9,11 +9,13 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/run"
 	"brownout/internal/target/client"
 	"brownout/internal/workload"
 )
@@ -84,7 +86,7 @@ type execClient struct {
 	cmd       *exec.Cmd // nil: it does not run
 	in        io.WriteCloser
 	out       chan []byte // lines; closed at its end
-	last      *lastLine   // of its standard error
+	last      *lastLines  // of its standard error
 	greeted   bool        // it was sent its first request
 	pending   int         // answers to what it was asked
 	lastReply time.Time   // when it last answered, or was started
@@ -103,7 +105,7 @@ func (l *execClient) start() error {
 	nodes, _ := json.Marshal(l.nodes()) // plain data
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
-	l.last = &lastLine{}
+	l.last = &lastLines{}
 	cmd.Stderr = l.last
 	own(cmd)
 	in, err := cmd.StdinPipe()
@@ -168,7 +170,7 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 	select {
 	case line, ok := <-l.out:
 		if !ok {
-			return fmt.Errorf("the client program exited: %s", l.end(exitGrace))
+			return l.exited()
 		}
 		l.pending, l.lastReply = l.pending-1, time.Now()
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
@@ -228,6 +230,8 @@ func (l *execClient) end(within time.Duration) string {
 	return text
 }
 
+func (l *execClient) exited() error { return fmt.Errorf("%s: %s", run.ClientExited, l.end(exitGrace)) }
+
 // Supports implements [client.Extender]: the program receives every operation.
 func (*execClient) Supports(history.Kind) bool { return true }
 
@@ -251,8 +255,13 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 			Err:    fmt.Errorf("the client program did not reply for %v and is restarted", hungAfter), Broken: true,
 		}
 	}
+	if l.pending == 0 && len(l.out) > 0 { // taken for the next reply, it would make the store look wrong
+		err := fmt.Errorf("%s %.100q without a request", run.ClientGarbled, <-l.out)
+		l.end(0)
+		return client.Attempt{Result: client.Refused, Err: err}
+	}
 	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the client program exited: %s", l.end(exitGrace))}
+		return client.Attempt{Result: client.Maybe, Err: l.exited()}
 	}
 	return l.read(ctx, deadline, req)
 }
@@ -271,17 +280,17 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 			if !ok {
 				return client.Attempt{
 					Result: client.Maybe,
-					Err:    fmt.Errorf("the client program exited: %s", l.end(exitGrace)),
+					Err:    l.exited(),
 				}
 			}
 			l.pending, l.lastReply = l.pending-1, time.Now()
-			if l.pending > 0 {
-				continue
-			}
 			a, err := l.attempt(line, req)
 			if err != nil { // nobody knows what follows is an answer to
 				l.end(0)
 				return client.Attempt{Result: client.Maybe, Err: err}
+			}
+			if l.pending > 0 {
+				continue
 			}
 			return a
 		case <-ctx.Done():
@@ -295,7 +304,8 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
-		return client.Attempt{}, fmt.Errorf("the client program replied %.100q, which is not a JSON object", line)
+		return client.Attempt{}, fmt.Errorf("%s %.100q, which is not a JSON object of the protocol",
+			run.ClientGarbled, line)
 	}
 	why := errors.New(a.Error)
 	if a.Error == "" {
@@ -324,28 +334,39 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Result: client.Never, Reply: rep, Err: why}, nil
 	}
-	return client.Attempt{}, fmt.Errorf("the client program replied with outcome %q; want ok, fail or unknown",
-		a.Outcome)
+	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", run.ClientGarbled, a.Outcome)
 }
 
-// A lastLine passes a program's standard error on and remembers the last line.
-type lastLine struct {
+// lastLines passes a program's standard error on and remembers its end.
+type lastLines struct {
 	mu   sync.Mutex
-	line string
+	tail []byte
 }
 
-func (l *lastLine) Write(b []byte) (int, error) {
+func (l *lastLines) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	all := strings.Split(strings.TrimSpace(string(b)), "\n")
-	if last := strings.TrimSpace(all[len(all)-1]); last != "" {
-		l.line = last
-	}
+	l.tail = append(l.tail, b...)
+	l.tail = l.tail[max(len(l.tail)-4096, 0):]
 	return os.Stderr.Write(b)
 }
 
-func (l *lastLine) String() string {
+// String returns the last line, and as many before it as fit into an operation's error. It leaves out indented lines
+// before the last, which are the frames of a stack trace.
+func (l *lastLines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.line
+	const room = 150
+	lines := strings.Split(strings.TrimSpace(string(l.tail)), "\n")
+	text := strings.TrimSpace(lines[len(lines)-1])
+	for _, line := range slices.Backward(lines[:len(lines)-1]) {
+		if line == "" || line[0] == ' ' || line[0] == '\t' {
+			continue
+		}
+		if len(line)+len(text) > room {
+			break
+		}
+		text = line + " " + text
+	}
+	return text
 }

@@ -1,0 +1,28 @@
+package causes
+
+import (
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// outOfMemory returns the suspects of a window that began with an OOM kill, or in which one took a node down; else nil.
+func (e *Evidence) outOfMemory(w Window) []run.Suspect {
+	for _, kill := range e.events().oomKills {
+		effect := func(s run.Suspect) bool {
+			return s.Node == kill.Node && (s.Culprit == run.CulpritDown || s.Culprit == run.CulpritMemory)
+		}
+		s := run.Suspect{Node: kill.Node, Onset: kill.T, End: w.To}
+		if i := slices.IndexFunc(w.Suspects, effect); i >= 0 && w.widen(second).has(kill.T) {
+			s = w.Suspects[i]
+		} else if !(Span{w.From, w.From}).widen(second).has(kill.T) {
+			continue
+		}
+		s.Culprit = run.CulpritMemory
+		s.Confidence = likely
+		s.Evidence = slices.Concat([]string{kill.Node + ": " + kill.Text}, s.Evidence)
+		s.Remedy = ""
+		return append([]run.Suspect{s.WithRemedy()}, slices.DeleteFunc(slices.Clone(w.Suspects), effect)...)
+	}
+	return nil
+}

@@ -1,0 +1,41 @@
+package diagnose
+
+import (
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// outsideShare is the share of a period's time, or of its requests' time, from which a cause outside the store
+// distorts the account.
+const outsideShare = 0.1
+
+// outside returns why a finding says nothing about the store, or "". A throttled testbed looks like slow disks and
+// links, and a client program that restarts looks like overload. Neither stops or kills a node.
+func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
+	certain := []string{run.CulpritDown, run.CulpritPause, run.CulpritMemory}
+	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {
+		return ""
+	}
+	if f.throttled > outsideShare {
+		return "an outer CPU quota throttled brownout for " + percent(min(f.throttled, 1)) + " of the time"
+	}
+	if o.table == nil {
+		return ""
+	}
+	var all, lost, crashes int64
+	for op := range o.table.During(f.from, f.to) {
+		all += op.Return - op.Call
+		if run.IsClientCrash(op.Error) {
+			crashes++
+			lost += op.Return - op.Call + clientRestart
+		}
+	}
+	if crashes > 0 && float64(lost) > outsideShare*float64(all) {
+		return "the client program crashed, so the latencies are not the store's"
+	}
+	return ""
+}
+
+// clientRestart is the time that a client program may take to start again, which the next request waits for.
+const clientRestart = int64(500e6)

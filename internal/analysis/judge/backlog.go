@@ -1,0 +1,74 @@
+package judge
+
+import (
+	"slices"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// abandoned returns the number of requests that were sent in s and timed out. The store may still hold them.
+func (rec *record) abandoned(s span) (n int) {
+	for o := range rec.during(s.start, s.end) {
+		if s.has(o.Call) && o.Outcome == history.Unknown && 2*(o.Return-o.Call) >= int64(rec.plan.Load.Timeout) {
+			n++
+		}
+	}
+	return n
+}
+
+// drained reports whether the store spent a silence on abandoned requests. The first replies after it show that: they
+// have waited in the queue, so they come at the store's full rate, and at that rate the abandoned requests must account
+// for most of the silence. A store that was wedged answers all that waited at once, or answers only new requests.
+func (rec *record) drained(p run.Progress) bool {
+	timeout := int64(rec.plan.Load.Timeout)
+	since := int64(0) // the last acknowledgement before it
+	for o := range rec.during(0, p.Start) {
+		if acknowledged(o) && o.Return <= p.Start {
+			since = max(since, o.Return)
+		}
+	}
+	trigger := rec.firstDisruption()
+	if timeout == 0 || trigger > p.Start {
+		return false
+	}
+	usual, _ := rec.quantile(expect.Ops{Kind: allKinds}, true, 0.5, []expect.Span{{End: trigger}})
+	waited := min(max(timeout/10, 3*usual), timeout/2)
+	var replies []int64
+	around := span{p.End - timeout, p.End + 2*timeout}
+	for o := range rec.during(around.start, around.end) {
+		if o.Outcome == history.OK && around.has(o.Return) && o.Return-o.Call >= waited {
+			replies = append(replies, o.Return)
+		}
+	}
+	if len(replies) < 3 || p.End >= rec.end() {
+		return false
+	}
+	slices.Sort(replies)
+	middle := replies[len(replies)/4 : len(replies)-len(replies)/4]
+	each := (middle[len(middle)-1] - middle[0]) / int64(len(middle)-1)
+	return 2*each*int64(rec.abandoned(span{since - timeout, p.End})) >= p.End-p.Start
+}
+
+// firstDisruption returns the start of the first fault, action or load entry, or else the end of time.
+func (rec *record) firstDisruption() int64 {
+	first := always.end
+	for _, e := range rec.events {
+		if e.Type == run.FaultFired || e.Type == run.ActionStarted {
+			first = min(first, e.T)
+		}
+	}
+	for _, e := range rec.plan.Load.Entries {
+		first = min(first, int64(e.Start))
+	}
+	return first
+}
+
+// busyAfterLoad returns how long after the load's end the store answered its first final read; 0 if that is unknown.
+func (rec *record) busyAfterLoad() int64 {
+	if e, ok := rec.last(run.LoadEnded); ok {
+		return max(rec.history.firstFinal-e.T, 0)
+	}
+	return 0
+}

@@ -1,0 +1,52 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// oomKills returns the first OOM kill at a limit that the scenario declares, which fails the run, and the first one
+// from outside the run, which makes it inconclusive. A kill under a fault that itself takes the memory is neither.
+func (j *judgement) oomKills() (declared, outside finding) {
+	for _, e := range j.rec.events {
+		if e.Type != run.NodeOOM {
+			continue
+		}
+		d, _ := run.Unpack[run.OOMData](e) // validated when it was read
+		active := func(kinds ...string) int {
+			return slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
+				return matches(f.Kind, kinds...) && slices.Contains(f.Nodes, e.Node) &&
+					f.Start-slack <= e.T && e.T <= f.End+burst
+			})
+		}
+		when := "at " + quantity.At(e.T)
+		if e.T <= 0 {
+			when = "before the load"
+		}
+		switch {
+		case active("memory.oom", "memory.pressure", "memory.stall") >= 0:
+		case d.Limit == 0:
+			outside = cmp.Or(outside, finding{run.NodeEnded, fmt.Sprintf("a process of %s was OOM-killed %s because "+
+				"the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
+		default:
+			source := "target.resources.memory"
+			if i := active("memory.limit"); i >= 0 {
+				source = j.res.Faults[i].ID + " memory.limit"
+			} else if j.rec.plan.Target.Kind == "compose" {
+				source = "the compose file or " + source
+			}
+			victim := "one of its processes was"
+			if x := j.rec.bed.ended; x != nil && x.Node == e.Node && x.T-e.T < burst {
+				victim = "was"
+			}
+			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(
+				"%s exceeded its memory limit of %.5g MiB (%s) %s and %s OOM-killed",
+				e.Node, float64(d.Limit)/(1<<20), source, when, victim)})
+		}
+	}
+	return declared, outside
+}

@@ -1,0 +1,59 @@
+package judge
+
+import (
+	"fmt"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A CPU quota around brownout, as on a CI job, stalls the load generator, the nodes' disks and their links while the
+// host's CPUs look idle. These are shares of a period in which it did.
+const (
+	maxThrottled  = 0.01 // moves a p99
+	busyThrottled = 0.15 // lets queues grow, so it may explain any missed expectation
+)
+
+// throttled measures the outer quota in spans, which are in order and apart, and reports whether it exceeds limit.
+func (rec *record) throttled(spans []span, limit float64) (noise, bool) {
+	var all, lost float64
+	quota := ""
+	for _, h := range rec.bed.hosts {
+		for _, p := range h.Parts {
+			d := float64(within(spans, p.Start, p.End))
+			all += d
+			if d > 0 && p.Throttled > 0 {
+				lost += d * p.Throttled
+				quota = p.Quota
+			}
+		}
+	}
+	if lost == 0 {
+		return noise{}, false
+	}
+	n := quotaNoise(quota, span{spans[0].start, spans[len(spans)-1].end}, lost, all)
+	n.Limit = limit
+	return n, n.Share > limit
+}
+
+func quotaNoise(quota string, s span, lost, all float64) noise {
+	n := newNoise(run.OuterQuota, fromTo(s), s, lost/all, maxThrottled)
+	n.why = fmt.Sprintf("%s throttled brownout for %s %s (%.0f %% of the time)",
+		quota, quantity.Time(int64(lost)), n.Period, 100*n.Share)
+	return n
+}
+
+// quotaStalls returns the parts of the run in which the outer quota throttled brownout.
+func (rec *record) quotaStalls() (out []disturbance) {
+	for _, h := range rec.bed.hosts {
+		for _, p := range h.Parts {
+			if p.Throttled > maxThrottled {
+				s := span{p.Start, p.End}
+				length := float64(p.End - p.Start)
+				n := quotaNoise(p.Quota, s, p.Throttled*length, length)
+				out = append(out, disturbance{s, ofQuota, n.why, p.Throttled, n.NoiseCause})
+			}
+		}
+	}
+	return out
+}

@@ -1,0 +1,26 @@
+package compare
+
+import (
+	"fmt"
+
+	"brownout/internal/quantity"
+)
+
+// queued says that brownout's own lack of clients may explain the answer to question i, which is about errors; empty if
+// it cannot.
+func (e *Experiment) queued(i int) string {
+	var inA, inB, more float64 // means, in percentage points
+	a, b := e.figures(i)
+	for k := range a {
+		inA += a[k].Queued / float64(len(a))
+		inB += b[k].Queued / float64(len(a))
+		more += (b[k].Value - a[k].Value) / float64(len(a))
+	}
+	// With enough clients, the difference is between more-inB and more+inA.
+	limit := e.questions[i].Limit
+	if inA+inB == 0 || more-inB > limit || more+inA < limit {
+		return ""
+	}
+	return fmt.Sprintf("%s %% of the operations in a and %s %% in b are errors only because all clients were busy: "+
+		"raise workload.load.clients", quantity.Digits(inA), quantity.Digits(inB))
+}

@@ -1,0 +1,61 @@
+package cgroup
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+)
+
+// An OuterQuota is the CPU quota of this process's cgroup or of an ancestor, as a container or a CI job has.
+type OuterQuota struct {
+	Dir   string
+	Quota Quota
+}
+
+func (q OuterQuota) String() string {
+	return fmt.Sprintf("an outer CPU quota of %.3g CPUs (%s)", q.Quota.Percent()/100, q.Dir)
+}
+
+// OuterQuotas returns the quotas that apply to this process and that it can read, the innermost first.
+func OuterQuotas() []OuterQuota {
+	mountinfo, _ := os.ReadFile("/proc/self/mountinfo")
+	own, _ := os.ReadFile("/proc/self/cgroup")
+	return outerQuotas(string(mountinfo), string(own))
+}
+
+func outerQuotas(mountinfo, own string) (out []OuterQuota) {
+	mounts, _ := parseMounts(mountinfo) // [Discover] reports these errors
+	paths, _ := parseOwn(own)
+	path, v1 := paths["cpu"]
+	version := 1
+	if !v1 {
+		path = paths[""]
+		version = 2
+	}
+	for _, m := range mounts {
+		if m.v2 == v1 || v1 && !slices.Contains(m.options, "cpu") || !below(path, m.root) || out != nil {
+			continue
+		}
+		for rel := filepath.Join("/", strings.TrimPrefix(path, m.root)); ; rel = filepath.Dir(rel) {
+			dir := filepath.Join(m.point, rel)
+			if q, err := readQuota(dir, version); err == nil && q.Quota >= 0 {
+				out = append(out, OuterQuota{dir, q})
+			}
+			if rel == "/" {
+				break
+			}
+		}
+	}
+	return out
+}
+
+// Throttled returns two counters. Each grows by at least the time for which the quota stalls a thread: the throttled
+// time summed over CPUs, and the length of the periods that ended throttled. Both are 0 if they cannot be read.
+func (q OuterQuota) Throttled() (overCPUs, periods time.Duration) {
+	kv, _ := flat(nil, filepath.Join(q.Dir, "cpu.stat"))
+	overCPUs = time.Duration(kv["throttled_time"]) + time.Duration(kv["throttled_usec"])*time.Microsecond
+	return overCPUs, time.Duration(kv["nr_throttled"]) * q.Quota.Period
+}
