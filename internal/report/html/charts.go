@@ -151,6 +151,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	errors := Chart{ID: "errors", Unit: "per_s", Over: "time", X: x, Top: 1, Lines: []Line{
 		{Text: "failed", Colour: brown, Values: t.rate("all", func(c *tally) int64 { return c.fail })},
 		{Text: "unknown outcome", Colour: purple, Values: t.rate("all", func(c *tally) int64 { return c.unknown })},
+		{Text: "late", Colour: slate, Values: t.rate("all", func(c *tally) int64 { return c.late })},
 	}}
 	if r.Load.Tool != nil {
 		rate.Lines = rate.Lines[:1] // its schedule is unknown

@@ -40,6 +40,8 @@ type timeline struct {
 	width  int64
 	slices []slice
 	kinds  []history.Kind // in order of appearance
+
+	timeout int64 // of an operation; 0 if it is not known
 }
 
 // A slice is what was due, and what was done, in a part of the run.
@@ -50,6 +52,7 @@ type tally struct {
 	due           int64
 	done          int64 // that came back ok within the slice, whenever they were due
 	fail, unknown int64
+	late          int64    // succeeded after the timeout
 	max, total    int64    // of the latencies
 	rows          []uint32 // response times, see [rowOf]
 }
@@ -78,8 +81,16 @@ func (t *timeline) add(op *history.Op) {
 	case history.Unknown:
 		due.unknown++
 	case history.OK:
+		if t.late(op) {
+			due.late++
+		}
 		t.at(op.Return)[k].done++
 	}
+}
+
+// late reports whether an operation took longer than its timeout.
+func (t *timeline) late(op *history.Op) bool {
+	return t.timeout > 0 && op.Return-op.Due > t.timeout && op.Kind != history.IntervalMean
 }
 
 // time counts an operation that took so long.
@@ -113,6 +124,7 @@ func (c *tally) merge(o *tally) {
 	c.due += o.due
 	c.done += o.done
 	c.fail += o.fail
+	c.late += o.late
 	c.unknown += o.unknown
 	c.max, c.total = max(c.max, o.max), c.total+o.total
 	switch {

@@ -210,7 +210,7 @@ func (c *clients) add(op *history.Op) {
 	c.line.add(op)
 	c.distribution.add(op)
 	c.medians.add(op)
-	c.errors = c.errors || op.Outcome != history.OK
+	c.errors = c.errors || op.Outcome != history.OK || c.line.late(op)
 	if op.Kind.IsRead() {
 		c.reads.add(op)
 	} else {
@@ -248,6 +248,10 @@ func (r *record) view() (*view, Charts) {
 	}
 	if res.Load.Tool != nil {
 		c.writes.what = "request"
+	}
+	var p plan.Plan
+	if run.ReadJSON(r.fsys, run.PlanFile, &p) == nil {
+		c.line.timeout = int64(p.Load.Timeout)
 	}
 	c.medians.of = map[periodKind]*stats.Hist{}
 	c.medians.periods, v.Omitted.Medians = periodsOf(res)

@@ -55,6 +55,11 @@ func TestWhatAClientProgramSays(t *testing.T) {
 			history.Reply{Outcome: history.Unknown, Node: "n1"},
 			`outcome "done"; want ok, fail or unknown`,
 		},
+		{
+			"a stack trace", hello + `read x; printf 'TypeError: x\n    at f\n\nNode.js v20\n' >&2; exit 1`,
+			history.Reply{Outcome: history.Unknown, Node: "n1"},
+			"TypeError: x Node.js v20",
+		},
 		{"silence", hello + `read x; read x`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "no answer from n1"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
