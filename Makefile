@@ -93,7 +93,8 @@ fmt: ## format all files
 	@$(GO) tool gofumpt -w $$(git ls-files '*.go')
 
 ci: ## what .ci/run calls: lint, tests, the race detector, the install, containers and a virtual machine
-	@for step in lint test race installtest container 'vmtest VMTEST=-runs=false'; do \
+	@# The virtual machine uses one core and has its own clock, so it runs beside lint.
+	@for step in '-j2 -O lint vmtest VMTEST=-runs=false' test race installtest container; do \
 		start=$$(date +%s); $(MAKE) --no-print-directory $$step || exit; \
 		echo "=== ci: make $$step took $$(($$(date +%s) - start)) s ==="; \
 	done

@@ -43,9 +43,10 @@ var suites = []suite{
 	tests("brownout/internal/sys/qdisc", "."),
 	tests("brownout/internal/sys/dm", "."),
 	tests("brownout/cluster", "World|KilledNode|Trains"),
-	// Who competes with its probe for an emulated CPU does not let it start in time. The io
-	// controller's limits are tried by run-device.
-	tests("brownout/faults", "^TestNetem|^TestBlockProviders|^TestCPUFaultsConform|^TestMemoryFaultsConform", "TestCPUFaultsConform/cpu/cpu.(steal|contend)"),
+	// Burners keep the probe from starting on an emulated CPU, pinning needs two CPUs, and the freezer's quota is the
+	// same on every host. run-device tests the limits of the io controller.
+	tests("brownout/faults", "^TestNetem|^TestBlockProviders|^TestCPUFaultsConform|^TestMemoryFaultsConform",
+		"TestCPUFaultsConform/^cpu$"),
 	command("brownout/cmd/doctor", "/bin/brownout", "doctor", "--measure=false"),
 	container("brownout/cmd/doctor-container", "/bin/brownout", "doctor", "--measure=false"),
 	// Sampling stacks is slow under emulation; run-device covers it.
@@ -86,11 +87,11 @@ func main() {
 		return
 	}
 	kernel := flag.String("kernel", "", "tree of an unpacked kernel package")
-	within := flag.Duration("within", 12*time.Minute, "for the machine to boot, run everything and power off")
+	within := flag.Duration("within", 30*time.Minute, "for the machine to boot, run everything and power off")
 	only := flag.String("only", "", "run only suites whose name contains this")
 	run := flag.String("run", "", "in place of a suite's own pattern of tests")
 	keep := flag.String("keep", "", "directory for the image and the kernel's log; default a temporary one")
-	runs := flag.Bool("runs", true, "include whole runs of brownout, which an emulated machine may be too slow for")
+	runs := flag.Bool("runs", true, "include whole runs of brownout, which take minutes")
 	flag.Parse()
 	var chosen []suite
 	for _, s := range suites {
