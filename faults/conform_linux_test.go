@@ -253,14 +253,13 @@ func providersConform(t *testing.T, families ...string) {
 
 // TestCPUFaultsConform is apart from the others for kernels whose cgroups differ.
 func TestCPUFaultsConform(t *testing.T) {
-	c := up(t, 3)
+	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	follower := "n3"
-	nodes := faults.Site{Nodes: []string{follower}}
-	node, _ := c.Node(follower)
+	node := c.Nodes()[0]
+	nodes := faults.Site{Nodes: []string{node.Name()}}
 	t.Run("cpu", func(t *testing.T) { conformCPU(t, bench, node) })
 	t.Run("cpu.quota", func(t *testing.T) {
-		busy(t, c, follower)
+		busy(t, c, node.Name())
 		p := bench.Source("cpu.quota", "cgroup1")
 		if p.Probe(t.Context()) != nil {
 			p = bench.Source("cpu.quota", "cgroup2")

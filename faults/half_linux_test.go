@@ -25,7 +25,6 @@ func halfADose(t *testing.T, ofCPU bool) {
 	c := up(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
-	const hold = 800 * time.Millisecond
 	for _, tt := range []struct {
 		kind, providers string
 		whole, half     faults.Dose
@@ -65,7 +64,9 @@ func halfADose(t *testing.T, ofCPU bool) {
 			dose faults.Dose
 		}{{"half", tt.half}, {"not healed", tt.whole}} {
 			t.Run(tt.kind+" "+place.name, func(t *testing.T) {
+				hold := 800 * time.Millisecond
 				if tt.kind == "cpu.quota" {
+					hold = 3 * time.Second // the probe needs several periods
 					busy(t, c, "n1")
 				}
 				if tt.kind == "memory.pressure" {

@@ -13,10 +13,10 @@ import (
 )
 
 func TestMemoryFaultsConform(t *testing.T) {
-	c := up(t, 3)
+	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
-	n, _ := c.Node("n3")
-	site, nowhere := faults.Site{Nodes: []string{"n3"}}, faults.Site{Nodes: []string{"n9"}}
+	n, _ := c.Node("n1")
+	site, nowhere := faults.Site{Nodes: []string{"n1"}}, faults.Site{Nodes: []string{"n9"}}
 	residue := func() string {
 		if l, err := n.Group().MemoryLimit(); err != nil || l != cgroup.NoLimit {
 			return fmt.Sprintf("a limit of %d (%v)", l, err)

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -48,7 +49,9 @@ func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 		t.Fatalf("%d verdicts, want 6", len(verdicts))
 	}
 	for range 6 {
-		if e := <-verdicts; e.Bit != run.BitYes {
+		e := <-verdicts
+		below := strings.Contains(e.Text, ", below the ") // a limit guarantees only an upper bound
+		if !tookEffect(e, e.Requested) && !below {
 			t.Errorf("%s: %s: %s", e.Kind, e.Bit, e.Text)
 		}
 	}

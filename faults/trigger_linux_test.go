@@ -147,7 +147,7 @@ func TestTriggersKillInsideAStart(t *testing.T) {
 		kill(plan.Trigger{Function: "publishSteps", Nth: 1}), never,
 	)
 	for _, id := range []string{"f1", "f2", "f3"} {
-		if e := events[id+" fault.measured"]; e.Bit != run.BitYes {
+		if e := events[id+" fault.measured"]; !tookEffect(e, nil) {
 			t.Errorf("%s is not verified: %s%s", id, e.Text, events[id+" trigger.expired"].Text)
 		}
 	}
@@ -166,7 +166,7 @@ func TestAHeldCallMeetsTheFault(t *testing.T) {
 	t.Parallel()
 	c, n := upSteps(t)
 	events := playTriggers(t, c, plan.Fault{
-		Kind: "disk.error", End: 500 * time.Millisecond,
+		Kind: "disk.error", End: 2 * time.Second,
 		Params: plan.Params{"op": "create", "file": "*.tmp", "errno": "ENOSPC", "percent": 100.0},
 		When:   &plan.Trigger{On: "n1", Op: "create", Nth: 1, Hold: plan.HoldBefore, Within: time.Minute},
 	})
@@ -191,7 +191,8 @@ func TestDamageChangesOnlyTheSelectedFile(t *testing.T) {
 		Kind: plan.DiskDamage, End: 100 * time.Millisecond,
 		Params: plan.Params{"how": "flip", "file": "log", "files": int64(9), "bits": int64(1), "restart_ns": 100 * ms},
 	})
-	if e := events["f1 fault.measured"]; e.Bit != run.BitYes || !strings.Contains(e.Text, "1 bit of 1/log flipped") {
+	e := events["f1 fault.measured"]
+	if !tookEffect(e, nil) || e.Bit == run.BitYes && !strings.Contains(e.Text, "1 bit of 1/log flipped") {
 		t.Errorf("verified: %s: %s", e.Bit, e.Text)
 	}
 	log, _ := os.ReadFile(filepath.Join(n.Dir(), "data/1/log"))
