@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
@@ -179,7 +180,7 @@ func (n *Node) clone(s sandboxSpec) error {
 		return err
 	}
 	b.init = exec.Command(b.c.cfg.Exe, "_init", n.name)
-	b.init.Env = []string{undo.RunEnv + "=" + b.c.owner.String()}
+	b.init.Env = append(secret.Environ(), undo.RunEnv+"="+b.c.owner.String())
 	b.init.Dir = "/"
 	b.init.Stderr = own
 	b.init.ExtraFiles = slices.Concat([]*os.File{theirs, stdout, stderr, exe, into}, joins, procs)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"unicode"
 	"unicode/utf8"
 
 	"github.com/goccy/go-yaml"
@@ -85,6 +86,7 @@ func validateText(text string) error {
 		}
 	}
 	line, col := 1, 1
+	indenting := true
 	for i, r := range text {
 		switch {
 		case r == utf8.RuneError && !strings.HasPrefix(text[i:], "\ufffd"):
@@ -94,18 +96,15 @@ func validateText(text string) error {
 			}
 		case r < ' ' && r != '\n' && r != '\t' || r == 0x7f:
 			return &yamlError{at: place{line, col}, msg: fmt.Sprintf("not a text file: control character 0x%02x", r)}
-		case r == '\t' && strings.TrimSpace(lineUpTo(text, i)) == "":
+		case r == '\t' && indenting:
 			return &yamlError{at: place{line, col}, msg: "a tab in the indentation", hint: "YAML indents with spaces"}
 		}
+		indenting = r == '\n' || indenting && unicode.IsSpace(r)
 		if col++; r == '\n' {
 			line, col = line+1, 1
 		}
 	}
 	return nil
-}
-
-func lineUpTo(text string, i int) string {
-	return text[strings.LastIndexByte(text[:i], '\n')+1 : i]
 }
 
 // validateTokens refuses what would take the parser too long or too deep.

@@ -16,28 +16,31 @@ import (
 // A dry run answers within 5 s and 500 MB. Validation refuses the known excesses at their line. These limits cover
 // the rest, such as the work of a library, and leave room for what happens between two checks.
 const (
-	dryRunCPU    = 4 * time.Second
-	dryRunStall  = 3 * time.Second
-	dryRunMemory = 320 << 20
-	dryRunTick   = 10 * time.Millisecond
-	unlimitedEnv = "BROWNOUT_DRY_RUN_UNLIMITED"
+	dryRunCPU     = 4 * time.Second
+	dryRunStall   = 3 * time.Second
+	dryRunMemory  = 224 << 20
+	dryRunTick    = 10 * time.Millisecond
+	dryRunIdleCPU = 200 * time.Millisecond // more than the checks themselves use during a stall
+	unlimitedEnv  = "BROWNOUT_DRY_RUN_UNLIMITED"
 )
 
 // A dryRunBudget decides when a dry run has used too much. It counts CPU time and its own checks, not the wall clock,
 // so that a busy host refuses no file.
 type dryRunBudget struct {
 	files     int
-	allocated uint64
+	allocated uint64        // bytes, at the last progress
+	cpu       time.Duration // at the last progress
 	stalled   time.Duration
 }
 
 // exceeded returns the limit that the process has passed, or "". Call it once per tick.
 func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, printing bool) string {
 	b.stalled += dryRunTick
-	if allocated != b.allocated || printing { // a pager may take its time
+	if allocated != b.allocated || cpu-b.cpu > dryRunIdleCPU || printing { // a pager may take its time
 		b.stalled = 0
+		b.allocated = allocated
+		b.cpu = cpu
 	}
-	b.allocated = allocated
 	switch limit := dryRunCPU * time.Duration(max(b.files, 1)); {
 	case memory > dryRunMemory:
 		return fmt.Sprintf("needs more than %d MiB of memory", dryRunMemory>>20)

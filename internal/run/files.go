@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"iter"
-	"os"
 	"path/filepath"
 	"slices"
 )
@@ -107,12 +106,7 @@ func WriteDocument(path string, v any) error {
 	if err := enc.Encode(v); err != nil {
 		return fmt.Errorf("encode %s: %w", filepath.Base(path), err)
 	}
-	tmp := path + ".tmp"
-	if err := os.WriteFile(tmp, b.Bytes(), 0o644); err != nil {
-		_ = os.Remove(tmp) // it may not even be there
-		return err
-	}
-	return os.Rename(tmp, path)
+	return WriteFile(path, b.Bytes())
 }
 
 var eventTypes = []EventType{

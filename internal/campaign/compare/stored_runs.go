@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"math"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -29,7 +28,7 @@ type StoredRun struct {
 // LoadRun reads the manifest and plan of a run with a known result, and records what is missing.
 func LoadRun(dir string, res run.Result) StoredRun {
 	f := StoredRun{Dir: dir, Verdict: res.Verdict, Why: res.Why, Result: res}
-	fsys := os.DirFS(dir)
+	fsys := run.FS(dir)
 	var err error
 	if f.Manifest, err = run.ReadManifest(fsys); err != nil {
 		f.Missing = append(f.Missing, "host and versions: "+err.Error())
@@ -179,9 +178,8 @@ func Repeats(f StoredRun) (out []run.Result) {
 		return nil
 	}
 	folder := filepath.Dir(f.Dir)
-	ids, _ := run.List(folder) // a folder that cannot be read holds no repeats
-	for _, id := range ids {
-		fsys := os.DirFS(filepath.Join(folder, id))
+	for _, id := range run.Members(folder) {
+		fsys := run.FS(filepath.Join(folder, id))
 		m, err := run.ReadManifest(fsys)
 		if err != nil || m.Hash != f.Manifest.Hash || m.Version != f.Manifest.Version || m.Target.Version != f.Manifest.Target.Version {
 			continue

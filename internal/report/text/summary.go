@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
 
@@ -177,9 +176,12 @@ func Write(dir string, fsys fs.FS, r run.Result) error {
 		if err := f.write(&b, fsys, r); err != nil {
 			return fmt.Errorf("make %s: %w", f.name, err)
 		}
-		if err := os.WriteFile(filepath.Join(dir, f.name), b.Bytes(), 0o644); err != nil {
+		if err := run.WriteFile(filepath.Join(dir, f.name), b.Bytes()); err != nil {
 			return fmt.Errorf("write %s: %w", f.name, err)
 		}
+	}
+	if err := run.Inside(dir, run.ViolationsDir); err != nil {
+		return err
 	}
 	if err := Violations(filepath.Join(dir, run.ViolationsDir), r.Consistency, r.Faults); err != nil {
 		return fmt.Errorf("draw violations: %w", err)

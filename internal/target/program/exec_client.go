@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/target/client"
@@ -105,7 +106,7 @@ func (l *execClient) start() error {
 	nodes, _ := json.Marshal(l.nodes()) // plain data
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
-	l.last = &lastLines{}
+	l.last = &lastLines{log: secret.NewWriter(os.Stderr)}
 	cmd.Stderr = l.last
 	own(cmd)
 	in, err := cmd.StdinPipe()
@@ -341,6 +342,7 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 type lastLines struct {
 	mu   sync.Mutex
 	tail []byte
+	log  *secret.Writer
 }
 
 func (l *lastLines) Write(b []byte) (int, error) {
@@ -348,7 +350,7 @@ func (l *lastLines) Write(b []byte) (int, error) {
 	defer l.mu.Unlock()
 	l.tail = append(l.tail, b...)
 	l.tail = l.tail[max(len(l.tail)-4096, 0):]
-	return os.Stderr.Write(b)
+	return l.log.Write(b)
 }
 
 // String returns the last line, and as many before it as fit into an operation's error. It leaves out indented lines

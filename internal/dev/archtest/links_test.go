@@ -1,0 +1,32 @@
+package archtest
+
+import (
+	"io/fs"
+	"os"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// TestStoredDirectoriesAreConfined keeps the code that handles stored runs and campaigns from following links.
+func TestStoredDirectoriesAreConfined(t *testing.T) {
+	follows := regexp.MustCompile(`\bos\.(DirFS|WriteFile|Create)\(`)
+	namedByUser := map[string]bool{"cmd/brownout/pcap_linux.go": true, "internal/campaign/suite/patterns.go": true}
+	tree := os.DirFS("../../..")
+	visit := func(path string, _ fs.DirEntry, err error) error {
+		if err != nil || !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || namedByUser[path] {
+			return err
+		}
+		src, err := fs.ReadFile(tree, path)
+		if call := follows.Find(src); call != nil {
+			t.Errorf("%s: %s) follows links: use run.FS, run.WriteFile or run.Create", path, call)
+		}
+		return err
+	}
+	dirs := names("cmd/brownout internal/analysis internal/campaign internal/report internal/run internal/runner")
+	for _, dir := range dirs {
+		if err := fs.WalkDir(tree, dir, visit); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
