@@ -20,6 +20,12 @@ type Options struct {
 	ClockFaults []checker.Span
 }
 
+// unmonitored ends the reason of a finding that is undecided for want of [Options.Monitored].
+const unmonitored = "which a fault or an election would explain"
+
+// mayBeDeposed reports whether any reply may have come from a deposed leader.
+func (c *leaseChecker) mayBeDeposed() bool { return !c.opt.Monitored && c.slack > 0 }
+
 // findDisturbances collects the periods in which a correct store's timers may be off. An election, a restart or the
 // loss of a quorum restarts or delays expiries, and not all of them leave an event, so stalls count too.
 func (c *leaseChecker) findDisturbances() {

@@ -34,22 +34,34 @@ const (
 func clockError(ttl int64) int64 { return ttl/100 + int64(2*time.Millisecond) }
 
 type leaseChecker struct {
+	opt        Options
 	locks      map[string]*lockLog
 	ttl, slack int64 // the largest that were granted
-	badReply   string
+	malformed  string
 	refusal    string // the error of the last acquire that failed
 
-	opt       Options
 	replies   []int64 // times of the successful operations
 	disturbed spans   // when the store may have delayed an expiry
 	handovers spans   // when a deposed leader may have acknowledged a renewal
 	clocks    spans   // clock faults
 
-	early, late, fencing      anomaly.Set
-	acquired, renewed, tokens int
-	expired                   int
+	exclusive, expires, fenced, available guarantee
 
-	overdue string // describes a lease that outlived its TTL during disturbances, and was not seen to end
+	hasTokens                                           bool
+	granted, renewed, races, lateRenewals, lateReleases int
+}
+
+// A guarantee collects what the history shows for and against one check.
+type guarantee struct {
+	anomaly.Set
+	evidence int
+	doubt    string // an anomaly that a disturbance may explain
+}
+
+func (g *guarantee) finding(c anomaly.Check) checker.Finding {
+	c.N = g.evidence
+	c.Undecided = g.doubt
+	return g.Finding(c)
 }
 
 // A lockLog is the history of one lock.
@@ -58,6 +70,7 @@ type lockLog struct {
 	byName    map[string]*lease
 	leases    []*lease
 	sightings []sighting
+	attempts  []attempt // by the time of their calls
 }
 
 // A lease is an acquire and what followed it.
@@ -72,10 +85,12 @@ type lease struct {
 	renewals []anomaly.Ref // that succeeded
 	unsure   int64         // renewals with an unknown outcome
 	lastSent int64         // when the last acquire or renewal ended
-	denial   *anomaly.Ref  // the renewal that found it gone
-	release  *anomaly.Ref
-	released bool // the release succeeded
+	denial   *anomaly.Ref  // the first renewal that found it gone
+	release  *anomaly.Ref  // the first, of any outcome
+	released *anomaly.Ref  // the first release that succeeded
+	denied   []int64       // when each denied renewal was sent
 
+	gone                *sighting // the earliest proof that it no longer held the lock
 	firstSeen, lastSeen *sighting
 }
 
@@ -104,14 +119,18 @@ func (k *lockLog) lease(name string) *lease {
 }
 
 func (c *leaseChecker) Add(op *history.Op) {
+	if !op.Kind.In("lease") {
+		c.reject(op, "is not a lease operation")
+		return
+	}
 	k, reply, ok := anomaly.Entry(c.locks, op.Key), payload.Raw(op.Data).Field("reply"), op.Outcome == history.OK
 	if ok {
 		c.replies = append(c.replies, op.Return)
 	}
 	isTrue := func(name string) bool {
 		value := reply.Field(name)
-		if ok && value != "true" && value != "false" && c.badReply == "" {
-			c.badReply = anomaly.BadReply(op, fmt.Sprintf("%q, true or false", name))
+		if ok && value != "true" && value != "false" && c.malformed == "" {
+			c.malformed = anomaly.BadReply(op, fmt.Sprintf("%q, true or false", name))
 		}
 		return ok && value == "true"
 	}
@@ -120,12 +139,22 @@ func (c *leaseChecker) Add(op *history.Op) {
 		return
 	}
 	l := k.lease(payload.HolderOf(payload.Raw(op.Data).Field("request")))
+	if l.name == "" {
+		c.reject(op, `needs "holder" in its request`)
+	}
 	switch op.Kind {
 	case Acquire:
+		if l.ttl > 0 && !l.refused {
+			c.reject(op, "reuses the holder "+l.name+"; give each lease a name of its own")
+		}
 		l.acquire, l.acquired, l.lastSent = anomaly.RefOf(op), isTrue("acquired"), max(l.lastSent, op.Return)
 		l.refused = !l.acquired && op.Outcome != history.Unknown
 		l.ttl, l.token = int64(payload.GrantedTTL(payload.Raw(op.Data))), reply.Field("token").Number(-1)
 		c.ttl, c.slack = max(c.ttl, l.ttl), max(c.slack, reply.Field("slack_ms").Number(0)*int64(time.Millisecond))
+		if l.ttl <= 0 && l.acquired {
+			c.reject(op, `needs a positive "ttl_ms" in its request or reply`)
+		}
+		k.attempts = append(k.attempts, attempt{Ref: l.acquire, lease: l, answered: ok, granted: l.acquired})
 		if !ok {
 			c.refusal = strings.Clone(op.Error)
 		}
@@ -133,17 +162,37 @@ func (c *leaseChecker) Add(op *history.Op) {
 			k.sightings = append(k.sightings, sighting{Ref: l.acquire, after: op.Call, holder: l, acquire: true})
 		}
 	case Renew:
-		switch l.lastSent = max(l.lastSent, op.Return); {
+		l.lastSent = max(l.lastSent, op.Return)
+		switch {
 		case isTrue("held"):
 			l.renewals = append(l.renewals, anomaly.RefOf(op))
 		case ok:
-			l.denial = new(anomaly.RefOf(op))
+			l.denial = earlier(l.denial, op)
+			l.denied = append(l.denied, op.Call)
 		case op.Outcome == history.Unknown:
 			l.unsure++
 		}
 	case Release:
-		l.release, l.released = new(anomaly.RefOf(op)), ok
+		l.release = earlier(l.release, op)
+		if ok {
+			l.released = earlier(l.released, op)
+		}
 	}
+}
+
+// reject remembers the first operation that breaks the rules of a lease history.
+func (c *leaseChecker) reject(op *history.Op, why string) {
+	if c.malformed == "" {
+		c.malformed = fmt.Sprintf("%s (op %d) %s", op.Kind, op.ID, why)
+	}
+}
+
+// earlier returns the operation that was sent first; known may be nil.
+func earlier(known *anomaly.Ref, op *history.Op) *anomaly.Ref {
+	if known != nil && known.Sent <= op.Call {
+		return known
+	}
+	return new(anomaly.RefOf(op))
 }
 
 func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw) {
@@ -151,8 +200,8 @@ func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw)
 		c.disturbed = append(c.disturbed, span{op.Call, op.Return})
 		return
 	}
-	if reply.Field("holder") == "" && c.badReply == "" {
-		c.badReply = anomaly.BadReply(op, `"holder", a string or null`)
+	if reply.Field("holder") == "" && c.malformed == "" {
+		c.malformed = anomaly.BadReply(op, `"holder", a string or null`)
 	}
 	s := sighting{Ref: anomaly.RefOf(op), after: op.Call}
 	if name := payload.HolderOf(reply); name != "" {
@@ -162,8 +211,8 @@ func (c *leaseChecker) addInspect(k *lockLog, op *history.Op, reply payload.Raw)
 }
 
 func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
-	if c.badReply != "" {
-		return []checker.Finding{anomaly.Malformed("lease", c.badReply)}, nil
+	if c.malformed != "" {
+		return []checker.Finding{anomaly.Malformed("lease", c.malformed)}, nil
 	}
 	c.findDisturbances()
 	for _, key := range slices.Sorted(maps.Keys(c.locks)) {
@@ -174,32 +223,20 @@ func (c *leaseChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		k.key = key
 		k.sort()
 		for _, l := range k.leases {
-			gone := k.firstWithout(l)
-			c.checkEarly(k, l, gone)
-			c.checkLate(k, l, gone)
+			l.gone = k.firstWithout(l)
+			c.checkEarly(k, l, l.gone)
+			c.checkLate(k, l, l.gone)
+			c.checkRenewals(k, l)
+			c.count(k, l)
 		}
 		c.checkTokens(k)
+		c.checkRefusals(k)
 	}
-	checks := []checker.Finding{
-		c.early.Finding(anomaly.Check{
-			Name: "exclusive", Main: true, N: c.acquired, Unit: "leases",
-			Passed:  fmt.Sprintf("none of %d leases ended early (%d renewals)", c.acquired, c.renewed),
-			Missing: "no acquire succeeded" + anomaly.LastError(c.refusal),
-		}),
-		c.late.Finding(anomaly.Check{
-			Name: "expires", N: c.expired, Unit: "expired leases", Undecided: c.overdue,
-			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired)", c.expired),
-		}),
-	}
-	if c.tokens > 0 {
-		checks = append(checks, c.fencing.Finding(anomaly.Check{
-			Name: "fenced", N: c.tokens, Unit: "tokens", Passed: fmt.Sprintf("%d fencing tokens rise", c.tokens),
-		}))
-	}
-	return checks, nil
+	return c.findings(), nil
 }
 
 func (k *lockLog) sort() {
+	k.sortAttempts()
 	slices.SortStableFunc(k.leases, func(a, b *lease) int { return cmp.Compare(a.acquire.Sent, b.acquire.Sent) })
 	for i := range k.sightings {
 		s := &k.sightings[i]
@@ -243,7 +280,7 @@ func (k *lockLog) firstWithout(l *lease) (gone *sighting) {
 // checkEarly compares the end of a lease with the time until which the store had guaranteed it.
 func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	if l.refused && l.firstSeen != nil {
-		c.early.Add("phantom holder", func() (string, []checker.Step) {
+		c.exclusive.Add("phantom holder", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s although its acquire was refused", l.name, k.key),
 				[]checker.Step{l.acquire.Step(l.acquire.Returned, "acquire of %s refused", l.name), l.firstSeen.describe()}
 		})
@@ -251,7 +288,6 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	if !l.acquired {
 		return
 	}
-	c.acquired, c.renewed = c.acquired+1, c.renewed+len(l.renewals)
 	ended := int64(math.MaxInt64)
 	if gone != nil {
 		ended = gone.Returned
@@ -266,12 +302,18 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 		if r.Returned >= last.Sent+ttl || r.Returned > ended && ended < basis.Sent+ttl {
 			break
 		}
-		if last = r; !c.handovers.overlap(r.Sent, r.Returned) {
+		last = r
+		if !c.handovers.overlap(r.Sent, r.Returned) {
 			basis = r
 		}
 	}
 	if ended >= basis.Sent+ttl || l.release != nil && l.release.Sent <= ended ||
 		c.clocks.overlap(l.acquire.Sent, max(ended, basis.Returned)) {
+		return
+	}
+	if c.mayBeDeposed() && ended >= l.acquire.Sent+ttl {
+		c.exclusive.doubt = fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal, %s", l.name,
+			k.key, quantity.At(ended), unmonitored)
 		return
 	}
 	label, steps := "lease ended early", []checker.Step{l.granted()}
@@ -288,7 +330,7 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	default:
 		steps = append(steps, gone.describe())
 	}
-	c.early.Add(label, func() (string, []checker.Step) {
+	c.exclusive.Add(label, func() (string, []checker.Step) {
 		return fmt.Sprintf("%s was to hold %s until %s, but %s at %s", l.name, k.key,
 			quantity.At(basis.Sent+l.ttl), how, quantity.At(ended)), steps
 	})
@@ -296,15 +338,12 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 
 // checkLate checks that a lease stays ended, and that it ends once the store has had an undisturbed TTL to expire it.
 func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
-	if gone != nil && l.release == nil {
-		c.expired++
-	}
 	seen := l.lastSeen
 	if seen == nil {
 		return
 	}
 	revived := func(end checker.Step) {
-		c.late.Add("lease came back", func() (string, []checker.Step) {
+		c.expires.Add("lease came back", func() (string, []checker.Step) {
 			return fmt.Sprintf("%s held %s at %s, after it had ended at %s", l.name, k.key, quantity.At(seen.Sent),
 				quantity.At(end.At)), []checker.Step{l.firstSeen.describe(), end, seen.describe()}
 		})
@@ -313,12 +352,12 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 	idle, need := max(l.lastSent, l.firstSeen.Returned), (1+l.unsure)*(c.ttl+clockError(c.ttl)+c.slack+expiryGrace)
 	switch {
 	case c.clocks.overlap(l.acquire.Sent, seen.Returned):
-	case l.released && l.release.Returned < seen.Sent:
-		revived(l.release.Step(l.release.Returned, "release of %s acknowledged", l.name))
+	case l.released != nil && l.released.Returned < seen.Sent:
+		revived(l.released.Step(l.released.Returned, "release of %s acknowledged", l.name))
 	case gone != nil && gone.Returned < seen.Sent:
 		revived(gone.describe())
 	case c.opt.Monitored && c.disturbed.longestGap(idle, seen.Sent) > need:
-		c.late.Add("lease did not expire", func() (string, []checker.Step) {
+		c.expires.Add("lease did not expire", func() (string, []checker.Step) {
 			steps := []checker.Step{l.firstSeen.describe(), seen.describe()}
 			if n := len(l.renewals); n > 0 {
 				last := l.renewals[n-1]
@@ -327,10 +366,47 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 			return fmt.Sprintf("%s still held %s %s after its last renewal, with a TTL of %s", l.name, k.key,
 				quantity.Time(seen.Sent-idle), quantity.Duration(time.Duration(c.ttl))), steps
 		})
-	case gone == nil && !l.released && seen.Sent-idle > need:
-		c.overdue = fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed TTL in which to expire it",
-			l.name, k.key, quantity.At(seen.Sent))
+	case seen.Sent-idle <= need:
+	case !c.opt.Monitored:
+		c.expires.doubt = fmt.Sprintf("expiry undecided: %s still held %s at %s, %s", l.name, k.key,
+			quantity.At(seen.Sent), unmonitored)
+	case gone == nil && l.released == nil:
+		c.expires.doubt = fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
+			"TTL in which to expire it", l.name, k.key, quantity.At(seen.Sent))
 	}
+}
+
+// checkRenewals checks that the store tells no client that it holds a lease whose end was already known.
+func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
+	for _, r := range l.renewals {
+		var end checker.Step
+		switch {
+		// A leader that answers renewals alone may learn of a release after the client does.
+		case l.released != nil && l.released.Returned+c.slack < r.Sent:
+			end = l.released.Step(l.released.Returned, "release of %s acknowledged", l.name)
+		case l.expired() && l.gone.Returned < r.Sent:
+			end = l.gone.describe()
+		default:
+			continue
+		}
+		text := fmt.Sprintf("%s renewed %s at %s, after it had ended at %s", l.name, k.key, quantity.At(r.Sent),
+			quantity.At(end.At))
+		switch {
+		case c.clocks.overlap(l.acquire.Sent, r.Returned):
+		case c.slack > 0 && c.disturbed.overlap(r.Sent-2*c.slack, r.Returned): // by a deposed leader
+		case c.mayBeDeposed():
+			c.expires.doubt = "expiry undecided: " + text + ", " + unmonitored
+		default:
+			c.expires.Add("lease came back", func() (string, []checker.Step) {
+				return text, []checker.Step{end, r.Step(r.Returned, "renew of %s acknowledged", l.name)}
+			})
+		}
+	}
+}
+
+// expired reports whether the lease was seen to end before any release.
+func (l *lease) expired() bool {
+	return l.gone != nil && (l.release == nil || l.release.Sent >= l.gone.Returned)
 }
 
 // checkTokens checks that an acquire gets a higher token than all that had returned before it was sent.
@@ -339,7 +415,8 @@ func (c *leaseChecker) checkTokens(k *lockLog) {
 	byReturn := slices.SortedFunc(slices.Values(bySent), func(a, b *lease) int {
 		return cmp.Compare(a.acquire.Returned, b.acquire.Returned)
 	})
-	c.tokens += len(bySent)
+	c.hasTokens = c.hasTokens || len(bySent) > 0
+	c.fenced.evidence += max(len(bySent)-1, 0)
 	var highest *lease
 	owners := make(map[int64]*lease, len(bySent))
 	for _, l := range bySent {
@@ -352,8 +429,9 @@ func (c *leaseChecker) checkTokens(k *lockLog) {
 		if other == nil && highest != nil && highest.token > l.token {
 			label, other = "token fell", highest
 		}
-		if owners[l.token] = l; other != nil {
-			c.fencing.Add(label, func() (string, []checker.Step) {
+		owners[l.token] = l
+		if other != nil {
+			c.fenced.Add(label, func() (string, []checker.Step) {
 				return fmt.Sprintf("%s acquired %s with token %d, after %s had token %d", l.name, k.key, l.token,
 					other.name, other.token), []checker.Step{other.granted(), l.granted()}
 			})

@@ -29,6 +29,15 @@ func (s *script) release(at int64, name string, outcome history.Outcome) *histor
 	return checktest.Add(s, Release, at, at+1, outcome, LeaseRequest{Holder: name}, nil)
 }
 
+// refusedAfterRelease releases the lease a, and adds acquires that are refused while inspects find the lock free.
+func (s *script) refusedAfterRelease(times ...int64) {
+	s.release(100, "a", history.OK)
+	s.inspect(150, 3000, "")
+	for i, at := range times {
+		checktest.Add(s, Acquire, at, at+1, history.OK, LeaseRequest{Holder: fmt.Sprint("r", i)}, Acquisition{})
+	}
+}
+
 // inspect adds one inspect every 100 ms of a period.
 func (s *script) inspect(from, to int64, name string) (last *history.Op) {
 	var found Inspection
@@ -143,11 +152,30 @@ func TestLeaseAnomalies(t *testing.T) {
 		{"a client that names no holder", "undecided", nil, func(s *script) {
 			checktest.Add(s, Inspect, 10, 11, history.OK, nil, nil)
 		}},
-		{"no lease at all", "undecided", nil, func(s *script) { (*s)[0].Outcome = history.Fail }},
+		{"no lease at all", "undecided", nil, func(s *script) { *s = (*s)[:1]; (*s)[0].Outcome = history.Fail }},
+		{"a lease that nobody looked at", "undecided", nil, func(s *script) { *s = (*s)[:1] }},
+		{"a name that is used twice", "undecided", nil, func(s *script) { s.acquire(3000, "a", 6) }},
+		{"a late expiry in a bare history", "undecided", &Options{}, func(s *script) { s.inspect(10, 4000, "a") }},
+		{"a late renewal is acknowledged", "lease came back", nil, func(s *script) {
+			s.inspect(10, 1990, "a")
+			s.inspect(2100, 2100, "")
+			s.renew(2200, "a", true)
+		}},
+		{"by a deposed leader", "", election(2000), func(s *script) {
+			s.inspect(10, 1990, "a")
+			s.inspect(2100, 2100, "")
+			s.renew(2200, "a", true)
+		}},
+		{"a free lock is refused", "free lock refused", nil, func(s *script) { s.refusedAfterRelease(1500) }},
+		{"within the slack of a release", "", nil, func(s *script) { s.refusedAfterRelease(400) }},
+		{"to all who race", "", nil, func(s *script) { s.refusedAfterRelease(1500, 1500) }},
+		{"soon after a restart", "", election(500), func(s *script) { s.refusedAfterRelease(1500) }},
+		{"and never granted again", "undecided", election(500), func(s *script) { s.refusedAfterRelease(900, 2500) }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			var s script
 			s.acquire(0, "a", 5)
+			s.inspect(2, 2, "a")
 			tt.rest(&s)
 			if report, got := checktest.Judge(t, s, New(*cmp.Or(tt.events, &Options{Monitored: true}))); got != tt.want {
 				t.Errorf("found %q, want %q: %+v", got, tt.want, report)

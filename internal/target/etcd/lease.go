@@ -56,6 +56,9 @@ func (l *locker) acquire(
 	if now, err := inspect(ctx, to, key); err != nil || now.Holder != nil {
 		return none, err
 	}
+	if err := l.learnElection(ctx, to); err != nil {
+		return none, err
+	}
 	lease, err := pb.NewLeaseClient(to).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: (want.TTLMS + 999) / 1000})
 	if err != nil {
 		return none, err
@@ -71,6 +74,17 @@ func (l *locker) acquire(
 		Acquired: true, Token: r.GetHeader().GetRevision(), TTLMS: 1000 * lease.GetTTL(),
 		SlackMS: l.election.Milliseconds(),
 	}, nil
+}
+
+// learnElection bounds the election timeout of a server whose settings are unknown. etcd raises a short TTL to one and
+// a half election timeouts, rounded up to seconds.
+func (l *locker) learnElection(ctx context.Context, to *conn) error {
+	if l.election > 0 {
+		return nil
+	}
+	shortest, err := pb.NewLeaseClient(to).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 1})
+	l.election = time.Duration(shortest.GetTTL()) * time.Second * 2 / 3
+	return err
 }
 
 // renew sends one keep-alive. A leader answers it without a quorum, so "no such lease" is confirmed by a read.

@@ -39,7 +39,7 @@ func (o *op) lease(req history.Request) (rep history.Reply, err error) {
 	case req.Kind == catalog.Renew:
 		reply, err = o.renew(want.Holder)
 	default:
-		return rep, o.asHolder(o.closeSession)
+		return rep, o.release(want.Holder)
 	}
 	rep.Data = catalog.Encode(reply)
 	return rep, err
@@ -106,7 +106,7 @@ func (o *op) renew(holder string) (catalog.Renewal, error) {
 		lock, err = o.inspect()
 		return err
 	})
-	expired := errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired))
+	expired := sessionExpired(err)
 	if expired {
 		lock, err = o.inspect()
 	}
@@ -118,14 +118,29 @@ func (o *op) renew(holder string) (catalog.Renewal, error) {
 	return catalog.Renewal{Held: held}, err
 }
 
+// release closes the session. If that has expired, the lease has ended once its znode is gone.
+func (o *op) release(holder string) error {
+	err := o.asHolder(o.closeSession)
+	if !sessionExpired(err) {
+		return err
+	}
+	lock, unread := o.inspect()
+	if unread == nil && (lock.Holder == nil || *lock.Holder != holder) {
+		return nil
+	}
+	o.result = client.Refused
+	return err
+}
+
+func sessionExpired(err error) bool {
+	return errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired))
+}
+
 func (o *op) closeSession() error {
 	o.c.out = o.c.out[:0]
 	f := o.c.begin(typeCloseSession)
 	o.c.out = f.end()
 	_, err := o.change()
-	if errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired)) {
-		o.result = client.Refused
-	}
 	return err
 }
 

@@ -1,0 +1,108 @@
+package lease
+
+import (
+	"fmt"
+	"sort"
+
+	"brownout/checker"
+	"brownout/checker/internal/anomaly"
+)
+
+// count adds what was tried with a lease to the evidence.
+func (c *leaseChecker) count(k *lockLog, l *lease) {
+	if l.expired() && !c.clocks.overlap(l.acquire.Sent, l.gone.Returned) {
+		c.expires.evidence++
+	}
+	if !l.acquired {
+		return
+	}
+	c.renewed += len(l.renewals)
+	if at, ok := k.challenged(l); ok && !c.clocks.overlap(l.acquire.Sent, at) {
+		c.exclusive.evidence++
+	}
+	if !l.expired() {
+		return
+	}
+	for _, sent := range l.denied {
+		if sent >= l.gone.Returned {
+			c.lateRenewals++
+		}
+	}
+	if l.released != nil {
+		c.lateReleases++
+	}
+}
+
+// challenged returns the time of a reply that could have shown the lease to have ended early: that of a renewal, or of
+// an inspect or a rival's acquire while the lease had to hold.
+func (k *lockLog) challenged(l *lease) (at int64, ok bool) {
+	if len(l.renewals) > 0 {
+		return l.renewals[0].Returned, true
+	}
+	until := l.acquire.Sent + l.ttl
+	if l.release != nil {
+		until = min(until, l.release.Sent)
+	}
+	if l.denial != nil && l.denial.Returned <= until {
+		return l.denial.Returned, true
+	}
+	for _, s := range k.sightings[k.sightingFrom(l.acquire.Returned):] {
+		if s.after > until {
+			break
+		}
+		if s.Ref != l.acquire && s.Returned <= until {
+			return s.Returned, true
+		}
+	}
+	from := sort.Search(len(k.attempts), func(i int) bool { return k.attempts[i].Sent >= l.acquire.Sent })
+	for _, a := range k.attempts[from:] {
+		if a.Sent > until {
+			break
+		}
+		if a.lease != l && a.answered && a.Returned <= until {
+			return a.Returned, true
+		}
+	}
+	return 0, false
+}
+
+// sightingFrom returns the index of the first sighting of a state from a time on.
+func (k *lockLog) sightingFrom(t int64) int {
+	return sort.Search(len(k.sightings), func(i int) bool { return k.sightings[i].after >= t })
+}
+
+func (c *leaseChecker) findings() []checker.Finding {
+	missing := "no lease was inspected, renewed or contested while it had to hold"
+	if c.granted == 0 {
+		missing = "no acquire succeeded" + anomaly.LastError(c.refusal)
+	}
+	all := []checker.Finding{
+		c.exclusive.finding(anomaly.Check{
+			Name: "exclusive", Main: true, Unit: "leases", Missing: missing,
+			Passed: fmt.Sprintf("none of %d leases ended early (%d renewals, %s, %s)", c.exclusive.evidence, c.renewed,
+				tried(c.races, "races"), tried(c.lateReleases, "late releases")),
+		}),
+		c.expires.finding(anomaly.Check{
+			Name: "expires", Unit: "expired leases", Missing: "no lease was seen to expire",
+			Passed: fmt.Sprintf("no lease outlived its TTL (%d expired, %s)", c.expires.evidence,
+				tried(c.lateRenewals, "late renewals")),
+		}),
+	}
+	if c.hasTokens {
+		all = append(all, c.fenced.finding(anomaly.Check{
+			Name: "fenced", Unit: "fencing tokens", Missing: "no lock was granted twice",
+			Passed: fmt.Sprintf("%d fencing tokens rise", c.fenced.evidence),
+		}))
+	}
+	return append(all, c.available.finding(anomaly.Check{
+		Name: "available", Unit: "acquires of a free lock",
+		Passed: fmt.Sprintf("%d acquires of a free lock granted", c.granted),
+	}))
+}
+
+func tried(n int, what string) string {
+	if n == 0 {
+		return what + " not tried"
+	}
+	return fmt.Sprint(n, " ", what)
+}

@@ -1,0 +1,130 @@
+package lease
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"brownout/checker"
+	"brownout/checker/internal/anomaly"
+	"brownout/internal/quantity"
+)
+
+// An attempt is an acquire of any outcome.
+type attempt struct {
+	anomaly.Ref
+	lease             *lease
+	answered, granted bool
+	raced             bool // another acquire of the lock was in flight
+}
+
+func (k *lockLog) sortAttempts() {
+	slices.SortStableFunc(k.attempts, func(a, b attempt) int { return cmp.Compare(a.Sent, b.Sent) })
+	busyUntil := int64(math.MinInt64)
+	for i := range k.attempts {
+		a := &k.attempts[i]
+		a.raced = a.Sent <= busyUntil || i+1 < len(k.attempts) && k.attempts[i+1].Sent <= a.Returned
+		busyUntil = max(busyUntil, a.Returned)
+	}
+}
+
+// checkRefusals checks that a refused acquire had a reason. A correct store may refuse while a lease may hold the lock,
+// when acquires race, and for a TTL after a disturbance, in which it waits out the leases that it may not know.
+func (c *leaseChecker) checkRefusals(k *lockLog) {
+	held, lostAt := c.mayBeHeld(k)
+	var starved []attempt // the acquires of the free lock since the last grant
+	for _, a := range k.attempts {
+		if a.granted {
+			c.granted++
+			c.available.evidence++
+			if a.raced {
+				c.races++
+			}
+			starved = starved[:0]
+			continue
+		}
+		if held.overlap(a.Sent, a.Returned) {
+			continue
+		}
+		starved = append(starved, a)
+		if !a.answered || a.raced || c.disturbed.overlap(a.Sent-c.ttl-c.slack-expiryGrace, a.Returned) ||
+			lostAt <= a.Returned && !k.watched(a.Ref, c.ttl/2) {
+			continue
+		}
+		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,
+			quantity.At(a.Sent))
+		if c.mayBeDeposed() {
+			c.available.doubt = "availability undecided: " + text + ", " + unmonitored
+			continue
+		}
+		c.available.evidence++
+		c.available.Add("free lock refused", func() (string, []checker.Step) {
+			return text, []checker.Step{k.freeBefore(a.Sent), a.Step(a.Returned, "acquire of %s refused", a.lease.name)}
+		})
+	}
+	// Each failure may have an excuse, but a lock that is never granted again is no pass.
+	if n := len(starved); n > 0 && starved[n-1].Sent-starved[0].Sent > expiryGrace {
+		c.available.doubt = fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
+			"failed or were refused", k.key, n, quantity.At(starved[0].Sent))
+		if !starved[n-1].answered {
+			c.available.doubt += anomaly.LastError(c.refusal)
+		}
+	}
+}
+
+// mayBeHeld returns the periods in which a lease may have held the lock. They do not cover the acquires with an unknown
+// outcome that nobody saw, which may take effect at any time from lostAt on.
+func (c *leaseChecker) mayBeHeld(k *lockLog) (held spans, lostAt int64) {
+	lostAt = math.MaxInt64
+	if len(k.sightings) == 0 {
+		return spans{{math.MinInt64, math.MaxInt64}}, lostAt
+	}
+	held = spans{{math.MinInt64, k.sightings[0].Returned}} // by a lease from before the history
+	for _, l := range k.leases {
+		s := span{l.acquire.Sent, math.MaxInt64}
+		switch {
+		case l.firstSeen == nil && l.refused:
+			continue
+		case l.firstSeen == nil && l.release == nil:
+			lostAt = min(lostAt, l.acquire.Sent)
+			continue
+		case l.gone != nil:
+			s.end = l.gone.Returned + c.slack + clockError(c.ttl)
+		}
+		if l.acquired && l.released != nil {
+			s.end = min(s.end, l.released.Returned+c.slack)
+		}
+		if l.lastSeen != nil { // one that came back is another check's finding
+			s.end = max(s.end, l.lastSeen.Returned)
+		}
+		held = append(held, s)
+	}
+	return held.merged(), lostAt
+}
+
+// watched reports whether sightings enclose an operation so closely that no lease of some length fits between them.
+func (k *lockLog) watched(op anomaly.Ref, length int64) bool {
+	before := k.sightingBefore(op.Sent)
+	next := k.sightingFrom(op.Returned)
+	return before != nil && next < len(k.sightings) && k.sightings[next].Returned-before.Sent < length
+}
+
+// sightingBefore returns the last sighting that had returned by a time, or nil.
+func (k *lockLog) sightingBefore(t int64) *sighting {
+	for i := k.sightingFrom(t) - 1; i >= 0; i-- {
+		if k.sightings[i].Returned <= t {
+			return &k.sightings[i]
+		}
+	}
+	return nil
+}
+
+// freeBefore returns the step that shows the lock free, at a time after its first sighting.
+func (k *lockLog) freeBefore(t int64) checker.Step {
+	s := k.sightingBefore(t)
+	if l := s.holder; l != nil && l.released != nil {
+		return l.released.Step(l.released.Returned, "release of %s acknowledged", l.name)
+	}
+	return s.describe()
+}

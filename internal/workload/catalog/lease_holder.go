@@ -1,0 +1,292 @@
+package catalog
+
+import (
+	"context"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"sync"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/payload"
+	"brownout/internal/plan"
+	"brownout/internal/seed"
+)
+
+const (
+	// lockTick is the interval of the acquires. All holders of a lock share its ticks, so they race when it is free.
+	lockTick = 100 * time.Millisecond
+	// Every soloTick-th tick belongs to one holder, once a lock has not changed hands for so many ticks. A correct store
+	// may refuse all who race, but not a lone client.
+	soloTick = 4
+	// briefLeases is how many leases in a row last only half a tick, to repeat the race.
+	briefLeases = 5
+	// retryAfter is the pause after a renewal that failed.
+	retryAfter = 20 * time.Millisecond
+	// handoverWait bounds how long one holder waits for another.
+	handoverWait = 2 * time.Second
+)
+
+// A contest coordinates the holders of one lock. It only steers the load: the checks rely on none of it.
+type contest struct {
+	key     string
+	holders int
+	offset  time.Duration // of its ticks
+
+	mu                    sync.Mutex    // guards the fields below
+	quietFrom, quietUntil time.Duration // no holder acquires in this period
+	brief                 int           // brief leases before the next full one
+	abandoned             bool          // a lease was left to expire
+	yield                 bool          // the next holder whose lease expires leaves the lock to a successor
+}
+
+// quiet keeps the holders from acquiring in a period, in place of any earlier one.
+func (c *contest) quiet(from, until time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.quietFrom, c.quietUntil = from, until
+}
+
+// admits reports whether a holder acquires at a tick.
+func (c *contest) admits(seat int, at time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if at >= c.quietFrom && at < c.quietUntil {
+		return false
+	}
+	n := int(at / lockTick)
+	return n%soloTick != 0 || at < c.quietUntil+soloTick*lockTick || n/soloTick%c.holders == seat
+}
+
+// A fate is how a lease is to end.
+type fate int
+
+const (
+	releasedAtOnce fate = iota
+	released
+	abandoned
+)
+
+// nextFate plans a new lease. The first full lease of a lock is abandoned, so that a short run has expiries too. The
+// successor of an abandoned lease is a full one, which is still held when the late requests arrive.
+func (c *contest) nextFate(abandon, dice float64) fate {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	switch {
+	case c.brief > 0:
+		c.brief--
+		return releasedAtOnce
+	case dice < abandon, abandon > 0 && !c.abandoned:
+		c.abandoned = true
+		return abandoned
+	}
+	c.brief = briefLeases
+	return released
+}
+
+// yields alternates between a certain successor and a race for the expired lock.
+func (c *contest) yields() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.yield = !c.yield
+	return !c.yield && c.holders > 1
+}
+
+// A holder competes for one lock. It renews and releases only the last lease that it was granted, since clients keep
+// the state of no other.
+type holder struct {
+	Session
+	lock     *contest
+	seat     int // among the holders of the lock
+	name     string
+	acquires int
+	settings Settings
+	timeout  time.Duration
+	random   *rand.Rand
+}
+
+// A grant is a lease as its holder knows it.
+type grant struct {
+	name    string
+	ttl     time.Duration
+	renewed time.Duration // when its last acknowledged acquire or renewal was sent
+}
+
+func (g *grant) expiry() time.Duration { return g.renewed + g.ttl }
+
+func holders(l plan.Load, runSeed uint64) (actors []Actor) {
+	locks := map[int]*contest{}
+	for i := range Settings(l.Settings).Count("holders") {
+		n := i / 2 % l.Keys
+		if locks[n] == nil {
+			locks[n] = &contest{
+				key: "k" + strconv.Itoa(n), offset: lockTick / 4 * time.Duration(n%4), brief: briefLeases,
+				yield: n%2 == 0,
+			}
+		}
+		name := fmt.Sprint("h", i)
+		h := &holder{
+			lock: locks[n], seat: locks[n].holders, name: name, settings: l.Settings, timeout: l.Timeout,
+			random: seed.Stream(runSeed, "holder "+name),
+		}
+		locks[n].holders++
+		actors = append(actors, h.run)
+	}
+	return actors
+}
+
+func (h *holder) run(ctx context.Context, s Session) {
+	h.Session = s
+	var expired *grant // is to be used once more, when a successor has the lock
+	var yieldUntil time.Duration
+	for h.awaitTick(ctx) {
+		var g *grant
+		if expired == nil || h.Now() >= yieldUntil {
+			g = h.acquire(ctx)
+		}
+		if g == nil {
+			if expired != nil && h.intrude(ctx, expired) {
+				expired = nil
+			}
+			continue
+		}
+		expired = nil
+		yieldUntil = 0
+		if h.hold(ctx, g) && h.outlive(ctx, g) {
+			expired = g
+			if h.lock.yields() {
+				yieldUntil = h.Now() + handoverWait
+			}
+		}
+	}
+	if h.seat == 0 {
+		h.finish(ctx)
+	}
+}
+
+// awaitTick sleeps until the holder's next turn, and reports whether the load still runs.
+func (h *holder) awaitTick(ctx context.Context) bool {
+	for {
+		at := (h.Now() + lockTick - h.lock.offset).Truncate(lockTick) + h.lock.offset
+		if !h.wait(ctx, at) {
+			return false
+		}
+		if h.lock.admits(h.seat, at) {
+			return true
+		}
+	}
+}
+
+// wait sleeps until a time, and reports whether the load still runs.
+func (h *holder) wait(ctx context.Context, until time.Duration) bool {
+	return h.Sleep(ctx, until-h.Now()) && h.Stage() == Loading
+}
+
+func (h *holder) request(kind history.Kind, g *grant) history.Request {
+	data := Encode(LeaseRequest{Holder: g.name, TTLMS: g.ttl.Milliseconds()})
+	return history.Request{Kind: kind, Key: h.lock.key, Data: data}
+}
+
+// acquire returns a new lease, or nil.
+func (h *holder) acquire(ctx context.Context) *grant {
+	h.acquires++
+	g := &grant{name: fmt.Sprint(h.name, "-", h.acquires), ttl: h.settings.Duration("ttl")}
+	op, rep := h.Do(ctx, h.request(Acquire, g), h.timeout)
+	if op.Outcome != history.OK || payload.Raw(rep.Data).Field("acquired") != "true" {
+		return nil
+	}
+	g.ttl = payload.GrantedTTL(payload.Raw(op.Data))
+	g.renewed = time.Duration(op.Call)
+	return g
+}
+
+// inspect returns the lease that holds the lock, or "".
+func (h *holder) inspect(ctx context.Context) (name string, ok bool) {
+	op, rep := h.Do(ctx, inspectRequest(h.lock.key), h.timeout)
+	return payload.HolderOf(payload.Raw(rep.Data)), op.Outcome == history.OK
+}
+
+// hold keeps a lease for a while, and reports whether it is left to expire.
+func (h *holder) hold(ctx context.Context, g *grant) (left bool) {
+	mean := h.settings.Duration("hold")
+	length := mean/2 + time.Duration(h.random.Int64N(int64(mean)))
+	end := h.lock.nextFate(h.settings.Share("abandon"), h.random.Float64())
+	if end == releasedAtOnce {
+		length = min(length, lockTick/2)
+	}
+	if !h.keepAlive(ctx, g, h.Now()+length) || end == abandoned {
+		return true
+	}
+	h.lock.quiet(0, h.Now()+handoverWait) // so that this holder is back for the race
+	h.Do(ctx, h.request(Release, g), h.timeout)
+	h.inspect(ctx)
+	h.lock.quiet(0, h.Now())
+	return false
+}
+
+// keepAlive renews a lease until a time, and reports whether it got there. As client libraries do, it gives up once a
+// whole TTL has passed since it sent the last renewal that succeeded.
+func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) bool {
+	next := g.renewed + g.ttl/3
+	for h.wait(ctx, min(next, until)) && h.Now() < g.expiry() {
+		if h.Now() >= until {
+			return true
+		}
+		switch op, rep := h.Do(ctx, h.request(Renew, g), min(h.timeout, g.ttl/4)); {
+		case op.Outcome != history.OK:
+			next = h.Now() + retryAfter
+		case payload.Raw(rep.Data).Field("held") != "true" || h.Now() >= g.expiry():
+			return false
+		default:
+			g.renewed = time.Duration(op.Call)
+			next = g.renewed + g.ttl/3
+		}
+	}
+	return false
+}
+
+// outlive waits until a lease is seen to have ended, and renews it before a rival takes the lock. An earlier renewal
+// could rightly succeed. It reports whether the load still runs.
+func (h *holder) outlive(ctx context.Context, g *grant) bool {
+	h.lock.quiet(g.expiry()-min(lockTick, g.ttl/10), g.expiry()+handoverWait)
+	defer func() { h.lock.quiet(0, h.Now()) }()
+	for h.wait(ctx, h.Now()+lockTick) {
+		if name, ok := h.inspect(ctx); ok && name != g.name {
+			h.Do(ctx, h.request(Renew, g), h.timeout)
+			h.inspect(ctx)
+			return true
+		}
+	}
+	return false
+}
+
+// intrude acts as a client that wakes up from a long pause: if a successor has the lock, it renews and releases its
+// expired lease. It reports whether it did.
+func (h *holder) intrude(ctx context.Context, g *grant) bool {
+	if name, ok := h.inspect(ctx); !ok || name == "" || name == g.name {
+		return false
+	}
+	h.Do(ctx, h.request(Renew, g), h.timeout)
+	h.Do(ctx, h.request(Release, g), h.timeout)
+	h.inspect(ctx)
+	return true
+}
+
+// finish waits until the lock is free, and takes it once more. So every run has an expiry, a grant and a fencing token
+// after its last fault. It outlasts the period in which the checks excuse a refusal.
+func (h *holder) finish(ctx context.Context) {
+	h.timeout = max(h.timeout, time.Second)
+	tries := (2*h.settings.Duration("ttl") + handoverWait) / lockTick
+	for tries > 0 && h.Sleep(ctx, lockTick) {
+		if name, ok := h.inspect(ctx); !ok || name != "" {
+			continue
+		}
+		if g := h.acquire(ctx); g != nil {
+			h.Do(ctx, h.request(Release, g), h.timeout)
+			h.inspect(ctx)
+			return
+		}
+		tries--
+	}
+}

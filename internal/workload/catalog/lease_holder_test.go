@@ -1,0 +1,162 @@
+package catalog
+
+import (
+	"context"
+	"strings"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/checker"
+	"brownout/checker/lease"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+// A lockService is an in-memory store with one defect, and the session of all its holders. It runs in simulated time.
+type lockService struct {
+	Session
+	defect string
+	zero   time.Time
+
+	mu        sync.Mutex
+	locks     map[string]grant
+	token     int64
+	restarted bool
+	ops       []history.Op
+}
+
+func (s *lockService) Now() time.Duration { return time.Since(s.zero) }
+
+func (s *lockService) Stage() Stage {
+	if s.Now() < 8*time.Second {
+		return Loading
+	}
+	return Draining
+}
+
+func (*lockService) Sleep(ctx context.Context, d time.Duration) bool {
+	time.Sleep(d)
+	return ctx.Err() == nil
+}
+
+func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration) (history.Op, history.Reply) {
+	time.Sleep(time.Microsecond)
+	op := history.Op{Kind: req.Kind, Key: req.Key, Outcome: history.OK, Call: int64(s.Now())}
+	time.Sleep(time.Millisecond)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	reply := Encode(s.apply(req))
+	op.ID = int64(len(s.ops))
+	op.Return = int64(s.Now())
+	op.Data = history.Payload(req.Kind, req.Data, reply)
+	s.ops = append(s.ops, op)
+	return op, history.Reply{Data: reply}
+}
+
+func (s *lockService) holder(key string) string {
+	if !s.restarted && s.Now() > 4*time.Second {
+		s.restarted = true
+		switch s.defect {
+		case "forgets locks":
+			clear(s.locks)
+		case "forgets tokens":
+			s.token = 0
+		}
+	}
+	g := s.locks[key]
+	if s.defect == "expires early" {
+		g.ttl -= g.ttl / 10
+	}
+	if s.Now() < g.expiry() || s.defect == "never expires" {
+		return g.name
+	}
+	return ""
+}
+
+func (s *lockService) apply(req history.Request) any {
+	holder := s.holder(req.Key)
+	last := s.locks[req.Key].name
+	g := grant{name: LeaseOf(req).Holder, ttl: 2 * time.Second, renewed: s.Now()}
+	switch req.Kind {
+	case Acquire:
+		if holder != "" || s.defect == "wedges" && s.restarted || s.defect == "blocks after expiry" && last != "" {
+			return Acquisition{}
+		}
+		if s.defect == "races" || s.defect == "races after expiry" && last != "" {
+			s.mu.Unlock()
+			time.Sleep(10 * time.Microsecond)
+			s.mu.Lock()
+		}
+		s.locks[req.Key] = g
+		s.token++
+		return Acquisition{Acquired: true, Token: s.token}
+	case Renew:
+		held := holder == g.name || s.defect == "revives" && last == g.name || s.defect == "steals" && holder != ""
+		if held && s.defect != "ignores renewals" {
+			s.locks[req.Key] = g
+		}
+		return Renewal{Held: held}
+	case Release:
+		if holder == g.name && s.defect != "ignores releases" || s.defect == "anyone releases" {
+			delete(s.locks, req.Key)
+		}
+		return nil
+	default:
+		return Inspection{Holder: &holder}
+	}
+}
+
+func TestDefaultHoldersExposeBrokenLocks(t *testing.T) {
+	for defect, want := range map[string]string{
+		"none":                "",
+		"never expires":       "expires",
+		"expires early":       "exclusive",
+		"ignores renewals":    "exclusive",
+		"revives":             "expires",
+		"steals":              "exclusive",
+		"anyone releases":     "exclusive",
+		"races":               "exclusive",
+		"races after expiry":  "exclusive",
+		"ignores releases":    "expires",
+		"forgets locks":       "exclusive",
+		"forgets tokens":      "fenced",
+		"wedges":              "available",
+		"blocks after expiry": "available",
+	} {
+		for runSeed := range uint64(3) {
+			synctest.Test(t, func(t *testing.T) {
+				for _, f := range holdLocks(t, defect, runSeed) {
+					missed := f.Name == want && f.Verdict != checker.Illegal
+					if missed || want == "" && (f.Verdict != checker.OK || strings.Contains(f.Why, "not tried")) {
+						t.Errorf("defect %q, seed %d: %s is %s: %s", defect, runSeed, f.Name, f.Verdict, f.Why)
+					}
+				}
+			})
+		}
+	}
+}
+
+// holdLocks runs the default holders against a store, and checks their history.
+func holdLocks(t *testing.T, defect string, runSeed uint64) []checker.Finding {
+	ctx, cancel := context.WithTimeout(t.Context(), 15*time.Second)
+	defer cancel()
+	s := &lockService{defect: defect, zero: time.Now(), locks: map[string]grant{}}
+	load := plan.Load{Keys: int(leaseWorkload.Keys), Settings: leaseWorkload.WithDefaults(nil)}
+	var running sync.WaitGroup
+	for _, actor := range holders(load, runSeed) {
+		running.Go(func() { actor(ctx, s) })
+	}
+	running.Wait()
+	c := lease.New(lease.Options{Monitored: true})
+	defer c.Close()
+	for i := range s.ops {
+		c.Add(&s.ops[i])
+	}
+	findings, err := c.Findings(t.Context(), checker.Options{})
+	if err != nil || len(findings) != 4 {
+		t.Fatalf("findings %+v, error %v", findings, err)
+	}
+	return findings
+}
