@@ -4,13 +4,14 @@ package stream
 import (
 	"cmp"
 	"context"
+	"encoding/json"
 	"fmt"
 	"maps"
-	"math"
 	"slices"
 	"sort"
 	"strconv"
 	"strings"
+	"time"
 
 	"brownout/checker"
 	"brownout/checker/internal/anomaly"
@@ -19,21 +20,33 @@ import (
 )
 
 // Options hold what a history does not record. The zero value assumes nothing.
-type Options struct{}
+type Options struct {
+	// FinalReads requires a final read of each stream. Otherwise a stream without one is complete if consumers have
+	// received all its acknowledged messages.
+	FinalReads bool
+}
 
 // New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
-func New(Options) checker.Checker { return &streamChecker{streams: map[string]*streamLog{}} }
+func New(opt Options) checker.Checker {
+	return &streamChecker{opt: opt, streams: map[string]*streamLog{}, numbers: map[string]int64{}}
+}
 
 // A streamChecker keeps about 100 bytes for each message and 16 for each delivery.
 type streamChecker struct {
 	streams  map[string]*streamLog
-	garbage  []string // delivered values that are no message; see [delivery]
+	opt      Options
+	texts    []string         // the values that are not of the form v17; see [streamChecker.number]
+	numbers  map[string]int64 // of those
 	badReply string
 	refusal  string // the error of the last publish that failed
 
 	lost, duplicate, disorder, phantom anomaly.Set
 	acknowledged, delivered            int
 	unread                             string // the first stream whose final read did not reach its end
+
+	stalled  anomaly.Set
+	followed int    // consumers that reached their marker, and stalls
+	behind   string // the first consumer that did neither
 }
 
 // A streamLog is the history of one stream.
@@ -42,6 +55,7 @@ type streamLog struct {
 	messages     []published
 	batches      []fetched
 	deliveries   []delivery
+	cursors      []*cursor
 	acknowledged int
 	markers      map[int]int64 // by client: the number of its final read's acknowledged marker
 }
@@ -49,13 +63,15 @@ type streamLog struct {
 // A published is a message, and what consumers saw of it.
 type published struct {
 	anomaly.Ref
-	number   int64 // in its value
-	offset   int64 // in its acknowledgement, or -1
+	number   int64   // of its value
+	text     *string // its value, if the number is negative
+	offset   int64   // in its acknowledgement, or -1
 	outcome  history.Outcome
 	first    *fetched // the first batch that had it, or nil
 	seenAt   int64    // its offset in that batch
 	latest   *fetched // scratch: the batch or final read that is being checked has it
 	final    bool     // a final read had it
+	marker   bool     // it was published after the load
 	lost     bool     // a final read did not have it
 	repeated bool     // it was delivered at two offsets
 }
@@ -74,10 +90,10 @@ type fetched struct {
 	from       int64
 	start, end int // in deliveries
 	client     int
-	final, ok  bool
+	final      bool
 }
 
-// A delivery is a message in a batch. A negative number is the complement of an index in the checker's garbage.
+// A delivery is a message in a batch.
 type delivery struct{ offset, number int64 }
 
 func (*streamChecker) Close() {}
@@ -87,7 +103,11 @@ func (c *streamChecker) Add(op *history.Op) {
 	ok, final := op.Outcome == history.OK, op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
-		m := published{Ref: anomaly.RefOf(op), number: messageNumber(*op.Value), offset: -1, outcome: history.Unknown}
+		m := published{Ref: anomaly.RefOf(op), number: c.number(*op.Value), offset: -1, outcome: history.Unknown}
+		m.marker = final
+		if m.number < 0 {
+			m.text = new(c.texts[^m.number])
+		}
 		switch op.Outcome { // constants: op's texts are not retained
 		case history.OK:
 			m.outcome, m.offset = history.OK, reply.Field("offset").Number(-1)
@@ -107,36 +127,46 @@ func (c *streamChecker) Add(op *history.Op) {
 			c.refusal = strings.Clone(op.Error)
 		}
 		s.messages = append(s.messages, m)
-	case op.Kind == Consume && (ok || final):
-		b := fetched{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final, ok: ok}
+	case op.Kind == Consume:
+		b := fetched{Ref: anomaly.RefOf(op), start: len(s.deliveries), client: op.Client, final: final}
 		b.from = payload.Raw(op.Data).Field("request").Field("from").Number(0)
 		list := reply.Field("messages")
 		valid := !ok || list == "null" || strings.HasPrefix(string(list), "[")
 		for m := range list.Items() {
-			value := m.Field("value")
-			d := delivery{m.Field("offset").Number(-1), messageNumber(value.Text())}
+			d := delivery{m.Field("offset").Number(-1), c.number(unquote(m.Field("value")))}
 			valid = valid && d.offset >= 0
-			if d.number < 0 {
-				d.number, c.garbage = ^int64(len(c.garbage)), append(c.garbage, fmt.Sprintf("%.40s", value))
-			}
 			s.deliveries = append(s.deliveries, d)
 		}
 		if !valid && c.badReply == "" {
 			c.badReply = anomaly.BadReply(op, `"messages", a list of {"offset": INTEGER, "value": STRING}`)
 		}
-		if b.end = len(s.deliveries); final || b.end > b.start {
-			s.batches = append(s.batches, b)
-		}
+		b.end = len(s.deliveries)
+		s.addBatch(op, b)
 	}
 }
 
-// messageNumber returns the number in a value such as v17, or -1.
-func messageNumber(value string) int64 {
-	digits, ok := strings.CutPrefix(value, "v")
-	if n, err := strconv.ParseInt(digits, 10, 64); ok && err == nil && n >= 0 {
-		return n
+func unquote(value payload.Raw) string {
+	if strings.Contains(string(value), `\`) {
+		var text string
+		if err := json.Unmarshal([]byte(value), &text); err == nil {
+			return text
+		}
 	}
-	return -1
+	return value.Text()
+}
+
+// number identifies a value: 17 for v17, and for any other form the complement of its index in texts.
+func (c *streamChecker) number(value string) int64 {
+	digits, ok := strings.CutPrefix(value, "v")
+	if n, err := strconv.ParseUint(digits, 10, 63); ok && err == nil && (digits[0] != '0' || digits == "0") {
+		return int64(n)
+	}
+	if _, known := c.numbers[value]; !known {
+		value = strings.Clone(value)
+		c.numbers[value] = ^int64(len(c.texts))
+		c.texts = append(c.texts, value)
+	}
+	return c.numbers[value]
 }
 
 func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]checker.Finding, error) {
@@ -151,15 +181,27 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		s := c.streams[key]
 		s.key = key
 		byNumber := s.index()
+		if len(byNumber) < len(s.messages) {
+			why := fmt.Sprintf("a value was published to %s more than once; give each publish a unique value", key)
+			return []checker.Finding{anomaly.Malformed("stream", why)}, nil
+		}
 		c.checkDeliveries(s, byNumber)
 		placed := c.checkOffsets(s)
 		c.checkLoss(s, byNumber)
 		c.checkGaps(s, byNumber, placed)
+		c.checkStalls(s, byNumber)
 	}
 	complete := anomaly.Check{
 		Name: "complete", Main: true, N: c.acknowledged, Unit: "acknowledged messages",
 		Passed:  fmt.Sprintf("%d acknowledged messages kept", c.acknowledged),
 		Missing: "no publish was acknowledged" + anomaly.LastError(c.refusal),
+	}
+	var lag int64
+	for op := range c.Derived {
+		lag = max(lag, op.Return-op.Due)
+	}
+	if lag := time.Duration(lag); lag >= time.Second {
+		complete.Passed += fmt.Sprintf("; consumers lagged by up to %v", lag.Round(100*time.Millisecond))
 	}
 	if c.unread != "" {
 		complete.Undecided = "message loss undecided: " + c.unread
@@ -172,6 +214,11 @@ func (c *streamChecker) Findings(ctx context.Context, _ checker.Options) ([]chec
 		c.duplicate.Finding(ofDeliveries("unique", fmt.Sprintf("no duplicate in %d deliveries", c.delivered))),
 		c.disorder.Finding(ofDeliveries("ordered", "offsets rise in the order of publishing")),
 		c.phantom.Finding(ofDeliveries("authentic", "every delivered message was published and not refused")),
+		c.stalled.Finding(anomaly.Check{
+			Name: "delivered", N: c.followed, Unit: "consumers", Undecided: c.behind,
+			Passed:  fmt.Sprintf("%d consumers reached the end of their stream", c.followed),
+			Missing: "no consumer followed its stream to a marker after the load",
+		}),
 	}, nil
 }
 
@@ -192,25 +239,6 @@ func (s *streamLog) index() map[int64]*published {
 	return byNumber
 }
 
-// lags yields the time from each publish to each of its deliveries before the final read.
-func (s *streamLog) lags(yield func(*history.Op) bool) bool {
-	byNumber, op := s.index(), history.Op{Key: s.key, Kind: history.Delivery, Outcome: history.OK, Phase: history.Background}
-	for _, b := range s.batches {
-		for _, d := range s.deliveries[b.start:b.end] {
-			m := byNumber[d.number]
-			if b.final || m == nil || m.Sent > b.Returned {
-				continue
-			}
-			op.ID, op.Client, op.Node = m.ID, b.client, b.Node.Value()
-			op.Due, op.Call, op.Return = m.Sent, m.Sent, b.Returned
-			if !yield(&op) {
-				return false
-			}
-		}
-	}
-	return true
-}
-
 // checkDeliveries compares each delivery with its publish and with earlier deliveries.
 func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*published) {
 	c.delivered += len(s.deliveries)
@@ -220,7 +248,7 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 		for _, d := range s.deliveries[b.start:b.end] {
 			m := byNumber[d.number]
 			switch {
-			case d.number < 0 || m == nil:
+			case m == nil:
 				c.phantom.Add("phantom message", func() (string, []checker.Step) {
 					return fmt.Sprintf("%s has %s at offset %d, which was never published to it", s.key, c.value(d),
 						d.offset), []checker.Step{b.delivered(c.value(d), d.offset)}
@@ -316,6 +344,13 @@ func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 	for _, client := range slices.Sorted(maps.Keys(reads)) {
 		decided = c.checkRead(s, byNumber, reads[client]) || decided
 	}
+	if len(reads) == 0 && !c.opt.FinalReads {
+		i := slices.IndexFunc(s.messages, func(m published) bool { return m.outcome == history.OK && m.first == nil })
+		if i >= 0 {
+			c.unread = cmp.Or(c.unread, fmt.Sprintf("no consumer of %s read as far as %s", s.key, &s.messages[i]))
+		}
+		return
+	}
 	switch {
 	case decided || c.unread != "":
 	case len(s.markers) == 0:
@@ -325,34 +360,34 @@ func (c *streamChecker) checkLoss(s *streamLog, byNumber map[int64]*published) {
 	}
 }
 
-// checkRead finds the messages that were acknowledged or delivered before a final read, and that it passed over. It
-// reports whether the read leaves no message in doubt.
+// checkRead finds the messages that a final read passed over: it went beyond their offset, or reached a marker that was
+// published after them. Empty batches prove nothing, because the replica may lag. It reports whether the read leaves no
+// message in doubt.
 func (c *streamChecker) checkRead(s *streamLog, byNumber map[int64]*published, read []*fetched) (decided bool) {
-	reached, emptySince, ended, id := int64(-1), int64(math.MaxInt64), false, read[0]
+	id := read[0]
+	reached := int64(-1)
 	for _, b := range read {
-		if emptySince = min(emptySince, b.Returned); !b.ok || b.end > b.start {
-			emptySince = b.Returned
-		}
-		ended, reached = b.Sent-emptySince > int64(payload.EndAfter), max(reached, s.lastOffset(b))
+		reached = max(reached, s.lastOffset(b))
 		s.mark(b, byNumber, id)
 	}
 	began := id.Sent
+	ended := false
 	if number, ok := s.markers[id.client]; ok {
-		began, ended = byNumber[number].Sent, ended || byNumber[number].latest == id
-	} else {
-		ended = false
+		began = byNumber[number].Sent
+		ended = byNumber[number].latest == id
 	}
 	decided = true
 	for i := range s.messages {
-		m, how := &s.messages[i], "acknowledged"
-		if m.outcome != history.OK || m.Returned > began {
-			if how = "delivered"; m.first == nil || m.first.Returned > began {
-				continue
-			}
+		m := &s.messages[i]
+		how := "delivered"
+		if m.outcome == history.OK {
+			how = "acknowledged"
 		}
+		earlier := m.outcome == history.OK && m.Returned <= began || m.first != nil && m.first.Returned <= began
+		passed := m.position() >= 0 && m.position() <= reached && m.Sent < read[len(read)-1].Returned
 		switch {
-		case m.latest == id || m.lost:
-		case ended || m.position() >= 0 && m.position() <= reached:
+		case m.latest == id || m.lost || !earlier && !passed:
+		case ended || passed:
 			m.lost = true
 			c.lost.Add("lost message", func() (string, []checker.Step) {
 				at := slices.IndexFunc(read, func(b *fetched) bool { return s.lastOffset(b) >= m.position() })
@@ -381,7 +416,7 @@ func (s *streamLog) mark(b *fetched, byNumber map[int64]*published, latest *fetc
 	}
 }
 
-// checkGaps finds the messages that a stream kept, and that a consumer passed over.
+// checkGaps finds the messages that a consumer passed over, except those reported as lost.
 func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, placed []*published) {
 	for i := range s.batches {
 		b := &s.batches[i]
@@ -394,9 +429,10 @@ func (c *streamChecker) checkGaps(s *streamLog, byNumber map[int64]*published, p
 		for ; at < len(placed) && placed[at].position() <= last; at++ {
 			// An offset that the consumer got another message for was reused, not skipped.
 			m := placed[at]
+			moved := m.first != nil && m.seenAt != m.position()
 			reused := at > 0 && placed[at-1].position() == m.position() ||
 				at+1 < len(placed) && placed[at+1].position() == m.position()
-			if m.final && !m.lost && m.latest != b && m.seenAt == m.position() && m.Sent < b.Returned && !reused {
+			if !m.lost && m.latest != b && !moved && m.Sent < b.Returned && !reused {
 				c.lost.Add("skipped message", func() (string, []checker.Step) {
 					return fmt.Sprintf("a consumer of %s passed offset %d without receiving %s", s.key,
 						m.position(), m), append(m.placement(), s.without(b, m))
@@ -417,12 +453,17 @@ func (s *streamLog) lastOffset(b *fetched) int64 {
 
 func (c *streamChecker) value(d delivery) string {
 	if d.number < 0 {
-		return c.garbage[^d.number]
+		return fmt.Sprintf("%.40q", c.texts[^d.number])
 	}
 	return fmt.Sprint("v", d.number)
 }
 
-func (m *published) String() string { return fmt.Sprint("v", m.number) }
+func (m *published) String() string {
+	if m.text != nil {
+		return fmt.Sprintf("%.40q", *m.text)
+	}
+	return fmt.Sprint("v", m.number)
+}
 
 // steps returns the message's publish, followed by more steps.
 func (m *published) steps(more ...checker.Step) []checker.Step {

@@ -70,10 +70,15 @@ func TestStreamAnomalies(t *testing.T) {
 			s.consume(40, 3, 3, 3)
 			s.finalRead(90, 9, 1, 1, 2, 2)
 		}},
-		{"the marker never arrives", "lost message", func(s *script) {
+		{"timed out, delivered late, and not in the final read", "lost message", func(s *script) {
+			s.publish(30, 3, history.Unknown, 0)
+			s.finalRead(90, 9, 1, 1, 2, 2)
+			s.consume(95, 3, 3, 3, 9, history.Preloaded)
+		}},
+		{"the marker never arrives", "undecided, stalled consumer", func(s *script) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final
 			s.consume(92, 0, 1, 1).Phase = history.Final
-			s.consume(4000, 2).Phase = history.Final
+			s.consume(40_000, 2).Phase = history.Final
 		}},
 		{"a final read that is cut short", "undecided", func(s *script) {
 			s.publish(90, 99, history.OK, 3).Phase = history.Final

@@ -10,13 +10,14 @@ import (
 	"brownout/internal/history"
 )
 
-// A change is an event that took place: a write was acknowledged, or a watcher received the event of a write with an
-// unknown outcome.
+// A change is an event that took place: a write was acknowledged, or an event or a read showed the revision of a write
+// with an unknown outcome.
 type change struct {
 	Entry
 	by         *call
-	witness    *response // if the write did not return this change
-	superseded int64     // the earliest call of a write that may have replaced it
+	witness    *checker.Step // what showed the change, if the write did not return it
+	superseded int64         // the earliest call of the key's later changes, or MaxInt64
+	successor  int64         // the revision of the key's next change, or MaxInt64
 }
 
 // changeLog returns all changes in the order of their revisions, and reports the events that no write explains.
@@ -31,11 +32,18 @@ func (c *watchChecker) changeLog() []change {
 	// Puts come first: they identify a txn with an unknown outcome, which then explains its delete.
 	phantoms := map[Entry]bool{}
 	for _, deleted := range []bool{false, true} {
+		if deleted {
+			c.placeSightings(&l)
+		}
 		for _, s := range c.firsts {
-			if s.Deleted != deleted {
+			if s.Deleted != deleted || c.foreign(s.Key) {
 				continue
 			}
-			if other, why := l.addEvent(*s.Entry, &s.w.responses[s.i]); why != "" {
+			witness := func() checker.Step {
+				r := &s.w.responses[s.i]
+				return checker.Step{Op: r.op, At: r.at, Text: "another watch received " + describe(*s.Entry)}
+			}
+			if other, why := l.addEvent(*s.Entry, witness); why != "" {
 				phantoms[*s.Entry] = true
 				c.unexplained(s, other, why)
 			}
@@ -45,23 +53,31 @@ func (c *watchChecker) changeLog() []change {
 		w.broken = len(phantoms) > 0 && w.find(0, func(e Entry) bool { return phantoms[e] }) != nil
 	}
 	slices.SortStableFunc(l.log, func(a, b change) int { return cmp.Compare(a.Revision, b.Revision) })
-	earliest := map[string]int64{} // of the later writes of each key
-	for _, w := range c.writes {
-		for _, e := range w.changes {
-			if _, seen := earliest[e.Key]; !seen && w.revision == 0 && w.outcome != history.Fail {
-				earliest[e.Key] = w.start
-			}
-		}
-	}
+	later := map[string]*change{} // by key
 	for i := range slices.Backward(l.log) {
 		ch := &l.log[i]
-		at, found := earliest[ch.Key]
-		if !found {
-			at = math.MaxInt64
+		ch.superseded = math.MaxInt64
+		ch.successor = math.MaxInt64
+		if next := later[ch.Key]; next != nil {
+			ch.superseded = min(next.superseded, next.by.start)
+			ch.successor = next.Revision
 		}
-		ch.superseded, earliest[ch.Key] = at, min(at, ch.by.start)
+		later[ch.Key] = ch
 	}
 	return l.log
+}
+
+// placeSightings adds the puts whose revision only a read returned. A read that no write explains is left to the check
+// of revisions.
+func (c *watchChecker) placeSightings(l *logBuilder) {
+	for _, s := range c.sightings {
+		if s.Revision <= 0 || l.byRevision[s.Revision] != nil {
+			continue
+		}
+		if _, why := l.addEvent(s.Entry, s.step); why == "" {
+			c.goal = max(c.goal, s.Revision)
+		}
+	}
 }
 
 func (c *watchChecker) unexplained(s receipt, other *call, why string) {
@@ -105,7 +121,7 @@ func (l *logBuilder) writeOf(value string) *call {
 	return l.byValue[value]
 }
 
-func (l *logBuilder) place(w *call, changes []Entry, witness *response) {
+func (l *logBuilder) place(w *call, changes []Entry, witness *checker.Step) {
 	l.byRevision[w.revision] = w
 	for _, e := range changes {
 		e.Revision = w.revision
@@ -114,14 +130,14 @@ func (l *logBuilder) place(w *call, changes []Entry, witness *response) {
 }
 
 // addEvent finds the write of an event. If there is none, it returns why, and the write that contradicts the event.
-func (l *logBuilder) addEvent(e Entry, r *response) (other *call, why string) {
+func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *call, why string) {
 	same := func(o Entry) bool { return o.Key == e.Key && o.Value == e.Value && o.Deleted == e.Deleted }
 	if w := l.byRevision[e.Revision]; w != nil {
 		if !slices.ContainsFunc(w.changes, same) {
 			return w, "that revision belongs to another write"
 		}
 		if e.Deleted && slices.ContainsFunc(l.maybe[w], same) {
-			l.place(w, l.maybe[w], r)
+			l.place(w, l.maybe[w], new(witness()))
 			delete(l.maybe, w)
 		}
 		return nil, ""
@@ -146,7 +162,7 @@ func (l *logBuilder) addEvent(e Entry, r *response) (other *call, why string) {
 		}
 		certain, l.maybe[w] = certain[:n], certain[n:]
 	}
-	l.place(w, certain, r)
+	l.place(w, certain, new(witness()))
 	return nil, ""
 }
 

@@ -46,6 +46,7 @@ type call struct {
 	key, value, node    string
 	revision            int64
 	changes             []Entry // of a write, without revisions; an append has no value
+	final               bool    // it is a final read or a marker
 	read                *read   // until it returns
 }
 
@@ -68,6 +69,7 @@ func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
 	c := &call{
 		id: op.ID, due: op.Due, start: op.Call, end: op.Return, kind: op.Kind, outcome: op.Outcome,
 		key: strings.Clone(op.Key), node: strings.Clone(op.Node), revision: max(a.Revision, 0),
+		final: op.Phase == history.Final,
 	}
 	if op.Value != nil {
 		c.value = strings.Clone(*op.Value)

@@ -15,21 +15,31 @@ import (
 	"brownout/internal/payload"
 )
 
-// A watchChecker compares each watch with the log of all changes. A write with an unknown outcome is in that log only
-// if some watcher received it. The checker keeps the writes and the events in memory.
+// A watchChecker compares each watch with the log of all changes. It keeps the writes, the reads and the events in
+// memory.
 type watchChecker struct {
 	*revisions
-	opt     Options
-	log     []change // set by Findings
-	found   anomaly.Set
-	recent  [1 << 12]Entry // by revision: watches that receive the same event share its texts
-	firsts  []receipt      // the events that were not in recent; the log needs only these
-	writes  []*call
-	watches []*openWatch
-	current map[int]*openWatch // by client
-	events  int
+	opt      Options
+	log      []change // set by Findings
+	found    anomaly.Set
+	recent   [1 << 12]Entry // by revision: watches that receive the same event share its texts
+	firsts   []receipt      // the events that were not in recent; the log needs only these
+	writes   []*call
+	watches  []*openWatch
+	current  map[int]*openWatch // by client
+	watchers map[int]*watcher   // by client
 
-	lastWrite int64 // the highest revision of an acknowledged write
+	otherKeys     map[string]bool // the written keys that are not named like those of brownout's load
+	foreignEvents bool            // a watch received another program's write
+
+	sightings []sighting
+	unplaced  map[string][]*call // by key, in the order of their calls
+	holes     revisionRanges     // above the log's first revision, those that it lacks
+
+	marker  *call    // the first acknowledged write after the load, or nil
+	goal    int64    // the revision that watchers must reach: the first marker's, or else the last write's
+	doubt   string   // why watches without an anomaly prove too little
+	excused []string // the silences that a fault explains
 
 	compactions    map[int64]int64 // the earliest call of those that were acknowledged, by revision
 	maybeCompacted []int64         // the calls of those with an unknown outcome
@@ -37,17 +47,23 @@ type watchChecker struct {
 
 // An openWatch is one watch of one watcher.
 type openWatch struct {
-	op        int64
-	opened    int64
-	client    int
-	node      string
-	role      payload.Role
-	from      int64
-	coalesces bool
-	responses []response
-	broken    bool  // it has an anomaly; what follows is not checked
-	next      int64 // the first revision that it had not covered at its end
-	silent    int64 // since when it had no events when its watcher replaced it; 0 if it ended in another way
+	op             int64
+	called, opened int64
+	prefix         string
+	client         int
+	node           string
+	role           payload.Role
+	from           int64
+	coalesces      bool
+	responses      []response
+	broken         bool  // it has an anomaly; what follows is not checked
+	next           int64 // the first revision that it had not covered at its end
+
+	lastEvent    int64        // the highest revision of its events
+	advanced     int64        // when next last rose; 0 for never
+	longestPause int64        // before such an advance
+	idle         anomaly.Wait // the latest request at which it was open and had no event
+	replaced     bool         // that request opened the next watch
 }
 
 // A receipt is an event in response i of a watch.
@@ -66,16 +82,18 @@ type response struct {
 
 // Options hold what a history does not record. The zero value assumes nothing.
 type Options struct {
-	Consecutive         bool // each write raises the revision by one, and the history has all writes
-	SoleCompactor       bool // the history has all compactions
-	ReliableConnections bool // no fault can have left a watch's connection dead without an error
-	Unwatched           bool // the load has no watchers, so only its revisions are checked
+	Consecutive   bool // each write raises the revision by one, and the history has all writes
+	SoleCompactor bool // the history has all compactions
+	AllCuts       bool // nothing but Cuts can have left a connection dead without an error
+	Unwatched     bool // the load has no watchers, so only its revisions are checked
+	Cuts          []Cut
 }
 
 // New returns a checker without operations. It is a [checker.Deriver] of delivery latencies.
 func New(opt Options) checker.Checker {
 	return &watchChecker{
 		revisions: newRevisions(opt), opt: opt, current: map[int]*openWatch{}, compactions: map[int64]int64{},
+		watchers: map[int]*watcher{}, otherKeys: map[string]bool{},
 	}
 }
 
@@ -85,26 +103,12 @@ func (*watchChecker) Close() {}
 // Add implements [checker.Checker].
 func (c *watchChecker) Add(op *history.Op) {
 	q, a := c.decode(op)
-	w, ok := c.current[op.Client], op.Outcome == history.OK
+	ok := op.Outcome == history.OK
 	switch op.Kind {
 	case Watch:
-		if delete(c.current, op.Client); w != nil {
-			w.silent = op.Call - w.heard()
-		}
-		if ok {
-			w = &openWatch{
-				op: op.ID, opened: op.Return, client: op.Client, node: strings.Clone(op.Node), role: payload.Role(q.Watcher),
-				from: q.From, coalesces: a.Coalesces,
-			}
-			c.watches, c.current[op.Client] = append(c.watches, w), w
-		}
+		c.addWatch(op, q, a)
 	case Poll:
-		if w != nil && ok {
-			c.respond(w, op, a)
-		}
-		if !ok || a.Closed != "" || a.Compacted > 0 {
-			delete(c.current, op.Client)
-		}
+		c.addPoll(op, a)
 	case Compact:
 		if _, known := c.compactions[a.Compacted]; ok && !known {
 			c.compactions[a.Compacted] = op.Call
@@ -113,17 +117,73 @@ func (c *watchChecker) Add(op *history.Op) {
 		}
 	default:
 		if kept := c.add(op, q, a); kept.changes != nil {
-			c.writes, c.lastWrite = append(c.writes, kept), max(c.lastWrite, kept.revision)
+			c.addWrite(kept)
+		} else if ok && !c.opt.Unwatched {
+			c.addSightings(kept, op, a)
 		}
+	}
+}
+
+func (c *watchChecker) addWrite(w *call) {
+	c.writes = append(c.writes, w)
+	if !w.final {
+		c.goal = max(c.goal, w.revision)
+	} else if c.marker == nil && w.outcome == history.OK && w.revision > 0 {
+		c.marker = w
+	}
+	for _, e := range w.changes {
+		if c.foreign(e.Key) {
+			c.otherKeys[e.Key] = true
+		}
+	}
+}
+
+func (c *watchChecker) addWatch(op *history.Op, q Query, a Answer) {
+	who := c.watchers[op.Client]
+	if who == nil {
+		who = &watcher{client: op.Client, role: payload.Role(q.Watcher)}
+		c.watchers[op.Client] = who
+	}
+	who.last = anomaly.WaitOf(op)
+	if old := c.current[op.Client]; old != nil && c.marker == nil {
+		old.idle = who.last
+		old.replaced = true
+	}
+	delete(c.current, op.Client)
+	if op.Outcome != history.OK {
+		return
+	}
+	w := &openWatch{
+		op: op.ID, called: op.Call, opened: op.Return, client: op.Client, node: strings.Clone(op.Node),
+		role: payload.Role(q.Watcher), prefix: strings.Clone(op.Key), from: q.From, coalesces: a.Coalesces,
+	}
+	c.current[op.Client] = w
+	c.watches = append(c.watches, w)
+	who.watches = append(who.watches, w)
+}
+
+func (c *watchChecker) addPoll(op *history.Op, a Answer) {
+	w := c.current[op.Client]
+	if w == nil {
+		return
+	}
+	who := c.watchers[op.Client]
+	who.last = anomaly.WaitOf(op)
+	who.last.Error = cmp.Or(who.last.Error, a.Closed)
+	if op.Outcome == history.OK {
+		c.respond(w, op, a)
+	}
+	if op.Outcome != history.OK || a.Closed != "" || a.Compacted > 0 {
+		delete(c.current, op.Client)
+	} else if len(a.Events) == 0 {
+		w.idle = who.last
 	}
 }
 
 func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 	events := a.Events[:0]
 	for _, e := range a.Events {
-		if name, _, _ := strings.Cut(e.Key, "/"); !isLoadKey(name) {
-			continue // another program's
-		}
+		w.lastEvent = max(w.lastEvent, e.Revision)
 		if e.Deleted {
 			e.Value = ""
 		}
@@ -139,7 +199,6 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		}
 		events = append(events, *kept)
 	}
-	c.events += len(events)
 	w.responses = push(w.responses, response{op.ID, op.Return, events, a.Progress, a.Compacted})
 }
 
@@ -151,9 +210,25 @@ func push[T any](all []T, v T) []T {
 	return append(all, v)
 }
 
-func isLoadKey(key string) bool {
-	_, ok := keyNumber(key)
-	return ok
+// foreign reports whether a key belongs to another program, whose writes the history lacks.
+func (c *watchChecker) foreign(key string) bool {
+	name, _, _ := strings.Cut(key, "/")
+	_, ofLoad := keyNumber(name)
+	return !ofLoad && !c.otherKeys[key]
+}
+
+// countEvents returns how many events could be compared with the history's writes.
+func (c *watchChecker) countEvents() (n int) {
+	for _, w := range c.watches {
+		for _, r := range w.responses {
+			for _, e := range r.events {
+				if !c.foreignEvents || !c.foreign(e.Key) {
+					n++
+				}
+			}
+		}
+	}
+	return n
 }
 
 // Findings implements [checker.Checker].
@@ -163,6 +238,11 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		return []checker.Finding{revisions}, nil
 	}
 	c.log = c.changeLog()
+	c.indexUnplaced()
+	c.foreignEvents = slices.ContainsFunc(c.firsts, func(r receipt) bool { return c.foreign(r.Key) })
+	if i := slices.IndexFunc(c.log, func(ch change) bool { return ch.by.final }); i >= 0 {
+		c.goal = max(c.goal, c.log[i].Revision)
+	}
 	for _, w := range c.watches {
 		if !w.broken && ctx.Err() == nil {
 			c.follow(w, c.log)
@@ -171,9 +251,18 @@ func (c *watchChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 	if c.malformed != nil {
 		return []checker.Finding{revisions, anomaly.Malformed("watch", revisions.Why)}, ctx.Err()
 	}
+	if revisions.Verdict != checker.Illegal { // these two infer from the order of revisions
+		c.checkHoles()
+		c.checkSightings()
+	}
+	c.checkStalls()
+	events := c.countEvents()
+	if events == 0 && len(c.watches) > 0 {
+		c.doubt = "" // the lack of evidence says more
+	}
 	watch := c.found.Finding(anomaly.Check{
-		Name: "watch", Main: true, N: c.events, Unit: "events", Undecided: c.unfinished(),
-		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)", c.events, len(c.watches)),
+		Name: "watch", Main: true, N: events, Unit: "events", Undecided: c.doubt,
+		Passed:  fmt.Sprintf("%d events in order and complete (%d watches)%s", events, len(c.watches), c.caveats()),
 		Missing: fmt.Sprintf("%d watches received no event", len(c.watches)),
 	})
 	return []checker.Finding{revisions, watch}, ctx.Err()
@@ -191,14 +280,19 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 	log = log[firstAt(log, w.from):]
 	// cover advances the watch past a revision. got are the events of that revision in the response.
 	cover := func(i int, revision int64, got []Entry) bool {
+		at := w.responses[i].at
 		for ; len(log) > 0 && log[0].Revision <= revision; log = log[1:] {
 			ch := &log[0]
-			if !slices.Contains(got, ch.Entry) && !(w.coalesces && ch.superseded <= w.responses[i].at) {
+			if !slices.Contains(got, ch.Entry) && w.watches(ch.Key) && !c.coalesced(w, ch, revision, at) {
 				c.skipped(w, i, ch, got)
 				return false
 			}
 		}
-		w.next = max(w.next, revision+1)
+		if revision >= w.next {
+			w.next = revision + 1
+			w.longestPause = max(w.longestPause, at-max(w.opened, w.advanced))
+			w.advanced = at
+		}
 		return true
 	}
 	for i := range w.responses {
@@ -233,6 +327,7 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 }
 
 func (c *watchChecker) report(label string, w *openWatch, text string, steps ...checker.Step) {
+	w.broken = true
 	c.found.Add(label, func() (string, []checker.Step) { return w.name() + " " + text, slices.Compact(steps) })
 }
 
@@ -240,8 +335,8 @@ func (c *watchChecker) report(label string, w *openWatch, text string, steps ...
 func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 	r := &w.responses[i]
 	steps := []checker.Step{ch.by.step(), w.before(i), w.step(r)}
-	if o := ch.witness; o != nil {
-		steps = append(steps, checker.Step{Op: o.op, At: o.at, Text: "another watch received " + describe(ch.Entry)})
+	if ch.witness != nil {
+		steps = append(steps, *ch.witness)
 	}
 	late := w.find(i, func(e Entry) bool { return e == ch.Entry })
 	if late != nil {
@@ -291,67 +386,11 @@ func (c *watchChecker) notCompacted(r *response, needed int64) string {
 	return ""
 }
 
-// unfinished returns why watches without an anomaly prove too little, or "".
-func (c *watchChecker) unfinished() string {
-	if c.events == 0 {
-		return ""
-	}
-	last := map[int]*openWatch{}
-	for _, w := range c.watches {
-		last[w.client] = w
-	}
-	for _, w := range c.watches {
-		if w.role == payload.Past || w.role == payload.Future || w.next > c.lastWrite {
-			continue
-		}
-		// Only a watcher that gives up a watch replaces a live one that has not ended.
-		if last[w.client] == w || w.role == payload.Live && w.silent >= int64(payload.DrainQuiet) && c.opt.ReliableConnections {
-			return fmt.Sprintf("%s stopped at revision %d for %v or more after the run; the last write has revision %d",
-				w.name(), w.next-1, payload.DrainQuiet, c.lastWrite)
-		}
-	}
-	return ""
-}
-
-// Derived yields the lag of each event of the live watchers, from when its write was due.
-func (c *watchChecker) Derived(yield func(*history.Op) bool) {
-	op := history.Op{Kind: history.Delivery, Outcome: history.OK}
-	for _, w := range c.watches {
-		if w.role != payload.Live {
-			continue
-		}
-		rest := c.log[firstAt(c.log, w.from):]
-		for _, r := range w.responses {
-			for _, e := range r.events {
-				for len(rest) > 0 && rest[0].Revision < e.Revision {
-					rest = rest[1:]
-				}
-				if len(rest) == 0 || rest[0].Revision != e.Revision {
-					continue
-				}
-				by := rest[0].by
-				op.ID, op.Client, op.Key, op.Node = by.id, w.client, e.Key, w.node
-				if op.Due, op.Call, op.Return = by.due, by.start, max(r.at, by.start); !yield(&op) {
-					return
-				}
-			}
-		}
-	}
-}
-
 func (w *openWatch) name() string {
 	return fmt.Sprintf("a %s watch on %s from revision %d", cmp.Or(w.role, payload.Live), w.node, w.from)
 }
 
-// heard returns when the watch last had an event, or was opened.
-func (w *openWatch) heard() int64 {
-	for _, r := range slices.Backward(w.responses) {
-		if len(r.events) > 0 {
-			return r.at
-		}
-	}
-	return w.opened
-}
+func (w *openWatch) watches(key string) bool { return strings.HasPrefix(key, w.prefix) }
 
 // find returns the first response from index i on that has a matching event, or nil.
 func (w *openWatch) find(i int, match func(Entry) bool) *response {

@@ -96,7 +96,7 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 var workload, _ = catalog.Named("watch")
 
 // informed are the options of a run without faults.
-var informed = Options{Consecutive: true, SoleCompactor: true, ReliableConnections: true}
+var informed = Options{Consecutive: true, SoleCompactor: true, AllCuts: true}
 
 func checkWatches(t testing.TB, c checker.Checker, ops []history.Op) (report []checker.Finding, labels []string) {
 	defer c.Close()
@@ -148,7 +148,7 @@ func TestWatchAnomalies(t *testing.T) {
 		{txn + "poll k1:v1@2 k1/b@2", "missing event", []int64{1, 2, 3}},
 		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/a:v1@2", "", nil},
 		{"txn k1 v1 =?; watch 2; poll k1:v1@2 k1/b@2", "missing event", []int64{1, 2, 3}},
-		{"put k1 v1 =?; put k1 v2 =3; watch 2; poll k1:v2@3", "", nil},
+		{"put k1 v1 =?; put k1 v2 =2; watch 2; poll k1:v2@2", "", nil},
 		{
 			"delete k1 =?; put k1 v2 =3; watch1 2; poll1 k1@2; watch 2; poll k1:v2@3",
 			"missing event",

@@ -1,7 +1,5 @@
 package payload
 
-import "time"
-
 // A Fetch requests up to Max messages, beginning with the first one whose offset is at least From.
 type Fetch struct {
 	From   int64 `json:"from"`
@@ -19,6 +17,3 @@ type Message struct {
 	Offset int64  `json:"offset"`
 	Value  string `json:"value,omitempty"`
 }
-
-// EndAfter is how long the final read takes empty batches before it gives up on its marker.
-const EndAfter = 3 * time.Second

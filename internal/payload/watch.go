@@ -1,8 +1,6 @@
 package payload
 
 import (
-	"time"
-
 	"brownout/internal/history"
 )
 
@@ -62,6 +60,3 @@ const (
 	Future   Role = "future"
 	Slow     Role = "slow"
 )
-
-// DrainQuiet is how long a watch may be behind and silent after the run before its watcher gives it up.
-const DrainQuiet = 3 * time.Second

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/payload"
+	"brownout/internal/plan"
 	"brownout/internal/workload/catalog"
 )
 
@@ -58,6 +60,55 @@ func (a *actors) enter(stage catalog.Stage) {
 	if a != nil {
 		a.stage.Store(int64(stage))
 	}
+}
+
+// Time limits of the drain.
+const (
+	// longDrain lets actors wait out a lag and prove a stall. They end by themselves unless they still make progress.
+	longDrain = 3 * payload.StallAfter
+	// shortDrain applies where they could prove nothing: the store has not recovered, or accepts no marker.
+	shortDrain   = 5 * time.Second
+	markerWithin = 10 * time.Second
+	markerPause  = 100 * time.Millisecond
+)
+
+// drainExtra returns how much longer than the patience of the final reads a drain may take.
+func drainExtra(l plan.Load) time.Duration {
+	if w, _ := catalog.Named(l.Kind); w.Actors == nil {
+		return 0
+	}
+	return markerWithin + longDrain
+}
+
+// drain writes the workload's marker and lets the actors finish. within is the patience of the final reads, which is
+// at most shortDrain for a store that has not recovered.
+func (p *pool) drain(ctx context.Context, d Dialer, within time.Duration) {
+	switch {
+	case p.actors == nil || len(p.sessions) == 0:
+		return
+	case p.workload.Marker != nil && !p.mark(ctx, d, min(within, markerWithin)):
+		within = min(within, shortDrain)
+	case within > shortDrain:
+		within = longDrain
+	}
+	p.actors.drain(ctx, within)
+}
+
+// mark reports whether the store acknowledged a marker. It has a client of its own, since actors are pinned to nodes.
+func (p *pool) mark(ctx context.Context, d Dialer, within time.Duration) bool {
+	pass := keyPass{name: history.Final, keys: 1, clients: 1, patience: within}
+	missed, err := pass.run(ctx, p, d, func(ctx context.Context, c *passClient, _ int) bool {
+		for try := 0; ; try++ {
+			s := &session{client: c.Client, number: c.number, pool: p, all: p.actors}
+			op, _ := s.Send(ctx, p.workload.Marker(p.spec.Load, try), max(2*finalTimeout, p.spec.Load.Timeout))
+			op.Phase = history.Final
+			c.record(&op)
+			if op.Outcome == history.OK || !s.Sleep(ctx, markerPause) {
+				return op.Outcome == history.OK
+			}
+		}
+	})
+	return err == nil && len(missed) == 0
 }
 
 // drain lets the actors finish, and stops those that have not after the duration within.

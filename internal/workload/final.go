@@ -53,7 +53,7 @@ func keyName(n int) string { return "k" + strconv.Itoa(n) }
 func (p *pool) finalReads(
 	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News),
 ) (missing []string, err error) {
-	defer p.actors.drain(ctx, within)
+	defer p.drain(ctx, d, within)
 	if p.workload.Final == nil {
 		return nil, nil
 	}

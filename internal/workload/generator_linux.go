@@ -401,6 +401,7 @@ type Back struct {
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
 	late := 2*within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
+	late += drainExtra(s.Load)
 	a, err := g.askWithin(ctx, late, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
 	if a.Back == nil {
 		return Back{}, err

@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"math"
 	"slices"
 	"strings"
 
@@ -8,11 +9,13 @@ import (
 	"brownout/checker/stream"
 	"brownout/checker/watch"
 	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
 )
 
 func watchChecker(r Run) checker.Checker { return watch.New(watchOptions(r)) }
 
-func streamChecker(Run) checker.Checker { return stream.New(stream.Options{}) }
+func streamChecker(Run) checker.Checker { return stream.New(stream.Options{FinalReads: true}) }
 
 // watchOptions returns what a run's plan and target guarantee about its history.
 func watchOptions(r Run) watch.Options {
@@ -27,10 +30,65 @@ func watchOptions(r Run) watch.Options {
 	opt.SoleCompactor = opt.Consecutive && p.Target.Program == nil &&
 		!hasAction(p, plan.StoreCompact, plan.NodeRestart) &&
 		!strings.Contains(p.Target.Config["flags"], "auto-compaction")
-	opt.ReliableConnections = !slices.ContainsFunc(p.Faults, func(f plan.Fault) bool {
-		return strings.HasPrefix(f.Kind, "net.") || f.Kind == "power.loss"
-	})
+	opt.AllCuts = true
+	opt.Cuts = cuts(r)
 	return opt
+}
+
+// cuts returns when and where a client's connection may have died without an error.
+func cuts(r Run) (all []watch.Cut) {
+	started := map[string]run.Event{} // by fault or action
+	active := map[string][]int{}      // likewise: indexes in all
+	for _, e := range r.Events {
+		switch id := e.Fault + e.Fix; e.Type {
+		case run.FaultFired, run.ActionStarted, run.FaultChanged:
+			if e.Type != run.FaultChanged {
+				started[id] = e
+			}
+			for _, site := range e.Nodes {
+				node, ok := cutNode(started[id], site)
+				if !ok {
+					continue
+				}
+				if r.Plan.Load.Endpoints == "client" {
+					node = "" // the client program may use any node
+				}
+				active[id] = append(active[id], len(all))
+				all = append(all, watch.Cut{Span: checker.Span{Start: e.T, End: math.MaxInt64}, Node: node, Fault: e.Kind})
+			}
+		case run.FaultHealed, run.ActionEnded:
+			for _, i := range active[id] {
+				all[i].End = e.T
+			}
+			delete(active, id)
+		default:
+		}
+	}
+	return all
+}
+
+// cuttingLoss is the packet loss, in percent, from which TCP's backoff can outlast the wait for a stall.
+const cuttingLoss = 20
+
+// cutNode returns the node whose client connections a fault can cut silently at a site, which is a node or a link. A
+// kill or a reset cannot: the client gets an error.
+func cutNode(start run.Event, site string) (node string, ok bool) {
+	switch start.Kind {
+	case "power.loss", "disk.torn", plan.MemberRemove:
+		return site, true
+	case "net.loss", "net.corrupt":
+		p := plan.Params(start.Requested)
+		if p.Has("percent") && p.Float("percent") < cuttingLoss && !p.Has("burst") && !p.Has("profile") {
+			return "", false
+		}
+	case "net.partition", "net.halfopen":
+	default:
+		return "", false
+	}
+	if node, ok := strings.CutPrefix(site, selector.Client+">"); ok {
+		return node, true
+	}
+	return strings.CutSuffix(site, ">"+selector.Client)
 }
 
 // soleWriter reports whether the history has all writes to the store. It lacks those of a calibration, of commands

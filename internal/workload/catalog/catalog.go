@@ -45,6 +45,8 @@ type Workload struct {
 	Stream func(id int64, kind history.Kind, key string) history.Request
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
+	// Marker returns one try of the write that follows the final reads, and that the Actors wait for; it may be nil.
+	Marker func(l plan.Load, try int) history.Request
 	// Online returns a checker that runs during the load; it may be nil.
 	Online func() OnlineChecker
 }

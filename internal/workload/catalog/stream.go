@@ -2,6 +2,8 @@ package catalog
 
 import (
 	"context"
+	"math"
+	"slices"
 	"strconv"
 	"time"
 
@@ -43,15 +45,27 @@ const (
 	batchBytes    = 1 << 20
 	fetchEvery    = 10 * time.Millisecond  // unless the last batch was full
 	fetchWait     = 100 * time.Millisecond // at most; see [Fetch.WaitMS]
-	markerTries   = 3
+	markerTries   = 20
+	markerPause   = 250 * time.Millisecond
+	markerWithin  = 6 * time.Second // after which a consumer tries each marker only once
+	// briefWait replaces [payload.StallAfter] where a longer wait proves nothing: without a marker, or after a stall.
+	briefWait = 4 * time.Second
 )
 
-// A consumer follows one stream during the load. Then it reads that stream from its start, and its share of those
-// that no consumer follows.
+// A consumer follows one stream during the load, and then up to a marker. Then it reads that stream from its start, and
+// its share of those that no consumer follows.
 type consumer struct {
 	Session
-	load  plan.Load
-	batch int
+	load    plan.Load
+	batch   int
+	stalled bool
+}
+
+// A marker is the acknowledged message that ends a read. Its arrival proves that the replica is up to date.
+type marker struct {
+	key    int
+	value  string // "" if the stream acknowledged none
+	offset int64  // MaxInt64 if unknown
 }
 
 func consumers(l plan.Load, _ uint64) (actors []Actor) {
@@ -59,49 +73,75 @@ func consumers(l plan.Load, _ uint64) (actors []Actor) {
 	count := max(followers, 1)
 	for i := range count {
 		actors = append(actors, func(ctx context.Context, s Session) {
-			c := consumer{s, l, min(max(batchBytes/max(l.ValueSize, 1), 1), batchMessages)}
-			for from := int64(0); c.Stage() != Draining && ctx.Err() == nil; {
+			c := &consumer{Session: s, load: l, batch: min(max(batchBytes/max(l.ValueSize, 1), 1), batchMessages)}
+			var from int64
+			for c.Stage() != Draining && ctx.Err() == nil {
 				if followers > 0 {
 					c.fetch(ctx, i%l.Keys, &from, history.Background, l.Timeout)
 				} else {
 					c.Sleep(ctx, fetchWait)
 				}
 			}
-			for read := i; read < max(l.Keys, count) && ctx.Err() == nil; read += count {
-				c.readAll(ctx, read)
+			// All markers come first, so that the lags of the streams do not add up.
+			var markers []marker
+			until := c.Now() + markerWithin
+			for read := i; read < max(l.Keys, count); read += count {
+				markers = append(markers, c.mark(ctx, read, until))
+			}
+			if followers > 0 {
+				c.readTo(ctx, markers[0], from, history.Background)
+			}
+			for _, m := range markers {
+				c.readTo(ctx, m, 0, history.Final)
 			}
 		})
 	}
 	return actors
 }
 
-// readAll is the final read with a number. It publishes a marker and reads until the marker arrives, which proves that
-// the replica that it reads from is up to date.
-func (c consumer) readAll(ctx context.Context, read int) {
-	key, timeout, marker := read%c.load.Keys, max(c.load.Timeout, 2*time.Second), ""
-	for try := 0; marker == "" && try < markerTries; try++ {
+func (c *consumer) finalTimeout() time.Duration { return max(c.load.Timeout, 2*time.Second) }
+
+// mark publishes the marker of the final read with a number.
+func (c *consumer) mark(ctx context.Context, read int, until time.Duration) marker {
+	key := read % c.load.Keys
+	for try := 0; try < markerTries && ctx.Err() == nil; try++ {
 		req := publishRequest(history.Preloaded+int64(read*markerTries+try), Publish, "k"+strconv.Itoa(key))
-		if op, _ := c.do(ctx, req, history.Final, timeout); op.Outcome == history.OK {
-			marker = req.Value
+		if op, rep := c.do(ctx, req, history.Final, c.finalTimeout()); op.Outcome == history.OK {
+			return marker{key, req.Value, payload.Raw(rep.Data).Field("offset").Number(math.MaxInt64)}
 		}
+		if c.Now() >= until {
+			break
+		}
+		c.Sleep(ctx, markerPause)
 	}
-	for from, emptySince := int64(0), c.Now(); ctx.Err() == nil; {
-		op, messages := c.fetch(ctx, key, &from, history.Final, timeout)
-		for _, m := range messages {
-			if m.Field("value").Text() == marker {
-				return
-			}
-		}
-		if op.Outcome != history.OK || len(messages) > 0 {
-			emptySince = c.Now()
-		} else if time.Duration(op.Call)-emptySince > payload.EndAfter+time.Second {
+	return marker{key: key, offset: math.MaxInt64}
+}
+
+// readTo reads from an offset until it has received or passed a marker, or makes no more progress. A consumer is past
+// its marker from the start if the stream has lost its tail and reuses offsets.
+func (c *consumer) readTo(ctx context.Context, end marker, from int64, phase string) {
+	patience := payload.StallAfter
+	if c.stalled || end.value == "" {
+		patience = briefWait
+	}
+	isEnd := func(m payload.Raw) bool { return end.value != "" && m.Field("value").Text() == end.value }
+	for advanced := time.Duration(0); ctx.Err() == nil; {
+		before := from
+		op, messages := c.fetch(ctx, end.key, &from, phase, c.finalTimeout())
+		switch {
+		case from > end.offset || slices.ContainsFunc(messages, isEnd):
+			return
+		case from > before || advanced == 0:
+			advanced = time.Duration(op.Return)
+		case time.Duration(op.Call) >= advanced+patience:
+			c.stalled = c.stalled || end.value != ""
 			return
 		}
 	}
 }
 
 // fetch reads the next batch, advances from past it and pauses unless the batch was full.
-func (c consumer) fetch(
+func (c *consumer) fetch(
 	ctx context.Context, key int, from *int64, phase string, timeout time.Duration,
 ) (op history.Op, messages []payload.Raw) {
 	fetch := Fetch{From: *from, Max: c.batch, WaitMS: max(min(fetchWait, timeout/4).Milliseconds(), 1)}
@@ -118,7 +158,7 @@ func (c consumer) fetch(
 	return op, messages
 }
 
-func (c consumer) do(
+func (c *consumer) do(
 	ctx context.Context, req history.Request, phase string, timeout time.Duration,
 ) (history.Op, history.Reply) {
 	op, rep := c.Send(ctx, req, timeout)

@@ -3,9 +3,10 @@ package catalog
 import (
 	"context"
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
-	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"brownout/internal/history"
@@ -54,6 +55,7 @@ var watch = Workload{
 	Actors: watchActors,
 	Stream: watchRequest,
 	Final:  keyValue.Final,
+	Marker: watchMarker,
 }
 
 // setting returns the name of the setting that counts the watchers of a role.
@@ -87,6 +89,19 @@ func watchRequest(id int64, kind history.Kind, key string) history.Request {
 	return req
 }
 
+// markerPrefix begins the value of each marker. No operation's id has these digits and three more.
+const markerPrefix = "v400000000"
+
+// watchMarker puts a key beyond those of the load, so that it replaces no event.
+func watchMarker(l plan.Load, try int) history.Request {
+	value := fmt.Sprintf("%s%03d", markerPrefix, try)
+	return history.Request{Kind: history.Put, Key: watchPrefix + strconv.Itoa(l.Keys), Value: value}
+}
+
+func isMarker(value string) bool {
+	return len(value) == len(markerPrefix)+3 && strings.HasPrefix(value, markerPrefix)
+}
+
 func watchActors(l plan.Load, seedOf uint64) (all []Actor) {
 	for _, r := range []payload.Role{payload.Live, payload.Resuming, payload.Past, payload.Future, payload.Slow} {
 		for range Settings(l.Settings).Count(setting(r)) {
@@ -117,35 +132,55 @@ type watcher struct {
 	random  *rand.Rand
 	s       Session
 
-	node        int   // counts the nodes that it has used
-	first, next int64 // the first revision of the load, and the next one that it needs
-	last        int64 // the store's revision after the run; -1 until then
-	gaveUp      int   // watches that were silent after the run
-	asked       time.Duration
+	node        int           // counts the nodes that it has used
+	first, next int64         // the first revision of the load, and the next one that it needs
+	asked       time.Duration // for progress
+
+	// While it drains:
+	done     bool          // it has the marker, or has given up
+	stalled  bool          // it has replaced a watch that made no progress
+	advanced time.Duration // when next last rose or the drain began; 0 before the drain
 }
 
 func (w *watcher) run(ctx context.Context, s Session) {
-	w.s, w.last = s, -1
+	w.s = s
 	w.move(0)
-	w.first = w.revision(ctx) + 1
+	current, ok := w.revision(ctx)
+	if !ok || s.Stage() == Draining {
+		return // it has no position from which to reach the marker
+	}
+	w.first = current + 1
 	w.next = w.first
-	for compacted := false; ctx.Err() == nil && !w.done(ctx); {
-		distance := int64(w.set.Count("distance"))
-		switch {
-		case compacted:
-		case w.role == payload.Past:
-			w.next = max(w.first, w.revision(ctx)-w.random.Int64N(distance))
-		case w.role == payload.Future:
-			w.next = w.revision(ctx) + distance - w.random.Int64N(distance/2)
+	for compacted := false; ctx.Err() == nil && !w.done; {
+		if !w.draining(ctx) && !compacted {
+			w.jump(ctx)
 		}
 		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.next, Watcher: string(w.role)}.Data()}
 		op, _ := s.Do(ctx, req, w.timeout)
 		if compacted = op.Outcome == history.OK && w.follow(ctx); !compacted {
 			w.move(1)
 		}
+		if w.overdue(time.Duration(op.Call), 0) {
+			return
+		}
 		if time.Duration(op.Call)+retryPause > s.Now() {
 			s.Sleep(ctx, retryPause)
 		}
+	}
+}
+
+// jump chooses the start of a past or future watch.
+func (w *watcher) jump(ctx context.Context) {
+	if w.role != payload.Past && w.role != payload.Future {
+		return
+	}
+	distance := int64(w.set.Count("distance"))
+	switch current, ok := w.revision(ctx); {
+	case !ok:
+	case w.role == payload.Past:
+		w.next = max(w.first, current-w.random.Int64N(distance))
+	default:
+		w.next = current + distance - w.random.Int64N(distance/2)
 	}
 }
 
@@ -157,15 +192,16 @@ func (w *watcher) move(by int) {
 	}
 }
 
-// revision returns the store's current revision, from the first node that answers; 0 if ctx ends first.
-func (w *watcher) revision(ctx context.Context) int64 {
+// revision returns the store's current revision, from the first node that answers. During the drain it asks only one.
+func (w *watcher) revision(ctx context.Context) (current int64, ok bool) {
 	for {
 		if op, rep := w.s.Do(ctx, history.Request{Kind: Revision}, w.timeout); op.Outcome == history.OK {
-			return answerOf(rep).Revision
+			return answerOf(rep).Revision, true
 		}
-		if w.move(1); !w.s.Sleep(ctx, retryPause) {
-			return 0
+		if w.s.Stage() == Draining || !w.s.Sleep(ctx, retryPause) {
+			return 0, false
 		}
+		w.move(1)
 	}
 }
 
@@ -175,68 +211,86 @@ func answerOf(rep history.Reply) (a Answer) {
 	return a
 }
 
-// done reports whether the run is over and the watcher has all events that it can get.
-func (w *watcher) done(ctx context.Context) bool {
-	if w.s.Stage() != Draining {
-		return false
+// draining reports whether the marker has been written. From then on the watcher keeps its position and its watch.
+func (w *watcher) draining(ctx context.Context) bool {
+	if w.advanced == 0 && w.s.Stage() == Draining {
+		if w.role == payload.Future {
+			current, _ := w.revision(ctx)
+			w.done = w.done || w.next > current // its watch starts after the marker
+		}
+		w.advanced = w.s.Now()
 	}
-	if slices.Contains([]payload.Role{payload.Past, payload.Future}, w.role) {
-		return true
+	return w.advanced > 0
+}
+
+// overdue reports whether a request at a time came so long after the last progress, and after since, that the drain
+// ends. The watch that replaces a stalled one only has to fetch an old marker, so it gets half the time.
+func (w *watcher) overdue(at, since time.Duration) bool {
+	patience := payload.StallAfter
+	if w.stalled {
+		patience /= 2
 	}
-	if w.last < 0 {
-		w.last = w.revision(ctx)
+	return w.advanced > 0 && at >= max(w.advanced, since)+patience
+}
+
+// advance moves the watcher past a response.
+func (w *watcher) advance(a Answer) {
+	next := max(w.next, a.Progress+1, a.Compacted)
+	for _, e := range a.Events {
+		next = max(next, e.Revision+1)
+		w.done = w.done || isMarker(e.Value)
 	}
-	return w.next > w.last || w.gaveUp > 1
+	if next > w.next && w.advanced > 0 {
+		w.advanced = w.s.Now()
+	}
+	w.next = next
 }
 
 // follow reads the watch until it ends or is due to be replaced, and reports whether a compaction ended it.
 func (w *watcher) follow(ctx context.Context) (compacted bool) {
 	s, stall := w.s, w.set.Duration("stall")
 	opened := s.Now()
-	heard, stalled := opened, opened
+	stalled := opened
 	waiting := w.role == payload.Future // for its first event
-	for ctx.Err() == nil {
-		draining := s.Stage() == Draining
-		if draining && w.last < 0 {
-			heard = s.Now()
-		}
-		if w.done(ctx) {
-			return false
-		}
+	for ctx.Err() == nil && !w.done {
+		draining := w.draining(ctx)
 		if w.role == payload.Slow && s.Stage() == Loading && s.Now() < stalled+stall {
 			s.Sleep(ctx, stall/stallReads)
 		} else if s.Now() > stalled+2*stall {
 			stalled = s.Now()
 		}
-		a, ok := w.poll(ctx)
-		w.next = max(w.next, a.Progress+1, a.Compacted)
-		for _, e := range a.Events {
-			w.next, heard, waiting = max(w.next, e.Revision+1), s.Now(), false
-		}
+		began := s.Now()
+		a, ok := w.poll(ctx, w.overdue(began, opened))
+		w.advance(a)
+		waiting = waiting && len(a.Events) == 0
 		switch {
 		case !ok || a.Closed != "" || a.Compacted > 0:
 			return a.Compacted > 0
-		case draining && s.Now() > heard+payload.DrainQuiet:
-			w.gaveUp++
+		case w.overdue(began, opened):
+			// The history now shows the silence. If a fault excuses it, the next watch must deliver the rest.
+			w.done = w.done || w.stalled
+			w.stalled = true
+			w.advanced = s.Now()
 			return false
+		case draining:
 		case waiting:
 			opened = s.Now()
-		case w.role != payload.Live && w.role != payload.Slow && !draining && s.Now() > opened+w.set.Duration("reopen"):
+		case w.role != payload.Live && w.role != payload.Slow && s.Now() > opened+w.set.Duration("reopen"):
 			return false
 		}
 	}
 	return false
 }
 
-// poll takes the next response, and records it if there is one.
-func (w *watcher) poll(ctx context.Context) (a Answer, ok bool) {
+// poll takes the next response, and records it unless it is empty and not needed as proof of a silence.
+func (w *watcher) poll(ctx context.Context, proof bool) (a Answer, ok bool) {
 	q, began := Query{WaitMS: pollWait.Milliseconds()}, w.s.Now()
 	if every := w.set.Duration("progress"); every > 0 && began >= w.asked+every {
 		q.Progress, w.asked = true, began
 	}
 	op, rep := w.s.Send(ctx, history.Request{Kind: Poll, Key: watchPrefix, Data: q.Data()}, pollWait+w.timeout)
 	a, ok = answerOf(rep), op.Outcome == history.OK
-	if ok && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
+	if ok && !proof && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
 		w.s.Sleep(ctx, began+pollWait/10-w.s.Now()) // in case the client does not wait
 		return a, true
 	}

@@ -1,0 +1,57 @@
+package watch
+
+import (
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/payload"
+)
+
+// Derived yields the lag of each event of the live watchers, from when its write was due. An event that a watcher was
+// owed and never received has an unknown outcome, and its age at the watcher's last request.
+func (c *watchChecker) Derived(yield func(*history.Op) bool) {
+	for _, who := range c.sortedWatchers() {
+		for _, w := range who.watches {
+			if w.role == payload.Live && !c.deliveries(who, w, yield) {
+				return
+			}
+		}
+	}
+}
+
+func (c *watchChecker) deliveries(who *watcher, w *openWatch, yield func(*history.Op) bool) bool {
+	var op history.Op
+	emit := func(ch *change, outcome history.Outcome, at int64) bool {
+		op = history.Op{
+			ID: ch.by.id, Client: w.client, Key: ch.Key, Kind: history.Delivery, Node: w.node, Outcome: outcome,
+			Due: ch.by.due, Call: ch.by.start, Return: max(at, ch.by.start),
+		}
+		return ch.by.final || !w.watches(ch.Key) || yield(&op)
+	}
+	rest := c.log[firstAt(c.log, w.from):]
+	for _, r := range w.responses {
+		for i, e := range r.events {
+			for ; len(rest) > 0 && rest[0].Revision <= e.Revision; rest = rest[1:] {
+				ch := &rest[0]
+				more := true
+				if ch.Revision == e.Revision && slices.Contains(r.events[i:], ch.Entry) {
+					more = emit(ch, history.OK, r.at)
+				} else if !w.coalesces {
+					more = emit(ch, history.Unknown, who.last.Returned)
+				}
+				if !more {
+					return false
+				}
+			}
+		}
+	}
+	if w != who.watches[len(who.watches)-1] {
+		return true // the next watch resumes here
+	}
+	for i := firstAt(rest, w.next); i < len(rest) && rest[i].Revision <= c.goal; i++ {
+		if !emit(&rest[i], history.Unknown, who.last.Returned) {
+			return false
+		}
+	}
+	return true
+}

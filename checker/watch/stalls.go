@@ -1,0 +1,173 @@
+package watch
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"brownout/checker"
+	"brownout/checker/internal/anomaly"
+	"brownout/internal/payload"
+	"brownout/internal/quantity"
+)
+
+// A Cut is a period in which a fault may have broken the connections between clients and a node without an error.
+type Cut struct {
+	checker.Span
+	Node  string // "" for all
+	Fault string // its name in messages
+}
+
+const (
+	// cutSlack is how much later than its neighbours a healthy watch may receive an event, beyond its usual pauses.
+	cutSlack = int64(time.Second)
+	// suspectAfter is the silence that leaves a replaced watch in doubt, in a history without a marker.
+	suspectAfter = int64(3 * time.Second)
+)
+
+// A watcher is a client with one watch at a time.
+type watcher struct {
+	client  int
+	role    payload.Role
+	watches []*openWatch
+	last    anomaly.Wait
+}
+
+func (c *watchChecker) sortedWatchers() []*watcher {
+	return slices.SortedFunc(maps.Values(c.watchers), func(a, b *watcher) int { return a.client - b.client })
+}
+
+// checkStalls requires every watcher to reach the goal from its own position. A new watch does not make up for a silent
+// one, because an application does not replace a watch that looks healthy.
+func (c *watchChecker) checkStalls() {
+	for _, who := range c.sortedWatchers() {
+		for _, w := range who.watches {
+			c.checkSilence(w)
+		}
+		if !slices.ContainsFunc(who.watches, func(w *openWatch) bool { return w.broken }) {
+			c.checkArrival(who)
+		}
+	}
+}
+
+// owed returns the first change up to the goal that a watch had not covered at its end, or nil.
+func (c *watchChecker) owed(w *openWatch) *change {
+	for i := firstAt(c.log, w.next); i < len(c.log) && c.log[i].Revision <= c.goal; i++ {
+		if w.watches(c.log[i].Key) {
+			return &c.log[i]
+		}
+	}
+	return nil
+}
+
+// checkSilence reports a watch that stayed open and behind, unless a fault explains that.
+func (c *watchChecker) checkSilence(w *openWatch) {
+	since := max(w.opened, w.advanced)
+	proven := c.marker != nil && w.idle.Stalled(max(since, c.marker.end))
+	suspect := c.marker == nil && c.opt.AllCuts && w.idle.Sent-since >= suspectAfter && w.replaced &&
+		(w.role == payload.Live || w.role == payload.Slow)
+	if w.broken || !proven && !suspect {
+		return
+	}
+	owed := c.owed(w)
+	if owed == nil {
+		return
+	}
+	text := fmt.Sprintf("stopped at revision %d and was silent for %v from %s on, without an error", w.next-1,
+		w.idle.Length(since), quantity.At(since))
+	switch cut := c.cutOf(w, owed); {
+	case cut != nil:
+		c.excused = append(c.excused, fmt.Sprintf("%s %s: %s may have cut its connection", w.name(), text, cut.Fault))
+	case proven && c.opt.AllCuts:
+		c.report("stalled watch", w, text, w.lastAdvance(), owed.by.step(), c.marker.step(),
+			w.idle.Step(w.idle.Returned, "client %d still received no event", w.client))
+	default:
+		c.doubt = cmp.Or(c.doubt, w.name()+" "+text)
+	}
+}
+
+// cutOf returns a cut that explains why a watch never received a change, or nil.
+func (c *watchChecker) cutOf(w *openWatch, owed *change) *Cut {
+	// The connection worked when it was opened, and after the call of each write that it delivered.
+	worked := w.called
+	if i := firstAt(c.log, w.next) - 1; i >= 0 && c.log[i].Revision >= w.from {
+		worked = max(worked, c.log[i].by.start)
+	}
+	for i, cut := range c.opt.Cuts {
+		onLink := cut.Node == "" || w.node == "" || cut.Node == w.node
+		if onLink && cut.End >= worked && !c.stalledBefore(w, owed, cut.Start) {
+			return &c.opt.Cuts[i]
+		}
+	}
+	return nil
+}
+
+// stalledBefore reports whether a watch was already silent well before a time, while its node served a change to
+// another watch. Without that witness the node itself may have been behind.
+func (c *watchChecker) stalledBefore(w *openWatch, owed *change, t int64) bool {
+	t -= cutSlack + w.longestPause
+	if max(w.opened, w.advanced) >= t {
+		return false
+	}
+	return slices.ContainsFunc(c.watches, func(other *openWatch) bool {
+		if other.node != w.node {
+			return false
+		}
+		r := other.find(0, func(e Entry) bool { return e.Revision >= owed.Revision })
+		return r != nil && r.at < t
+	})
+}
+
+// checkArrival reports a watcher that did not reach the goal with any of its watches.
+func (c *watchChecker) checkArrival(who *watcher) {
+	failure := anomaly.LastError(who.last.Error)
+	if len(who.watches) == 0 {
+		c.doubt = cmp.Or(c.doubt, fmt.Sprintf("client %d could open no watch%s", who.client, failure))
+		return
+	}
+	w := who.watches[len(who.watches)-1]
+	owed := c.owed(w)
+	if owed == nil {
+		return
+	}
+	since := who.advanced()
+	text := fmt.Sprintf("stopped at revision %d of %d, and its watcher's requests made no progress for %v%s", w.next-1,
+		c.goal, who.last.Length(since), failure)
+	// A store that refuses the watch may only be short of connections. One that accepts it owes the events.
+	switch waited := c.marker != nil && who.last.Stalled(max(since, c.marker.end)); {
+	case waited && w.called > c.marker.end:
+		c.report("stalled watch", w, text, owed.by.step(), c.marker.step(), w.before(0),
+			who.last.Step(who.last.Returned, "client %d gave up", w.client))
+	case waited || who.role != payload.Past && who.role != payload.Future:
+		c.doubt = cmp.Or(c.doubt, w.name()+" "+text)
+	}
+}
+
+// advanced returns when the watcher's position last rose.
+func (who *watcher) advanced() (at int64) {
+	for i, w := range who.watches {
+		if i == 0 || w.from > who.watches[i-1].next {
+			at = w.opened
+		}
+		at = max(at, w.advanced)
+	}
+	return at
+}
+
+// lastAdvance returns the step after which the watch made no progress.
+func (w *openWatch) lastAdvance() checker.Step {
+	return w.before(1 + slices.IndexFunc(w.responses, func(r response) bool { return r.at == w.advanced }))
+}
+
+// caveats returns what the reason of a pass must add.
+func (c *watchChecker) caveats() (text string) {
+	if len(c.excused) > 0 {
+		text = "; " + checker.Conflict{Text: c.excused[0], More: len(c.excused) - 1}.Summary()
+	}
+	if c.marker == nil {
+		text += "; no marker was written after the load, so a stall may be unseen"
+	}
+	return text
+}

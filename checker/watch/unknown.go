@@ -1,0 +1,228 @@
+package watch
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"sort"
+	"strings"
+
+	"brownout/checker"
+	"brownout/internal/history"
+)
+
+// A write with an unknown outcome was applied once anything shows it. An event, or a read with the write's revision,
+// puts it into the log. Other evidence only bounds its revision. Such a write is "unplaced": no watch has received it,
+// so it is missing if the watches have covered all revisions within the bounds.
+
+// A sighting is the state of a key in a read. Deleted means absent, and the revision is 0 if the read has none.
+type sighting struct {
+	Entry
+	by *call
+}
+
+func (c *watchChecker) addSightings(by *call, op *history.Op, a Answer) {
+	for _, e := range a.Keys {
+		c.sightings = push(c.sightings, sighting{e, by})
+	}
+	if op.Kind != history.Get {
+		return
+	}
+	e := Entry{Key: by.key, Deleted: true}
+	if op.Result != nil {
+		e = Entry{Key: by.key, Value: strings.Clone(*op.Result), Revision: a.ModRevision}
+	} else if by.revision == 0 && (a.Stale || !by.final) {
+		return // the key may have been absent at any earlier time
+	}
+	c.sightings = push(c.sightings, sighting{e, by})
+}
+
+func (s sighting) step() checker.Step {
+	step := s.by.step()
+	step.Text += fmt.Sprintf(", %s = %.40s", s.Key, cmp.Or(s.Value, "absent"))
+	return step
+}
+
+func (c *call) unplaced() bool { return c.revision == 0 && c.outcome != history.Fail }
+
+// A revisionRange includes from and excludes to.
+type revisionRange struct{ from, to int64 }
+
+// revisionRanges are sorted and disjoint.
+type revisionRanges []revisionRange
+
+// after returns the ranges that have a revision above the given one.
+func (all revisionRanges) after(revision int64) revisionRanges {
+	return all[sort.Search(len(all), func(i int) bool { return all[i].to > revision+1 }):]
+}
+
+// cover reports whether one range has all revisions between two, both excluded.
+func (all revisionRanges) cover(low, high int64) bool {
+	rest := all.after(low)
+	return len(rest) > 0 && rest[0].from <= low+1 && rest[0].to >= high
+}
+
+// coverage returns the revisions that watches of a key have passed, with or without the watches that coalesce.
+func (c *watchChecker) coverage(key string, coalescing bool) (merged revisionRanges) {
+	var all []revisionRange
+	for _, w := range c.watches {
+		if w.next > w.from && w.watches(key) && (coalescing || !w.coalesces) {
+			all = append(all, revisionRange{w.from, w.next})
+		}
+	}
+	slices.SortFunc(all, func(a, b revisionRange) int { return cmp.Compare(a.from, b.from) })
+	for _, r := range all {
+		if n := len(merged); n > 0 && r.from <= merged[n-1].to {
+			merged[n-1].to = max(merged[n-1].to, r.to)
+		} else {
+			merged = append(merged, r)
+		}
+	}
+	return merged
+}
+
+// indexUnplaced finds the unplaced writes, and the revisions that they can have.
+func (c *watchChecker) indexUnplaced() {
+	c.unplaced = map[string][]*call{}
+	for _, w := range c.writes {
+		for _, e := range w.changes {
+			if w.unplaced() {
+				c.unplaced[e.Key] = append(c.unplaced[e.Key], w)
+			}
+		}
+	}
+	for i, ch := range c.log {
+		hole := revisionRange{ch.Revision + 1, math.MaxInt64}
+		if i+1 < len(c.log) {
+			hole.to = c.log[i+1].Revision
+		}
+		if hole.from < hole.to {
+			c.holes = append(c.holes, hole)
+		}
+	}
+}
+
+// coalesced reports whether a watch may have skipped a change when it advanced to a revision at a time. That needs a
+// later write of the key that may have been applied by then.
+func (c *watchChecker) coalesced(w *openWatch, ch *change, revision, at int64) bool {
+	if !w.coalesces {
+		return false
+	}
+	if ch.superseded <= at {
+		return true
+	}
+	if writes := c.unplaced[ch.Key]; len(writes) == 0 || writes[0].start > at {
+		return false
+	}
+	// An unplaced write must itself have escaped the watch. It needs a free revision ahead of the watch, and either
+	// below the key's next change or beyond the watch's last event.
+	if ch.successor == math.MaxInt64 {
+		revision = max(revision, w.lastEvent)
+	}
+	holes := c.holes.after(revision)
+	return len(holes) > 0 && holes[0].from < ch.successor && c.log[firstAt(c.log, holes[0].from)-1].by.start <= at
+}
+
+// checkHoles reports the revisions that only an unplaced write explains, and that a watch passed without an event.
+func (c *watchChecker) checkHoles() {
+	if !c.consecutive || len(c.unplaced) == 0 || c.foreignEvents {
+		return
+	}
+	watchesAll := map[string]bool{} // by prefix: it matches every unplaced write
+	for _, w := range c.watches {
+		holes := c.holes.after(w.from - 1)
+		if w.coalesces || w.broken || len(holes) == 0 || max(holes[0].from, w.from) >= w.next {
+			continue
+		}
+		if _, known := watchesAll[w.prefix]; !known {
+			watchesAll[w.prefix] = !slices.ContainsFunc(c.writes, func(o *call) bool {
+				return o.unplaced() && !w.watches(o.key)
+			})
+		}
+		revision := max(holes[0].from, w.from)
+		i := slices.IndexFunc(w.responses, func(r response) bool {
+			return r.progress >= revision || len(r.events) > 0 && r.events[len(r.events)-1].Revision > revision
+		})
+		if i >= 0 && watchesAll[w.prefix] {
+			text := fmt.Sprintf("never received revision %d; revisions are consecutive, so a write with an unknown "+
+				"outcome was applied there", revision)
+			c.report("missing event", w, text, w.before(i), w.step(&w.responses[i]))
+		}
+	}
+}
+
+// checkSightings reports the unplaced writes whose effect a read returned.
+func (c *watchChecker) checkSightings() {
+	byKey := map[string][]*change{}
+	for i := range c.log {
+		if key := c.log[i].Key; c.unplaced[key] != nil {
+			byKey[key] = append(byKey[key], &c.log[i])
+		}
+	}
+	judged := map[*call]bool{}
+	for _, s := range c.sightings {
+		changes := byKey[s.Key] // as far as the read can have seen them
+		if at := s.by.revision; at > 0 {
+			changes = changes[:sort.Search(len(changes), func(i int) bool { return changes[i].Revision > at })]
+		}
+		w := c.shownBy(s, changes)
+		if w == nil || judged[w] && !s.by.final {
+			continue
+		}
+		judged[w] = true
+		low, high := c.bounds(w, s.by)
+		if s.Deleted { // deletes are interchangeable, so only the put that was removed is a bound
+			low = changes[len(changes)-1].Revision
+		}
+		// A watch that coalesces still owes a key's last change. A later unplaced write would be owed in its place,
+		// but a placed one that timed out may have been applied after the read.
+		last := s.by.final && !slices.ContainsFunc(byKey[s.Key], func(ch *change) bool { return ch.Revision > low })
+		if c.coverage(s.Key, last).cover(low, high) {
+			c.found.Add("missing event", func() (string, []checker.Step) {
+				return fmt.Sprintf("no watch received a %s of %s between revisions %d and %d, but a read shows that "+
+					"it was applied", w.kind, s.Key, low, high), []checker.Step{w.step(), s.step()}
+			})
+		}
+	}
+}
+
+// shownBy returns the earliest unplaced write that explains a sighting, or nil if the key's changes can explain it.
+func (c *watchChecker) shownBy(s sighting, changes []*change) *call {
+	if s.Deleted {
+		if len(changes) == 0 {
+			return nil
+		}
+		put := changes[len(changes)-1]
+		beforeRead := s.by.revision > 0 || put.by.outcome == history.OK && put.by.end < s.by.start
+		if put.Deleted || !beforeRead {
+			return nil
+		}
+	}
+	for _, w := range c.unplaced[s.Key] {
+		if w.start > s.by.end || !slices.Contains(w.changes, Entry{Key: s.Key, Value: s.Value, Deleted: s.Deleted}) {
+			continue
+		}
+		if s.Deleted || !slices.ContainsFunc(changes, func(ch *change) bool { return ch.Value == s.Value }) {
+			return w
+		}
+	}
+	return nil
+}
+
+// bounds returns two revisions between which a write took effect that a read has seen.
+func (c *watchChecker) bounds(w, read *call) (low, high int64) {
+	high = math.MaxInt64
+	if read.revision > 0 {
+		high = read.revision + 1
+	}
+	for i := range c.log {
+		switch by := c.log[i].by; {
+		case by.outcome == history.OK && by.end < w.start:
+			low = by.revision
+		case by.start > read.end:
+			return low, min(high, by.revision)
+		}
+	}
+	return low, high
+}
