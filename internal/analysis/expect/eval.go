@@ -108,6 +108,8 @@ func (e *evaluation) durable() {
 		e.unclear(run.Undecided, "durability is unknown: %s", cmp.Or(d.Why, "the final reads got no response"))
 	case d.Acknowledged == 0:
 		e.unclear(run.NothingSeen, "no write was acknowledged")
+	case d.Why != "":
+		e.say(run.Pass, "of %d acknowledged writes, %s", d.Acknowledged, d.Why)
 	default:
 		e.say(run.Pass, "all %d acknowledged writes are present", d.Acknowledged)
 	}

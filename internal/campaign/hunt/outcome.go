@@ -74,7 +74,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	// This is more than a plan and the time to come back from it. No write for so long is no hang to
 	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
 	longestStall := 2*longest + c.quiet()
-	safe := res.Consistency.Verdict == "ok" && res.Durability.Verdict == "ok"
+	consistent := res.Consistency.Verdict == "ok" || c.StaleReads && res.Consistency.Verdict == run.NotChecked
+	safe := consistent && res.Durability.Verdict == "ok"
 	if c.OwnChecks || c.Workload != "" {
 		safe = len(res.Checks) > 0 &&
 			!slices.ContainsFunc(res.Checks, func(c run.Check) bool { return c.Verdict != run.Pass })

@@ -262,6 +262,9 @@ func faults(b *printer, r run.Result) {
 			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
 		b.printf("      %s  %s  recovery time: %s\n",
 			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f, r.Phases))
+		if f.Restart > 0 {
+			b.printf("      time to restart: %s from the start of the process until it was ready\n", Duration(f.Restart))
+		}
 		if t := f.Trigger; t != nil {
 			b.printf("      triggered on %s, %s after it was armed: %s\n", t.Node, Duration(t.At-t.Armed), t.Event)
 		}
