@@ -58,7 +58,11 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 	t := &functionTrigger{n: n, want: f.When, programs: ts.programsOf(n), pauses: f.Provider == "sigstop"}
 	var sites []uprobe.Site
 	for _, p := range t.programs {
-		for _, e := range p.Entries(f.When.Function) {
+		entries, err := p.Entries(f.When.Function)
+		if err != nil {
+			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error()}
+		}
+		for _, e := range entries {
 			t.names, sites = append(t.names, e.Name), append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
 		}
 	}

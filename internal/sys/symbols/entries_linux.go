@@ -1,7 +1,7 @@
 package symbols
 
 import (
-	"bytes"
+	"debug/elf"
 	"fmt"
 	"iter"
 	"os"
@@ -18,6 +18,9 @@ type Programs struct {
 type Program struct {
 	*binary
 	file *os.File
+
+	goFunctions []goFunction
+	goErr       error // why its Go functions are unknown
 }
 
 // An Entry is the place in a file at which each call of a function passes once.
@@ -35,13 +38,25 @@ func (ps *Programs) Of(pid int) (out []*Program) {
 	p.readMaps()
 	for _, m := range p.maps {
 		if _, known := ps.byID[m.id]; !known && strings.HasPrefix(m.file, "/") {
-			ps.byID[m.id] = p.open(&m)
+			ps.byID[m.id] = withGoFunctions(p.open(&m))
 		}
 		if program := ps.byID[m.id]; program != nil && !slices.Contains(out, program) {
 			out = append(out, program)
 		}
 	}
 	return out
+}
+
+func withGoFunctions(p *Program) *Program {
+	if p == nil {
+		return nil
+	}
+	f, err := elf.NewFile(p.file)
+	if err == nil {
+		p.goFunctions, err = readGoFunctions(f)
+	}
+	p.goErr = err
+	return p
 }
 
 // Path returns a path of the file that is valid in this process.
@@ -67,56 +82,53 @@ func (p *Program) nameOf(e entry) string {
 }
 
 // Entries returns the functions whose names end with suffix, from the start of a word on. The parentheses and the
-// star of a Go method's receiver are optional.
-func (p *Program) Entries(suffix string) (out []Entry) {
-	plain := strings.NewReplacer("(", "", "*", "", ")", "")
-	word, suffix := suffix[strings.LastIndexAny(suffix, ".:")+1:], plain.Replace(suffix)
+// star of a Go method's receiver are optional, and type arguments are ignored. It returns an error if the entries would
+// miss some calls.
+func (p *Program) Entries(suffix string) (out []Entry, err error) {
+	suffix = plainName(suffix)
+	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
+	matches := func(name string) bool {
+		if !strings.Contains(name, word) {
+			return false
+		}
+		rest, ok := strings.CutSuffix(plainName(name), suffix)
+		return ok && (rest == "" || strings.ContainsAny(rest[len(rest)-1:], "./:"))
+	}
+	found, err := goEntries(p.goFunctions, matches)
+	if err != nil {
+		return nil, err
+	}
 	for _, e := range p.functions.entries {
-		if !strings.Contains(p.functions.names[e.from:e.to], word) {
-			continue
+		raw := p.functions.names[e.from:e.to]
+		// A compiler moves the rare branches of a function to NAME.cold.
+		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGo(e.start) {
+			found = append(found, function{start: e.start, name: p.nameOf(e)})
 		}
-		name := p.nameOf(e)
-		rest, ok := strings.CutSuffix(plain.Replace(name), suffix)
-		if !ok || rest != "" && !strings.ContainsAny(rest[len(rest)-1:], "./:") {
-			continue
-		}
+	}
+	if p.goErr != nil && (found != nil || len(p.functions.entries) == 0) {
+		return nil, fmt.Errorf("the program is not supported: %w; use a trigger on a file or a log line", p.goErr)
+	}
+	for _, fn := range found {
 		for _, l := range p.loads {
-			if e.start < l.Vaddr || e.start >= l.Vaddr+l.Filesz {
-				continue
-			}
-			at := e.start - l.Vaddr + l.Off
-			if at += p.stackCheck(at); !slices.ContainsFunc(out, func(o Entry) bool { return o.Offset == at }) {
-				out = append(out, Entry{name, at})
+			at := fn.start - l.Vaddr + l.Off
+			if fn.start-l.Vaddr < l.Filesz && !slices.ContainsFunc(out, func(o Entry) bool { return o.Offset == at }) {
+				out = append(out, Entry{fn.name, at})
 			}
 		}
 	}
-	return out
+	return out, nil
 }
 
-// stackCheck returns the length of the stack check at the start of a Go function on amd64, or 0. The function starts
-// again after its stack has grown or its goroutine was preempted, so a probe there would count one call twice.
-func (p *Program) stackCheck(offset uint64) uint64 {
-	var code [17]byte
-	_, _ = p.file.ReadAt(code[:], int64(offset))
-	for _, check := range []struct {
-		start   string // CMP SP, or LEA of the frame's end into R12
-		skip    int    // bytes of the frame's size
-		compare string // with the goroutine's stack guard at 16(R14)
-	}{
-		{"", 0, "\x49\x3b\x66\x10"},
-		{"\x4c\x8d\x64\x24", 1, "\x4d\x3b\x66\x10"},
-		{"\x4c\x8d\xa4\x24", 4, "\x4d\x3b\x66\x10"},
-	} {
-		n := len(check.start) + check.skip
-		if !bytes.HasPrefix(code[:], []byte(check.start)) || !bytes.HasPrefix(code[n:], []byte(check.compare)) {
-			continue
-		}
-		switch n += len(check.compare); code[n] {
-		case 0x76: // JBE, short
-			return uint64(n + 2)
-		case 0x0f:
-			return uint64(n + 6)
-		}
-	}
-	return 0
+func (p *Program) isGo(addr uint64) bool {
+	return slices.ContainsFunc(p.goFunctions, func(fn goFunction) bool { return fn.start == addr })
 }
+
+// plainName turns pkg.(*T[int]).M into pkg.T.M.
+func plainName(name string) string {
+	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
+		name = name[:from] + name[to+1:]
+	}
+	return receiverMarks.Replace(name)
+}
+
+var receiverMarks = strings.NewReplacer("(", "", "*", "", ")", "")

@@ -147,7 +147,7 @@ func (p *Process) open(m *mapping) *Program {
 			continue
 		}
 		if b, err := readBinary(file); err == nil {
-			return &Program{b, file}
+			return &Program{binary: b, file: file}
 		}
 		file.Close()
 	}

@@ -8,7 +8,6 @@ import (
 	"bufio"
 	"cmp"
 	"debug/elf"
-	"debug/gosym"
 	"errors"
 	"fmt"
 	"io"
@@ -114,39 +113,14 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		}
 	}
 	if f.Section(".symtab") == nil {
-		// A stripped Go program that links C has a few dynamic symbols, too. Go's table has the
-		// right addresses if Go's own linker made the program, which then starts in the runtime.
-		t := goTable(f)
-		atEntry := func(fn function) bool { return fn.start == f.Entry && strings.HasPrefix(fn.name, "_rt0_") }
-		if len(functions) == 0 || slices.ContainsFunc(t, atEntry) {
-			functions = t
+		if t, _ := readGoTable(f); t != nil { // no names are better than wrong ones
+			for i := range t.count {
+				functions = append(functions, t.function(i))
+			}
 		}
 	}
 	b.functions = newTable(functions)
 	return b, nil
-}
-
-// goTable reads the table that Go's runtime makes its own stack traces from.
-func goTable(f *elf.File) (t []function) {
-	text, tab := f.Section(".text"), f.Section(".gopclntab")
-	if tab == nil {
-		tab = f.Section(".data.rel.ro.gopclntab") // of position-independent ones
-	}
-	if text == nil || tab == nil {
-		return nil
-	}
-	data, err := tab.Data()
-	if err != nil {
-		return nil
-	}
-	syms, err := gosym.NewTable(nil, gosym.NewLineTable(data, text.Addr))
-	if err != nil {
-		return nil
-	}
-	for _, fn := range syms.Funcs {
-		t = append(t, function{fn.Entry, fn.End, clean(fn.Name)})
-	}
-	return t
 }
 
 // readPerfMap reads what a JVM or another compiler at run time wrote of its code:

@@ -4,6 +4,7 @@ import (
 	"debug/elf"
 	"os"
 	"reflect"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -27,8 +28,9 @@ func TestNamesOfThisProgram(t *testing.T) {
 	if f.Type != elf.ET_EXEC {
 		t.Skip("needs a program at a fixed address: this one is position-independent")
 	}
-	if got := newTable(goTable(f)).find(addr + 1); got != want {
-		t.Errorf("by Go's table: %q, want %q", got, want)
+	all, err := readGoFunctions(f)
+	if !slices.ContainsFunc(all, func(fn goFunction) bool { return fn.start == addr && fn.name == want }) {
+		t.Errorf("Go's table lacks %s at %#x: %v", want, addr, err)
 	}
 }
 

@@ -1,0 +1,172 @@
+package symbols
+
+import (
+	"bytes"
+	"debug/elf"
+	bin "encoding/binary"
+	"errors"
+	"iter"
+	"slices"
+)
+
+// A goTable is the pclntab from which Go's runtime makes its stack traces; see runtime/symtab.go. Every Go program
+// has one, also a stripped one. debug/gosym does not expose its frame sizes, wrappers and inlined calls.
+type goTable struct {
+	goLayout
+	count, quantum      uint64 // of functions; the unit of instruction lengths
+	names, values       memory
+	index, descriptions memory
+
+	text   uint64 // the address that entries are relative to
+	module memory // the runtime's moduledata
+}
+
+// A goLayout is a version of the table's format.
+type goLayout struct {
+	namesAt    uint64 // header field with the first offset of a part; 0 if all offsets count from the header
+	entryBytes uint64 // 4: entries are relative to runtime.text; 8: they are addresses
+	funcBytes  uint64 // size of runtime._func after its entry
+
+	callBytes, callID, callName uint64 // size of runtime.inlinedCall, 0 if it is not read; offsets of its fields
+}
+
+var goLayouts = map[uint64]goLayout{
+	0xfffffffb: {0, 8, 32, 0, 0, 0},    // up to Go 1.15
+	0xfffffffa: {24, 8, 36, 0, 0, 0},   // 1.16
+	0xfffffff0: {32, 4, 36, 20, 2, 12}, // 1.18
+	0xfffffff1: {32, 4, 40, 16, 0, 4},  // 1.20
+}
+
+// memory is a part of a little-endian program. Reads beyond its end give zeros: the file may be damaged.
+type memory []byte
+
+func (m memory) from(at uint64) memory { return m[min(at, uint64(len(m))):] }
+
+func (m memory) uint(at, size uint64) uint64 {
+	var word [8]byte
+	copy(word[:size], m.from(at))
+	return bin.LittleEndian.Uint64(word[:])
+}
+
+// load returns a section as the loader leaves it at the file's own addresses. A linker need not store the pointers of
+// a position-independent program anywhere but in its relocations.
+func load(f *elf.File, s *elf.Section) memory {
+	data, _ := s.Data() // a section that cannot be read holds no table
+	for _, r := range f.Sections {
+		if r.Type != elf.SHT_RELA || r.Flags&elf.SHF_ALLOC == 0 || s.Flags&elf.SHF_WRITE == 0 {
+			continue
+		}
+		list, _ := r.Data()
+		for rela := range slices.Chunk(memory(list), 24) { // address, type, symbol, addend
+			if to := memory(data).from(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
+				copy(to, rela.from(16))
+			}
+		}
+	}
+	return data
+}
+
+// sections loads those of the named sections that exist, each with its address.
+func sections(f *elf.File, names ...string) iter.Seq2[uint64, memory] {
+	return func(yield func(uint64, memory) bool) {
+		for _, name := range names {
+			if s := f.Section(name); s != nil && !yield(s.Addr, load(f, s)) {
+				return
+			}
+		}
+	}
+}
+
+var errGoTable = errors.New("the addresses in its table of Go functions cannot be verified")
+
+// readGoTable returns a program's table with verified addresses, or nil if the program has no Go code.
+func readGoTable(f *elf.File) (*goTable, error) {
+	if f.Section(".noptrdata") == nil {
+		return nil, nil
+	}
+	// An external linker merges the table of a position-independent program into .data.rel.ro.
+	for addr, data := range sections(f, ".gopclntab", ".data.rel.ro.gopclntab", ".data.rel.ro") {
+		for at := uint64(0); at < uint64(len(data)); at += 8 {
+			if t := parseGoTable(data[at:]); t != nil && t.locate(f, addr+at) {
+				return t, nil
+			}
+		}
+	}
+	return nil, errGoTable
+}
+
+// parseGoTable returns nil unless data begins with the table of a 64-bit program.
+func parseGoTable(data memory) *goTable {
+	layout, ok := goLayouts[data.uint(0, 6)]
+	if !ok || data.uint(7, 1) != 8 {
+		return nil
+	}
+	t := &goTable{
+		goLayout: layout, count: data.uint(8, 8), quantum: data.uint(6, 1),
+		names: data, values: data, index: data.from(16), descriptions: data,
+	}
+	if t.namesAt != 0 {
+		t.names = data.from(data.uint(t.namesAt, 8))
+		t.values = data.from(data.uint(t.namesAt+24, 8))
+		t.index = data.from(data.uint(t.namesAt+32, 8))
+		t.descriptions = t.index
+	}
+	if t.count == 0 || t.count >= uint64(len(t.index))/(2*t.entryBytes) {
+		return nil
+	}
+	return t
+}
+
+// locate finds runtime.text, which is not the start of .text if C code comes first. It is in the moduledata, which
+// begins with the table's address and repeats the bounds of the table's functions.
+func (t *goTable) locate(f *elf.File, table uint64) bool {
+	if t.entryBytes == 8 {
+		return true
+	}
+	const minPC, maxPC, text = 20 * 8, 21 * 8, 22 * 8
+	for _, data := range sections(f, ".go.module", ".noptrdata") {
+		for m := data; len(m) > 0; m = m.from(8) {
+			t.text = m.uint(text, 8)
+			if m.uint(0, 8) == table && m.uint(minPC, 8) == t.entry(0) && m.uint(maxPC, 8) == t.entry(t.count) {
+				t.module = m
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// entry returns the address of the ith function, or the end of the last one.
+func (t *goTable) entry(i uint64) uint64 {
+	return t.text + t.index.uint(2*i*t.entryBytes, t.entryBytes)
+}
+
+// description returns the runtime._func of the ith function, without its entry.
+func (t *goTable) description(i uint64) memory {
+	return t.descriptions.from(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
+}
+
+func (t *goTable) name(at uint64) string {
+	name, _, _ := bytes.Cut(t.names.from(at), []byte{0})
+	return clean(string(name))
+}
+
+func (t *goTable) function(i uint64) function {
+	return function{t.entry(i), t.entry(i + 1), t.name(t.description(i).uint(0, 4))}
+}
+
+// steps decodes a list of values, each with the offset in its function from which it applies.
+func (t *goTable) steps(at uint64) iter.Seq2[uint64, int64] {
+	return func(yield func(uint64, int64) bool) {
+		r := bytes.NewReader(t.values.from(at))
+		for pc, value := uint64(0), int64(-1); at != 0; {
+			change, err1 := bin.ReadVarint(r)
+			length, err2 := bin.ReadUvarint(r)
+			value += change
+			if err1 != nil || err2 != nil || change == 0 && pc > 0 || !yield(pc, value) {
+				return
+			}
+			pc += length * t.quantum
+		}
+	}
+}
