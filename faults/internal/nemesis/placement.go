@@ -28,7 +28,12 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	if !ok {
 		return fault.Site{}, fmt.Errorf("unknown kind of fault %q", f.Kind)
 	}
-	pick := func(s selector.Selector) ([]string, error) { return cluster.SelectParsed(s, st, rng) }
+	pick := func(s selector.Selector) ([]string, error) {
+		if s.Is(selector.Others) {
+			return everyNode(st, kind.Where == plan.Cut), nil
+		}
+		return cluster.SelectParsed(s, st, rng)
+	}
 	var site fault.Site
 	var err error
 	switch {
@@ -56,7 +61,18 @@ func resolve(f plan.Fault, st []cluster.Status, rng *rand.Rand) (fault.Site, err
 	return site, nil
 }
 
-// A picker says which nodes a selector means at this instant.
+// everyNode returns the replicas and the auxiliary nodes, such as coordinators and proxies. With spares, it includes
+// the nodes that are no members now: one that joins during a partition must not bridge it.
+func everyNode(st []cluster.Status, spares bool) (names []string) {
+	for _, s := range st {
+		if spares || !s.Auxiliary || s.Group != "" {
+			names = append(names, s.Node)
+		}
+	}
+	return names
+}
+
+// A picker says which nodes a selector means at this instant. "others" is [everyNode]; the caller removes its own.
 type picker func(selector.Selector) ([]string, error)
 
 // splitLinks are all links between nodes of different groups, in both
@@ -93,7 +109,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 			group, named = append(group, cluster.ClientName), true
 		}
 		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
-			rest = selector.Parse(selector.All) // that are left
+			rest = selector.Parse(selector.Others) // that are left
 		}
 		if len(rest.Words) > 0 {
 			nodes, err := pick(rest)
@@ -131,8 +147,8 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	return links, nil
 }
 
-// halves draws a split of all nodes but the bridge into two groups of one size,
-// or nearly.
+// halves draws a split of all replicas but the bridge into two groups of one size,
+// or nearly. Auxiliary nodes join the second group.
 func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, error) {
 	between, err := pick(bridge)
 	if err != nil {
@@ -152,7 +168,7 @@ func halves(bridge selector.Selector, pick picker, rng *rand.Rand) (string, erro
 		one = append(one, left[i])
 		left = slices.Delete(left, i, i+1)
 	}
-	return strings.Join(one, ",") + "|" + strings.Join(left, ","), nil
+	return strings.Join(one, ",") + "|" + selector.Others, nil
 }
 
 // redraws are enough for all but one seed in 2^64, where there is another to draw.
@@ -165,7 +181,7 @@ func betweenLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	given := func(words string) bool { return words != "" && !selector.Parse(words).Is(selector.EveryPair) }
 	side := func(words string) ([]string, error) {
 		if !given(words) {
-			words = selector.All
+			words = selector.Others
 		}
 		return pick(selector.Parse(words))
 	}

@@ -318,3 +318,36 @@ func TestSelectorsNameGroups(t *testing.T) {
 		}
 	}
 }
+
+func TestAllOthersIncludesAuxiliaryNodes(t *testing.T) {
+	st := []cluster.Status{
+		{Node: "n1", Group: "store"},
+		{Node: "n2", Group: "store"},
+		{Node: "n3", Group: "store"},
+		{Node: "witness", Group: "witness", Auxiliary: true},
+		{Node: "n4", Auxiliary: true},
+	}
+	const cut = "net.partition"
+	for _, tt := range []struct {
+		f              plan.Fault
+		witness, spare int // links to each
+	}{
+		{plan.Fault{Kind: cut, Params: plan.Params{"isolate": "n1"}}, 1, 1},
+		{plan.Fault{Kind: cut, Params: plan.Params{"isolate": "witness"}}, 4, 1},
+		{plan.Fault{Kind: cut, Params: plan.Params{"bridge": "n1"}}, 1, 1},
+		{plan.Fault{Kind: cut, Split: "minority | majority"}, 1, 1},
+		{plan.Fault{Kind: cut, Split: "n1 | n2,n3"}, 0, 0},
+		{plan.Fault{Kind: cut, From: "n1"}, 1, 1},
+		{plan.Fault{Kind: "net.delay", From: "every pair"}, 3, 0},
+		{plan.Fault{Kind: "net.delay", From: "n1", To: "all"}, 0, 0},
+	} {
+		site, err := resolve(tt.f, st, seed.Stream(1, "fault"))
+		to := map[string]int{}
+		for _, l := range site.Links {
+			to[l.To]++
+		}
+		if err != nil || to["witness"] != tt.witness || to["n4"] != tt.spare {
+			t.Errorf("%s: %v, %v; want %d links to witness, %d to n4", aimedAt(tt.f), site.Links, err, tt.witness, tt.spare)
+		}
+	}
+}

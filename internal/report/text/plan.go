@@ -48,7 +48,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	var faults, expect []string
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
-			faults = append(faults, plannedFault(f))
+			faults = append(faults, plannedFault(f)+isolatedFrom(f, p.Target))
 		}
 	}
 	for _, e := range p.Expect {
@@ -161,6 +161,18 @@ func loadLines(l plan.Load) []string {
 		fmt.Sprintf("%s; %s (%s), %s values",
 			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
 	}
+}
+
+// isolatedFrom lists the groups whose links an isolation cuts. Which node has a role is known only in the run.
+func isolatedFrom(f plan.Fault, t plan.Target) string {
+	if !f.Params.Has("isolate") || f.Params.Has("bridge") || f.Plane == "client" || len(t.Groups) < 2 {
+		return ""
+	}
+	var names []string
+	for _, g := range t.Groups {
+		names = append(names, g.Name)
+	}
+	return "; cuts the links to every other node of " + strings.Join(names, ", ")
 }
 
 func plannedFault(f plan.Fault) string {
