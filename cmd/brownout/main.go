@@ -32,6 +32,7 @@ func main() {
 	if code, ok := runner.Helper(os.Args); ok { // helper processes are this binary, started again
 		os.Exit(code)
 	}
+	runner.GuardCrashes()
 	os.Exit(start(os.Args[1:]))
 }
 

@@ -6,12 +6,14 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
 	"syscall"
 
 	"brownout/cluster"
 	"brownout/faults"
 	"brownout/internal/escape/secret"
 	"brownout/internal/standing"
+	"brownout/internal/sys/crash"
 	"brownout/internal/target"
 	"brownout/internal/wire"
 	"brownout/internal/workload"
@@ -27,7 +29,12 @@ func Helper(argv []string) (code int, ok bool) {
 	}
 	secret.Inherit()
 	args := argv[2:]
+	if strings.HasPrefix(argv[1], "_") && argv[1] != crashedHelper { // a crash of kvserver is the store's
+		crash.Join()
+	}
 	switch argv[1] {
+	case crashedHelper:
+		return crashedMain(args), true
 	case "_init":
 		return cluster.InitMain(args), true
 	case "_reaper":

@@ -19,3 +19,8 @@ func NeedRoot(string) error { return ErrNeedsLinux }
 
 // Helper runs a run's helper processes, of which there are none here.
 func Helper([]string) (int, bool) { return 0, false }
+
+// GuardCrashes does nothing here, where no run can be unfinished.
+func GuardCrashes() {}
+
+func (a *attempt) guard() (done func()) { return func() {} }

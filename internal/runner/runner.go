@@ -83,7 +83,10 @@ func (u *UnjudgedError) Unwrap() error { return u.Err }
 func Run(ctx context.Context, o Options) text.Outcome {
 	a := &attempt{Options: o}
 	defer a.reserve.Release()
-	return a.outcome(ctx, a.live(ctx))
+	done := a.guard()
+	out := a.outcome(ctx, a.live(ctx))
+	done() // not deferred: a panic must find the run unfinished
+	return out
 }
 
 // An attempt is a run on its way to an outcome.
@@ -92,6 +95,7 @@ type attempt struct {
 	held    bool // the nodes ran on after it was judged
 	result  run.Result
 	reserve testbed.Reserve // disk space for the results
+	stacks  func() string   // of the helper processes that crashed during the run; may be nil
 }
 
 func (a *attempt) warn(err error) {
@@ -179,6 +183,11 @@ func refused(err error) bool {
 // still be standing. It returns the exit code.
 func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	a.register()
+	if a.stacks != nil && a.stacks() != "" {
+		if err := a.recordCrash(a.stacks()); err != nil {
+			return 0, &UnjudgedError{a.Dir, fmt.Errorf("record the crash of a brownout process: %w", err)}
+		}
+	}
 	// Judging goes on after an interrupt: what was recorded is still worth a result.
 	files, done, err := Record(a.Dir)
 	if err != nil {

@@ -188,6 +188,7 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	res.Actions, res.Fixes = rec.actions(res.Phases), rec.fixes(res.Phases)
 	res.Resources = rec.resources()
 	rec.overlap(res.Faults)
+	rec.overlapInstants(res.Faults)
 	rec.addChecks(ctx, &res, checks)
 	res.Progress = rec.progress(res.Faults)
 	rec.classifyRecovery(&res)
@@ -205,6 +206,9 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	j := judgement{rec: rec, res: &res, checks: checks, commands: rec.commandChecks()}
 	j.assessTool()
 	j.decide()
+	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
+		res.MarkCrashed(string(stack))
+	}
 	res.Checks = append(res.Checks, j.commands...)
 	if res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()

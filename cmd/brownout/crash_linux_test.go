@@ -1,0 +1,68 @@
+package main
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+)
+
+// TestOwnCrashIsInconclusive crashes a process with SIGQUIT or SIGABRT, which end it as a fatal error does.
+func TestOwnCrashIsInconclusive(t *testing.T) {
+	needs.Host(t, needs.Root)
+	for _, role := range []string{"run", "_init"} {
+		dir := t.TempDir()
+		file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
+		if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
+			t.Fatal(err)
+		}
+		before := hostFootprint(t)
+		cmd := cli(t.Context(), dir, "run", file, "--out", out)
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		ended := make(chan struct{})
+		go func() {
+			defer close(ended)
+			_ = cmd.Wait()
+		}()
+		awaitEvent(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
+		if role == "run" {
+			_ = cmd.Process.Signal(syscall.SIGQUIT)
+		} else {
+			_ = syscall.Kill(childInRole(t, cmd.Process.Pid, role), syscall.SIGABRT)
+		}
+		<-ended
+		var res run.Result
+		err := run.ReadJSON(os.DirFS(out), run.ResultFile, &res)
+		stack, _ := os.ReadFile(filepath.Join(out, run.CrashFile))
+		if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(res.Why, "defect in brownout") ||
+			len(res.Phases) == 0 || !bytes.Contains(stack, []byte("goroutine")) {
+			t.Errorf("%s: %v, result %q (%v), stack %.200q", role, cmd.ProcessState, res.Why, err, stack)
+		}
+		if left := append(awaitClean(t, before), res.Cleanup.Residue...); len(left) > 0 {
+			t.Errorf("%s: left behind: %q", role, left)
+		}
+	}
+}
+
+func childInRole(t *testing.T, parent int, role string) int {
+	dirs, _ := filepath.Glob("/proc/[0-9]*")
+	for _, dir := range dirs {
+		status, _ := os.ReadFile(dir + "/status")
+		argv, _ := os.ReadFile(dir + "/cmdline")
+		if bytes.Contains(status, fmt.Appendf(nil, "PPid:\t%d\n", parent)) && bytes.Contains(argv, []byte(role)) {
+			pid, _ := strconv.Atoi(filepath.Base(dir))
+			return pid
+		}
+	}
+	t.Fatalf("the run has no process %s", role)
+	return 0
+}

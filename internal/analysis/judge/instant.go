@@ -1,0 +1,26 @@
+package judge
+
+import (
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// overlapInstants counts the next operation for an instantaneous fault that fell between two. Such a fault acts after
+// it has ended, on whoever next uses the connection, the cache or the process.
+func (rec *record) overlapInstants(faults []run.Fault) {
+	for i := range faults {
+		f := &faults[i]
+		if kind, _ := plan.KindNamed(f.Kind); !kind.Instant || f.Overlap > 0 || f.Provider == "" {
+			continue
+		}
+		next := rec.find(span{f.End, always.end}, func(o *history.Op) bool { return o.Call >= f.End })
+		if next == nil {
+			continue
+		}
+		f.Overlap = 1
+		if next.Outcome == history.OK {
+			f.Answered = 1
+		}
+	}
+}

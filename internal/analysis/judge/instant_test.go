@@ -1,0 +1,28 @@
+package judge
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestLaterOperationsMeetAnInstantaneousFault(t *testing.T) {
+	for _, tt := range []struct {
+		kind string
+		at   int64 // no operation is in flight then
+		met  bool
+	}{
+		{"net.reset", 8*s + 10*ms, true},
+		{"net.reset", 12*s - 10*ms, false},
+		{"net.delay", 8*s + 10*ms, false},
+	} {
+		st := healthy()
+		st.plan.Expect = nil
+		st.plan.Faults[0].Kind = tt.kind
+		st.event(run.FaultFired).T = tt.at
+		st.event(run.FaultHealed).T = tt.at + ms
+		if res := judged(t, st.files(t)); (res.Faults[0].Overlap > 0) != tt.met {
+			t.Errorf("%+v: %d operations met it: %s", tt, res.Faults[0].Overlap, res.Why)
+		}
+	}
+}

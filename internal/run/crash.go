@@ -1,0 +1,23 @@
+package run
+
+import (
+	"cmp"
+	"strings"
+)
+
+// CrashFile holds the stack of a brownout process that crashed during the run. Such a run is inconclusive.
+const CrashFile = "crash.txt"
+
+// MarkCrashed replaces the verdict of a run that has a [CrashFile]. Whatever the run recorded may be an effect of the
+// crash, so nothing is held against the store.
+func (r *Result) MarkCrashed(stack string) {
+	first, _, _ := strings.Cut(strings.TrimSpace(stack), "\n")
+	if strings.HasPrefix(first, "goroutine ") || strings.HasPrefix(first, "runtime stack:") {
+		first = "" // the runtime prints the message of a fatal error only to standard error
+	}
+	r.Verdict, r.ExitCode = Inconclusive, Inconclusive.ExitCode()
+	r.Reason, r.HiddenReason = TestbedBroken, ""
+	r.Guarantee, r.FailedNodes = nil, nil
+	r.Why = "brownout crashed (" + cmp.Or(first, "fatal error") + "): this is a defect in brownout, not in the store; " +
+		"report it with the stack in " + CrashFile
+}

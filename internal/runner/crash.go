@@ -1,0 +1,19 @@
+package runner
+
+import (
+	"errors"
+	"path/filepath"
+
+	"brownout/internal/escape/secret"
+	"brownout/internal/run"
+)
+
+// recordCrash stores the stack of a brownout process, and a result that stands if the run cannot be judged.
+func (a *attempt) recordCrash(stack string) error {
+	stack = secret.Mask(stack)
+	m, err := run.ReadManifest(run.FS(a.Dir))
+	res := run.Result{Schema: run.ResultSchema, Run: a.ID, Scenario: m.Scenario, Number: m.Number, Seed: m.Seed}
+	res.MarkCrashed(stack)
+	saved := run.WriteFile(filepath.Join(a.Dir, run.CrashFile), []byte(stack))
+	return errors.Join(err, saved, run.WriteResult(a.Dir, res))
+}

@@ -1,0 +1,116 @@
+package runner
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"sync"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/escape"
+	"brownout/internal/escape/secret"
+	"brownout/internal/run"
+	"brownout/internal/sys/crash"
+	"brownout/internal/undo"
+)
+
+// crashedHelper is the role in which a process continues after its crash. Its arguments are the unfinished runs.
+const crashedHelper = "_crashed"
+
+// unfinished are the runs of this process that have no outcome yet.
+var unfinished struct {
+	sync.Mutex
+	guarded bool
+	runs    []*attempt
+}
+
+var collectStacks = sync.OnceValue(crash.Collect)
+
+// GuardCrashes turns a later crash of this process into inconclusive results and their exit code. It takes over
+// SIGABRT, so it is for main functions. GOTRACEBACK=crash disables it, for a core dump.
+func GuardCrashes() {
+	unfinished.Lock()
+	defer unfinished.Unlock()
+	unfinished.guarded = os.Getenv("GOTRACEBACK") != "crash" && handleCrash() == nil
+}
+
+func handleCrash() error {
+	args := []string{crashedHelper}
+	for _, a := range unfinished.runs {
+		args = append(args, a.Dir, a.ID, a.Store)
+	}
+	return crash.Handle(run.Inconclusive.ExitCode(), args, append(os.Environ(), secret.Environ()...))
+}
+
+// guard has a crash conclude the run, until done is called.
+func (a *attempt) guard() (done func()) {
+	unfinished.Lock()
+	defer unfinished.Unlock()
+	if !unfinished.guarded {
+		return func() {}
+	}
+	unfinished.runs = append(unfinished.runs, a)
+	if err := errors.Join(collectStacks(), handleCrash()); err != nil {
+		a.warn(fmt.Errorf("a crash of brownout would not be recorded: %w", err))
+	}
+	earlier := len(crash.Stacks())
+	a.stacks = func() string { return crash.Stacks()[earlier:] }
+	return func() {
+		unfinished.Lock()
+		defer unfinished.Unlock()
+		unfinished.runs = slices.DeleteFunc(unfinished.runs, func(o *attempt) bool { return o == a })
+		_ = handleCrash() // it has accepted these arguments before
+	}
+}
+
+// crashedMain cleans up after a crash and concludes the unfinished runs. Their helpers have died with the threads and
+// the sockets of the crashed program.
+func crashedMain(args []string) int {
+	restoreTerminal()
+	stderr := escape.NewWriter(os.Stderr)
+	fmt.Fprintln(stderr, "\nbrownout: inconclusive: brownout crashed. This is a defect in brownout, "+
+		"not in the store or the scenario; report it with the stack above.")
+	warn := func(err error) {
+		if err != nil {
+			fmt.Fprintln(stderr, "brownout: warning:", err)
+		}
+	}
+	stack := cmp.Or(crash.Stacks(), "aborted without a stack\n")
+	var runs []*attempt
+	for r := range slices.Chunk(args, 3) {
+		if len(r) < 3 || !recorded(r[0], r[1]) {
+			continue
+		}
+		a := &attempt{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}
+		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
+		warn(a.recordCrash(stack))
+		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
+		runs = append(runs, a)
+	}
+	GuardCrashes() // the defect may be in the judge or in a report
+	for _, a := range runs {
+		_, err := a.judge(context.Background(), false)
+		warn(err)
+	}
+	return run.Inconclusive.ExitCode()
+}
+
+// restoreTerminal leaves the raw mode and the screen of a live view.
+func restoreTerminal() {
+	mode, err := unix.IoctlGetTermios(unix.Stdin, unix.TCGETS)
+	group, _ := unix.IoctlGetInt(unix.Stdin, unix.TIOCGPGRP)
+	if err != nil || mode.Lflag&unix.ISIG != 0 || group != unix.Getpgrp() {
+		return
+	}
+	mode.Iflag |= unix.ICRNL | unix.IXON
+	mode.Oflag |= unix.OPOST
+	mode.Lflag |= unix.ICANON | unix.ECHO | unix.ISIG | unix.IEXTEN
+	if unix.IoctlSetTermios(unix.Stdin, unix.TCSETS, mode) == nil {
+		_, _ = os.Stdin.WriteString("\x1b[?1049l\x1b[?25h")
+	}
+}

@@ -1,0 +1,125 @@
+package crash
+
+import (
+	"fmt"
+	"os"
+	"reflect"
+	"runtime/debug"
+	"sync/atomic"
+	"syscall"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// recover sees only its own goroutine and no fatal error, and a parent process that watched this one would have to
+// relay signals and job control. Instead, the runtime is told to end a crash with SIGABRT, whose handler executes the
+// program again. The process keeps its pid and its standard files, and chooses its exit code.
+
+// stackFD is the file that receives the stacks. Helpers and the successor inherit it under this number.
+const (
+	stackFD   = 1000
+	stackName = "brownout-crash"
+)
+
+// A successor holds the arguments of execve, because a signal handler cannot allocate.
+type successor struct {
+	path      *byte
+	argv, env []*byte
+	code      uintptr
+}
+
+var next atomic.Pointer[successor]
+
+// Handle makes a panic or fatal error in any goroutine execute this program with args and env, or exit with code if
+// that fails. A later call replaces them. Calls must not be concurrent.
+func Handle(code int, args, env []string) error {
+	s := &successor{path: unsafe.StringData("/proc/self/exe\x00"), code: uintptr(code)}
+	var err error
+	if s.argv, err = syscall.SlicePtrFromStrings(append([]string{os.Args[0]}, args...)); err != nil {
+		return err
+	}
+	if s.env, err = syscall.SlicePtrFromStrings(env); err != nil {
+		return err
+	}
+	if next.Swap(s) != nil {
+		return nil
+	}
+	var action sigaction
+	if err := swapAction(nil, &action); err != nil {
+		return err
+	}
+	action.handler = reflect.ValueOf(onAbort).Pointer()
+	action.mask = 0 // the successor inherits it
+	if err := swapAction(&action, nil); err != nil {
+		return err
+	}
+	debug.SetTraceback("crash")
+	return nil
+}
+
+// sigaction is the kernel's struct on amd64 and arm64.
+type sigaction struct{ handler, flags, restorer, mask uintptr }
+
+func swapAction(set, old *sigaction) error {
+	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGABRT), uintptr(unsafe.Pointer(set)),
+		uintptr(unsafe.Pointer(old)), unsafe.Sizeof(set.mask), 0, 0)
+	if errno != 0 {
+		return os.NewSyscallError("rt_sigaction", errno)
+	}
+	return nil
+}
+
+// onAbort runs on the signal stack of a runtime that has stopped. It may only make raw system calls.
+//
+//go:nosplit
+//go:norace
+//go:nocheckptr
+func onAbort() {
+	s := *(**successor)(unsafe.Pointer(&next)) // Load would call the race detector
+	_, _, _ = syscall.RawSyscall(unix.SYS_EXECVE, uintptr(unsafe.Pointer(s.path)), uintptr(unsafe.Pointer(&s.argv[0])),
+		uintptr(unsafe.Pointer(&s.env[0])))
+	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.code, 0, 0)
+}
+
+// Collect starts to record the stack of this process and of each child that calls [Join], if they crash.
+func Collect() error {
+	if _, err := unix.FcntlInt(stackFD, unix.F_GETFD, 0); err == nil && !collecting() {
+		return fmt.Errorf("file descriptor %d is in use", stackFD)
+	}
+	fd, err := unix.MemfdCreate(stackName, unix.MFD_CLOEXEC)
+	if err != nil {
+		return os.NewSyscallError("memfd_create", err)
+	}
+	f := os.NewFile(uintptr(fd), stackName)
+	defer f.Close()
+	if err := unix.Dup3(fd, stackFD, 0); err != nil {
+		return os.NewSyscallError("dup3", err)
+	}
+	return debug.SetCrashOutput(f, debug.CrashOptions{})
+}
+
+var stackPath = fmt.Sprint("/proc/self/fd/", stackFD)
+
+func collecting() bool {
+	name, _ := os.Readlink(stackPath)
+	return name == "/memfd:"+stackName+" (deleted)"
+}
+
+// Join sends this process's stack to its parent, if that collects them. Its own children do not inherit the file.
+func Join() {
+	if collecting() {
+		f := os.NewFile(stackFD, stackName)
+		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // standard error gets the stack anyway
+		f.Close()
+	}
+}
+
+// Stacks returns all that was recorded since [Collect], also in the successor.
+func Stacks() string {
+	if !collecting() {
+		return ""
+	}
+	text, _ := os.ReadFile(stackPath) // it is in memory
+	return string(text)
+}

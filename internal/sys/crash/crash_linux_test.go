@@ -1,0 +1,53 @@
+package crash
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+var defects = map[string]func(){
+	"panic":       func() { panic("planted") },
+	"nil pointer": func() { (*sync.Mutex)(nil).Lock() },
+	"fatal error": func() { new(sync.Mutex).Unlock() },
+	"helper": func() {
+		_ = exec.Command(os.Args[0], "join").Run()
+		succeed()
+	},
+}
+
+func succeed() {
+	fmt.Print(Stacks())
+	os.Exit(4)
+}
+
+func TestMain(m *testing.M) {
+	switch role := os.Args[len(os.Args)-1]; {
+	case role == "successor":
+		succeed()
+	case role == "join":
+		Join()
+		panic("planted")
+	case defects[role] != nil:
+		if errors.Join(Collect(), Handle(9, []string{"successor"}, nil)) == nil {
+			go defects[role]()
+			time.Sleep(time.Hour)
+		}
+	default:
+		m.Run()
+	}
+}
+
+func TestACrashEndsWithItsStackAndOurExitCode(t *testing.T) {
+	for name := range defects {
+		stack, err := exec.CommandContext(t.Context(), os.Args[0], name).Output()
+		if fmt.Sprint(err) != "exit status 4" || !strings.Contains(string(stack), "crash_linux_test.go") {
+			t.Errorf("%s: %v, want exit status 4 and a stack:\n%s", name, err, stack)
+		}
+	}
+}
