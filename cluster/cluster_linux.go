@@ -296,7 +296,14 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 	sts := make([]Status, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
-		wg.Go(func() { sts[i] = n.status(ctx); sts[i].Group = n.GroupName() })
+		wg.Go(func() {
+			lives := n.Lives()
+			sts[i] = n.status(ctx)
+			sts[i].Group = n.GroupName()
+			if sts[i].Ready && lives == n.Lives() {
+				n.sandbox.setStarting(false)
+			}
+		})
 	}
 	wg.Wait()
 	return sts

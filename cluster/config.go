@@ -44,6 +44,9 @@ type Config struct {
 	Keep *faultfs.Keep
 	// WatchFiles enables [Node.HoldFileOp] and [Node.FileOps] on slowfs. Passthrough would hide reads and writes.
 	WatchFiles bool
+	// LayersOnDisk puts a container's writable layer on slowfs, except for programs and system directories, and so each
+	// shared volume that only one serving node writes. WatchFiles implies it.
+	LayersOnDisk bool
 
 	Resources plan.ResourceMap // limits that nodes have from their start; one on a disk selects slowfs
 	// Place gives each node CPUs of its own and moves this process to the others until [Cluster.Down], if the host has

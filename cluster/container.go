@@ -13,7 +13,7 @@ const (
 )
 
 // A Container runs a node's commands in an image, inside a user namespace. Its writable layer survives restarts.
-// Disk faults act on its volumes only.
+// Disk faults act on its volumes; see also [Config.LayersOnDisk].
 //
 // [Command.Env] is the whole environment, and a bare Argv[0] is looked up in its PATH. [Command.Files] is not
 // supported; use [MountFile].
@@ -51,7 +51,7 @@ const (
 	// MountBind is a private copy of the host's file or directory Source. A writable directory is on the node's disk.
 	// A missing Source is an empty directory of the container's user.
 	MountBind MountKind = "bind"
-	// MountShared is a volume of all nodes that name the same Source. No fault acts on it.
+	// MountShared is a volume of all nodes that name the same Source. For faults, see [Config.LayersOnDisk].
 	MountShared MountKind = "shared"
 	MountTmpfs  MountKind = "tmpfs"
 	MountFile   MountKind = "file"

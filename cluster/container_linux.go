@@ -32,7 +32,8 @@ const (
 // A containerSpec is a [Container] with all of its mounts located.
 type containerSpec struct {
 	Container
-	Mounts []mountSpec // parents first
+	Mounts     []mountSpec // parents first
+	RootOnDisk bool        // see splitRoot
 }
 
 // A mountSpec is a [Mount] with the path of its content in the sandbox. It has no Kind if the sandbox provides that.
@@ -138,11 +139,11 @@ func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 }
 
 // diskPaths returns where the container sees the node's disk.
-func (c *containerSpec) diskPaths() (paths diskPaths) {
+func (c *containerSpec) diskPaths() diskPaths {
+	paths := diskPaths{"/": c.RootOnDisk}
 	for _, m := range c.Mounts {
-		if m.onDisk() {
-			paths = append(paths, m.Target, resolveIn(c.Root, m.Target))
-		}
+		paths[m.Target] = m.onDisk()
+		paths[resolveIn(c.Root, m.Target)] = m.onDisk()
 	}
 	return paths
 }
@@ -157,7 +158,7 @@ func (c *containerSpec) build(layer string) (how string, err error) {
 	}
 	for _, m := range c.Mounts {
 		name, inLayer := strings.CutPrefix(m.From, containerDir)
-		if !inLayer {
+		if !inLayer || m.Kind == "" {
 			continue
 		}
 		switch at := layer + name; m.Kind {

@@ -320,3 +320,43 @@ func TestCopierSkipsRunsAndIsBounded(t *testing.T) {
 		t.Errorf("copy a large tree: %v", err)
 	}
 }
+
+func TestPowerLossReachesLayerAndSharedVolume(t *testing.T) {
+	t.Parallel()
+	image := testImage(t)
+	needs.Supported(t, probeContainers())
+	must(t, copyFile(image+"/bin/cat", image+"/var/lib/program"))
+	service := func(readOnly bool) Target {
+		return shellTarget{
+			main: "echo x > /etc/conf; : > /dev/shm/up; exec sleep 1000", ready: "test -e /dev/shm/up",
+			furniture: Furniture{Container: &Container{Root: image, Mounts: []Mount{
+				{Kind: MountShared, Source: "one", Target: "/one", ReadOnly: readOnly},
+				{Kind: MountShared, Source: "both", Target: "/both"},
+			}}},
+		}
+	}
+	cfg, _ := testConfig(t, 0, nil)
+	cfg.Groups = []Group{
+		{Name: "db", Count: 1, Serves: true, Target: service(false)},
+		{Name: "backup", Count: 1, Serves: true, Target: service(true)},
+	}
+	cfg.Keep, cfg.LayersOnDisk = &faultfs.Keep{}, true
+	c, ctx := up(t, cfg), t.Context()
+	n := c.Nodes()[0]
+	wantOutput(t, n, "mkdir /new; echo conf > /new/conf", "")
+	must(t, n.KeepForLoss(ctx, *cfg.Keep))
+	const files = "/new/f /var/lib/f /one/f"
+	wantOutput(t, n, "for f in "+files+"; do echo kept > $f; sync $f; echo lost >> $f; done", "")
+	wantOutput(t, n, "sleep 0.02; echo x > /both/f; echo x > /lib/f; sleep 0.02", "") // file times are coarse
+	must(t, n.Kill(ctx, syscall.SIGKILL))
+	_, err := n.LoseDisk(ctx, -1)
+	must(t, errors.Join(err, n.Start(ctx), n.WaitReady(ctx)))
+	wantOutput(t, n, "test -s /var/lib/program && cat /new/conf /var/lib/db/seed "+files, "conf seed kept kept kept")
+	wantOutput(t, c.Nodes()[1], "cat /one/f", "kept")
+	if got := n.OutsideFiles(); len(got) != 2 || got[0].Path != "/both/f" || got[1].Path != "/lib/f" {
+		t.Errorf("outside the disk: %v, want /both/f and /lib/f", got)
+	}
+	must(t, n.Kill(ctx, syscall.SIGKILL))
+	must(t, errors.Join(os.RemoveAll(n.Root()+diskRoot), n.Start(ctx), n.WaitReady(ctx)))
+	wantOutput(t, n, "cat /new/f /var/lib/db/seed", "seed")
+}

@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
+	"path/filepath"
 	"strings"
 	"sync/atomic"
 
@@ -25,12 +25,17 @@ type disk struct {
 	ended       chan error
 }
 
-// diskPaths are the directories in which the target sees the node's disk.
-type diskPaths []string
+// diskPaths say for the target's mount points whether they show the node's disk.
+type diskPaths map[string]bool
 
 // hold reports whether a path of the target is on the disk.
 func (d diskPaths) hold(path string) bool {
-	return slices.ContainsFunc(d, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
+	for ; filepath.IsAbs(path); path = filepath.Dir(path) {
+		if onDisk, mounted := d[path]; mounted || path == "/" {
+			return onDisk
+		}
+	}
+	return false
 }
 
 // isProbe reports whether path is a probe's file. Probes see the disk at /data, also beside a container.

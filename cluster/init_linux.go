@@ -238,7 +238,7 @@ func (in *initProcess) handle(o request) (response, error) {
 // build makes the sandbox and mounts its disk.
 func (in *initProcess) build(s *sandboxSpec) error {
 	in.setup, in.beside, in.jobs = s, map[int]bool{}, map[int]*job{}
-	in.disk.paths = diskPaths{"/data"}
+	in.disk.paths = diskPaths{"/data": true}
 	if s.Container != nil {
 		in.disk.paths = s.Container.diskPaths()
 	}

@@ -123,11 +123,15 @@ func (c *containerSpec) enter() error {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
 	}
+	root := containerRoot
+	if c.RootOnDisk {
+		root = diskRoot
+	}
 	// An inherited mount is locked, and a locked mount cannot become the root.
-	if err := mount.Bind(containerRoot, containerRoot); err != nil {
+	if err := mount.Bind(root, root); err != nil {
 		return err
 	}
-	if err := mount.Pivot(containerRoot); err != nil {
+	if err := mount.Pivot(root); err != nil {
 		return err
 	}
 	var readOnly []string        // last, because mount points are created inside them

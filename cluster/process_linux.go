@@ -129,6 +129,7 @@ func (n *Node) Start(ctx context.Context) error {
 	b.target = t
 	b.starts++
 	b.mu.Unlock()
+	b.setStarting(true)
 	err := n.PowerOn() // after the start was counted: a probe takes an earlier reply for a failed fault
 	if err == nil {
 		err = n.prepareDisk(ctx, t.cmd)

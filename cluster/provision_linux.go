@@ -92,7 +92,7 @@ func (c *Cluster) makeDirs() error {
 			return err
 		}
 	}
-	return nil
+	return c.moveToDisks()
 }
 
 // makeCgroups makes the cgroups of the run and of its nodes.

@@ -251,6 +251,7 @@ func (n *Node) WaitReady(ctx context.Context) error {
 	}
 	err := n.waitFor(ctx, ask)
 	if err == nil {
+		n.sandbox.setStarting(false)
 		n.emit(run.Event{Type: run.NodeReady})
 	}
 	return err

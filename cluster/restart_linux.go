@@ -63,5 +63,6 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 func (c *Cluster) markUp() {
 	for _, n := range c.all {
 		n.sandbox.up.Store(true)
+		n.sandbox.setStarting(false)
 	}
 }

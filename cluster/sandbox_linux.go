@@ -56,14 +56,15 @@ type sandbox struct {
 	boot   context.Context // see untilReboot
 	reboot context.CancelFunc
 
-	mu      sync.Mutex
-	seq     int
-	built   chan response // gets setup's
-	waiting map[int]chan response
-	target  *process // nil if it does not run
-	last    *process // the latest that ended
-	starts  int
-	offset  time.Duration // of the clocks of the next start
+	mu       sync.Mutex
+	seq      int
+	built    chan response // gets setup's
+	waiting  map[int]chan response
+	target   *process // nil if it does not run
+	last     *process // the latest that ended
+	starts   int
+	startups []startup
+	offset   time.Duration // of the clocks of the next start
 }
 
 // A process is a node's program from a [Node.Start] to its end, restarts by its [RestartPolicy] included.

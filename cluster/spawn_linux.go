@@ -99,7 +99,7 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 
 // mayUseDisk reports whether finding or executing a program may use the disk that init serves.
 func mayUseDisk(l launch) bool {
-	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data"}.hold)
+	return slices.ContainsFunc(append(filepath.SplitList(l.searchPath()), l.Argv[0]), diskPaths{"/data": true}.hold)
 }
 
 // launchOf writes the files that a request's command needs, and returns what to execute.

@@ -74,7 +74,7 @@ func fsyncMain(files []string) int {
 		if err != nil { // it was removed
 			continue
 		}
-		if err := f.Sync(); err != nil {
+		if err := f.Sync(); err != nil && !errors.Is(err, syscall.EINVAL) { // EINVAL: a mapping such as /[aio]
 			errno = errnoOf(err)
 		}
 		f.Close()

@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
@@ -30,7 +31,7 @@ func (n *Node) prepareDisk(ctx context.Context, cmd Command) error {
 	empty := true
 	for _, e := range entries {
 		switch {
-		case strings.HasPrefix(e.Name(), faultfs.Probing):
+		case strings.HasPrefix(e.Name(), faultfs.Probing), e.Name() == faultfs.Layer:
 		case b.unprepared:
 			err = errors.Join(err, os.RemoveAll(filepath.Join(n.Data(), e.Name())))
 		default:
@@ -62,6 +63,12 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 	c := n.sandbox.container
 	if c == nil {
 		return false, nil
+	}
+	if _, err := os.Lstat(n.Root() + diskRoot); c.RootOnDisk && errors.Is(err, fs.ErrNotExist) {
+		changed = true
+		if err := c.copyRoot(n.Root() + diskRoot); err != nil {
+			return true, err
+		}
 	}
 	for _, m := range c.Mounts {
 		if !m.onDisk() {
@@ -123,12 +130,13 @@ const (
 // run directories: the source of a bind mount often contains the run that the copy is in.
 type copier struct {
 	bounded      bool
+	omit         []string // paths of the source
 	files, bytes int64
 }
 
 func (c *copier) copy(from, to string) error {
 	st, err := os.Lstat(from)
-	if err != nil {
+	if err != nil || slices.Contains(c.omit, from) {
 		return err
 	}
 	c.files, c.bytes = c.files+1, c.bytes+st.Size()

@@ -50,7 +50,8 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 	at := struct {
 		*fault.Bench
 		*trigger.Triggers
-	}{b, trigger.New(bed.Cluster)}
+		disk.Reach
+	}{b, trigger.New(bed.Cluster), disk.Reach{Bench: b}}
 	return nemesis.New(ctx, at, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch), nil
 }
 

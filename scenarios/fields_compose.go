@@ -188,13 +188,15 @@ func (s *Scenario) validateCompose() (out []problem) {
 			continue
 		}
 		for _, g := range s.Target.Groups {
-			if !isService(g) || compose.HasDisk(g.Program.Container) || !maySelect(f.On, g, s.Target.Groups) {
+			if !isService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) ||
+				!maySelect(f.On, g, s.Target.Groups) {
 				continue
 			}
 			service := g.Program.Container.Service
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.faults[%d].%s", i, f.Kind),
-				msg:  fmt.Sprintf("%s acts on volumes, and service %s has none of its own", f.Kind, service),
+				msg: fmt.Sprintf("%s acts on files, and service %s is read-only without a volume of its own",
+					f.Kind, service),
 				hint: fmt.Sprintf("name its data directory in target: services: {%s: {data: /PATH}}", service),
 			})
 			break

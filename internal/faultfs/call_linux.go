@@ -50,6 +50,22 @@ func (h *file) call(ctx context.Context, op Op, bytes int) Call {
 	return c
 }
 
+// endCall notes that a thread's next request belongs to another call. The kernel does not count an msync as a write,
+// but ends it with an fsync request. Its writes may have used any handle of the file.
+func (n *node) endCall(ctx context.Context) {
+	caller, ok := fuse.FromContext(ctx)
+	if !ok {
+		return
+	}
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	for _, h := range n.open {
+		h.mu.Lock()
+		delete(h.calls, caller.Pid)
+		h.mu.Unlock()
+	}
+}
+
 // transferred returns how many reads and writes a thread has finished. On a kernel without CONFIG_TASK_IO_ACCOUNTING
 // that is unknown, and each request counts as a call.
 func transferred(tid int) (done string, ok bool) {

@@ -143,7 +143,7 @@ func (h *file) write(ctx context.Context, off int64, bytes int, f func() (int, e
 }
 
 func (h *file) change(off, end int64, write bool) change {
-	durable := h.script && h.n.s.provisioning.Load()
+	durable := h.script && h.n.s.provisioning.Load() || h.n.s.provisions(h.opened)
 	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
 }
 
@@ -165,6 +165,7 @@ func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
 
 func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	dataOnly := flags&1 != 0 // FUSE_FSYNC_FDATASYNC; go-fuse's own loopback ignores it
+	h.n.endCall(ctx)
 	return h.n.sync(ctx, h.own, h.exempt, dataOnly, func() syscall.Errno {
 		if dataOnly {
 			return fs.ToErrno(unix.Fdatasync(h.fd))

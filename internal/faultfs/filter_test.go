@@ -112,3 +112,19 @@ func FuzzAMaskedPathMatchesItself(f *testing.F) {
 		}
 	})
 }
+
+func TestAllRequestsOfACallAreHeldAndReportedOnce(t *testing.T) {
+	var w Watcher
+	fired, held := 0, 0
+	w.Arm(1, Trigger{Nth: 1}, func(Call) { fired++ })
+	for _, part := range []bool{false, true, true} {
+		c := Call{Name: "write", File: "db", Part: part}
+		for _, trigger := range w.see(c, 7) {
+			held++
+			trigger.report(c)
+		}
+	}
+	if fired != 1 || held != 3 {
+		t.Errorf("fired %d times and held %d requests, want 1 and 3", fired, held)
+	}
+}

@@ -167,7 +167,7 @@ func (n *node) ino() uint64 {
 
 // journalOf returns the journal that records a change of a name in this directory; nil for none.
 func (n *node) journalOf(name string) *journal {
-	if n.s.journal == nil || !ofNode(n.below(name)) {
+	if n.s.journal == nil || !ofNode(n.below(name)) || n.s.provisions(n.below(name)) {
 		return nil
 	}
 	return n.s.journal
@@ -464,7 +464,7 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 			}
 			return 0, nil
 		}
-		if j := n.s.journal; j != nil && resized {
+		if j := n.s.journal; j != nil && resized && !n.s.provisions(n.below("")) {
 			from := ""
 			if open {
 				from = procFD(h.fd)

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path"
 	"slices"
+	"strings"
 
 	"github.com/hanwen/go-fuse/v2/fuse"
 	"golang.org/x/sys/unix"
@@ -15,6 +16,12 @@ import (
 // at once. A start script writes a store's configuration that way, seconds before the fault. On a real
 // machine that file would be old, and losing it would accuse the store of the script's missing fsync.
 func (s *Server) Provision(on bool) { s.provisioning.Store(on) }
+
+// provisions reports whether a change of a path is durable at once because it sets up a container's layer, with
+// whatever program.
+func (s *Server) provisions(file string) bool {
+	return s.provisioning.Load() && strings.HasPrefix(file, Layer+"/")
+}
 
 var shells = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
 

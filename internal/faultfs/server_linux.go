@@ -8,7 +8,6 @@ import (
 	"log"
 	"os"
 	"path/filepath"
-	"runtime/debug"
 	"slices"
 	"strings"
 	"sync"
@@ -204,8 +203,10 @@ func (s *Server) mountOptions() *fuse.MountOptions {
 		ExplicitDataCacheControl: true,
 		Logger:                   s.log,
 		PanicHandler: func(v any) fuse.Status {
+			if !s.Lost() {
+				panic(v) // the store would be blamed for the effects of an I/O error that no fault injected
+			}
 			s.panics.Add(1)
-			s.log.Printf("handler panicked: %v\n%s", v, debug.Stack())
 			return fuse.EIO
 		},
 	}

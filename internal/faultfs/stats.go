@@ -15,7 +15,7 @@ type Stats struct {
 	Killed      uint64         `json:"killed"`      // waits ended because the caller was killed
 	Released    uint64         `json:"released"`    // waits ended by Rules.Release or by the release of a trigger
 	Passthrough int64          `json:"passthrough"` // open files whose reads and writes bypass slowfs
-	Panics      uint64         `json:"panics"`      // handlers that failed; their callers got EIO
+	Panics      uint64         `json:"panics"`      // handlers that failed after a power loss
 	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
 
 	// What has passed the limits of [Scoped] rules.

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 	"sync"
+	"sync/atomic"
 
 	"brownout/internal/clock"
 )
@@ -68,9 +69,12 @@ type armed struct {
 	fire    func(Call)
 	release chan struct{}
 
-	seen    int
-	thread  uint32 // of the selected call, until that is held
-	written int    // by its requests so far
+	seen   int
+	thread uint32 // of the selected call
+
+	// msync and asynchronous direct I/O send the requests of one call concurrently.
+	written atomic.Int64 // by its requests so far
+	fired   atomic.Bool
 }
 
 // Started begins the record of the node's next start.
@@ -136,12 +140,11 @@ func (w *Watcher) see(c Call, thread uint32) (selected []*armed) {
 	return selected
 }
 
-// fire reports a selected call.
-func (w *Watcher) fire(t *armed, c Call) {
-	w.mu.Lock()
-	t.thread = 0
-	w.mu.Unlock()
-	t.fire(c)
+// report passes the selected call on, once for all of its requests.
+func (t *armed) report(c Call) {
+	if !t.fired.Swap(true) {
+		t.fire(c)
+	}
 }
 
 // count adds a call to its tally, and returns the name of the call before it on the same file.

@@ -8,7 +8,7 @@ import (
 )
 
 // transfer performs a call, and holds it where a trigger selects it. Triggers see only the threads of the node: the
-// kernel names none for callers outside its PID namespace, or when it writes back a shared mapping.
+// kernel names none for callers outside its PID namespace, or when it writes back a shared mapping by itself.
 func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
 	w := s.opt.Watcher
 	caller, ok := fuse.FromContext(ctx)
@@ -18,7 +18,7 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int,
 	selected := w.see(call, caller.Pid)
 	for _, t := range selected {
 		if !t.After {
-			w.fire(t, call)
+			t.report(call)
 		}
 	}
 	for _, t := range selected {
@@ -29,9 +29,9 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int,
 	errno := s.perform(ctx, call, f)
 	for _, t := range selected {
 		// The kernel splits an unaligned write, which has taken effect only after its last request.
-		t.written += call.Bytes
-		if t.After && (call.Op != Write || errno != 0 || t.written >= writing(int(caller.Pid))) {
-			w.fire(t, call)
+		written := int(t.written.Add(int64(call.Bytes)))
+		if t.After && (call.Op != Write || errno != 0 || written >= writing(int(caller.Pid))) {
+			t.report(call)
 			defer s.hold(caller, t)
 		}
 	}

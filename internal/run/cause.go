@@ -14,6 +14,7 @@ const (
 	Overlapped   Cause = "other_fault"       // another fault hides this one
 	ProbeStarved Cause = "host_busy"         // the probe or the injector got too little CPU time
 	Undone       Cause = "undone"            // something outside the run removed the fault
+	OutsideDisk  Cause = "outside_disk"      // the node writes files that no disk fault reaches
 )
 
 // OnlyLate is a measured value. It is true if a crash took effect, and only its restart came later than requested.

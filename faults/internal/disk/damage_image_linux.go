@@ -34,6 +34,9 @@ type content struct {
 func readImage(data fs.FS, glob string) (image, error) {
 	im, total := image{}, 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
+		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") { // most of it is the image's
+			return fs.SkipDir
+		}
 		selected := !strings.HasPrefix(name, faultfs.Probing) && faultfs.Match(glob, name)
 		if err != nil || !e.Type().IsRegular() || !selected {
 			return ignoreMissing(err)

@@ -217,6 +217,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	defer a.close()
 	over, end := n.until(ctx, l, inj)
 	defer end()
+	checkReach := n.watchReach(l, a.site)
 	looks := make(chan *observation, 1)
 	c, _ := inj.(*profiled)
 	h := n.handle(over, l, a, inj)
@@ -273,6 +274,7 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 			seen.why += "; " + told
 		}
 	}
+	checkReach(seen)
 	if l.seen == nil || seen.outweighs(l.seen) {
 		l.seen = seen
 	}

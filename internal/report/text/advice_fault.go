@@ -42,6 +42,9 @@ func faultAdvice(r run.Result) string {
 		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f))
 	case run.NotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
+	case run.OutsideDisk:
+		return "keep those files below {data}, or for a compose service name their directory in " +
+			"target.services.NAME.data; a file that the store does not need after a crash belongs in /run"
 	case run.Undone:
 		return fmt.Sprintf("something outside the run removed %s; find out what, and run it again without that", f.ID)
 	}

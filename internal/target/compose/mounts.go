@@ -142,7 +142,7 @@ func (p *project) file(
 	return m
 }
 
-// share marks the volumes that more than one node mounts. They cannot be on any one node's disk.
+// share marks the volumes that more than one node mounts.
 func (p *project) share() {
 	users := map[string][]*service{}
 	for _, s := range p.services {
@@ -166,7 +166,7 @@ func (p *project) share() {
 				}
 			}
 		}
-		p.warn(names[0], "volumes", "disk faults and power loss do not affect it",
+		p.warn(names[0], "volumes", "disk faults and power loss reach it only if one replica is its only writer",
 			"volume %s is shared by the nodes of %s", name, strings.Join(names, ", "))
 	}
 }

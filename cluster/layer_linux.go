@@ -1,0 +1,155 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/faultfs"
+)
+
+// This file implements [Config.LayersOnDisk]. slowfs cannot be the upper directory of an overlay. The container's root
+// is therefore a directory on the disk, with a copy of the image's small directories. The rest is mounted into it from
+// the overlay: a copy would take too long, and a disk fault must not damage code.
+
+const diskRoot = "/data/" + faultfs.Layer
+
+// systemDirs always stay in the overlay.
+var systemDirs = []string{"/bin", "/etc", "/lib", "/lib32", "/lib64", "/libx32", "/nix", "/run", "/sbin", "/usr"}
+
+// Bounds of a top-level directory that is copied to the disk.
+const (
+	maxLayerBytes    = 64 << 20
+	maxLayerFiles    = 5000
+	maxLayerPrograms = 16
+)
+
+// moveToDisks puts the containers' roots and shared volumes on the nodes' disks, before those are mounted.
+func (c *Cluster) moveToDisks() error {
+	if !c.cfg.LayersOnDisk && !c.cfg.WatchFiles || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
+		return nil
+	}
+	users, writers := map[string][]*mountSpec{}, map[string][]*Node{}
+	for _, n := range c.all {
+		spec := n.sandbox.container
+		if spec == nil {
+			continue
+		}
+		if !spec.ReadOnly {
+			spec.splitRoot()
+			if err := spec.copyRoot(n.dir + diskRoot); err != nil {
+				return fmt.Errorf("%s: %w", n.name, err)
+			}
+		}
+		for i, m := range spec.Mounts {
+			if m.Kind != MountShared {
+				continue
+			}
+			users[m.Source] = append(users[m.Source], &spec.Mounts[i])
+			if !m.ReadOnly {
+				writers[m.Source] = append(writers[m.Source], n)
+			}
+		}
+	}
+	for source, nodes := range writers {
+		if len(nodes) == 1 && nodes[0].Serves() {
+			if err := nodes[0].adoptVolume(source, users[source]); err != nil {
+				return fmt.Errorf("%s: move a shared volume to its disk: %w", nodes[0].name, err)
+			}
+		}
+	}
+	return nil
+}
+
+// adoptVolume moves a shared volume to the disk of its only writer. The readers see the files behind that disk. A
+// socket would not connect the two views, so a volume in the usual places of sockets stays where it is.
+func (n *Node) adoptVolume(source string, mounts []*mountSpec) error {
+	forSockets := func(m *mountSpec) bool { return below(m.Target, "/run", "/var/run", "/tmp") }
+	if slices.ContainsFunc(mounts, forSockets) {
+		return nil
+	}
+	at := "/data/" + filepath.Base(source)
+	for _, m := range mounts {
+		m.Source = n.dir + at
+		if !m.ReadOnly {
+			m.Kind, m.From = MountVolume, at
+		}
+	}
+	return os.Rename(source, n.dir+at)
+}
+
+// below reports whether path is one of dirs, or inside one.
+func below(path string, dirs ...string) bool {
+	return slices.ContainsFunc(dirs, func(dir string) bool { return path == dir || strings.HasPrefix(path, dir+"/") })
+}
+
+// covered returns the host's paths of the parts of the image that mounts hide.
+func (c *containerSpec) covered() (paths []string) {
+	for _, m := range c.Mounts {
+		paths = append(paths, filepath.Join(c.Root, resolveIn(c.Root, m.Target)))
+	}
+	return paths
+}
+
+// splitRoot makes diskRoot the root, and adds a mount for each part of the image that stays in the overlay.
+func (c *containerSpec) splitRoot() {
+	var mounts []mountSpec
+	root, covered := filepath.Clean(c.Root), c.covered()
+	entries, _ := os.ReadDir(root) // copyRoot reports the error
+	for _, e := range entries {
+		stay := []string{filepath.Join(root, e.Name())}
+		if !e.IsDir() || !slices.Contains(systemDirs, "/"+e.Name()) {
+			stay = notCopied(stay[0], covered)
+		}
+		for _, path := range stay {
+			path = strings.TrimPrefix(path, root)
+			mounts = append(mounts, mountSpec{Mount{Target: path}, containerRoot + path})
+		}
+	}
+	c.Mounts = append(mounts, c.Mounts...)
+	c.RootOnDisk = true
+}
+
+// notCopied returns the programs and libraries below top, or top itself if it exceeds the bounds.
+func notCopied(top string, covered []string) (programs []string) {
+	var files, size int64
+	err := filepath.Walk(top, func(path string, st fs.FileInfo, err error) error {
+		switch {
+		case err != nil || below(path, covered...):
+			return err
+		case st.Mode().IsRegular() && isProgram(path):
+			programs = append(programs, path)
+		default:
+			files++
+			size += st.Size()
+		}
+		if files > maxLayerFiles || size > maxLayerBytes || len(programs) > maxLayerPrograms {
+			return errors.New("too large")
+		}
+		return nil
+	})
+	if err != nil {
+		return []string{top}
+	}
+	return programs
+}
+
+func isProgram(path string) bool {
+	return strings.HasSuffix(path, ".jar") || strings.HasPrefix(headOf(os.OpenFile, path), elfMagic)
+}
+
+// copyRoot creates the container's root at a path of the host.
+func (c *containerSpec) copyRoot(to string) error {
+	err := (&copier{omit: c.covered()}).copy(c.Root, to)
+	if err == nil {
+		err = errors.Join(os.Lchown(to, ContainerIDBase, ContainerIDBase), os.Chmod(to, 0o755))
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("create the writable layer on the disk: %w", err), os.RemoveAll(to))
+	}
+	return nil
+}

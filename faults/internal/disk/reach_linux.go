@@ -1,0 +1,97 @@
+package disk
+
+import (
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+)
+
+// Reach finds the data that a fault misses. A probe's file proves only that the fault acts on the node's disk.
+type Reach struct{ Bench *fault.Bench }
+
+// WatchReach is called once a fault is injected. After the heal, missed lists the files that it could not reach.
+func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) {
+	nodes, err := r.Bench.Nodes(site.Nodes)
+	if err != nil || !f.ActsOnFiles() || f.Params.String("file") != "" { // the meter verifies files that are named
+		return func() string { return "" }
+	}
+	kind, _ := plan.KindNamed(f.Kind)
+	began := time.Now()
+	before := make([][]cluster.OutsideFile, len(nodes))
+	var scans sync.WaitGroup
+	for i, n := range nodes {
+		scans.Go(func() { before[i] = n.OutsideFiles() })
+	}
+	return func() string {
+		scans.Wait()
+		var all []string
+		for i, n := range nodes {
+			for _, file := range dataAmong(before[i], n.OutsideFiles(), kind.Instant, began) {
+				all = append(all, n.Name()+":"+file)
+			}
+		}
+		return firstFew(all)
+	}
+}
+
+// dataAmong returns the files that may hold a store's data, of those that a node has at the start and the end of a
+// fault. crashed says whether the fault restarted the node.
+func dataAmong(before, after []cluster.OutsideFile, crashed bool, began time.Time) (paths []string) {
+	survived := map[string]bool{}
+	if crashed {
+		for _, f := range before {
+			survived[f.Path] = true
+			if roleOf(f) == holdsData { // recovery may rewrite or remove it
+				paths = append(paths, f.Path)
+			}
+		}
+	}
+	for _, f := range after {
+		role := roleOf(f)
+		if role == holdsData || role == holdsDataIfRead && survived[f.Path] && f.Read.After(began) {
+			paths = append(paths, f.Path)
+		}
+	}
+	slices.Sort(paths)
+	return slices.Compact(paths)
+}
+
+// A fileRole says whether a store can depend on a file.
+type fileRole int
+
+const (
+	holdsNoData     fileRole = iota
+	holdsDataIfRead          // after a crash
+	holdsData
+)
+
+func lazyMatch(pattern string) func(string) bool {
+	re := sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(pattern) })
+	return func(s string) bool { return re().MatchString(s) }
+}
+
+var (
+	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
+	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
+	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][\d._-]+)?$|/logs?/`)
+	isDataName    = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
+	hasTimeOfDay  = lazyMatch(`\d\d:\d\d:\d\d`)
+)
+
+func roleOf(f cluster.OutsideFile) fileRole {
+	log := isLogName(f.Path) && !isDataName(path.Base(f.Path)) && !strings.Contains(f.Head, "\x00")
+	switch {
+	case isRuntimeFile(f.Path), log && hasTimeOfDay(f.Head):
+		return holdsNoData
+	case log, isVolatile(f.Path):
+		return holdsDataIfRead
+	}
+	return holdsData
+}

@@ -1,0 +1,34 @@
+package nemesis
+
+import (
+	"maps"
+
+	"brownout/faults/internal/fault"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// reaches is implemented by a place that knows which of the nodes' files a fault misses.
+type reaches interface {
+	WatchReach(f plan.Fault, site fault.Site) (missed func() string)
+}
+
+// watchReach returns a function for the end of a fault, which overrules its meter if it missed some of the nodes' data.
+func (n *Nemesis) watchReach(l *faultRun, site fault.Site) func(*observation) {
+	at, ok := n.at.(reaches)
+	if !ok {
+		return func(*observation) {}
+	}
+	missed := at.WatchReach(l.Fault, site)
+	return func(seen *observation) {
+		files := missed()
+		if files == "" {
+			return
+		}
+		seen.bit = run.BitNo
+		seen.why = "it cannot reach " + files + ", which the node writes outside its disk"
+		seen.values = run.OutsideDisk.Mark(maps.Clone(seen.values))
+		delete(seen.values, run.OnlyLate)
+		n.see(l, seen)
+	}
+}
