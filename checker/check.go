@@ -181,7 +181,7 @@ func violation(ops []history.Op) error {
 		if foreign(&ops[i]) {
 			return &InvalidError{
 				i, ops[i].ID,
-				fmt.Sprintf("%q is not a key-value operation; check the run directory instead", ops[i].Kind),
+				fmt.Sprintf("%q is not a key-value operation; use the checker of its workload", ops[i].Kind),
 			}
 		}
 		seen[ops[i].ID] = i

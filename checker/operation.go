@@ -52,3 +52,6 @@ func Payload(request, reply any) (Data, error) {
 	}{request, reply})
 	return Data(text), err
 }
+
+// PhaseFinal marks the reads after all faults have healed, from which durability and message loss are decided.
+const PhaseFinal = history.Final

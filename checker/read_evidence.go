@@ -7,32 +7,47 @@ import (
 	"brownout/internal/history"
 )
 
-// readEvidence accumulates whether a history observed any write. The zero value is empty.
+// readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, and
+// those that found the initial state after a write had restored it. The zero value is empty.
 type readEvidence struct {
-	start   *string // the initial value
-	written bool    // a read found another one, so a write took effect even if none was acknowledged
-	refusal []byte  // the error of the last write that has one
+	start    *string // the initial value
+	n        int
+	restored map[string]int64 // by key: when the first write that restored the initial state returned
+	refusal  []byte           // the error of the last write that has one
+}
+
+func (e *readEvidence) initial(v *string) bool {
+	return v == e.start || v != nil && e.start != nil && *v == *e.start
 }
 
 // add takes the next operation. It retains only the initial value, which other tools' histories may have.
-func (e *readEvidence) add(o *history.Op) {
-	if o.Kind != history.Get && o.Error != "" {
-		e.refusal = append(e.refusal[:0], o.Error...)
+func (e *readEvidence) add(h *history.Op) {
+	if h.Client < 0 {
+		e.start = h.Value
+		return
 	}
-	switch {
-	case o.Client < 0:
-		e.start = o.Value
-	case o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS && !o.Blind):
-		e.written = e.written || (o.Result == nil) != (e.start == nil) || e.start != nil && *o.Result != *e.start
+	if h.Kind != history.Get && h.Error != "" {
+		e.refusal = append(e.refusal[:0], h.Error...)
+	}
+	o := op{Op: h}
+	at, restored := e.restored[h.Key]
+	if o.observes() && (!e.initial(h.Result) || restored && at <= h.Call) {
+		e.n++
+	}
+	if !restored && o.completed() && o.writes() && e.initial(h.Value) {
+		if e.restored == nil {
+			e.restored = map[string]int64{}
+		}
+		e.restored[strings.Clone(h.Key)] = h.Return
 	}
 }
 
-// missing says why an ok of this history would say nothing; empty if it says something.
+// missing says why a history has no evidence.
 func (e *readEvidence) missing(c Result) string {
 	switch {
 	case c.Ops == 0:
 		return "the history is empty"
-	case c.Counts.Writes == 0 && !e.written:
+	case c.Counts.Writes == 0:
 		why := fmt.Sprintf("none of %d operations was an acknowledged write, "+
 			"and no read found the value of another write", c.Ops)
 		if line, _, _ := strings.Cut(string(e.refusal), "\n"); e.refusal != nil {
@@ -42,7 +57,7 @@ func (e *readEvidence) missing(c Result) string {
 	case c.Counts.Reads == 0:
 		return fmt.Sprintf("none of %d operations was a completed read", c.Ops)
 	}
-	return ""
+	return fmt.Sprintf("none of %d reads came after a write of its key", c.Counts.Reads)
 }
 
 // Finding returns the result of [Check] as a finding. It counts the evidence in ops, the history that was checked.
@@ -56,10 +71,7 @@ func (res *Result) Finding(ops []Operation) Finding {
 
 func (e *readEvidence) linearizable(c Result, d DurabilityResult) Finding {
 	f := Finding{Name: Linearizable, Verdict: c.Verdict, Main: true, Conflicts: c.Conflicts}
-	f.Evidence.Unit = "reads"
-	if e.missing(c) == "" {
-		f.Evidence.N = c.Counts.Reads
-	}
+	f.Evidence = Evidence{max(e.n, c.Found), "reads of written keys"} // a conflict may be a read that found nothing
 	switch c.Verdict {
 	case Illegal:
 		f.Why = "not linearizable"

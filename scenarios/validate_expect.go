@@ -13,6 +13,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/run"
 	"brownout/internal/selector"
+	"brownout/internal/workload/catalog"
 )
 
 // validateSentence says what is wrong with one sentence of expect in this scenario.
@@ -37,6 +38,7 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), entryPaths...)
 	}
+	s.validateCheckName(sentence, within)
 	if sentence.Check == expect.Telemetry {
 		s.validateSeries(sentence.Series, within)
 	}
@@ -75,6 +77,26 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		within(sentence.At, err.Error(), "", "target.nodes")
 	}
 	return out
+}
+
+// validateCheckName reports a check that this scenario does not have.
+func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word, msg, hint string, needs ...string)) {
+	workload := cmp.Or(s.Workload.Kind, catalog.Default)
+	names, known := expect.ChecksOf[workload]
+	if s.Workload.Tool != nil {
+		names = nil
+		known = sentence.Check == expect.Named // the others are among the problems of the tool
+	}
+	for _, c := range s.checks() {
+		names = append(slices.Clip(names), strings.ToLower(c.Name))
+	}
+	if name := sentence.CheckName(workload); known && name != "" && !slices.Contains(names, name) {
+		hint := "remove this expectation"
+		if names != nil {
+			hint += ", or name one of: " + strings.Join(names, ", ")
+		}
+		within(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
+	}
 }
 
 // validateSeries reports a series or nodes that this scenario's telemetry cannot have.

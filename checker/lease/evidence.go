@@ -10,7 +10,8 @@ import (
 
 // count adds what was tried with a lease to the evidence.
 func (c *leaseChecker) count(k *lockLog, l *lease) {
-	if l.expired() && !c.clocks.overlap(l.acquire.Sent, l.gone.Returned) {
+	if l.expired() && l.gone.Returned >= l.acquire.Sent+l.ttl-clockError(l.ttl) &&
+		!c.clocks.overlap(l.acquire.Sent, l.gone.Returned) {
 		c.expires.evidence++
 	}
 	if !l.acquired {

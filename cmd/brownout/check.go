@@ -32,6 +32,7 @@ type checkOptions struct {
 	explain       string          // directory for pictures
 	history       foreign.Options // from format, model and init
 	details       bool
+	assume        []string
 }
 
 func checkCommand() *cobra.Command {
@@ -53,7 +54,7 @@ return values that were never written.
 
 ` + foreign.About + `
 
-Exit codes for histories: 0 linearizable; 3 not linearizable; 4 undecided, or
+Exit codes for histories: 0 every check passed; 3 a violation; 4 undecided, or
 nothing to check; 2 not a history, a damaged history or an unsupported workload.
 With several files, the precedence is 2, 3, 4, 0.`,
 		Example: `  brownout check latest
@@ -68,6 +69,9 @@ With several files, the precedence is 2, 3, 4, 0.`,
 			if opt.history.Model, err = foreign.ParseModel(opt.model); err != nil {
 				return &usageError{fmt.Errorf("--%w", err)}
 			}
+			if opt.budget.Assume, err = judge.ParseAssumptions(opt.assume); err != nil {
+				return &usageError{err}
+			}
 			if cmd.Flags().Changed("init") {
 				opt.history.Init = &opt.init
 			}
@@ -80,7 +84,10 @@ With several files, the precedence is 2, 3, 4, 0.`,
 	f.DurationVar(&opt.budget.Budget, "budget", 0, "time limit for checking each run or history (default 2m)")
 	f.StringVar(&opt.format, "format", "",
 		"history format: brownout, edn, jepsen-json, jepsen-log, kv-log or etcd (default: detected)")
-	f.StringVar(&opt.model, "model", "", "data model: kv, cas-register, append-list or mutex (default: detected)")
+	f.StringVar(&opt.model, "model", "",
+		"data model: kv, cas-register, append-list, mutex, watch, lease or stream (default: detected)")
+	f.StringSliceVar(&opt.assume, "assume", nil,
+		"`facts` that a history does not record: no-faults, consecutive-revisions, all-compactions")
 	f.StringVar(&opt.explain, "explain", "",
 		"output `directory` for each conflict's operations and diagrams; one subdirectory per input if "+
 			"there are several")
@@ -240,6 +247,9 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 	}
 	if opt.history != (foreign.Options{}) {
 		return checkResult{}, fmt.Errorf("%s is a run: --format, --model and --init apply only to history files", arg)
+	}
+	if opt.assume != nil {
+		return checkResult{}, fmt.Errorf("%s is a run: --assume applies only to history files", arg)
 	}
 	res, err := runner.Judge(ctx, dir, opt.budget)
 	if err != nil {

@@ -1,6 +1,9 @@
 package run
 
-import "encoding/json"
+import (
+	"encoding/json"
+	"fmt"
+)
 
 // ResultSchema is the version of result.json.
 const ResultSchema = "brownout.result/1"
@@ -158,13 +161,28 @@ type Expectation struct {
 // A Check is the result of one of a workload's correctness checks, or of a check command.
 type Check struct {
 	Name    string   `json:"name"`
-	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command) or inconclusive
+	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command), inconclusive or not_checked
 	Reason  Reason   `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
 	Why     string   `json:"why"`              // a phrase that can stand alone as the run's reason
 	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
 	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
 
 	Violations []Conflict `json:"violations,omitempty"` // the first of each label, for a workload's check
+	Evidence   Evidence   `json:"evidence,omitzero"`
+}
+
+// Evidence counts the observations in which a check could have seen a violation. Older results have none.
+type Evidence struct {
+	N    int    `json:"n"`
+	Unit string `json:"unit"` // a plural, such as "reads"
+}
+
+// Note returns the evidence as the end of a check's description.
+func (e Evidence) Note() string {
+	if e.N == 0 {
+		return ""
+	}
+	return fmt.Sprintf("; evidence: %d %s", e.N, e.Unit)
 }
 
 // Consistency is the result of the linearizability check.
@@ -184,6 +202,8 @@ type Consistency struct {
 	Counts     Counts     `json:"counts"`
 	NilReads   int        `json:"nil_reads,omitempty"` // reads of nil that were ignored, as this format requires
 	OldReads   int        `json:"old_reads,omitempty"` // reads of old revisions that were ignored
+	Evidence   Evidence   `json:"evidence,omitzero"`
+	Checks     []Check    `json:"checks,omitempty"` // of a history checked on its own, other than linearizability
 }
 
 // Counts show how much evidence a history holds.
@@ -241,6 +261,7 @@ type Durability struct {
 	Kept         int         `json:"kept,omitempty"` // those that an audit read or a final read returned
 	Lost         []LostWrite `json:"lost"`
 	Unlisted     int         `json:"unlisted,omitempty"` // lost writes beyond the 50 000 in Lost
+	Evidence     Evidence    `json:"evidence,omitzero"`
 	Why          string      `json:"why,omitempty"`
 }
 

@@ -12,18 +12,17 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/history"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 func TestPreloadedKeysAreChecked(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		tamper func(s *store, timedOut history.Request)
-		want   run.Verdict
+		want   checker.Verdict
 	}{
-		{"a correct store", func(*store, history.Request) {}, run.Pass},
-		{"a timed-out write applies late", func(s *store, r history.Request) { s.values[r.Key] = r.Value }, run.Pass},
-		{"a key is lost", func(s *store, _ history.Request) { delete(s.values, "k499") }, run.Violation},
+		{"a correct store", func(*store, history.Request) {}, checker.OK},
+		{"a timed-out write applies late", func(s *store, r history.Request) { s.values[r.Key] = r.Value }, checker.OK},
+		{"a key is lost", func(s *store, _ history.Request) { delete(s.values, "k499") }, checker.Illegal},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			l := someLoad
@@ -56,7 +55,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 			if _, err := p.finalReads(t.Context(), s, p.written.keys(), time.Second, nil); err != nil {
 				t.Fatal(err)
 			}
-			checks := p.workload.Checker()
+			checks := checker.NewKeyValue()
 			defer checks.Close()
 			for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
 				if err != nil || op.Kind == history.CAS && !op.Swapped {
@@ -64,11 +63,11 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 				}
 				checks.Add(&op)
 			}
-			rep, err := checks.Check(t.Context(), checker.Options{})
-			if err != nil || len(rep.Checks) != 2 {
+			rep, err := checks.Findings(t.Context(), checker.Options{})
+			if err != nil || len(rep) != 2 {
 				t.Fatal(rep, err)
 			}
-			for _, c := range rep.Checks {
+			for _, c := range rep {
 				if c.Verdict != tt.want {
 					t.Errorf("%s: %s: %s", tt.name, c.Verdict, c.Why)
 				}

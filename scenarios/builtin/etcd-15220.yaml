@@ -22,6 +22,6 @@ timeline:
     - {at: 0s, process.kill: {on: n1, restart: 100ms}}
   recovery: 2s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

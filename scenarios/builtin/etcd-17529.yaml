@@ -26,6 +26,6 @@ timeline:
     - {at: 0s, for: 3s, name: compactions, mix: {put: 95%, compact: 5%}}
   recovery: 1s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

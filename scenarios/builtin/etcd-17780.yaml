@@ -29,6 +29,5 @@ timeline:
   repeat: {for: 16s, every: 2s}
   recovery: 2s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
 seed: 1

@@ -24,6 +24,6 @@ timeline:
     - {at: 0s, for: 4s, name: compactions, mix: {put: 58%, delete: 38%, compact: 4%}}
   recovery: 1s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

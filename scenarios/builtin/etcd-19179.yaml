@@ -34,6 +34,6 @@ timeline:
     - {at: 1500ms, process.kill: {on: n1, restart: 100ms}}
   recovery: 6s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

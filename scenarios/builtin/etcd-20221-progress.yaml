@@ -22,6 +22,6 @@ timeline:
     - {at: 0s, for: 2s, net.partition: {isolate: n3}}
   recovery: 2s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

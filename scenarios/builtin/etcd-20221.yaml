@@ -25,6 +25,6 @@ timeline:
     - {at: 1500ms, process.kill: {on: "n1,n2", restart: 100ms}}
   recovery: 4s
 expect:
-  - linearizable
-  - no acknowledged write is lost
+  - revisions
+  - watch
 seed: 1

@@ -20,10 +20,6 @@ const fewest = 20
 func Eval(s Sentence, n Numbers) run.Expectation {
 	out := run.Expectation{Text: s.String()}
 	e := evaluation{s, n, &out}
-	if n.Checks != nil && (s.Check == Linearizable || s.Check == Durable) {
-		e.ownChecks()
-		return out
-	}
 	switch s.Check {
 	case Linearizable:
 		e.linearizable()
@@ -51,22 +47,6 @@ type evaluation struct {
 
 func (e *evaluation) say(v run.Verdict, format string, a ...any) {
 	e.out.Verdict, e.out.Why = v, fmt.Sprintf(format, a...)
-}
-
-// ownChecks evaluates a sentence about the history by the checks of a workload other than kv.
-func (e *evaluation) ownChecks() {
-	e.say(run.Pass, "the workload's own checks passed")
-	for _, c := range e.n.Checks {
-		if c.Verdict == run.Violation {
-			e.say(run.Fail, "the check %s found a violation", c.Name)
-			return
-		}
-	}
-	for _, c := range e.n.Checks {
-		if c.Verdict != run.Pass {
-			e.unclear(c.Reason, "%s", c.Why)
-		}
-	}
 }
 
 func (e *evaluation) unclear(r run.Reason, format string, a ...any) {

@@ -54,7 +54,6 @@ type Numbers struct {
 	Fixes       []run.Fix
 	Consistency run.Consistency
 	Durability  run.Durability
-	Checks      []run.Check // of a workload other than kv; they replace Consistency and Durability
 	Recovery    *run.Recovery
 	Diagnosis   run.Diagnosis // Suspects is nil if no diagnosis was made
 }

@@ -156,9 +156,8 @@ func (p *parser) sentence() (Sentence, error) {
 	var s Sentence
 	var err error
 	switch {
-	case first.text == "linearizable":
-		p.take()
-		s.Check = Linearizable
+	case first.text == "check" || slices.Contains(checkNames(), first.text):
+		s, err = p.named()
 	case first.text == "no":
 		s.Check, err = Durable, p.phrase("no", "acknowledged", "write", "is", "lost")
 	case first.text == "recovers" || first.text == "recovery":
@@ -174,7 +173,7 @@ func (p *parser) sentence() (Sentence, error) {
 	case first.text == Fsync || ownSeries(first.text) != nil || strings.Count(first.text, "_") > 3:
 		return s, p.invalid(first, first, "a series needs a statistic, as in max("+first.text+")")
 	default:
-		return s, p.wrong(first, oneOf(starts), starts...)
+		return s, p.wrong(first, oneOf(starts), slices.Concat(starts, checkNames())...)
 	}
 	if err != nil {
 		return Sentence{}, err

@@ -29,11 +29,13 @@ const (
 	Linearizable Check = "linearizable"
 	Durable      Check = "no acknowledged write is lost"
 	Diagnosis    Check = "diagnosis"
+	Named        Check = "check" // any other check of the workload, or a check command
 )
 
 // A Sentence is one parsed expectation. Equivalent expectations compare equal and print the same.
 type Sentence struct {
 	Check  Check
+	Name   string // set for Named, in lower case
 	Metric Metric // set for Compare
 	Period Period // set for Compare and Diagnosis
 	Cmp    string // operator for Compare: < <= > >= =
@@ -172,6 +174,8 @@ func (s Sentence) String() string {
 	switch s.Check {
 	case Compare:
 		return strings.Join(nonempty(s.Metric.String(), s.Period.String(), s.Cmp, s.Limit.String()), " ")
+	case Named:
+		return "check " + s.Name
 	case Recovery:
 		return s.text()
 	case Telemetry:

@@ -48,8 +48,18 @@ const (
 	Mutex       Model = "mutex"
 )
 
-// Models lists them.
-var Models = []Model{KV, CASRegister, AppendList, Mutex}
+// Models of format brownout that have the checks of the workload of the same name.
+const (
+	Watch    Model = "watch"
+	Lease    Model = "lease"
+	Messages Model = "stream"
+)
+
+// IsWorkload reports whether m is one of those.
+func (m Model) IsWorkload() bool { return m == Watch || m == Lease || m == Messages }
+
+// Models lists them all.
+var Models = []Model{KV, CASRegister, AppendList, Mutex, Watch, Lease, Messages}
 
 // About documents the formats and models; docs/guides/histories.md has an example of each format.
 const About = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
@@ -86,8 +96,10 @@ Models (--model; by default chosen by the first operations of the file):
                 The values of both may be [version value]. :append concatenates strings.
   append-list   :append :read, of one list or, as kv, by key; starts empty, which may read as nil.
   mutex         :acquire :release; starts free.
+  watch, lease, stream
+                The operations and checks of these workloads, in format brownout only.
 
-Format brownout has model kv, cas-register or append-list; kv-log and etcd are kv.
+Format brownout has every model but mutex; kv-log and etcd are kv.
 Other workloads (list-append, rw-register, long-fork, bank, set, counter, queue, kafka, ...) are
 recognised but not checked.
 
@@ -195,6 +207,9 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		h.Model = cmp.Or(h.Model, KV)
 		err = only(h, KV)
 	case EDN, JepsenJSON, JepsenLog:
+		if h.Model.IsWorkload() {
+			err = fmt.Errorf("model %q needs format brownout, but the file has format %s", h.Model, h.Format)
+		}
 	default:
 		err = fmt.Errorf("format %q: want %s", opt.Format, list(Formats))
 	}
@@ -356,12 +371,13 @@ var kinds = map[Model]string{KV: "get put cas append delete", CASRegister: "get 
 
 func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op)) error {
 	may, ok := kinds[h.Model]
-	if !ok {
-		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register or append-list", h.Model)
+	if !ok && !h.Model.IsWorkload() {
+		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register, append-list, "+
+			"watch, lease or stream", h.Model)
 	}
 	n, odd, kind := 0, -1, history.Kind("")
 	look := func(op *history.Op) {
-		if odd < 0 && h.Model != KV && !strings.Contains(may, string(op.Kind)) {
+		if odd < 0 && ok && h.Model != KV && !strings.Contains(may, string(op.Kind)) {
 			odd, kind = n, op.Kind
 		}
 		n++

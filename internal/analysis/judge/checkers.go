@@ -10,6 +10,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/watch"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -26,7 +27,7 @@ type Run struct {
 // Checkers maps the name of a workload to its checker.
 var Checkers = map[string]func(Run) checker.Checker{
 	"kv":     keyValueChecker,
-	"watch":  watchChecker,
+	"watch":  watchAndKeysChecker,
 	"lease":  leaseChecker,
 	"stream": streamChecker,
 }
@@ -49,6 +50,14 @@ func (rec *record) openChecker() error {
 	return nil
 }
 
+// hasKind reports whether the plan's workload has operations of a kind.
+func (rec *record) hasKind(kind history.Kind) bool {
+	if rec.plan.Load.Tool != nil {
+		return kind == history.ToolRequest || kind == history.IntervalMean
+	}
+	return kind.In(rec.workloadName())
+}
+
 // unchecked is the checker of a load tool, whose keys and values are unknown.
 type unchecked struct{}
 
@@ -62,15 +71,44 @@ func (unchecked) Close() {}
 type keyValue struct {
 	*checker.KeyValue
 	revisions checker.Checker
+	watched   bool // the history is that of the watch workload, and revisions checks its watches too
 }
 
 func newKeyValue(opt watch.Options) keyValue {
-	return keyValue{checker.NewKeyValue(), watch.NewRevisions(opt)}
+	return keyValue{KeyValue: checker.NewKeyValue(), revisions: watch.NewRevisions(opt)}
+}
+
+// watchAndKeysChecker also checks the keys of a watch workload as registers, if an expectation asks for that.
+func watchAndKeysChecker(r Run) checker.Checker {
+	asks := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
+	if !slices.ContainsFunc(parseExpectations(r.Plan.Expect), asks) {
+		return watchChecker(r)
+	}
+	k := keyValueChecker(r).(keyValue)
+	k.revisions = watchChecker(r)
+	k.watched = true
+	return k
 }
 
 func (k keyValue) Add(op *history.Op) {
-	k.KeyValue.Add(op)
 	k.revisions.Add(op)
+	switch {
+	case !k.watched, op.Kind == history.Get:
+		k.KeyValue.Add(op)
+	case op.Phase == history.Background, op.Phase == history.Final: // watchers, and the marker, which no get reads
+	case op.Kind == history.Txn: // no get reads its other keys
+		put := *op
+		put.Kind = history.Put
+		k.KeyValue.Add(&put)
+	case op.Kind.KeyValue():
+		k.KeyValue.Add(op)
+	}
+}
+
+func (k keyValue) Derived(yield func(*history.Op) bool) {
+	if d, ok := k.revisions.(checker.Deriver); ok {
+		d.Derived(yield)
+	}
 }
 
 func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.Finding, error) {
@@ -85,7 +123,7 @@ func (k keyValue) Findings(ctx context.Context, opt checker.Options) ([]checker.
 // checkOf returns a finding as a result stores it. A main check without evidence is inconclusive.
 func checkOf(f checker.Finding) run.Check {
 	f = f.RequireEvidence("")
-	c := run.Check{Name: f.Name, Why: f.Why}
+	c := run.Check{Name: f.Name, Why: f.Why, Evidence: run.Evidence(f.Evidence)}
 	switch f.Verdict {
 	case checker.OK:
 		c.Verdict = run.Pass

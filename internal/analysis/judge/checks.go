@@ -62,6 +62,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		case checker.Linearizable:
 			addEvidence(&res.Consistency, check)
 		case checker.Durable:
+			res.Durability.Evidence = check.Evidence
 			if check.Verdict == run.Pass {
 				res.Durability.Why = strings.Replace(check.Why, " acknowledged writes kept", " read back", 1)
 			}
@@ -77,6 +78,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 
 // addEvidence completes the details of linearizability from its check.
 func addEvidence(c *run.Consistency, check run.Check) {
+	c.Evidence = check.Evidence
 	if check.Reason == run.NothingSeen {
 		c.Verdict = run.NotChecked
 		c.Why = check.Why

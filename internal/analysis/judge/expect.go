@@ -1,6 +1,7 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 
 	"brownout/internal/analysis/expect"
@@ -39,6 +40,10 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 	if p.err != nil {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
 	}
+	if e, ok := j.named(p); ok {
+		e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
+		return e, aboutHistory
+	}
 	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
 	e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
 	switch {
@@ -48,6 +53,26 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 		return e, aboutBaseline
 	}
 	return e, aboutRun
+}
+
+// named evaluates a sentence that names a check, unless that is the result's consistency or durability.
+func (j *judgement) named(p expectation) (run.Expectation, bool) {
+	workload := j.rec.workloadName()
+	name := p.CheckName(workload)
+	_, registers := j.rec.checker.(keyValue)
+	switch {
+	case name == "", p.Check != expect.Named && (registers || j.rec.plan.Load.Tool != nil):
+		return run.Expectation{}, false
+	case p.Check != expect.Named && !slices.Contains(expect.ChecksOf[workload], name):
+		// Only the plan of an older run has such a sentence. The run keeps the verdict of the checks that it has.
+		why := fmt.Sprintf("workload %s has no check %s", workload, name)
+		return run.Expectation{Verdict: run.NotChecked, Why: why}, true
+	}
+	e := expect.EvalCheck(name, j.res.Checks)
+	if broken := j.broken(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
+		doubtful(&e, broken)
+	}
+	return e, true
 }
 
 // forSeries returns j without its lens if a telemetry series was low in spite of the disturbances. A lens drops the

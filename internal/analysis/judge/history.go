@@ -16,7 +16,16 @@ import (
 func History(ctx context.Context, r io.Reader, format foreign.Options, opt Options) (run.Consistency, error) {
 	kv := checker.NewKeyValue()
 	defer kv.Close()
-	h, err := foreign.Stream(r, format, kv.Add)
+	file := newHistoryFile(kv, format.Model, opt.Assume)
+	defer file.reads.Close()
+	h, err := foreign.Stream(r, format, file.add)
+	if err != nil {
+		return run.Consistency{}, err
+	}
+	if file.model.IsWorkload() {
+		return file.checkWorkload(ctx, &h)
+	}
+	revisions, err := file.checkRevisions(ctx)
 	if err != nil {
 		return run.Consistency{}, err
 	}
@@ -36,13 +45,19 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		}
 	}
 	if e, ok := errors.AsType[*checker.InvalidError](err); ok {
-		return run.Consistency{}, &history.LineError{Line: h.Line(e.Index), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
+		return run.Consistency{}, &history.LineError{Line: h.Line(file.position(e.Index)), Err: fmt.Errorf("operation %d: %s", e.Op, e.Why)}
 	}
 	if err != nil {
 		return run.Consistency{}, err
 	}
 	c := consistencyOf(res)
-	c.Model, c.Format, c.Untimed, c.NilReads, c.OldReads = string(h.Model), string(h.Format), h.Untimed, h.NilReads, h.OldReads
+	c.Model = string(h.Model)
+	c.Format = string(h.Format)
+	c.Untimed = h.Untimed
+	c.NilReads = h.NilReads
+	c.OldReads = h.OldReads
+	c.Ops += len(file.ranges)
+	c.Checks = revisions
 	for i := range c.Violations {
 		v := &c.Violations[i]
 		v.Untimed = h.Untimed
@@ -59,11 +74,12 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 
 // ConsistencyVerdict returns the verdict of a standalone history. One that is ok without evidence is inconclusive.
 func ConsistencyVerdict(c run.Consistency) run.Verdict {
+	others := worstCheck(c.Checks).Verdict
 	switch {
-	case c.Verdict == string(checker.Illegal):
+	case c.Verdict == string(checker.Illegal), others == run.Violation:
 		return run.Violation
 	case c.Verdict == string(checker.OK) && c.Why == "":
-		return run.Pass
+		return others
 	}
 	return run.Inconclusive
 }

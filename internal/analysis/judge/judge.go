@@ -24,13 +24,13 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // Options limit the checker's resources. Zero values mean the default beside each field.
 type Options struct {
 	Budget time.Duration // wall time of the checker; 2 min
 	Memory int64         // bytes that the checker may use; half of the available memory, at most 2 GiB
+	Assume Assumptions   // about a history that is checked on its own
 }
 
 func (o Options) checker() checker.Options {
@@ -41,7 +41,6 @@ func (o Options) checker() checker.Options {
 type record struct {
 	manifest run.Manifest
 	plan     plan.Plan
-	workload catalog.Workload
 	expected []expectation // the plan's
 	history  recorded
 	checker  checker.Checker // of the workload
@@ -111,7 +110,6 @@ func (rec *record) read() (err error) {
 	if rec.plan.Schema != plan.Schema {
 		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
-	rec.workload, _ = catalog.Named(rec.plan.Load.Kind)
 	rec.expected = parseExpectations(rec.plan.Expect)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return missing(err)
@@ -204,12 +202,12 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	}
 	rec.markUnchecked(&res)
 	j := judgement{rec: rec, res: &res, checks: checks, commands: rec.commandChecks()}
+	res.Checks = append(res.Checks, j.commands...)
 	j.assessTool()
 	j.decide()
 	if stack, err := fs.ReadFile(rec.fsys, run.CrashFile); err == nil {
 		res.MarkCrashed(string(stack))
 	}
-	res.Checks = append(res.Checks, j.commands...)
 	if res.Diagnosis.Answer == "" {
 		res.Diagnosis = diagnosis()
 	}

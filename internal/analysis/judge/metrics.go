@@ -22,9 +22,6 @@ func (j *judgement) numbersOf() expect.Numbers {
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
 	n.Recovery = j.res.Recovery
-	if l := j.rec.plan.Load; l.Kind != "" && l.Tool == nil {
-		n.Checks = j.checks
-	}
 	if t := j.res.Load.Tool; t != nil {
 		n.Tool, n.Summaries, n.Interval = true, t.Source == run.FromIntervals, t.Interval
 	}

@@ -47,9 +47,9 @@ func (rec *record) take(o *history.Op) {
 		h.firstFinal = min(cmp.Or(h.firstFinal, o.Return), o.Return)
 	}
 	h.readOK = h.readOK || o.Outcome == history.OK && o.Kind.IsRead()
-	if h.stray == nil && !slices.Contains(rec.workload.Ops, string(o.Kind)) && !rec.background(string(o.Kind)) {
+	if h.stray == nil && !rec.hasKind(o.Kind) {
 		h.stray = &history.LineError{
-			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workload.Name, o.Kind),
+			Line: h.n, Err: fmt.Errorf("workload %s has no operation %q", rec.workloadName(), o.Kind),
 		}
 	}
 	rec.checker.Add(o)
@@ -65,7 +65,7 @@ func (rec *record) take(o *history.Op) {
 
 // background reports whether an operation's name is one of the workload's that are not scheduled.
 func (rec *record) background(kind string) bool {
-	return slices.Contains(rec.workload.Background, kind)
+	return history.Kind(kind).Row().Background
 }
 
 // dueOf yields the operations that were due in spans, from the table that has ops.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/checker"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
@@ -76,15 +77,19 @@ func (r checkRun) judge(name string) run.Check {
 		name += " on " + r.node
 	}
 	c := run.Check{Name: name, Verdict: run.Inconclusive, Reason: run.CheckNotRun, Output: lines(r.Output)}
+	ran := checker.Evidence{N: 1, Unit: "execution"}
 	switch {
 	case r.Error != "":
 		c.Why = "did not finish: " + r.Error
 	case r.Code == 126 || r.Code == 127: // a shell's codes for a program that it cannot execute
 		c.Why = fmt.Sprintf("could not be started (exit code %d)", r.Code)
 	case r.Code != 0:
+		c.Evidence = run.Evidence(ran)
 		c.Verdict, c.Reason, c.Why = run.Fail, run.CheckFailed, fmt.Sprintf("failed with exit code %d", r.Code)
 	default:
-		return run.Check{Name: name, Verdict: run.Pass, Why: "exit code 0 after " + quantity.Time(r.Took)}
+		return checkOf(checker.Finding{
+			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.Took),
+		})
 	}
 	c.Why = "check " + name + " " + c.Why + lastWords(r.Output)
 	return c

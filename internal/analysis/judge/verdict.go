@@ -11,7 +11,6 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // A judgement fills in what a result says in words.
@@ -258,10 +257,10 @@ func (j *judgement) undecided() (other finding) {
 // that what one sees is linearizable; empty if somebody did, or it was not.
 func (j *judgement) unread() string {
 	looked := j.rec.find(always, func(o *history.Op) bool {
-		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == catalog.Range)
+		return o.Outcome == history.OK && (o.Kind == history.Get || o.Kind == history.CAS || o.Kind == history.Range)
 	}) != nil
 	asked := slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.err == nil && p.Check == expect.Linearizable })
-	if looked || !asked || j.res.Checks != nil && j.rec.plan.Load.Kind != "" {
+	if looked || !asked || j.rec.plan.Load.Kind != "" {
 		return ""
 	}
 	return fmt.Sprintf("nothing observed: none of the workload's %d operations was a completed read, "+
@@ -313,9 +312,19 @@ func unverifiedFault(f *run.Fault) finding {
 }
 
 func (j *judgement) passed() string {
-	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
+	met := 0
+	for _, e := range j.res.Expectations {
+		if e.Verdict == run.Pass {
+			met++
+		}
+	}
+	why := fmt.Sprintf("%d of %d expectations met", met, len(j.res.Expectations))
 	for _, c := range j.checks {
-		why += ", " + c.Why
+		if strings.HasPrefix(c.Why, "nothing observed") {
+			why += ", " + c.Name + " not checked"
+		} else {
+			why += ", " + c.Why
+		}
 	}
 	if n := len(j.commands); n > 0 {
 		why += fmt.Sprintf(", %d of %[1]d checks passed", n)

@@ -78,7 +78,9 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	safe := consistent && res.Durability.Verdict == "ok"
 	if c.OwnChecks || c.Workload != "" {
 		safe = len(res.Checks) > 0 &&
-			!slices.ContainsFunc(res.Checks, func(c run.Check) bool { return c.Verdict != run.Pass })
+			!slices.ContainsFunc(res.Checks, func(c run.Check) bool {
+				return c.Verdict != run.Pass && c.Verdict != run.NotChecked
+			})
 	}
 	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool {
 		return c.Verdict == run.Violation || c.Verdict == run.Fail

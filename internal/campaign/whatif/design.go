@@ -176,7 +176,9 @@ func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
 	for _, part := range []struct {
 		name string
 		n    int
-	}{{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}} {
+	}{
+		{"load entries", len(p.Load.Entries)}, {"actions", len(p.Actions)}, {"fixes", len(p.Fixes)}, {"checks", len(p.Checks)},
+	} {
 		if part.n > 0 {
 			left = append(left, "the "+part.name)
 		}

@@ -77,6 +77,7 @@ var forbidden = []rule{
 		names("internal/report internal/analysis"), names("internal/campaign"),
 		"campaigns are made of runs, not the reverse",
 	},
+	{names("internal/analysis checker"), names("internal/workload"), "a history is judged without its generator"},
 	{names("cmd/brownout"), names("internal/dev"), "developer tools are in cmd/brownout-dev"},
 	{names("internal/sys"), names("cluster faults internal/run internal/wire internal/faultfs"), "kernel mechanisms know none of our nouns"},
 	{names("internal checker cluster faults kvserver scenarios"), names("cmd"), "commands sit on top"},
@@ -100,8 +101,8 @@ var allowed = map[[2]string]string{
 	// The format of kvserver's trace records, without the recorder.
 	{"internal/analysis", "kvserver/stages/stagefile"}: "a file format",
 	{"internal/report", "kvserver/stages/stagefile"}:   "a file format",
-	// A fault probes kvserver with its client, and clients know the table of workloads.
-	{"faults", "checker"}: "the table of workloads holds their checks",
+	// A fault probes kvserver with its client, and clients are part of the load generator.
+	{"faults", "checker"}: "the load generator checks operations as they return",
 }
 
 // owners are the packages that may import a dependency: one each, so that it

@@ -56,7 +56,7 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 		b.WriteByte('\n')
 	}
 	b.WriteString("\n## History\n\n")
-	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine)
+	numbers := fmt.Sprintf("%d operations, %d keys, engine %s", c.Ops, c.Keys, c.Engine) + c.Evidence.Note()
 	item("linearizable", c.Verdict, details(c.Verdict, numbers, c.Why))
 	for _, v := range c.Violations {
 		b.printf("  - %s: %s\n", v.Label, v.Text)

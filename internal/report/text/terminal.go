@@ -81,13 +81,29 @@ func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
 	b := t.printer()
 	b.Details = true
 	b.printf("%s\n", path.Clean(name))
-	consistency(b, checkedHistory(c))
+	if c.Engine == "" && c.Checks != nil {
+		b.printf("  %s, model %s\n", counted(c.Ops, "operation"), c.Model)
+	} else {
+		consistency(b, checkedHistory(c))
+	}
+	b.checks(otherChecks(run.Result{Checks: c.Checks}))
 	return b.show(w)
 }
 
 // HistoryReason returns the one-line reason for the verdict of a standalone history.
 func HistoryReason(c run.Consistency) string {
-	switch c = checkedHistory(c); {
+	var passed []string
+	for _, check := range c.Checks {
+		if check.Verdict == run.Pass {
+			passed = append(passed, check.Why)
+		} else if check.Verdict != run.NotChecked && c.Verdict == "ok" {
+			return check.Why
+		}
+	}
+	c = checkedHistory(c)
+	switch {
+	case c.Verdict == "ok" && c.Engine == "" && passed != nil:
+		return strings.Join(passed, ", ")
 	case len(c.Violations) > 0:
 		return "not linearizable: " + c.Violations[0].Label + labelled(" on ", c.Violations[0].Key)
 	case c.Verdict == "ok":

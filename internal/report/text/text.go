@@ -115,7 +115,11 @@ func history(b *printer, r run.Result) {
 		}
 		b.printf("      lost: %s\n", l.Text)
 	}
-	for _, c := range otherChecks(r) {
+	b.checks(otherChecks(r))
+}
+
+func (b *printer) checks(all []check) {
+	for _, c := range all {
 		b.printf("  %s  %s\n", b.check(c.what, c.verdict), c.why)
 		b.quote(c.output)
 	}
@@ -140,6 +144,9 @@ func otherChecks(r run.Result) []check {
 	all = slices.DeleteFunc(all, func(c check) bool { return c.why == "" })
 	for _, c := range r.Checks {
 		why := c.Why
+		if c.Verdict == run.Pass && !strings.HasPrefix(why, fmt.Sprint(c.Evidence.N, " ")) {
+			why += c.Evidence.Note()
+		}
 		if c.Output != nil { // which is shown whole
 			why, _, _ = strings.Cut(why, "; its output ends: ")
 		}
@@ -170,6 +177,9 @@ func consistency(b *printer, c run.Consistency) {
 	numbers := fmt.Sprintf("%d operations, %d keys", c.Ops, c.Keys)
 	if b.Details {
 		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
+	}
+	if c.Verdict == "ok" {
+		numbers += c.Evidence.Note()
 	}
 	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
 	if n := c.Counts; n.Unknown > 0 || b.Details && n.Reads+n.Writes > 0 {

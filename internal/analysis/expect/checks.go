@@ -1,0 +1,84 @@
+package expect
+
+import (
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// ChecksOf lists the checks of each workload.
+var ChecksOf = map[string][]string{
+	"kv":     {"linearizable", "durable", "revisions"},
+	"watch":  {"watch", "revisions", "linearizable", "durable"},
+	"lease":  {"exclusive", "expires", "fenced", "available"},
+	"stream": {"complete", "unique", "ordered", "authentic", "delivered"},
+}
+
+// checkNames returns the checks of all workloads, each once.
+func checkNames() (names []string) {
+	for _, checks := range ChecksOf {
+		names = append(names, checks...)
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+}
+
+// named = a workload's check | "check" name. The name of a command may have several words.
+func (p *parser) named() (Sentence, error) {
+	name := p.take().text
+	if name == "check" {
+		first := p.peek()
+		if first.text == "" {
+			return Sentence{}, p.wrong(first, "the name of a check")
+		}
+		p.next = len(p.words)
+		name = strings.ToLower(string([]rune(p.text)[first.start:p.words[p.next-1].end]))
+	}
+	switch name {
+	case "linearizable":
+		return Sentence{Check: Linearizable}, nil
+	case "durable":
+		return Sentence{Check: Durable}, nil
+	}
+	return Sentence{Check: Named, Name: name}, nil
+}
+
+// CheckName returns the check that the sentence names in a workload, or "".
+func (s Sentence) CheckName(workload string) string {
+	switch {
+	case s.Check == Linearizable:
+		return "linearizable"
+	case s.Check == Durable && workload == "stream":
+		return "complete"
+	case s.Check == Durable:
+		return "durable"
+	}
+	return s.Name
+}
+
+// EvalCheck evaluates the expectation that a check passes. A check that is missing or has no evidence is inconclusive.
+// A command that ran on several nodes must pass on each.
+func EvalCheck(name string, checks []run.Check) (worst run.Expectation) {
+	for _, c := range checks {
+		if have := strings.ToLower(c.Name); have != name && !strings.HasPrefix(have, name+" on ") {
+			continue
+		}
+		e := run.Expectation{Verdict: c.Verdict, Reason: c.Reason, Why: c.Why}
+		switch c.Verdict {
+		case run.Pass, run.Fail:
+		case run.Violation:
+			e = run.Expectation{Verdict: run.Fail, Why: c.Why}
+		default:
+			e.Verdict = run.Inconclusive
+		}
+		if worst.Verdict == "" || run.Worst(worst.Verdict, e.Verdict) != worst.Verdict {
+			worst = e
+		}
+	}
+	if worst.Verdict == "" {
+		why := "nothing observed: the history has no data for the check " + name
+		return run.Expectation{Verdict: run.Inconclusive, Reason: run.NothingSeen, Why: why}
+	}
+	return worst
+}

@@ -1,0 +1,31 @@
+package expect
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
+	checks := []run.Check{
+		{Name: "exclusive", Verdict: run.Pass},
+		{Name: "expires", Verdict: run.NotChecked},
+		{Name: "available", Verdict: run.Violation},
+		{Name: "Row count on n1", Verdict: run.Fail},
+		{Name: "Row count on n2", Verdict: run.Pass},
+	}
+	for text, want := range map[string]run.Verdict{
+		"exclusive":       run.Pass,
+		"check exclusive": run.Pass,
+		"expires":         run.Inconclusive,
+		"fenced":          run.Inconclusive,
+		"linearizable":    run.Inconclusive,
+		"available":       run.Fail,
+		"check Row count": run.Fail,
+	} {
+		s, err := Parse(text)
+		if got := EvalCheck(s.CheckName("lease"), checks); err != nil || got.Verdict != want {
+			t.Errorf("%s: %+v, error %v; want %s", text, got, err, want)
+		}
+	}
+}

@@ -1,0 +1,196 @@
+package judge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/checker"
+	"brownout/checker/lease"
+	"brownout/checker/stream"
+	"brownout/checker/watch"
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// Assumptions state what a run's plan and events would show, and a history file does not.
+type Assumptions struct {
+	Consecutive   bool // see [watch.Options]
+	SoleCompactor bool // likewise
+	NoFaults      bool // there was no fault, election or restart
+}
+
+// ParseAssumptions reads the values of the flag --assume.
+func ParseAssumptions(names []string) (a Assumptions, err error) {
+	for _, name := range names {
+		switch name {
+		case "consecutive-revisions":
+			a.Consecutive = true
+		case "all-compactions":
+			a.SoleCompactor = true
+		case "no-faults":
+			a.NoFaults = true
+		default:
+			return a, fmt.Errorf("--assume %q: want no-faults, consecutive-revisions or all-compactions", name)
+		}
+	}
+	return a, nil
+}
+
+func (a Assumptions) watch() watch.Options {
+	return watch.Options{Consecutive: a.Consecutive, SoleCompactor: a.SoleCompactor, AllCuts: a.NoFaults}
+}
+
+// A historyFile receives a history of format brownout. Its model may show only at its end, so every operation is
+// kept: range reads here, and the others by the key-value checker.
+type historyFile struct {
+	kv     *checker.KeyValue
+	model  foreign.Model // "" while all operations are those of kv
+	assume Assumptions
+
+	n         int
+	ranges    []int           // their positions
+	reads     history.Store   // the range reads
+	revisions checker.Checker // valid unless unsorted
+	lastCall  int64
+	unsorted  bool
+	hasData   bool
+	watched   bool // it has a watcher, or the user asked for watches
+}
+
+func newHistoryFile(kv *checker.KeyValue, model foreign.Model, a Assumptions) *historyFile {
+	return &historyFile{
+		kv: kv, model: model, assume: a, revisions: watch.NewRevisions(a.watch()), lastCall: math.MinInt64,
+		watched: model == foreign.Watch,
+	}
+}
+
+func (f *historyFile) add(op *history.Op) {
+	if in := op.Kind.Row().Workloads; f.model == "" && len(in) == 1 && in[0] != "kv" {
+		f.model = foreign.Model(in[0])
+	}
+	f.watched = f.watched || op.Kind == history.Watch || op.Kind == history.Poll
+	f.hasData = f.hasData || op.Data != ""
+	f.unsorted = f.unsorted || op.Call < f.lastCall
+	f.lastCall = op.Call
+	if !f.unsorted && !f.model.IsWorkload() {
+		f.revisions.Add(op)
+	}
+	if op.Kind == history.Range {
+		f.reads.Add(op)
+		f.ranges = append(f.ranges, f.n)
+	}
+	f.kv.Add(op)
+	f.n++
+}
+
+// position returns the position in the file of the key-value checker's operation i.
+func (f *historyFile) position(i int) int {
+	for _, at := range f.ranges {
+		if at <= i {
+			i++
+		}
+	}
+	return i
+}
+
+// replay adds ops and the range reads to a checker, in the order of their calls.
+func (f *historyFile) replay(c checker.Checker, ops []history.Op) {
+	ops = append(ops, f.reads.All()...)
+	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(a.Call, b.Call) })
+	for i := range ops {
+		c.Add(&ops[i])
+	}
+}
+
+// checkRevisions returns the check of a key-value history's revisions, if it has any.
+func (f *historyFile) checkRevisions(ctx context.Context) ([]run.Check, error) {
+	if f.unsorted && f.hasData {
+		f.revisions = watch.NewRevisions(f.assume.watch())
+		f.replay(f.revisions, f.kv.All())
+	}
+	return checksOf(ctx, f.revisions)
+}
+
+// checkWorkload checks a history of watches, leases or streams. Its verdict is that of the worst check.
+func (f *historyFile) checkWorkload(ctx context.Context, h *foreign.History) (run.Consistency, error) {
+	ops := f.kv.All()
+	if len(ops)+len(f.ranges) != f.n || f.reads.Err() != nil {
+		return run.Consistency{}, errors.New("cannot keep the history in a temporary file: check the space in $TMPDIR")
+	}
+	keys := map[string]bool{}
+	ids := map[int64]bool{}
+	for i := range ops {
+		op := &ops[i]
+		var err error
+		switch {
+		case !op.Kind.In(string(f.model)):
+			err = fmt.Errorf("kind %q is not in model %s", op.Kind, f.model)
+		case ids[op.ID]:
+			err = fmt.Errorf("operation %d: duplicate id", op.ID)
+		}
+		if err != nil {
+			return run.Consistency{}, &history.LineError{Line: h.Line(f.position(i)), Err: err}
+		}
+		keys[op.Key] = true
+		ids[op.ID] = true
+	}
+	c := f.open()
+	f.replay(c, ops)
+	checks, err := checksOf(ctx, c)
+	worst := worstCheck(checks)
+	verdict := checker.Unknown
+	switch {
+	case worst.Verdict == run.Pass:
+		verdict = checker.OK
+	case worst.Verdict == run.Violation:
+		verdict = checker.Illegal
+	case worst.Reason == run.NothingSeen:
+		verdict = checker.NotChecked
+	case strings.HasSuffix(worst.Why, "an election would explain"):
+		worst.Why += "; if there was none, add --assume no-faults"
+	}
+	return run.Consistency{
+		Format: string(h.Format), Model: string(f.model), Verdict: string(verdict), Why: worst.Why, Ops: f.n,
+		Keys: len(keys), Violations: []run.Conflict{}, Checks: checks,
+	}, err
+}
+
+func (f *historyFile) open() checker.Checker {
+	switch f.model {
+	case foreign.Lease:
+		return lease.New(lease.Options{Monitored: f.assume.NoFaults})
+	case foreign.Messages:
+		return stream.New(stream.Options{})
+	default:
+		opt := f.assume.watch()
+		opt.Unwatched = !f.watched
+		return watch.New(opt)
+	}
+}
+
+// checksOf returns a checker's findings, and closes it.
+func checksOf(ctx context.Context, c checker.Checker) (checks []run.Check, err error) {
+	defer c.Close()
+	findings, err := c.Findings(ctx, checker.Options{})
+	for _, f := range findings {
+		checks = append(checks, checkOf(f))
+	}
+	return checks, err
+}
+
+// worstCheck returns the first check with the worst verdict, or a bare pass.
+func worstCheck(checks []run.Check) run.Check {
+	worst := run.Check{Verdict: run.Pass}
+	for _, c := range checks {
+		if c.Verdict != run.NotChecked && run.Worst(worst.Verdict, c.Verdict) != worst.Verdict {
+			worst = c
+		}
+	}
+	return worst
+}
