@@ -1,0 +1,131 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"log"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+)
+
+// A record is one change, in the journal and in memory.
+type record struct {
+	Op    string // put, delete, publish or lease
+	Key   string
+	Value string        // of a lease: the holder, or empty after a release
+	TTL   time.Duration `json:",omitempty"`
+	Token int           `json:",omitempty"`
+	Time  time.Time
+
+	revision int
+	timedOut bool // the writer got no reply
+}
+
+// open replays the journal, and cuts off a batch that a crash left incomplete.
+func (s *store) open(dir string) error {
+	file, err := os.OpenFile(filepath.Join(dir, "journal"), os.O_CREATE|os.O_RDWR|os.O_APPEND, 0o644)
+	if err != nil {
+		return err
+	}
+	s.journal = file
+	var records []record
+	var end int64
+	for decoder := json.NewDecoder(file); ; end = decoder.InputOffset() {
+		var batch []record
+		if decoder.Decode(&batch) != nil {
+			break
+		}
+		records = append(records, batch...)
+	}
+	if len(records) > 0 {
+		s.replay(records)
+	}
+	parent, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer parent.Close()
+	return errors.Join(file.Truncate(end), file.Sync(), parent.Sync())
+}
+
+func (s *store) replay(records []record) {
+	// The last few records may be unacknowledged, and a correct store may lose those.
+	acknowledged := max(0, len(records)-20)
+	switch {
+	case s.on("slow-restart"):
+		time.Sleep(6 * time.Second)
+	case s.on("forgets-all"):
+		records = nil
+	case s.on("forgets-tail"):
+		records = records[:acknowledged]
+	case s.on("forgets-one"):
+		records = withoutOne(records, acknowledged)
+	}
+	for _, r := range records {
+		s.apply(r)
+	}
+	if s.on("forgets-tokens") {
+		s.token = 0
+	}
+}
+
+// withoutOne removes the latest of the first n records that no other has overwritten.
+func withoutOne(records []record, n int) []record {
+	overwritten := map[string]bool{}
+	for i, r := range slices.Backward(records) {
+		if i < n && !overwritten[r.Key] {
+			return slices.Delete(records, i, i+1)
+		}
+		overwritten[r.Key] = true
+	}
+	return records
+}
+
+// commit applies a record. The reply that shows it waits for sync.
+func (s *store) commit(r record) {
+	r.Time = time.Now()
+	s.unsynced = append(s.unsynced, r)
+	s.committed.Add(1)
+	if s.firstWrite.IsZero() {
+		s.firstWrite = r.Time
+	}
+	s.apply(r)
+}
+
+// sync returns when all records committed so far are durable. Concurrent callers share one fsync.
+func (s *store) sync() {
+	needed := s.committed.Load()
+	s.syncing.Lock()
+	defer s.syncing.Unlock()
+	if s.synced >= needed {
+		return
+	}
+	s.mu.Lock()
+	batch := s.unsynced
+	s.unsynced = nil
+	s.mu.Unlock()
+	err := json.NewEncoder(s.journal).Encode(batch)
+	if err == nil && !s.on("no-fsync") {
+		err = s.journal.Sync()
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+	s.synced += int64(len(batch))
+}
+
+func (s *store) apply(r record) {
+	switch r.Op {
+	case "publish":
+		s.streams[r.Key] = append(s.streams[r.Key], r)
+	case "lease":
+		s.locks[r.Key] = r
+		s.token = max(s.token, r.Token)
+	default:
+		r.revision = len(s.changes) + 1
+		s.changes = append(s.changes, r)
+		s.versions[r.Key] = append(s.versions[r.Key], r)
+	}
+}

@@ -1,0 +1,72 @@
+package main
+
+import (
+	"slices"
+	"time"
+)
+
+// staleness is the age of the state that reads return with the switch "stale-reads".
+const staleness = 300 * time.Millisecond
+
+// lookup returns a key's current value, if it has one.
+func (s *store) lookup(key string) (record, bool) {
+	for _, r := range slices.Backward(s.versions[key]) {
+		if time.Since(r.Time) < staleness && s.on("stale-reads") {
+			continue
+		}
+		return r, r.Op == "put"
+	}
+	return record{}, false
+}
+
+// revised acknowledges a request. Revisions are optional, since they reveal a loss that no read has seen.
+func (s *store) revised(data fields) reply {
+	if !s.on("revisions") {
+		return success(nil)
+	}
+	data["revision"] = len(s.changes)
+	return success(data)
+}
+
+func (s *store) get(req request) reply {
+	current, found := s.lookup(req.Key)
+	if !found {
+		return s.revised(fields{})
+	}
+	if s.every(200, "wrong-key") {
+		current = s.changes[len(s.changes)-1]
+	}
+	r := s.revised(fields{"mod_revision": current.revision})
+	r.Result = &current.Value
+	return r
+}
+
+// write is a put, or a delete if the request has no value.
+func (s *store) write(c *session, req request) reply {
+	op := "put"
+	if req.Value == "" {
+		op = "delete"
+		if _, found := s.lookup(req.Key); !found {
+			return s.revised(fields{"absent": true})
+		}
+	}
+	s.commit(record{Op: op, Key: req.Key, Value: req.Value, timedOut: c.late})
+	return s.revised(fields{})
+}
+
+func (s *store) swap(c *session, req request) reply {
+	current, found := s.lookup(req.Key)
+	swapped := current.Value == req.Expect
+	if swapped && s.on("racy-cas") {
+		s.sleep(20 * time.Millisecond)
+	}
+	r := s.revised(fields{})
+	if swapped {
+		r = s.write(c, req)
+	}
+	r.Swapped = &swapped
+	if found {
+		r.Result = &current.Value
+	}
+	return r
+}

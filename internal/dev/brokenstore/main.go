@@ -1,0 +1,28 @@
+// Brokenstore is a single-node store for every workload, with a switch for each defect and for each behaviour that
+// is awkward but correct. Its test runs it as an exec target, and requires the right verdict for each switch.
+//
+//	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
+//	brokenstore client
+//
+// It imports nothing from brownout, so that it depends on the documented client protocol alone.
+package main
+
+import (
+	"log"
+	"os"
+)
+
+func main() {
+	var err error
+	switch args := os.Args[1:]; {
+	case len(args) == 1 && args[0] == "client":
+		err = relay(os.Stdin, os.Stdout)
+	case len(args) >= 3 && args[0] == "serve":
+		err = serve(args[1], args[2], newSwitches(args[3:]))
+	default:
+		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | brokenstore client")
+	}
+	if err != nil {
+		log.Fatal(err)
+	}
+}

@@ -1,0 +1,179 @@
+package main
+
+import (
+	"encoding/json"
+	"net"
+	"os"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	onset          = 2 * time.Second // a store that stalls or wedges works for this long after its first write
+	lag            = 3 * time.Second // of watchers and consumers, with the switch "lags"
+	maxConnections = 6               // with the switch "few-connections"
+)
+
+// A store executes one request at a time. Without switches, it syncs each change before any client can see it.
+type store struct {
+	*switches
+	connections atomic.Int64
+	committed   atomic.Int64 // records since the start
+
+	syncing sync.Mutex // guards journal and synced; taken before mu
+	journal *os.File
+	synced  int64
+
+	mu         sync.Mutex // guards all below
+	unsynced   []record
+	firstWrite time.Time
+	changes    []record            // of all keys; the revision of changes[i] is i+1
+	versions   map[string][]record // the changes by key
+	streams    map[string][]record // a message's offset is its index
+	locks      map[string]record   // the last grant, renewal or release
+	token      int                 // the highest fencing token
+}
+
+// A session is the state of one connection.
+type session struct {
+	watch         *watch
+	earlyConsumer bool // the consumer started before the onset
+	late          bool // the reply to the current request is sent after the client's timeout
+}
+
+func serve(address, dir string, sw *switches) error {
+	s := &store{
+		switches: sw,
+		versions: map[string][]record{},
+		streams:  map[string][]record{},
+		locks:    map[string]record{},
+	}
+	if err := s.open(dir); err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		go s.serveConnection(conn)
+	}
+}
+
+func (s *store) serveConnection(conn net.Conn) {
+	defer conn.Close()
+	full := s.connections.Add(1) > maxConnections && s.on("few-connections")
+	defer s.connections.Add(-1)
+	requests := json.NewDecoder(conn)
+	replies := json.NewEncoder(conn)
+	var c session
+	for {
+		var req request
+		if requests.Decode(&req) != nil {
+			return
+		}
+		r := refusal("too many connections")
+		if !full {
+			r = s.answer(&c, req)
+			s.sync()
+		}
+		if replies.Encode(r) != nil || full {
+			return
+		}
+	}
+}
+
+// answer executes a request, with the switches that apply to several workloads.
+func (s *store) answer(c *session, req request) reply {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	write := req.Op == "put" || req.Op == "publish" || req.Op == "renew"
+	read := req.Op == "get" || req.Op == "consume"
+	switch {
+	case write && s.aged() && s.on("writes-wedge"):
+		s.sleep(time.Hour)
+	case read && s.aged() && s.on("reads-fail"):
+		return refusal("index unavailable")
+	case write && s.every(50, "sheds-load"):
+		return refusal("busy")
+	case write && s.every(20, "drops-writes"):
+		return success(nil)
+	}
+	c.late = write && s.every(lateEvery(req.Op), "late-replies")
+	r := s.execute(c, req)
+	if c.late {
+		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
+	}
+	if write && s.every(50, "applies-refused") {
+		return refusal("busy")
+	}
+	return r
+}
+
+// lateEvery makes a few replies a second late, at the default rate of the operation.
+func lateEvery(op string) int {
+	if op == "renew" {
+		return 5
+	}
+	return 100
+}
+
+func (s *store) execute(c *session, req request) reply {
+	switch req.Op {
+	case "get":
+		return s.get(req)
+	case "put", "delete":
+		return s.write(c, req)
+	case "cas":
+		return s.swap(c, req)
+	case "revision":
+		return success(fields{"revision": len(s.changes)})
+	case "watch":
+		return s.openWatch(c, req)
+	case "poll":
+		return s.poll(c, req)
+	case "acquire":
+		return s.acquire(req)
+	case "renew":
+		return s.renew(req)
+	case "release":
+		return s.release(req)
+	case "inspect":
+		return s.inspect(req)
+	case "publish":
+		return s.publish(req)
+	case "consume":
+		return s.consume(c, req)
+	}
+	return refusal("unknown operation " + req.Op)
+}
+
+// aged reports whether the onset has passed.
+func (s *store) aged() bool { return !s.firstWrite.IsZero() && time.Since(s.firstWrite) > onset }
+
+// sleep lets other requests run meanwhile.
+func (s *store) sleep(d time.Duration) {
+	s.mu.Unlock()
+	defer s.mu.Lock()
+	time.Sleep(d)
+}
+
+// await returns the next batch for a watcher or a consumer, or nothing after the request's waiting time.
+func (s *store) await(req request, next func() []fields) []fields {
+	deadline := time.Now().Add(milliseconds(req.Data.WaitMS))
+	for {
+		batch := next()
+		if len(batch) > 0 || time.Now().After(deadline) {
+			return batch
+		}
+		s.sleep(20 * time.Millisecond)
+	}
+}
+
+// withheld reports whether watchers and consumers cannot see a record yet.
+func (s *store) withheld(r record) bool { return time.Since(r.Time) < lag && s.on("lags") }

@@ -1,0 +1,98 @@
+package main
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+)
+
+const scenario = `version: 1
+name: brokenstore
+target:
+  kind: exec
+  nodes: 1
+  port: 7000
+  command: ./brokenstore serve {ip}:7000 {data} %s
+  client: ./brokenstore client
+  guarantees: {durability: always, revisions: consecutive, watch: always, lease: always, stream: always}
+workload: {kind: %s}
+timeline:
+  baseline: 3s
+  faults: [{at: 0s, %s}]
+  recovery: 5s
+`
+
+// TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
+func TestBrokenStores(t *testing.T) {
+	needs.Host(t, needs.Root)
+	all := os.Getenv("BROWNOUT_BUGS") != ""
+	bin := t.TempDir()
+	build := exec.Command("go", "build", "-ldflags=-w", "-o", bin, ".", "brownout/cmd/brownout")
+	if out, err := build.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	for workload, list := range variants {
+		for _, v := range list {
+			for seed := 1; seed <= 3; seed++ {
+				if !all && (!v.gate || seed > 1) {
+					continue
+				}
+				name := fmt.Sprintf("%s/%s/%s/seed%d", workload, v.verdict, cmp.Or(v.switches, "plain"), seed)
+				t.Run(name, func(t *testing.T) {
+					t.Parallel()
+					v.run(t, bin, workload, seed)
+				})
+			}
+		}
+	}
+}
+
+func (v variant) run(t *testing.T, bin, workload string, seed int) {
+	if workload == "watch" {
+		v.switches += " revisions"
+	}
+	dir := t.TempDir()
+	if err := os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, "scenario.yaml")
+	if err := os.WriteFile(file, fmt.Appendf(nil, scenario, v.switches, workload, v.fault), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	out := filepath.Join(t.ArtifactDir(), "run")
+	args := []string{"run", file, "--seed", fmt.Sprint(seed), "--out", out}
+	for _, set := range v.set {
+		args = append(args, "--set", set)
+	}
+	printed, exit := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...).CombinedOutput()
+	read := func(name string) []byte {
+		data, err := os.ReadFile(filepath.Join(out, name))
+		if err != nil {
+			t.Fatalf("%v; brownout ended with %v:\n%s", err, exit, printed)
+		}
+		return data
+	}
+	var result struct{ Verdict, Why string }
+	if err := json.Unmarshal(read("result.json"), &result); err != nil {
+		t.Fatal(err)
+	}
+	t.Logf("%s: %s", result.Verdict, result.Why)
+	if result.Verdict != v.verdict || !regexp.MustCompile(v.reason).MatchString(result.Why) {
+		t.Errorf("want %s with a reason that matches %q:\n%s", v.verdict, v.reason, printed)
+	}
+	log := read("nodes/n1/stdout.log")
+	for name := range strings.FieldsSeq(v.switches) {
+		if !bytes.Contains(log, fmt.Appendf(nil, tookEffect, name)) {
+			t.Errorf("the load never made the switch %s take effect", name)
+		}
+	}
+}

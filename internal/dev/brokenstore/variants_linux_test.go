@@ -1,0 +1,99 @@
+package main
+
+// Faults of a variant's scenario.
+const (
+	delay     = "for: 1s, net.delay: {from: client, to: n1, add: 5ms}"
+	kill      = "process.kill: {on: n1, restart: 300ms}"
+	powerLoss = "power.loss: {on: n1, restart: 300ms}"
+)
+
+// Overrides, for the variants that the default load or guarantees cannot express.
+var (
+	withCAS       = []string{"workload.mix={get: 40%, put: 20%, cas: 40%}"}
+	declaredStale = []string{"target.guarantees.consistency=stale_reads", "expect=[no acknowledged write is lost]"}
+)
+
+// A variant is a store and the verdict that it must get.
+type variant struct {
+	switches string
+	fault    string
+	verdict  string
+	reason   string // a regular expression for the verdict's reason
+	set      []string
+	gate     bool // part of the sample that make test runs
+}
+
+// variants lists the stores for each workload. The defects come from the workloads' guarantees and from public bug
+// reports, not from what the checkers look for.
+var variants = map[string][]variant{
+	"kv": {
+		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "lost"},
+		{switches: "forgets-all", fault: kill, verdict: "violation", reason: "lost"},
+		{switches: "forgets-one", fault: kill, verdict: "violation", reason: "lost", gate: true},
+		{switches: "drops-writes", fault: delay, verdict: "violation", reason: "not linearizable"},
+		{switches: "stale-reads", fault: delay, verdict: "violation", reason: "not linearizable"},
+		{switches: "wrong-key", fault: delay, verdict: "violation", reason: "not linearizable"},
+		{switches: "applies-refused", fault: delay, verdict: "violation", reason: "not linearizable"},
+		{switches: "racy-cas", fault: delay, set: withCAS, verdict: "violation", reason: "not linearizable"},
+		{switches: "stale-reads forgets-tail", fault: kill, set: declaredStale, verdict: "violation", reason: "lost"},
+		{switches: "writes-wedge", fault: delay, verdict: "fail", reason: "write"},
+		{switches: "reads-fail", fault: delay, verdict: "fail", reason: "read"},
+
+		{fault: powerLoss, set: withCAS, verdict: "pass"},
+		{switches: "slow-restart", fault: kill, verdict: "pass"},
+		{switches: "few-connections", fault: kill, verdict: "pass"},
+		{switches: "late-replies sheds-load", fault: kill, verdict: "pass"},
+		{switches: "stale-reads", fault: powerLoss, set: declaredStale, verdict: "pass", gate: true},
+	},
+	"watch": {
+		{switches: "watch-stalls", fault: delay, verdict: "violation", reason: "stall"},
+		{switches: "delivery-wedges", fault: delay, verdict: "violation", reason: "stall"},
+		{switches: "skips-one", fault: delay, verdict: "violation", reason: "missing event"},
+		{switches: "drops-deletes", fault: delay, verdict: "violation", reason: "missing event"}, // like etcd-18089
+		{switches: "resume-skips", fault: delay, verdict: "violation", reason: "missing event"},
+		{switches: "late-replies drops-timed-out", fault: delay, verdict: "violation", reason: "missing", gate: true},
+		{switches: "delivers-twice", fault: delay, verdict: "violation", reason: "duplicate event"},
+		{switches: "reorders", fault: delay, verdict: "violation", reason: "out of order"},
+		{switches: "early-progress", fault: delay, verdict: "violation", reason: "early progress"}, // like etcd-15220
+		{switches: "forgets-tail", fault: kill, verdict: "violation", reason: "lost|revision"},
+
+		{fault: powerLoss, verdict: "pass"},
+		{switches: "slow-restart", fault: kill, verdict: "pass"},
+		{switches: "lags", fault: delay, verdict: "pass"},
+		{switches: "late-replies sheds-load closes-watches", fault: kill, verdict: "pass"},
+	},
+	"lease": {
+		{switches: "expires-early", fault: delay, verdict: "violation", reason: "ended early|two holders"},
+		{switches: "drops-renewals", fault: delay, verdict: "violation", reason: "ended early|two holders"},
+		{switches: "racy-acquire", fault: delay, verdict: "violation", reason: "ended early|two holders"},
+		{switches: "anyone-releases", fault: delay, verdict: "violation", reason: "early|two holders", gate: true},
+		{switches: "anyone-renews", fault: delay, verdict: "violation", reason: "early|two holders|came back"},
+		{switches: "forgets-all", fault: kill, verdict: "violation", reason: "ended early|two holders|token"},
+		{switches: "forgets-tokens", fault: kill, verdict: "violation", reason: "token"},
+		{switches: "drops-releases", fault: delay, verdict: "violation", reason: "came back"},
+		{switches: "never-expires", fault: delay, verdict: "violation", reason: "did not expire"},
+		{switches: "abandoned-blocks", fault: delay, verdict: "violation", reason: "refused"},
+		{switches: "grants-wedge", fault: delay, verdict: "violation", reason: "refused"},
+
+		{fault: powerLoss, verdict: "pass"},
+		{switches: "slow-restart", fault: kill, verdict: "pass"},
+		{switches: "lazy-expiry", fault: delay, verdict: "pass"},
+		{switches: "late-replies", fault: kill, verdict: "pass"},
+	},
+	"stream": {
+		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "lost message"},
+		{switches: "forgets-tail", fault: kill, verdict: "violation", reason: "lost message"},
+		{switches: "drops-writes", fault: delay, verdict: "violation", reason: "lost message"},
+		{switches: "appends-twice", fault: delay, verdict: "violation", reason: "duplicate message"},
+		{switches: "applies-refused", fault: delay, verdict: "violation", reason: "duplicate message|refused message"},
+		{switches: "skips-one", fault: delay, verdict: "violation", reason: "skipped message|lost message"},
+		{switches: "reorders", fault: delay, verdict: "violation", reason: "reordered|duplicate delivery"},
+		{switches: "consumer-stalls", fault: delay, verdict: "violation", reason: "stall"},
+		{switches: "delivery-wedges", fault: delay, verdict: "violation", reason: "stall"},
+
+		{fault: powerLoss, verdict: "pass"},
+		{switches: "slow-restart", fault: kill, verdict: "pass"},
+		{switches: "lags small-batches", fault: delay, verdict: "pass", gate: true},
+		{switches: "late-replies sheds-load", fault: kill, verdict: "pass"},
+	},
+}
