@@ -18,6 +18,9 @@ import (
 // seeded are the names of math/rand and math/rand/v2 that draw from no hidden source.
 var seeded = []string{"New", "NewPCG", "NewChaCha8", "NewZipf", "NewSource", "Rand", "Source", "PCG", "ChaCha8", "Zipf"}
 
+// slowOnPurpose is the one package that may sleep.
+const slowOnPurpose = "internal/dev/brokenstore"
+
 // kernelFile says which names a file must have that touches the kernel.
 func kernelFile(name string) bool {
 	return strings.HasSuffix(name, "_linux.go") || strings.HasSuffix(name, "_unix.go")
@@ -70,7 +73,7 @@ func check(name string, src []byte) []string {
 				return true
 			}
 			switch path := local[x.Name]; {
-			case path == "time" && n.Sel.Name == "Sleep":
+			case path == "time" && n.Sel.Name == "Sleep" && filepath.Dir(name) != slowOnPurpose:
 				say(n.Pos(), "time.Sleep: wait for the event, or poll with a ticker and a context")
 			case (path == "math/rand" || path == "math/rand/v2") && !slices.Contains(seeded, n.Sel.Name):
 				say(n.Pos(), "rand.%s draws from a global source: take a stream of internal/seed", n.Sel.Name)

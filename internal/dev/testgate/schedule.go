@@ -14,7 +14,7 @@ import (
 // exclusive are the packages whose tests verify faults by their timing, or compare the state of the whole host.
 var exclusive = []string{
 	"brownout/cluster", "brownout/cmd/brownout", "brownout/faults", "brownout/internal/faultfs",
-	"brownout/scenarios/scenariotest",
+	"brownout/internal/dev/brokenstore", "brownout/scenarios/scenariotest",
 }
 
 // concurrency matches Go source that starts goroutines or locks against them.
