@@ -15,6 +15,7 @@ import (
 	"syscall"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
@@ -75,6 +76,7 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	cmd.Stdout, cmd.Stderr = log, log
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.Env = []string{undo.RunEnv + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
+	cmd.Env = append(cmd.Env, secret.Environ()...)
 	// A session of its own: Ctrl-C at the terminal is for the supervisor, who knows
 	// what to do about it, and the kernel shares CPU time among sessions; see sched.Favour.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
