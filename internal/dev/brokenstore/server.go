@@ -28,6 +28,7 @@ type store struct {
 	mu         sync.Mutex // guards all below
 	unsynced   []record
 	firstWrite time.Time
+	refused    map[string]bool     // values
 	changes    []record            // of all keys; the revision of changes[i] is i+1
 	versions   map[string][]record // the changes by key
 	streams    map[string][]record // a message's offset is its index
@@ -45,6 +46,7 @@ type session struct {
 func serve(address, dir string, sw *switches) error {
 	s := &store{
 		switches: sw,
+		refused:  map[string]bool{},
 		versions: map[string][]record{},
 		streams:  map[string][]record{},
 		locks:    map[string]record{},
@@ -99,7 +101,7 @@ func (s *store) answer(c *session, req request) reply {
 		s.sleep(time.Hour)
 	case read && s.aged() && s.on("reads-fail"):
 		return refusal("index unavailable")
-	case write && s.every(50, "sheds-load"):
+	case s.refused[req.Value], write && s.every(50, "sheds-load"):
 		return refusal("busy")
 	case write && s.every(20, "drops-writes"):
 		return success(nil)
@@ -109,7 +111,8 @@ func (s *store) answer(c *session, req request) reply {
 	if c.late {
 		s.sleep(milliseconds(req.TimeoutMS) + 100*time.Millisecond)
 	}
-	if write && s.every(50, "applies-refused") {
+	if write && s.every(100, "applies-refused") {
+		s.refused[req.Value] = true // a resend that succeeded would make the write legitimate
 		return refusal("busy")
 	}
 	return r
