@@ -9,6 +9,7 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -19,16 +20,34 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// diagnoseFor inspects processes for a time, which includes loading the BPF programs.
-func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string) run.Diagnosis {
+// A watchedContext reports its use. Inspect first uses its context when the BPF programs are loaded, which can take
+// seconds.
+type watchedContext struct {
+	context.Context
+	used func()
+}
+
+func (c watchedContext) Done() <-chan struct{} {
+	c.used()
+	return c.Context.Done()
+}
+
+// diagnoseFor samples processes for a time, and runs the halfway functions in the middle of it.
+func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
 	if err != nil {
 		t.Fatal(err)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), length)
+	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
-	in, err := Inspect(ctx, processes)
+	start := sync.OnceFunc(func() {
+		time.AfterFunc(length, cancel)
+		for _, f := range halfway {
+			time.AfterFunc(length/2, f)
+		}
+	})
+	in, err := Inspect(watchedContext{ctx, start}, processes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -73,8 +92,8 @@ func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
 func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 	t.Parallel()
 	var pids []int
-	for _, seconds := range []string{"60", "5"} {
-		cmd := exec.CommandContext(t.Context(), "sleep", seconds)
+	for range 2 {
+		cmd := exec.CommandContext(t.Context(), "sleep", "600")
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
@@ -82,7 +101,7 @@ func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 		t.Cleanup(func() { _ = cmd.Wait() }) // a zombie until then
 		pids = append(pids, cmd.Process.Pid)
 	}
-	d := diagnoseFor(t, 6*time.Second, pids, nil) // the race detector slows the loading down
+	d := diagnoseFor(t, 6*time.Second, pids, nil, func() { _ = syscall.Kill(pids[1], syscall.SIGKILL) })
 	if want := fmt.Sprintf("sleep[%d]", pids[1]); len(d.Suspects) != 1 || d.Bottleneck.Culprit != run.CulpritDown ||
 		d.Bottleneck.Node != want {
 		t.Errorf("suspects %+v, want only the exit of %s", d.Suspects, want)

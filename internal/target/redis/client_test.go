@@ -20,8 +20,9 @@ type fake struct {
 	ln      net.Listener
 	answers map[string]string
 
-	mu    sync.Mutex
-	asked map[string]int
+	mu          sync.Mutex
+	asked       map[string]int
+	refuseAfter int // requests of one command; 0 for never
 }
 
 func newFake(t *testing.T, answers map[string]string) *fake {
@@ -59,6 +60,7 @@ func (f *fake) serve(conn net.Conn) {
 		f.mu.Lock()
 		f.asked[name]++
 		answer, ok := f.answers[name]
+		ok = ok && (f.refuseAfter == 0 || f.asked[name] <= f.refuseAfter)
 		f.mu.Unlock()
 		if !ok {
 			answer = "-ERR unknown command '" + name + "'"
@@ -125,7 +127,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
 		want   history.Outcome
-		again  bool // tried again until its time was over
+		again  bool // tried again
 	}{
 		{"+OK", history.OK, false},
 		{"-LOADING Redis is loading the dataset in memory", history.Fail, true},
@@ -146,7 +148,10 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		{"", history.Unknown, false},
 	} {
 		f := newFake(t, map[string]string{"SET": tt.answer})
-		rep := do(t, dial(t, workload.Cluster{}, f.addr()), 100*time.Millisecond, put)
+		f.mu.Lock()
+		f.refuseAfter = 2 // a deadline could end the retries in the middle of an attempt
+		f.mu.Unlock()
+		rep := do(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, put)
 		if n := f.count("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
 			t.Errorf("%q: outcome %s after %d tries (%v), want %s", tt.answer, rep.Outcome, n, rep.Err, tt.want)
 		}

@@ -94,7 +94,7 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	must(t, errors.Join(err, <-restarted, c.WaitReady(ctx)))
 	missing, err := load.FinalReads(ctx, spec, keys, 20*time.Second)
 	must(t, errors.Join(err, load.Finish(ctx)))
-	if rep.OK < rep.Offered/4 || rep.Dropped > 0 || len(missing) > 0 {
+	if rep.OK < int64(len(keys)) || rep.Dropped > 0 || len(missing) > 0 {
 		t.Errorf("load: %+v; unreadable keys: %v", rep, missing)
 	}
 	f, err := os.Open(spec.History)
