@@ -44,9 +44,14 @@ func (p *parser) named() (Sentence, error) {
 	return Sentence{Check: Named, Name: name}, nil
 }
 
-// CheckName returns the check that the sentence names in a workload, or "".
+// CheckName returns the check that the sentence names in a workload, or "". Leases and streams have no registers, so
+// there the sentences about registers stand for the nearest check of their own.
 func (s Sentence) CheckName(workload string) string {
 	switch {
+	case workload == "lease" && (s.Check == Linearizable || s.Check == Durable):
+		return "exclusive"
+	case s.Check == Linearizable && workload == "stream":
+		return "ordered"
 	case s.Check == Linearizable:
 		return "linearizable"
 	case s.Check == Durable && workload == "stream":

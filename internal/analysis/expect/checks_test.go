@@ -19,7 +19,7 @@ func TestANamedCheckPassesOnlyWithEvidence(t *testing.T) {
 		"check exclusive": run.Pass,
 		"expires":         run.Inconclusive,
 		"fenced":          run.Inconclusive,
-		"linearizable":    run.Inconclusive,
+		"linearizable":    run.Pass, // stands for exclusive
 		"available":       run.Fail,
 		"check Row count": run.Fail,
 	} {

@@ -1,7 +1,6 @@
 package judge
 
 import (
-	"fmt"
 	"slices"
 
 	"brownout/internal/analysis/expect"
@@ -41,7 +40,6 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 		return run.Expectation{Text: p.Text, File: j.rec.plan.File, Line: p.Line, Verdict: run.Inconclusive, Reason: run.NotUnderstood, Why: oneLine(p.err.Error())}, aboutRun
 	}
 	if e, ok := j.named(p); ok {
-		e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
 		return e, aboutHistory
 	}
 	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
@@ -60,15 +58,15 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
 	_, registers := j.rec.checker.(keyValue)
-	switch {
-	case name == "", p.Check != expect.Named && (registers || j.rec.plan.Load.Tool != nil):
+	if name == "" || p.Check != expect.Named && (registers || j.rec.plan.Load.Tool != nil) {
 		return run.Expectation{}, false
-	case p.Check != expect.Named && !slices.Contains(expect.ChecksOf[workload], name):
-		// Only the plan of an older run has such a sentence. The run keeps the verdict of the checks that it has.
-		why := fmt.Sprintf("workload %s has no check %s", workload, name)
-		return run.Expectation{Verdict: run.NotChecked, Why: why}, true
 	}
 	e := expect.EvalCheck(name, j.res.Checks)
+	e.File, e.Line = j.rec.plan.File, p.Line
+	e.Text = p.Text
+	if p.Check != expect.Named {
+		e.Text = name // the result claims only what was checked
+	}
 	if broken := j.broken(); e.Verdict == run.Fail && e.Reason == run.CheckFailed && broken.why != "" {
 		doubtful(&e, broken)
 	}

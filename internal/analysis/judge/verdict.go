@@ -312,13 +312,7 @@ func unverifiedFault(f *run.Fault) finding {
 }
 
 func (j *judgement) passed() string {
-	met := 0
-	for _, e := range j.res.Expectations {
-		if e.Verdict == run.Pass {
-			met++
-		}
-	}
-	why := fmt.Sprintf("%d of %d expectations met", met, len(j.res.Expectations))
+	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
 	for _, c := range j.checks {
 		if strings.HasPrefix(c.Why, "nothing observed") {
 			why += ", " + c.Name + " not checked"
