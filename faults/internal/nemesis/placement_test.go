@@ -347,7 +347,8 @@ func TestAllOthersIncludesAuxiliaryNodes(t *testing.T) {
 			to[l.To]++
 		}
 		if err != nil || to["witness"] != tt.witness || to["n4"] != tt.spare {
-			t.Errorf("%s: %v, %v; want %d links to witness, %d to n4", aimedAt(tt.f), site.Links, err, tt.witness, tt.spare)
+			t.Errorf("%s: %v, %v; want %d links to witness, %d to n4",
+				aimedAt(tt.f), site.Links, err, tt.witness, tt.spare)
 		}
 	}
 }

@@ -88,6 +88,7 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
 	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
 	switch v := res.Consistency.Violations; {
+	case res.Reason == run.TestbedBroken && strings.Contains(res.Why, run.CrashFile): // its checks prove nothing
 	case res.Verdict == run.Violation && len(v) > 0:
 		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
 			o.At = v[0].At
