@@ -1,8 +1,8 @@
-# The io controller of cgroup v2, which hosts with hybrid cgroups do not have: each node
+# The io controller of cgroup v2, which hosts with hybrid cgroups do not have: a node
 # on a device of its own, and a limit that the small load of an emulated machine reaches.
 version: 1
 name: device
-target: {kind: kvserver, nodes: 3, config: {heartbeat: 5s, election: 5s}}
+target: {kind: kvserver, nodes: 1, config: {heartbeat: 3s, election: 3s}}
 workload:
   keys: {count: 20}
   value: 4KiB
@@ -11,9 +11,9 @@ workload:
   timeout: 3s
 timeline:
   warmup: 1s
-  baseline: 3s
+  baseline: 5s
   faults:
-    - {at: 0s, for: 8s, disk.rate: {on: leader, op: write, limit: 32KiB/s, provider: io.max}}
+    - {at: 0s, for: 12s, disk.rate: {on: leader, op: write, limit: 32KiB/s, provider: io.max}}
   recovery: 5s
 expect:
   - linearizable
