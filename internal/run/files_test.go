@@ -6,7 +6,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"testing"
 	"testing/fstest"
 
@@ -112,15 +111,15 @@ func TestResultAndManifestComeBackAsWritten(t *testing.T) {
 	}
 }
 
-func TestAFullDiskIsLeftAsItWas(t *testing.T) {
+func TestAFailedWriteLeavesNoTemporaryFile(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.Symlink("/dev/full", filepath.Join(dir, ResultFile+".tmp")); err != nil {
+	if err := os.Mkdir(filepath.Join(dir, ResultFile), 0o755); err != nil {
 		t.Fatal(err)
 	}
-	if err := WriteResult(dir, Result{}); !errors.Is(err, syscall.ENOSPC) {
-		t.Errorf("WriteResult = %v, want that there is no space", err)
+	if err := WriteResult(dir, Result{}); err == nil {
+		t.Error("WriteResult replaced a directory")
 	}
-	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+	if left, err := os.ReadDir(dir); err != nil || len(left) != 1 {
 		t.Errorf("it left %v, %v", left, err)
 	}
 }
