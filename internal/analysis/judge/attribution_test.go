@@ -1,9 +1,11 @@
 package judge
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
+	"testing/fstest"
 	"time"
 
 	"brownout/internal/history"
@@ -160,5 +162,29 @@ func TestWhoIsBlamed(t *testing.T) {
 				t.Errorf("%s: %s\nwant %s: %s", res.Reason, said, tt.want, tt.why)
 			}
 		})
+	}
+}
+
+func TestWhatIsDiagnosed(t *testing.T) {
+	throttled := ""
+	for at := int64(0); at <= 12*s; at += 100 * ms {
+		throttled += fmt.Sprintf(`{"t_ns":%d,"node":"host","source":"host","values":{%q:%d}}`+"\n", at, run.HostThrottled, at/2)
+	}
+	for _, tt := range []struct {
+		want, telemetry string
+		spoil           func(*story)
+	}{
+		{"clients were slowed down", "", func(*story) {}},
+		{"not checked: an outer CPU quota", throttled, func(*story) {}},
+		{"not checked: the client program", "", clientExits(301)},
+		{"memory on n2", "", oomKill("disk.delay", 5*s, 48<<20)},
+	} {
+		st := healthy()
+		tt.spoil(st)
+		files := st.files(t)
+		files[run.TelemetryFile] = &fstest.MapFile{Data: []byte(tt.telemetry)}
+		if got := judged(t, files).Diagnosis.Text; !strings.HasPrefix(got, tt.want) {
+			t.Errorf("%q, want %q", got, tt.want)
+		}
 	}
 }
