@@ -22,8 +22,10 @@ type cursor struct {
 }
 
 func (s *streamLog) cursor(client int, final bool) *cursor {
-	if i := slices.IndexFunc(s.cursors, func(c *cursor) bool { return c.client == client && c.final == final }); i >= 0 {
-		return s.cursors[i]
+	for _, c := range s.cursors {
+		if c.client == client && c.final == final {
+			return c
+		}
 	}
 	return nil
 }

@@ -183,7 +183,8 @@ func (r *revisions) grow(c *call) {
 			r.consecutive = false // the counts are void from here on
 			r.found.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+
-					"with an unknown outcome explain", f.revision, c.revision, r.unknown), []checker.Step{f.step(), c.step()}
+						"with an unknown outcome explain", f.revision, c.revision, r.unknown),
+					[]checker.Step{f.step(), c.step()}
 			})
 			return
 		}

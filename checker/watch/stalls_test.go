@@ -47,13 +47,13 @@ func TestStalls(t *testing.T) {
 		why          string
 	}{
 		{"lag", marked + "poll; later poll k1:v2@2 k9:v9@3", informed, checker.OK, "5 events"},
-		{"silent", replaced, informed, checker.Illegal, "on n1 from revision 1 stopped at revision 1 and was silent for 46s"},
+		{"silent", replaced, informed, checker.Illegal, "stopped at revision 1 and was silent for 46s"},
 		{"heartbeats only", marked + "later poll progress:1", informed, checker.Illegal, "stalled watch"},
 		{"cut", replaced, cut("n1", 3500, 5000), checker.OK, "silent for 46s"},
 		{"cut of another node", replaced, cut("n2", 3500, 5000), checker.Illegal, "stalled watch"},
 		{"cut that it survived", replaced, cut("n1", 1200, 1800), checker.Illegal, "stalled watch"},
 		{"cut after the stall", replaced, cut("n1", 10000, 11000), checker.Illegal, "stalled watch"},
-		{"cut, and the next watch is silent", marked + "later poll; watch 2; poll", cut("n1", 3500, 5000), checker.Illegal, "stalled"},
+		{"cut and wedged", marked + "later poll; watch 2; poll", cut("n1", 3500, 5000), checker.Illegal, "stalled"},
 		{"unknown faults", replaced, Options{}, checker.Unknown, "silent"},
 		{"short wait", marked + "poll", informed, checker.Unknown, "stopped at revision 1"},
 		{"polls fail", marked + "poll =!; later watch 2; poll =!", informed, checker.Illegal, "stalled watch"},
@@ -97,7 +97,8 @@ func TestUnknownWritesCountOnceShown(t *testing.T) {
 		{"watch ka 1; put ka v1 =1; put ka v2 =2; poll ka:v2@2", false, true},
 	} {
 		report, labels := checkWatches(t, New(Options{Consecutive: tt.consecutive}), timed(tt.script))
-		if slices.Equal(labels, []string{"missing event"}) != tt.missing || (report[1].Verdict == checker.OK) == tt.missing {
+		if slices.Equal(labels, []string{"missing event"}) != tt.missing ||
+			(report[1].Verdict == checker.OK) == tt.missing {
 			t.Errorf("%+v: %q, %s", tt, labels, report[1].Why)
 		}
 	}

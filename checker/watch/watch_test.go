@@ -227,7 +227,8 @@ func TestDeliveryCountsFromWhenTheWriteWasDue(t *testing.T) {
 
 func TestKeyValueChecksRevisionsWhereTheStoreHasThem(t *testing.T) {
 	ops := scripted("put k1 v1 =5; range k1 =5 k1:v1@5; get k1 =9 k1:v1@5")
-	if _, labels := checkWatches(t, NewRevisions(informed), ops); !slices.Equal(labels, []string{"revision without a write"}) {
+	_, labels := checkWatches(t, NewRevisions(informed), ops)
+	if !slices.Equal(labels, []string{"revision without a write"}) {
 		t.Errorf("anomalies %q", labels)
 	}
 	ops = slices.Delete(ops, 1, 2)

@@ -54,7 +54,8 @@ func cuts(r Run) (all []watch.Cut) {
 					node = "" // the client program may use any node
 				}
 				active[id] = append(active[id], len(all))
-				all = append(all, watch.Cut{Span: checker.Span{Start: e.T, End: math.MaxInt64}, Node: node, Fault: e.Kind})
+				open := checker.Span{Start: e.T, End: math.MaxInt64}
+				all = append(all, watch.Cut{Span: open, Node: node, Fault: e.Kind})
 			}
 		case run.FaultHealed, run.ActionEnded:
 			for _, i := range active[id] {

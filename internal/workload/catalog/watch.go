@@ -30,9 +30,11 @@ var watch = Workload{
 	},
 	Rate: 200,
 	Settings: []Setting{
-		watchers(payload.Live, "3", "watchers that follow the latest revision, and reconnect only when their watch breaks"),
+		watchers(payload.Live, "3",
+			"watchers that follow the latest revision, and reconnect only when their watch breaks"),
 		watchers(payload.Resuming, "1", "watchers that resume on the next node after each reopen"),
-		watchers(payload.Past, "1", "watchers that start at a past revision, which may be compacted, after each reopen"),
+		watchers(payload.Past, "1",
+			"watchers that start at a past revision, which may be compacted, after each reopen"),
 		watchers(payload.Future, "1", "watchers that start at a future revision"),
 		watchers(payload.Slow, "1", "watchers that read little for each stall, and then catch up"),
 		{
