@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"brownout/internal/history"
@@ -33,6 +34,7 @@ type contest struct {
 	key     string
 	holders int
 	offset  time.Duration // of its ticks
+	live    atomic.Value  // the name of the lease that a holder keeps alive, or ""
 
 	mu                    sync.Mutex    // guards the fields below
 	quietFrom, quietUntil time.Duration // no holder acquires in this period
@@ -139,24 +141,32 @@ func holders(l plan.Load, runSeed uint64) (actors []Actor) {
 func (h *holder) run(ctx context.Context, s Session) {
 	h.Session = s
 	var expired *grant // is to be used once more, when a successor has the lock
-	var yieldUntil time.Duration
+	yield := 0         // ticks for which it still leaves the free lock to that successor
 	for h.awaitTick(ctx) {
 		var g *grant
-		if expired == nil || h.Now() >= yieldUntil {
+		if expired == nil || yield <= 0 {
 			g = h.acquire(ctx)
 		}
 		if g == nil {
-			if expired != nil && h.intrude(ctx, expired) {
+			if expired == nil {
+				continue
+			}
+			// A successor whose acquire timed out has no guarantee that an intruder could break.
+			switch name, ok := h.inspect(ctx); {
+			case ok && name == "":
+				yield--
+			case ok && name == h.lock.live.Load():
+				h.intrude(ctx, expired)
 				expired = nil
 			}
 			continue
 		}
 		expired = nil
-		yieldUntil = 0
+		yield = 0
 		if h.hold(ctx, g) && h.outlive(ctx, g) {
 			expired = g
 			if h.lock.yields() {
-				yieldUntil = h.Now() + handoverWait
+				yield = 2 * soloTick
 			}
 		}
 	}
@@ -228,6 +238,8 @@ func (h *holder) hold(ctx context.Context, g *grant) (left bool) {
 // keepAlive renews a lease until a time, and reports whether it got there. As client libraries do, it gives up once a
 // whole TTL has passed since it sent the last renewal that succeeded.
 func (h *holder) keepAlive(ctx context.Context, g *grant, until time.Duration) bool {
+	h.lock.live.Store(g.name)
+	defer h.lock.live.CompareAndSwap(g.name, "")
 	next := g.renewed + g.ttl/3
 	for h.wait(ctx, min(next, until)) && h.Now() < g.expiry() {
 		if h.Now() >= until {
@@ -261,16 +273,11 @@ func (h *holder) outlive(ctx context.Context, g *grant) bool {
 	return false
 }
 
-// intrude acts as a client that wakes up from a long pause: if a successor has the lock, it renews and releases its
-// expired lease. It reports whether it did.
-func (h *holder) intrude(ctx context.Context, g *grant) bool {
-	if name, ok := h.inspect(ctx); !ok || name == "" || name == g.name {
-		return false
-	}
+// intrude acts as a client that wakes up from a long pause: it renews and releases its expired lease.
+func (h *holder) intrude(ctx context.Context, g *grant) {
 	h.Do(ctx, h.request(Renew, g), h.timeout)
 	h.Do(ctx, h.request(Release, g), h.timeout)
 	h.inspect(ctx)
-	return true
 }
 
 // finish waits until the lock is free, and takes it once more. So every run has an expiry, a grant and a fencing token

@@ -49,7 +49,7 @@ func (s *lockService) Do(_ context.Context, req history.Request, _ time.Duration
 	defer s.mu.Unlock()
 	reply := Encode(s.apply(req))
 	op.ID = int64(len(s.ops))
-	op.Return = int64(s.Now())
+	op.Return = int64(s.Now()) + op.ID%1000 // as with a real clock, no two replies tie
 	op.Data = history.Payload(req.Kind, req.Data, reply)
 	s.ops = append(s.ops, op)
 	return op, history.Reply{Data: reply}
