@@ -14,10 +14,10 @@ import (
 	"brownout/internal/run"
 )
 
-// TestOwnCrashIsInconclusive crashes a process with SIGQUIT or SIGABRT, which end it as a fatal error does.
+// TestOwnCrashIsInconclusive crashes a process with SIGABRT, in which the supervisor's panics end, too.
 func TestOwnCrashIsInconclusive(t *testing.T) {
 	needs.Host(t, needs.Root)
-	for _, role := range []string{"run", "_init"} {
+	for role, want := range map[string]string{"run": "aborted", "_load": "goroutine"} {
 		dir := t.TempDir()
 		file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
 		if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
@@ -35,7 +35,7 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 		}()
 		awaitEvent(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
 		if role == "run" {
-			_ = cmd.Process.Signal(syscall.SIGQUIT)
+			_ = cmd.Process.Signal(syscall.SIGABRT)
 		} else {
 			_ = syscall.Kill(childInRole(t, cmd.Process.Pid, role), syscall.SIGABRT)
 		}
@@ -44,7 +44,7 @@ func TestOwnCrashIsInconclusive(t *testing.T) {
 		err := run.ReadJSON(os.DirFS(out), run.ResultFile, &res)
 		stack, _ := os.ReadFile(filepath.Join(out, run.CrashFile))
 		if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(res.Why, "defect in brownout") ||
-			len(res.Phases) == 0 || !bytes.Contains(stack, []byte("goroutine")) {
+			len(res.Phases) == 0 || !bytes.Contains(stack, []byte(want)) {
 			t.Errorf("%s: %v, result %q (%v), stack %.200q", role, cmd.ProcessState, res.Why, err, stack)
 		}
 		if left := append(awaitClean(t, before), res.Cleanup.Residue...); len(left) > 0 {

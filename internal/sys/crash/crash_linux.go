@@ -70,6 +70,8 @@ func swapAction(set, old *sigaction) error {
 	return nil
 }
 
+var ignore = sigaction{handler: 1} // SIG_IGN
+
 // onAbort runs on the signal stack of a runtime that has stopped. It may only make raw system calls.
 //
 //go:nosplit
@@ -77,6 +79,9 @@ func swapAction(set, old *sigaction) error {
 //go:nocheckptr
 func onAbort() {
 	s := *(**successor)(unsafe.Pointer(&next)) // Load would call the race detector
+	// After a fatal signal the runtime passes SIGQUIT among its threads. A pending one would kill the successor.
+	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT), uintptr(unsafe.Pointer(&ignore)), 0,
+		unsafe.Sizeof(ignore.mask), 0, 0)
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXECVE, uintptr(unsafe.Pointer(s.path)), uintptr(unsafe.Pointer(&s.argv[0])),
 		uintptr(unsafe.Pointer(&s.env[0])))
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.code, 0, 0)

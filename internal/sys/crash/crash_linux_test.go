@@ -5,16 +5,27 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"runtime"
 	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 var defects = map[string]func(){
 	"panic":       func() { panic("planted") },
 	"nil pointer": func() { (*sync.Mutex)(nil).Lock() },
 	"fatal error": func() { new(sync.Mutex).Unlock() },
+	"pending SIGQUIT": func() {
+		runtime.LockOSThread()
+		var set unix.Sigset_t
+		set.Val[0] = 1 << (unix.SIGQUIT - 1)
+		_ = unix.PthreadSigmask(unix.SIG_BLOCK, &set, nil)
+		_ = unix.Tgkill(os.Getpid(), unix.Gettid(), unix.SIGQUIT)
+		panic("planted")
+	},
 	"helper": func() {
 		_ = exec.Command(os.Args[0], "join").Run()
 		succeed()
