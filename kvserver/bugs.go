@@ -164,7 +164,7 @@ func (f *fsm) buggy(o *op) (r result, forget bool) {
 	switch b.bug {
 	case bugLostAppend:
 		if o.kind == opAppend && f.open > 0 {
-			old, _ := f.keys.get(o.args[0])
+			old, _ := f.keys.Get(o.args[0])
 			return number(len(old) + len(o.args[1])), true
 		}
 	case bugResurrection:
@@ -181,7 +181,7 @@ func (f *fsm) buggy(o *op) (r result, forget bool) {
 // remember notes what a write is about to change.
 func (f *fsm) remember(o *op) {
 	if !o.kind.isRead() && len(o.args) > 0 {
-		v, there := f.keys.get(o.args[0])
+		v, there := f.keys.Get(o.args[0])
 		f.bugs.recent = append(f.bugs.recent, before{string(o.args[0]), v, there})
 	}
 }
@@ -199,15 +199,15 @@ func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
 	if o.kind == opDel || o.kind == opSet && tombstone(string(o.args[1])) {
-		if v, there := f.keys.get(o.args[0]); there && !tombstone(v) {
+		if v, there := f.keys.Get(o.args[0]); there && !tombstone(v) {
 			b.deleted = append(b.deleted, deletion{string(o.args[0]), v, b.done})
 		}
 	}
 	for len(b.deleted) > 0 && b.deleted[0].done+resurrectAfter < b.done {
 		d := b.deleted[0]
 		b.deleted = b.deleted[1:]
-		if v, there := f.keys.get([]byte(d.key)); !there || tombstone(v) {
-			f.keys.set([]byte(d.key), d.value)
+		if v, there := f.keys.Get([]byte(d.key)); !there || tombstone(v) {
+			f.keys.Set([]byte(d.key), d.value)
 		}
 	}
 }
@@ -218,19 +218,19 @@ func (f *fsm) shorten(v *view) *view {
 		return v
 	}
 	fresh := f.empty()
-	for k, val := range v.keys.all() {
-		fresh.keys.set([]byte(k), val)
+	for k, val := range v.keys.All() {
+		fresh.keys.Set([]byte(k), val)
 	}
 	for _, b := range slices.Backward(f.bugs.recent) {
 		if b.there {
-			fresh.keys.set([]byte(b.key), b.value)
+			fresh.keys.Set([]byte(b.key), b.value)
 		} else {
-			fresh.keys.del([]byte(b.key))
+			fresh.keys.Delete([]byte(b.key))
 		}
 	}
 	v.release()
-	fresh.keys.publish()
-	return &view{keys: fresh.keys.freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
+	fresh.keys.Publish()
+	return &view{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
 }
 
 // voting returns where a node keeps its term and its vote.

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"sync/atomic"
 	"time"
+
+	"brownout/kvserver/internal/resp"
 )
 
 // A wallClock is what this node takes for the time of day, where it uses that:
@@ -87,9 +89,9 @@ func (c *wallClock) read(context.Context, json.RawMessage) (any, error) {
 }
 
 // timeCommand answers TIME as Redis does: seconds, and microseconds within.
-func timeCommand(f *front, w *respWriter, _ *client, _ [][]byte) {
+func timeCommand(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 	now := f.clock.now()
-	w.array(2)
-	w.bulk(fmt.Sprint(now.Unix()))
-	w.bulk(fmt.Sprint(now.Nanosecond() / 1000))
+	w.Array(2)
+	w.Bulk(fmt.Sprint(now.Unix()))
+	w.Bulk(fmt.Sprint(now.Nanosecond() / 1000))
 }

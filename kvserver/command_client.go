@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"brownout/kvserver/internal/resp"
 )
 
 // An identity is what a connection says of itself. [front.mu] guards it.
@@ -21,30 +23,30 @@ const noSuchUser = "WRONGPASS invalid username-password pair or user is disabled
 const badName = "ERR Client names cannot contain spaces, newlines or special characters."
 
 // auth answers as a Redis whose default user has no password: any will do for that user.
-func auth(_ *front, w *respWriter, _ *client, args [][]byte) {
+func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch {
 	case len(args) == 2:
-		w.fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
+		w.Fail("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	case len(args) > 3:
-		w.fail("ERR syntax error")
+		w.Fail("ERR syntax error")
 	case string(args[1]) != "default":
-		w.fail(noSuchUser)
+		w.Fail(noSuchUser)
 	default:
-		w.word("OK")
+		w.Word("OK")
 	}
 }
 
 // hello answers HELLO [version [AUTH user password] [SETNAME name]] and goes on in
 // that version of the protocol.
-func hello(f *front, w *respWriter, cl *client, args [][]byte) {
-	resp3, name := w.resp3, []byte(nil)
+func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
+	resp3, name := w.Version3, []byte(nil)
 	if len(args) > 1 {
-		switch n, ok := number64(args[1]); {
+		switch n, ok := resp.ParseInt(args[1]); {
 		case !ok:
-			w.fail("ERR Protocol version is not an integer or out of range")
+			w.Fail("ERR Protocol version is not an integer or out of range")
 			return
 		case n != 2 && n != 3:
-			w.fail("NOPROTO unsupported protocol version")
+			w.Fail("NOPROTO unsupported protocol version")
 			return
 		default:
 			resp3 = n == 3
@@ -54,45 +56,45 @@ func hello(f *front, w *respWriter, cl *client, args [][]byte) {
 		switch left := len(args) - i - 1; {
 		case is(args[i], "auth") && left >= 2:
 			if string(args[i+1]) != "default" {
-				w.fail(noSuchUser)
+				w.Fail(noSuchUser)
 				return
 			}
 			i += 2
 		case is(args[i], "setname") && left >= 1:
 			if name = args[i+1]; !isName(name) {
-				w.fail(badName)
+				w.Fail(badName)
 				return
 			}
 			i++
 		default:
-			w.fail("ERR Syntax error in HELLO option '" + string(args[i]) + "'")
+			w.Fail("ERR Syntax error in HELLO option '" + string(args[i]) + "'")
 			return
 		}
 	}
-	w.resp3 = resp3
+	w.Version3 = resp3
 	f.identify(cl, func(me *identity) {
 		if me.resp3 = resp3; name != nil {
 			me.name = string(name)
 		}
 	})
-	w.pairs(7)
+	w.Pairs(7)
 	for _, s := range []string{"server", "kvserver", "version", redisVersion, "proto"} {
-		w.bulk(s)
+		w.Bulk(s)
 	}
-	w.number(map[bool]int64{false: 2, true: 3}[resp3])
-	w.bulk("id")
-	w.number(cl.id)
+	w.Number(map[bool]int64{false: 2, true: 3}[resp3])
+	w.Bulk("id")
+	w.Number(cl.id)
 	for _, s := range []string{"mode", redisMode, "role", f.role(), "modules"} {
-		w.bulk(s)
+		w.Bulk(s)
 	}
-	w.array(0)
+	w.Array(0)
 }
 
 // reset makes the connection as it was when it was new.
-func reset(f *front, w *respWriter, cl *client, _ [][]byte) {
-	w.resp3, cl.stale = false, false
+func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
+	w.Version3, cl.stale = false, false
 	f.identify(cl, func(me *identity) { me.name, me.resp3 = "", false })
-	w.word("RESET")
+	w.Word("RESET")
 }
 
 // identify has change note what a connection says of itself.
@@ -108,69 +110,69 @@ func isName(name []byte) bool {
 }
 
 // clientCommand answers CLIENT. What it refuses, libraries that ask for it go on without.
-func clientCommand(f *front, w *respWriter, cl *client, args [][]byte) {
+func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	sub, rest := args[1], args[2:]
 	onOff := len(rest) == 1 && is(rest[0], "on", "off")
 	switch {
 	case is(sub, "id") && len(rest) == 0:
-		w.number(cl.id)
+		w.Number(cl.id)
 	case is(sub, "getname") && len(rest) == 0:
 		var name string
 		if f.identify(cl, func(me *identity) { name = me.name }); name == "" {
-			w.null()
+			w.Null()
 		} else {
-			w.bulk(name)
+			w.Bulk(name)
 		}
 	case is(sub, "setname") && len(rest) == 1:
 		if !isName(rest[0]) {
-			w.fail(badName)
+			w.Fail(badName)
 			return
 		}
 		f.identify(cl, func(me *identity) { me.name = string(rest[0]) })
-		w.word("OK")
+		w.Word("OK")
 	case is(sub, "setinfo") && len(rest) == 2:
 		f.setInfo(w, cl, rest[0], rest[1])
 	case is(sub, "info") && len(rest) == 0:
-		w.text(f.describe(cl))
+		w.Text(f.describe(cl))
 	case is(sub, "list") && len(rest) == 0:
-		w.text(f.describe())
+		w.Text(f.describe())
 	case is(sub, "no-evict", "no-touch") && onOff, is(sub, "reply") && len(rest) == 1 && is(rest[0], "on"):
-		w.word("OK")
+		w.Word("OK")
 	case is(sub, "no-evict", "no-touch") && len(rest) == 1:
-		w.fail("ERR syntax error")
+		w.Fail("ERR syntax error")
 	case is(sub, "tracking") && len(rest) > 0:
 		track(w, rest)
 	case is(sub, "caching"):
-		w.fail("ERR CLIENT CACHING is not supported: clients are not told when a value changes, so they must not keep it")
+		w.Fail("ERR CLIENT CACHING is not supported: clients are not told when a value changes, so they must not keep it")
 	case is(sub, "id", "getname", "setname", "setinfo", "info", "list", "no-evict", "no-touch", "tracking"):
-		w.fail("ERR wrong number of arguments for 'client|" + strings.ToLower(string(sub)) + "' command")
+		w.Fail("ERR wrong number of arguments for 'client|" + strings.ToLower(string(sub)) + "' command")
 	default:
-		w.fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try CLIENT HELP.", sub))
+		w.Fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try CLIENT HELP.", sub))
 	}
 }
 
 // track lets a client switch on what it may use later: with OPTIN nothing is tracked
 // before CLIENT CACHING YES, which is refused. Without it, the client would rely at
 // once on being told of changes.
-func track(w *respWriter, options [][]byte) {
+func track(w *resp.Writer, options [][]byte) {
 	optin := len(options) > 1 && !slices.ContainsFunc(options[1:], func(o []byte) bool { return !is(o, "optin", "noloop") }) &&
 		slices.ContainsFunc(options[1:], func(o []byte) bool { return is(o, "optin") })
 	switch {
 	case is(options[0], "off"), is(options[0], "on") && optin:
-		w.word("OK")
+		w.Word("OK")
 	case is(options[0], "on"):
-		w.fail("ERR CLIENT TRACKING is not supported but with OPTIN: clients are not told when a value changes")
+		w.Fail("ERR CLIENT TRACKING is not supported but with OPTIN: clients are not told when a value changes")
 	default:
-		w.fail("ERR syntax error")
+		w.Fail("ERR syntax error")
 	}
 }
 
-func (f *front) setInfo(w *respWriter, cl *client, what, value []byte) {
+func (f *front) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 	switch {
 	case !is(what, "lib-name", "lib-ver"):
-		w.fail(fmt.Sprintf("ERR Unrecognized option '%.128s'", what))
+		w.Fail(fmt.Sprintf("ERR Unrecognized option '%.128s'", what))
 	case !isName(value):
-		w.fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", strings.ToLower(string(what))))
+		w.Fail(fmt.Sprintf("ERR %s cannot contain spaces, newlines or special characters.", strings.ToLower(string(what))))
 	default:
 		f.identify(cl, func(me *identity) {
 			if is(what, "lib-name") {
@@ -179,7 +181,7 @@ func (f *front) setInfo(w *respWriter, cl *client, what, value []byte) {
 				me.version = string(value)
 			}
 		})
-		w.word("OK")
+		w.Word("OK")
 	}
 }
 
@@ -206,39 +208,39 @@ func (f *front) describe(some ...*client) string {
 	return b.String()
 }
 
-func quit(_ *front, w *respWriter, cl *client, _ [][]byte) {
-	w.word("OK")
+func quit(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
+	w.Word("OK")
 	cl.quit = true
 }
 
 // stale switches a connection to local reads, as a Redis Cluster client asks a replica.
-func stale(v bool) func(*front, *respWriter, *client, [][]byte) {
-	return func(_ *front, w *respWriter, cl *client, _ [][]byte) {
+func stale(v bool) func(*front, *resp.Writer, *client, [][]byte) {
+	return func(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
 		cl.stale = v
-		w.word("OK")
+		w.Word("OK")
 	}
 }
 
-func ping(_ *front, w *respWriter, _ *client, args [][]byte) {
+func ping(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch len(args) {
 	case 1:
-		w.word("PONG")
+		w.Word("PONG")
 	case 2:
-		w.bytes(args[1])
+		w.Bytes(args[1])
 	default:
-		w.fail("ERR wrong number of arguments for 'ping' command")
+		w.Fail("ERR wrong number of arguments for 'ping' command")
 	}
 }
 
-func echo(_ *front, w *respWriter, _ *client, args [][]byte) { w.bytes(args[1]) }
+func echo(_ *front, w *resp.Writer, _ *client, args [][]byte) { w.Bytes(args[1]) }
 
-func selectDB(_ *front, w *respWriter, _ *client, args [][]byte) {
+func selectDB(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch n, err := strconv.Atoi(string(args[1])); {
 	case err != nil:
-		w.fail("ERR value is not an integer or out of range")
+		w.Fail("ERR value is not an integer or out of range")
 	case n != 0:
-		w.fail("ERR DB index is out of range")
+		w.Fail("ERR DB index is out of range")
 	default:
-		w.word("OK")
+		w.Word("OK")
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/kvserver/internal/resp"
 	"brownout/kvserver/slots"
 )
 
@@ -16,22 +17,22 @@ import (
 // where the slots are, as this node knows it. A node is a master of the shards
 // that it leads, and if it leads none, a replica of the first shard's leader. A
 // cluster of one shard is one, too: its followers redirect to the leader.
-func clusterCommand(f *front, w *respWriter, _ *client, args [][]byte) {
+func clusterCommand(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch sub := args[1]; {
 	case is(sub, "slots") && len(args) == 2:
 		f.clusterSlots(w)
 	case is(sub, "shards") && len(args) == 2:
 		f.clusterShards(w)
 	case is(sub, "nodes") && len(args) == 2:
-		w.text(f.clusterNodes())
+		w.Text(f.clusterNodes())
 	case is(sub, "info") && len(args) == 2:
-		w.text(f.clusterInfo())
+		w.Text(f.clusterInfo())
 	case is(sub, "myid") && len(args) == 2:
-		w.bulk(nodeID(f.c.ID))
+		w.Bulk(nodeID(f.c.ID))
 	case is(sub, "keyslot") && len(args) == 3:
-		w.number(int64(slots.Of(args[2])))
+		w.Number(int64(slots.Of(args[2])))
 	default:
-		w.fail("ERR unknown subcommand or wrong number of arguments for 'cluster' command")
+		w.Fail("ERR unknown subcommand or wrong number of arguments for 'cluster' command")
 	}
 }
 
@@ -52,55 +53,55 @@ func (p Peer) address() (host string, port int) {
 }
 
 // clusterSlots lists ranges of slots: first, last, the leader, the others.
-func (f *front) clusterSlots(w *respWriter) {
+func (f *front) clusterSlots(w *resp.Writer) {
 	peers, owners := f.owners()
-	w.array(len(owners))
+	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
-		w.array(2 + len(peers))
-		w.number(int64(first))
-		w.number(int64(last))
+		w.Array(2 + len(peers))
+		w.Number(int64(first))
+		w.Number(int64(last))
 		others := slices.Delete(slices.Clone(peers), lead, lead+1)
 		for _, p := range append([]Peer{peers[lead]}, others...) {
 			host, port := p.address()
-			w.array(3)
-			w.bulk(host)
-			w.number(int64(port))
-			w.bulk(nodeID(p.ID))
+			w.Array(3)
+			w.Bulk(host)
+			w.Number(int64(port))
+			w.Bulk(nodeID(p.ID))
 		}
 	}
 }
 
 // clusterShards lists the shards in the words of Redis 7.
-func (f *front) clusterShards(w *respWriter) {
+func (f *front) clusterShards(w *resp.Writer) {
 	peers, owners := f.owners()
-	w.array(len(owners))
+	w.Array(len(owners))
 	for i, lead := range owners {
 		first, last := slots.Range(i, len(owners))
-		w.pairs(2)
-		w.bulk("slots")
-		w.array(2)
-		w.number(int64(first))
-		w.number(int64(last))
-		w.bulk("nodes")
-		w.array(len(peers))
+		w.Pairs(2)
+		w.Bulk("slots")
+		w.Array(2)
+		w.Number(int64(first))
+		w.Number(int64(last))
+		w.Bulk("nodes")
+		w.Array(len(peers))
 		for j, p := range peers {
 			host, port := p.address()
 			role := "replica"
 			if j == lead {
 				role = "master"
 			}
-			w.pairs(7)
+			w.Pairs(7)
 			for _, s := range []string{"id", nodeID(p.ID), "port"} {
-				w.bulk(s)
+				w.Bulk(s)
 			}
-			w.number(int64(port))
+			w.Number(int64(port))
 			for _, s := range []string{"ip", host, "endpoint", host, "role", role, "replication-offset"} {
-				w.bulk(s)
+				w.Bulk(s)
 			}
-			w.number(int64(f.groups[i].raft.AppliedIndex()))
-			w.bulk("health")
-			w.bulk("online")
+			w.Number(int64(f.groups[i].raft.AppliedIndex()))
+			w.Bulk("health")
+			w.Bulk("online")
 		}
 	}
 }

@@ -5,10 +5,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"brownout/kvserver/internal/resp"
 )
 
 // info answers INFO.
-func info(f *front, w *respWriter, _ *client, args [][]byte) {
+func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	all := f.info()
 	if len(args) > 1 && !is(args[1], "all", "everything", "default") {
 		var some strings.Builder
@@ -22,14 +24,14 @@ func info(f *front, w *respWriter, _ *client, args [][]byte) {
 		}
 		all = some.String()
 	}
-	w.text(all)
+	w.Text(all)
 }
 
 // command answers COMMAND: libraries ask where a command's keys are, redis-cli for its hints.
-func command(f *front, w *respWriter, _ *client, args [][]byte) {
+func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].frames })
 	if len(args) == 1 {
-		w.array(len(names))
+		w.Array(len(names))
 		for _, name := range names {
 			f.table[name].describe(w)
 		}
@@ -38,23 +40,23 @@ func command(f *front, w *respWriter, _ *client, args [][]byte) {
 	sub, rest := args[1], args[2:]
 	switch {
 	case is(sub, "count") && len(rest) == 0:
-		w.number(int64(len(names)))
+		w.Number(int64(len(names)))
 	case is(sub, "list") && len(rest) == 0:
-		w.array(len(names))
+		w.Array(len(names))
 		for _, name := range names {
-			w.bulk(name)
+			w.Bulk(name)
 		}
 	case is(sub, "info"):
 		if len(rest) == 0 {
 			command(f, w, nil, args[:1])
 			return
 		}
-		w.array(len(rest))
+		w.Array(len(rest))
 		for _, name := range rest {
 			if s := f.table[strings.ToLower(string(name))]; s != nil && !s.frames {
 				s.describe(w)
 			} else {
-				w.nullArray()
+				w.NullArray()
 			}
 		}
 	case is(sub, "docs"):
@@ -63,79 +65,79 @@ func command(f *front, w *respWriter, _ *client, args [][]byte) {
 				return !slices.ContainsFunc(rest, func(want []byte) bool { return is(want, name) })
 			})
 		}
-		w.pairs(len(names))
+		w.Pairs(len(names))
 		for _, name := range names {
-			w.bulk(name)
+			w.Bulk(name)
 			f.table[name].explain(w)
 		}
 	case is(sub, "getkeys") && len(rest) > 0:
 		f.getKeys(w, rest)
 	case is(sub, "count", "list", "getkeys"):
-		w.fail("ERR wrong number of arguments for 'command|" + strings.ToLower(string(sub)) + "' command")
+		w.Fail("ERR wrong number of arguments for 'command|" + strings.ToLower(string(sub)) + "' command")
 	default:
-		w.fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try COMMAND HELP.", sub))
+		w.Fail(fmt.Sprintf("ERR unknown subcommand '%.128s'. Try COMMAND HELP.", sub))
 	}
 }
 
 // describe tells libraries of a command in the form of Redis 7.
-func (s *spec) describe(w *respWriter) {
-	w.array(10) // name, arity, flags, first key, last key, step, categories, tips, keys, subcommands
-	w.bulk(s.name)
-	w.number(int64(s.arity))
+func (s *spec) describe(w *resp.Writer) {
+	w.Array(10) // name, arity, flags, first key, last key, step, categories, tips, keys, subcommands
+	w.Bulk(s.name)
+	w.Number(int64(s.arity))
 	first, last, step := s.places()
 	switch {
 	case first == 0:
-		w.set(0)
+		w.Set(0)
 	case s.kind.isRead():
-		w.set(1)
-		w.word("readonly")
+		w.Set(1)
+		w.Word("readonly")
 	default:
-		w.set(1)
-		w.word("write")
+		w.Set(1)
+		w.Word("write")
 	}
-	w.number(first)
-	w.number(last)
-	w.number(step)
+	w.Number(first)
+	w.Number(last)
+	w.Number(step)
 	for range 4 {
-		w.set(0)
+		w.Set(0)
 	}
 }
 
 // explain tells people of a command.
-func (s *spec) explain(w *respWriter) {
-	w.pairs(4)
+func (s *spec) explain(w *resp.Writer) {
+	w.Pairs(4)
 	for _, word := range []string{"summary", s.summary, "since", "1.0.0", "group", s.group, "arguments"} {
-		w.bulk(word)
+		w.Bulk(word)
 	}
 	if s.usage == "" {
-		w.array(0)
+		w.Array(0)
 		return
 	}
-	w.array(1)
-	w.pairs(2)
+	w.Array(1)
+	w.Pairs(2)
 	for _, word := range []string{"name", s.usage, "type", "string"} {
-		w.bulk(word)
+		w.Bulk(word)
 	}
 }
 
 // getKeys answers COMMAND GETKEYS.
-func (f *front) getKeys(w *respWriter, words [][]byte) {
+func (f *front) getKeys(w *resp.Writer, words [][]byte) {
 	s := f.table.parse(words)
 	var keys [][]byte
 	switch {
 	case s.bad != "" || s.spec == httpHead:
-		w.fail("ERR Invalid command specified")
+		w.Fail("ERR Invalid command specified")
 		return
 	case s.op.kind != 0:
 		s.op.keys(func(key []byte) { keys = append(keys, key) })
 	}
 	if len(keys) == 0 {
-		w.fail("ERR The command has no key arguments")
+		w.Fail("ERR The command has no key arguments")
 		return
 	}
-	w.array(len(keys))
+	w.Array(len(keys))
 	for _, key := range keys {
-		w.bytes(key)
+		w.Bytes(key)
 	}
 }
 
@@ -153,9 +155,9 @@ func (s *spec) places() (first, last, step int64) {
 }
 
 // config answers what redis-benchmark asks before it starts.
-func config(f *front, w *respWriter, _ *client, args [][]byte) {
+func config(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	if !is(args[1], "get") || len(args) < 3 {
-		w.fail("ERR only CONFIG GET is supported")
+		w.Fail("ERR only CONFIG GET is supported")
 		return
 	}
 	known := map[string]string{
@@ -174,8 +176,8 @@ func config(f *front, w *respWriter, _ *client, args [][]byte) {
 			}
 		}
 	}
-	w.pairs(len(pairs) / 2)
+	w.Pairs(len(pairs) / 2)
 	for _, s := range pairs {
-		w.bulk(s)
+		w.Bulk(s)
 	}
 }

@@ -1,6 +1,10 @@
 package kvserver
 
-import "strings"
+import (
+	"strings"
+
+	"brownout/kvserver/internal/resp"
+)
 
 // There are no transactions, but what many libraries call a pipeline is one. What
 // its client has sent between MULTI and EXEC was to happen together and must not
@@ -34,4 +38,4 @@ func (cl *client) transact(s step) step {
 }
 
 // opened answers MULTI, and DISCARD in a transaction.
-func opened(_ *front, w *respWriter, _ *client, _ [][]byte) { w.word("OK") }
+func opened(_ *front, w *resp.Writer, _ *client, _ [][]byte) { w.Word("OK") }

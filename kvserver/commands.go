@@ -1,6 +1,10 @@
 package kvserver
 
-import "bytes"
+import (
+	"bytes"
+
+	"brownout/kvserver/internal/resp"
+)
 
 // newTable returns the protocol. Names are at most 16 bytes.
 func newTable() table {
@@ -110,24 +114,24 @@ var commands = []spec{
 }
 
 // didSet answers 1 or 0 where SET says OK or null.
-func didSet(w *respWriter, r *result) {
+func didSet(w *resp.Writer, r *result) {
 	if r.code == resOK {
-		w.number(1)
+		w.Number(1)
 	} else {
-		w.number(0)
+		w.Number(0)
 	}
 }
 
-func typeOf(w *respWriter, r *result) {
+func typeOf(w *resp.Writer, r *result) {
 	if r.n == 0 {
-		w.word("none")
+		w.Word("none")
 	} else {
-		w.word("string")
+		w.Word("string")
 	}
 }
 
 // endless answers how long a key will live: for ever, or not at all.
-func endless(w *respWriter, r *result) { w.number(r.n - 2) }
+func endless(w *resp.Writer, r *result) { w.Number(r.n - 2) }
 
 // is reports whether word is one of the given ones, whatever its case.
 func is(word []byte, among ...string) bool {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"brownout/kvserver/internal/keyspace"
 	"brownout/kvserver/slots"
 )
 
@@ -232,8 +233,8 @@ func (c Config) check() error {
 		bad("lock: %q is not one of %s", c.Lock, strings.Join(lockModes, ", "))
 	case c.Lock != lockSharded && c.LockShards != 0:
 		bad("lock_shards: lock is %s, and only %s has shards", c.Lock, lockSharded)
-	case c.Lock == lockSharded && (c.LockShards < 1 || c.LockShards > parts):
-		bad("lock_shards: %d is not in 1..%d", c.LockShards, parts)
+	case c.Lock == lockSharded && (c.LockShards < 1 || c.LockShards > keyspace.Parts):
+		bad("lock_shards: %d is not in 1..%d", c.LockShards, keyspace.Parts)
 	}
 	if _, err := codecCalled(c.Codec); err != nil {
 		bad("codec: %w", err)

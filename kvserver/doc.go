@@ -3,7 +3,7 @@
 //
 // # Write path
 //
-// The front end reads a connection's pipeline (front.go, respreader.go) and parses it (resp.go, commands.go). The
+// The front end reads a connection's pipeline (front.go, internal/resp) and parses it (resp.go, commands.go). The
 // proposer batches all queued writes into one Raft entry (proposer.go, entry.go). Raft stores it (storage.go,
 // internal/logstore) and replicates it (internal/transport), every node applies it (fsm.go, sessions.go), and each
 // command gets its reply. DEL and MSET of several keys are atomic; a pipeline is not.

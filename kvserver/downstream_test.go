@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"brownout/kvserver/internal/resp"
 )
 
 // A fakeCache notes what it is asked, and answers as decide says: "" does it,
@@ -55,10 +57,10 @@ func newFakeCache(t *testing.T, decide func(n int) string) *fakeCache {
 }
 
 func (f *fakeCache) serve(conn net.Conn) {
-	in := newRespReader(conn)
-	for in.fill() == nil {
+	in := resp.NewReader(conn)
+	for in.Fill() == nil {
 		for {
-			args, err := in.next()
+			args, err := in.Next()
 			if err != nil || args == nil {
 				break
 			}

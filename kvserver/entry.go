@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"brownout/kvserver/internal/binfmt"
+	"brownout/kvserver/internal/resp"
 )
 
 // A Raft entry holds many commands, in the order in which they were proposed:
@@ -27,7 +28,7 @@ const entryVersion = 1
 // Limits that every node must share, for replicas decide by them.
 const (
 	maxKey     = 64 << 10
-	maxValue   = 8 << 20
+	maxValue   = resp.MaxValue
 	maxSession = 256
 )
 

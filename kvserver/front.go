@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/kvserver/internal/resp"
 	"brownout/kvserver/internal/transport"
 	"brownout/kvserver/stages"
 )
@@ -73,7 +74,7 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 	}
 	f.clients.Add(1)
 	cl := &client{
-		id: f.accepted.Add(1), conn: conn, since: time.Now(), in: newRespReader(conn), w: &respWriter{w: conn},
+		id: f.accepted.Add(1), conn: conn, since: time.Now(), in: resp.NewReader(conn), w: resp.NewWriter(conn),
 		finished: make(chan struct{}, 1), room: make(chan struct{}, 1), over: make(chan struct{}),
 	}
 	cl.own.call = newCall(make(chan struct{}, 1))
@@ -88,8 +89,11 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 // What one connection may have waiting for answers: runs of writes, and their bytes.
 const (
 	maxPending      = 64
-	maxPendingBytes = 2 * maxRequest
+	maxPendingBytes = 2 * resp.MaxRequest
 )
+
+// maxBurst is how many commands of a pipeline are executed together.
+const maxBurst = 512
 
 // A client is one connection's state.
 type client struct {
@@ -99,7 +103,7 @@ type client struct {
 	identity
 
 	// The reader's own.
-	in     *respReader
+	in     *resp.Reader
 	stale  bool // READONLY: reads are local
 	multi  bool // between MULTI and EXEC
 	quit   bool
@@ -110,7 +114,7 @@ type client struct {
 	received, parsed int64
 
 	wmu   sync.Mutex // guards w and notes
-	w     *respWriter
+	w     *resp.Writer
 	notes []stages.Record // of requests whose answers wait for the next flush
 
 	mu      sync.Mutex // guards what follows
@@ -147,7 +151,7 @@ const (
 // read reads commands until the connection ends, then waits for their answers.
 func (f *front) read(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
-		err = cl.in.fill()
+		err = cl.in.Fill()
 		if cl.closed = err != nil; !cl.closed {
 			cl.received = f.notes.Now()
 			err = f.serveBuffered(cl)
@@ -174,7 +178,7 @@ func (f *front) serveBuffered(cl *client) error {
 		cl.plan = cl.plan[:0]
 		for len(cl.plan) < maxBurst && err == nil {
 			var args [][]byte
-			if args, err = cl.in.next(); args == nil {
+			if args, err = cl.in.Next(); args == nil {
 				break
 			}
 			s := f.table.parse(args)
@@ -188,7 +192,7 @@ func (f *front) serveBuffered(cl *client) error {
 		}
 		cl.parsed = f.notes.Now()
 		f.commands.Add(uint64(len(cl.plan)))
-		if isProtocol(err) {
+		if resp.IsProtocolError(err) {
 			cl.plan = append(cl.plan, step{bad: "ERR " + err.Error()})
 		}
 		for plan := cl.plan; len(plan) > 0 && !cl.quit; {
@@ -246,7 +250,7 @@ func (f *front) start(cl *client, g *group, plan []step) {
 	for i := range plan {
 		r.bytes += plan[i].bytes
 	}
-	cl.in.pin()
+	cl.in.Pin()
 	r.call.fill(r.plan)
 	if refused := r.group.writes.submit(r.call); refused != "" {
 		r.call.fail(refused)
@@ -346,7 +350,7 @@ func (f *front) answer(cl *client, r *run) {
 		switch s := &r.plan[i]; {
 		case s.bad != "":
 			f.failures.Add(1)
-			cl.w.fail(s.bad)
+			cl.w.Fail(s.bad)
 		case s.op.kind == 0:
 			s.spec.local(f, cl.w, cl, s.args)
 		default:
@@ -366,24 +370,24 @@ func (f *front) answer(cl *client, r *run) {
 	clear(c.ops)
 }
 
-func (f *front) reply(w *respWriter, r *result) {
+func (f *front) reply(w *resp.Writer, r *result) {
 	switch r.code {
 	case resOK:
-		w.word("OK")
+		w.Word("OK")
 	case resNil:
-		w.null()
+		w.Null()
 	case resInt:
-		w.number(r.n)
+		w.Number(r.n)
 	case resBulk:
-		w.bulk(r.s)
+		w.Bulk(r.s)
 	case resList:
-		w.array(len(r.list))
+		w.Array(len(r.list))
 		for i := range r.list {
 			f.reply(w, &r.list[i])
 		}
 	default:
 		f.failures.Add(1)
-		w.fail(r.s)
+		w.Fail(r.s)
 	}
 }
 
@@ -441,7 +445,7 @@ func (f *front) flush(cl *client) {
 
 // send gives what has been answered to the socket. The caller holds wmu.
 func (f *front) send(cl *client) {
-	cl.w.flush()
+	cl.w.Flush()
 	if len(cl.notes) == 0 {
 		return
 	}

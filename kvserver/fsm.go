@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"brownout/kvserver/internal/binfmt"
+	"brownout/kvserver/internal/keyspace"
 	"brownout/kvserver/stages"
 )
 
@@ -45,7 +46,7 @@ func failure(text string) result { return result{code: resFail, s: text} }
 // An fsm is the replicated state. Raft calls Apply, ApplyBatch, Snapshot and
 // Restore from one goroutine; reads come from many.
 type fsm struct {
-	keys  keyspace
+	keys  keyspace.Map
 	locks *locks // of keys, between who applies and who reads
 
 	mu       sync.Mutex // the state is being changed, or looked at as a whole
@@ -67,9 +68,9 @@ var _ raft.BatchingFSM = (*fsm)(nil)
 func newFSM(c Config) *fsm {
 	f := &fsm{locks: newLocks(c), sessions: newSessions(), codec: &codecState{}}
 	if seed := maphash.MakeSeed(); c.Lock == lockFree {
-		f.keys = newTrie(seed)
+		f.keys = keyspace.NewTrie(seed)
 	} else {
-		f.keys = newPartedMap(seed)
+		f.keys = keyspace.NewPartedMap(seed)
 	}
 	return f
 }
@@ -88,7 +89,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
 	defer func() {
-		f.keys.publish()
+		f.keys.Publish()
 		f.locks.end(&t)
 		f.notes.Note(&stages.Record{
 			Kind: stages.Apply, Group: f.group, Peer: stages.NoPeer, A: logs[0].Index, B: logs[len(logs)-1].Index,
@@ -133,7 +134,7 @@ func (f *fsm) decode(logs []*raft.Log) {
 func (f *fsm) turn(t *turn, o *op) result {
 	if f.locks.mode != lockSharded {
 		r := f.apply(o)
-		f.keys.done()
+		f.keys.Done()
 		return r
 	}
 	set := f.lockSet(o)
@@ -143,7 +144,7 @@ func (f *fsm) turn(t *turn, o *op) result {
 	f.locks.lock(t, set)
 	defer f.locks.unlock(t, set)
 	r := f.apply(o)
-	f.keys.done()
+	f.keys.Done()
 	return r
 }
 
@@ -160,7 +161,7 @@ func (f *fsm) lockSet(o *op) (set lockSet) {
 		step = len(o.args)
 	}
 	for i := 0; i < len(o.args); i += step {
-		set.add(f.keys.place(o.args[i]), len(f.locks.some))
+		set.add(f.keys.Place(o.args[i]), len(f.locks.some))
 	}
 	return set
 }
@@ -181,42 +182,42 @@ func (f *fsm) apply(o *op) result {
 func (f *fsm) do(o *op) result {
 	switch a := o.args; o.kind {
 	case opSet:
-		f.keys.set(a[0], string(a[1]))
+		f.keys.Set(a[0], string(a[1]))
 		return okResult
 	case opSetNX, opSetXX:
-		if _, there := f.keys.get(a[0]); there != (o.kind == opSetXX) {
+		if _, there := f.keys.Get(a[0]); there != (o.kind == opSetXX) {
 			return nilResult
 		}
-		f.keys.set(a[0], string(a[1]))
+		f.keys.Set(a[0], string(a[1]))
 		return okResult
 	case opDel:
 		n := 0
 		for _, k := range a {
-			if f.keys.del(k) {
+			if f.keys.Delete(k) {
 				n++
 			}
 		}
 		return number(n)
 	case opAppend:
-		old, _ := f.keys.get(a[0])
+		old, _ := f.keys.Get(a[0])
 		if len(old)+len(a[1]) > maxValue {
 			return failure(fmt.Sprintf("ERR string exceeds maximum allowed size (%d bytes)", maxValue))
 		}
-		f.keys.set(a[0], old+string(a[1]))
+		f.keys.Set(a[0], old+string(a[1]))
 		return number(len(old) + len(a[1]))
 	case opCAS:
-		old, there := f.keys.get(a[0])
+		old, there := f.keys.Get(a[0])
 		switch {
 		case !there:
 			return result{code: resList, list: []result{number(0), nilResult}}
 		case old != string(a[1]) && f.bugs.bug != bugBlindCAS:
 			return result{code: resList, list: []result{number(0), bulk(old)}}
 		}
-		f.keys.set(a[0], string(a[2]))
+		f.keys.Set(a[0], string(a[2]))
 		return result{code: resList, list: []result{number(1), bulk(old)}}
 	case opMSet:
 		for i := 0; i < len(a); i += 2 {
-			f.keys.set(a[i], string(a[i+1]))
+			f.keys.Set(a[i], string(a[i+1]))
 		}
 		return okResult
 	case opSession:
@@ -226,10 +227,10 @@ func (f *fsm) do(o *op) result {
 }
 
 // query answers a read from what the caller may look at.
-func query(from glance, o *op) result {
+func query(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
-		if v, there := from.get(o.args[0]); there {
+		if v, there := from.Get(o.args[0]); there {
 			return bulk(v)
 		}
 		return nilResult
@@ -237,7 +238,7 @@ func query(from glance, o *op) result {
 		list := make([]result, len(o.args))
 		for i, k := range o.args {
 			list[i] = nilResult
-			if v, there := from.get(k); there {
+			if v, there := from.Get(k); there {
 				list[i] = bulk(v)
 			}
 		}
@@ -245,16 +246,16 @@ func query(from glance, o *op) result {
 	case opExists:
 		n := 0
 		for _, k := range o.args {
-			if _, there := from.get(k); there {
+			if _, there := from.Get(k); there {
 				n++
 			}
 		}
 		return number(n)
 	case opStrlen:
-		v, _ := from.get(o.args[0])
+		v, _ := from.Get(o.args[0])
 		return number(len(v))
 	case opDBSize:
-		return number(from.size())
+		return number(from.Size())
 	}
 	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
@@ -264,7 +265,7 @@ func query(from glance, o *op) result {
 func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	t := f.locks.beginRead(timed)
 	defer func() { f.locks.end(&t); waited = t.waited }()
-	from := f.keys.reader()
+	from := f.keys.Reader()
 	if f.locks.mode != lockSharded {
 		for i := range ops {
 			res[i] = query(from, &ops[i])
@@ -282,7 +283,7 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 
 // A view is the state at one instant. It must be released.
 type view struct {
-	keys     frozen
+	keys     keyspace.Frozen
 	sessions []session
 	applied  uint64
 	release  func()
@@ -291,13 +292,13 @@ type view struct {
 func (f *fsm) view() *view {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.keys.publish()
-	v := &view{keys: f.keys.freeze(), sessions: f.sessions.copy(), applied: f.applied}
+	f.keys.Publish()
+	v := &view{keys: f.keys.Freeze(), sessions: f.sessions.copy(), applied: f.applied}
 	f.open++
 	v.release = sync.OnceFunc(func() {
 		f.mu.Lock()
 		defer f.mu.Unlock()
-		v.keys.release()
+		v.keys.Release()
 		f.open--
 	})
 	return v
@@ -306,9 +307,9 @@ func (f *fsm) view() *view {
 // hash returns a digest of the state that is equal on replicas which applied the same entries.
 func (v *view) hash() (digest [sha256.Size]byte) {
 	h := sha256.New()
-	keys := make([]string, 0, v.keys.size())
-	values := make(map[string]string, v.keys.size())
-	for k, val := range v.keys.all() {
+	keys := make([]string, 0, v.keys.Size())
+	values := make(map[string]string, v.keys.Size())
+	for k, val := range v.keys.All() {
 		keys = append(keys, k)
 		values[k] = val
 	}
@@ -341,12 +342,12 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	all := f.locks.all()
 	f.locks.lock(&t, all)
 	defer f.locks.unlock(&t, all)
-	f.keys.replace(fresh.keys)
+	f.keys.Replace(fresh.keys)
 	f.sessions, f.applied = fresh.sessions, fresh.applied
 	return nil
 }
 
 // empty returns a state without anything in it, for this one to take over.
 func (f *fsm) empty() *fsm {
-	return &fsm{keys: f.keys.empty(), locks: f.locks, sessions: newSessions()}
+	return &fsm{keys: f.keys.Empty(), locks: f.locks, sessions: newSessions()}
 }

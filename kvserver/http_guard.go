@@ -1,6 +1,10 @@
 package kvserver
 
-import "bytes"
+import (
+	"bytes"
+
+	"brownout/kvserver/internal/resp"
+)
 
 // A web page can have its reader's browser send a text of the page's choice to any
 // port, also on loopback, as the body of a POST. Lines of that text would be
@@ -21,7 +25,7 @@ func isHTTP(args [][]byte) bool {
 }
 
 // hangUp ends the connection without an answer.
-func hangUp(f *front, _ *respWriter, cl *client, _ [][]byte) {
+func hangUp(f *front, _ *resp.Writer, cl *client, _ [][]byte) {
 	f.failures.Add(1)
 	cl.quit = true
 }

@@ -5,6 +5,8 @@ import (
 	"math/bits"
 	"sync"
 	"time"
+
+	"brownout/kvserver/internal/keyspace"
 )
 
 // Lock modes: what keeps the one who applies and those who read apart.
@@ -161,7 +163,7 @@ func (m *lockMeter) count(t *turn, held time.Duration) {
 }
 
 // A lockSet has a bit for each shard's lock.
-type lockSet [parts / 64]uint64
+type lockSet [keyspace.Parts / 64]uint64
 
 // of adds the lock of a place.
 func (s *lockSet) add(place uint8, locks int) {

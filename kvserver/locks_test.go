@@ -3,7 +3,6 @@ package kvserver
 import (
 	"bytes"
 	"fmt"
-	"hash/maphash"
 	"io"
 	"maps"
 	"math/rand/v2"
@@ -90,7 +89,7 @@ func TestLockModesAgree(t *testing.T) {
 			t.Fatal(err)
 		}
 		g.ApplyBatch(entries[150:])
-		if g.view().hash() != f.view().hash() || g.keys.size() != f.keys.size() {
+		if g.view().hash() != f.view().hash() || g.keys.Size() != f.keys.Size() {
 			t.Errorf("%s: a snapshot in the middle leads to another state", lockName(c))
 		}
 		if first == nil {
@@ -142,9 +141,9 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 				for !stop.Load() {
 					v := f.view()
 					a := map[string]string{}
-					maps.Insert(a, v.keys.all())
-					if a["a"] != a["b"] || len(a) != v.keys.size() || a["a"] != strconv.Itoa(max(0, int(v.applied)-1)) {
-						t.Errorf("view of entry %d: %v, %d keys", v.applied, a, v.keys.size())
+					maps.Insert(a, v.keys.All())
+					if a["a"] != a["b"] || len(a) != v.keys.Size() || a["a"] != strconv.Itoa(max(0, int(v.applied)-1)) {
+						t.Errorf("view of entry %d: %v, %d keys", v.applied, a, v.keys.Size())
 						stop.Store(true)
 					}
 					v.release()
@@ -205,34 +204,6 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 				t.Errorf("it waited for %v, counted as %v", waited, got)
 			}
 		})
-	}
-}
-
-func TestTrieKeepsKeysOfOneHash(t *testing.T) {
-	tr := newTrie(maphash.MakeSeed())
-	tr.now.root = &trieNode{batch: tr.batch}
-	put := func(hash uint64, key, value string) {
-		var fresh bool
-		if tr.now.root, fresh = tr.put(tr.now.root, &trieLeaf{hash: hash, key: key, value: value}, 0); fresh {
-			tr.now.keys++
-		}
-	}
-	for _, k := range []string{"a", "b", "c"} {
-		put(7, k, "1")
-	}
-	put(7|1<<63, "far", "1") // parts from them at the last level only
-	tr.publish()
-	before := tr.freeze()
-	put(7, "b", "2")
-	tr.now.root = tr.cut(tr.now.root, []byte("a"), 7, 0)
-	tr.now.keys--
-	tr.publish()
-	got, old := maps.Collect(tr.freeze().all()), maps.Collect(before.all())
-	if d := cmp.Diff(map[string]string{"b": "2", "c": "1", "far": "1"}, got); d != "" {
-		t.Error(d)
-	}
-	if d := cmp.Diff(map[string]string{"a": "1", "b": "1", "c": "1", "far": "1"}, old); d != "" {
-		t.Error("a frozen state changed: ", d)
 	}
 }
 

@@ -11,6 +11,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"brownout/kvserver/internal/resp"
 )
 
 const manual = "../docs/targets/kvserver.md"
@@ -83,7 +85,7 @@ func limitList() string {
 	for _, l := range []struct {
 		what string
 		most int
-	}{{"key", maxKey}, {"value", maxValue}, {"command, with all its arguments", maxRequest}} {
+	}{{"key", maxKey}, {"value", maxValue}, {"command, with all its arguments", resp.MaxRequest}} {
 		size := fmt.Sprintf("%d KiB", l.most>>10)
 		if l.most >= 1<<20 {
 			size = fmt.Sprintf("%d MiB", l.most>>20)

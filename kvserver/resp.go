@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+
+	"brownout/kvserver/internal/resp"
 )
 
 // A step is one command of a pipeline, parsed.
@@ -25,9 +27,9 @@ type spec struct {
 	kind    opKind
 	barrier bool // runs alone, after everything before it has been answered
 	parse   func(t table, args [][]byte) (op, string)
-	local   func(f *front, w *respWriter, cl *client, args [][]byte) // answered here and now
-	answer  func(w *respWriter, r *result)                           // how a result that is no error is put, if not as it is
-	frames  bool                                                     // begins or ends a transaction
+	local   func(f *front, w *resp.Writer, cl *client, args [][]byte) // answered here and now
+	answer  func(w *resp.Writer, r *result)                           // how a result that is no error is put, if not as it is
+	frames  bool                                                      // begins or ends a transaction
 
 	group, usage, summary string // for people
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/kvserver/internal/resp"
 	"brownout/kvserver/slots"
 )
 
@@ -54,14 +55,14 @@ func (s *step) route(shards int) {
 
 // countKeys answers DBSIZE where there are several shards, as a node of Redis
 // Cluster does: with the keys of those that this node leads, as it knows them.
-func countKeys(f *front, w *respWriter, _ *client, _ [][]byte) {
+func countKeys(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 	n := 0
 	for _, g := range f.groups {
 		if _, leads := g.reads.leads(); leads {
-			n += g.fsm.keys.reader().size()
+			n += g.fsm.keys.Reader().Size()
 		}
 	}
-	w.number(int64(n))
+	w.Number(int64(n))
 }
 
 // movedWord begins the refusal of a node that knows who leads. The slot is not

@@ -49,11 +49,11 @@ func (v *view) write(to io.Writer) error {
 	for _, s := range v.sessions {
 		b = appendSession(b, s)
 	}
-	b = binary.AppendUvarint(b, uint64(v.keys.size()))
+	b = binary.AppendUvarint(b, uint64(v.keys.Size()))
 	if _, err := w.Write(b); err != nil {
 		return err
 	}
-	for k, val := range v.keys.all() {
+	for k, val := range v.keys.All() {
 		b = binfmt.AppendBytes(binfmt.AppendBytes(b[:0], k), val)
 		if _, err := w.Write(b); err != nil {
 			return err
@@ -98,7 +98,7 @@ func (f *fsm) load(from io.Reader) error {
 	}
 	for n := r.uvarint(); n > 0 && r.err == nil; n-- {
 		key := r.bytes(maxKey)
-		f.keys.set(key, string(r.bytes(maxValue)))
+		f.keys.Set(key, string(r.bytes(maxValue)))
 	}
 	want := r.sum.Sum32()
 	got := r.take(4)

@@ -96,7 +96,7 @@ func (g *group) status() GroupStatus {
 	stats := g.stats()
 	st := GroupStatus{
 		Role: strings.ToLower(stats["state"]), Term: g.raft.CurrentTerm(),
-		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(), Keys: g.fsm.keys.reader().size(),
+		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(), Keys: g.fsm.keys.Reader().Size(),
 	}
 	if p, known := g.leader(); known {
 		st.Leader, st.LeaderClient = p.ID, p.Client

@@ -1,4 +1,4 @@
-package kvserver
+package keyspace
 
 import (
 	"hash/maphash"
@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 )
 
-// A trie is a keyspace whose readers take no lock: they look at the last state
+// A Trie is a keyspace whose readers take no lock: they look at the last state
 // that was published, which nobody changes any more. Who writes copies the nodes on
 // the way to a key (a hash array mapped trie, Bagwell 2001), once in each run of
 // entries: what was made since the last publishing is nobody else's yet and is
 // changed in place.
-type trie struct {
+type Trie struct {
 	seed      maphash.Seed
 	published atomic.Pointer[trieState]
 	now       trieState // what the next publishing will show
@@ -49,34 +49,34 @@ type trieLeaf struct {
 	next       *trieLeaf // another key of the same hash
 }
 
-func newTrie(seed maphash.Seed) *trie {
-	t := &trie{seed: seed, now: trieState{seed: seed}}
-	t.publish()
+func NewTrie(seed maphash.Seed) *Trie {
+	t := &Trie{seed: seed, now: trieState{seed: seed}}
+	t.Publish()
 	return t
 }
 
-func (t *trie) get(key []byte) (string, bool) { return t.now.get(key) }
-func (t *trie) size() int                     { return t.now.keys }
-func (t *trie) reader() glance                { return t.published.Load() }
-func (t *trie) empty() keyspace               { return newTrie(t.seed) }
-func (t *trie) place([]byte) uint8            { return 0 }
-func (t *trie) done()                         {}
-func (t *trie) freeze() frozen                { return t.published.Load() }
+func (t *Trie) Get(key []byte) (string, bool) { return t.now.Get(key) }
+func (t *Trie) Size() int                     { return t.now.keys }
+func (t *Trie) Reader() Reader                { return t.published.Load() }
+func (t *Trie) Empty() Map                    { return NewTrie(t.seed) }
+func (t *Trie) Place([]byte) uint8            { return 0 }
+func (t *Trie) Done()                         {}
+func (t *Trie) Freeze() Frozen                { return t.published.Load() }
 
-func (t *trie) publish() {
+func (t *Trie) Publish() {
 	state := t.now
 	t.published.Store(&state)
 	t.batch++
 }
 
-func (t *trie) replace(with keyspace) {
-	w := with.(*trie)
+func (t *Trie) Replace(with Map) {
+	w := with.(*Trie)
 	t.now = w.now
 	t.batch = max(t.batch, w.batch) + 1 // none of its nodes is to be changed in place
-	t.publish()
+	t.Publish()
 }
 
-func (t *trie) set(key []byte, value string) {
+func (t *Trie) Set(key []byte, value string) {
 	leaf := &trieLeaf{hash: maphash.Bytes(t.seed, key), key: string(key), value: value}
 	if t.now.root == nil {
 		t.now.root = &trieNode{batch: t.batch}
@@ -88,8 +88,8 @@ func (t *trie) set(key []byte, value string) {
 	}
 }
 
-func (t *trie) del(key []byte) bool {
-	if _, there := t.get(key); !there {
+func (t *Trie) Delete(key []byte) bool {
+	if _, there := t.Get(key); !there {
 		return false
 	}
 	t.now.root = t.cut(t.now.root, key, maphash.Bytes(t.seed, key), 0)
@@ -104,7 +104,7 @@ func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
 }
 
 // own returns a node that may be changed.
-func (t *trie) own(n *trieNode) *trieNode {
+func (t *Trie) own(n *trieNode) *trieNode {
 	if n.batch == t.batch {
 		return n
 	}
@@ -112,7 +112,7 @@ func (t *trie) own(n *trieNode) *trieNode {
 }
 
 // put returns the node with leaf in the place of any that has its key.
-func (t *trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh bool) {
+func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh bool) {
 	bit, at := n.find(leaf.hash, shift)
 	n = t.own(n)
 	if n.used&bit == 0 {
@@ -153,7 +153,7 @@ func (l *trieLeaf) without(key string) (rest *trieLeaf, there bool) {
 }
 
 // cut returns the node without key, nil if nothing is left. The key is there.
-func (t *trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
+func (t *Trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
 	bit, at := n.find(hash, shift)
 	n = t.own(n)
 	s := &n.slots[at]
@@ -172,10 +172,10 @@ func (t *trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
 	return n
 }
 
-func (s *trieState) size() int { return s.keys }
-func (s *trieState) release()  {}
+func (s *trieState) Size() int { return s.keys }
+func (s *trieState) Release()  {}
 
-func (s *trieState) get(key []byte) (string, bool) {
+func (s *trieState) Get(key []byte) (string, bool) {
 	hash := maphash.Bytes(s.seed, key)
 	shift := uint(0)
 	for n := s.root; n != nil; shift += trieBits {
@@ -193,7 +193,7 @@ func (s *trieState) get(key []byte) (string, bool) {
 	return "", false
 }
 
-func (s *trieState) all() iter.Seq2[string, string] {
+func (s *trieState) All() iter.Seq2[string, string] {
 	return func(yield func(string, string) bool) { s.root.each(yield) }
 }
 

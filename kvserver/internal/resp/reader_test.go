@@ -1,4 +1,4 @@
-package kvserver
+package resp
 
 import (
 	"bytes"
@@ -12,10 +12,10 @@ import (
 )
 
 // readAll reads commands until the end and returns them quoted, with the error at the end.
-func readAll(r *respReader) (commands []string, err error) {
+func readAll(r *Reader) (commands []string, err error) {
 	for {
 		for {
-			args, err := r.next()
+			args, err := r.Next()
 			if err != nil {
 				return commands, err
 			}
@@ -24,7 +24,7 @@ func readAll(r *respReader) (commands []string, err error) {
 			}
 			commands = append(commands, fmt.Sprintf("%q", args))
 		}
-		if err := r.fill(); err != nil {
+		if err := r.Fill(); err != nil {
 			return commands, err
 		}
 	}
@@ -74,7 +74,7 @@ func TestReadCommands(t *testing.T) {
 				continue
 			}
 			t.Run(tt.name+", "+how, func(t *testing.T) {
-				got, err := readAll(newRespReader(in))
+				got, err := readAll(NewReader(in))
 				if diff := cmp.Diff(tt.want, got); diff != "" || err.Error() != tt.err {
 					t.Errorf("error %v, want %s; commands (-want +got):\n%s", err, tt.err, diff)
 				}
@@ -93,17 +93,17 @@ func TestPinnedCommandsStay(t *testing.T) {
 	for i := range 2000 {
 		in = appendCommand(in, "SET", fmt.Sprint("key", i), strings.Repeat("v", i%300))
 	}
-	r := newRespReader(iotest.HalfReader(bytes.NewReader(in)))
+	r := NewReader(iotest.HalfReader(bytes.NewReader(in)))
 	var held [][][]byte
 	for {
-		args, err := r.next()
+		args, err := r.Next()
 		if err != nil {
 			t.Fatal(err)
 		}
 		if args != nil {
-			r.pin()
+			r.Pin()
 			held = append(held, args)
-		} else if r.fill() != nil {
+		} else if r.Fill() != nil {
 			break
 		}
 	}
@@ -137,9 +137,9 @@ func FuzzReadCommands(f *testing.F) {
 		f.Add([]byte(s), byte(3))
 	}
 	f.Fuzz(func(t *testing.T, in []byte, step byte) {
-		whole, err := readAll(newRespReader(bytes.NewReader(in)))
+		whole, err := readAll(NewReader(bytes.NewReader(in)))
 		c := &counted{r: bytes.NewReader(in)}
-		r := newRespReader(stepReader{c, 1 + int(step)})
+		r := NewReader(stepReader{c, 1 + int(step)})
 		cut, err2 := readAll(r)
 		if fmt.Sprint(err) != fmt.Sprint(err2) || !cmp.Equal(whole, cut) {
 			t.Errorf("whole: %q, %v; in pieces of %d: %q, %v", whole, err, 1+int(step), cut, err2)
@@ -157,47 +157,13 @@ type stepReader struct {
 
 func (s stepReader) Read(p []byte) (int, error) { return s.r.Read(p[:min(len(p), s.step)]) }
 
-// FuzzServeCommands sends anything to a node: it answers or hangs up, and goes on serving others.
-func FuzzServeCommands(f *testing.F) {
-	k := startCluster(f, 1, func(c *Config) { c.Log = "memory" }, nil)
-	for _, s := range []string{
-		"*3\r\n$3\r\nSET\r\n$1\r\nk\r\n$1\r\nv\r\nGET k\r\n", "*9000000000000000000\r\n", "*1\r\n$900000000000\r\n",
-		"MSET a 1 b 2\r\nMGET a b\r\nPING\r\n*2\r\n$3\r\nGET", "ONCE s 1 SET k v\r\nSESSION s\r\nCAS k a b\r\n",
-		"CONFIG GET *\r\nCOMMAND\r\nCLIENT LIST\r\nHELLO 2\r\nINFO\r\nREADONLY\r\nGET k\r\nQUIT\r\nPING\r\n",
-	} {
-		f.Add([]byte(s))
+func appendCommand(b []byte, words ...string) []byte {
+	out := bytes.NewBuffer(b)
+	w := NewWriter(out)
+	w.Array(len(words))
+	for _, word := range words {
+		w.Bulk(word)
 	}
-	f.Fuzz(func(t *testing.T, in []byte) {
-		c := dialClient(t, k.conf[0].Client)
-		defer c.conn.Close()
-		go func() {
-			c.conn.Write(in)
-			c.conn.(interface{ CloseWrite() error }).CloseWrite()
-		}()
-		if _, err := io.Copy(io.Discard, c.conn); err != nil && !strings.Contains(err.Error(), "reset") {
-			t.Errorf("after %q: %v", in, err)
-		}
-		other := dialClient(t, k.conf[0].Client)
-		defer other.conn.Close()
-		other.must("PONG", "PING")
-	})
-}
-
-func TestProtocolErrorEndsTheConnection(t *testing.T) {
-	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
-	for in, want := range map[string]string{
-		"SET k v\r\n*9000000000000000000\r\n":   "+OK\r\n-ERR Protocol error: invalid multibulk length\r\n",
-		"*1\r\n$9000000000000000000\r\n":        "-ERR Protocol error: invalid bulk length\r\n",
-		"GET \"k\r\n":                           "-ERR Protocol error: unbalanced quotes in request\r\n",
-		"*1\r\n$4\r\na\r\nb\r\nPING\r\n*1\r\n:": "-ERR unknown command 'a  b', with args beginning with: \r\n+PONG\r\n",
-	} {
-		c := k.dial(0)
-		if _, err := io.WriteString(c.conn, in); err != nil {
-			t.Fatal(err)
-		}
-		c.conn.(interface{ CloseWrite() error }).CloseWrite()
-		if got, err := io.ReadAll(c.r); err != nil || string(got) != want {
-			t.Errorf("%q was answered %q, %v; want %q and the end", in, got, err, want)
-		}
-	}
+	w.Flush()
+	return out.Bytes()
 }

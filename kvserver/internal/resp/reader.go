@@ -1,4 +1,5 @@
-package kvserver
+// Package resp reads commands and writes replies in the Redis protocol, versions 2 and 3.
+package resp
 
 import (
 	"bytes"
@@ -7,18 +8,20 @@ import (
 	"io"
 )
 
+// MaxValue is the size of the largest value that the server stores.
+const MaxValue = 8 << 20
+
 // Limits of one request, so that nobody can make the server hold what it has
 // not been sent. Redis has the same ones, some larger.
 const (
 	maxArgs    = 1 << 20      // arguments of a command
-	maxBulk    = 2 * maxValue // one argument; what is too long to be stored is refused by name, not by hanging up
-	maxRequest = 4 * maxValue // one command
+	maxBulk    = 2 * MaxValue // one argument; what is too long to be stored is refused by name, not by hanging up
+	MaxRequest = 4 * MaxValue // one command
 	maxLine    = 64 << 10     // an inline command, or a line that announces a length
 
 	chunk    = 4 << 10    // what a connection reads into
 	maxChunk = 16 * chunk // ... if it sends a lot
 	minRead  = 512        // room below which a chunk is full
-	maxBurst = 512        // commands taken together
 	maxSlots = 1024       // arguments for which room is made at once
 	noBulk   = -1         // the next line must announce a bulk
 )
@@ -28,9 +31,9 @@ type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 
-// A respReader reads commands: arrays of bulk strings, or inline commands. The result of next points into the reader's
-// buffer and is valid until the next fill, or permanently after pin.
-type respReader struct {
+// A Reader reads commands: arrays of bulk strings, or inline commands. The result of Next points into the reader's
+// buffer and is valid until the next Fill, or permanently after Pin.
+type Reader struct {
 	r      io.Reader
 	buf    []byte // read and not yet given up
 	at     int    // the command being read begins here
@@ -48,13 +51,13 @@ type respReader struct {
 
 type span struct{ from, to int }
 
-func newRespReader(r io.Reader) *respReader { return &respReader{r: r, size: chunk} }
+func NewReader(r io.Reader) *Reader { return &Reader{r: r, size: chunk} }
 
-// pin makes all commands returned so far stay.
-func (r *respReader) pin() { r.pinned = true }
+// Pin makes all commands returned so far stay.
+func (r *Reader) Pin() { r.pinned = true }
 
-// fill reads what there is, at least one byte.
-func (r *respReader) fill() error {
+// Fill reads what there is, at least one byte.
+func (r *Reader) Fill() error {
 	tail := len(r.buf) - r.at
 	switch mine := !r.pinned && cap(r.buf) <= maxChunk; {
 	case tail == 0 && cap(r.buf) > maxChunk:
@@ -82,8 +85,8 @@ func (r *respReader) fill() error {
 	return err
 }
 
-// next returns the next command, or none if it has not been read in full.
-func (r *respReader) next() ([][]byte, error) {
+// Next returns the next command, or none if it has not been read in full.
+func (r *Reader) Next() ([][]byte, error) {
 	for {
 		rest := r.buf[r.at:]
 		switch {
@@ -109,7 +112,7 @@ func (r *respReader) next() ([][]byte, error) {
 			}
 			continue
 		}
-		n, ok := number64(line[1:])
+		n, ok := ParseInt(line[1:])
 		switch {
 		case !ok || n > maxArgs:
 			return nil, protocolError("invalid multibulk length")
@@ -122,7 +125,7 @@ func (r *respReader) next() ([][]byte, error) {
 }
 
 // arguments reads on in an array.
-func (r *respReader) arguments(rest []byte) (done bool, err error) {
+func (r *Reader) arguments(rest []byte) (done bool, err error) {
 	for r.left > 0 {
 		if r.bulk == noBulk {
 			line, ok, err := r.line(rest, "", "too big bulk count string")
@@ -132,11 +135,11 @@ func (r *respReader) arguments(rest []byte) (done bool, err error) {
 			if len(line) == 0 || line[0] != '$' {
 				return false, protocolError(fmt.Sprintf("expected '$', got %s", firstOf(line)))
 			}
-			n, ok := number64(line[1:])
+			n, ok := ParseInt(line[1:])
 			switch {
 			case !ok || n < 0 || n > maxBulk:
 				return false, protocolError("invalid bulk length")
-			case r.pos+int(n) > maxRequest:
+			case r.pos+int(n) > MaxRequest:
 				return false, protocolError("too big request")
 			}
 			r.bulk = int(n)
@@ -156,7 +159,7 @@ func (r *respReader) arguments(rest []byte) (done bool, err error) {
 }
 
 // take returns the command that has been read.
-func (r *respReader) take() [][]byte {
+func (r *Reader) take() [][]byte {
 	n := len(r.spans)
 	if cap(r.slots)-len(r.slots) < n {
 		r.slots = make([][]byte, 0, max(n, min(2*cap(r.slots), maxSlots), 8))
@@ -173,14 +176,14 @@ func (r *respReader) take() [][]byte {
 }
 
 // done goes on behind the command.
-func (r *respReader) done() {
+func (r *Reader) done() {
 	r.at += r.pos
 	r.pos, r.seen, r.left, r.spans = 0, 0, 0, r.spans[:0]
 }
 
 // line returns the line at pos and goes behind it. tooLong says what is wrong
 // with one that does not end; which of the two depends on how it begins.
-func (r *respReader) line(rest []byte, word, length string) (line []byte, ok bool, err error) {
+func (r *Reader) line(rest []byte, word, length string) (line []byte, ok bool, err error) {
 	end := bytes.IndexByte(rest[max(r.pos, r.seen):], '\n')
 	if end >= 0 {
 		end += max(r.pos, r.seen)
@@ -214,8 +217,8 @@ func printable(c byte) byte {
 	return c
 }
 
-// number64 reads a decimal number as Redis writes it (util.c string2ll): no plus, no spaces, no zeros in front.
-func number64(s []byte) (n int64, ok bool) {
+// ParseInt reads a decimal number as Redis writes it (util.c string2ll): no plus, no spaces, no zeros in front.
+func ParseInt(s []byte) (n int64, ok bool) {
 	negative := len(s) > 0 && s[0] == '-'
 	if negative {
 		s = s[1:]
@@ -306,8 +309,8 @@ func nibble(c byte) int {
 	return -1
 }
 
-// isProtocol reports whether the client should be told about err.
-func isProtocol(err error) bool {
+// IsProtocolError reports whether the client should be told about err.
+func IsProtocolError(err error) bool {
 	var p protocolError
 	return errors.As(err, &p)
 }
