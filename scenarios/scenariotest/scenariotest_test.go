@@ -53,6 +53,7 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		return string(out)
 	}
 	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace", "brownout="+here)
+	command("go", "work", "init", ".", here) // a workspace shares the build cache; a replaced module is compiled again
 	command("go", "test", "-c", "-vet=off", "-o", "store.test", ".")
 	if os.Geteuid() != 0 {
 		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestASlowFollower") || !strings.Contains(out, "needs root") {
