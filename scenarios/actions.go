@@ -14,6 +14,7 @@ import (
 	"brownout/internal/selector"
 	"brownout/internal/target"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 const maxActions = 1000
@@ -74,7 +75,7 @@ func targetActionsSpec(t *Target) *spec {
 		}
 		one := &spec{doc: k.Doc, fields: commandFields(k.Name, true, func() *plan.Commands { return t.Actions[k.Name] })}
 		one.leaf = one.fields[0].spec.leaf
-		one.begin = func(*node) {
+		one.begin = func(*yamldoc.Node) {
 			if t.Actions == nil {
 				t.Actions = map[string]*plan.Commands{}
 			}

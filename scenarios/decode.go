@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/nearest"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // A spec describes the allowed content at one path of a scenario: fields, list items or a scalar. The decoder, the
@@ -23,7 +24,7 @@ type spec struct {
 	item   func(i int) *spec      // of a list
 	most   int                    // items of a list
 	leaf   *leaf                  // of a value; beside fields, a short form for them
-	begin  func(n *node)          // told the node before it is decoded
+	begin  func(n *yamldoc.Node)  // told the node before it is decoded
 	end    func() (string, error) // of a mapping: reads what needs several fields, and names the bad one
 	absent map[string]string      // of a mapping: known words that are no fields here, and why
 	free   func(key string) *spec // of a mapping whose keys are the user's
@@ -99,7 +100,7 @@ func (s *spec) wanted(name string) string {
 
 // A mark is where a path's node stands.
 type mark struct {
-	at    place
+	at    yamldoc.Position
 	width int
 }
 
@@ -118,9 +119,9 @@ type level struct {
 }
 
 // fail records a mistake at a place.
-func (d *decoder) fail(path string, at place, width int, msg, hint string) {
+func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) {
 	d.failed = append(d.failed, path)
-	d.errs = append(d.errs, &Error{Path: path, Line: at.line, Col: at.col, Width: width, Msg: msg, Hint: hint})
+	d.errs = append(d.errs, &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint})
 }
 
 // bad reports whether something at, above or below path could not be decoded.
@@ -143,41 +144,41 @@ func join(path, name string) string {
 }
 
 // decode reads n as s says.
-func (d *decoder) decode(n *node, s *spec, path string) {
-	d.marks[path] = mark{n.at, n.width()}
+func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
+	d.marks[path] = mark{n.At, n.Width()}
 	if s.begin != nil {
 		s.begin(n)
 	}
-	text, isText := n.text, n.kind == scalar
+	text, isText := n.Text, n.Kind == yamldoc.Scalar
 	if s.leaf != nil {
 		text, isText = joined(n, s.leaf.separators)
 	}
 	switch {
-	case n.kind == null:
-		d.fail(path, n.at, 1, last(path)+" is empty", "write "+s.expected())
-	case n.kind == mapping && len(s.fields) > 0:
+	case n.Kind == yamldoc.Null:
+		d.fail(path, n.At, 1, last(path)+" is empty", "write "+s.expected())
+	case n.Kind == yamldoc.Mapping && len(s.fields) > 0:
 		before := len(d.errs)
 		if d.mapping(n, s, path); s.end != nil {
 			d.finish(s, path, len(d.errs) == before)
 		}
-	case n.kind == mapping && s.free != nil:
-		for _, e := range n.keys {
-			d.decode(e.value, s.free(e.key), join(path, e.key))
+	case n.Kind == yamldoc.Mapping && s.free != nil:
+		for _, e := range n.Keys {
+			d.decode(e.Value, s.free(e.Key), join(path, e.Key))
 		}
-	case n.kind == list && s.item != nil:
+	case n.Kind == yamldoc.List && s.item != nil:
 		d.list(n, s, path)
 	case isText && s.leaf != nil:
 		if msg, hint := s.leaf.read(text); msg != "" {
-			d.fail(path, n.at, n.width(), msg, hint)
+			d.fail(path, n.At, n.Width(), msg, hint)
 		}
 	default:
 		hint := ""
-		if n.kind == mapping && s.leaf != nil && n.flow {
+		if n.Kind == yamldoc.Mapping && s.leaf != nil && n.Flow {
 			hint = "quote text that starts with {"
-		} else if n.kind == mapping && s.leaf != nil && len(n.keys) == 1 {
+		} else if n.Kind == yamldoc.Mapping && s.leaf != nil && len(n.Keys) == 1 {
 			hint = "quote text that contains a colon"
 		}
-		d.fail(path, n.at, n.width(), fmt.Sprintf("%s is %s; expected %s", last(path), n.kind, s.expected()), hint)
+		d.fail(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", last(path), n.Kind, s.expected()), hint)
 	}
 }
 
@@ -241,77 +242,77 @@ type hinted struct{ msg, hint string }
 
 func (h *hinted) Error() string { return h.msg }
 
-func (d *decoder) mapping(n *node, s *spec, path string) {
+func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 	d.above = append(d.above, level{s, path})
 	defer func() { d.above = d.above[:len(d.above)-1] }()
-	for _, e := range n.keys {
-		if in := s.within(n, e.key); in != "" {
-			d.failed = append(d.failed, join(join(path, in), e.key)) // it is there, a level too high
+	for _, e := range n.Keys {
+		if in := s.within(n, e.Key); in != "" {
+			d.failed = append(d.failed, join(join(path, in), e.Key)) // it is there, a level too high
 		}
 	}
-	seen := map[string]entry{}
-	for i, e := range n.keys {
-		f := s.field(e.key)
+	seen := map[string]yamldoc.Entry{}
+	for i, e := range n.Keys {
+		f := s.field(e.Key)
 		if f == nil {
-			if i > 0 && n.flow && e.value.kind == null && n.keys[i-1].value.kind == scalar { // {on: n1,n2}
-				if was := n.keys[i-1]; !splitNumber(was, e) {
-					d.fail(join(path, e.key), e.at, len([]rune(e.key)),
-						fmt.Sprintf("an unquoted comma ends the value before %q", e.key),
-						fmt.Sprintf("write %s: %q", was.key, was.value.text+","+e.key))
+			if i > 0 && n.Flow && e.Value.Kind == yamldoc.Null && n.Keys[i-1].Value.Kind == yamldoc.Scalar { // {on: n1,n2}
+				if was := n.Keys[i-1]; !splitNumber(was, e) {
+					d.fail(join(path, e.Key), e.At, len([]rune(e.Key)),
+						fmt.Sprintf("an unquoted comma ends the value before %q", e.Key),
+						fmt.Sprintf("write %s: %q", was.Key, was.Value.Text+","+e.Key))
 				}
 				continue
 			}
 			d.unknown(n, e, s, path)
 			continue
 		}
-		if first, twice := seen[e.key]; twice {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)),
-				fmt.Sprintf("duplicate field %s; first defined on line %d", e.key, first.at.line), "")
+		if first, twice := seen[e.Key]; twice {
+			d.fail(join(path, e.Key), e.At, len([]rune(e.Key)),
+				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line), "")
 			continue
 		}
-		seen[e.key] = e
-		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.key }); i >= 0 && slices.Contains(s.oneOf, e.key) {
-			d.fail(join(path, e.key), e.at, len([]rune(e.key)), fmt.Sprintf(
-				"both %s and %s in one entry; an entry defines one %s", e.key, s.oneOf[i], s.noun), "write two entries")
+		seen[e.Key] = e
+		if i := slices.IndexFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok && o != e.Key }); i >= 0 && slices.Contains(s.oneOf, e.Key) {
+			d.fail(join(path, e.Key), e.At, len([]rune(e.Key)), fmt.Sprintf(
+				"both %s and %s in one entry; an entry defines one %s", e.Key, s.oneOf[i], s.noun), "write two entries")
 			continue
 		}
-		if e.value.kind == null { // point at the key, the value is not there
-			e.value = &node{kind: null, at: e.at}
+		if e.Value.Kind == yamldoc.Null { // point at the key, the value is not there
+			e.Value = &yamldoc.Node{Kind: yamldoc.Null, At: e.At}
 		}
-		if n.flow && i+1 < len(n.keys) && splitNumber(e, n.keys[i+1]) { // {rate: 1,000/s}: the first half would mislead
-			whole := *e.value
-			whole.text += "," + n.keys[i+1].key
-			whole.raw, e.value = whole.text, &whole
+		if n.Flow && i+1 < len(n.Keys) && splitNumber(e, n.Keys[i+1]) { // {rate: 1,000/s}: the first half would mislead
+			whole := *e.Value
+			whole.Text += "," + n.Keys[i+1].Key
+			whole.Raw, e.Value = whole.Text, &whole
 		}
-		d.decode(e.value, f.spec, join(path, e.key))
+		d.decode(e.Value, f.spec, join(path, e.Key))
 	}
 	for _, f := range s.fields {
 		_, optional := seen[f.spec.unless]
 		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok && !optional &&
 			!slices.Contains(d.failed, join(path, f.name)) {
-			d.fail(join(path, f.name), n.at, n.width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
+			d.fail(join(path, f.name), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
 		}
 	}
 	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) && !d.bad(path) {
-		d.fail(path, n.at, n.width(), "no "+s.noun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
+		d.fail(path, n.At, n.Width(), "no "+s.noun+" in this entry", "add one of "+strings.Join(s.oneOf, ", "))
 	}
 }
 
 // splitNumber reports whether two entries of a flow mapping are one number with a comma in it, and no space.
-func splitNumber(e, next entry) bool {
-	_, err := strconv.ParseUint(e.value.raw, 10, 64)
-	return err == nil && next.value.kind == null && strings.IndexAny(next.key, "0123456789") == 0 &&
-		next.at == place{e.value.at.line, e.value.at.col + len(e.value.raw) + 1}
+func splitNumber(e, next yamldoc.Entry) bool {
+	_, err := strconv.ParseUint(e.Value.Raw, 10, 64)
+	return err == nil && next.Value.Kind == yamldoc.Null && strings.IndexAny(next.Key, "0123456789") == 0 &&
+		next.At == yamldoc.Position{Line: e.Value.At.Line, Col: e.Value.At.Col + len(e.Value.Raw) + 1}
 }
 
 // within returns the field of n that a key belongs into which stands beside it;
 // empty if there is none.
-func (s *spec) within(n *node, key string) string {
+func (s *spec) within(n *yamldoc.Node, key string) string {
 	if s.field(key) != nil {
 		return ""
 	}
-	for _, beside := range n.keys {
-		if f := s.field(beside.key); f != nil && f.spec.field(key) != nil {
+	for _, beside := range n.Keys {
+		if f := s.field(beside.Key); f != nil && f.spec.field(key) != nil {
 			return f.name
 		}
 	}
@@ -319,27 +320,27 @@ func (s *spec) within(n *node, key string) string {
 }
 
 // unknown records a key of n that is no field.
-func (d *decoder) unknown(n *node, e entry, s *spec, path string) {
-	msg, hint := fmt.Sprintf("unknown field %q", e.key), ""
-	if why, ok := s.absent[e.key]; ok {
+func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
+	msg, hint := fmt.Sprintf("unknown field %q", e.Key), ""
+	if why, ok := s.absent[e.Key]; ok {
 		msg = why
-	} else if in := s.within(n, e.key); in != "" {
-		hint = fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.key, in, s.field(in).spec.field(e.key).spec.sample(e.value))
+	} else if in := s.within(n, e.Key); in != "" {
+		hint = fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, in, s.field(in).spec.field(e.Key).spec.sample(e.Value))
 	} else {
 		// The very word in another place is more likely meant than one that is like it here.
-		hint = cmp.Or(d.around(e.key), nearest.Hint(strings.ToLower(e.key), s.names()), d.elsewhere(e.key),
+		hint = cmp.Or(d.around(e.Key), nearest.Hint(strings.ToLower(e.Key), s.names()), d.elsewhere(e.Key),
 			"valid fields: "+strings.Join(s.names(), ", "))
 	}
-	d.fail(join(path, e.key), e.at, len([]rune(e.key)), msg, hint)
-	if meant := nearest.Word(strings.ToLower(e.key), s.names()); meant != "" {
+	d.fail(join(path, e.Key), e.At, len([]rune(e.Key)), msg, hint)
+	if meant := nearest.Word(strings.ToLower(e.Key), s.names()); meant != "" {
 		d.failed = append(d.failed, join(path, meant)) // it is there, misspelt
 	}
 }
 
 // sample is a value as the file has it, or one that could be there.
-func (s *spec) sample(n *node) string {
-	if n.kind == scalar && n.raw != "" {
-		return n.raw
+func (s *spec) sample(n *yamldoc.Node) string {
+	if n.Kind == yamldoc.Scalar && n.Raw != "" {
+		return n.Raw
 	}
 	if s.leaf != nil {
 		return s.leaf.example
@@ -395,10 +396,10 @@ func next(top, path string) string {
 	return rest[:strings.IndexAny(rest+".", ".[")]
 }
 
-func (d *decoder) list(n *node, s *spec, path string) {
-	for i, item := range n.items {
+func (d *decoder) list(n *yamldoc.Node, s *spec, path string) {
+	for i, item := range n.Items {
 		if i == s.most {
-			d.fail(path, item.at, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.items), last(path), s.most),
+			d.fail(path, item.At, 1, fmt.Sprintf("%d entries; %s allows at most %d", len(n.Items), last(path), s.most),
 				"")
 			return
 		}

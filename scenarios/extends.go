@@ -13,6 +13,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/target"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // maxExtends bounds the length of a chain of extends.
@@ -27,26 +28,26 @@ type parent struct {
 
 // open reads a scenario or sweep file and resolves its aliases, extends and variables.
 func open(src []byte, name string) (*document, Errors) {
-	return (&document{name: name, text: normalize(src)}).open()
+	return (&document{name: name, text: yamldoc.Normalize(src)}).open()
 }
 
 func (doc *document) open() (*document, Errors) {
 	if err := doc.read(); err != nil {
 		return nil, Errors{doc.yamlMistake(err)}
 	}
-	doc.root.eachNode(func(n *node) { doc.composed = doc.composed || n.aliased })
+	doc.root.EachNode(func(n *yamldoc.Node) { doc.composed = doc.composed || n.Aliased })
 	doc.hadSecrets = doc.findSecrets().Len() > 0
-	if e := doc.root.entry("extends"); e != nil {
+	if e := doc.root.Entry("extends"); e != nil {
 		if doc.recorded {
-			return nil, Errors{doc.errorAt(e.value, errors.New("a stored file cannot extend another"))}
+			return nil, Errors{doc.errorAt(e.Value, errors.New("a stored file cannot extend another"))}
 		}
-		doc.composed, doc.external, doc.extendsLine = true, true, e.at.line
+		doc.composed, doc.external, doc.extendsLine = true, true, e.At.Line
 	}
-	keys := len(doc.root.keys)
+	keys := len(doc.root.Keys)
 	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
 		return nil, Errors{err}
 	}
-	doc.composed = doc.composed || len(doc.root.keys) != keys // x- blocks are gone
+	doc.composed = doc.composed || len(doc.root.Keys) != keys // x- blocks are gone
 	if errs := doc.substitute(); errs != nil {
 		return nil, errs
 	}
@@ -57,32 +58,32 @@ func (doc *document) open() (*document, Errors) {
 }
 
 // inherit drops the x- blocks of root, which is the tree of the last file of chain, and merges in what it extends.
-func (doc *document) inherit(root *node, chain []string) *Error {
-	root.keys = slices.DeleteFunc(root.keys, func(e entry) bool { return strings.HasPrefix(e.key, "x-") })
-	i := slices.IndexFunc(root.keys, func(e entry) bool { return e.key == "extends" })
+func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
+	root.Keys = slices.DeleteFunc(root.Keys, func(e yamldoc.Entry) bool { return strings.HasPrefix(e.Key, "x-") })
+	i := slices.IndexFunc(root.Keys, func(e yamldoc.Entry) bool { return e.Key == "extends" })
 	if i < 0 {
 		return nil
 	}
-	e := root.keys[i]
-	if root.keys = slices.Delete(root.keys, i, i+1); e.value.kind != scalar || root.entry("extends") != nil {
-		at := &node{at: e.at, raw: e.key}
+	e := root.Keys[i]
+	if root.Keys = slices.Delete(root.Keys, i, i+1); e.Value.Kind != yamldoc.Scalar || root.Entry("extends") != nil {
+		at := &yamldoc.Node{At: e.At, Raw: e.Key}
 		return doc.errorAt(at, &hinted{"extends takes one file or built-in scenario", "write extends: base.yaml"})
 	}
-	name, src, err := readParent(e.value.text, chain)
+	name, src, err := readParent(e.Value.Text, chain)
 	if err != nil {
-		return doc.errorAt(e.value, err)
+		return doc.errorAt(e.Value, err)
 	}
-	p := parent{&document{name: name, text: normalize(src)}, len(doc.lines())}
+	p := parent{&document{name: name, text: yamldoc.Normalize(src)}, len(doc.lines())}
 	if err := p.read(); err != nil {
 		return p.yamlMistake(err)
 	}
-	if p.root.kind != mapping {
-		return doc.errorAt(e.value, fmt.Errorf("%s is not a scenario: it has no fields", name))
+	if p.root.Kind != yamldoc.Mapping {
+		return doc.errorAt(e.Value, fmt.Errorf("%s is not a scenario: it has no fields", name))
 	}
 	if n := len(doc.parents); n > 0 {
 		p.before = doc.parents[n-1].before + len(doc.parents[n-1].lines())
 	}
-	p.root.eachNode(func(n *node) { n.shift(p.before) })
+	p.root.EachNode(func(n *yamldoc.Node) { n.Shift(p.before) })
 	doc.parents = append(doc.parents, p)
 	if err := doc.inherit(p.root, append(chain, name)); err != nil {
 		return err
@@ -137,57 +138,57 @@ var scripts = []string{
 }
 
 // merge returns child with the fields of base that it lacks. Mappings merge; lists and scalars replace; null removes.
-func merge(base, child *node, path string) *node {
-	if child.kind == mapping || path == "workload.load" {
+func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
+	if child.Kind == yamldoc.Mapping || path == "workload.load" {
 		base, child = longForm(base, path), longForm(child, path)
 	}
-	if base.kind != mapping || child.kind != mapping || slices.Contains(replaced, ungrouped(path)) {
+	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping || slices.Contains(replaced, ungrouped(path)) {
 		return child
 	}
 	out := *child
-	out.keys = slices.DeleteFunc(slices.Clone(base.keys), func(e entry) bool {
-		return superseded(base, child, path, e.key)
+	out.Keys = slices.DeleteFunc(slices.Clone(base.Keys), func(e yamldoc.Entry) bool {
+		return superseded(base, child, path, e.Key)
 	})
-	for i, e := range child.keys {
-		at := slices.IndexFunc(out.keys, func(o entry) bool { return o.key == e.key })
+	for i, e := range child.Keys {
+		at := slices.IndexFunc(out.Keys, func(o yamldoc.Entry) bool { return o.Key == e.Key })
 		switch {
-		case child.entry(e.key) != &child.keys[i] || at < 0 && e.value.kind != null: // the decoder reports a duplicate
-			out.keys = append(out.keys, e)
-		case at >= 0 && e.value.kind == null:
-			out.keys = slices.Delete(out.keys, at, at+1)
+		case child.Entry(e.Key) != &child.Keys[i] || at < 0 && e.Value.Kind != yamldoc.Null: // the decoder reports a duplicate
+			out.Keys = append(out.Keys, e)
+		case at >= 0 && e.Value.Kind == yamldoc.Null:
+			out.Keys = slices.Delete(out.Keys, at, at+1)
 		case at >= 0:
-			e.value = merge(out.keys[at].value, e.value, join(path, e.key))
-			out.keys[at] = e
+			e.Value = merge(out.Keys[at].Value, e.Value, join(path, e.Key))
+			out.Keys[at] = e
 		}
 	}
 	return &out
 }
 
 // longForm returns the mapping that a shorthand stands for: {profile: wan} for network: wan.
-func longForm(n *node, path string) *node {
+func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
 	value, key := *n, "profile"
 	switch {
-	case n.kind == scalar && path == "network":
-	case n.kind == scalar && path == "workload.load" && strings.EqualFold(n.text, "closed"):
-		key, value.text = "closed", "true"
+	case n.Kind == yamldoc.Scalar && path == "network":
+	case n.Kind == yamldoc.Scalar && path == "workload.load" && strings.EqualFold(n.Text, "closed"):
+		key, value.Text = "closed", "true"
 	default:
 		return n
 	}
-	return &node{kind: mapping, at: n.at, keys: []entry{{key: key, at: n.at, value: &value}}}
+	return &yamldoc.Node{Kind: yamldoc.Mapping, At: n.At, Keys: []yamldoc.Entry{{Key: key, At: n.At, Value: &value}}}
 }
 
 // superseded reports whether child contradicts the field key of base without naming it.
-func superseded(base, child *node, path, key string) bool {
-	value := func(n *node, key string) string {
-		if e := n.entry(key); e != nil {
-			text, _ := expand(e.value.text) // substitute reports an error
+func superseded(base, child *yamldoc.Node, path, key string) bool {
+	value := func(n *yamldoc.Node, key string) string {
+		if e := n.Entry(key); e != nil {
+			text, _ := expand(e.Value.Text) // substitute reports an error
 			return strings.ToLower(text)
 		}
 		return ""
 	}
 	switch path {
 	case "":
-		return key == "description" && child.entry("name") != nil
+		return key == "description" && child.Entry("name") != nil
 	case "target": // settings belong to one kind
 		kind := value(child, "kind")
 		return key != "nodes" && key != "disk" && kind != "" && kind != cmp.Or(value(base, "kind"), target.Default)
@@ -213,8 +214,8 @@ func (doc *document) origin(line int) (*document, int) {
 // argument is mounted into the nodes.
 func (doc *document) rebase() {
 	home, _ := filepath.Abs(filepath.Dir(doc.name))
-	doc.root.eachScalar("", func(n *node, path string) {
-		from, _ := doc.origin(n.at.line)
+	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
+		from, _ := doc.origin(n.At.Line)
 		dir, _ := filepath.Abs(filepath.Dir(from.name))
 		moved := func(file string) string {
 			if rel, err := filepath.Rel(home, filepath.Join(dir, file)); err == nil && !filepath.IsAbs(file) {
@@ -224,36 +225,36 @@ func (doc *document) rebase() {
 		}
 		whole := strings.TrimPrefix(path, "vary.")
 		path = ungrouped(whole)
-		switch file, ok := strings.CutPrefix(n.text, "@"); {
+		switch file, ok := strings.CutPrefix(n.Text, "@"); {
 		case ok && strings.HasSuffix(path, ".trace") && !filepath.IsAbs(file):
-			n.text = "@" + filepath.Join(dir, file)
+			n.Text = "@" + filepath.Join(dir, file)
 		case dir == home:
 		case path == "target.image" || path == "target.rootfs" || path == "target.show":
-			n.text = moved(n.text)
+			n.Text = moved(n.Text)
 		case path == "target.command" || path == "target.client":
-			rebaseCommand(n, doc.root.find(whole), dir, moved)
+			rebaseCommand(n, doc.root.Find(whole), dir, moved)
 		case slices.Contains(scripts, path):
-			n.text = program.ReplacePaths(n.text, dir, moved)
+			n.Text = program.ReplacePaths(n.Text, dir, moved)
 		}
 	})
 }
 
 // rebaseCommand applies moved to the files that n names. n is all of command, or one word of it.
-func rebaseCommand(n, command *node, dir string, moved func(string) string) {
+func rebaseCommand(n, command *yamldoc.Node, dir string, moved func(string) string) {
 	if n == command {
-		words, err := program.Split(n.text)
+		words, err := program.Split(n.Text)
 		if err != nil {
 			return // the decoder reports it
 		}
-		n.kind = list
+		n.Kind = yamldoc.List
 		for _, w := range words {
-			n.items = append(n.items, &node{at: n.at, text: w, variables: n.variables}) // visited next
+			n.Items = append(n.Items, &yamldoc.Node{At: n.At, Text: w, Variables: n.Variables}) // visited next
 		}
 		return
 	}
-	isProgram := command != nil && len(command.items) > 0 && command.items[0] == n && strings.Contains(n.text, "/")
-	_, missing := os.Stat(filepath.Join(dir, n.text))
-	if isProgram || missing == nil && (strings.HasPrefix(n.text, "./") || strings.HasPrefix(n.text, "../")) {
-		n.text = moved(n.text)
+	isProgram := command != nil && len(command.Items) > 0 && command.Items[0] == n && strings.Contains(n.Text, "/")
+	_, missing := os.Stat(filepath.Join(dir, n.Text))
+	if isProgram || missing == nil && (strings.HasPrefix(n.Text, "./") || strings.HasPrefix(n.Text, "../")) {
+		n.Text = moved(n.Text)
 	}
 }

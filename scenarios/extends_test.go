@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // inDir writes files, given as name and content in turn, and makes their directory the working one.
@@ -105,7 +107,7 @@ func TestComposedFiles(t *testing.T) {
 					t.Errorf("%s\n%s", text, diff)
 				}
 			}
-			n, _ := parseYAML(tt.src)
+			n, _ := yamldoc.Parse(tt.src)
 			if why := invalid(schema, schema, n, ""); why != "" {
 				t.Errorf("the schema refuses it: %s", why)
 			}
@@ -208,7 +210,7 @@ func TestASweepThatExtendsAScenario(t *testing.T) {
 		small + vary: true, small + "repeats: 3": false,
 		small + vary + "search: maybe": false,
 	} {
-		if n, _ := parseYAML(src); (invalid(s, s, n, "") == "") != valid {
+		if n, _ := yamldoc.Parse(src); (invalid(s, s, n, "") == "") != valid {
 			t.Errorf("the schema says %q of\n%s", invalid(s, s, n, ""), src)
 		}
 	}

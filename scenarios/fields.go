@@ -13,6 +13,7 @@ import (
 	"brownout/internal/quantity"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Version is the version of the scenario format.
@@ -117,7 +118,7 @@ func scenarioSpec(s *Scenario) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
 					sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
-					sp.begin = func(n *node) { e.Line, e.Col = n.at.line, n.at.col }
+					sp.begin = func(n *yamldoc.Node) { e.Line, e.Col = n.At.Line, n.At.Col }
 					return sp
 				},
 			}},

@@ -13,6 +13,7 @@ import (
 	"brownout/internal/selector"
 	"brownout/internal/target/compose"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Compose names a compose file and its images, for a [Target] of kind compose.
@@ -139,7 +140,7 @@ func composeError(p compose.Problem) *Error {
 	}
 	e := &Error{File: p.File, Line: p.Line, Col: p.Col, Width: 1, Msg: p.Msg, Hint: p.Hint}
 	if source, err := os.ReadFile(p.File); err == nil {
-		lines := strings.Split(normalize(source), "\n")
+		lines := strings.Split(yamldoc.Normalize(source), "\n")
 		e.Excerpt = excerpt(lines, func(line int) int { return line }, p.Line, p.Col, 1)
 	}
 	return e
@@ -158,7 +159,7 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 			continue
 		}
 		if m := d.mark(e.Path); e.Line == 0 {
-			e.Line, e.Col, e.Width = m.at.line, m.at.col, m.width
+			e.Line, e.Col, e.Width = m.at.Line, m.at.Col, m.width
 		}
 		errs[i] = doc.place(e)
 	}

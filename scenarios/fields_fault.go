@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // faultSpec is one entry of timeline.faults.
@@ -23,7 +24,7 @@ func faultSpec(fault *Fault) *spec {
 		sp.absent[guess] = guess + " is not a fault: write timeline.load: [{at: 3s, for: 1s, rate: 5000/s}]"
 	}
 	sp.field("at").spec.unless = "when"
-	sp.begin = func(n *node) { fault.Line = n.at.line }
+	sp.begin = func(n *yamldoc.Node) { fault.Line = n.At.Line }
 	for _, k := range plan.Kinds {
 		sp.oneOf = append(sp.oneOf, k.Name)
 		sp.fields = append(sp.fields, field{k.Name, false, kindSpec(k, fault)})
@@ -42,7 +43,7 @@ func kindNames() []string {
 // kindSpec is where and how much of one kind of fault.
 func kindSpec(k plan.Kind, f *Fault) *spec {
 	sp := &spec{doc: k.Doc, choice: k.OneOf}
-	sp.begin = func(*node) {
+	sp.begin = func(*yamldoc.Node) {
 		f.Kind = k.Name
 		f.Params = plan.Params{}
 	}

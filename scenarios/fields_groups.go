@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/target"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 const maxSteps = 100
@@ -67,21 +68,21 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 }
 
 // readGroups stores the groups of n, the target's node, each read on top of a copy of the target's program.
-func (t *Target) readGroups(n *node) (field string, err error) {
-	e := n.entry("groups")
+func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
+	e := n.Entry("groups")
 	if e == nil {
 		return "", nil
 	}
 	inherited, replicas, all := false, 0, 0
-	for _, e := range e.value.keys {
-		g, of := plan.Group{Name: e.key, Count: cmp.Or(t.Nodes, 1), Serves: true}, Target{}
-		kind := e.value.entry("kind")
-		if p := t.Program; p != nil && (kind == nil || strings.EqualFold(kind.value.text, t.Kind)) {
+	for _, e := range e.Value.Keys {
+		g, of := plan.Group{Name: e.Key, Count: cmp.Or(t.Nodes, 1), Serves: true}, Target{}
+		kind := e.Value.Entry("kind")
+		if p := t.Program; p != nil && (kind == nil || strings.EqualFold(kind.Value.Text, t.Kind)) {
 			of.Program = new(*p)
 			of.Program.Env, of.Program.Files = maps.Clone(p.Env), maps.Clone(p.Files)
 			of.Program.Guarantees = maps.Clone(p.Guarantees)
 		}
-		(&decoder{marks: map[string]mark{}}).decode(e.value, groupSpec(&g, &of), "") // its errors are reported already
+		(&decoder{marks: map[string]mark{}}).decode(e.Value, groupSpec(&g, &of), "") // its errors are reported already
 		g.Program = of.Program
 		if r, ok := of.Resources[plan.AllNodes]; ok {
 			addResources(&t.Resources, g.Name, r)
@@ -95,7 +96,7 @@ func (t *Target) readGroups(n *node) (field string, err error) {
 			}
 		}
 		t.Groups = append(t.Groups, g)
-		inherited, all = inherited || e.value.entry("nodes") == nil, all+g.Count
+		inherited, all = inherited || e.Value.Entry("nodes") == nil, all+g.Count
 		if g.Serves {
 			replicas += g.Count
 		}

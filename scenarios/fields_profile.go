@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Bounds of a profile. What changes faster than shortestTurn is not measured.
@@ -26,7 +27,7 @@ func profileSpec(profile **plan.Profile) *spec {
 		doc: "fault intensity over time (default: constant full intensity)", noun: "profile",
 		oneOf: []string{"ramp", "step", "sine", "flap", "trace"},
 	}
-	sp.begin = func(*node) { *profile = p }
+	sp.begin = func(*yamldoc.Node) { *profile = p }
 	turn := func(doc, example string, v *time.Duration) *spec {
 		return parsed(doc, example, durationPattern, v, func(t string) (time.Duration, error) {
 			d, err := quantity.ParseDuration(t)

@@ -7,6 +7,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // program returns the target's program, which the first of its fields creates.
@@ -96,7 +97,7 @@ func scriptSpec(doc, example string, at func() *[]string) *spec {
 
 // listOfTexts is a list that replaces an inherited one.
 func listOfTexts(doc, example string, at func() *[]string) *spec {
-	return &spec{doc: doc, most: 1000, begin: func(*node) { *at() = nil }, item: func(int) *spec {
+	return &spec{doc: doc, most: 1000, begin: func(*yamldoc.Node) { *at() = nil }, item: func(int) *spec {
 		return &spec{doc: "list item", leaf: &leaf{example: example, set: func(t string) error {
 			*at() = append(*at(), t)
 			return nil
@@ -139,7 +140,7 @@ func questionSpec(doc string, at func() *plan.Question) *spec {
 	var q plan.Question
 	command := func() *[]string { return &at().Command }
 	return &spec{
-		doc: doc, begin: func(*node) { *at() = plan.Question{} },
+		doc: doc, begin: func(*yamldoc.Node) { *at() = plan.Question{} },
 		end: func() (string, error) { at().Timeout, at().Interval = q.Timeout, q.Interval; return "", nil },
 		fields: []field{
 			{"http", false, textAt("port and path of a GET request to the node", ":8080/status",

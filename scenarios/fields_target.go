@@ -7,6 +7,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // targetSpec is what runs on the nodes. What its settings are depends on its kind, which may
@@ -22,7 +23,7 @@ func targetSpec(t *Target) *spec {
 	config := &spec{doc: "settings of the target", fields: anySettings(configOf, store)}
 	downstream := &spec{
 		doc:    "cache that the leader writes through to before it responds; {} uses the defaults",
-		begin:  func(*node) { t.Downstream = map[string]string{} },
+		begin:  func(*yamldoc.Node) { t.Downstream = map[string]string{} },
 		fields: anySettings(cacheOf, through),
 	}
 	sp := &spec{doc: "system under test", fields: []field{
@@ -47,11 +48,11 @@ func targetSpec(t *Target) *spec {
 			"(default 30s, plus 2s for each node above nine)", &t.StartTimeout)},
 	)
 	sp.fields = append(sp.fields, composeFields(t)...)
-	sp.begin = func(n *node) {
+	sp.begin = func(n *yamldoc.Node) {
 		sp.end = func() (string, error) { return t.readGroups(n) }
 		name := target.Default
-		if e := n.entry("kind"); e != nil {
-			name = strings.ToLower(e.value.text)
+		if e := n.Entry("kind"); e != nil {
+			name = strings.ToLower(e.Value.Text)
 		}
 		if k, ok := target.Named(name); ok {
 			config.doc, config.fields = "settings of "+k.Name, settingFields(k.Settings, store)

@@ -17,6 +17,7 @@ import (
 	"brownout/internal/target"
 	"brownout/internal/target/kind"
 	"brownout/kvserver/slots"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // fixSpec is one entry of timeline.fixes.
@@ -28,7 +29,7 @@ func fixSpec(fix *Fix) *spec {
 // entrySpec is a fix or an action: the fields for its time, and one of kinds.
 func entrySpec(noun string, kinds []plan.FixKind, f *Fix, when ...field) *spec {
 	sp := &spec{doc: "one " + noun, noun: noun, fields: when, oneOf: namesOf(kinds), absent: map[string]string{}}
-	sp.begin = func(n *node) { f.Line = n.at.line }
+	sp.begin = func(n *yamldoc.Node) { f.Line = n.At.Line }
 	for _, k := range kinds {
 		sp.fields = append(sp.fields, field{k.Name, false, fixKindSpec(k, f)})
 	}
@@ -51,7 +52,7 @@ func namesOf(kinds []plan.FixKind) (names []string) {
 
 func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
-	sp.begin = func(*node) { f.Kind, f.Params = k.Name, plan.Params{} }
+	sp.begin = func(*yamldoc.Node) { f.Kind, f.Params = k.Name, plan.Params{} }
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Changes != plan.NoFault:
@@ -77,7 +78,7 @@ func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 // restartConfigSpec accepts the settings of every target. A setting that several targets have is stored as written,
 // and checked once the target is known.
 func restartConfigSpec(f *Fix) *spec {
-	sp := &spec{doc: "new settings of the target", begin: func(*node) { f.Config = map[string]string{} }}
+	sp := &spec{doc: "new settings of the target", begin: func(*yamldoc.Node) { f.Config = map[string]string{} }}
 	sp.fields = anySettings(configOf, func(name, value string) { f.Config[name] = value })
 	for _, one := range sp.fields {
 		one.spec.leaf.example = cmp.Or(one.spec.leaf.example, "text")

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Bounds of timeline.load.
@@ -61,7 +62,7 @@ func loadEntriesSpec(entries *[]LoadEntry) *spec {
 			{"hot", false, hotSpec(&e.Keys)},
 		}}
 		return &spec{
-			doc: "one change of the load", begin: func(n *node) { e.Line = n.at.line },
+			doc: "one change of the load", begin: func(n *yamldoc.Node) { e.Line = n.At.Line },
 			absent: map[string]string{
 				"dist":    "dist is a field of keys: write keys: {dist: zipf 1.2}",
 				"hot":     "hot is a field of keys: write keys: {hot: 90%}",

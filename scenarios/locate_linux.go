@@ -11,6 +11,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/target/kind"
 	"brownout/internal/workload/tool"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Locate adds the position in source to an error that refuses the plan's target, faults or fixes,
@@ -20,14 +21,14 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 	if joined, ok := err.(interface{ Unwrap() []error }); ok {
 		all = slices.Clone(joined.Unwrap())
 	}
-	doc := &document{name: p.File, text: normalize(source)}
+	doc := &document{name: p.File, text: yamldoc.Normalize(source)}
 	if doc.read() != nil {
 		return err // of a plan that came from no file
 	}
 	if e, ok := errors.AsType[*tool.MissingError](err); ok {
-		if n := doc.root.find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
-			n = cmp.Or(doc.root.find(e.Path+".command"), n)
-			return doc.place(&Error{Path: e.Path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: e.Err.Error()})
+		if n := doc.root.Find(e.Path); n != nil && !strings.HasPrefix(doc.text, flattenedHeader) {
+			n = cmp.Or(doc.root.Find(e.Path+".command"), n)
+			return doc.place(&Error{Path: e.Path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: e.Err.Error()})
 		}
 	}
 	if field, ok := errors.AsType[*kind.FieldError](err); ok && !errors.As(err, new(*faults.Refusal)) {
@@ -61,12 +62,12 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 // refusedField locates a target field that this host cannot satisfy. It returns err if the file lacks the field.
 func (doc *document) refusedField(field *kind.FieldError, err error) error {
 	var path string
-	var n *node
+	var n *yamldoc.Node
 	alias := strings.NewReplacer("image", "rootfs", ".command", ".shell").Replace(field.Field)
 	for _, in := range []string{"target.groups." + field.Group + ".", "target."} {
 		for _, name := range []string{field.Field, alias} {
 			if n == nil {
-				path, n = in+name, doc.root.find(in+name)
+				path, n = in+name, doc.root.Find(in+name)
 			}
 		}
 	}
@@ -74,7 +75,7 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 		return err
 	}
 	return doc.place(&Error{
-		Path: path, Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: field.Err.Error(),
+		Path: path, Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: field.Err.Error(),
 		Err: field.Err,
 	})
 }
@@ -82,21 +83,21 @@ func (doc *document) refusedField(field *kind.FieldError, err error) error {
 // asks returns where the text asks for a fault or a fix, nil if it does not. Overrides may have
 // added lines above it, which the user's file does not have.
 func (doc *document) asks(path, name string, line int) *Error {
-	n := doc.root.find(path)
+	n := doc.root.Find(path)
 	if n == nil || line == 0 {
 		return nil
 	}
-	kind := n.entry(name)
+	kind := n.Entry(name)
 	if kind == nil {
 		return nil
 	}
 	if strings.HasPrefix(doc.text, flattenedHeader) { // only the line is known of the user's file
 		return &Error{File: doc.name, Path: join(path, name), Line: line, Col: 1, Width: 1}
 	}
-	added := n.at.line - line
+	added := n.At.Line - line
 	shown := func(at int) int { return at - added }
 	return &Error{
-		File: doc.name, Path: join(path, name), Line: shown(kind.at.line), Col: kind.at.col, Width: len(name),
-		Excerpt: excerpt(doc.lines(), shown, kind.at.line, kind.at.col, len(name)),
+		File: doc.name, Path: join(path, name), Line: shown(kind.At.Line), Col: kind.At.Col, Width: len(name),
+		Excerpt: excerpt(doc.lines(), shown, kind.At.Line, kind.At.Col, len(name)),
 	}
 }

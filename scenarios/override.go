@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // An override is one --set that was applied.
@@ -65,7 +66,7 @@ func (doc *document) override(text string) error {
 		*doc = before
 		return fmt.Errorf("%s is not valid here: %v", value, err)
 	}
-	if n := doc.root.find(path); n == nil || n.kind == scalar && n.text != value {
+	if n := doc.root.Find(path); n == nil || n.Kind == yamldoc.Scalar && n.Text != value {
 		*doc = before
 		return fmt.Errorf("%s cannot be overridden in this file's layout", path)
 	}
@@ -88,33 +89,33 @@ var dottedIndex = sync.OnceValue(func() *regexp.Regexp {
 
 // graft puts a value into the tree. It has the position of what it replaces or is added to.
 func (t spot) graft(yaml string) error {
-	n, err := parseYAML(yaml)
+	n, err := yamldoc.Parse(yaml)
 	if err != nil {
 		return err
 	}
 	for _, key := range slices.Backward(t.rest) {
-		n = &node{kind: mapping, keys: []entry{{key: key, value: n}}}
+		n = &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{{Key: key, Value: n}}}
 	}
-	n.eachNode(func(n *node) {
-		n.at, n.raw, n.flow = t.node.at, "", false
-		for i := range n.keys {
-			n.keys[i].at = t.node.at
+	n.EachNode(func(n *yamldoc.Node) {
+		n.At, n.Raw, n.Flow = t.node.At, "", false
+		for i := range n.Keys {
+			n.Keys[i].At = t.node.At
 		}
 	})
 	if len(t.rest) == 0 {
 		*t.node = *n
 	} else {
-		t.node.keys = append(t.node.keys, n.keys...)
+		t.node.Keys = append(t.node.Keys, n.Keys...)
 	}
 	return nil
 }
 
 // A spot is where an override goes.
 type spot struct {
-	node  *node    // to be replaced, or the mapping that lacks the rest
-	entry *entry   // that holds node, if it is in a mapping
-	rest  []string // fields that are missing below node
-	spec  *spec    // of the value
+	node  *yamldoc.Node  // to be replaced, or the mapping that lacks the rest
+	entry *yamldoc.Entry // that holds node, if it is in a mapping
+	rest  []string       // fields that are missing below node
+	spec  *spec          // of the value
 }
 
 // locate follows a path through format and file.
@@ -131,8 +132,8 @@ func (doc *document) locate(path string) (spot, error) {
 				return t, err
 			}
 			n := 0
-			if len(t.rest) == 0 && t.node.kind == list {
-				n = len(t.node.items)
+			if len(t.rest) == 0 && t.node.Kind == yamldoc.List {
+				n = len(t.node.Items)
 			}
 			if i >= n {
 				entries := "entries"
@@ -141,7 +142,7 @@ func (doc *document) locate(path string) (spot, error) {
 				}
 				return t, fmt.Errorf("%s[%d] does not exist: %s has %d %s", done, i, done, n, entries)
 			}
-			t.node, t.entry = t.node.items[i], nil
+			t.node, t.entry = t.node.Items[i], nil
 			sp, done, rest = sp.item(i), path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 			continue
 		}
@@ -149,17 +150,17 @@ func (doc *document) locate(path string) (spot, error) {
 		if f == nil {
 			return t, doc.unknownPath(sp, rest, done)
 		}
-		switch e := t.node.entry(f.name); {
+		switch e := t.node.Entry(f.name); {
 		case len(t.rest) == 0 && e == nil && otherFault(t.node, f.name) != "":
 			is := otherFault(t.node, f.name)
 			return t, &hinted{fmt.Sprintf("%s is %s, not %s", done, is, f.name), fmt.Sprintf("name a field of %s, or set %s as a whole", is, done)}
-		case len(t.rest) > 0 || t.node.kind == mapping && e == nil:
+		case len(t.rest) > 0 || t.node.Kind == yamldoc.Mapping && e == nil:
 			t.rest = append(t.rest, f.name)
-		case t.node.kind != mapping:
+		case t.node.Kind != yamldoc.Mapping:
 			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",
-				done, t.node.kind, f.name, done, f.name)
+				done, t.node.Kind, f.name, done, f.name)
 		default:
-			t.node, t.entry = e.value, e
+			t.node, t.entry = e.Value, e
 		}
 		sp, done, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 	}
@@ -168,13 +169,13 @@ func (doc *document) locate(path string) (spot, error) {
 }
 
 // otherFault returns the kind of fault that an entry of the timeline has, if another kind is asked of it.
-func otherFault(n *node, asked string) string {
+func otherFault(n *yamldoc.Node, asked string) string {
 	if _, ok := plan.KindNamed(asked); !ok {
 		return ""
 	}
-	for _, e := range n.keys {
-		if _, ok := plan.KindNamed(e.key); ok {
-			return e.key
+	for _, e := range n.Keys {
+		if _, ok := plan.KindNamed(e.Key); ok {
+			return e.Key
 		}
 	}
 	return ""
@@ -199,9 +200,8 @@ func (s *spec) match(path string) (*field, string) {
 
 // index reads "[2].more" and returns 2 and ".more".
 func index(rest, done string) (int, string, error) {
-	digits, after, ok := strings.Cut(strings.TrimPrefix(rest, "["), "]")
-	i, err := strconv.Atoi(digits)
-	if !ok || rest[0] != '[' || err != nil || i < 0 {
+	i, after, ok := yamldoc.CutIndex(rest)
+	if !ok {
 		return 0, "", &hinted{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
 	}
 	return i, after, nil
@@ -219,7 +219,7 @@ func (doc *document) unknownPath(sp *spec, rest, done string) error {
 		where = done
 	}
 	hint := ""
-	if n := doc.root.find(done); n != nil {
+	if n := doc.root.Find(done); n != nil {
 		if in := sp.within(n, name); in != "" {
 			return &hinted{fmt.Sprintf("%s has no field %q", where, name), fmt.Sprintf("did you mean %q?", join(join(done, in), rest))}
 		}
@@ -248,22 +248,19 @@ func paths(sp *spec, at string) (out []string) {
 	return out
 }
 
-// plain matches text that means itself anywhere in YAML.
-var plain = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9 ./%_+-]*[A-Za-z0-9%])?$`) })
-
 // asYAML writes a value so that it fits anywhere, also between braces.
 func asYAML(value string) (string, error) {
 	if strings.HasPrefix(value, "{") || strings.HasPrefix(value, "[") {
-		n, err := parseYAML(value)
+		n, err := yamldoc.Parse(value)
 		if err != nil {
 			return "", err
 		}
-		if !n.flow || strings.Contains(value, "\n") {
+		if !n.Flow || strings.Contains(value, "\n") {
 			return "", fmt.Errorf("%s is not one YAML mapping or list on one line", value)
 		}
 		return value, nil
 	}
-	if plain().MatchString(value) {
+	if yamldoc.IsPlain(value) {
 		return value, nil
 	}
 	return strconv.Quote(value), nil
@@ -294,40 +291,40 @@ func (doc *document) insert(t spot, value string) error {
 	for i := last - 1; i >= 0; i-- {
 		added = t.rest[i] + ": {" + added + "}"
 	}
-	if t.node.kind != mapping {
-		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.rest, "."), t.node.kind)
+	if t.node.Kind != yamldoc.Mapping {
+		return fmt.Errorf("%s cannot be added to %s", strings.Join(t.rest, "."), t.node.Kind)
 	}
-	if t.node.flow {
-		at := doc.offset(t.node.at) + 1
-		if len(t.node.keys) > 0 {
+	if t.node.Flow {
+		at := doc.offset(t.node.At) + 1
+		if len(t.node.Keys) > 0 {
 			added += ", "
 		}
 		doc.text = doc.text[:at] + added + doc.text[at:]
 		return nil
 	}
-	first := t.node.keys[0].at
+	first := t.node.Keys[0].At
 	at := doc.offset(first)
-	doc.text = doc.text[:at] + added + "\n" + strings.Repeat(" ", first.col-1) + doc.text[at:]
+	doc.text = doc.text[:at] + added + "\n" + strings.Repeat(" ", first.Col-1) + doc.text[at:]
 	for i, l := range doc.inserted {
-		if l >= first.line {
+		if l >= first.Line {
 			doc.inserted[i]++
 		}
 	}
-	doc.inserted = append(doc.inserted, first.line)
+	doc.inserted = append(doc.inserted, first.Line)
 	return nil
 }
 
 // extent returns the bytes of the text that a node consists of.
 func (doc *document) extent(t spot) (from, to int, err error) {
 	n := t.node
-	from = doc.offset(n.at)
+	from = doc.offset(n.At)
 	switch {
-	case n.kind == scalar && n.raw != "" && strings.HasPrefix(doc.text[from:], n.raw):
-		return from, from + len(n.raw), nil
-	case n.flow && n.end.line > 0:
-		return from, doc.offset(n.end) + 1, nil
-	case n.kind == null && t.entry != nil:
-		from = doc.offset(t.entry.colon) + 1
+	case n.Kind == yamldoc.Scalar && n.Raw != "" && strings.HasPrefix(doc.text[from:], n.Raw):
+		return from, from + len(n.Raw), nil
+	case n.Flow && n.End.Line > 0:
+		return from, doc.offset(n.End) + 1, nil
+	case n.Kind == yamldoc.Null && t.entry != nil:
+		from = doc.offset(t.entry.Colon) + 1
 		line, _, _ := strings.Cut(doc.text[from:], "\n")
 		for _, word := range []string{"~", "null", "Null", "NULL"} {
 			if strings.HasPrefix(strings.TrimLeft(line, " "), word) {
@@ -335,15 +332,15 @@ func (doc *document) extent(t spot) (from, to int, err error) {
 			}
 		}
 		return from, from, nil
-	case n.kind == mapping || n.kind == list:
-		last, ok := n.lastLine()
+	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
+		last, ok := n.LastLine()
 		if !ok {
 			break
 		}
 		if t.entry != nil {
-			from = doc.offset(t.entry.colon) + 1
+			from = doc.offset(t.entry.Colon) + 1
 		}
-		to = doc.offset(place{last + 1, 1})
+		to = doc.offset(yamldoc.Position{Line: last + 1, Col: 1})
 		if to > 0 && to <= len(doc.text) && doc.text[to-1] == '\n' {
 			to--
 		}
@@ -352,36 +349,10 @@ func (doc *document) extent(t spot) (from, to int, err error) {
 	return 0, 0, fmt.Errorf("its value spans several lines; change the file, or set a single field of it")
 }
 
-// lastLine returns the line on which a node ends; false if that is not known.
-func (n *node) lastLine() (int, bool) {
-	line := n.at.line
-	switch {
-	case n.flow:
-		return n.end.line, n.end.line > 0
-	case n.kind == scalar && n.raw == "":
-		return 0, false
-	}
-	for _, item := range n.items {
-		l, ok := item.lastLine()
-		if !ok {
-			return 0, false
-		}
-		line = max(line, l)
-	}
-	for _, e := range n.keys {
-		l, ok := e.value.lastLine()
-		if !ok {
-			return 0, false
-		}
-		line = max(line, l, e.at.line)
-	}
-	return line, true
-}
-
 // offset returns where in the text a place is.
-func (doc *document) offset(p place) int {
+func (doc *document) offset(p yamldoc.Position) int {
 	at := 0
-	for line := 1; line < p.line; line++ {
+	for line := 1; line < p.Line; line++ {
 		i := strings.IndexByte(doc.text[at:], '\n')
 		if i < 0 {
 			return len(doc.text)
@@ -390,7 +361,7 @@ func (doc *document) offset(p place) int {
 	}
 	col := 1
 	for i, r := range doc.text[at:] {
-		if col == p.col || r == '\n' {
+		if col == p.Col || r == '\n' {
 			return at + i
 		}
 		col++

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // Load reads the scenario file or built-in scenario named arg and applies the overrides in set, each PATH=VALUE. It
@@ -45,7 +46,7 @@ func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
 	}
 	var missing []string
 	for _, field := range []string{"version=1", "name=cluster", "timeline={baseline: 1s}"} {
-		if key, _, _ := strings.Cut(field, "="); doc.root.kind == mapping && doc.root.entry(key) == nil {
+		if key, _, _ := strings.Cut(field, "="); doc.root.Kind == yamldoc.Mapping && doc.root.Entry(key) == nil {
 			missing = append(missing, field)
 		}
 	}
@@ -83,15 +84,15 @@ func readFile(name string) ([]byte, error) {
 	if err == nil && st.IsDir() {
 		return nil, fmt.Errorf("%s is a directory", name)
 	}
-	b, err := io.ReadAll(io.LimitReader(f, maxBytes+1))
-	if err == nil && len(b) > maxBytes {
-		size := fmt.Sprintf("more than %d", maxBytes) // of a pipe, only that is known
+	b, err := io.ReadAll(io.LimitReader(f, yamldoc.MaxBytes+1))
+	if err == nil && len(b) > yamldoc.MaxBytes {
+		size := fmt.Sprintf("more than %d", yamldoc.MaxBytes) // of a pipe, only that is known
 		if st != nil && st.Mode().IsRegular() {
 			size = fmt.Sprint(st.Size())
 		}
 		return nil, &Error{
 			File: name, Line: 1, Col: 1,
-			Msg: fmt.Sprintf("the file has %s bytes; the limit is %d", size, maxBytes),
+			Msg: fmt.Sprintf("the file has %s bytes; the limit is %d", size, yamldoc.MaxBytes),
 		}
 	}
 	return b, err
@@ -115,7 +116,7 @@ func parse(src []byte, name string, set []string) (*Scenario, []byte, error) {
 type document struct {
 	name     string
 	text     string
-	root     *node
+	root     *yamldoc.Node
 	set      []override // applied
 	inserted []int      // lines that overrides added; the user's file does not have them
 
@@ -130,7 +131,7 @@ type document struct {
 }
 
 func (doc *document) read() (err error) {
-	if doc.root, err = parseYAML(doc.text); err == nil {
+	if doc.root, err = yamldoc.Parse(doc.text); err == nil {
 		foldOperations(doc.root)
 	}
 	return err
@@ -141,8 +142,8 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 	errs := doc.apply(set)
 	src := doc.source(original)
 	if doc.composed && errs == nil {
-		if _, err := parseYAML(string(src)); err != nil { // together, the files may exceed the limits of one
-			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamlError).msg}}
+		if _, err := yamldoc.Parse(string(src)); err != nil { // together, the files may exceed the limits of one
+			errs = Errors{{File: doc.name, Line: 1, Col: 1, Msg: "after expansion, " + err.(*yamldoc.Error).Msg}}
 		}
 	}
 	s, more := doc.scenario()
@@ -157,7 +158,7 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 // clone returns a copy that overrides can change.
 func (doc *document) clone() *document {
 	out := *doc
-	out.root, out.set, out.inserted = doc.root.clone(), slices.Clone(doc.set), slices.Clone(doc.inserted)
+	out.root, out.set, out.inserted = doc.root.Clone(), slices.Clone(doc.set), slices.Clone(doc.inserted)
 	return &out
 }
 
@@ -182,11 +183,11 @@ func (doc *document) shown(line int) int {
 }
 
 func (doc *document) yamlMistake(err error) *Error {
-	var y *yamlError
+	var y *yamldoc.Error
 	if !errors.As(err, &y) {
-		y = &yamlError{at: place{1, 1}, msg: err.Error()}
+		y = &yamldoc.Error{At: yamldoc.Position{Line: 1, Col: 1}, Msg: err.Error()}
 	}
-	e, lines := &Error{Line: y.at.line, Col: y.at.col, Width: 1, Msg: y.msg, Hint: y.hint}, doc.lines()
+	e, lines := &Error{Line: y.At.Line, Col: y.At.Col, Width: 1, Msg: y.Msg, Hint: y.Hint}, doc.lines()
 	for _, line := range []int{e.Line, e.Line - 1, e.Line + 1} { // the parser may stumble a line away from the cause
 		if line < 1 || line > len(lines) {
 			continue
@@ -200,9 +201,9 @@ func (doc *document) yamlMistake(err error) *Error {
 }
 
 // errorAt returns err with the position of n.
-func (doc *document) errorAt(n *node, err error) *Error {
+func (doc *document) errorAt(n *yamldoc.Node, err error) *Error {
 	p := problemAt("", err)
-	return doc.place(&Error{Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: p.msg, Hint: p.hint})
+	return doc.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: p.msg, Hint: p.hint})
 }
 
 // place gives an error whose Line and Col count in the text its file and its
@@ -232,17 +233,17 @@ func (doc *document) place(e *Error) *Error {
 // scenario's own directory, wherever brownout is started.
 func (doc *document) besideIt() {
 	dir := filepath.Dir(doc.name)
-	faults := doc.root.find("timeline.faults")
+	faults := doc.root.Find("timeline.faults")
 	if faults == nil || strings.HasPrefix(doc.name, "builtin:") {
 		return
 	}
-	for _, f := range faults.items {
-		for _, e := range f.keys {
-			k, _ := plan.KindNamed(e.key)
+	for _, f := range faults.Items {
+		for _, e := range f.Keys {
+			k, _ := plan.KindNamed(e.Key)
 			for _, p := range k.Params {
-				if v := e.value.entry(p.Name); p.Type == plan.Durations && v != nil && v.value.kind == scalar {
-					if name, ok := strings.CutPrefix(v.value.text, "@"); ok && !filepath.IsAbs(name) {
-						v.value.text = "@" + filepath.Join(dir, name)
+				if v := e.Value.Entry(p.Name); p.Type == plan.Durations && v != nil && v.Value.Kind == yamldoc.Scalar {
+					if name, ok := strings.CutPrefix(v.Value.Text, "@"); ok && !filepath.IsAbs(name) {
+						v.Value.Text = "@" + filepath.Join(dir, name)
 					}
 				}
 			}
@@ -265,9 +266,9 @@ func (doc *document) scenario() (*Scenario, Errors) {
 			continue // said already, or nothing to say
 		}
 		m := d.mark(p.path)
-		e := &Error{Path: p.path, Line: m.at.line, Col: m.at.col, Width: m.width, Msg: p.msg, Hint: p.hint}
+		e := &Error{Path: p.path, Line: m.at.Line, Col: m.at.Col, Width: m.width, Msg: p.msg, Hint: p.hint}
 		if p.width > 0 {
-			e.Col, e.Width = inside(doc.root.find(p.path), m, p)
+			e.Col, e.Width = inside(doc.root.Find(p.path), m, p)
 		}
 		d.errs = append(d.errs, e)
 	}
@@ -314,16 +315,16 @@ func (d *decoder) mark(path string) mark {
 
 // inside returns column and width of a mistake within a sentence. A quoted
 // sentence begins one character later; one over several lines is marked as a whole.
-func inside(n *node, m mark, p problem) (col, width int) {
-	if n == nil || n.raw == "" {
-		return m.at.col, m.width
+func inside(n *yamldoc.Node, m mark, p problem) (col, width int) {
+	if n == nil || n.Raw == "" {
+		return m.at.Col, m.width
 	}
 	shift := 0
-	if n.raw != n.text {
-		shift = strings.Index(n.raw, n.text)
+	if n.Raw != n.Text {
+		shift = strings.Index(n.Raw, n.Text)
 		if shift < 0 {
-			return m.at.col, m.width
+			return m.at.Col, m.width
 		}
 	}
-	return m.at.col + shift + p.start, p.width
+	return m.at.Col + shift + p.start, p.width
 }

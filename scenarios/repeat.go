@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 const (
@@ -26,7 +27,7 @@ func repeatSpec(repeat **Repeat) *spec {
 	length := duration("how long the repetitions go on", "2h", &r.For)
 	return &spec{
 		doc:  "repeat the faults, load entries and actions, as in a soak test; a duration is short for {for: DURATION}",
-		leaf: length.leaf, begin: func(*node) { *repeat = r }, fields: []field{
+		leaf: length.leaf, begin: func(*yamldoc.Node) { *repeat = r }, fields: []field{
 			{"for", true, length},
 			{"every", false, duration("time between the starts of two repetitions (default: until the last entry "+
 				"ends, plus the length of recovery)", "1m", &r.Every)},

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+
+	"brownout/scenarios/internal/yamldoc"
 )
 
 func schema(t testing.TB) object {
@@ -31,7 +33,7 @@ func TestSchemaAcceptsWhatTheParserAccepts(t *testing.T) {
 		sources[e.Name] = string(src)
 	}
 	for name, src := range sources {
-		n, err := parseYAML(src)
+		n, err := yamldoc.Parse(src)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -47,7 +49,7 @@ func TestSchemaRefusesTypos(t *testing.T) {
 	s := schema(t)
 	refused := 0
 	for _, m := range mistakes {
-		n, err := parseYAML(strings.Replace(small, m.old, m.new, 1))
+		n, err := yamldoc.Parse(strings.Replace(small, m.old, m.new, 1))
 		if err != nil {
 			continue
 		}
@@ -71,7 +73,7 @@ func TestSchemaRefusesTypos(t *testing.T) {
 }
 
 // invalid says why n is not valid by s, a part of root. It knows the part of JSON Schema that Schema uses.
-func invalid(root, s object, n *node, path string) string {
+func invalid(root, s object, n *yamldoc.Node, path string) string {
 	valid := func(s any) bool { return invalid(root, s.(object), n, path) == "" }
 	if ref, ok := s["$ref"].(string); ok {
 		s = root["$defs"].(object)[strings.TrimPrefix(ref, "#/$defs/")].(object)
@@ -89,23 +91,23 @@ func invalid(root, s object, n *node, path string) string {
 	if least, ok := s["minimum"].(float64); ok && (number < least || number > s["maximum"].(float64)) {
 		return path + " is out of range"
 	}
-	if p, ok := s["pattern"].(string); ok && !regexp.MustCompile(p).MatchString(n.text) {
-		return fmt.Sprintf("%s: %q does not match %s", path, n.text, p)
+	if p, ok := s["pattern"].(string); ok && !regexp.MustCompile(p).MatchString(n.Text) {
+		return fmt.Sprintf("%s: %q does not match %s", path, n.Text, p)
 	}
-	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.text)) {
-		return fmt.Sprintf("%s: %q is not one of %v", path, n.text, words)
+	if words, ok := s["enum"].([]any); ok && !slices.Contains(words, any(n.Text)) {
+		return fmt.Sprintf("%s: %q is not one of %v", path, n.Text, words)
 	}
 	if items, ok := s["items"].(object); ok {
-		if float64(len(n.items)) > s["maxItems"].(float64) {
+		if float64(len(n.Items)) > s["maxItems"].(float64) {
 			return path + " is too long"
 		}
-		for i, item := range n.items {
+		for i, item := range n.Items {
 			if why := invalid(root, items, item, fmt.Sprintf("%s[%d]", path, i)); why != "" {
 				return why
 			}
 		}
 	}
-	if n.kind != mapping {
+	if n.Kind != yamldoc.Mapping {
 		return ""
 	}
 	if one, ok := s["oneOf"].([]any); ok && len(slices.DeleteFunc(slices.Clone(one), valid)) != len(one)-1 {
@@ -114,46 +116,46 @@ func invalid(root, s object, n *node, path string) string {
 	return invalidFields(root, s, n, path)
 }
 
-func jsonType(n *node) (string, float64) {
-	v, err := strconv.ParseFloat(n.raw, 64)
+func jsonType(n *yamldoc.Node) (string, float64) {
+	v, err := strconv.ParseFloat(n.Raw, 64)
 	switch {
-	case n.kind != scalar:
-		return map[nodeKind]string{mapping: "object", list: "array", null: "null"}[n.kind], 0
+	case n.Kind != yamldoc.Scalar:
+		return map[yamldoc.Kind]string{yamldoc.Mapping: "object", yamldoc.List: "array", yamldoc.Null: "null"}[n.Kind], 0
 	case err == nil:
 		return "number", v
-	case strings.EqualFold(n.raw, "true") || strings.EqualFold(n.raw, "false"):
+	case strings.EqualFold(n.Raw, "true") || strings.EqualFold(n.Raw, "false"):
 		return "boolean", 0
 	}
 	return "string", 0
 }
 
-func invalidFields(root, s object, n *node, path string) string {
+func invalidFields(root, s object, n *yamldoc.Node, path string) string {
 	properties, _ := s["properties"].(object)
 	patterns, _ := s["patternProperties"].(object)
 	dependent, _ := s["dependentSchemas"].(object)
-	for _, e := range n.keys {
+	for _, e := range n.Keys {
 		p, limited := s["additionalProperties"]
 		if !limited {
 			p = object{}
 		}
 		for pattern, matched := range patterns {
-			if regexp.MustCompile(pattern).MatchString(e.key) {
+			if regexp.MustCompile(pattern).MatchString(e.Key) {
 				p = matched
 			}
 		}
-		if named, ok := properties[e.key]; ok {
+		if named, ok := properties[e.Key]; ok {
 			p = named
 		}
-		if d, ok := dependent[e.key].(object); p == false || ok && invalid(root, d, n, path) != "" {
-			return path + " may not have " + e.key
+		if d, ok := dependent[e.Key].(object); p == false || ok && invalid(root, d, n, path) != "" {
+			return path + " may not have " + e.Key
 		}
-		if why := invalid(root, p.(object), e.value, join(path, e.key)); why != "" {
+		if why := invalid(root, p.(object), e.Value, join(path, e.Key)); why != "" {
 			return why
 		}
 	}
 	required, _ := s["required"].([]any)
 	for _, r := range required {
-		if n.entry(r.(string)) == nil {
+		if n.Entry(r.(string)) == nil {
 			return path + " has no " + r.(string)
 		}
 	}
@@ -168,7 +170,7 @@ func TestEveryFieldIsExplained(t *testing.T) {
 			t.Errorf("%s has no words of explanation", path)
 		}
 		if s.begin != nil {
-			s.begin(&node{})
+			s.begin(&yamldoc.Node{})
 		}
 		for _, f := range s.fields {
 			walk(f.spec, join(path, f.name))

@@ -8,27 +8,25 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/scenarios/internal/yamldoc"
 )
 
-// secretPrefix starts ${secret:NAME}, which is expanded in every field.
-const secretPrefix = "${secret:"
-
 // eachField calls visit for every scalar at or below n. name is the key of n.
-func (n *node) eachField(path, name string, before []string, visit func(*node, string, secret.Field)) {
-	if n.kind == scalar {
+func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*yamldoc.Node, string, secret.Field)) {
+	if n.Kind == yamldoc.Scalar {
 		if !isInput(path) {
 			name = "" // a field of brownout's own, such as key
 		}
-		visit(n, path, secret.Field{Name: name, Before: before, Text: n.text})
+		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text})
 	}
 	var earlier []string
-	for _, item := range n.items {
-		text := item.text // visit may change it
-		item.eachField(path, name, earlier, visit)
+	for _, item := range n.Items {
+		text := item.Text // visit may change it
+		eachField(item, path, name, earlier, visit)
 		earlier = append(earlier, text)
 	}
-	for _, e := range n.keys {
-		e.value.eachField(join(path, e.key), e.key, nil, visit)
+	for _, e := range n.Keys {
+		eachField(e.Value, join(path, e.Key), e.Key, nil, visit)
 	}
 }
 
@@ -41,21 +39,21 @@ func isInput(path string) bool {
 // findSecrets returns the secrets of the tree, and registers them. Their names depend only on the tree.
 func (doc *document) findSecrets() *secret.Set {
 	s := doc.inherited.Clone()
-	if e := doc.root.entry("secrets"); e != nil {
-		e.value.eachScalar("", func(n *node, _ string) {
-			secret.Mark(n.text)
-			s.Add(n.text, os.Getenv(n.text))
+	if e := doc.root.Entry("secrets"); e != nil {
+		eachScalar(e.Value, "", func(n *yamldoc.Node, _ string) {
+			secret.Mark(n.Text)
+			s.Add(n.Text, os.Getenv(n.Text))
 		})
 	}
-	doc.root.eachNode(func(n *node) {
-		for _, v := range n.variables {
-			if v.marked {
-				s.Add(v.name, v.value)
+	doc.root.EachNode(func(n *yamldoc.Node) {
+		for _, v := range n.Variables {
+			if v.Marked {
+				s.Add(v.Name, v.Value)
 			}
-			s.Learn(secret.Field{Name: v.name, Text: v.value})
+			s.Learn(secret.Field{Name: v.Name, Text: v.Value})
 		}
 	})
-	doc.root.eachField("", "", nil, func(_ *node, path string, f secret.Field) {
+	eachField(doc.root, "", "", nil, func(_ *yamldoc.Node, path string, f secret.Field) {
 		if isInput(path) {
 			s.Learn(f)
 			return
@@ -66,8 +64,8 @@ func (doc *document) findSecrets() *secret.Set {
 			}
 		}
 	})
-	if e := doc.root.entry("name"); e != nil && e.value.variables == nil {
-		s.Public(e.value.text)
+	if e := doc.root.Entry("name"); e != nil && e.Value.Variables == nil {
+		s.Public(e.Value.Text)
 	}
 	s.Register()
 	return s
@@ -88,22 +86,22 @@ func maskOverrides(set []string) (masked []string) {
 	return masked
 }
 
-func secretReference(s secret.Span) string { return secretPrefix + s.Name + "}" }
+func secretReference(s secret.Span) string { return yamldoc.SecretPrefix + s.Name + "}" }
 
-// stored returns a copy of the tree at path as a file has it: with a reference in place of each secret, and with a
+// storedTree returns a copy of the tree at path as a file has it: with a reference in place of each secret, and with a
 // literal ${ escaped. masked reports whether it had a secret.
-func (n *node) stored(path string, secrets *secret.Set) (out *node, masked bool) {
-	out = n.clone()
-	out.eachField(path, path, nil, func(n *node, path string, f secret.Field) {
+func storedTree(n *yamldoc.Node, path string, secrets *secret.Set) (out *yamldoc.Node, masked bool) {
+	out = n.Clone()
+	eachField(out, path, path, nil, func(n *yamldoc.Node, path string, f secret.Field) {
 		found := secrets.Find(f, isInput(path) || path == "description")
 		if path == "secrets" {
 			found = nil
 		}
 		var spans []secret.Span // each is named by its replacement
-		for _, v := range n.variables {
-			for _, at := range secret.Occurrences(v.reference(), n.text, v.value) {
+		for _, v := range n.Variables {
+			for _, at := range secret.Occurrences(v.Reference(), n.Text, v.Value) {
 				holds := func(s secret.Span) bool { return at.Start <= s.Start && s.End <= at.End }
-				if v.marked || secret.Is(v.name, v.value) || slices.ContainsFunc(found, holds) {
+				if v.Marked || secret.Is(v.Name, v.Value) || slices.ContainsFunc(found, holds) {
 					spans = append(spans, at)
 				}
 			}
@@ -114,11 +112,11 @@ func (n *node) stored(path string, secrets *secret.Set) (out *node, masked bool)
 		}
 		masked = masked || spans != nil
 		literal := "${"
-		if verbatim(path, n.text) {
-			literal = secretPrefix
+		if verbatim(path, n.Text) {
+			literal = yamldoc.SecretPrefix
 		}
-		spans = append(spans, secret.Occurrences("$"+literal, n.text, literal)...)
-		n.text = secret.Replace(n.text, spans, func(s secret.Span) string { return s.Name })
+		spans = append(spans, secret.Occurrences("$"+literal, n.Text, literal)...)
+		n.Text = secret.Replace(n.Text, spans, func(s secret.Span) string { return s.Name })
 	})
 	return out, masked
 }

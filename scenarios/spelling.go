@@ -14,6 +14,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // booleans are the spellings of true and false, as in YAML 1.1.
@@ -58,12 +59,12 @@ func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 }
 
 // joined returns the text that a list stands for; false if the list is empty or its items cannot be joined.
-func joined(n *node, separators []string) (string, bool) {
-	if n.kind != list || len(separators) == 0 {
-		return n.text, n.kind == scalar
+func joined(n *yamldoc.Node, separators []string) (string, bool) {
+	if n.Kind != yamldoc.List || len(separators) == 0 {
+		return n.Text, n.Kind == yamldoc.Scalar
 	}
 	var parts []string
-	for _, item := range n.items {
+	for _, item := range n.Items {
 		part, ok := joined(item, separators[1:])
 		if !ok {
 			return "", false
@@ -116,11 +117,11 @@ func respellDurations(list string) string {
 }
 
 // foldOperations puts the operation names of workload.mix in lower case, so that overrides find them.
-func foldOperations(root *node) {
-	if mix := root.find("workload.mix"); mix != nil {
-		for i, e := range mix.keys {
-			if op, ok := enumerated(e.key, catalog.Ops()); ok {
-				mix.keys[i].key = op
+func foldOperations(root *yamldoc.Node) {
+	if mix := root.Find("workload.mix"); mix != nil {
+		for i, e := range mix.Keys {
+			if op, ok := enumerated(e.Key, catalog.Ops()); ok {
+				mix.Keys[i].Key = op
 			}
 		}
 	}

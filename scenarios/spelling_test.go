@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // withField returns small with one field set in its text; a path that starts with a fault kind replaces its fault.
@@ -88,7 +90,7 @@ func TestSpellings(t *testing.T) {
 		if diff := cmp.Diff(meaning(want), meaning(got)); diff != "" {
 			t.Errorf("%s is not %s:\n%s", tt[1], tt[2], diff)
 		}
-		n, _ := parseYAML(src)
+		n, _ := yamldoc.Parse(src)
 		if why := invalid(s, s, n, ""); why != "" {
 			t.Errorf("the schema refuses %s: %s", tt[1], why)
 		}

@@ -13,6 +13,7 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/escape/secret"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // A Sweep is a scenario with fields that vary over lists of values, and the rules for repeating its runs.
@@ -35,7 +36,7 @@ type Sweep struct {
 
 	whole *document // the file
 	base  *document // the scenario alone, with the file's line numbers
-	vary  *node
+	vary  *yamldoc.Node
 
 	secrets  *secret.Set
 	unmasked map[string]string // the values of the levels that have references in place of secrets
@@ -46,8 +47,8 @@ type Factor struct {
 	Path   string
 	Levels []string
 
-	at    place
-	nodes []*node // of the levels
+	at    yamldoc.Position
+	nodes []*yamldoc.Node // of the levels
 }
 
 // AsWritten is the level of a factor that a listed setting omits: the field keeps the scenario's value.
@@ -65,7 +66,7 @@ func (f Factor) Shown() []string {
 // Words is an expression in the sweep file, with its position.
 type Words struct {
 	Text string
-	node *node
+	node *yamldoc.Node
 }
 
 // Repeats is the minimum and maximum number of runs per setting.
@@ -123,7 +124,7 @@ func LoadStoredSweep(file string, set []string) (*Sweep, error) {
 	if err != nil {
 		return nil, fmt.Errorf("read sweep: %w", err)
 	}
-	whole, errs := (&document{name: file, text: normalize(src), recorded: true}).open()
+	whole, errs := (&document{name: file, text: yamldoc.Normalize(src), recorded: true}).open()
 	if errs != nil {
 		return nil, errs
 	}
@@ -140,12 +141,12 @@ func parseSweep(src []byte, name string, set []string, settings int) (*Sweep, er
 
 func sweepOf(whole *document, src []byte, set []string, settings int) (*Sweep, error) {
 	maskedSet := maskOverrides(set)
-	whole.composed = whole.composed || whole.root.flow // its fields have no lines of their own to remove
+	whole.composed = whole.composed || whole.root.Flow // its fields have no lines of their own to remove
 	s := &Sweep{
 		File: whole.name, Repeats: Repeats{defaultLeast, defaultMost}, Retries: defaultRetries, whole: whole,
 		secrets: whole.findSecrets(), unmasked: map[string]string{},
 	}
-	if _, masked := whole.root.stored("", s.secrets); masked {
+	if _, masked := storedTree(whole.root, "", s.secrets); masked {
 		whole.composed = true // as its stored source will be, so that both spell the levels alike
 	}
 	if errs := s.decode(); len(errs) > 0 {
@@ -163,12 +164,12 @@ func sweepOf(whole *document, src []byte, set []string, settings int) (*Sweep, e
 // decode reads the sweep's own fields and leaves the rest to be read as a scenario.
 func (s *Sweep) decode() Errors {
 	root := s.whole.root
-	if root.kind != mapping {
+	if root.Kind != yamldoc.Mapping {
 		return Errors{s.mistake(root, "a sweep file must be a mapping of fields", "")}
 	}
 	sp := sweepSpec(s)
-	own, d := &node{kind: mapping, at: root.at}, &decoder{marks: map[string]mark{}}
-	own.keys = slices.DeleteFunc(slices.Clone(root.keys), func(e entry) bool { return sp.field(e.key) == nil })
+	own, d := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}, &decoder{marks: map[string]mark{}}
+	own.Keys = slices.DeleteFunc(slices.Clone(root.Keys), func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
 	s.base = s.whole.without(own)
 	d.decode(own, sp, "")
 	for i, e := range d.errs {
@@ -184,10 +185,10 @@ func (s *Sweep) decode() Errors {
 }
 
 // without returns the document without the top-level fields that own has; nil if that leaves nothing.
-func (doc *document) without(own *node) *document {
-	out, keys := doc.clone(), doc.root.keys
-	out.root.keys = slices.DeleteFunc(out.root.keys, func(e entry) bool { return own.entry(e.key) != nil })
-	if len(out.root.keys) == 0 {
+func (doc *document) without(own *yamldoc.Node) *document {
+	out, keys := doc.clone(), doc.root.Keys
+	out.root.Keys = slices.DeleteFunc(out.root.Keys, func(e yamldoc.Entry) bool { return own.Entry(e.Key) != nil })
+	if len(out.root.Keys) == 0 {
 		return nil
 	}
 	if out.external = true; doc.composed { // the file is no source of the scenario alone
@@ -197,10 +198,10 @@ func (doc *document) without(own *node) *document {
 	for i, e := range keys {
 		end := len(lines)
 		if i+1 < len(keys) {
-			end = keys[i+1].at.line - 1
+			end = keys[i+1].At.Line - 1
 		}
-		if own.entry(e.key) != nil {
-			clear(lines[e.at.line-1 : end])
+		if own.Entry(e.Key) != nil {
+			clear(lines[e.At.Line-1 : end])
 		}
 	}
 	out.text = strings.Join(lines, "\n")
@@ -211,14 +212,14 @@ func (doc *document) without(own *node) *document {
 func sweepSpec(s *Sweep) *spec {
 	sentence := func(doc, example string, to *Words) *spec {
 		sp := text(doc, example, &to.Text)
-		sp.begin = func(n *node) { to.node = n }
+		sp.begin = func(n *yamldoc.Node) { to.node = n }
 		return sp
 	}
 	value := anything(&spec{doc: "a value of a field, or a list of them", unchecked: true})
 	return &spec{doc: "a sweep: a scenario with fields that vary", fields: []field{
 		{"vary", true, &spec{
 			doc:   "field paths, each with a list of values; or a list of explicit settings",
-			begin: func(n *node) { s.vary = n },
+			begin: func(n *yamldoc.Node) { s.vary = n },
 			free:  func(string) *spec { return value }, item: func(int) *spec { return value }, most: maxLevels,
 		}},
 		{"until", false, sentence("metric and the confidence interval at which to stop repeating", "p50(put) ±5%",
@@ -274,23 +275,23 @@ func parseRepeats(t string) (r Repeats, err error) {
 
 // readVary takes the factors from a mapping of lists, or the settings from a list of mappings.
 func (s *Sweep) readVary() (errs Errors) {
-	factor := func(e entry) *Factor {
-		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.key })
+	factor := func(e yamldoc.Entry) *Factor {
+		i := slices.IndexFunc(s.Factors, func(f Factor) bool { return f.Path == e.Key })
 		if i < 0 {
-			s.Factors, i = append(s.Factors, Factor{Path: e.key, at: e.at}), len(s.Factors)
+			s.Factors, i = append(s.Factors, Factor{Path: e.Key, at: e.At}), len(s.Factors)
 		}
 		return &s.Factors[i]
 	}
-	if s.vary.kind != list {
-		for _, e := range s.vary.keys {
+	if s.vary.Kind != yamldoc.List {
+		for _, e := range s.vary.Keys {
 			f := factor(e)
 			switch {
 			case f.nodes != nil:
-				errs = append(errs, s.mistake(e.value, e.key+" is defined twice", ""))
-			case e.value.kind != list || len(e.value.items) == 0:
-				errs = append(errs, s.mistake(e.value, e.key+" needs a list of values", "write "+e.key+": [1ms, 10ms]"))
+				errs = append(errs, s.mistake(e.Value, e.Key+" is defined twice", ""))
+			case e.Value.Kind != yamldoc.List || len(e.Value.Items) == 0:
+				errs = append(errs, s.mistake(e.Value, e.Key+" needs a list of values", "write "+e.Key+": [1ms, 10ms]"))
 			default:
-				for _, n := range e.value.items {
+				for _, n := range e.Value.Items {
 					if !f.add(s, n) {
 						errs = append(errs, s.mistake(n, s.textOf(f.Path, n)+" is listed twice", ""))
 					}
@@ -298,20 +299,20 @@ func (s *Sweep) readVary() (errs Errors) {
 			}
 		}
 	}
-	for _, row := range s.vary.items {
-		if row.kind != mapping {
+	for _, row := range s.vary.Items {
+		if row.Kind != yamldoc.Mapping {
 			return append(errs, s.mistake(row, "expected a mapping of fields to values",
 				"for example {target.nodes: 3, workload.load.rate: 500/s}"))
 		}
-		for _, e := range row.keys {
-			factor(e).add(s, e.value)
+		for _, e := range row.Keys {
+			factor(e).add(s, e.Value)
 		}
 	}
-	for _, row := range s.vary.items {
+	for _, row := range s.vary.Items {
 		setting := make([]string, len(s.Factors))
 		for i, f := range s.Factors {
-			if e := row.entry(f.Path); e != nil {
-				setting[i] = s.textOf(f.Path, e.value)
+			if e := row.Entry(f.Path); e != nil {
+				setting[i] = s.textOf(f.Path, e.Value)
 				continue
 			}
 			setting[i] = AsWritten
@@ -331,7 +332,7 @@ func (s *Sweep) readVary() (errs Errors) {
 }
 
 // add appends a level; false if it is there already.
-func (f *Factor) add(s *Sweep, n *node) bool {
+func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
 	text := s.textOf(f.Path, n)
 	if slices.Contains(f.Levels, text) {
 		return false
@@ -341,8 +342,8 @@ func (f *Factor) add(s *Sweep, n *node) bool {
 }
 
 // textOf returns the level for a value of the field at path. Levels are stored and shown, so they have no secrets.
-func (s *Sweep) textOf(path string, n *node) string {
-	stored, masked := n.stored(path, s.secrets)
+func (s *Sweep) textOf(path string, n *yamldoc.Node) string {
+	stored, masked := storedTree(n, path, s.secrets)
 	if !masked || s.whole.recorded {
 		return s.valueOf(path, n)
 	}
@@ -353,17 +354,17 @@ func (s *Sweep) textOf(path string, n *node) string {
 
 // valueOf returns a value of the field at path as an override takes it. A unit is respelled if it could be taken for
 // another without the field: 500m is a share of a CPU, a size or a duration.
-func (s *Sweep) valueOf(path string, n *node) string {
+func (s *Sweep) valueOf(path string, n *yamldoc.Node) string {
 	switch {
-	case n.flow && n.end.line == n.at.line && !s.whole.composed:
-		return s.whole.text[s.whole.offset(n.at) : s.whole.offset(n.end)+1]
-	case n.kind == mapping || n.kind == list:
-		return n.inline()
+	case n.Flow && n.End.Line == n.At.Line && !s.whole.composed:
+		return s.whole.text[s.whole.offset(n.At) : s.whole.offset(n.End)+1]
+	case n.Kind == yamldoc.Mapping || n.Kind == yamldoc.List:
+		return n.Inline()
 	}
 	if t, err := s.base.locate(foldPath(path)); err == nil && t.spec.leaf != nil && t.spec.leaf.respell != nil {
-		return t.spec.leaf.respell(n.text)
+		return t.spec.leaf.respell(n.Text)
 	}
-	return n.text
+	return n.Text
 }
 
 // override applies what the command line sets. The fields that vary are the file's.
@@ -379,7 +380,7 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	}
 	for _, f := range s.Factors {
 		if _, err := s.base.locate(foldPath(f.Path)); err != nil {
-			e := &Error{Path: f.Path, Line: f.at.line, Col: f.at.col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
+			e := &Error{Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
 			if h, ok := err.(*hinted); ok {
 				e.Msg, e.Hint = h.msg, h.hint
 			}
@@ -482,8 +483,8 @@ func (s *Sweep) Mistake(w Words, msg, hint string) error { return Errors{s.mista
 // TooMuch returns an error at the position of the vary block.
 func (s *Sweep) TooMuch(msg, hint string) error { return Errors{s.mistake(s.vary, msg, hint)} }
 
-func (s *Sweep) mistake(n *node, msg, hint string) *Error {
-	return s.whole.place(&Error{Line: n.at.line, Col: n.at.col, Width: n.width(), Msg: msg, Hint: hint})
+func (s *Sweep) mistake(n *yamldoc.Node, msg, hint string) *Error {
+	return s.whole.place(&Error{Line: n.At.Line, Col: n.At.Col, Width: n.Width(), Msg: msg, Hint: hint})
 }
 
 // sweepFields are told apart from misspelt ones where a sweep is read as a scenario.

@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/selector"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 const (
@@ -29,7 +30,7 @@ func triggerSpec(when **plan.Trigger) *spec {
 	ops := append(slices.Clone(plan.FileOps), "all")
 	return &spec{
 		doc:   "inject the fault at an event: a file operation, a log line or a function call",
-		begin: func(*node) { *when = t }, fields: []field{
+		begin: func(*yamldoc.Node) { *when = t }, fields: []field{
 			{"on", true, selectorSpec("nodes to watch; the first with the event fires it", "leader", &t.On)},
 			{"op", false, text("file operation (default: all); open includes create", "rename", &t.Op, ops...)},
 			{"file", false, text("glob for the file's name or, with a slash, its path in the data directory",

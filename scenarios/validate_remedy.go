@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // A remedy is one way to change a fault that was refused: candidates in order of preference, of which the first that
@@ -120,21 +121,21 @@ func (f *Fault) change(words string) bool {
 		}
 		return true
 	}
-	root, err := parseYAML("{" + words + "}")
+	root, err := yamldoc.Parse("{" + words + "}")
 	if err != nil {
 		return false
 	}
 	d := &decoder{marks: map[string]mark{}}
-	for _, e := range root.keys {
-		remove(e.key)
-		at := kindSpec(k, f).field(e.key)
+	for _, e := range root.Keys {
+		remove(e.Key)
+		at := kindSpec(k, f).field(e.Key)
 		if at == nil {
-			at = faultSpec(f).field(e.key)
+			at = faultSpec(f).field(e.Key)
 		}
 		if at == nil {
 			return false
 		}
-		d.decode(e.value, at.spec, e.key)
+		d.decode(e.Value, at.spec, e.Key)
 	}
 	return len(d.errs) == 0
 }

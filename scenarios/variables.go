@@ -12,6 +12,7 @@ import (
 
 	"brownout/internal/target"
 	"brownout/internal/target/kind"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // reference matches ${secret:NAME}, ${NAME}, ${NAME:-default}, ${NAME-default} and ${NAME:?message}, the escape $${,
@@ -20,19 +21,6 @@ var reference = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$\$\{(?:secret:)?|\$\{(?:(secret:)?([A-Za-z_]\w*)(?:(:?[-?])([^{}]*))?\})?`)
 })
 
-// A variable is a reference that was expanded.
-type variable struct {
-	name, value string
-	marked      bool // written as ${secret:NAME}
-}
-
-func (v variable) reference() string {
-	if v.marked {
-		return secretPrefix + v.name + "}"
-	}
-	return "${" + v.name + "}"
-}
-
 // expand replaces the references to environment variables in text. A value is never read as YAML or expanded again.
 func expand(text string) (string, error) {
 	out, _, err := expandSome(text, func(string) bool { return true })
@@ -40,16 +28,16 @@ func expand(text string) (string, error) {
 }
 
 // expandSome is [expand] for the references that wanted accepts. It also returns their values.
-func expandSome(text string, wanted func(reference string) bool) (out string, used []variable, failed error) {
+func expandSome(text string, wanted func(reference string) bool) (out string, used []yamldoc.Variable, failed error) {
 	size := 0
 	out = reference().ReplaceAllStringFunc(text, func(whole string) string {
-		if !wanted(whole) || size > maxBytes {
+		if !wanted(whole) || size > yamldoc.MaxBytes {
 			return whole
 		}
 		m := reference().FindStringSubmatch(whole)
 		name, operator, operand := m[2], m[3], m[4]
 		use := func(value string) string {
-			if v := (variable{name, value, m[1] != ""}); !slices.Contains(used, v) {
+			if v := (yamldoc.Variable{Name: name, Value: value, Marked: m[1] != ""}); !slices.Contains(used, v) {
 				used = append(used, v)
 			}
 			size += len(value)
@@ -74,8 +62,8 @@ func expandSome(text string, wanted func(reference string) bool) (out string, us
 		}
 		return ""
 	})
-	if failed == nil && (len(out) > maxBytes || !utf8.ValidString(out)) {
-		failed = fmt.Errorf("the expanded value is not UTF-8 text of at most %d bytes", maxBytes)
+	if failed == nil && (len(out) > yamldoc.MaxBytes || !utf8.ValidString(out)) {
+		failed = fmt.Errorf("the expanded value is not UTF-8 text of at most %d bytes", yamldoc.MaxBytes)
 	}
 	return out, used, failed
 }
@@ -113,53 +101,37 @@ func verbatim(path, value string) bool {
 var keyReference = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[^$]*\sof\s+key\s[^,|]*\$\{`) })
 
 // eachScalar calls visit for every scalar at or below n, with its path without list indexes.
-func (n *node) eachScalar(path string, visit func(n *node, path string)) {
-	if n.kind == scalar {
+func eachScalar(n *yamldoc.Node, path string, visit func(n *yamldoc.Node, path string)) {
+	if n.Kind == yamldoc.Scalar {
 		visit(n, path)
 	}
-	for _, item := range n.items {
-		item.eachScalar(path, visit)
+	for _, item := range n.Items {
+		eachScalar(item, path, visit)
 	}
-	for _, e := range n.keys {
-		e.value.eachScalar(join(path, e.key), visit)
+	for _, e := range n.Keys {
+		eachScalar(e.Value, join(path, e.Key), visit)
 	}
 }
 
 // substitute expands the variable references of the whole document.
 func (doc *document) substitute() (errs Errors) {
-	doc.root.eachScalar("", func(n *node, path string) {
-		if !strings.Contains(n.text, "${") {
+	eachScalar(doc.root, "", func(n *yamldoc.Node, path string) {
+		if !strings.Contains(n.Text, "${") {
 			return
 		}
-		onlySecrets := verbatim(path, n.text)
-		if onlySecrets && !strings.Contains(n.text, secretPrefix) {
+		onlySecrets := verbatim(path, n.Text)
+		if onlySecrets && !strings.Contains(n.Text, yamldoc.SecretPrefix) {
 			return
 		}
 		wanted := func(reference string) bool {
-			return (!onlySecrets || strings.Contains(reference, secretPrefix)) &&
+			return (!onlySecrets || strings.Contains(reference, yamldoc.SecretPrefix)) &&
 				(!doc.recorded || strings.HasPrefix(reference, "$$"))
 		}
 		var err error
-		if n.text, n.variables, err = expandSome(n.text, wanted); err != nil {
+		if n.Text, n.Variables, err = expandSome(n.Text, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
 		doc.composed, doc.external = true, true
 	})
 	return errs
-}
-
-// Inside braces or brackets, YAML would end an unquoted value at the punctuation of ${RATE:-500/s}. The lexer is given
-// a Unicode noncharacter for each such mark, which keeps all columns.
-var (
-	maskable = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\$\{[A-Za-z_][^{}"'#\\\n]*\}`) })
-	masker   = strings.NewReplacer("{", "\ufdd0", "}", "\ufdd1", ",", "\ufdd2", ":", "\ufdd3")
-	unmasker = strings.NewReplacer("\ufdd0", "{", "\ufdd1", "}", "\ufdd2", ",", "\ufdd3", ":")
-)
-
-// maskReferences returns text with its variable references masked, and the function that restores a piece of it.
-func maskReferences(text string) (string, func(string) string) {
-	if !strings.Contains(text, "${") || strings.ContainsAny(text, "\ufdd0\ufdd1\ufdd2\ufdd3") {
-		return text, func(s string) string { return s }
-	}
-	return maskable().ReplaceAllStringFunc(text, masker.Replace), unmasker.Replace
 }

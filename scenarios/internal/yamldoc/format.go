@@ -1,0 +1,62 @@
+package yamldoc
+
+import (
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// Block renders a mapping or list with one entry per line. A collection of scalars, and an item of a list, stay on one.
+func (n *Node) Block(indent string) string {
+	var b strings.Builder
+	for _, item := range n.Items {
+		b.WriteString(indent + "- " + item.Inline() + "\n")
+	}
+	for _, e := range n.Keys {
+		b.WriteString(indent + Quote(e.Key) + ":")
+		nested := slices.ContainsFunc(e.Value.Keys, func(e Entry) bool { return e.Value.Kind != Scalar })
+		if nested || len(e.Value.Items) > 0 || indent == "" && len(e.Value.Keys) > 0 {
+			b.WriteString("\n" + e.Value.Block(indent+"  "))
+		} else {
+			b.WriteString(" " + e.Value.Inline() + "\n")
+		}
+	}
+	return b.String()
+}
+
+// Inline renders n in flow style, on one line.
+func (n *Node) Inline() string {
+	var parts []string
+	for _, item := range n.Items {
+		parts = append(parts, item.Inline())
+	}
+	for _, e := range n.Keys {
+		parts = append(parts, Quote(e.Key)+": "+e.Value.Inline())
+	}
+	switch n.Kind {
+	case Mapping:
+		return "{" + strings.Join(parts, ", ") + "}"
+	case List:
+		return "[" + strings.Join(parts, ", ") + "]"
+	case Null:
+		return "null"
+	}
+	return Quote(n.Text)
+}
+
+// Quote returns s as a YAML scalar that is valid anywhere.
+func Quote(s string) string {
+	if IsPlain(s) && !strings.EqualFold(s, "null") && !strings.Contains(s, " -") {
+		return s
+	}
+	return strconv.Quote(s)
+}
+
+var plain = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9 ./%_+-]*[A-Za-z0-9%])?$`)
+})
+
+// IsPlain reports whether text needs no quotes anywhere in YAML.
+func IsPlain(text string) bool { return plain().MatchString(text) }

@@ -1,0 +1,170 @@
+package yamldoc
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"unicode/utf8"
+)
+
+// A Kind is the type of a YAML value.
+type Kind int
+
+const (
+	Scalar Kind = iota
+	Mapping
+	List
+	Null
+)
+
+func (k Kind) String() string {
+	return [...]string{"a value", "a mapping", "a list", "nothing"}[k]
+}
+
+// A Position is a line and a column, both from 1, the column in characters.
+type Position struct{ Line, Col int }
+
+// A Node is a YAML value with its position, restricted to the subset that scenarios use.
+type Node struct {
+	Kind    Kind
+	At      Position
+	Text    string   // of a scalar
+	Raw     string   // of a scalar, as the file has it; "" if it goes over several lines
+	Flow    bool     // of a mapping or list: written with brackets
+	End     Position // of a flow mapping or list: its closing bracket
+	Aliased bool     // it has an anchor or a merge key, or is the copy for an alias
+	Items   []*Node  // of a list
+	Keys    []Entry  // of a mapping
+
+	Variables []Variable // of a scalar: those that were expanded in it
+}
+
+// An Entry is a key with its value.
+type Entry struct {
+	Key   string
+	At    Position
+	Colon Position
+	Value *Node
+}
+
+// Width is how many characters of its line a node's error should underline.
+func (n *Node) Width() int {
+	switch {
+	case n.Raw != "":
+		return utf8.RuneCountInString(n.Raw)
+	case n.Flow && n.End.Line == n.At.Line:
+		return n.End.Col - n.At.Col + 1
+	}
+	return 1
+}
+
+// Entry returns the mapping's entry for a key, or nil.
+func (n *Node) Entry(key string) *Entry {
+	for i := range n.Keys {
+		if n.Keys[i].Key == key {
+			return &n.Keys[i]
+		}
+	}
+	return nil
+}
+
+// CutIndex reads "[2].more" and returns 2 and ".more".
+func CutIndex(path string) (i int, after string, ok bool) {
+	inner, opened := strings.CutPrefix(path, "[")
+	digits, after, closed := strings.Cut(inner, "]")
+	i, err := strconv.Atoi(digits)
+	return i, after, opened && closed && err == nil && i >= 0
+}
+
+// Find returns the node at a path, or nil.
+func (n *Node) Find(path string) *Node {
+	for path != "" && n != nil {
+		if strings.HasPrefix(path, "[") {
+			i, after, ok := CutIndex(path)
+			if !ok || i >= len(n.Items) {
+				return nil
+			}
+			n, path = n.Items[i], strings.TrimPrefix(after, ".")
+			continue
+		}
+		var next *Node
+		for _, e := range n.Keys {
+			if after, ok := strings.CutPrefix(path, e.Key); ok && (after == "" || after[0] == '.' || after[0] == '[') {
+				next, path = e.Value, strings.TrimPrefix(after, ".")
+				break
+			}
+		}
+		n = next
+	}
+	return n
+}
+
+// EachNode calls visit for n and every node below it.
+func (n *Node) EachNode(visit func(*Node)) {
+	visit(n)
+	for _, item := range n.Items {
+		item.EachNode(visit)
+	}
+	for _, e := range n.Keys {
+		e.Value.EachNode(visit)
+	}
+}
+
+// Clone returns a deep copy.
+func (n *Node) Clone() *Node {
+	out := *n
+	out.Items, out.Keys = slices.Clone(n.Items), slices.Clone(n.Keys)
+	for i, item := range n.Items {
+		out.Items[i] = item.Clone()
+	}
+	for i, e := range n.Keys {
+		out.Keys[i].Value = e.Value.Clone()
+	}
+	return &out
+}
+
+// height returns the number of levels below n.
+func (n *Node) height() (h int) {
+	for _, item := range n.Items {
+		h = max(h, 1+item.height())
+	}
+	for _, e := range n.Keys {
+		h = max(h, 1+e.Value.height())
+	}
+	return h
+}
+
+// Shift moves n and its keys down by so many lines.
+func (n *Node) Shift(lines int) {
+	n.At.Line += lines
+	n.End.Line += lines
+	for i := range n.Keys {
+		n.Keys[i].At.Line += lines
+	}
+}
+
+// LastLine returns the line on which a node ends; false if that is not known.
+func (n *Node) LastLine() (int, bool) {
+	line := n.At.Line
+	switch {
+	case n.Flow:
+		return n.End.Line, n.End.Line > 0
+	case n.Kind == Scalar && n.Raw == "":
+		return 0, false
+	}
+	for _, item := range n.Items {
+		l, ok := item.LastLine()
+		if !ok {
+			return 0, false
+		}
+		line = max(line, l)
+	}
+	for _, e := range n.Keys {
+		l, ok := e.Value.LastLine()
+		if !ok {
+			return 0, false
+		}
+		line = max(line, l, e.At.Line)
+	}
+	return line, true
+}
