@@ -15,7 +15,7 @@ import (
 	"brownout/checker"
 	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/quantity"
 )
 

@@ -2,7 +2,7 @@ package stream
 
 import (
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Kinds of operation. docs/guides/workloads.md describes them.

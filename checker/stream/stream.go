@@ -16,7 +16,7 @@ import (
 	"brownout/checker"
 	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Options hold what a history does not record. The zero value assumes nothing.

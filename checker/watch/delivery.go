@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Derived yields the lag of each event of the live watchers, from when its write was due. An event that a watcher was

@@ -9,7 +9,7 @@ import (
 
 	"brownout/checker"
 	"brownout/checker/internal/anomaly"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/quantity"
 )
 

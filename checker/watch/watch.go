@@ -12,7 +12,7 @@ import (
 	"brownout/checker"
 	"brownout/checker/internal/anomaly"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // A watchChecker compares each watch with the log of all changes. It keeps the writes, the reads and the events in

@@ -14,7 +14,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/workload/catalog"
 )
 

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 	"brownout/internal/workload/catalog"
 )

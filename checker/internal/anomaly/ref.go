@@ -8,7 +8,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // A Ref is what a checker keeps of an operation.

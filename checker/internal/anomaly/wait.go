@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // A Wait is the latest request of a watcher or consumer.

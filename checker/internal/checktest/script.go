@@ -8,7 +8,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Add appends an operation on the key k0 to a history. Times are in milliseconds.

@@ -10,7 +10,7 @@ import (
 	"brownout/checker/stream"
 	"brownout/checker/watch"
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 	"brownout/internal/workload/catalog"
 )

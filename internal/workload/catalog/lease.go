@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Lease is the name of the workload of lease holders. Each key is a lock that one lease at a time may hold.

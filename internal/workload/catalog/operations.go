@@ -4,7 +4,7 @@ import (
 	"encoding/json"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 )
 
 // Operations that clients implement.

@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
-	"brownout/internal/payload"
+	"brownout/internal/history/payload"
 	"brownout/internal/plan"
 )
 
