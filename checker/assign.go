@@ -138,7 +138,8 @@ func (a *assignment) begin() (able bool) {
 			continue
 		}
 		ways, all := f.ways(int32(i), found)
-		if total += len(ways); !all || total > maxAlternatives {
+		total += len(ways)
+		if !all || total > maxAlternatives {
 			return false
 		}
 		if len(ways) == 0 && o.completed() {
@@ -175,8 +176,10 @@ func (a *assignment) answered() *keyed {
 		switch {
 		case o.Kind != history.Get && o.Kind != history.CAS:
 		case o.Outcome == history.OK:
-			if o.Result = made; o.Kind == history.CAS {
-				if o.Expect = &unwritten; matches {
+			o.Result = made
+			if o.Kind == history.CAS {
+				o.Expect = &unwritten
+				if matches {
 					o.Expect = made
 				}
 			}
@@ -388,7 +391,8 @@ func (a *assignment) fit(ops []op, order []int32) bool {
 	now := int64(math.MinInt64)
 	for _, i := range order {
 		o := &ops[i]
-		if now = max(now, o.Call); !o.writes() || o.Call == math.MinInt64 {
+		now = max(now, o.Call)
+		if !o.writes() || o.Call == math.MinInt64 {
 			continue
 		}
 		state := values[i]

@@ -154,7 +154,8 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 			o := &some[i]
 			f := &e.facts[from+i]
 			if f.writes {
-				if f.wrote = e.ids.add(o.Value, wrote[i]); f.wrote == 0 {
+				f.wrote = e.ids.add(o.Value, wrote[i])
+				if f.wrote == 0 {
 					return "a value is written twice"
 				}
 				// A put and a delete that was acknowledged made its version in any case.
@@ -190,7 +191,8 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 				e.asking = l.op
 				f.found = e.version(o.Result)
 			default:
-				if f.found, _ = e.ids.find(o.Result, l.hash); f.found == 0 {
+				f.found, _ = e.ids.find(o.Result, l.hash)
+				if f.found == 0 {
 					f.found = stranger
 				}
 			}
@@ -279,17 +281,20 @@ func (e *blockEngine) decide(k *keyed, order bool) ruling {
 	if why := e.register(k.writes, k.appends, k.blind); why != "" {
 		return ruling{verdict: Unknown, why: why}
 	}
-	if e.observe(); e.bad != nil {
+	e.observe()
+	if e.bad != nil {
 		return *e.bad
 	}
-	if e.link(); e.bad != nil {
+	e.link()
+	if e.bad != nil {
 		return *e.bad
 	}
 	blocks := e.chains()
 	if e.bad != nil && e.collided == 0 {
 		return *e.bad
 	}
-	if e.collide(blocks); e.bad != nil {
+	e.collide(blocks)
+	if e.bad != nil {
 		return *e.bad
 	}
 	r := ruling{verdict: OK}
@@ -539,7 +544,8 @@ func (e *blockEngine) breaks(v, i, by int32) {
 	for u := v; u != 0; u = e.versions[u].succ { // not looked at, but no circle
 		e.versions[u].visited = true
 	}
-	if e.collided++; e.collided <= maxCollisions {
+	e.collided++
+	if e.collided <= maxCollisions {
 		is := append(e.path(by, v), i, by)
 		e.hits = append(e.hits, is...)
 		e.illegal("one returned before what it was made of, or found, was called", is...)

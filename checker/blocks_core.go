@@ -25,7 +25,8 @@ func (e *blockEngine) collision(a, b span) {
 	if known {
 		return
 	}
-	if e.collided++; e.collided > maxCollisions {
+	e.collided++
+	if e.collided > maxCollisions {
 		return
 	}
 	var is []int32
@@ -168,7 +169,8 @@ func (e *blockEngine) closure(is []int32, most int) map[int32]bool {
 	in := map[int32]bool{}
 	for len(is) > 0 {
 		i := is[0]
-		if is = is[1:]; in[i] {
+		is = is[1:]
+		if in[i] {
 			continue
 		}
 		in[i] = true

@@ -259,7 +259,8 @@ func (r *rules) take(o *history.Op) bool {
 	}
 	at, word, bit := o.ID/(64*page), o.ID/64%page, uint64(1)<<(o.ID%64)
 	if r.near == nil || at != r.at {
-		if r.near = r.seen[at]; r.near == nil {
+		r.near = r.seen[at]
+		if r.near == nil {
 			if 4*page*len(r.seen) > 64*page+r.n {
 				return false // more room for bits than for operations
 			}
@@ -441,7 +442,8 @@ func (v *verdicts) add(key string, a *answer) {
 		res.Conflicts = slices.Insert(res.Conflicts, i, a.conflict)
 		res.Conflicts = res.Conflicts[:min(len(res.Conflicts), v.most)]
 	case Unknown:
-		if v.undecided++; v.undecided == 1 || key < v.key {
+		v.undecided++
+		if v.undecided == 1 || key < v.key {
 			v.key, v.why = key, a.why
 		}
 	}
@@ -572,7 +574,8 @@ func judgeKey(k *keyed, limit *limit) answer {
 	if r.verdict == Illegal {
 		a.verdict, a.pieces, a.longest = Illegal, 1, len(k.ops)
 		var done bool
-		if a.conflict, done = shrink(k, piece{ops: r.whole}, limit); !done { // blocks have a few that will do
+		a.conflict, done = shrink(k, piece{ops: r.whole}, limit)
+		if !done { // blocks have a few that will do
 			a.conflict = limit.contradiction(k, r)
 		}
 		a.conflict.Core = coreOf(a.conflict.Ops, kept, k.failed, words, limit)

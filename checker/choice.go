@@ -232,7 +232,8 @@ func (c *chooser) learn(bad int32) {
 		for at--; !seen[c.trail[at]/2]; at-- {
 		}
 		l := c.trail[at]
-		if open--; open == 0 {
+		open--
+		if open == 0 {
 			clause[0] = l.not()
 			break
 		}

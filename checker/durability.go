@@ -59,7 +59,8 @@ func Durability(ops []history.Op) DurabilityResult {
 // DurabilityContext is [Durability] with cancellation. Its only error is ctx's.
 func DurabilityContext(ctx context.Context, ops []history.Op) (DurabilityResult, error) {
 	var d durability
-	if d.addAll(ctx, ops); ctx.Err() != nil {
+	d.addAll(ctx, ops)
+	if ctx.Err() != nil {
 		return DurabilityResult{}, ctx.Err()
 	}
 	return d.result(), nil
@@ -202,10 +203,14 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 		if r.Phase == history.Audit && len(d.audited) < maxLost {
 			d.audited[x.ID] = true
 		}
-		if told[x.ID] = true; d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
+		told[x.ID] = true
+		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
 			d.res.Unlisted++
-		} else if d.res.Lost = append(d.res.Lost, tellLost(x, r, p)); len(d.res.Lost) == 2*maxLost {
-			d.trim()
+		} else {
+			d.res.Lost = append(d.res.Lost, tellLost(x, r, p))
+			if len(d.res.Lost) == 2*maxLost {
+				d.trim()
+			}
 		}
 	}
 }
@@ -221,7 +226,8 @@ func (d *durability) trim() {
 func (d *durability) result() DurabilityResult {
 	d.trim()
 	res := d.res
-	switch res.Verdict = OK; {
+	res.Verdict = OK
+	switch {
 	case len(res.Lost) > 0:
 		res.Verdict = Lost
 	case d.unread.n > 0:

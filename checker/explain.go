@@ -33,7 +33,8 @@ type finder struct {
 
 // outOfTime reports whether there is no time left. What was found until then is told.
 func (f *finder) outOfTime() bool {
-	if f.steps++; f.steps&0x3f == 0 {
+	f.steps++
+	if f.steps&0x3f == 0 {
 		f.ended = f.ended || f.stop()
 	}
 	return f.ended
@@ -369,7 +370,8 @@ func (f *finder) pairs() {
 	slices.SortStableFunc(forward, func(a, b *block) int { return cmp.Compare(a.f, b.f) })
 	longest := make([]*block, len(forward)) // of forward[:i+1], the one with the largest s
 	for i, b := range forward {
-		if longest[i] = b; i > 0 {
+		longest[i] = b
+		if i > 0 {
 			if a := longest[i-1]; a.s > b.f {
 				f.pair(a, b)
 			}
@@ -576,7 +578,8 @@ func (f *finder) missing() {
 		// Operations are in the order of their calls: none called after z matters.
 		from, _ := slices.BinarySearchFunc(f.ops, since, func(o op, t int64) int { return cmp.Compare(o.Call, t+1) })
 		for i := from; i < len(f.ops) && f.ops[i].Call < z.Call; i++ {
-			if left--; left < 0 || f.outOfTime() {
+			left--
+			if left < 0 || f.outOfTime() {
 				return
 			}
 			x := &f.ops[i]
@@ -627,7 +630,8 @@ func (f *finder) derivation(v string) (since int64, shown *op, ok bool) {
 		return 0, nil, false
 	}
 	base := &f.ops[i]
-	if shown = f.shows(base); shown == base {
+	shown = f.shows(base)
+	if shown == base {
 		return base.ret, nil, true
 	}
 	return base.ret, shown, shown != nil

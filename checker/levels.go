@@ -39,7 +39,8 @@ type Guarantee struct {
 func (g *Guarantee) note(broken bool, o *op, first *string) {
 	g.Checked++
 	if broken {
-		if g.Broken++; g.Broken == 1 || o.Key < *first {
+		g.Broken++
+		if g.Broken == 1 || o.Key < *first {
 			g.First, *first = o.ID, o.Key
 		}
 	}
@@ -68,7 +69,8 @@ func Levels(ops []history.Op, mode func(*history.Op) string) []Level {
 // LevelsContext is [Levels] with cancellation. Its only error is ctx's.
 func LevelsContext(ctx context.Context, ops []history.Op, mode func(*history.Op) string) ([]Level, error) {
 	all := newLevels(mode, len(ops))
-	if all.add(ctx, ops); ctx.Err() != nil {
+	all.add(ctx, ops)
+	if ctx.Err() != nil {
 		return nil, ctx.Err()
 	}
 	return all.result(), nil
@@ -102,7 +104,8 @@ func (all *levels) add(ctx context.Context, ops []history.Op) {
 
 func (l *levelSum) addStale(ns int64, tail int) {
 	l.Stale++
-	if l.stale = append(l.stale, ns); len(l.stale) > 2*tail {
+	l.stale = append(l.stale, ns)
+	if len(l.stale) > 2*tail {
 		slices.Sort(l.stale)
 		l.stale = slices.Delete(l.stale, 0, len(l.stale)-tail)
 	}

@@ -42,7 +42,8 @@ func LimitMemory() {
 func freeHere(root fs.FS) room {
 	r := room{math.MaxInt64, ""}
 	less := func(free int64, why string) {
-		if free = max(free, 0); free < r.bytes {
+		free = max(free, 0)
+		if free < r.bytes {
 			r = room{free, why}
 		}
 	}

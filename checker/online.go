@@ -207,7 +207,8 @@ func (k *onlineKey) offer(z *zone, most int) {
 		i++
 		if over := len(k.buckets) - most; over > 0 {
 			k.buckets = append(k.buckets[:0], k.buckets[over:]...)
-			if i -= over; i <= 0 {
+			i -= over
+			if i <= 0 {
 				return // there was a rush of keys, and this one is older than what is left
 			}
 		}

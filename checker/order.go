@@ -105,7 +105,8 @@ func unwind(blocks []span, then [][]int32, waits []int32) bool {
 		}
 		gone[b] = true
 		for _, o := range then[b] {
-			if waits[o]--; waits[o] == 0 {
+			waits[o]--
+			if waits[o] == 0 {
 				heap.Push(next, o)
 			}
 		}

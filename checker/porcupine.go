@@ -179,7 +179,8 @@ func (w *watch) stop() bool {
 	if w.why != "" {
 		return true
 	}
-	if w.steps++; w.steps&0x3ff != 0 {
+	w.steps++
+	if w.steps&0x3ff != 0 {
 		return false
 	}
 	switch {
@@ -204,14 +205,16 @@ func search(p piece, l *limit) (Verdict, string) { return searchUntil(p, l, l.de
 // it was the latter. Each is quick where the other is not: the search with few clients and few
 // values, blocks with many. So they take turns, each turn longer than the one before.
 func settle(p piece, l *limit, until time.Time) (v Verdict, why string, searched bool) {
-	if v = list(p); v != Unknown {
+	v = list(p)
+	if v != Unknown {
 		return v, "", false
 	}
 	a, able := assign(p)
 	for turn := 50 * time.Millisecond; ; turn *= 4 {
 		if able {
 			end := earlier(time.Now().Add(turn), until)
-			if v, able = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) }); v != Unknown {
+			v, able = a.decide(func() bool { return l.ctx.Err() != nil || time.Now().After(end) })
+			if v != Unknown {
 				return v, "", false
 			}
 		}
@@ -219,7 +222,8 @@ func settle(p piece, l *limit, until time.Time) (v Verdict, why string, searched
 		if able {
 			end = earlier(time.Now().Add(turn), until)
 		}
-		if v, why = searchUntil(p, l, end); v != Unknown || !able || !time.Now().Before(until) || l.ctx.Err() != nil {
+		v, why = searchUntil(p, l, end)
+		if v != Unknown || !able || !time.Now().Before(until) || l.ctx.Err() != nil {
 			return v, why, true
 		}
 	}

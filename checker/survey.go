@@ -73,7 +73,8 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 	some := func(ops []history.Op) {
 		keys, hard := split(ops), map[string]bool{}
 		for i, a := range checkKeys(keys, s.rules.touching, l, opt.Workers) {
-			if all.add(keys[i].key, &a); a.verdict == OK && a.unique {
+			all.add(keys[i].key, &a)
+			if a.verdict == OK && a.unique {
 				s.durability.addKept(s.durability.countWrites(keys[i].ops))
 			} else {
 				hard[keys[i].key] = true
@@ -86,10 +87,12 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		w := window{size: s.batch, who: s.rules.touching, writes: writeCount{crashes: s.durability.crashes}}
 		a := w.slide(ctx, p)
 		a.busy = time.Since(start)
-		if judged(true); a.verdict == Illegal && p.Len() > s.whole {
+		judged(true)
+		if a.verdict == Illegal && p.Len() > s.whole {
 			e := w.evidence(p)
 			judged(true)
-			if a = e.explain(l, w.who); a.verdict == Illegal {
+			a = e.explain(l, w.who)
+			if a.verdict == Illegal {
 				s.far[p.Key()] = e.far
 				s.durability.addLong(ctx, p, s.batch)
 				all.add(p.Key(), &a)
@@ -151,7 +154,8 @@ func (s *Survey) each(ctx context.Context, some func([]history.Op), long func(*h
 			ops = nil
 			long(p)
 		default:
-			if ops = load(ops, p); i+1 == len(parts) || len(ops)+parts[i+1].Len() > s.batch {
+			ops = load(ops, p)
+			if i+1 == len(parts) || len(ops)+parts[i+1].Len() > s.batch {
 				some(ops)
 				ops = ops[:0]
 			}
@@ -173,7 +177,8 @@ func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 	return func(yield func([]history.Op) bool) {
 		ops, left := make([]history.Op, 0, n), p.Len()
 		for o := range p.Ops() {
-			if ops, left = append(ops, *o), left-1; len(ops) == n || left == 0 {
+			ops, left = append(ops, *o), left-1
+			if len(ops) == n || left == 0 {
 				if !yield(ops) {
 					return
 				}

@@ -52,7 +52,8 @@ func (t *table) find(v *string, hash uint64) (id int32, at uint64) {
 	mask := uint64(len(t.slots) - 1)
 	for at = hash & mask; t.slots[at] != 0; at = (at + 1) & mask {
 		if s := t.slots[at]; s>>32 == hash>>32 {
-			if id = int32(uint32(s)); t.texts[id] == v || *t.texts[id] == *v {
+			id = int32(uint32(s))
+			if t.texts[id] == v || *t.texts[id] == *v {
 				return id, at
 			}
 		}

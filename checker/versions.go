@@ -109,7 +109,8 @@ func (f *finder) adjacent(reader *op, done map[string]bool) {
 			}
 			at.proof[o] = reader
 		}
-		if at = f.blocks[o]; at == nil {
+		at = f.blocks[o]
+		if at == nil {
 			return
 		}
 	}

@@ -50,7 +50,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 			w.writes.add(&op{Op: o})
 			a.longest++
 		}
-		if w.horizon = horizon; len(w.ops) < full && horizon != never {
+		w.horizon = horizon
+		if len(w.ops) < full && horizon != never {
 			continue
 		}
 		if a.verdict == Illegal {
@@ -69,7 +70,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 				r.verdict = Illegal
 			}
 		}
-		switch a.verdict = r.verdict; {
+		a.verdict = r.verdict
+		switch {
 		case a.verdict == Unknown || ctx.Err() != nil:
 			return answer{verdict: Unknown}
 		case a.verdict == Illegal:
@@ -89,7 +91,8 @@ func (w *window) admitted() (k *keyed, held int64) {
 	for i := range w.ops {
 		o := op{&w.ops[i], w.ops[i].Return}
 		if o.observes() && o.Return >= w.horizon && w.horizon != never {
-			if held = min(held, o.Call); !o.writes() {
+			held = min(held, o.Call)
+			if !o.writes() {
 				continue
 			}
 			open := *o.Op
@@ -107,7 +110,8 @@ func (k *keyed) add(h *history.Op) {
 	if !o.completed() {
 		o.ret = never
 	}
-	if k.key, k.ops = h.Key, append(k.ops, o); o.writes() {
+	k.key, k.ops = h.Key, append(k.ops, o)
+	if o.writes() {
 		k.writes++
 	}
 	k.appends = k.appends || h.Kind == history.Append
@@ -185,7 +189,8 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 			if s >= t {
 				break
 			}
-			if first = min(first, f); x.writer >= 0 && v != root && e.facts[x.writer].swapped {
+			first = min(first, f)
+			if x.writer >= 0 && v != root && e.facts[x.writer].swapped {
 				swap = v
 			}
 			if f < t {

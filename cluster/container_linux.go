@@ -91,7 +91,8 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		file("/etc/hostname", hostname+"\n"), file("/etc/hosts", hosts), file("/etc/resolv.conf", ""),
 	}, f.Container.Mounts...)
 	for i, m := range mounts {
-		if m.Target = filepath.Clean(m.Target); !filepath.IsAbs(m.Target) || m.Target == "/" {
+		m.Target = filepath.Clean(m.Target)
+		if !filepath.IsAbs(m.Target) || m.Target == "/" {
 			return nil, fmt.Errorf("mount at %q: the target must be an absolute path below /", m.Target)
 		}
 		spec, err := locate(m, fmt.Sprintf("%s/mount-%d", containerDir, i), runDir)

@@ -141,7 +141,8 @@ func (c *containerSpec) enter() error {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
 		hidden := func(p string) bool { return strings.HasPrefix(p+"/", at+"/") }
-		if readOnly = slices.DeleteFunc(readOnly, hidden); m.ReadOnly {
+		readOnly = slices.DeleteFunc(readOnly, hidden)
+		if m.ReadOnly {
 			readOnly = append(readOnly, at)
 		}
 	}

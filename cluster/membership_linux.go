@@ -15,7 +15,8 @@ import (
 // ChangeMembership records a node's new state, and emits an event. Only a [Member] must keep running.
 func (n *Node) ChangeMembership(m Membership) {
 	n.AllowExit(m != Member)
-	if n.SetMembership(m); m == Joining {
+	n.SetMembership(m)
+	if m == Joining {
 		n.added.Store(true)
 	}
 	n.emit(run.Event{Type: run.MemberChanged, Kind: m.String()})
@@ -59,7 +60,8 @@ func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err err
 			continue
 		}
 		listed = slices.Contains(names, n.name)
-		if votes[listed]++; votes[listed] > len(others)/2 {
+		votes[listed]++
+		if votes[listed] > len(others)/2 {
 			return listed, slices.Sorted(slices.Values(names)), nil
 		}
 	}

@@ -39,7 +39,8 @@ func place(cores []core, nodes, least int) (layout, error) {
 				break
 			}
 		}
-		if l.nodes[i] = cpusOf(free[from : from+each]); len(l.nodes[i]) < least {
+		l.nodes[i] = cpusOf(free[from : from+each])
+		if len(l.nodes[i]) < least {
 			return layout{}, fmt.Errorf("a node's CPU limit needs %d CPUs, and each node would get %d",
 				least, len(l.nodes[i]))
 		}

@@ -149,7 +149,8 @@ func (c *Cluster) Watch(ctx context.Context) error {
 			}
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
 			last[i] = st
-			if heard++; heard >= len(c.nodes) { // not before everybody had a chance to speak
+			heard++
+			if heard >= len(c.nodes) { // not before everybody had a chance to speak
 				c.recordLeaders(last)
 			}
 		}

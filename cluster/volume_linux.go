@@ -228,10 +228,12 @@ func resolveIn(root, path string) string {
 			done = next
 			continue
 		}
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			return "/" + strings.Repeat("loop", 64)
 		}
-		if rest = append(strings.Split(link, "/"), rest...); filepath.IsAbs(link) {
+		rest = append(strings.Split(link, "/"), rest...)
+		if filepath.IsAbs(link) {
 			done = "/"
 		}
 	}

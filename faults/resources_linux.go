@@ -83,7 +83,8 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	slices.SortStableFunc(all, func(a, b *resourceCheck) int { return strings.Compare(a.Name, b.Name) })
 	verified := map[string]int{}
 	for _, c := range all {
-		if c.emit(b); c.event.Bit == run.BitYes {
+		c.emit(b)
+		if c.event.Bit == run.BitYes {
 			verified[c.Name]++
 		}
 	}
@@ -143,7 +144,8 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 		return
 	}
 	why := m.Undone(ctx, c.Dose)
-	if c.misses++; why == "" || ctx.Err() != nil {
+	c.misses++
+	if why == "" || ctx.Err() != nil {
 		c.misses = 0
 	}
 	if c.misses == resourceMisses {

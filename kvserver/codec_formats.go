@@ -74,7 +74,8 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 // called gives o the kind that is called so, if it can have o's arguments.
 func (o *op) called(name string) error {
 	kind := slices.Index(kindWords[1:], name) + 1
-	if o.kind = opKind(kind); !o.kind.takes(len(o.args)) {
+	o.kind = opKind(kind)
+	if !o.kind.takes(len(o.args)) {
 		return fmt.Errorf("command %.20q with %d arguments is unknown", name, len(o.args))
 	}
 	return nil
@@ -182,10 +183,12 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 	}()
 	var f entryForm
 	r := avro.NewReader(nil, 0, avro.WithReaderConfig(avroAPIs[i].API)).Reset(b)
-	if r.ReadVal(avroSchema, &f); r.Error != nil {
+	r.ReadVal(avroSchema, &f)
+	if r.Error != nil {
 		return nil, r.Error
 	}
-	if r.Peek(); !errors.Is(r.Error, io.EOF) {
+	r.Peek()
+	if !errors.Is(r.Error, io.EOF) {
 		return nil, errors.New("entry has trailing bytes")
 	}
 	return f.ops(ops)

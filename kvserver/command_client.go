@@ -61,7 +61,8 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 			}
 			i += 2
 		case is(args[i], "setname") && left >= 1:
-			if name = args[i+1]; !isName(name) {
+			name = args[i+1]
+			if !isName(name) {
 				w.Fail(badName)
 				return
 			}
@@ -73,7 +74,8 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	}
 	w.Version3 = resp3
 	f.identify(cl, func(me *identity) {
-		if me.resp3 = resp3; name != nil {
+		me.resp3 = resp3
+		if name != nil {
 			me.name = string(name)
 		}
 	})
@@ -118,7 +120,8 @@ func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
 		w.Number(cl.id)
 	case is(sub, "getname") && len(rest) == 0:
 		var name string
-		if f.identify(cl, func(me *identity) { name = me.name }); name == "" {
+		f.identify(cl, func(me *identity) { name = me.name })
+		if name == "" {
 			w.Null()
 		} else {
 			w.Bulk(name)

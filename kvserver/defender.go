@@ -58,7 +58,8 @@ func (d *defender) round(ctx context.Context) {
 		if _, ok := g.reads.leads(); !ok {
 			continue
 		}
-		if led = append(led, g); limit > 0 && g.store.meter.appending() > limit {
+		led = append(led, g)
+		if limit > 0 && g.store.meter.appending() > limit {
 			hung = append(hung, g)
 		}
 	}
@@ -124,7 +125,8 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 		own := make(chan time.Duration)
 		go func() { own <- probeCPU() }()
 		reports := d.s.peers.survey(ctx, []Peer{found.heirs[0].Peer}, 1, transport.ProbeCPU)
-		if found.own, found.peers = <-own, 0; len(reports) > 0 {
+		found.own, found.peers = <-own, 0
+		if len(reports) > 0 {
 			found.peers = reports[0].Probed
 		}
 		if !muchSlower(found.peers, found.own) { // more CPU time is better

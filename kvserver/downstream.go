@@ -133,7 +133,8 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 			batch[i].pass(res[i], at)
 		}
 	}()
-	if d.n = len(gets); d.n == 0 {
+	d.n = len(gets)
+	if d.n == 0 {
 		return
 	}
 	// What else this entry, or a later one of another leader, made of a key is as good.
@@ -253,7 +254,8 @@ func (t *through) take() (ds []delivery) {
 	defer t.mu.Unlock()
 	n := 0
 	for i := range t.waiting {
-		if n += t.waiting[i].n; n > together && i > 0 {
+		n += t.waiting[i].n
+		if n > together && i > 0 {
 			break
 		}
 		ds = append(ds, t.waiting[i])

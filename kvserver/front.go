@@ -152,7 +152,8 @@ const (
 func (f *front) read(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
 		err = cl.in.Fill()
-		if cl.closed = err != nil; !cl.closed {
+		cl.closed = err != nil
+		if !cl.closed {
 			cl.received = f.notes.Now()
 			err = f.serveBuffered(cl)
 		}
@@ -178,7 +179,8 @@ func (f *front) serveBuffered(cl *client) error {
 		cl.plan = cl.plan[:0]
 		for len(cl.plan) < maxBurst && err == nil {
 			var args [][]byte
-			if args, err = cl.in.Next(); args == nil {
+			args, err = cl.in.Next()
+			if args == nil {
 				break
 			}
 			s := f.table.parse(args)

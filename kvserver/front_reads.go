@@ -63,7 +63,8 @@ func (f *front) look(r *run) {
 			to++
 		}
 		ops, res := c.ops[from:to], c.res[from:to]
-		if from = to; len(r.refused) > 0 && r.refused[shard] != "" {
+		from = to
+		if len(r.refused) > 0 && r.refused[shard] != "" {
 			for i := range res {
 				res[i] = failure(r.refused[shard])
 			}

@@ -113,7 +113,8 @@ func (g *group) startRaft() error {
 	if err != nil {
 		return fmt.Errorf("check for existing state: %w", err)
 	}
-	if g.fresh = !old; g.fresh && !g.c.Join {
+	g.fresh = !old
+	if g.fresh && !g.c.Join {
 		if err := raft.BootstrapCluster(conf, g.store.logs, g.store.stable, g.store.snaps, g.trans, peers); err != nil {
 			return fmt.Errorf("bootstrap: %w", err)
 		}

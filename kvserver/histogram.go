@@ -77,7 +77,8 @@ func summaryOf(all ...*histogram) Latency {
 	quantile := func(permille int64) int64 {
 		rank := (total*permille + 999) / 1000
 		for i, n := range counts {
-			if rank -= n; rank <= 0 {
+			rank -= n
+			if rank <= 0 {
 				return min(bucketTop(i), most)
 			}
 		}

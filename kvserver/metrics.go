@@ -155,7 +155,8 @@ func (s *server) metrics() Metrics {
 			break
 		}
 		one.Commit, one.Store, one.ReadWait = g.writes.commit.summary(), g.store.meter.store.summary(), g.reads.wait.summary()
-		if one.Raft = m.Raft; i > 0 {
+		one.Raft = m.Raft
+		if i > 0 {
 			one.Raft = g.stats()
 		}
 		m.Shards = append(m.Shards, one)

@@ -73,7 +73,8 @@ func (s slot) pass(r result, at passage) {
 	s.c.res[s.i] = r
 	at.queued = s.c.at.queued
 	s.c.at = at
-	if s.c.left--; s.c.left == 0 {
+	s.c.left--
+	if s.c.left == 0 {
 		s.c.finished.Store(true)
 		nudge(s.c.notify)
 	}

@@ -23,7 +23,8 @@ func newReadCache(c Config, restarted bool) *readCache {
 		return nil
 	}
 	rc := &readCache{miss: time.Duration(c.CacheMiss), timeout: time.Duration(c.CacheTimeout), filled: map[string]time.Time{}}
-	if rc.longestWait = 2 * rc.timeout; c.MaxQueueWait > 0 {
+	rc.longestWait = 2 * rc.timeout
+	if c.MaxQueueWait > 0 {
 		rc.longestWait = time.Duration(c.MaxQueueWait)
 	}
 	return rc
@@ -40,7 +41,8 @@ func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, fail
 	if queued > rc.longestWait {
 		return 0, "ERR cache miss: the loader's queue is full"
 	}
-	if rc.free = now.Add(queued + rc.miss); queued+rc.miss > rc.timeout {
+	rc.free = now.Add(queued + rc.miss)
+	if queued+rc.miss > rc.timeout {
 		return rc.timeout, "ERR cache miss: not loaded within " + rc.timeout.String()
 	}
 	rc.filled[string(key)] = rc.free
@@ -55,7 +57,8 @@ func (f *front) load(r *run) {
 			continue
 		}
 		wait, failed := f.cache.lookUp(o.args[0], now)
-		if longest = max(longest, wait); failed != "" {
+		longest = max(longest, wait)
+		if failed != "" {
 			r.refuse(int(r.call.shards[i]), failed, len(f.groups))
 		}
 	}

@@ -70,7 +70,8 @@ func (t table) meaning(args [][]byte) step {
 	o := op{kind: sp.kind, args: args[1:]}
 	if sp.parse != nil {
 		var bad string
-		if o, bad = sp.parse(t, args); bad != "" {
+		o, bad = sp.parse(t, args)
+		if bad != "" {
 			return step{bad: bad}
 		}
 	}

@@ -61,7 +61,8 @@ func (r *slowLeaderRule) latency(node string, h transport.Health) (d time.Durati
 		r.logs = map[string]appendMeter{}
 	}
 	m := r.logs[node]
-	if active = h.Appends > m.last.Appends; active {
+	active = h.Appends > m.last.Appends
+	if active {
 		m.mean = (h.AppendTime - m.last.AppendTime) / time.Duration(h.Appends-m.last.Appends)
 	}
 	m.last = h
@@ -85,7 +86,8 @@ func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 	ownDisk, active := r.latency("", o.own)
 	disks := map[string]time.Duration{}
 	for _, p := range o.reports {
-		if disks[p.ID], _ = r.latency(p.ID, p.Health); o.probe == transport.ProbeDisk {
+		disks[p.ID], _ = r.latency(p.ID, p.Health)
+		if o.probe == transport.ProbeDisk {
 			disks[p.ID] = max(disks[p.ID], p.Probed)
 		}
 	}
@@ -124,9 +126,12 @@ func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 
 	if o.stall < starvedStall || float64(o.cpu)*slowFactor > float64(time.Second) {
 		r.cpu = max(r.cpu-1, 0)
-	} else if r.cpu++; r.cpu >= probeEvidence {
-		r.cpu = 0
-		found = slowness{cause: "cpu", heirs: heirs(func(report) bool { return true })}
+	} else {
+		r.cpu++
+		if r.cpu >= probeEvidence {
+			r.cpu = 0
+			found = slowness{cause: "cpu", heirs: heirs(func(report) bool { return true })}
+		}
 	}
 	return found, len(found.heirs) > 0
 }

@@ -158,7 +158,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 		d.fail(path, n.At, 1, last(path)+" is empty", "write "+s.expected())
 	case n.Kind == yamldoc.Mapping && len(s.fields) > 0:
 		before := len(d.errs)
-		if d.mapping(n, s, path); s.end != nil {
+		d.mapping(n, s, path)
+		if s.end != nil {
 			d.finish(s, path, len(d.errs) == before)
 		}
 	case n.Kind == yamldoc.Mapping && s.free != nil:

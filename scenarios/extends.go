@@ -65,7 +65,8 @@ func (doc *document) inherit(root *yamldoc.Node, chain []string) *Error {
 		return nil
 	}
 	e := root.Keys[i]
-	if root.Keys = slices.Delete(root.Keys, i, i+1); e.Value.Kind != yamldoc.Scalar || root.Entry("extends") != nil {
+	root.Keys = slices.Delete(root.Keys, i, i+1)
+	if e.Value.Kind != yamldoc.Scalar || root.Entry("extends") != nil {
 		at := &yamldoc.Node{At: e.At, Raw: e.Key}
 		return doc.errorAt(at, &hinted{"extends takes one file or built-in scenario", "write extends: base.yaml"})
 	}

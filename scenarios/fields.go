@@ -141,7 +141,8 @@ func scenarioSpec(s *Scenario) *spec {
 func tagsSpec(tags *[]string) *spec {
 	tag := &leaf{example: "disk", set: func(t string) error {
 		for name := range strings.SplitSeq(t, ",") {
-			if name = strings.TrimSpace(name); !slices.Contains(*tags, name) {
+			name = strings.TrimSpace(name)
+			if !slices.Contains(*tags, name) {
 				*tags = append(*tags, name)
 			}
 		}
@@ -272,7 +273,8 @@ func (k *Keys) setHot(share string) error {
 	if err == nil && !(v > 0 && v <= 100) {
 		err = fmt.Errorf("the hot key's share %s must be above 0%% and at most 100%%", share)
 	}
-	if k.Hot = v; k.Dist == "" || k.Dist == "uniform" {
+	k.Hot = v
+	if k.Dist == "" || k.Dist == "uniform" {
 		k.Dist = plan.HotDist
 	}
 	return err

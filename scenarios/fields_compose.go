@@ -151,7 +151,8 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 	if t.Kind != compose.Kind.Name {
 		return nil
 	}
-	if errs = d.errs; errs == nil {
+	errs = d.errs
+	if errs == nil {
 		errs = t.loadCompose(doc.name)
 	}
 	for i, e := range errs {

@@ -34,7 +34,8 @@ func metricsSpec(doc string, v **plan.Scrape) *spec {
 	parse := interval.leaf.set
 	interval.leaf.example, interval.leaf.set = "1s", func(t string) error {
 		err := parse(t)
-		if at().Every = every; err == nil && every < minScrapeEvery {
+		at().Every = every
+		if err == nil && every < minScrapeEvery {
 			return &hinted{t + " is shorter than the sampling interval", "write 100ms or more"}
 		}
 		return err
@@ -69,7 +70,8 @@ func parseEndpoint(text string) (port int, path string, err error) {
 		return 0, "", &hinted{"metrics are scraped without TLS", hint}
 	}
 	address, path, hasPath := strings.Cut(rest, "/")
-	if path = "/" + path; !hasPath {
+	path = "/" + path
+	if !hasPath {
 		path = "/metrics"
 	}
 	colon := strings.LastIndexByte(address, ':')

@@ -76,7 +76,8 @@ func (doc *document) override(text string) error {
 
 // foldPath returns an override's path as the tree has it.
 func foldPath(path string) string {
-	if path = strings.TrimSpace(path); strings.HasPrefix(path, "workload.mix.") {
+	path = strings.TrimSpace(path)
+	if strings.HasPrefix(path, "workload.mix.") {
 		return strings.ToLower(path)
 	}
 	return dottedIndex().ReplaceAllString(path, "$1[$2]")

@@ -147,7 +147,8 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 		}
 	}
 	s, more := doc.scenario()
-	if errs = append(errs, more...); len(errs) > 0 {
+	errs = append(errs, more...)
+	if len(errs) > 0 {
 		return nil, nil, errs
 	}
 	sum := sha256.Sum256(src)

@@ -191,7 +191,8 @@ func (doc *document) without(own *yamldoc.Node) *document {
 	if len(out.root.Keys) == 0 {
 		return nil
 	}
-	if out.external = true; doc.composed { // the file is no source of the scenario alone
+	out.external = true
+	if doc.composed { // the file is no source of the scenario alone
 		return out
 	}
 	lines := doc.lines()
@@ -410,7 +411,8 @@ func (s *Sweep) validateLevels(all bool) error {
 	}
 	if s.Listed != nil {
 		for _, setting := range s.Listed {
-			if check(setting); !all {
+			check(setting)
+			if !all {
 				break
 			}
 		}

@@ -180,7 +180,8 @@ func (t Timeline) has(word string) bool {
 func (t Timeline) entriesHint(word string) string {
 	var listed, names []string
 	for _, e := range t.entries() {
-		if listed = append(listed, e.id+" "+cmp.Or(e.name, e.kind)); e.name != "" {
+		listed = append(listed, e.id+" "+cmp.Or(e.name, e.kind))
+		if e.name != "" {
 			names = append(names, e.name)
 		}
 	}

@@ -92,7 +92,8 @@ func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Pl
 	missing, inherited := program.Check(&plan.Program{}, me, places), program.Check(base, me, places)
 	for _, m := range program.Check(p, me, places) {
 		at := problemsOf(path, []kind.Mistake{m})[0]
-		if at.needs = []string{"target." + m.Setting}; slices.Contains(missing, m) {
+		at.needs = []string{"target." + m.Setting}
+		if slices.Contains(missing, m) {
 			at.msg = strings.Replace(at.msg, "target exec", "the group "+g.Name, 1)
 		} else if slices.Contains(inherited, m) {
 			at.path = "target." + m.Setting

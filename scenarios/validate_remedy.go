@@ -113,7 +113,8 @@ func (f *Fault) change(words string) bool {
 		delete(f.Params, p.Key())
 	}
 	if name, ok := strings.CutPrefix(words, "no "); ok {
-		switch remove(name); name {
+		remove(name)
+		switch name {
 		case "profile":
 			f.Profile = nil
 		case "provider":

@@ -31,7 +31,8 @@ type scanner struct {
 }
 
 func (s *scanner) payload(q *Query, a *Answer) bool {
-	if s.want("{"); s.take(`"request":{"put":["`) {
+	s.want("{")
+	if s.take(`"request":{"put":["`) {
 		s.txn(q)
 	}
 	s.want(`"reply":{`)
@@ -63,7 +64,8 @@ func (s *scanner) txn(q *Query) {
 	for more := true; more && !s.bad; more = s.take(`,"`) {
 		q.Put = append(q.Put, strings.Clone(s.text()))
 	}
-	if s.want("]"); s.take(`,"delete":"`) {
+	s.want("]")
+	if s.take(`,"delete":"`) {
 		q.Delete = strings.Clone(s.text())
 	}
 	s.want("},")

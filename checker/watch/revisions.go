@@ -76,7 +76,8 @@ func (r *revisions) add(op *history.Op, q Query, a Answer) *call {
 	}
 	c.changes = changesOf(c, op, q, a)
 	if op.Kind == Range && op.Outcome == history.OK {
-		if r.ranges++; c.revision == 0 && len(a.Keys) > 0 {
+		r.ranges++
+		if c.revision == 0 && len(a.Keys) > 0 {
 			r.unnumbered++
 		}
 	}
@@ -179,7 +180,8 @@ func (r *revisions) grow(c *call) {
 		if r.owners[rev+1] != nil {
 			continue
 		}
-		if r.unowned++; r.unowned > r.unknown {
+		r.unowned++
+		if r.unowned > r.unknown {
 			r.consecutive = false // the counts are void from here on
 			r.found.Add("revision without a write", func() (string, []checker.Step) {
 				return fmt.Sprintf("the revision grew from %d to %d, more than the acknowledged writes and the %d "+

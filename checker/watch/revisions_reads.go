@@ -62,7 +62,8 @@ func (r *revisions) remember(c *call) {
 				r.count = max(r.count, n+1)
 			}
 		}
-		if e.Revision = c.revision; e.Revision == 0 {
+		e.Revision = c.revision
+		if e.Revision == 0 {
 			k.maybeWritten, k.maybeDeleted = k.maybeWritten || !e.Deleted, k.maybeDeleted || e.Deleted
 			continue
 		}
@@ -173,7 +174,8 @@ func nextKey(n, count int) (int, bool) {
 		return n * 10, true
 	}
 	for n%10 == 9 || n+1 >= count {
-		if n /= 10; n == 0 {
+		n /= 10
+		if n == 0 {
 			return 0, false
 		}
 	}

@@ -28,7 +28,8 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 		res, err := run.ReadResult(run.FS(dir))
 		if err != nil { // it was cut short, or is damaged there: its other files may do
 			var again error
-			if res, again = runner.Judge(ctx, dir, judge.Options{}); again != nil {
+			res, again = runner.Judge(ctx, dir, judge.Options{})
+			if again != nil {
 				return &usageError{errors.Join(err, again)}
 			}
 		}

@@ -72,7 +72,8 @@ func exportRuns(ctx context.Context, o *output, words []string, format export.Fo
 			seen[res.Run] = true
 			files, done, unread := runner.Record(dir)
 			more := yield(export.Run{Files: files, Result: res}, errors.Join(err, unread))
-			if done(); !more {
+			done()
+			if !more {
 				return
 			}
 		}

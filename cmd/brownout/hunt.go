@@ -68,7 +68,8 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	if !opt.seedSet {
 		h.Campaign.Seed = h.Report.Campaign.Seed
-		if opt.seed = h.Report.Seed; h.Report.Runs == 0 {
+		opt.seed = h.Report.Seed
+		if h.Report.Runs == 0 {
 			opt.seed = uint64(time.Now().UnixNano()) % 1e6
 		}
 	}

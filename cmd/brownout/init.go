@@ -97,9 +97,12 @@ func initScenario(file string, opt initOptions) error {
 		fmt.Fprintf(stdout, "Wrote %s, and %s for your editor.\n", file, schemaPath)
 	} else if !errors.Is(err, fs.ErrExist) {
 		return err
-	} else if fmt.Fprintf(stdout, "Wrote %s.\n", file); !hasContent(schemaPath, schema) {
-		fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
-			schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
+	} else {
+		fmt.Fprintf(stdout, "Wrote %s.\n", file)
+		if !hasContent(schemaPath, schema) {
+			fmt.Fprintf(stdout, "Kept %s, which differs from this version's; to update it: %s > %s\n",
+				schemaPath, commandLine("schema"), text.ShellWords(schemaPath))
+		}
 	}
 	if install != "" {
 		fmt.Fprintf(stdout, "\nInstall    %s\n", install)

@@ -49,7 +49,8 @@ func (opt initOptions) composeStarter(file string) (source []byte, supply []stri
 	for _, word := range nameWords.FindAllString(filepath.Base(draft.Images[0]), -1) {
 		data.Client = cmp.Or(data.Client, protocolOf[word])
 	}
-	if data.On = data.First; data.Client == "etcd" {
+	data.On = data.First
+	if data.Client == "etcd" {
 		data.On = "leader"
 	}
 	plain := regexp.MustCompile(`^[\w./-]+$`)

@@ -42,7 +42,8 @@ func newOutput(format string) (*output, error) {
 	if isTerminal(os.Stdout) && !dumb {
 		o.term = text.Terminal{Colour: os.Getenv("NO_COLOR") == "", Width: terminalWidth(os.Stdout)}
 	}
-	if o.tty = isTerminal(os.Stderr) && !dumb; o.tty {
+	o.tty = isTerminal(os.Stderr) && !dumb
+	if o.tty {
 		o.talkWidth = terminalWidth(os.Stderr)
 	}
 	return o, nil

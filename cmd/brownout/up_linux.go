@@ -123,7 +123,8 @@ func describeUp(ctx context.Context, o *output, id string) error {
 		if n.Leads != nil {
 			n.Role = "leader"
 		}
-		if n.Client = strings.TrimSuffix(n.Client, ":0"); n.Group == n.Name { // a service without a client port
+		n.Client = strings.TrimSuffix(n.Client, ":0")
+		if n.Group == n.Name { // a service without a client port
 			n.Group = ""
 		}
 		line := fmt.Sprintf("%-*s %-9s %s%s  %s", width, n.Name, n.Role, n.Client, leads(n), n.Group)

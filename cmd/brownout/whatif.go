@@ -124,7 +124,8 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	if store {
 		err = run.WriteDocument(filepath.Join(dir, run.WhatIfFile), r)
 	}
-	if r.Dir = dir; o.json {
+	r.Dir = dir
+	if o.json {
 		err = errors.Join(err, o.print(r))
 	} else {
 		err = errors.Join(err, r.Text(o.out, opt.details))

@@ -101,7 +101,8 @@ func MarkdownBlock(s string) string {
 	s = Terminal(strings.TrimRight(s, "\n"))
 	longest, run := 2, 0
 	for _, r := range s {
-		if run++; r != '`' {
+		run++
+		if r != '`' {
 			run = 0
 		}
 		longest = max(longest, run)

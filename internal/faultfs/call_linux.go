@@ -40,7 +40,8 @@ func (h *file) call(ctx context.Context, op Op, bytes int) Call {
 		return c
 	}
 	id := syscallID{op, done}
-	if c.Part = h.calls[caller.Pid] == id; c.Part {
+	c.Part = h.calls[caller.Pid] == id
+	if c.Part {
 		return c
 	}
 	if h.calls == nil {

@@ -132,7 +132,8 @@ func (w *Watcher) see(c Call, thread uint32) (selected []*armed) {
 			selected = append(selected, t)
 		}
 		if !c.Part && t.matches(c) && cmp.Or(t.Previous, previous) == previous {
-			if t.seen++; t.seen == t.Nth {
+			t.seen++
+			if t.seen == t.Nth {
 				t.thread, selected = thread, append(selected, t)
 			}
 		}
@@ -161,7 +162,8 @@ func (w *Watcher) count(c Call) (previous string) {
 		w.files[c.File] = f
 	}
 	k := Kind{Start: w.start, Name: c.Name, File: f.glob, To: masked(c.To), Previous: f.previous}
-	switch f.previous = c.Name; c.Name {
+	f.previous = c.Name
+	switch c.Name {
 	case "rename":
 		w.files[c.To] = &watched{k.To, c.Name}
 		fallthrough

@@ -18,7 +18,8 @@ func (d Data) MarshalJSON() ([]byte, error) { return []byte(cmp.Or(d, "null")), 
 func (d *Data) UnmarshalJSON(text []byte) error {
 	var b bytes.Buffer
 	err := json.Compact(&b, text)
-	if *d = Data(strings.ToValidUTF8(b.String(), "\uFFFD")); *d == "null" {
+	*d = Data(strings.ToValidUTF8(b.String(), "\uFFFD"))
+	if *d == "null" {
 		*d = ""
 	}
 	return err

@@ -82,7 +82,8 @@ func (d *decoder) into(op *Op, line string) error {
 	for first := true; ; first = false {
 		field := d.usualField(next)
 		if field < 0 || first {
-			if d.space(); d.peek() == '}' {
+			d.space()
+			if d.peek() == '}' {
 				d.pos++
 				break
 			}
@@ -102,7 +103,8 @@ func (d *decoder) into(op *Op, line string) error {
 			return fmt.Errorf("%s: %w", fieldNames[field], err)
 		}
 	}
-	if d.space(); d.pos != len(d.in) {
+	d.space()
+	if d.pos != len(d.in) {
 		return fmt.Errorf("column %d: %q after the operation", d.pos+1, excerpt(d.in[d.pos:]))
 	}
 	if d.core && op.Client == -1 && op.Return < 0 {
@@ -360,7 +362,8 @@ func (d *decoder) int() (int64, error) {
 	for ; i < len(rest) && rest[i]-'0' <= 9; i++ {
 		n = n*10 + uint64(rest[i]-'0')
 	}
-	if d.pos += i; i > 19 {
+	d.pos += i
+	if i > 19 {
 		return 0, fmt.Errorf("column %d: number is too large", start+1)
 	}
 	if d.pos == digits || d.in[digits] == '0' && d.pos-digits > 1 {

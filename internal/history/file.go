@@ -139,7 +139,8 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 				failed = err
 				return
 			}
-			if ops = append(ops, op); len(ops) == some {
+			ops = append(ops, op)
+			if len(ops) == some {
 				full <- ops
 				ops = <-free
 			}

@@ -127,7 +127,8 @@ func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
 	for b := range decoded(r, lend) {
 		for i := range b.ops {
 			take(&b.ops[i])
-			if n++; line+int(b.at[i])+1-n != shift {
+			n++
+			if line+int(b.at[i])+1-n != shift {
 				shift = line + int(b.at[i]) + 1 - n
 				places = append(places, place{n - 1, shift})
 			}
@@ -205,7 +206,8 @@ func Lines(r io.Reader) iter.Seq2[Line, error] {
 			text, err := br.ReadSlice('\n')
 			if errors.Is(err, bufio.ErrBufferFull) {
 				for long = long[:0]; errors.Is(err, bufio.ErrBufferFull); text, err = br.ReadSlice('\n') {
-					if long = append(long, text...); len(long) > MaxLine {
+					long = append(long, text...)
+					if len(long) > MaxLine {
 						yield(Line{}, &LineError{n, errTooLong})
 						return
 					}

@@ -263,7 +263,8 @@ func (r *spoolReader) bytes(n uint64) string {
 		return ""
 	}
 	b := r.in[:n]
-	if r.in = r.in[n:]; r.skim {
+	r.in = r.in[n:]
+	if r.skim {
 		return ""
 	}
 	return string(b)
@@ -279,7 +280,8 @@ func (r *spoolReader) key() string {
 	if r.skim {
 		return ""
 	}
-	if n >>= 1; n < lowKeys {
+	n >>= 1
+	if n < lowKeys {
 		if r.low == nil {
 			r.low = make([]string, lowKeys)
 		}

@@ -138,10 +138,12 @@ func (m *merger) load(in *blockReader) error {
 		l = &logReader{}
 		m.logs[log] = l
 	}
-	if l.in = append(l.in, records...); l.more {
+	l.in = append(l.in, records...)
+	if l.more {
 		return nil
 	}
-	if err = m.advance(l); l.more {
+	err = m.advance(l)
+	if l.more {
 		m.heads = append(m.heads, l)
 	}
 	return err
@@ -149,7 +151,8 @@ func (m *merger) load(in *blockReader) error {
 
 // advance decodes a log's next operation, if there is one.
 func (m *merger) advance(l *logReader) error {
-	if l.op, l.more = (Op{}), len(l.in) > 0; !l.more {
+	l.op, l.more = (Op{}), len(l.in) > 0
+	if !l.more {
 		l.in = nil
 		return nil
 	}

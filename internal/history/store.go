@@ -85,7 +85,8 @@ func (s *Store) Parts(most int) []*Part {
 	var out []*Part
 	for todo := slices.Clone(s.top.parts); len(todo) > 0; {
 		p := todo[len(todo)-1]
-		switch todo = todo[:len(todo)-1]; {
+		todo = todo[:len(todo)-1]
+		switch {
 		case p == nil:
 		case p.n > most && p.mixed:
 			var finer partition
@@ -138,7 +139,8 @@ func (p *Part) Ops() iter.Seq2[*Op, int64] {
 	return func(yield func(*Op, int64) bool) {
 		horizon := int64(math.MinInt64)
 		for op, position := range p.records {
-			if horizon = max(horizon, op.Call-p.lag); position == p.last {
+			horizon = max(horizon, op.Call-p.lag)
+			if position == p.last {
 				horizon = math.MaxInt64
 			}
 			if !yield(op, horizon) {
@@ -154,13 +156,15 @@ func (p *Part) records(yield func(*Op, int) bool) {
 	var op Op
 	position := 0
 	for i := range len(p.pieces) + 1 {
-		if r.in = p.tail; i < len(p.pieces) {
+		r.in = p.tail
+		if i < len(p.pieces) {
 			r.in = p.spill.get(p.pieces[i])
 		}
 		for len(r.in) > 0 {
 			position += int(r.uvarint())
 			op = Op{}
-			if r.next(&op); !yield(&op, position) {
+			r.next(&op)
+			if !yield(&op, position) {
 				return
 			}
 		}

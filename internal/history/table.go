@@ -110,7 +110,8 @@ func (t *Table) Add(op *Op) {
 		b = appendRowText(b, string(op.Outcome))
 	}
 	if head&rowNotes != 0 {
-		if b = appendRowText(b, op.Phase); op.Error == string(t.last.err) {
+		b = appendRowText(b, op.Phase)
+		if op.Error == string(t.last.err) {
 			b = append(b, 0)
 		} else {
 			b, t.last.err = appendRowText(append(b, 1), op.Error), append(t.last.err[:0], op.Error...)
@@ -203,9 +204,11 @@ func (r *rowReader) next(op *Op) {
 	} else if changed&outcomeBits != 0 {
 		op.Outcome = spoolOutcomes[o]
 	}
-	if r.head = head; head&rowNotes != 0 {
+	r.head = head
+	if head&rowNotes != 0 {
 		op.Phase = r.text()
-		if r.at++; r.in[r.at-1] != 0 {
+		r.at++
+		if r.in[r.at-1] != 0 {
 			r.err = r.text()
 		}
 		op.Error = r.err

@@ -120,7 +120,8 @@ func (p *paths) round() {
 		}
 		b.minRTT = lowest(b.minRTT, s.MinRTT)
 		path.Bytes += float64(s.BytesSent - min(p.acked[f], s.BytesSent))
-		if path.Conns++; s.Timeouts > 1 {
+		path.Conns++
+		if s.Timeouts > 1 {
 			path.Stuck++
 		}
 		if !s.WindowFull { // else the receiver's program is slow, and not the path

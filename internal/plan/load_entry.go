@@ -181,7 +181,8 @@ func (s *Schedule) Next() Slot {
 		share = t.To
 	}
 	if t := s.load.Turns; t != nil {
-		if slot.End = min(slot.End, (s.at/t.Slice+1)*t.Slice); !t.Has(s.at) {
+		slot.End = min(slot.End, (s.at/t.Slice+1)*t.Slice)
+		if !t.Has(s.at) {
 			share = 0
 		}
 	}
@@ -200,7 +201,8 @@ func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Dur
 	case p != nil && p.Sine > 0:
 		return math.Round(500*(1-math.Cos(2*math.Pi*mid/float64(p.Sine)))) / 1000, e.End
 	}
-	if severity, until = p.At(at - e.Start); until == 0 {
+	severity, until = p.At(at - e.Start)
+	if until == 0 {
 		return severity, e.End
 	}
 	return severity, min(e.Start+until, e.End)

@@ -58,7 +58,8 @@ func (t *Trigger) String() string {
 	add("call"+nth+" of %s", t.Function)
 	if t.OnFile() {
 		add("%s", t.Hold)
-		if add("%s"+nth, t.Op); t.Op == "" {
+		add("%s"+nth, t.Op)
+		if t.Op == "" {
 			add("%s"+nth, "any operation")
 		}
 		add("of %q", t.File)

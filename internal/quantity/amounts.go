@@ -35,7 +35,8 @@ func ParsePercent(s string) (float64, error) {
 	if err != nil {
 		return 0, err
 	}
-	switch name = folded(name); {
+	name = folded(name)
+	switch {
 	case name == "%" || name == "percent" || name == "pct" || name == "" && isZero(num):
 		return float(scaled(num, 1))
 	case name != "":

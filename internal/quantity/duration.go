@@ -61,10 +61,12 @@ func ParseDuration(s string) (time.Duration, error) {
 		if err != nil {
 			return 0, err
 		}
-		if sum += v; sum < 0 {
+		sum += v
+		if sum < 0 {
 			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
-		if least, rest = i, after[end:]; rest == "" {
+		least, rest = i, after[end:]
+		if rest == "" {
 			return time.Duration(sum), nil
 		}
 	}

@@ -51,7 +51,8 @@ func ParseSeries(name string) (metric string, labels map[string]string, ok bool)
 	}
 	labels = map[string]string{}
 	for {
-		if rest = strings.TrimLeft(rest, ", "); rest == "}" {
+		rest = strings.TrimLeft(rest, ", ")
+		if rest == "}" {
 			return metric, labels, true
 		}
 		label, value, _ := strings.Cut(rest, "=")

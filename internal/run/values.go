@@ -102,17 +102,20 @@ func (r *seriesReader) fast(line []byte) bool {
 		f, n := last.next, 0
 		if f == nil || len(b) < len(f.key) || string(b[:len(f.key)]) != f.key {
 			end := min(bytes.Index(b, []byte(`":`))+2, len(b))
-			if f = l.fields[string(b[:end])]; f == nil || f.name <= last.name {
+			f = l.fields[string(b[:end])]
+			if f == nil || f.name <= last.name {
 				return false
 			}
 			last.next = f
 		}
 		b = b[len(f.key):]
-		if f.value, n = number(b); n == 0 {
+		f.value, n = number(b)
+		if n == 0 {
 			return false
 		}
 		r.line, last = append(r.line, f), f
-		if b = b[n:]; b[0] != ',' {
+		b = b[n:]
+		if b[0] != ',' {
 			break
 		}
 		b = b[1:]

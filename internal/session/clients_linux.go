@@ -28,7 +28,8 @@ func (s *session) startClients(ctx context.Context) (err error) {
 	if entry, _ := testbed.Entry(s.cluster, s.Plan.Load.Endpoints); slices.Equal(entry, s.cluster.Nodes()) {
 		s.clients.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	if s.clientPrograms = s.spec().Target == program.Lines; s.clientPrograms || s.Plan.ChangesMembers() {
+	s.clientPrograms = s.spec().Target == program.Lines
+	if s.clientPrograms || s.Plan.ChangesMembers() {
 		go s.sendRoles()
 	}
 	return nil

@@ -86,7 +86,8 @@ func (s *session) markLogs(ctx context.Context) {
 func (s *session) recordFailure(f *failure) {
 	var loud, silent []run.FailedNode
 	for _, n := range f.Nodes {
-		if n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.marks[n.Node]); n.FirstError != "" {
+		n = nodelog.Of(os.DirFS(s.Dir), n.Node).Failed(n.Node, n.State, s.marks[n.Node])
+		if n.FirstError != "" {
 			loud = append(loud, n)
 		} else {
 			silent = append(silent, n)

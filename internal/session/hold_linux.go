@@ -37,7 +37,8 @@ func (s *session) holdWhenAsked(ctx context.Context) error {
 		case <-s.HoldPhase:
 		}
 		err = s.releasePhase(ctx, phase, end)
-		if s.holding.Unlock(); err != nil {
+		s.holding.Unlock()
+		if err != nil {
 			return err
 		}
 	}

@@ -167,7 +167,8 @@ func (s *session) quiesce(ctx context.Context) *failure {
 			return nil
 		}
 		f, stuckFor := progress.behind(st, time.Now())
-		if f.Advancing = stuckFor < wait; !f.Advancing || time.Since(began) > catchUpRounds*wait {
+		f.Advancing = stuckFor < wait
+		if !f.Advancing || time.Since(began) > catchUpRounds*wait {
 			return f
 		}
 	}

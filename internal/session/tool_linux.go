@@ -25,7 +25,8 @@ func (s *session) startTool(ctx context.Context) error {
 		return err
 	}
 	o.Emit = s.events.Emit
-	if s.tool, err = tool.Start(ctx, o); s.tool != nil {
+	s.tool, err = tool.Start(ctx, o)
+	if s.tool != nil {
 		s.load = s.tool
 	}
 	if toolFailed(err) {

@@ -68,7 +68,8 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 // choose selects the one long-running cluster, or failing that the one run, that id names.
 func choose(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
 	prefix, hits := socketPrefix, matching(clusters, id)
-	if inRun = len(hits) == 0; inRun {
+	inRun = len(hits) == 0
+	if inRun {
 		prefix, hits = runPrefix, matching(runs, id)
 	}
 	switch all := slices.Concat(clusters, runs); {

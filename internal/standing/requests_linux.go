@@ -60,7 +60,8 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 			if now := op.Return / int64(time.Second); now > second {
 				second, seen, nth = now, 0, 1+seen/mostWatched
 			}
-			if seen++; seen%nth == 0 {
+			seen++
+			if seen%nth == 0 {
 				w.latest.Store(op.Return)
 				record(op)
 			}

@@ -90,7 +90,8 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 func (t *tryout) add(s Step, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if s.At = time.Since(t.began); err != nil {
+	s.At = time.Since(t.began)
+	if err != nil {
 		s.Error = err.Error()
 	}
 	key := [2]string{s.Kind, s.Node}
@@ -211,7 +212,8 @@ func (t *tryout) send(ctx context.Context, c workload.Client, kind string, req h
 		default:
 			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
 		}
-		if t.add(s, err); err == nil {
+		t.add(s, err)
+		if err == nil {
 			return nil
 		} else if time.Now().After(end) {
 			return fmt.Errorf("the %s failed for %v: %w", kind, tryWithin, err)

@@ -70,7 +70,8 @@ func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
 	}
 	took, good := never, int64(0) // good: windows in a row
 	slide(samples, heal, end, count, func(t int64, steps []below, done float64) bool {
-		if good++; !b.holds(steps, done) {
+		good++
+		if !b.holds(steps, done) {
 			good = 0
 		} else if (good-1)*step+window >= hold {
 			took = t - (good-1)*step - heal

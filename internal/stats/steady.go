@@ -51,7 +51,8 @@ func Steady(samples Samples, start, end int64) (ok bool, why string) {
 				latencies.Record(s.Latency)
 			}
 		}
-		if total += counts[i]; latencies.N() > 0 {
+		total += counts[i]
+		if latencies.N() > 0 {
 			medians = append(medians, float64(latencies.Quantile(0.5)))
 		}
 	}

@@ -33,7 +33,8 @@ func (t *Traced) add(pids []int) error {
 	}
 	added := make(map[int]bool, len(pids))
 	for _, pid := range pids {
-		if added[pid] = true; t.added[pid] {
+		added[pid] = true
+		if t.added[pid] {
 			continue
 		}
 		if err := t.Threads.Add(t.Group, pid); err != nil {

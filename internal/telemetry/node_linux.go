@@ -67,7 +67,8 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			st, err := n.Group.StatBy(files)
 			v := groupNumbers(st)
 			var unknown error
-			if frozen, unknown = n.Group.FrozenBy(files); unknown == nil {
+			frozen, unknown = n.Group.FrozenBy(files)
+			if unknown == nil {
 				v[run.CgroupFrozen] = map[bool]float64{true: 1}[frozen]
 			}
 			if d, ok := n.Group.FrozenTime(files); ok {
@@ -117,7 +118,8 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			}
 			device = seen
 			fsyncs.since(seen, device)
-			if reads++; reads%diskEvery != 1 {
+			reads++
+			if reads%diskEvery != 1 {
 				return nil, nil
 			}
 			return disk(), nil
@@ -156,7 +158,8 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 		if now.total >= h.total { // else the counts have restarted
 			n -= h.counts[name]
 		}
-		if device[name] = n; n <= 0 || h.counts == nil {
+		device[name] = n
+		if n <= 0 || h.counts == nil {
 			delete(device, name)
 		}
 	}

@@ -85,7 +85,8 @@ func (p *processes) source(node string) Source {
 // look takes one round.
 func (p *processes) look() error {
 	p.round++
-	if p.due--; p.due >= 0 && !p.ended && !p.stopped {
+	p.due--
+	if p.due >= 0 && !p.ended && !p.stopped {
 		p.io, p.sched, p.kernel = nil, nil, nil
 		p.lookAtThreads(false)
 		return nil
@@ -333,7 +334,8 @@ func (p *processes) state(t *thread) (state byte, worker bool) {
 	if name < 0 || len(b) < end+3 {
 		return 0, false
 	}
-	switch state = b[end+2]; state {
+	state = b[end+2]
+	switch state {
 	case 'D':
 		t.does = append(t.does, run.ThreadsUninterruptible)
 	case 'R':

@@ -82,7 +82,8 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 		mu.Lock()
 		defer mu.Unlock()
 		if first == nil {
-			if first = emit(sm); first != nil {
+			first = emit(sm)
+			if first != nil {
 				stop()
 			}
 		}

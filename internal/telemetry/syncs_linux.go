@@ -126,7 +126,8 @@ func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ..
 		_, _ = rand.Read(block) // a file system that compresses would store zeros as a hole; Read never fails
 		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFile {
 			ok := false
-			if cost.Probes.Do(func() { ok = p.once(f, block, at) }); !ok {
+			cost.Probes.Do(func() { ok = p.once(f, block, at) })
+			if !ok {
 				return
 			}
 			select {

@@ -138,7 +138,8 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 		set(run.TCPReceived, float64(p.received))
 	}
 	for peer, p := range t.to {
-		if name = peer; p.conns == 0 {
+		name = peer
+		if p.conns == 0 {
 			continue
 		}
 		set(run.TCPPeerRTT, p.maxRTT)

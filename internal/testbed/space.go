@@ -157,7 +157,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	// An injected disk.full has the same message, so an error counts only if it names a file of the record.
 	ours := noSpace(cause) && (low || strings.Contains(cause.Error(), g.dir+"/history."))
 	e := run.Event{Type: run.SpaceShort}
-	switch g.full = full || ours || low && free < leastFree; {
+	g.full = full || ours || low && free < leastFree
+	switch {
 	case g.full:
 		e.Text = fmt.Sprintf("the host's disk under the run directory was full (%s free)", plan.RoughSize(float64(free)))
 		defer g.cancel(ErrDiskFull)

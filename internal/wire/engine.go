@@ -103,7 +103,8 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 	for _, q := range e.pairs {
 		if q != nil && q.imp != (Impairment{}) {
 			if hold := q.imp.minHold(); e.minHold == 0 || hold < e.minHold {
-				if e.minHold = hold; hold == 0 {
+				e.minHold = hold
+				if hold == 0 {
 					break
 				}
 			}
@@ -270,7 +271,8 @@ func (p *pair) lost() bool {
 		lost = true
 	}
 	if p.imp.LossEvery > 0 {
-		if p.every++; p.every >= p.imp.LossEvery {
+		p.every++
+		if p.every >= p.imp.LossEvery {
 			p.every = 0
 			lost = true
 		}

@@ -62,7 +62,8 @@ func (c *caller) do(ctx context.Context, a *attempt, it item) {
 	if it.begun != nil {
 		*a = *it.begun
 	} else {
-		if c.prepare(a, it); ctx.Err() != nil {
+		c.prepare(a, it)
+		if ctx.Err() != nil {
 			c.unsend(a)
 			return
 		}
@@ -100,7 +101,8 @@ func (c *caller) prepare(a *attempt, it item) {
 	a.item, a.req = it, history.Request{Kind: kind, Key: it.row.Key, Value: it.wire, Data: history.Data(it.row.Data)}
 	if kind == history.CAS {
 		var there bool
-		if a.req.Expect, there = c.seen.get(it.row.Key); !there {
+		a.req.Expect, there = c.seen.get(it.row.Key)
+		if !there {
 			a.req.Expect = c.spec.padding().Pad(c.initial(it.row.Key))
 		}
 	}
@@ -165,11 +167,13 @@ func (c *caller) describe(a *attempt) *history.Op {
 		ID: a.row.Op, Client: c.names[a.slot], Key: a.req.Key, Kind: a.req.Kind,
 		Data: history.Payload(a.req.Kind, a.req.Data, ""), Due: int64(a.due), Call: int64(a.call), Return: int64(a.ret),
 	}
-	if c.value = a.row.Value; c.value != "" {
+	c.value = a.row.Value
+	if c.value != "" {
 		c.op.Value = &c.value
 	}
 	if a.req.Kind == history.CAS {
-		if c.expect = neverWritten; a.req.Expect != c.spec.padding().Pad(neverWritten) {
+		c.expect = neverWritten
+		if a.req.Expect != c.spec.padding().Pad(neverWritten) {
 			c.expect = c.spec.padding().Short(a.req.Expect)
 		}
 		c.op.Expect = &c.expect

@@ -48,7 +48,8 @@ func newDispatcher(clients int) *dispatcher {
 func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	switch free = len(d.free) > 0; {
+	free = len(d.free) > 0
+	switch {
 	case free:
 		slot, d.free = d.free[0], d.free[1:]
 	case len(d.queue) < queueSize:
@@ -79,7 +80,8 @@ func (d *dispatcher) borrow(now time.Duration) (slot int, ok bool) {
 func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if queued = len(d.queue) > 0; queued {
+	queued = len(d.queue) > 0
+	if queued {
 		it, d.queue = d.queue[0], d.queue[1:]
 	} else {
 		d.free = append(d.free, slot)

@@ -206,7 +206,8 @@ func (e *eventLoop) receive(slot int) bool {
 	ln.fd = -1
 	e.active--
 	// A cas expects the latest value that any client has seen.
-	if e.ended = append(e.ended, ln.attempt); len(e.ended) == batch || e.seen.values != nil {
+	e.ended = append(e.ended, ln.attempt)
+	if len(e.ended) == batch || e.seen.values != nil {
 		e.settle()
 	}
 	return true
@@ -257,18 +258,22 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		var events []epoll.Event
 		if e.queue.busy.Load() == int64(e.active) && now-e.yielded < yieldEvery && wait <= yieldEvery {
 			events, err = e.poller.Wait(wait)
-		} else if e.yielded = now; e.active > 0 {
-			events, err = e.poller.Park(wait)
 		} else {
-			e.blind = true
-			return goroutines{e.load}.sleep(ctx, until)
+			e.yielded = now
+			if e.active > 0 {
+				events, err = e.poller.Park(wait)
+			} else {
+				e.blind = true
+				return goroutines{e.load}.sleep(ctx, until)
+			}
 		}
 		if err != nil {
 			warn(err)
 			return err
 		}
 		e.polled = e.clock.Now()
-		if e.handle(events); e.polled >= until {
+		e.handle(events)
+		if e.polled >= until {
 			return ctx.Err()
 		}
 	}

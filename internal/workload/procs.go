@@ -33,7 +33,8 @@ func (s *scaler) run(ctx context.Context) {
 	at, used := time.Now(), cputime.Process()
 	for sleepUntil(ctx, at.Add(scaleEvery)) == nil {
 		now, total, before := time.Now(), cputime.Process(), s.procs
-		if s.step(float64(total-used) / float64(now.Sub(at))); s.procs != before {
+		s.step(float64(total-used) / float64(now.Sub(at)))
+		if s.procs != before {
 			runtime.GOMAXPROCS(s.procs)
 			s.many.Store(s.procs > 1)
 		}

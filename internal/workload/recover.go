@@ -44,8 +44,11 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 					return
 				}
 				due = s.Start
-			} else if due = s.due(row); due > until || due >= s.End {
-				return
+			} else {
+				due = s.due(row)
+				if due > until || due >= s.End {
+					return
+				}
 			}
 			kind := history.Kind(row.Kind)
 			if kind.IsRead() {

@@ -180,7 +180,8 @@ func (s *Stream) kind(mix []plan.Share) string {
 	}
 	at := sum * (1 - unit(s.mix)) // in [0, sum)
 	for _, share := range mix {
-		if upTo += share.P; at < upTo {
+		upTo += share.P
+		if at < upTo {
 			return share.Kind
 		}
 	}
@@ -244,7 +245,8 @@ func appendRow(b []byte, r plan.Row) []byte {
 	if r.Value != "" {
 		b = append(append(b, `","value":"`...), r.Value...)
 	}
-	if b = append(b, '"'); r.Data != "" {
+	b = append(b, '"')
+	if r.Data != "" {
 		b = strconv.AppendQuote(append(b, `,"data":`...), r.Data)
 	}
 	return append(b, '}')

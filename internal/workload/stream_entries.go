@@ -70,7 +70,8 @@ func (s *Stream) nextShaped() plan.Row {
 		}
 	}
 	row := s.row(s.op, s.kind(mix), "k"+strconv.Itoa(s.key(keys)))
-	if row.Due = float64(due); size != s.load.ValueSize {
+	row.Due = float64(due)
+	if size != s.load.ValueSize {
 		row.Value = history.Sized(history.Kind(row.Kind), row.Value, size)
 	}
 	return row

@@ -146,14 +146,16 @@ func (l *line) run() {
 			out = out[:0]
 		}
 		n, err := l.conn.Read(in[have:])
-		if have += n; n == 0 {
+		have += n
+		if n == 0 {
 			l.err = fmt.Errorf("read replies: %w", err)
 			return
 		}
 		now, rest, done := time.Now(), in[:have], 0
 		for len(rest) > 0 {
 			size, err := l.reply(rest)
-			if l.err = err; err != nil {
+			l.err = err
+			if err != nil {
 				return
 			}
 			if size == 0 {

@@ -50,7 +50,8 @@ var crcTable = sync.OnceValue(func() *[256]uint16 {
 		crc := uint16(i) << 8
 		for range 8 {
 			carry := crc&0x8000 != 0
-			if crc <<= 1; carry {
+			crc <<= 1
+			if carry {
 				crc ^= 0x1021
 			}
 		}

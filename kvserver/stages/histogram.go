@@ -42,7 +42,8 @@ func (d *durations) slowest() int64 {
 	if d.n > perDrain {
 		left := d.n / 100
 		for i := len(d.buckets) - 1; i >= 0; i-- {
-			if left -= int(d.buckets[i]); left <= 0 && d.buckets[i] > 0 {
+			left -= int(d.buckets[i])
+			if left <= 0 && d.buckets[i] > 0 {
 				from = floor(i)
 				break
 			}

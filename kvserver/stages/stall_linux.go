@@ -90,7 +90,8 @@ func (r *Recorder) watchStill() error {
 				r.Note(&s)
 			}
 		}
-		if late += max(now-due, 0) - late/8; late > alarming {
+		late += max(now-due, 0) - late/8
+		if late > alarming {
 			calmFrom = now + alarmedFor
 		}
 		due, last = due+times*every, now
@@ -115,7 +116,8 @@ func (r *Recorder) watchStill() error {
 // when the timer had last gone off before the thread read it. The process used so much CPU time meanwhile.
 func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
-		if until = min(until, now); until-due >= stillLeast {
+		until = min(until, now)
+		if until-due >= stillLeast {
 			out = append(out, Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: due, StillUntil: until}})
 			due = until
 		}

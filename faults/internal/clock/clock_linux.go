@@ -190,7 +190,8 @@ func kernelOffset(n *cluster.Node) (time.Duration, error) {
 		}
 	}
 	slices.Sort(offsets)
-	if offsets = slices.Compact(offsets); len(offsets) == 0 {
+	offsets = slices.Compact(offsets)
+	if len(offsets) == 0 {
 		return 0, fmt.Errorf("%s has no process", n.Name())
 	} else if len(offsets) > 1 {
 		return 0, fmt.Errorf("the processes of %s have different clock offsets: %v", n.Name(), offsets)

@@ -327,7 +327,8 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 			}
 			// It cannot have used up what is left any sooner.
 			wait := max((budget-used)/time.Duration(Usable()), regulatePoll)
-			if doze(min(wait, time.Until(end))); ctx.Err() != nil {
+			doze(min(wait, time.Until(end)))
+			if ctx.Err() != nil {
 				return
 			}
 		}
@@ -347,7 +348,8 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 		if now, err = n.Group().CPUUsage(); err == nil {
 			debt = max(now-from-budget, 0)
 			// Periods follow each other by the clock, however late a thaw was.
-			if from, begin = now, end; time.Since(end) > q.period {
+			from, begin = now, end
+			if time.Since(end) > q.period {
 				begin = time.Now()
 			}
 		}

@@ -140,7 +140,8 @@ func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
 		part.delay.Trace = slices.Sorted(slices.Values(m.delay.Trace[:n]))
 		part.add = part.delay.Quantile(diskFloor)
 		var found fault.Findings
-		if part.judge(&found, i, took, 0); found.None() {
+		part.judge(&found, i, took, 0)
+		if found.None() {
 			return &part
 		}
 	}

@@ -26,7 +26,8 @@ func (m *someMeter) affected() diskProbers      { return m.probers }
 func (p *diskProber) apart(glob string) {
 	dir, parts, subject := strings.Cut(filepath.Base(p.path), "+")
 	p.dir, p.remote = filepath.Join(filepath.Dir(p.path), dir), nil
-	if p.path = filepath.Join(p.dir, "file"); glob != "" {
+	p.path = filepath.Join(p.dir, "file")
+	if glob != "" {
 		p.path += faultfs.StandIn(glob)
 	}
 	if subject {
@@ -204,7 +205,8 @@ func (m *someMeter) count() (hits, n, open int, err error) {
 			open++
 		}
 		for _, t := range took {
-			if n++; t >= m.slow {
+			n++
+			if t >= m.slow {
 				hits++
 			}
 		}

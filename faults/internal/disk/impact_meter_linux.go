@@ -139,7 +139,8 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 		case "disk.rate", "disk.iops":
 			hits += is.Bound - was.Bound
 		default:
-			if hits += is.Held - was.Held; device {
+			hits += is.Held - was.Held
+			if device {
 				hits += is.N - was.N
 			}
 		}

@@ -236,7 +236,8 @@ func (m *diskShareMeter) with(b *Bench, site fault.Site, op faultfs.Op, judge fu
 	if err != nil {
 		return nil, err
 	}
-	if m.pace = diskErrorPace; b.Idle {
+	m.pace = diskErrorPace
+	if b.Idle {
 		m.pace = 0
 	}
 	for _, n := range nodes {

@@ -527,7 +527,8 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 		for _, name := range loss.StrictOnly {
 			all.StrictOnly = append(all.StrictOnly, w.n.Name()+":"+name)
 		}
-		if all.Own += loss.Own; loss.Own == 0 {
+		all.Own += loss.Own
+		if loss.Own == 0 {
 			spared = append(spared, w.n.Name()+" was not affected: it was not writing when its power failed")
 		}
 	}

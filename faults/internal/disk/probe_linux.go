@@ -257,7 +257,8 @@ func (p *diskProber) run(ctx context.Context) error {
 			return err
 		}
 	default: // fsync, and of all classes the one that matters most
-		if op = p.metaOp(fd); op == nil {
+		op = p.metaOp(fd)
+		if op == nil {
 			before, op = write, sync
 		}
 	}

@@ -140,7 +140,8 @@ func Prints(param, value string, format func(float64) string) func(r *Row, d, v 
 // Unit returns a format for multiples of a unit, with four digits.
 func Unit(name string, size float64) func(float64) string {
 	return func(x float64) string {
-		if x /= size; x >= 1000 { // no exponent
+		x /= size
+		if x >= 1000 { // no exponent
 			return fmt.Sprintf("%.0f%s", x, name)
 		}
 		return fmt.Sprintf("%.4g%s", x, name)

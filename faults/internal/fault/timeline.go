@@ -44,7 +44,8 @@ type Stretch[V any] struct {
 func (t Timeline[V]) Between(from, to time.Time) (out []Stretch[V]) {
 	at := Stretch[V]{From: Latest(from, t.known)}
 	add := func(end time.Time) {
-		if at.To = Earliest(end, to); at.To.After(at.From) {
+		at.To = Earliest(end, to)
+		if at.To.After(at.From) {
 			out = append(out, at)
 		}
 	}

@@ -64,7 +64,8 @@ func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string
 			have, err = n.Target().(cluster.Resettable).InForce(read, n)
 			return err
 		})
-		if cancel(); err != nil {
+		cancel()
+		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		for _, name := range slices.Sorted(maps.Keys(asked)) {

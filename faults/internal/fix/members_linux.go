@@ -68,7 +68,8 @@ func change(
 	}
 	return members, false, until(ctx, "the outcome is unknown", func() error {
 		listed, names, err := n.Listed(ctx)
-		if members = names; err == nil && listed != wanted {
+		members = names
+		if err == nil && listed != wanted {
 			err = fmt.Errorf("the store reports the members %s", strings.Join(names, ", "))
 		}
 		return err
@@ -121,7 +122,8 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 		return nil, err
 	}
 	err = caughtUp(ctx, b, n)
-	if n.ChangeMembership(cluster.Member); err != nil {
+	n.ChangeMembership(cluster.Member)
+	if err != nil {
 		return nil, err
 	}
 	return membership(b, members, n.Name()+" joined and caught up")
@@ -157,7 +159,8 @@ func removeMembers(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f
 		names, certain, err := change(ctx, b, n, f, false, func(via *cluster.Node) error {
 			return t.RemoveMember(ctx, via, n)
 		})
-		if members = names; err == nil {
+		members = names
+		if err == nil {
 			n.ChangeMembership(cluster.Removed)
 		} else if certain {
 			n.ChangeMembership(was)

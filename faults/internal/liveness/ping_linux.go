@@ -41,7 +41,8 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 	for ctx.Err() == nil {
 		dial, cancel := context.WithTimeout(ctx, DialWithin)
 		conn, err := c.DialNode(dial, addr)
-		if cancel(); err == nil {
+		cancel()
+		if err == nil {
 			pingOn(ctx, conn, ask, m)
 			conn.Close()
 		}

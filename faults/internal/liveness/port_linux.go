@@ -28,7 +28,8 @@ func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Moni
 	hasPort := false
 	m.poll(ctx, func() bool {
 		open := listens()
-		if hasPort = hasPort || open; hasPort || !n.Running() {
+		hasPort = hasPort || open
+		if hasPort || !n.Running() {
 			return open
 		}
 		pids, _ := n.Pids()

@@ -106,7 +106,8 @@ func (w *threadWatch) runs() bool {
 		return false
 	}
 	seen := w.scan()
-	switch w.sure = seen[unknown]+seen[runnable] == 0; {
+	w.sure = seen[unknown]+seen[runnable] == 0
+	switch {
 	case seen[asleep] > 0, seen[held] == 0 && (w.sure || seen[runnable] > 1): // a thaw wakes all threads
 		w.stopped = false
 	case seen[held] > 0 && seen[runnable] == 0:
@@ -126,7 +127,8 @@ func (w *threadWatch) scan() (seen [states]int) {
 		tids, _ := proc.Threads(pid) // it may have exited
 		for _, tid := range tids {
 			s := stateOf(pid, tid)
-			if seen[s]++; s == asleep || s == runnable || s == held && seen[runnable] == 0 {
+			seen[s]++
+			if s == asleep || s == runnable || s == held && seen[runnable] == 0 {
 				w.pid, w.tid = pid, tid
 			}
 			if s == asleep {

@@ -142,7 +142,8 @@ func memberships(pid int, n *cluster.Node) map[string]bool {
 	out := map[string]bool{}
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	for line := range strings.Lines(string(b)) {
-		if line = strings.TrimSpace(line); strings.HasSuffix(line, "/"+n.Group().Name()) {
+		line = strings.TrimSpace(line)
+		if strings.HasSuffix(line, "/"+n.Group().Name()) {
 			out[line] = true
 		}
 	}

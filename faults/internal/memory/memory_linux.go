@@ -354,7 +354,8 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		all.Go(func() {
-			if died[i], errs[i] = b.starve(context.WithoutCancel(ctx), n); errs[i] != nil {
+			died[i], errs[i] = b.starve(context.WithoutCancel(ctx), n)
+			if errs[i] != nil {
 				errs[i] = fmt.Errorf("OOM-kill %s: %w", n.Name(), errs[i])
 			}
 		})

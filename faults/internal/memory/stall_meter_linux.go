@@ -187,7 +187,8 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	values["p50_ns"], values["max_ns"], values["n"] = int64(stats.Quantile(all, 0.5)), int64(stats.Quantile(all,
 		1)), len(all)
 	why := strings.Join(whys, "; ")
-	if m.idle = idle > 0 && idle == len(bad); m.idle {
+	m.idle = idle > 0 && idle == len(bad)
+	if m.idle {
 		values = run.NotCalled.Mark(values)
 	}
 	return fault.Judge(values, why, bad)

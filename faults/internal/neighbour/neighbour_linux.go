@@ -241,7 +241,8 @@ func (n *neighbour) Heal(ctx context.Context) error {
 			continue
 		}
 		wg.Go(func() {
-			if failed[i] = tenant.LoadGroupsAt(n.b.Bench).Delete(ctx, *g); failed[i] == nil {
+			failed[i] = tenant.LoadGroupsAt(n.b.Bench).Delete(ctx, *g)
+			if failed[i] == nil {
 				*g = nil
 			}
 		})

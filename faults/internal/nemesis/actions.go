@@ -24,7 +24,8 @@ func (n *Nemesis) PlayActions(ctx context.Context, all []plan.Action, ended func
 			return
 		}
 		n.awaitArmed(ctx, a.At) // the action may cause their event
-		if n.act(ctx, a); ended != nil {
+		n.act(ctx, a)
+		if ended != nil {
 			ended()
 		}
 	}
@@ -82,7 +83,8 @@ func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, er
 		e.Text = "not applied: " + err.Error()
 	default:
 		r, answer, err := look(ctx)
-		if e.Measured, e.Text = r.Values, answer.Why; err != nil {
+		e.Measured, e.Text = r.Values, answer.Why
+		if err != nil {
 			e.Bit, e.Text = run.BitUnmeasured, err.Error()
 		} else if answer.Yes {
 			e.Bit = run.BitYes

@@ -134,7 +134,8 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 	for _, node := range nodes {
 		held := make(chan struct{})
 		armed, err := n.at.(triggers).Arm(ctx, l.Fault, node, func(event string) {
-			if close(held); !w.first.Swap(true) {
+			close(held)
+			if !w.first.Swap(true) {
 				w.fired <- run.Trigger{At: n.now(), Node: node, Event: event}
 			}
 		})
@@ -176,7 +177,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	e := run.Event{T: outcome.At, Type: run.TriggerFired, Fault: l.ID, Kind: l.Kind, Node: outcome.Node}
 	if err != nil {
 		w.release("")
-		if a.close(); ctx.Err() == nil {
+		a.close()
+		if ctx.Err() == nil {
 			outcome.Why, outcome.Similar = err.Error(), w.similar(ctx, err)
 			e.Type, e.Text, e.Data = run.TriggerExpired, expired(outcome), run.Pack(outcome)
 			n.emit(e)

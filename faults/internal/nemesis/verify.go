@@ -315,7 +315,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 		r, answer, err := a.meter.Healed(look)
 		_, over := errors.AsType[*fault.FinalError](err)
 		changed := same.Err() != nil && look.Err() == nil
-		if stop(); changed && !over && (err != nil || !answer.Yes) && ctx.Err() == nil {
+		stop()
+		if changed && !over && (err != nil || !answer.Yes) && ctx.Err() == nil {
 			cancel()
 			n.verify(ctx, l, a)
 			return
@@ -330,7 +331,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 			e.Measured, e.Text = r.Values, answer.Why+note
 			if answer.Yes {
 				e.Healed = run.HealedYes
-				if again = n.relapse(look, l, a, others, again); again != "" {
+				again = n.relapse(look, l, a, others, again)
+				if again != "" {
 					e.Healed, e.Text = run.HealedNo, again
 				}
 			}

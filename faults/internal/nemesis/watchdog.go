@@ -53,7 +53,8 @@ func (n *Nemesis) stand(ctx context.Context, l *faultRun, a *placement, inj faul
 				gone = 0
 				continue
 			}
-			if gone++; gone == standTwice {
+			gone++
+			if gone == standTwice {
 				text := fmt.Sprintf("undone by another program %s after it began: %s", fault.Short(now-began), why)
 				said.Store(&text)
 				return

@@ -57,10 +57,12 @@ func (m *linkMeter) periods(i int, from, to time.Time) (out []overlapPeriod) {
 		if k+1 < len(all) {
 			end = end.Add(-slowest - probeSkip)
 		}
-		if held = 0; with.Jitter > 0 || with.Trace != "" { // others leave with their fault
+		held = 0
+		if with.Jitter > 0 || with.Trace != "" { // others leave with their fault
 			held = slowest
 		}
-		if start, end = fault.Latest(start, from), fault.Earliest(end, to); end.After(start) {
+		start, end = fault.Latest(start, from), fault.Earliest(end, to)
+		if end.After(start) {
 			out = append(out, overlapPeriod{fault.Spans{{From: start, To: end}}, with, len(s.Asked) == 0})
 		}
 	}

@@ -256,7 +256,8 @@ func dispersion(run []datagram, frame int) (bitsPerSec float64, ok bool) {
 		if p.lost() {
 			continue
 		}
-		if came++; first == 0 || p.arrived < first {
+		came++
+		if first == 0 || p.arrived < first {
 			first = p.arrived
 		}
 		last = max(last, p.arrived)

@@ -40,7 +40,8 @@ func (w *downWatch) run(ctx context.Context) {
 			alive = now
 			wait, cancel := context.WithTimeout(ctx, alivePoll)
 			_ = fd.Wait(wait) // Ended tells
-			if cancel(); ctx.Err() != nil {
+			cancel()
+			if ctx.Err() != nil {
 				return
 			}
 		}

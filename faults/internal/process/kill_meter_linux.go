@@ -213,7 +213,8 @@ func (m *KillMeter) shutdown(values map[string]any) string {
 		w.mu.Lock()
 		took := w.died.Sub(m.begun)
 		w.mu.Unlock()
-		if longest = max(longest, took); took >= m.grace {
+		longest = max(longest, took)
+		if took >= m.grace {
 			killed = append(killed, w.n.Name())
 		}
 	}

@@ -156,7 +156,8 @@ func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() b
 	var done []int
 	for {
 		pids, err := n.Pids()
-		if pids = slices.DeleteFunc(pids, func(pid int) bool { return slices.Contains(done, pid) }); len(pids) == 0 {
+		pids = slices.DeleteFunc(pids, func(pid int) bool { return slices.Contains(done, pid) })
+		if len(pids) == 0 {
 			return err
 		}
 		if err := setStopped(ctx, pids, stopped, enough); err != nil || !stopped {

@@ -56,7 +56,8 @@ func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Mete
 		return nil, err
 	}
 	m.Signal = liveness.Threads
-	if m.gc = gc && CanPauseGC(nodes); m.gc {
+	m.gc = gc && CanPauseGC(nodes)
+	if m.gc {
 		m.Signal = liveness.Pings
 	}
 	if d.String("dist") == "pareto" {

@@ -339,7 +339,8 @@ func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 				}
 			}
 		}
-		if at += int64(n); errors.Is(err, io.EOF) {
+		at += int64(n)
+		if errors.Is(err, io.EOF) {
 			return nil // it has become shorter
 		}
 		if err != nil {
@@ -402,7 +403,8 @@ func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 			return
 		}
 		// What took longer than a turn is not made up for.
-		if last = last.Add(every); time.Since(last) > every {
+		last = last.Add(every)
+		if time.Since(last) > every {
 			last = time.Now()
 		}
 		if err := l.crash(ctx, n); err != nil && ctx.Err() == nil {

@@ -185,7 +185,8 @@ func (m *crashMeter) look() (ended int) {
 		c.looked = now
 		if c.main != nil && c.main.Ended() {
 			c.ended++
-			if c.last = time.Now(); c.first.IsZero() {
+			c.last = time.Now()
+			if c.first.IsZero() {
 				c.first = c.last
 			}
 			c.main.Close()
@@ -193,7 +194,8 @@ func (m *crashMeter) look() (ended int) {
 		}
 		ended += c.ended
 		if life := c.node.Lives(); c.main == nil && life != c.life {
-			if c.main = firstProcess(c.node); c.main != nil {
+			c.main = firstProcess(c.node)
+			if c.main != nil {
 				c.life = life
 			}
 		}

@@ -71,7 +71,8 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 			p.mu.Unlock()
 			expired := len(open) - int(synWithin/synEvery)
 			open = slices.DeleteFunc(open, func(s unix.PollFd) bool {
-				if expired--; expired < 0 && s.Revents == 0 {
+				expired--
+				if expired < 0 && s.Revents == 0 {
 					return false
 				}
 				unix.Close(int(s.Fd))

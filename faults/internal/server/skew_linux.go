@@ -131,7 +131,8 @@ func parseTime(in *bufio.Reader) (int64, error) {
 		if err != nil {
 			return 0, err
 		}
-		if line = strings.TrimRight(line, "\r\n"); strings.HasPrefix(line, "-") {
+		line = strings.TrimRight(line, "\r\n")
+		if strings.HasPrefix(line, "-") {
 			return 0, fmt.Errorf("TIME: %s", line[1:])
 		}
 		fields = append(fields, line)

@@ -202,7 +202,8 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		// A storm that has ended must not live on in the mean.
 		lately := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
-		if m.last[i] = now; min(cycles, lately) < stormRate {
+		m.last[i] = now
+		if min(cycles, lately) < stormRate {
 			bad = append(bad, fmt.Sprintf("%s: too few GC cycles for a storm: %.1f/s overall, %.1f/s recently",
 				n.Name(), cycles, lately))
 		}

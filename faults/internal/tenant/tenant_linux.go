@@ -191,7 +191,8 @@ func churnFile(f *os.File, a Load) error {
 			} else if _, err = f.ReadAt(part, at); errors.Is(err, io.EOF) {
 				err = nil
 			}
-			if done += int64(len(part)); err == nil && a.Sync && done-last >= 1<<20 {
+			done += int64(len(part))
+			if err == nil && a.Sync && done-last >= 1<<20 {
 				last = done
 				err = unix.Fdatasync(int(f.Fd()))
 			}

@@ -54,7 +54,8 @@ func similarCalls(want *plan.Trigger, before, now []faultfs.Tally) (out []string
 	count := map[faultfs.Kind]int64{}
 	var kinds []faultfs.Kind
 	kindOf := func(t faultfs.Tally) faultfs.Kind {
-		if t.Start = 0; want.Previous == "" {
+		t.Start = 0
+		if want.Previous == "" {
 			t.Previous = ""
 		}
 		return t.Kind

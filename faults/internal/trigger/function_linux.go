@@ -81,7 +81,8 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 func (t *functionTrigger) Release(context.Context) {
 	for _, count := range []func() int{t.trap.Disarm, t.trap.Close} {
 		before := t.calls
-		if t.calls = count(); before < t.want.Nth && t.calls >= t.want.Nth && !t.pauses {
+		t.calls = count()
+		if before < t.want.Nth && t.calls >= t.want.Nth && !t.pauses {
 			pids, _ := t.n.Pids() // the fault may have killed them
 			for _, pid := range pids {
 				_ = syscall.Kill(pid, syscall.SIGCONT)

@@ -84,13 +84,15 @@ func (t *logTrigger) scan(ctx context.Context, fire func(string)) bool {
 	for _, l := range t.logs {
 		for ctx.Err() == nil {
 			part, err := l.reader.ReadSlice('\n')
-			if l.partial = append(l.partial, part...); err != nil && len(l.partial) < longestLine {
+			l.partial = append(l.partial, part...)
+			if err != nil && len(l.partial) < longestLine {
 				break
 			}
 			line := strings.TrimRight(string(l.partial), "\r\n")
 			l.partial = l.partial[:0]
 			if at := t.pattern.FindStringIndex(line); at != nil {
-				if t.matched++; t.matched == t.want.Nth {
+				t.matched++
+				if t.matched == t.want.Nth {
 					fire("log line: " + excerpt(line, at[1]))
 					return true
 				}
@@ -136,7 +138,8 @@ func (t *logTrigger) Similar(context.Context) []string {
 				f.score, f.end = bestPart(t.want.Log, f.line)
 				byText[key], forms = f, append(forms, f)
 			}
-			if at += int64(len(line)); at > l.from {
+			at += int64(len(line))
+			if at > l.from {
 				byText[key].waiting++
 			}
 		}

@@ -143,9 +143,12 @@ func nearest(baseline []Span, w Span) (out []Span) {
 	for _, b := range slices.Backward(baseline) {
 		if b.From >= w.To {
 			after = []Span{{b.From, min(b.To, b.From+reach)}}
-		} else if b.To = min(b.To, w.From); b.length() > 0 && before < reach {
-			b.From = max(b.From, b.To-(reach-before))
-			out, before = append(out, b), before+b.length()
+		} else {
+			b.To = min(b.To, w.From)
+			if b.length() > 0 && before < reach {
+				b.From = max(b.From, b.To-(reach-before))
+				out, before = append(out, b), before+b.length()
+			}
 		}
 	}
 	if before < second/2 {

@@ -128,7 +128,8 @@ func (q *inquiry) hotKey() *run.Suspect {
 	}
 	if q.usual != nil {
 		_, count := q.usual.keys.top()
-		if before = count / q.usual.offered; share < before+0.15 || share < 1.5*before {
+		before = count / q.usual.offered
+		if share < before+0.15 || share < 1.5*before {
 			return nil
 		}
 	}

@@ -100,7 +100,8 @@ func (m *impact) drained(t int64) int64 {
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
 	for ; t < min(queue.done, m.To); t += stride {
 		next := m.during(Span{t, t + stride})
-		if limit -= leastFall * float64(stride); next.latency > limit*next.ops {
+		limit -= leastFall * float64(stride)
+		if next.latency > limit*next.ops {
 			break
 		}
 		queue.add(next)

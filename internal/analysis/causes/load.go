@@ -115,7 +115,8 @@ func (t *tally) add(text string) {
 		t.counts[strings.Clone(text)] = new(1.0)
 	default:
 		for other, n := range t.counts {
-			if *n--; *n == 0 {
+			*n--
+			if *n == 0 {
 				delete(t.counts, other)
 			}
 		}

@@ -49,7 +49,8 @@ func (r *refusals) of(op *history.Op) refusal {
 }
 
 func refusalOf(text string) refusal {
-	switch text = text[:min(len(text), maxText)]; {
+	text = text[:min(len(text), maxText)]
+	switch {
 	case limitError().MatchString(text):
 		return atLimit
 	case symptomError().MatchString(text):
@@ -111,10 +112,12 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 			continue
 		}
 		r := all[classOf(op)]
-		if sent[classOf(op)]++; errs.of(op) < least {
+		sent[classOf(op)]++
+		if errs.of(op) < least {
 			continue
 		}
-		if r.count++; r.count == 1 {
+		r.count++
+		if r.count == 1 {
 			r.Span = Span{op.Call, op.Return}
 		}
 		r.Span = Span{min(r.From, op.Call), max(r.To, op.Return)}

@@ -58,7 +58,8 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	for at := o.start; at+lookFor <= o.end; at += lookEvery {
 		s := span{at, at + lookFor}
 		a := o.account(s, class, o.leading(span{at - lookFor, at}))
-		if looks = append(looks, a); !slices.ContainsFunc(slow, func(x span) bool { return x.common(s) > 0 }) {
+		looks = append(looks, a)
+		if !slices.ContainsFunc(slow, func(x span) bool { return x.common(s) > 0 }) {
 			usual = append(usual, a)
 		}
 	}
@@ -194,7 +195,8 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 			continue
 		}
 		g := out[i]
-		if g.episodes = append(g.episodes, e); 3*e.ns > g.episodes[0].ns {
+		g.episodes = append(g.episodes, e)
+		if 3*e.ns > g.episodes[0].ns {
 			g.span = span{min(g.from, e.from), max(g.to, e.to)}
 		}
 	}

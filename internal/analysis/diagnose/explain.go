@@ -36,7 +36,8 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 	f.throttled, _ = o.nodes[host]["host.outer_throttled_ns"].rate(g.from, g.to)
 	leader := o.leading(span{g.from - 3*lookFor, g.from - lookFor})
 	base := o.fasterBaseline(baselines, g.span)
-	if f.offered[0], f.served[0] = o.rates(g.span); base.length() == 0 {
+	f.offered[0], f.served[0] = o.rates(g.span)
+	if base.length() == 0 {
 		f.now = o.bySeconds(g.span, o.mainClass(g.span), o.leading(g.span), median)
 		f.impact = o.levels(g.span)
 		return f
@@ -146,7 +147,8 @@ func (f *finding) difference() (waits []wait, unexplained, total float64) {
 	if len(waits) > 0 && f.before != nil {
 		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
 	}
-	if waits, unexplained = f.now.allocate(waits, total, f.before); f.explains(waits, total) {
+	waits, unexplained = f.now.allocate(waits, total, f.before)
+	if f.explains(waits, total) {
 		return waits, unexplained, total
 	}
 	if all, _, latency := f.now.breakdown(); len(all) > 0 && all[0].load >= saturated && all[0].ns > latency/2 &&

@@ -210,7 +210,8 @@ const (
 // pieces cuts baselines into stretches of a length, or shorter ones where there are too few so long.
 func pieces(baselines []span, length int64) (out []span) {
 	for length = min(max(length, shortest), longest); ; length = max(length/2, shortest) {
-		if out = stretches(baselines, length); len(out) >= near || length == shortest {
+		out = stretches(baselines, length)
+		if len(out) >= near || length == shortest {
 			break
 		}
 	}

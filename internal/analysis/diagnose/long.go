@@ -124,7 +124,8 @@ func (s *soak) read() {
 	o.addOps(s.table, span{o.end, to})
 	o.end = s.next
 	for sample, ok := s.stacks(); ok; sample, ok = s.stacks() {
-		if o.addStacks(sample, s.known); sample.T > o.end+sampleDelay {
+		o.addStacks(sample, s.known)
+		if sample.T > o.end+sampleDelay {
 			break
 		}
 	}
@@ -142,7 +143,8 @@ func (s *soak) window() *Observed {
 	}
 	for node, stalls := range s.all.stood {
 		for _, d := range stalls {
-			if d.Start = max(d.Start, s.settled); d.Start < d.End && d.Start < o.end+sampleDelay {
+			d.Start = max(d.Start, s.settled)
+			if d.Start < d.End && d.Start < o.end+sampleDelay {
 				o.stood[node] = append(o.stood[node], d)
 			}
 		}

@@ -222,12 +222,14 @@ func (w window) cpu() reading { return first(w.share("sched.run_ns"), w.share("c
 // runnable is the node's run-queue wait without throttled time, and the fraction of it behind other processes than
 // the nodes. Without tracepoints, that fraction is their share of the host's CPU time.
 func (w window) runnable() (r reading, foreign float64) {
-	if r = w.share("kernel.runnable_ns"); r.known {
+	r = w.share("kernel.runnable_ns")
+	if r.known {
 		others := w.share("kernel.behind_others_ns").busy + w.share("kernel.behind_idle_ns").busy
 		own := w.share("kernel.behind_own_ns").busy + w.share("kernel.behind_nodes_ns").busy
 		return r, others / max(others+own, 1e-9)
 	}
-	if r = w.share("sched.wait_ns"); w.share("cgroup.throttled_ns").busy > leastStall {
+	r = w.share("sched.wait_ns")
+	if w.share("cgroup.throttled_ns").busy > leastStall {
 		return reading{}, 0 // this counter includes throttled time
 	}
 	if w.hostBusy <= 0 {

@@ -65,7 +65,8 @@ func sortByDue(ops []op) {
 			ops[j] = ops[j-1]
 		}
 		ops[j] = o
-		if budget -= i - j; budget < 0 {
+		budget -= i - j
+		if budget < 0 {
 			slices.SortStableFunc(ops, func(a, b op) int { return cmp.Compare(a.due, b.due) })
 			return
 		}

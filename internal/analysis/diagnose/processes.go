@@ -121,7 +121,8 @@ func concludeInspection(d *run.Diagnosis, found, usual []resource) {
 	d.Answer, d.Text = run.Named, strings.Join(names, ", then ")+" ("+observed+")"
 	b.Culprit, b.Node, b.Peer, b.Share = s.Culprit, s.Node, s.Peer, *s.Share
 	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
-	if b.Text = names[0] + ": " + s.Evidence[0]; b.Culprit != run.CulpritDown {
+	b.Text = names[0] + ": " + s.Evidence[0]
+	if b.Culprit != run.CulpritDown {
 		b.Text += "; " + percent(b.Share) + " of a request's estimated wait"
 	}
 }

@@ -295,7 +295,8 @@ func (u *usage) network() resource {
 			w.cost, w.exceeds = w.cost+retransmission, true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}
-		if w.note("%s", text); w.exceeds {
+		w.note("%s", text)
+		if w.exceeds {
 			slow = append(slow, w)
 		} else if w.cost >= worst.cost {
 			worst = w

@@ -175,7 +175,8 @@ func restarts(events []run.Event) map[string][]run.StoodData {
 		case e.Type == run.NodeStarted && served[e.Node] && !waiting:
 			since[e.Node] = e.T
 		case e.Type == run.NodeReady:
-			if served[e.Node] = true; waiting {
+			served[e.Node] = true
+			if waiting {
 				down := run.StoodData{Still: run.Still{Start: start, End: e.T}, How: run.NodeDown}
 				out[e.Node] = append(out[e.Node], down)
 				delete(since, e.Node)

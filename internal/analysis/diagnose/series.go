@@ -27,7 +27,8 @@ func (s *series) add(t int64, v float64) {
 	if s.counter {
 		grown := 0.0
 		if len(s.v) > 0 {
-			if grown = v - s.last; grown < 0 {
+			grown = v - s.last
+			if grown < 0 {
 				grown = v // it began anew
 			}
 			grown += s.v[len(s.v)-1]
@@ -91,7 +92,8 @@ func (s *series) burst(from, to int64) float64 {
 	for ; i < len(s.t) && s.t[i-1] < to; i++ {
 		grown := s.v[i] - s.v[i-1]
 		squares += grown * (2*burst + grown)
-		if sum, burst = sum+grown, burst+grown; grown < 0.9*float64(s.t[i]-s.t[i-1]) {
+		sum, burst = sum+grown, burst+grown
+		if grown < 0.9*float64(s.t[i]-s.t[i-1]) {
 			burst = 0
 		}
 	}

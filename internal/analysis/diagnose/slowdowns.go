@@ -119,7 +119,8 @@ func (o *Observed) lateness() (out [2]float64) {
 		}
 	}
 	for c := range out {
-		if out[c] = 3 * stats.UpperQuantile(most[c], 0.35); math.IsNaN(out[c]) {
+		out[c] = 3 * stats.UpperQuantile(most[c], 0.35)
+		if math.IsNaN(out[c]) {
 			out[c] = math.Inf(1)
 		}
 	}

@@ -16,7 +16,8 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 			if errors.Is(err, fs.ErrNotExist) {
 				break
 			}
-			if lacks = err; err != nil || !yield(s) {
+			lacks = err
+			if err != nil || !yield(s) {
 				break
 			}
 		}

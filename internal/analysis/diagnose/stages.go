@@ -108,7 +108,8 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 	}
 	for _, name := range slices.Sorted(maps.Keys(rise)) {
 		if ns := rise[name]; stateOf(name) == state {
-			if sum += ns; ns > most {
+			sum += ns
+			if ns > most {
 				stage, most = name, ns
 			}
 		}
@@ -121,7 +122,8 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 func (a *account) withStages(all []wait, base *account) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
-		switch ns = min(max(ns, 0), w.direct*repeats/w.idle()); {
+		ns = min(max(ns, 0), w.direct*repeats/w.idle())
+		switch {
 		case !ok || !a.fits(w.direct) || w.floods:
 		case slices.Contains(staged, w.state):
 			all[i].ns, all[i].measured = ns, true

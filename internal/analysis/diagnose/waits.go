@@ -149,7 +149,8 @@ func (a *account) origin(all []wait, base *account) wait {
 		at = needed // a slow node that no request waits for must not hide the others
 	}
 	at.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, at.state)
-	if at.host = at.shared; at.state == run.InDisk && a.hostFsync > 0 { // the host's own probe must be slow too
+	at.host = at.shared
+	if at.state == run.InDisk && a.hostFsync > 0 { // the host's own probe must be slow too
 		rise := a.hostFsync
 		if base != nil {
 			rise -= base.hostFsync
@@ -178,7 +179,8 @@ func (a *account) confined(base *account) (node string) {
 			most = max(most, base.nodes[name].cpus)
 			cpus += most - base.nodes[name].cpus
 		}
-		if most = max(most, cpus); a.nodes[name].cpus > 0 && (node == "" || cpus < least) {
+		most = max(most, cpus)
+		if a.nodes[name].cpus > 0 && (node == "" || cpus < least) {
 			node, least = name, cpus
 		}
 	}

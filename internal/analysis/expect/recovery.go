@@ -31,7 +31,8 @@ func (p *parser) recovery() (Sentence, error) {
 	if p.take().text == "recovers" {
 		return s, nil
 	}
-	if s.BeforeFix = p.peek().text == "before"; s.BeforeFix {
+	s.BeforeFix = p.peek().text == "before"
+	if s.BeforeFix {
 		if err := p.phrase("before", "the", "fix"); err != nil {
 			return s, err
 		}
@@ -55,7 +56,8 @@ func (e *evaluation) recoveryClass() {
 	}
 	r := e.n.Recovery
 	if r != nil && e.s.BeforeFix {
-		if r = r.BeforeFix; r == nil {
+		r = r.BeforeFix
+		if r == nil {
 			e.unclear(run.FixNotSeen, "no fix was applied after the last trigger had ended")
 			return
 		}

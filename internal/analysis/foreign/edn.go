@@ -139,7 +139,8 @@ func (r *ednReader) inside() (any, error) {
 }
 
 func (r *ednReader) sequence(end byte) ([]any, error) {
-	if r.depth++; r.depth > maxDepth {
+	r.depth++
+	if r.depth > maxDepth {
 		return nil, r.errorf("nested deeper than %d", maxDepth)
 	}
 	defer func() { r.depth-- }()
@@ -306,7 +307,8 @@ func (r *ednReader) pattern() (any, error) {
 		if err != nil {
 			return nil, r.torn()
 		}
-		if b = append(b, c); c == '"' && !escaped {
+		b = append(b, c)
+		if c == '"' && !escaped {
 			return symbol(strings.ToValidUTF8(string(b), "?")), nil
 		}
 		escaped = c == '\\' && !escaped
@@ -316,7 +318,8 @@ func (r *ednReader) pattern() (any, error) {
 
 // tagged reads the value that a # stands before.
 func (r *ednReader) tagged() (any, error) {
-	if r.depth++; r.depth > maxDepth {
+	r.depth++
+	if r.depth > maxDepth {
 		return nil, r.errorf("nested deeper than %d", maxDepth)
 	}
 	defer func() { r.depth-- }()
@@ -351,7 +354,8 @@ func (r *ednReader) word(c byte) (string, error) {
 			r.unread(c)
 			break
 		}
-		if b = append(b, c); len(b) > 1<<16 {
+		b = append(b, c)
+		if len(b) > 1<<16 {
 			return "", r.errorf("a token longer than %d KiB", 1<<6)
 		}
 	}

@@ -237,7 +237,8 @@ func (e *etcdReader) reads(r *etcdRange, found *etcdResult) (ops []keyOp) {
 	there := map[string]keyOp{}
 	last := "" // of the keys that the answer had room for
 	for _, kv := range found.KVs {
-		if there[kv.Key] = get(kv.Key, kv.Value.text(), ""); r.KeysOnly {
+		there[kv.Key] = get(kv.Key, kv.Value.text(), "")
+		if r.KeysOnly {
 			there[kv.Key] = e.at(kv.Key, kv.ModRevision, "keys-only range")
 		}
 		last = max(last, kv.Key)

@@ -190,7 +190,8 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		if err != nil {
 			return History{}, err
 		}
-		if head = bytes.TrimLeft(head, " \t\r\n"); isJSONList(head) || opt.Format == Brownout && !isFlat(head) {
+		head = bytes.TrimLeft(head, " \t\r\n")
+		if isJSONList(head) || opt.Format == Brownout && !isFlat(head) {
 			br, size = bufio.NewReaderSize(&flattener{br: br}, br.Size()), 0
 		}
 	}
@@ -344,7 +345,8 @@ func isKVLog(head []byte) bool {
 		if !key || !slices.Contains([]any{keyword(":get"), keyword(":put"), keyword(":append")}, d[":f"]) || !value && d[":value"] != nil {
 			return false
 		}
-		if some = true; value {
+		some = true
+		if value {
 			break
 		}
 	}

@@ -21,12 +21,14 @@ func readJepsen(all records, b *builder, init *string) error {
 			return
 		}
 		var e *event
-		if e, misfit = ednEvent(b.h, r.line, r.value); e != nil && misfit == nil {
+		e, misfit = ednEvent(b.h, r.line, r.value)
+		if e != nil && misfit == nil {
 			misfit = b.take(e)
 		}
 	}
 	begin := func() {
-		if began = true; b.h.Format != KVLog {
+		began = true
+		if b.h.Format != KVLog {
 			b.h.guess(first)
 		}
 		b.h.nilTellsNothing = b.h.startsAsZero() && (init == nil || *init != "nil")
@@ -36,13 +38,17 @@ func readJepsen(all records, b *builder, init *string) error {
 		}
 	}
 	for r, err := range all {
-		if unusable = err; err != nil || w.see(r) {
+		unusable = err
+		if err != nil || w.see(r) {
 			break
 		}
 		if began {
 			take(r)
-		} else if first = append(first, r); len(first) == guessFrom {
-			begin()
+		} else {
+			first = append(first, r)
+			if len(first) == guessFrom {
+				begin()
+			}
 		}
 	}
 	if !began {

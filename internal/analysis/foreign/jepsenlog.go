@@ -58,7 +58,8 @@ func readLog(r io.Reader, yield func(record) bool) error {
 				ended)
 			return &history.LineError{Line: line.Number, Err: err}
 		}
-		if operations = true; !yield(record{line.Number, d}) {
+		operations = true
+		if !yield(record{line.Number, d}) {
 			return nil
 		}
 	}

@@ -42,7 +42,8 @@ func (f *flattener) Read(b []byte) (int, error) {
 		for f.br.Buffered() > 0 || len(f.out) == 0 {
 			c, err := f.br.ReadByte()
 			if err != nil {
-				if f.err = err; err == io.EOF && f.list && f.depth == 0 {
+				f.err = err
+				if err == io.EOF && f.list && f.depth == 0 {
 					f.err = &history.LineError{
 						Line: max(f.lines, 1),
 						Err:  errors.New("the file ends before the list is closed"),
@@ -67,7 +68,8 @@ func (f *flattener) take(c byte) {
 	}
 	switch {
 	case f.text:
-		if f.text = c != '"' || f.escaped; c == '\n' {
+		f.text = c != '"' || f.escaped
+		if c == '\n' {
 			c = '\t' // neither may be in a string
 		}
 		f.escaped = c == '\\' && !f.escaped

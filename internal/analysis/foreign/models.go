@@ -57,7 +57,8 @@ func (e *event) register(h *History, f string, v any) error {
 		e.found(h, v)
 	case ":write", ":w", ":put":
 		e.op.Kind = history.Put
-		if e.op.Value = printed(v); v == nil {
+		e.op.Value = printed(v)
+		if v == nil {
 			e.op.Kind = history.Delete
 		}
 	case ":cas":

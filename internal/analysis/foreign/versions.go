@@ -94,7 +94,8 @@ func (v *versions) rewrite() {
 			o.Result = name(*o.Result, n)
 		case o.Outcome == history.Unknown:
 			made := fmt.Sprintf("%s (line %d, version unknown)", *o.Value, v.b.h.Lines[i])
-			if o.Value = &made; v.by[i] != 0 {
+			o.Value = &made
+			if v.by[i] != 0 {
 				o.Value = name(v.values[v.by[i]], v.by[i])
 			}
 			v.b.h.writes[o.ID] = o.Kind == history.Put

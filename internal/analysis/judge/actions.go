@@ -106,7 +106,8 @@ func (rec *record) unavailable(end int64) (busy []span) {
 			removed[e.Node] = false
 		default:
 			finish("member "+e.Node, e.T)
-			if removed[e.Node] = e.Kind == run.MemberRemoved; removed[e.Node] {
+			removed[e.Node] = e.Kind == run.MemberRemoved
+			if removed[e.Node] {
 				finish("down "+e.Node, e.T)
 			}
 		}

@@ -92,7 +92,8 @@ func (rec *record) undisturbed(from, to int64) int64 {
 func healsOf(node string, faults []expect.Fault) (heals []int64) {
 	var all, own []expect.Span
 	for _, f := range faults {
-		if all = append(all, expect.Span{Start: f.Start, End: f.End}); slices.Contains(f.Nodes, node) {
+		all = append(all, expect.Span{Start: f.Start, End: f.End})
+		if slices.Contains(f.Nodes, node) {
 			own = append(own, all[len(all)-1])
 		}
 	}

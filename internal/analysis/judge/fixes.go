@@ -75,7 +75,8 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 	slow, hasSlow := phase(phases, "fault")
 	fixed, hasFixed := phase(phases, "fixed")
 	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // its trigger is gone
-		if fixed, hasFixed = after, true; hasSlow {
+		fixed, hasFixed = after, true
+		if hasSlow {
 			slow = after
 		}
 	}

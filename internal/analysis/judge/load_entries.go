@@ -50,7 +50,8 @@ func (rec *record) withRecovery(entries []run.LoadEntry, phases []run.Phase) []r
 	var ended []recoveryTime
 	for i := range entries {
 		e := &entries[i]
-		if e.Recovery = -1; e.End > e.Start {
+		e.Recovery = -1
+		if e.End > e.Start {
 			ended = append(ended, recoveryTime{e.End, &e.Recovery})
 		}
 	}

@@ -230,7 +230,8 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 		if healed {
 			f.Restart = rec.restartTime(&f)
 		}
-		if out = append(out, f); fired && healed {
+		out = append(out, f)
+		if fired && healed {
 			ended = append(ended, recoveryTime{f.End, &out[len(out)-1].Recovery}) // out never moves
 		}
 	}

@@ -59,7 +59,8 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 		}
 		s.acked = s.acked || rec.findWrite(shard, acknowledged) != nil
 		p := rec.progressOf(s, inQuiet[shard])
-		if p.Shard = shard; shard > 0 || rec.plan.Target.Shards() > 1 {
+		p.Shard = shard
+		if shard > 0 || rec.plan.Target.Shards() > 1 {
 			p.Why = strings.Replace(p.Why, "no write was", fmt.Sprintf("no write to shard %d was", shard), 1)
 		}
 		graver := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
@@ -180,7 +181,8 @@ func (s *silence) call(at int64) {
 }
 
 func (s *silence) end(at int64) {
-	if s.open.End = at; s.open.Tried > 0 && at-s.open.Start > s.longest.End-s.longest.Start {
+	s.open.End = at
+	if s.open.Tried > 0 && at-s.open.Start > s.longest.End-s.longest.Start {
 		s.longest = s.open
 	}
 	s.open = run.Progress{}
@@ -287,7 +289,8 @@ func (rec *record) replicas() run.Replicas {
 			if a.Applied != b.Applied {
 				continue
 			}
-			if compared++; a.SHA256 != b.SHA256 {
+			compared++
+			if a.SHA256 != b.SHA256 {
 				of := rec.shardName(a.Shard)
 				if of != "" {
 					of = " of" + of

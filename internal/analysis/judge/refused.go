@@ -36,7 +36,8 @@ func (rec *record) refusedWrites() string {
 		if lead <= onset.lead {
 			onset.index, onset.lead, onset.call = writes, lead, o.Call
 		}
-		if writes, lead, recent = writes+1, lead-1, recent<<1; o.Outcome != history.OK {
+		writes, lead, recent = writes+1, lead-1, recent<<1
+		if o.Outcome != history.OK {
 			lead, recent = lead+2, recent|1
 		}
 	}
@@ -55,14 +56,16 @@ func (rec *record) refusedWrites() string {
 		if !isWrite(o) {
 			continue
 		}
-		if skip--; skip < 0 && o.Outcome != history.OK {
+		skip--
+		if skip < 0 && o.Outcome != history.OK {
 			failed++
 			tally.add(o)
 		}
 	}
 	verb, said := "refused", ""
 	if errs := tally.common(); len(errs) > 0 {
-		if said = fmt.Sprintf(": %.200s", headline(errs[0].Text)); errs[0].Outcome != string(history.Fail) {
+		said = fmt.Sprintf(": %.200s", headline(errs[0].Text))
+		if errs[0].Outcome != string(history.Fail) {
 			verb = "did not acknowledge"
 		}
 	}

@@ -202,7 +202,8 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 			}
 		})
 		return differences(true, func(from, to int64, by float64) {
-			if pending, until = pending+min(int64(by), to-from), to; h.completed {
+			pending, until = pending+min(int64(by), to-from), to
+			if h.completed {
 				pending = 0
 			}
 		})
@@ -244,7 +245,8 @@ func (s *seriesScan) readScraped() error {
 		if !known {
 			var cumulative bool
 			sink, cumulative = s.scrapedSink(of, metric, wanted)
-			if sinks[of] = sink; cumulative && v.T > first[v.Node] {
+			sinks[of] = sink
+			if cumulative && v.T > first[v.Node] {
 				sink(last[v.Node][0], 0) // a program exports many counters only from their first increment on
 			}
 		}
@@ -297,10 +299,12 @@ func (s *seriesScan) reading() expect.Reading {
 	out := expect.Reading{What: "samples"}
 	var all int64
 	take := func(of string, r expect.Reading) {
-		if all += r.N; r.N == 0 {
+		all += r.N
+		if r.N == 0 {
 			return
 		}
-		if r.Of = of; out.N == 0 {
+		r.Of = of
+		if out.N == 0 {
 			out = r
 			return
 		}
@@ -441,9 +445,12 @@ func (h *histogram) reading(s expect.Series) expect.Reading {
 		c := h.counts[b]
 		if !percentile {
 			r.Value, r.Low, r.High = r.Value+at(b, 0.5)*c/n, r.Low+b.lo*c/n, r.High+b.hi*c/n
-		} else if below += c; below >= q*n {
-			r.Value, r.Low, r.High = at(b, max(1-(below-q*n)/c, 0.01)), b.lo, b.hi
-			break
+		} else {
+			below += c
+			if below >= q*n {
+				r.Value, r.Low, r.High = at(b, max(1-(below-q*n)/c, 0.01)), b.lo, b.hi
+				break
+			}
 		}
 	}
 	return r

@@ -23,7 +23,8 @@ func (rec *record) shortage() (s shortage, ok bool) {
 		if !ok {
 			s.since, ok = e.T-d.Within, true
 		}
-		if s.stopped, s.why = d.Stopped, e.Text; e.T > 0 {
+		s.stopped, s.why = d.Stopped, e.Text
+		if e.T > 0 {
 			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.At(e.T))
 		}
 	}

@@ -128,7 +128,8 @@ func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) boo
 	all, failed := 0, 0
 	for o := range rec.during(s.start, s.end) {
 		if of(o) && s.has(o.Call) {
-			if all++; rec.starvedOp(o, starved) {
+			all++
+			if rec.starvedOp(o, starved) {
 				failed++
 			}
 		}

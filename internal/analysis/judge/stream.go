@@ -121,7 +121,8 @@ func nearby(spans []expect.Span) iter.Seq2[span, func(int64) bool] {
 			}
 			group, period := rest[:n], span{rest[0].start, rest[n-1].end}
 			has := func(t int64) bool { return period.has(t) && (len(group) == 1 || within(group, t, t+1) > 0) }
-			if rest = rest[n:]; !yield(period, has) {
+			rest = rest[n:]
+			if !yield(period, has) {
 				return
 			}
 		}

@@ -57,7 +57,8 @@ func (rec *record) length(spans []expect.Span) int64 {
 // samples is a [stats.Samples] of the measured operations, at the times of [record.offered].
 func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	if turns := rec.plan.Load.Turns; turns != nil {
-		if to = int64(turns.When(time.Duration(max(to, 0)))); from > 0 {
+		to = int64(turns.When(time.Duration(max(to, 0))))
+		if from > 0 {
 			from = int64(turns.When(time.Duration(from - 1)))
 		} else {
 			from = always.start

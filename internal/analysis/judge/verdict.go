@@ -379,7 +379,8 @@ func (j *judgement) holdsByParts(p expectation, v run.Verdict) bool {
 			}
 		}
 		part := *j.res
-		if part.Phases = phases; p.Metric.Name == "time_to_recover" {
+		part.Phases = phases
+		if p.Metric.Name == "time_to_recover" {
 			part.Faults = j.rec.faults(phases)
 		}
 		if e, _ := (&judgement{rec: j.rec, res: &part}).evaluate(p); e.Verdict != v {

@@ -104,7 +104,8 @@ func (m *Meter) window(start, end int64) window {
 	w := window{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
 	backlog := 0
 	for i, c := range m.bins[:to] {
-		if backlog += int(c.due + c.retries - c.ended); i >= from {
+		backlog += int(c.due + c.retries - c.ended)
+		if i >= from {
 			w.backlog = append(w.backlog, float64(backlog))
 		}
 	}

@@ -202,7 +202,8 @@ func (n *Notes) queued(s *Story) []Stage {
 		out = append(out, Stage{Name: queue.Name, Node: queue.Node, Start: queue.Start, End: end})
 	}
 	for _, st := range t.stages {
-		if st.Start = max(st.Start, queue.Start); st.End > st.Start {
+		st.Start = max(st.Start, queue.Start)
+		if st.End > st.Start {
 			out = append(out, st)
 		}
 	}

@@ -52,7 +52,8 @@ func Each(fsys fs.FS, take func(*Story) error) error {
 		if !summarized(op) {
 			return
 		}
-		if n.Ops = append(n.Ops, *op); len(n.Ops) == batchSize {
+		n.Ops = append(n.Ops, *op)
+		if len(n.Ops) == batchSize {
 			flush()
 		}
 	})
@@ -67,7 +68,8 @@ func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 		from, to = min(from, n.Ops[i].Call), max(to, n.Ops[i].Return)
 	}
 	for _, f := range feeds {
-		if f.advance(zero+from-disorder, zero+to+disorder); f.err != nil {
+		f.advance(zero+from-disorder, zero+to+disorder)
+		if f.err != nil {
 			return f.err
 		}
 	}
@@ -127,7 +129,8 @@ func (f *feed) advance(from, to int64) {
 		if !ok {
 			return
 		}
-		if f.last = max(f.last, slices.Max(r.T[:])); !old(r) {
+		f.last = max(f.last, slices.Max(r.T[:]))
+		if !old(r) {
 			f.held = append(f.held, r)
 		}
 	}

@@ -90,7 +90,8 @@ func (n *Notes) Summarize() []Summary {
 			if p.Name == baseline {
 				before[c], usual = s, p
 			} else if b, ok := before[c]; ok {
-				if s.Increase = s.over(b); s.Increase != nil && c == Writes {
+				s.Increase = s.over(b)
+				if s.Increase != nil && c == Writes {
 					s.Increase.Shared = n.everywhere(p, usual)
 				}
 			}

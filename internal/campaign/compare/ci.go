@@ -39,7 +39,8 @@ func (r *Report) JUnit(w io.Writer) error {
 	s.Name, s.Tests = "brownout.compare."+escape.Line(r.name), len(r.checks)
 	for _, c := range r.checks {
 		one := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
-		if seen[c.name]++; seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
+		seen[c.name]++
+		if seen[c.name] > 1 { // CI systems keep only one of two cases with the same name
 			one.Name += fmt.Sprintf(" (%d)", seen[c.name])
 		}
 		mark := func(element string, count *int) {

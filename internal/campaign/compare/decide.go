@@ -98,8 +98,11 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		if a[i].Problem == "" && b[i].Problem == "" {
 			changes = append(changes, scale.change(a[i].Value, b[i].Value))
 			as, bs = append(as, a[i].Value), append(bs, b[i].Value)
-		} else if out.Why = "a: " + a[i].Problem; a[i].Problem == "" {
-			out.Why = "b: " + b[i].Problem
+		} else {
+			out.Why = "a: " + a[i].Problem
+			if a[i].Problem == "" {
+				out.Why = "b: " + b[i].Problem
+			}
 		}
 	}
 	m := stats.NewMean(changes)
@@ -110,7 +113,8 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 	out.A, out.B = q.Show(stats.Median(as)), q.Show(stats.Median(bs))
 	out.SummaryA, out.SummaryB = out.Unit.summarize(as), out.Unit.summarize(bs)
 	percent := func(v float64) *float64 {
-		if v = scale.percent(v); math.IsInf(v, 0) {
+		v = scale.percent(v)
+		if math.IsInf(v, 0) {
 			return nil
 		}
 		return &v
@@ -140,7 +144,8 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		}
 		return Unclear
 	}
-	if out.Finding = find(half); out.Finding != Unclear {
+	out.Finding = find(half)
+	if out.Finding != Unclear {
 		return out
 	}
 	// The mean may turn out a standard error to the wrong side.

@@ -60,7 +60,8 @@ func (e *Experiment) failsMore(side string) (why string) {
 		as, bs := e.errorShares(i)
 		more := make([]float64, len(as))
 		for i := range as {
-			if more[i] = bs[i] - as[i]; side == "a" {
+			more[i] = bs[i] - as[i]
+			if side == "a" {
 				more[i] = -more[i]
 			}
 		}
@@ -165,12 +166,14 @@ func (s *stalls) count(q expect.Question, a, b expect.Figure) (expect.Figure, ex
 	rate := q.Metric.Name == "throughput"
 	aStalled, bStalled := stalled(a, b), stalled(b, a)
 	if aStalled {
-		if s.a++; rate && b.Problem == "" {
+		s.a++
+		if rate && b.Problem == "" {
 			a = idle(b)
 		}
 	}
 	if bStalled {
-		if s.b++; rate && a.Problem == "" {
+		s.b++
+		if rate && a.Problem == "" {
 			b = idle(a)
 		}
 	}

@@ -148,7 +148,8 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 			verdict := string(arm.Verdict)
 			if arm.Verdict != run.Pass {
 				verdict, one.Class = verdict+": "+arm.Why, classOf(arm.Verdict)
-				if failed++; failed <= maxListed {
+				failed++
+				if failed <= maxListed {
 					r.notes = append(r.notes, "run "+arm.Dir+": "+verdict)
 				}
 			}

@@ -78,7 +78,8 @@ func (u Unit) format(v float64) string {
 
 // change returns the change from a to b between their printed values, so that a reader can recompute it.
 func (u Unit) change(a, b float64) float64 {
-	if a, b = u.round(a), u.round(b); u == Percent {
+	a, b = u.round(a), u.round(b)
+	if u == Percent {
 		return b - a
 	}
 	return 100 * (b/a - 1)

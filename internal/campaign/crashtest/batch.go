@@ -44,7 +44,8 @@ type batch struct {
 // newBatch schedules slots. settle is the time that the store gets after each crash.
 func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 	b := batch{Case: like, slots: slots, settle: settle}
-	if b.Before = baseline; len(slots) > 0 && slots[0].wipes() {
+	b.Before = baseline
+	if len(slots) > 0 && slots[0].wipes() {
 		b.Before = 0
 	}
 	b.After = max(settle+checkTime/2, checkTime) // a checkpoint waits for the nodes, too
@@ -52,7 +53,8 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 	for _, s := range slots {
 		id := ""
 		for i, f := range s.entries {
-			if f.At += at; !f.IsAction() {
+			f.At += at
+			if !f.IsAction() {
 				faults++
 			}
 			if i == s.main && s.kind != nil {

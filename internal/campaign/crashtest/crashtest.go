@@ -78,7 +78,8 @@ func (t *Tester) search(ctx context.Context) error {
 			continue
 		}
 		if !recording {
-			if batches = t.wave(!tested); len(batches) == 0 {
+			batches = t.wave(!tested)
+			if len(batches) == 0 {
 				return nil
 			}
 			tested = true
@@ -102,13 +103,17 @@ func (t *Tester) search(ctx context.Context) error {
 			default:
 				err = t.take(ctx, p.batch, p.round, p.Played)
 			}
-			if t.save(); err != nil {
+			t.save()
+			if err != nil {
 				return err
 			}
 			if p.Known() && (recording || t.Report.attempts() > before) {
 				unjudged = 0
-			} else if unjudged++; unjudged == hunt.MaxUnjudged {
-				return fmt.Errorf("%d consecutive runs tested no crash point; the last: %s", unjudged, p.Why)
+			} else {
+				unjudged++
+				if unjudged == hunt.MaxUnjudged {
+					return fmt.Errorf("%d consecutive runs tested no crash point; the last: %s", unjudged, p.Why)
+				}
 			}
 		}
 	}
@@ -167,7 +172,8 @@ func (t *Tester) fail(ctx context.Context, slots []slot, where string, r hunt.Ro
 	var err error
 	all.Found[len(all.Found)-1].File, err = t.Write(whole, fmt.Sprint("found-", len(all.Found)), r.Seed,
 		hunt.Comment(t.Command, f.Kind, hunt.Rate{}, nil))
-	if t.save(); err != nil {
+	t.save()
+	if err != nil {
 		return err
 	}
 	return t.Examine(ctx, cases, all)
@@ -204,7 +210,8 @@ func (t *Tester) sum() {
 }
 
 func (t *Tester) save() {
-	if t.sum(); t.Report.Runs > 0 {
+	t.sum()
+	if t.Report.Runs > 0 {
 		t.Save(ReportFile, t.Report)
 	}
 }

@@ -134,7 +134,8 @@ func (p point) slot(campaign uint64) slot {
 	if nth := 1 + r.IntN(min(k.Calls, maxNth)); c.Passed > 0 && c.Missed == 0 && nth > 1 {
 		f.When += fmt.Sprint(", nth: ", nth)
 	}
-	if f.Wait = k.Wait; c.Missed > 0 || k.neverFired() {
+	f.Wait = k.Wait
+	if c.Missed > 0 || k.neverFired() {
 		f.Wait = min(3*k.Wait, maxWait)
 	}
 	entries := slices.Clone(k.Setup)
@@ -213,7 +214,8 @@ func queue(kinds []*Kind, variants []variant) []point {
 			if len(pass[k]) == 0 {
 				first[k.Phase] = from + i + 1
 			}
-			if pass[k][p.name] = len(pass[k]); p.open() {
+			pass[k][p.name] = len(pass[k])
+			if p.open() {
 				all = append(all, p)
 			}
 			if k == commit {

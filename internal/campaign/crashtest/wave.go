@@ -56,7 +56,8 @@ func (t *Tester) next(points []point, must bool) batch {
 		if len(slots) > 1 && newBatch(t.Like, more, t.Report.Settle).Length() > min(limit, left) {
 			break
 		}
-		if slots = more; more[len(more)-1].lasting() {
+		slots = more
+		if more[len(more)-1].lasting() {
 			break
 		}
 	}
@@ -85,7 +86,8 @@ func (t *Tester) play(ctx context.Context, batches []batch, checkpoints bool) ([
 	group, ctx := errgroup.WithContext(ctx)
 	for i, b := range batches {
 		r := t.Round(b.Case, t.Seed, t.Report.Runs+i)
-		if r.FileOps, r.Beside = true, i > 0; checkpoints {
+		r.FileOps, r.Beside = true, i > 0
+		if checkpoints {
 			r.Checkpoints = b.checkpoints
 		}
 		group.Go(func() error {

@@ -97,7 +97,8 @@ func (t *Tally) addActions(events []run.Event) {
 			continue
 		}
 		c := t.Actions[e.Kind]
-		if c.Run++; e.Bit == run.BitYes {
+		c.Run++
+		if e.Bit == run.BitYes {
 			c.Verified++
 		}
 		t.Actions[e.Kind] = c

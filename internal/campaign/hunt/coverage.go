@@ -82,7 +82,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		if !seen(events, func(e run.Event) bool { return e.Type == run.FaultFired }) {
 			continue // the run ended before it
 		}
-		if t.Plans++; s.Workload != "" {
+		t.Plans++
+		if s.Workload != "" {
 			t.Workloads[s.Workload]++
 		}
 		if slices.ContainsFunc(events, func(e run.Event) bool { return e.Type == run.ReplicasEqual && end <= e.T && e.T < end+int64(s.quiet()) }) {

@@ -19,7 +19,8 @@ func withoutFailStop(res run.Result, events []run.Event) (run.Result, []run.Even
 	if !excused || res.Reason != run.NodeEnded {
 		return res, events
 	}
-	if res = rejudged(res, events); res.Reason != "" {
+	res = rejudged(res, events)
+	if res.Reason != "" {
 		return res, events
 	}
 	// The judge does not blame a store for its recovery once a node has exited.

@@ -150,7 +150,8 @@ func (d sampler) weighted(weights []float64) int {
 	}
 	at := d.Float64() * sum
 	for i, w := range weights {
-		if at -= w; at < 0 {
+		at -= w
+		if at < 0 {
 			return i
 		}
 	}
@@ -226,7 +227,8 @@ func (d *Generator) fault(r sampler, family, who string, at time.Duration) Fault
 	// Not all values go together: a long delay cannot be measured in a short fault.
 	var f Fault
 	for range maxDraws {
-		if f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Params: r.fill(w.params, who)}); d.can(f) {
+		f = (Fault{At: at, For: r.time(w.least, longest), Kind: w.kind, Params: r.fill(w.params, who)})
+		if d.can(f) {
 			break
 		}
 	}

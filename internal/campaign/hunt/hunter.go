@@ -80,8 +80,11 @@ func (h *Hunter) search(ctx context.Context) error {
 		h.save()
 		if o.Known() {
 			unjudged = 0
-		} else if unjudged++; unjudged == MaxUnjudged {
-			return ErrUnjudged(o.Why)
+		} else {
+			unjudged++
+			if unjudged == MaxUnjudged {
+				return ErrUnjudged(o.Why)
+			}
 		}
 	}
 	return nil
@@ -132,7 +135,8 @@ func (h *Hunter) sum() {
 }
 
 func (h *Hunter) save() {
-	if h.sum(); h.Report.Runs > 0 {
+	h.sum()
+	if h.Report.Runs > 0 {
 		h.Save(ReportFile, h.Report)
 	}
 }

@@ -90,12 +90,14 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	switch v := res.Consistency.Violations; {
 	case res.Reason == run.TestbedBroken && strings.Contains(res.Why, run.CrashFile): // its checks prove nothing
 	case res.Verdict == run.Violation && len(v) > 0:
-		if o.Broken, o.Kind = Safety, v[0].Label; v[0].At > 0 {
+		o.Broken, o.Kind = Safety, v[0].Label
+		if v[0].At > 0 {
 			o.At = v[0].At
 		}
 	case failed >= 0:
 		check := res.Checks[failed]
-		if o.Broken, o.Kind, o.Why = Safety, check.Name, check.Why; len(check.Violations) > 0 {
+		o.Broken, o.Kind, o.Why = Safety, check.Name, check.Why
+		if len(check.Violations) > 0 {
 			o.Kind, o.At = check.Violations[0].Label, firstViolation(res.Checks)
 		}
 	case res.Verdict == run.Violation:
@@ -128,7 +130,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kept = safe
 	}
 	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
-		if o.At = late; o.Kept && o.EndedEarly == "" {
+		o.At = late
+		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
 				"raise --recover", quantity.Duration(c.recoveryTimeout()))
 		}

@@ -75,7 +75,8 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 		if err != nil {
 			return m, err
 		}
-		if m.Ordered.Tries++; hit {
+		m.Ordered.Tries++
+		if hit {
 			m.Ordered.Failed, m.Needs = 1, "ordered"
 			return m, nil
 		}

@@ -214,7 +214,8 @@ func (f Findings) Print(line Printer, unit string) {
 		line(First(i, "No verdict"), "%s: %s", u.Run, u.Why)
 	}
 	for _, s := range f.Stuck {
-		if line("Stuck", "%s", s.Why); s.Point != "" {
+		line("Stuck", "%s", s.Why)
+		if s.Point != "" {
 			line("", "fault: %s", s.Point)
 		}
 		line("", "logs: %s, plan: %s", filepath.Join(s.Run, run.NodesDir), cmp.Or(s.File, s.Run))
@@ -223,7 +224,8 @@ func (f Findings) Print(line Printer, unit string) {
 		line("Found", "no violation")
 	}
 	for i, f := range f.Found {
-		if line(fmt.Sprint("Found ", i+1), "%s", f.Why); f.Point != "" {
+		line(fmt.Sprint("Found ", i+1), "%s", f.Why)
+		if f.Point != "" {
 			line("", "fault: %s", f.Point)
 		}
 		if f.Guarantee.Text != "" {

@@ -35,7 +35,8 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 	if errors.Is(err, fs.ErrNotExist) {
 		return r, nil
 	}
-	if have.Version = want.Version; have.Name == "" { // older versions did not store the scenario
+	have.Version = want.Version
+	if have.Name == "" { // older versions did not store the scenario
 		have.Name, have.Hash = want.Name, want.Hash
 	}
 	if why := have.Differs(want); err == nil && why != "" {

@@ -25,7 +25,8 @@ func Reproduce(cases []Case, tries int, fails Fails) (c Case, r Rate, err error)
 	for round := range rounds {
 		for _, c = range cases {
 			r, err = Measure(c, tries, fails)
-			if r.N += round * tries; r.Hits > 0 || err != nil {
+			r.N += round * tries
+			if r.Hits > 0 || err != nil {
 				return c, r, err
 			}
 		}
@@ -89,7 +90,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			return false
 		}
 		ok, err := still(less)
-		if failed = err; ok && err == nil {
+		failed = err
+		if ok && err == nil {
 			c = less
 			all = append(all, c)
 			return true
@@ -105,7 +107,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 			if *t <= least {
 				return
 			}
-			if *t = max((*t / 2).Truncate(100*time.Millisecond), least); !try(less) {
+			*t = max((*t / 2).Truncate(100*time.Millisecond), least)
+			if !try(less) {
 				return
 			}
 		}
@@ -139,7 +142,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		for _, simpler := range simplifications {
 			less := c
 			less.Faults = slices.Clone(c.Faults)
-			if less.Faults[i] = simpler(c.Faults[i]); less.Faults[i] != c.Faults[i] {
+			less.Faults[i] = simpler(c.Faults[i])
+			if less.Faults[i] != c.Faults[i] {
 				try(less)
 			}
 		}
@@ -150,7 +154,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		try(less)
 	}
 	for less := c; c.Nodes > 3; {
-		if less.Nodes = c.Nodes - 2; !try(less) {
+		less.Nodes = c.Nodes - 2
+		if !try(less) {
 			break
 		}
 	}
@@ -160,7 +165,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 	}
 	shorten(time.Second, func(c *Case) *time.Duration { return &c.After })
 	for less := c; c.Rate > 50; {
-		if less.Rate = c.Rate / 2; !try(less) {
+		less.Rate = c.Rate / 2
+		if !try(less) {
 			break
 		}
 	}

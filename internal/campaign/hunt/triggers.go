@@ -63,7 +63,8 @@ func (d *Generator) withEvent(r sampler, p Plan) Plan {
 	main := &p.Faults[p.Main]
 	change := func(to func(*Fault)) {
 		f := *main
-		if to(&f); d.can(f) {
+		to(&f)
+		if d.can(f) {
 			*main = f
 		}
 	}

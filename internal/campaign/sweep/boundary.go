@@ -116,7 +116,8 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 			if v.Excluded != "" || !v.equal(s) {
 				continue
 			}
-			if cell.Classes[v.Recovery]++; v.Recovery == run.Recovered || v.Recovery == run.Draining {
+			cell.Classes[v.Recovery]++
+			if v.Recovery == run.Recovered || v.Recovery == run.Draining {
 				cell.safe++
 			} else {
 				cell.unsafe++
@@ -128,7 +129,8 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	}
 	wrong := b.Mixed
 	for i, cell := range b.Cells {
-		if wrong += cell.unsafe - cell.safe; wrong < b.Mixed {
+		wrong += cell.unsafe - cell.safe
+		if wrong < b.Mixed {
 			b.Mixed, b.split = wrong, i+1
 		}
 	}
@@ -209,7 +211,8 @@ func (d *Design) MapLines(m *Map) (out []string) {
 		default:
 			text = fmt.Sprintf("recovers up to %s, %s from %s", d.FormatDose(b.Safe), b.Beyond, d.FormatDose(b.Unsafe))
 		}
-		if text += fmt.Sprintf("; n=%d", b.Runs); b.Mixed > 0 {
+		text += fmt.Sprintf("; n=%d", b.Runs)
+		if b.Mixed > 0 {
 			text += fmt.Sprintf(", %d on the other side", b.Mixed)
 		}
 		if !d.Sweep.Search && b.Safe > 0 && b.Unsafe > narrow*b.Safe {

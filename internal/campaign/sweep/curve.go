@@ -47,7 +47,8 @@ func pointOf(f Metric, s Setting, trials []Trial) Point {
 // with returns the point as these values of a figure make it.
 func (p Point) with(f Metric, values []float64) Point {
 	p = Point{Setting: p.Setting, Dose: p.Dose, values: values}
-	if p.N = len(values); p.N == 0 {
+	p.N = len(values)
+	if p.N == 0 {
 		return p
 	}
 	if f.counts() {

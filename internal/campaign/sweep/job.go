@@ -251,7 +251,8 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		if j.mapped {
 			invalid = unclassified
 		}
-		if out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others)); res.Recovery != nil {
+		out[0].Excluded = cmp.Or(invalid(res), j.hostBusy(&out[0], others))
+		if res.Recovery != nil {
 			out[0].Recovery = res.Recovery.Class
 		}
 	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {

@@ -197,7 +197,8 @@ func readUntil(s *scenarios.Sweep) (f Metric, within float64, err error) {
 		return f, 0, s.Mistake(s.Until, err.Error(), example)
 	}
 	metric, divisor, relative := strings.Cut(what, "/")
-	if relative = relative && strings.EqualFold(strings.TrimSpace(divisor), "baseline"); relative {
+	relative = relative && strings.EqualFold(strings.TrimSpace(divisor), "baseline")
+	if relative {
 		what = metric
 	}
 	// A sentence about a figure begins with it, whatever follows.

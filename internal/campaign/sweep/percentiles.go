@@ -13,7 +13,8 @@ import (
 // customLatencies returns the design's latency metrics that a [run.Quantiles] lacks, such as p95 and the mean.
 func (d *Design) customLatencies() (out []Metric) {
 	for _, f := range d.Metrics() {
-		if f.Relative = false; f.Unit() == "ns" &&
+		f.Relative = false
+		if f.Unit() == "ns" &&
 			!slices.Contains([]string{"p50", "p90", "p99", "p999", "max"}, f.Name) {
 			out = append(out, f)
 		}

@@ -81,7 +81,8 @@ func (l Limit) rising(points []Point) Crossing {
 		return c
 	}
 	a, b := c.beside[0], c.beside[1]
-	if c.leap = l.leaps(a.Mid, b.Mid); c.leap {
+	c.leap = l.leaps(a.Mid, b.Mid)
+	if c.leap {
 		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sure(a) && l.sure(b)
 		return c
 	}
@@ -138,7 +139,8 @@ func (l Limit) split(points []Point) (at int) {
 		if !l.holds(p.Mid) {
 			off = -off
 		}
-		if wrong += off; wrong < least {
+		wrong += off
+		if wrong < least {
 			at, least = i+1, wrong
 		}
 	}

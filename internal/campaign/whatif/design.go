@@ -86,7 +86,8 @@ func schedule(p *plan.Plan) {
 	if len(p.Phases) > 0 && p.Phases[0].Name == "warmup" {
 		warmup = max(warmup, p.Phases[0].End)
 	}
-	if w.Start = warmup; len(p.Faults) > 0 {
+	w.Start = warmup
+	if len(p.Faults) > 0 {
 		w.Start += probeBase + leadIn
 	}
 	end := w.Start + time.Duration(len(w.Slices()))*w.Slice + leadOut

@@ -130,7 +130,8 @@ func (r *record) rank(m metric) *Ranking {
 		r.slices[i].value, r.slices[i].measured = r.slices[i].measure(m)
 	}
 	baselines := r.baselines(from, to)
-	if out.Baseline = stats.Median(baselines); m.Name == throughput && out.Baseline > 0 {
+	out.Baseline = stats.Median(baselines)
+	if m.Name == throughput && out.Baseline > 0 {
 		out.Baseline = 1e9 / out.Baseline
 	}
 	noise := scatter(baselines)

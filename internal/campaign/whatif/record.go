@@ -221,7 +221,8 @@ func (r *record) stableLeader() (from, to int64, changes int) {
 		if e.T-last > to-from {
 			from, to = last, e.T
 		}
-		if last = e.T; e.Node != "" {
+		last = e.T
+		if e.Node != "" {
 			changes++
 		}
 	}

@@ -38,7 +38,8 @@ func subjects(p *plan.Plan) (all []plan.Subject) {
 		if groups[n.Group].Job {
 			continue
 		}
-		if nodes = append(nodes, e); !n.Auxiliary {
+		nodes = append(nodes, e)
+		if !n.Auxiliary {
 			replicas = append(replicas, e)
 		}
 		all = append(all, ofNodes(p, groups, n.Name, n.Name, e)...)

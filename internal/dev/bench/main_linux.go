@@ -225,7 +225,8 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 		if err != nil {
 			return nil, nil, err
 		}
-		if floor = append(floor, f); i == len(m.systems) {
+		floor = append(floor, f)
+		if i == len(m.systems) {
 			break
 		}
 		s := m.systems[(i+round)%len(m.systems)]

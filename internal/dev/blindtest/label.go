@@ -121,7 +121,8 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	c := newClients(ops, calmOf(truths, w, end))
 	l.Spread = c.spread
 	if cause.Name != "" {
-		if l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(window(p.Phases, "recovery"), end)); l.Cause == nil {
+		l.Cause = c.causeCase(cause, truths[0].Start, cmp.Or(window(p.Phases, "recovery"), end))
+		if l.Cause == nil {
 			l.No = append(l.No, cause.Name+": too little client impact")
 		}
 	}

@@ -87,7 +87,8 @@ func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
 	b, verdict := d.Bottleneck, "right"
 	switch {
 	case culprit == "":
-		if t.Healthy++; d.Answer != run.None {
+		t.Healthy++
+		if d.Answer != run.None {
 			t.Accused, verdict = t.Accused+1, "WRONG"
 		}
 	case b.Culprit == culprit && strings.Contains(b.Node, node):

@@ -38,7 +38,8 @@ func (r Raw) Items() iter.Seq[Raw] {
 			case '{', '[':
 				depth++
 			case '}', ']':
-				if depth--; depth < 0 {
+				depth--
+				if depth < 0 {
 					yield(r[start:i])
 					return
 				}

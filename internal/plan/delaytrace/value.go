@@ -136,7 +136,8 @@ func parseCell(c cell, mark string, unit time.Duration) (time.Duration, *Error) 
 // inUnit converts a number with a decimal point.
 func inUnit(digits string, unit time.Duration) (time.Duration, error) {
 	v, err := strconv.ParseFloat(digits, 64)
-	switch v *= float64(unit); {
+	v *= float64(unit)
+	switch {
 	case err != nil:
 		return 0, fmt.Errorf("%.40q is not a number", digits)
 	case v < 0:

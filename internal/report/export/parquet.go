@@ -55,7 +55,8 @@ type parquetColumn struct {
 // add appends a value and returns about how many bytes it takes.
 func (c *parquetColumn) add(v reflect.Value) int {
 	if c.optional {
-		if c.defined.add(!v.IsNil()); v.IsNil() {
+		c.defined.add(!v.IsNil())
+		if v.IsNil() {
 			return 0
 		}
 		v = v.Elem()
@@ -129,7 +130,8 @@ func (w *parquetWriter[Row]) Write(rows []Row) (int, error) {
 		for i := range w.columns {
 			w.bytes += w.columns[i].add(row.Field(i))
 		}
-		if w.rows++; w.rows == groupRows || w.bytes >= groupBytes {
+		w.rows++
+		if w.rows == groupRows || w.bytes >= groupBytes {
 			if err := w.endGroup(); err != nil {
 				return n, err
 			}

@@ -157,7 +157,8 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		rate.Lines = rate.Lines[:1] // its schedule is unknown
 	}
 	for _, l := range limits {
-		switch l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]; {
+		l.Colour = colours[cmp.Or(l.curve.kind, l.rate, "all")]
+		switch {
 		case l.rate != "":
 			rate.Limits = append(rate.Limits, l.Limit)
 			if !slices.ContainsFunc(rate.Lines, func(line Line) bool { return line.Colour == l.Colour }) {

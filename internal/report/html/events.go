@@ -133,7 +133,8 @@ func newEventRow(e run.Event) eventRow {
 	case run.FaultVerified:
 		detail = allOf(text.Heal(e.Healed), e.Text)
 	case run.FaultChanged:
-		if detail = placeOf(e.Nodes); detail == "" {
+		detail = placeOf(e.Nodes)
+		if detail == "" {
 			kind.rank = hidden // a step of its profile
 		}
 	case run.LeaderChanged:
@@ -150,7 +151,8 @@ func newEventRow(e run.Event) eventRow {
 			detail = fmt.Sprintf("%s for %s from %s", d.How, quantity.Time(d.End-d.Start), quantity.At(d.Start))
 		}
 	case run.NodeExited:
-		if detail, _, _ = strings.Cut(e.Text, "\n"); crashed(e) {
+		detail, _, _ = strings.Cut(e.Text, "\n")
+		if crashed(e) {
 			kind.label, kind.rank = "exited unexpectedly", alarm
 		}
 	}

@@ -204,7 +204,8 @@ func (t *callTree) frames(sampled []float64) (out []Frame) {
 	least := 0.002
 	var widths []float64
 	walk(t, "", 0, least, func(f *callTree, _ string, _ int) { widths = append(widths, width(f)) })
-	if slices.Sort(widths); len(widths) > maxFrames {
+	slices.Sort(widths)
+	if len(widths) > maxFrames {
 		least = widths[len(widths)-maxFrames]
 	}
 	walk(t, "all", 0, least, func(f *callTree, name string, depth int) {

@@ -199,7 +199,8 @@ func (l *logs) within(budget int) (out []logLine) {
 	})
 	for _, c := range all {
 		text := escape.Visible(template.HTMLEscapeString(c.Text))
-		if budget -= rowOverhead + len(text) + 4*strings.Count(text, "+"); budget < 0 { // templates escape + too
+		budget -= rowOverhead + len(text) + 4*strings.Count(text, "+")
+		if budget < 0 { // templates escape + too
 			break
 		}
 		out = append(out, c.logLine)
@@ -215,7 +216,8 @@ func (l *logs) merged(lines []logLine) []logLine {
 	})
 	for i := range lines {
 		line := &lines[i]
-		switch line.order = line.at; {
+		line.order = line.at
+		switch {
 		case line.file.timed == 0:
 			line.order = math.MaxInt64
 		case i > 0 && lines[i-1].file == line.file:
@@ -273,7 +275,8 @@ func (l *logs) aroundTime(at failure) excerpt {
 	e := excerpt{Title: fmt.Sprintf("Around %s, at %s", at.title, quantity.At(at.at))}
 	before := 0
 	for _, line := range l.merged(near[:min(len(near), 2*contextLines)]) {
-		if e.Rows = append(e.Rows, line.row()); line.at <= at.at {
+		e.Rows = append(e.Rows, line.row())
+		if line.at <= at.at {
 			before = len(e.Rows)
 		}
 	}

@@ -96,7 +96,8 @@ func (s *logScanner) scan(fsys fs.FS) error {
 func (s *logScanner) add(e nodelog.Entry) {
 	l := logLine{Entry: e, file: s.logFile}
 	var at time.Duration
-	if at, l.coarse, l.timed = s.clock.Time(e.Text); l.timed {
+	at, l.coarse, l.timed = s.clock.Time(e.Text)
+	if l.timed {
 		s.last = int64(at)
 		s.timed++
 		if i := s.last / s.width; at >= 0 && i < int64(len(s.perSlice)) {
@@ -148,7 +149,8 @@ func (s *logScanner) classify(l logLine) {
 	}
 	s.ranked++
 	severity := l.Severity()
-	switch s.counted[severity]++; {
+	s.counted[severity]++
+	switch {
 	case severity == nodelog.Fatal && s.fatal == 0:
 		s.fatal = l.Number
 		s.around(severe)

@@ -185,7 +185,8 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 			lines := []Line{{Text: s.title, Colour: ink, Values: values}}
 			of = append(of, Chart{ID: id, Unit: s.unit, Over: "time", Small: true, X: x, Lines: lines})
 		}
-		switch measured[s.title] = known; {
+		measured[s.title] = known
+		switch {
 		case !known:
 			unknown = append(unknown, s.title)
 			continue

@@ -225,7 +225,8 @@ func (c *tally) quantile(q float64) float64 {
 	}
 	rank := max(int64(math.Ceil(q*float64(c.due)-1e-9)), 1)
 	for row, n := range c.rows {
-		if rank -= int64(n); rank <= 0 {
+		rank -= int64(n)
+		if rank <= 0 {
 			return float64(min((rowStart(row)+rowStart(row+1))/2, c.max))
 		}
 	}

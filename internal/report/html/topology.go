@@ -187,7 +187,8 @@ func draw(names []string, faults []run.Fault, leaders map[int]string) diagram {
 	}
 	for i, name := range names {
 		b := nodeBox{Name: name, Faults: idsLabel(onNode[i]), Class: "node"}
-		if b.Text = name; utf8.RuneCountInString(name) > maxName { // the number at its end distinguishes it
+		b.Text = name
+		if utf8.RuneCountInString(name) > maxName { // the number at its end distinguishes it
 			runes := []rune(name)
 			b.Text = string(runes[:maxName-4]) + "…" + string(runes[len(runes)-3:])
 		}
@@ -218,7 +219,8 @@ func (d *diagram) addLink(from, to int, id string) {
 		i, d.Links = len(d.Links), append(d.Links, faultyLink{from: from, to: to})
 	}
 	l := &d.Links[i]
-	if l.Both = l.Both || l.from != from; !slices.Contains(l.ids, id) {
+	l.Both = l.Both || l.from != from
+	if !slices.Contains(l.ids, id) {
 		l.ids = append(l.ids, id)
 	}
 }

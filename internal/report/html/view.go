@@ -335,7 +335,8 @@ func (r *record) view() (*view, Charts) {
 	v.Events, v.Omitted.Events = eventRows(r.events)
 	if v.logs != nil {
 		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > milestone })
-		if v.Logs = v.logs.view(res, logBudget); v.Logs != nil && v.Logs.Timed && end >= v.logs.width {
+		v.Logs = v.logs.view(res, logBudget)
+		if v.Logs != nil && v.Logs.Timed && end >= v.logs.width {
 			v.Logs.Charted, data.Charts = true, append(data.Charts, v.logs.chart())
 		}
 	}

@@ -86,13 +86,15 @@ func newAxis(values []float64, from, to float64) axis {
 			a.min, a.max = min(a.min, v), max(a.max, v)
 		}
 	}
-	if a.log = a.min > 0 && a.max/a.min > 5; a.log {
+	a.log = a.min > 0 && a.max/a.min > 5
+	if a.log {
 		room := math.Pow(a.max/a.min, 0.04)
 		a.min, a.max = a.min/room, a.max*room
 		return a
 	}
 	a.min = min(a.min, 0)
-	if a.max = a.max * 1.06; a.max <= a.min {
+	a.max = a.max * 1.06
+	if a.max <= a.min {
 		a.max = a.min + 1
 	}
 	return a

@@ -88,7 +88,8 @@ func suiteOf(r run.Result) suite {
 	times := map[string]int{}
 	add := func(name string, v run.Verdict, kind, message, text string) {
 		name = escape.Line(name)
-		if times[name]++; times[name] > 1 { // a scenario may say a sentence twice
+		times[name]++
+		if times[name] > 1 { // a scenario may say a sentence twice
 			name = fmt.Sprintf("%s (%d)", name, times[name])
 		}
 		c := testCase{Class: class, Name: name}

@@ -123,7 +123,8 @@ func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)
 		if verified < n {
 			mark = run.BitNo
 		}
-		if slices.Sort(recoveries); len(recoveries) > 0 {
+		slices.Sort(recoveries)
+		if len(recoveries) > 0 {
 			times = fmt.Sprintf("recovery time: median %s, max %s",
 				Duration(recoveries[len(recoveries)/2]), Duration(recoveries[len(recoveries)-1]))
 		}

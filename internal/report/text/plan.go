@@ -40,7 +40,8 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	var phases []string
 	var total time.Duration
 	for _, ph := range p.Phases {
-		if total = ph.End; ph.End > ph.Start {
+		total = ph.End
+		if ph.End > ph.Start {
 			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
 		}
 	}

@@ -15,7 +15,8 @@ func planGroups(b *printer, t plan.Target) {
 	for _, g := range t.Groups {
 		nodes := counted(g.Count, "node")
 		if g.Hostname == "" {
-			if nodes = fmt.Sprintf("n%d", number+1); g.Count > 1 {
+			nodes = fmt.Sprintf("n%d", number+1)
+			if g.Count > 1 {
 				nodes += fmt.Sprintf(" to n%d", number+g.Count)
 			}
 			number += g.Count

@@ -186,7 +186,8 @@ func (m *Model) layout(height int) layout {
 	l.nodes = min(len(m.nodes), left-1)
 	left -= l.nodes + 1
 	l.bands = min(len(m.faults), left)
-	if left -= l.bands; left >= 6 {
+	left -= l.bands
+	if left >= 6 {
 		l.airy = true
 		left -= 3
 	}
@@ -333,7 +334,8 @@ func (m *Model) charts(s *sheet, lines int) {
 		to := m.column(s, p.at)
 		for i := min(from, to); i <= to; i++ { // the worst of each column
 			p99[i] = max(p.p99, zeroIfNone(p99[i]))
-			if rate[i] = min(p.okPerS, rate[i]); math.IsNaN(rate[i]) {
+			rate[i] = min(p.okPerS, rate[i])
+			if math.IsNaN(rate[i]) {
 				rate[i] = p.okPerS
 			}
 		}

@@ -136,7 +136,8 @@ func (l Log) lines(from, to Mark) (out []line) {
 		f.Close()
 		head := -1 // the last line that is no frame
 		for text := range strings.Lines(string(b)) {
-			if text = strings.TrimRight(text, " \t\r\n"); text == "" {
+			text = strings.TrimRight(text, " \t\r\n")
+			if text == "" {
 				continue
 			}
 			if head >= 0 && exception().MatchString(text) {
@@ -154,7 +155,8 @@ func (l Log) lines(from, to Mark) (out []line) {
 // gravest returns the first of the lines with the highest rank. Ranks above top count as top.
 func gravest(lines []line, top rank) (best line) {
 	for _, l := range lines {
-		if l.rank = min(rankOf(l.whole()), top); l.rank > best.rank {
+		l.rank = min(rankOf(l.whole()), top)
+		if l.rank > best.rank {
 			best = l
 		}
 		if best.rank == top {

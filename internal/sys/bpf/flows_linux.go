@@ -90,7 +90,8 @@ func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
 
 func flowKey(f Flow) (k [flowKeySize]byte) {
 	address := func(b []byte, a netip.Addr) {
-		if a = a.Unmap(); a.Is4() {
+		a = a.Unmap()
+		if a.Is4() {
 			ip := a.As4()
 			copy(b, ip[:])
 			return

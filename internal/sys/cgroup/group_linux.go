@@ -79,7 +79,8 @@ func (g *Group) createInOrder() error {
 			return err
 		}
 		defer unlock()
-		if top = t; top != nil && len(top.handed()) > 0 {
+		top = t
+		if top != nil && len(top.handed()) > 0 {
 			if err := top.makeRoom(); err != nil {
 				return err
 			}

@@ -12,7 +12,8 @@ func (g *Group) LiftCPUQuota() error {
 	if err != nil {
 		return err
 	}
-	if q.Quota = -1; version == 2 {
+	q.Quota = -1
+	if version == 2 {
 		return g.setQuota2(q)
 	}
 	return g.setQuota1(dir, q)

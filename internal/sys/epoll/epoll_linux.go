@@ -119,7 +119,8 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 			return true
 		}
 		// The runtime reports only later events. If there are some already, the timer ends the wait at once.
-		if p.poll(); len(p.events) > 0 {
+		p.poll()
+		if len(p.events) > 0 {
 			d = 0
 		}
 		spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(int64(d), 1))}

@@ -377,7 +377,8 @@ func pairs(b []byte, sep string, f func(key, value string, p *numbers)) error {
 		if !ok {
 			return fmt.Errorf("line %.60q has no %q", line, sep)
 		}
-		if f(key, strings.TrimSpace(value), &p); p.err != nil {
+		f(key, strings.TrimSpace(value), &p)
+		if p.err != nil {
 			return fmt.Errorf("line %.60q: %w", line, p.err)
 		}
 	}

@@ -46,7 +46,8 @@ func ReadFile(path string) ([]byte, error) {
 		if n == 0 {
 			return b, nil
 		}
-		if b = b[:len(b)+n]; len(b) == cap(b) {
+		b = b[:len(b)+n]
+		if len(b) == cap(b) {
 			b = slices.Grow(b, len(b))
 		}
 	}

@@ -85,7 +85,8 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			c.Timeouts, c.Retrans = body[2], n.Uint32(body[100:])
 			c.BytesSent, c.BytesReceived = n.Uint64(body[120:]), n.Uint64(body[128:])
 			c.NotSent, c.Segments = n.Uint32(body[144:]), n.Uint32(body[156:])
-			if c.MinRTT = µs(148); n.Uint32(body[148:]) == ^uint32(0) {
+			c.MinRTT = µs(148)
+			if n.Uint32(body[148:]) == ^uint32(0) {
 				c.MinRTT = 0 // not measured yet
 			}
 			if len(body) >= 232 { // up to and with snd_wnd, Linux 5.4

@@ -184,7 +184,8 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 			a.Reply.Node = c.node(a.From)
 			return a.Reply
 		}
-		if last = a; a.Result != Never || !wait(ctx, deadline, &pause) {
+		last = a
+		if a.Result != Never || !wait(ctx, deadline, &pause) {
 			return failed(a.Result, c.node(a.From), a.Err)
 		}
 	}
@@ -208,14 +209,16 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
 		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.home].Addr)
 		a := c.call.Call(ctx, addr, deadline, req)
-		if a.From = cmp.Or(a.From, addr); a.Result == Moved {
+		a.From = cmp.Or(a.From, addr)
+		if a.Result == Moved {
 			a.Result = Never
 		}
 		return a, nil
 	}
 	addr, sent := c.direct.addr, c.direct.resumed
 	resumed := !sent.IsZero()
-	if c.direct.resumed = (time.Time{}); !resumed {
+	c.direct.resumed = (time.Time{})
+	if !resumed {
 		var err error
 		routed := req
 		if workload.IsAudit(ctx) {
@@ -243,7 +246,8 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 			a.Result = Never
 		}
 		c.learn(shard, addr, sent, req, a)
-		if a.From = cmp.Or(a.From, addr); a.Result != Moved {
+		a.From = cmp.Or(a.From, addr)
+		if a.Result != Moved {
 			return a, nil
 		}
 		addr = a.To

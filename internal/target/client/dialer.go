@@ -63,7 +63,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		c.driven, to.LeaderOf = true, nil
 	default:
 		c.home = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
-		if c.fixed = true; c.home < 0 {
+		c.fixed = true
+		if c.home < 0 {
 			return nil, unknownNode(to.Prefer)
 		}
 	}
@@ -89,7 +90,8 @@ func (d *Dialer) share(to workload.Cluster, asks bool) (s *shared, release func(
 	id := fmt.Sprint(to.Endpoints)
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if s = d.shared[id]; s == nil {
+	s = d.shared[id]
+	if s == nil {
 		s = &shared{down: map[string]outage{}, opened: map[string]time.Time{}, askers: map[string][]Asker{}}
 		switch {
 		case len(to.Endpoints) == 1:

@@ -47,7 +47,8 @@ func (d *direct) Prepare(req history.Request, b []byte) (fd int, request []byte)
 	d.c.followMembers()
 	d.shard = d.c.shardOf(req.Key)
 	d.addr = d.c.knownRoute(d.shard, req, nil)
-	if d.conn, request = d.simple.Encode(b, d.addr, req); d.conn == nil || d.conn.late || d.conn.fd < 0 {
+	d.conn, request = d.simple.Encode(b, d.addr, req)
+	if d.conn == nil || d.conn.late || d.conn.fd < 0 {
 		return 0, nil
 	}
 	return d.conn.fd, request

@@ -117,7 +117,8 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, fai
 		}
 		found := d.found[shard]
 		d.waiting++
-		if d.askAll(askEvery); !d.polling {
+		d.askAll(askEvery)
+		if !d.polling {
 			d.polling = true
 			d.run.Go(d.poll)
 		}
@@ -259,7 +260,8 @@ func (d *discovery) poll() {
 			return
 		}
 		d.mu.Lock()
-		if more = d.waiting > 0; more {
+		more = d.waiting > 0
+		if more {
 			d.askAll(askEvery / 2) // ticks are not evenly spaced
 		}
 		d.polling = more

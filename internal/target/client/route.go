@@ -55,7 +55,8 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	if failed := c.suspects[shard]; err == nil && failed.timedOut && addr != failed.addr {
 		// Two nodes may claim to lead. If all clients left the old one in the same instant, none
 		// would see it serve stale reads. So every other client stays until its next timeout.
-		if c.lingering = c.lingers && !c.lingering && d.stillLeads(ctx, shard, failed); c.lingering {
+		c.lingering = c.lingers && !c.lingering && d.stillLeads(ctx, shard, failed)
+		if c.lingering {
 			addr = failed.addr
 		}
 	}

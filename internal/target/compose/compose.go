@@ -63,7 +63,8 @@ func (p *project) resolve(dir string) bool {
 	if !p.open(dir) || !p.selectServices() {
 		return false
 	}
-	if p.findImages(p.services); p.errors != nil {
+	p.findImages(p.services)
+	if p.errors != nil {
 		return false
 	}
 	for _, s := range p.services {

@@ -27,7 +27,8 @@ func (p *project) findImages(services []*service) {
 		}
 		s.image = img
 		if _, notFound := errors.AsType[*image.NotFoundError](err); notFound {
-			if missing = append(missing, s); first == nil {
+			missing = append(missing, s)
+			if first == nil {
 				first = err
 			}
 		} else if err != nil {
@@ -51,7 +52,8 @@ func (p *project) findImages(services []*service) {
 	for _, i := range all {
 		names = append(names, i.Names...)
 	}
-	if slices.Sort(names); len(names) > 0 {
+	slices.Sort(names)
+	if len(names) > 0 {
 		names = slices.Compact(names)
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}

@@ -104,7 +104,8 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 			return m, false
 		}
 		m.IsFile = err == nil && !st.IsDir()
-		if m.Source = p.portable(v.Source); err != nil && v.ReadOnly {
+		m.Source = p.portable(v.Source)
+		if err != nil && v.ReadOnly {
 			p.fail(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
 		}
 	default:

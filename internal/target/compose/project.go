@@ -218,7 +218,8 @@ func (p *project) at(path []string, hint, msg string) Problem {
 		n := f.root
 		for depth, name := range path {
 			var key *yaml.Node
-			if key, n = child(n, name, 0); key == nil {
+			key, n = child(n, name, 0)
+			if key == nil {
 				break
 			}
 			if depth >= deepest {
@@ -250,7 +251,8 @@ func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 	}
 	for _, m := range merged[:min(len(merged), 8)] {
 		if depth < 3 { // anchors may be cyclic
-			if key, value = child(m, name, depth+1); key != nil {
+			key, value = child(m, name, depth+1)
+			if key != nil {
 				break
 			}
 		}

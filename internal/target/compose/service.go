@@ -42,7 +42,8 @@ type service struct {
 // newService returns a service with its names, before its image is known.
 func (p *project) newService(config types.ServiceConfig) *service {
 	s := &service{ServiceConfig: config, count: config.GetScale(), group: groupName(config.Name)}
-	if s.unnamed = s.Image == ""; s.unnamed {
+	s.unnamed = s.Image == ""
+	if s.unnamed {
 		s.Image = strings.ToLower(p.Name + "-" + s.Name)
 	}
 	if i := slices.IndexFunc(p.services, func(o *service) bool { return o.group == s.group }); i >= 0 {
@@ -75,7 +76,8 @@ func (p *project) merge(s *service) {
 	if len(s.Command) > 0 {
 		command = s.Command
 	}
-	if s.argv = slices.Concat(entrypoint, command); len(s.argv) == 0 && !p.draft {
+	s.argv = slices.Concat(entrypoint, command)
+	if len(s.argv) == 0 && !p.draft {
 		p.fail(s.Name, "command", "set command", "neither service %s nor its image has a command", s.Name)
 	}
 	s.env = map[string]string{"PATH": cluster.SearchPath}
@@ -211,7 +213,8 @@ func (s *service) healthCheck() {
 	if len(test) < 2 || test[0] == "NONE" {
 		return
 	}
-	if s.health = slices.Clone(test[1:]); test[0] == "CMD-SHELL" {
+	s.health = slices.Clone(test[1:])
+	if test[0] == "CMD-SHELL" {
 		shell := s.image.Config.Shell
 		if len(shell) == 0 {
 			shell = []string{"/bin/sh", "-c"}

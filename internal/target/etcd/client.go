@@ -155,7 +155,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	reply, h, err := c.do(ctx, addr, req, &answer)
 	conn.timedOut = status.Code(err) == codes.DeadlineExceeded
 	if err == nil {
-		if answer.Revision = h.GetRevision(); !catalog.IsLease(req.Kind) {
+		answer.Revision = h.GetRevision()
+		if !catalog.IsLease(req.Kind) {
 			reply.Data = answer.Data()
 		}
 		elected := c.term != 0 && h.GetRaftTerm() > c.term
@@ -204,7 +205,8 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 		if err != nil {
 			return reply, nil, err
 		}
-		if reply.Swapped = r.GetSucceeded(); reply.Swapped {
+		reply.Swapped = r.GetSucceeded()
+		if reply.Swapped {
 			reply.Found = &req.Expect
 		} else {
 			reply.Found = value(found(r))

@@ -94,7 +94,8 @@ func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 	case <-ctx.Done():
 	case <-wait.C:
 	case r, open := <-w.responses:
-		if a = watchAnswer(r); !open {
+		a = watchAnswer(r)
+		if !open {
 			a.Closed = w.err.Error()
 		}
 	}

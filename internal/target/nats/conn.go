@@ -162,7 +162,8 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	if len(f) < 3+count {
 		return m, fmt.Errorf("%w: %.100q", errProtocol, f)
 	}
-	if m.subject = f[1]; len(f) > 3+count {
+	m.subject = f[1]
+	if len(f) > 3+count {
 		m.reply = f[3]
 	}
 	for i := range count {

@@ -95,7 +95,8 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 			default:
 				count, c.cursor.delivered = count+1, number
 				// A replica that is behind starts a new consumer at its own end, before the requested offset.
-				if c.cursor.started = c.cursor.started || offset >= f.From; c.cursor.started {
+				c.cursor.started = c.cursor.started || offset >= f.From
+				if c.cursor.started {
 					batch.Messages = append(batch.Messages, catalog.Message{Offset: offset, Value: string(m.data)})
 					c.cursor.from = max(c.cursor.from, offset+1)
 				}

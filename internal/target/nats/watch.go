@@ -214,7 +214,8 @@ func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	if revision == 0 {
 		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
 	}
-	if *delivered++; number != *delivered {
+	*delivered++
+	if number != *delivered {
 		return e, errDropped
 	}
 	key := strings.TrimPrefix(m.subject, keys)

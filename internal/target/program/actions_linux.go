@@ -38,7 +38,8 @@ func (t *Target) Override(n *cluster.Node, command []string, env map[string]stri
 		merged := map[string]string{}
 		maps.Copy(merged, o.env)
 		maps.Copy(merged, env)
-		if o.env = merged; command != nil {
+		o.env = merged
+		if command != nil {
 			o.command = command
 		}
 		return o

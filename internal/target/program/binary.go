@@ -161,7 +161,8 @@ func systemDirs() []string {
 			continue
 		}
 		for line := range strings.Lines(string(b)) {
-			if line = strings.TrimSpace(line); strings.HasPrefix(line, "/") {
+			line = strings.TrimSpace(line)
+			if strings.HasPrefix(line, "/") {
 				dirs = append(dirs, line)
 			}
 		}

@@ -39,7 +39,8 @@ const maxScript = 256 << 10
 func (d *dependencies) scan(text, dir string) {
 	separator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'`;:=|&<>(){},", r) }
 	for line := range strings.Lines(text) {
-		if line = strings.TrimSpace(line); strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#!") {
+		line = strings.TrimSpace(line)
+		if strings.HasPrefix(line, "#") && !strings.HasPrefix(line, "#!") {
 			continue
 		}
 		for word := range strings.FieldsFuncSeq(line, separator) {

@@ -73,7 +73,8 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 			a.Err = matches(response, q)
 		}
 	}
-	if a.Raw = string(response); a.Err == nil || ctx.Err() == nil {
+	a.Raw = string(response)
+	if a.Err == nil || ctx.Err() == nil {
 		t.polls.record(n, a)
 	}
 	return a.Err

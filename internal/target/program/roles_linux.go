@@ -49,7 +49,8 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		st, a.Err = t.etcd.Status(ctx, n)
 		response = []byte(st.Leader)
 	case t.client == "redis":
-		if a.Asked, response = "ROLE", t.redisRole(ctx, n); response != nil {
+		a.Asked, response = "ROLE", t.redisRole(ctx, n)
+		if response != nil {
 			st.Role, st.Leader = roleOf(string(response), me, places)
 		}
 	default:
@@ -64,7 +65,8 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		st.Role, st.Leader = roleOf(text, me, places)
 		st.RoleOnly = st.Leader == ""
 	}
-	if a.Raw, a.Reading = string(response), reading(st); a.Err == nil || ctx.Err() == nil {
+	a.Raw, a.Reading = string(response), reading(st)
+	if a.Err == nil || ctx.Err() == nil {
 		t.polls.record(n, a)
 	}
 	if a.Err != nil {

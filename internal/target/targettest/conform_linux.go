@@ -109,7 +109,8 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	for i := 1; ok && i < len(c.Nodes()); {
 		a, err1 := r.Digests(ctx, c.Nodes()[0])
 		b, err2 := r.Digests(ctx, c.Nodes()[i])
-		if must(t, errors.Join(err1, err2)); slices.Equal(a, b) {
+		must(t, errors.Join(err1, err2))
+		if slices.Equal(a, b) {
 			i++
 		} else if a[0].Applied == b[0].Applied { // otherwise one is still catching up
 			t.Fatalf("replicas differ: %v, %v", a, b)

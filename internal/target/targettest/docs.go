@@ -50,7 +50,8 @@ func table(settings []kind.Setting) string {
 }
 
 func must(tb testing.TB, err error) {
-	if tb.Helper(); err != nil {
+	tb.Helper()
+	if err != nil {
 		tb.Fatal(err)
 	}
 }

@@ -72,11 +72,13 @@ func Streams(t *testing.T, c workload.Client) {
 	for skip, from := range []int64{0, want[1].Offset} {
 		var got []catalog.Message
 		for tries := 0; len(got) < len(want)-skip && tries < 500; tries++ { // a replica may lag
-			if got = append(got, fetch(from)...); len(got) > 0 {
+			got = append(got, fetch(from)...)
+			if len(got) > 0 {
 				from = got[len(got)-1].Offset + 1
 			}
 		}
-		if got = append(got, fetch(from)...); !slices.Equal(got, want[skip:]) {
+		got = append(got, fetch(from)...)
+		if !slices.Equal(got, want[skip:]) {
 			t.Errorf("consumed %v, want %v", got, want[skip:])
 		}
 	}

@@ -437,7 +437,8 @@ func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
 		case got < 1 || got > xid:
 			return m, 0, fmt.Errorf("reply to request %d, want %d", got, xid)
 		}
-		if c.session.seen = max(c.session.seen, seen); got == xid {
+		c.session.seen = max(c.session.seen, seen)
+		if got == xid {
 			return m, code, nil
 		}
 	}

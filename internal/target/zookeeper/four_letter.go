@@ -79,7 +79,8 @@ func parseServer(text string) (s server, err error) {
 			_, value, _ = strings.Cut(value, "/")
 			var most string
 			value, most, _ = strings.Cut(value, "/")
-			if number(&s.latencyAvg); err == nil {
+			number(&s.latencyAvg)
+			if err == nil {
 				value = most
 				number(&s.latencyMax)
 			}

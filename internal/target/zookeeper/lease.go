@@ -50,7 +50,8 @@ func (o *op) inspect() (lock catalog.Inspection, err error) {
 	path := o.path
 	o.path = parent
 	_, err = o.set(nil, anyVersion)
-	if o.path = path; err == nil {
+	o.path = path
+	if err == nil {
 		lock.Holder, _, err = o.get(false)
 	}
 	o.result = client.Never // of any error: the lock is unchanged
@@ -151,7 +152,8 @@ func (o *op) asHolder(do func() error) error {
 	holder.moveTo(o.addr)
 	o.c = holder
 	err := do()
-	if o.c = own; holder.session.id == 0 {
+	o.c = own
+	if holder.session.id == 0 {
 		holder.session = was
 	}
 	return err

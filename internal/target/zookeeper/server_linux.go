@@ -189,7 +189,8 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 		fmt.Fprintf(&b, "%s=%v\n", l.name, l.value)
 	}
 	for _, n := range peers {
-		if b.WriteString(serverLine(n)); t.reconfigurable {
+		b.WriteString(serverLine(n))
+		if t.reconfigurable {
 			fmt.Fprintf(&b, ";%d", clientPort)
 		}
 		b.WriteByte('\n')
@@ -249,7 +250,8 @@ func (t *Target) begun(n *cluster.Node, s server) bool {
 		seen.life, seen.followed = life, max(seen.followed, seen.last)
 		seen.leads = time.Time{}
 	}
-	if seen.last = term; s.mode != "leader" {
+	seen.last = term
+	if s.mode != "leader" {
 		seen.followed, seen.leads = term, time.Time{}
 	} else if seen.leads.IsZero() {
 		seen.leads = time.Now()

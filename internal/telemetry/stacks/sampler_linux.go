@@ -203,7 +203,8 @@ func (s *Sampler) list() {
 				s.procs[pid] = p
 			}
 			p.gone = false
-			if p.listed++; p.listed%tasks != 1 {
+			p.listed++
+			if p.listed%tasks != 1 {
 				continue
 			}
 			tids, _ := proc.Threads(pid)
@@ -316,7 +317,8 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 			off[frames(st)] += st.stands * int64(asksAgain)
 		}
 		st.stands = 0
-		if st.unused++; st.unused > keep {
+		st.unused++
+		if st.unused > keep {
 			delete(p.stacks, h)
 		}
 	}

@@ -159,7 +159,8 @@ func (w *watcher) run(ctx context.Context, s Session) {
 		}
 		req := history.Request{Kind: Watch, Key: watchPrefix, Data: Query{From: w.next, Watcher: string(w.role)}.Data()}
 		op, _ := s.Do(ctx, req, w.timeout)
-		if compacted = op.Outcome == history.OK && w.follow(ctx); !compacted {
+		compacted = op.Outcome == history.OK && w.follow(ctx)
+		if !compacted {
 			w.move(1)
 		}
 		if w.overdue(time.Duration(op.Call), 0) {

@@ -244,7 +244,8 @@ func (l *link) expire(now time.Duration, all bool) {
 	slices.SortFunc(due, func(a, b [2]netip.AddrPort) int { return cmp.Compare(l.conns[a].number, l.conns[b].number) })
 	for _, key := range due {
 		c := l.conns[key]
-		if l.abandon(c, now); dead(c) {
+		l.abandon(c, now)
+		if dead(c) {
 			delete(l.conns, key)
 		}
 	}

@@ -245,7 +245,8 @@ func (l *Load) keepRunning(now time.Duration) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if turns := l.Load.Turns; turns != nil && now >= l.zero && l.paused == turns.Has(now-l.zero) {
-		if l.paused = !l.paused; l.paused {
+		l.paused = !l.paused
+		if l.paused {
 			l.process.signal(syscall.SIGSTOP)
 		} else {
 			l.process.signal(syscall.SIGCONT)
@@ -318,7 +319,8 @@ func (l *Load) exited() error {
 		l.backoff = min(max(2*l.backoff, leastBackoff), mostBackoff)
 	}
 	l.restartAt = now + l.backoff
-	if l.tries++; !l.working && l.tries == startTries {
+	l.tries++
+	if !l.working && l.tries == startTries {
 		if code == 0 {
 			return l.neverWorked(fmt.Sprintf("exited %d times without completing a request to a node", l.tries))
 		}
@@ -368,7 +370,8 @@ func (l *Load) EndAt(_ context.Context, end time.Duration) error {
 	if l.now() >= l.end {
 		return errors.New("no load is running")
 	}
-	if l.end = l.zero + min(end, never-l.zero); end != clock.Never {
+	l.end = l.zero + min(end, never-l.zero)
+	if end != clock.Never {
 		l.Length = end
 	}
 	return nil

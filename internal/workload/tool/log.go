@@ -23,7 +23,8 @@ const (
 type Tail struct{ b []byte }
 
 func (t *Tail) Write(b []byte) (int, error) {
-	if t.b = append(t.b, b...); len(t.b) > 2*logTail {
+	t.b = append(t.b, b...)
+	if len(t.b) > 2*logTail {
 		t.b = append(t.b[:0], t.b[len(t.b)-logTail:]...)
 	}
 	return len(b), nil
@@ -34,7 +35,8 @@ func (t *Tail) String() string {
 	var lines []string
 	text := secret.Mask(string(plain(t.b)))
 	for line := range strings.FieldsFuncSeq(text, func(r rune) bool { return r == '\n' || r == '\r' }) {
-		if line = strings.TrimSpace(line); line != "" {
+		line = strings.TrimSpace(line)
+		if line != "" {
 			lines = append(lines, fmt.Sprintf("%.300s", strings.ToValidUTF8(line, "?")))
 		}
 	}
@@ -60,7 +62,8 @@ type boundedLog struct {
 
 func (l *boundedLog) Write(b []byte) (int, error) {
 	n := min(max(logHead-l.size, 0), len(b))
-	if l.size += len(b); n > 0 {
+	l.size += len(b)
+	if n > 0 {
 		_, _ = l.w.Write(b[:n])
 	}
 	_, _ = l.tail.Write(b[n:])

@@ -37,8 +37,11 @@ type meter struct {
 func (m *meter) add(source run.Source, r request) {
 	if r.outcome != history.OK {
 		m.lastError = r.err
-	} else if m.succeeded++; m.succeeded == 1 {
-		m.firstCall = r.call
+	} else {
+		m.succeeded++
+		if m.succeeded == 1 {
+			m.firstCall = r.call
+		}
 	}
 	if r.done < m.zero || r.due >= m.end {
 		return

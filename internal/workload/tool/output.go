@@ -111,12 +111,14 @@ func (p *parser) fields(line []byte) map[string]string {
 		}
 		return out
 	}
-	if line = bytes.TrimSpace(line); len(line) == 0 || line[0] != '{' {
+	line = bytes.TrimSpace(line)
+	if len(line) == 0 || line[0] != '{' {
 		return nil
 	}
 	var object map[string]any
 	dec := json.NewDecoder(bytes.NewReader(line))
-	if dec.UseNumber(); dec.Decode(&object) != nil || !p.selects(object) {
+	dec.UseNumber()
+	if dec.Decode(&object) != nil || !p.selects(object) {
 		return nil
 	}
 	for name, path := range p.keys {

@@ -130,7 +130,8 @@ func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 	if time.Now().Before(w.next) {
 		return fmt.Errorf("log is not yet repaired after a failure: %w", w.why)
 	}
-	if w.why = w.reopen(from, logs); w.why != nil {
+	w.why = w.reopen(from, logs)
+	if w.why != nil {
 		w.broken, w.next = true, time.Now().Add(repairPause)
 		return fmt.Errorf("repair log: %w", w.why)
 	}

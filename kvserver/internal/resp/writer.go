@@ -26,7 +26,8 @@ func (w *Writer) Flush() {
 	if len(w.buf) > 0 && w.err == nil {
 		_, w.err = w.w.Write(w.buf)
 	}
-	if w.buf = w.buf[:0]; cap(w.buf) > 4*maxReplies {
+	w.buf = w.buf[:0]
+	if cap(w.buf) > 4*maxReplies {
 		w.buf = nil
 	}
 }

@@ -80,8 +80,11 @@ func num[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
 func (c *coder) blob(v *[]byte) {
 	if c.writing {
 		c.w = binfmt.AppendBytes(c.w, *v)
-	} else if *v = c.r.Bytes(); len(*v) == 0 {
-		*v = nil
+	} else {
+		*v = c.r.Bytes()
+		if len(*v) == 0 {
+			*v = nil
+		}
 	}
 }
 
@@ -198,7 +201,8 @@ func (c *coder) instant(t *time.Time) {
 	if c.writing && !t.IsZero() {
 		ns = t.UnixNano()
 	}
-	if num(c, &ns); !c.writing && ns != 0 {
+	num(c, &ns)
+	if !c.writing && ns != 0 {
 		*t = time.Unix(0, ns)
 	}
 }

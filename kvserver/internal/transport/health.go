@@ -66,7 +66,8 @@ func (c *coder) health(h *Health) {
 		num(c, d)
 	}
 	n := uint8(len(h.Shards))
-	if num(c, &n); !c.writing {
+	num(c, &n)
+	if !c.writing {
 		h.Shards = make([]ShardHealth, n)
 	}
 	for i := range h.Shards {

@@ -59,7 +59,8 @@ func (n *lane) send(group uint8, kind byte, req any, x *exchange) error {
 		c.Close() // receive finds out, and tells x
 		return nil
 	}
-	if c.out = c.out[:copy(c.out, c.out[took:])]; len(c.out) > 0 {
+	c.out = c.out[:copy(c.out, c.out[took:])]
+	if len(c.out) > 0 {
 		c.busy = true
 		n.l.wg.Go(func() { n.drain(c) })
 	}
@@ -79,7 +80,8 @@ func (n *lane) drain(c *outbound) {
 	for {
 		n.mu.Lock()
 		b := c.out
-		if c.out, c.spare = c.spare[:0], nil; len(b) == 0 {
+		c.out, c.spare = c.spare[:0], nil
+		if len(b) == 0 {
 			c.out, c.busy = b, false
 			n.mu.Unlock()
 			return

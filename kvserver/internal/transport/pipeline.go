@@ -138,7 +138,8 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 	if n := len(req.Entries); n > 0 {
 		end, endTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
 	}
-	if p.term = req.Term; end >= p.end {
+	p.term = req.Term
+	if end >= p.end {
 		p.end, p.endTerm = end, endTerm
 	}
 	return f, nil
@@ -194,7 +195,8 @@ func (f *appendFuture) finish(err error) {
 	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f.over, f.err = true, err; err != nil {
+	f.over, f.err = true, err
+	if err != nil {
 		p.fail(err)
 	} else if f.note.Kind != 0 {
 		f.note.T[stages.SendAcked] = p.l.notes.Now()

@@ -34,7 +34,8 @@ func tryWriter(conn net.Conn) func([]byte) (int, error) {
 	var failed error
 	attempt := func(fd uintptr) bool {
 		for {
-			switch n, failed = unix.Write(int(fd), b); failed {
+			n, failed = unix.Write(int(fd), b)
+			switch failed {
 			case unix.EINTR:
 				continue
 			case unix.EAGAIN:

@@ -70,7 +70,8 @@ func (u *unpacker) uvarint() (v uint64) {
 	for shift := 0; u.i < len(u.b); shift += 7 {
 		c := u.b[u.i]
 		u.i++
-		if v |= uint64(c&0x7f) << (shift & 63); c < 0x80 {
+		v |= uint64(c&0x7f) << (shift & 63)
+		if c < 0x80 {
 			return v
 		}
 	}
@@ -98,11 +99,15 @@ func unpack(block []byte, r *Record, each func()) error {
 			return fmt.Errorf("unknown record kind %d", head[0])
 		}
 		u.i += 4
-		if r.N = uint32(u.uvarint()); r.Kind != Request {
+		r.N = uint32(u.uvarint())
+		if r.Kind != Request {
 			index += uint64(u.varint())
 			r.A = index
-		} else if u.i += 8; u.i <= len(block) {
-			r.A = binary.LittleEndian.Uint64(block[u.i-8:])
+		} else {
+			u.i += 8
+			if u.i <= len(block) {
+				r.A = binary.LittleEndian.Uint64(block[u.i-8:])
+			}
 		}
 		index += uint64(u.varint())
 		r.B = index

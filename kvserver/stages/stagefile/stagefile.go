@@ -256,7 +256,8 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 		if err := rec.decode(buf); err != nil {
 			return whole, fmt.Errorf("record %d: %w", n, err)
 		}
-		if whole += Size; each != nil {
+		whole += Size
+		if each != nil {
 			each(h, &rec)
 		}
 	}

@@ -101,7 +101,8 @@ func validateText(text string) error {
 			return &Error{At: Position{line, col}, Msg: "a tab in the indentation", Hint: "YAML indents with spaces"}
 		}
 		indenting = r == '\n' || indenting && unicode.IsSpace(r)
-		if col++; r == '\n' {
+		col++
+		if r == '\n' {
 			line, col = line+1, 1
 		}
 	}
@@ -184,7 +185,8 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		return c.alias(a.Value.GetToken().Value, n.At, depth)
 	case *ast.SequenceNode:
 		n.Kind, n.Flow = List, a.IsFlowStyle
-		if n.At = placeOf(a.Start); a.End != nil {
+		n.At = placeOf(a.Start)
+		if a.End != nil {
 			n.End = placeOf(a.End)
 		}
 		for _, v := range a.Values {

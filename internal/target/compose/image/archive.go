@@ -134,7 +134,8 @@ func (a *archive) open(name string) (io.ReadCloser, error) {
 		if !ok {
 			break
 		}
-		if at = m.link; at == "" {
+		at = m.link
+		if at == "" {
 			return io.NopCloser(io.NewSectionReader(a.file, m.offset, m.size)), nil
 		}
 	}

@@ -64,7 +64,8 @@ func (x *extractor) layer(r io.Reader) (digest string, err error) {
 		if err != nil {
 			return "", err
 		}
-		if x.entries += 1 + len(h.Name)/256; x.entries > maxEntries { // long names cost memory
+		x.entries += 1 + len(h.Name)/256
+		if x.entries > maxEntries { // long names cost memory
 			return "", fmt.Errorf("more than %d files", maxEntries)
 		}
 		if err := x.entry(h, files); err != nil {
@@ -243,7 +244,8 @@ func resolve(root *os.Root, name string) (string, error) {
 	done, rest := "/", strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
 		next := path.Join(done, rest[0]) // ".." stops at the root
-		if rest = rest[1:]; len(next) > maxName || strings.Count(next, "/") > maxDepth {
+		rest = rest[1:]
+		if len(next) > maxName || strings.Count(next, "/") > maxDepth {
 			return "", syscall.ENAMETOOLONG
 		}
 		to, err := root.Readlink("." + next)
@@ -254,7 +256,8 @@ func resolve(root *os.Root, name string) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		if links++; links > maxLinks {
+		links++
+		if links > maxLinks {
 			return "", syscall.ELOOP
 		}
 		if path.IsAbs(to) {

@@ -84,7 +84,8 @@ func (l *lister) names(d v1.Descriptor) []string {
 
 // descend adds the images below a descriptor. Absent blobs are no error: an archive holds only the pulled platforms.
 func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
-	if l.manifests++; l.manifests > maxManifests {
+	l.manifests++
+	if l.manifests > maxManifests {
 		return fmt.Errorf("more than %d manifests", maxManifests)
 	}
 	if d.Platform != nil && d.Platform.OS == "unknown" { // an attestation
@@ -163,7 +164,8 @@ func (l *lister) decode(name string, into any) (digest string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if l.bytes += len(b); l.bytes > maxDocuments {
+	l.bytes += len(b)
+	if l.bytes > maxDocuments {
 		return "", fmt.Errorf("manifests of more than %d bytes", maxDocuments)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
