@@ -121,10 +121,12 @@ func (a *assignment) begin() (able bool) {
 	if p.init != nil {
 		a.ops = append(a.ops, op{&history.Op{Kind: history.Put, Value: p.init, Outcome: history.OK, Call: math.MinInt64, Return: math.MinInt64}, math.MinInt64})
 	}
-	a.names, a.at = make([]*string, len(a.ops)), make([]int32, len(a.ops))
+	a.names = make([]*string, len(a.ops))
+	a.at = make([]int32, len(a.ops))
 	for i := range a.ops {
 		name := fmt.Sprintf("%07d", i)
-		a.names[i], a.at[i] = &name, -1
+		a.names[i] = &name
+		a.at[i] = -1
 	}
 	f := newMakers(a.ops, p.init == nil, appends)
 	total := 0
@@ -132,7 +134,8 @@ func (a *assignment) begin() (able bool) {
 		o := &a.ops[i]
 		found, asks := o.Result, o.observes()
 		if o.Kind == history.CAS && !o.completed() {
-			found, asks = o.Expect, true
+			found = o.Expect
+			asks = true
 		}
 		if !asks {
 			continue

@@ -185,7 +185,8 @@ func (e *blockEngine) register(writes int, appends, blind bool) (why string) {
 		}
 		e.ids.fetch(hashes[:len(some)])
 		for _, l := range some {
-			f, o := &e.facts[l.op], &e.ops[l.op]
+			f := &e.facts[l.op]
+			o := &e.ops[l.op]
 			switch {
 			case appends:
 				e.asking = l.op
@@ -261,7 +262,8 @@ func (e *blockEngine) assemble(v string) int32 {
 		}
 		x := &e.versions[id]
 		if !x.linked {
-			x.linked, x.pred = true, at
+			x.linked = true
+			x.pred = at
 			e.linker[id] = e.asking
 		} else if x.pred != at {
 			if e.every {
@@ -362,7 +364,8 @@ func (e *blockEngine) observe() {
 			continue
 		}
 		if f.swapped {
-			e.versions[f.wrote].linked, e.versions[f.wrote].pred = true, v
+			e.versions[f.wrote].linked = true
+			e.versions[f.wrote].pred = v
 			e.exists(f.wrote)
 			continue
 		}
@@ -406,7 +409,8 @@ func (e *blockEngine) link() {
 				e.illegal("found what a swap cannot have written", e.witnesses(v)...)
 				return
 			}
-			x.linked, x.pred = true, p
+			x.linked = true
+			x.pred = p
 		}
 		if x.linked {
 			e.exists(x.pred)
@@ -555,10 +559,12 @@ func (e *blockEngine) breaks(v, i, by int32) {
 // cover takes in the earliest return and the latest call of some more operations.
 func (b *span) cover(first, last *fact, fOp, sOp int32) {
 	if first.ret < b.f {
-		b.f, b.fOp = first.ret, fOp
+		b.f = first.ret
+		b.fOp = fOp
 	}
 	if last.call > b.s {
-		b.s, b.sOp = last.call, sOp
+		b.s = last.call
+		b.sOp = sOp
 	}
 }
 

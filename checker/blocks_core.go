@@ -13,7 +13,8 @@ func (e *blockEngine) tell() {
 		return
 	}
 	if around := e.complete(e.hits); around != nil {
-		e.bad.around, e.bad.more = around, max(e.collided-maxCollisions, 0)
+		e.bad.around = around
+		e.bad.more = max(e.collided-maxCollisions, 0)
 	}
 }
 
@@ -21,7 +22,8 @@ func (e *blockEngine) collision(a, b span) {
 	// One wrong read makes its block collide with all that it reaches over: that
 	// is one contradiction, not many.
 	known := e.told[a.fOp] || e.told[b.fOp]
-	e.told[a.fOp], e.told[b.fOp] = true, true
+	e.told[a.fOp] = true
+	e.told[b.fOp] = true
 	if known {
 		return
 	}
@@ -85,7 +87,8 @@ func (e *blockEngine) strange(i int32) []op {
 // makers are an operation and those that wrote the words of what it found; other is one that found
 // one of them elsewhere, or -1.
 func (e *blockEngine) makers(i int32) (is []int32, other int32) {
-	is, other = []int32{i}, -1
+	is = []int32{i}
+	other = -1
 	found := e.ops[i].Result
 	if !e.ops[i].observes() {
 		found = e.ops[i].Expect
@@ -142,7 +145,11 @@ func (e *blockEngine) core(is []int32, most int) []op {
 		if o.writes() {
 			if x := &e.versions[e.facts[i].wrote]; x.linked && x.pred != 0 && !in[e.versions[x.pred].writer] {
 				put := *o.Op
-				put.Kind, put.Value, put.Expect, put.Result, put.Swapped = history.Put, e.text(e.facts[i].wrote), nil, nil, false
+				put.Kind = history.Put
+				put.Value = e.text(e.facts[i].wrote)
+				put.Expect = nil
+				put.Result = nil
+				put.Swapped = false
 				o.Op = &put
 			}
 		}

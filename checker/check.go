@@ -257,7 +257,9 @@ func (r *rules) take(o *history.Op) bool {
 	if o.ID < 0 || o.Client < 0 || o.Return < o.Call || foreign(o) {
 		return false
 	}
-	at, word, bit := o.ID/(64*page), o.ID/64%page, uint64(1)<<(o.ID%64)
+	at := o.ID / (64 * page)
+	word := o.ID / 64 % page
+	bit := uint64(1) << (o.ID % 64)
 	if r.near == nil || at != r.at {
 		r.near = r.seen[at]
 		if r.near == nil {
@@ -275,12 +277,14 @@ func (r *rules) take(o *history.Op) bool {
 	r.near[word] |= bit
 	var last before
 	if now := (before{o.Return, true, o.Outcome == history.Unknown}); o.Client >= farClient {
-		last, r.far[o.Client] = r.far[o.Client], now
+		last = r.far[o.Client]
+		r.far[o.Client] = now
 	} else {
 		if o.Client >= len(r.last) {
 			r.last = append(r.last, make([]before, o.Client+1-len(r.last))...)
 		}
-		last, r.last[o.Client] = r.last[o.Client], now
+		last = r.last[o.Client]
+		r.last[o.Client] = now
 	}
 	if last.some {
 		if last.open || o.Call < last.ret {
@@ -376,7 +380,8 @@ func (s *splitter) split() []keyed {
 	}
 	room := make([]op, len(s.all))
 	for i, n := range s.sizes {
-		keys[i].ops, room = room[:0:n], room[n:]
+		keys[i].ops = room[:0:n]
+		room = room[n:]
 	}
 	for i, k := range s.places {
 		keys[k].ops = append(keys[k].ops, s.all[i])
@@ -444,7 +449,8 @@ func (v *verdicts) add(key string, a *answer) {
 	case Unknown:
 		v.undecided++
 		if v.undecided == 1 || key < v.key {
-			v.key, v.why = key, a.why
+			v.key = key
+			v.why = a.why
 		}
 	}
 }
@@ -464,7 +470,8 @@ func (v *verdicts) result() Result {
 // survey validates, counts and divides a history. It is one pass over what may be
 // gigabytes, and a second one that divides.
 func (res *Result) survey(ops []history.Op) (keys []keyed, who touching, err error) {
-	r, s := newRules(ops), newSplitter(ops)
+	r := newRules(ops)
+	s := newSplitter(ops)
 	kept := true
 	for i := range ops {
 		kept = kept && r.keeps(i)
@@ -531,7 +538,8 @@ func checkKeys(keys []keyed, who touching, limit *limit, workers int) []answer {
 	for range min(workers, len(keys)) {
 		wg.Go(func() {
 			for n := next.Add(1); n <= int64(len(order)); n = next.Add(1) {
-				i, start := order[n-1], time.Now()
+				i := order[n-1]
+				start := time.Now()
 				answers[i] = checkKey(&keys[i], limit, who)
 				answers[i].busy = time.Since(start)
 			}
@@ -568,11 +576,14 @@ func judgeKey(k *keyed, limit *limit) answer {
 	a := answer{verdict: OK, pruned: pruned, bounded: bounded, blocks: true}
 	if c, ok := limit.explained(k, kept, words, r.verdict == Illegal); ok {
 		c.Core = coreOf(c.Ops, kept, k.failed, words, limit)
-		a.verdict, a.conflict = Illegal, c
+		a.verdict = Illegal
+		a.conflict = c
 		return a
 	}
 	if r.verdict == Illegal {
-		a.verdict, a.pieces, a.longest = Illegal, 1, len(k.ops)
+		a.verdict = Illegal
+		a.pieces = 1
+		a.longest = len(k.ops)
 		var done bool
 		a.conflict, done = shrink(k, piece{ops: r.whole}, limit)
 		if !done { // blocks have a few that will do
@@ -614,7 +625,8 @@ func concurrency(ops []op) int {
 		events = append(events, event{ops[i].Call, 1}, event{ops[i].ret, -1})
 	}
 	slices.SortFunc(events, func(a, b event) int { return cmp.Or(cmp.Compare(a.t, b.t), cmp.Compare(b.open, a.open)) })
-	open, most := 0, 0
+	open := 0
+	most := 0
 	for _, e := range events {
 		open += e.open
 		most = max(most, open)

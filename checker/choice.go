@@ -43,15 +43,19 @@ const unforced = -1
 
 // ask adds a question with n alternatives and returns the number of the first.
 func (c *chooser) ask(n int) int32 {
-	first, q := int32(len(c.value)), int32(len(c.questions))
+	first := int32(len(c.value))
+	q := int32(len(c.questions))
 	c.questions = append(c.questions, question{first, int32(n)})
 	c.order = append(c.order, q)
 	c.bumped = append(c.bumped, 0)
 	one := make([]lit, n)
 	for i := range one {
 		one[i] = chosen(first + int32(i))
-		c.value, c.level, c.reason = append(c.value, 0), append(c.level, 0), append(c.reason, unforced)
-		c.last, c.of = append(c.last, i == 0), append(c.of, q)
+		c.value = append(c.value, 0)
+		c.level = append(c.level, 0)
+		c.reason = append(c.reason, unforced)
+		c.last = append(c.last, i == 0)
+		c.of = append(c.of, q)
 		c.watched = append(c.watched, nil, nil)
 	}
 	c.add(one)
@@ -100,7 +104,8 @@ func (c *chooser) set(l lit, why int32) {
 	a := l / 2
 	c.value[a] = 1 - 2*int8(l&1)
 	c.last[a] = l&1 == 0
-	c.level[a], c.reason[a] = int32(len(c.ends)), why
+	c.level[a] = int32(len(c.ends))
+	c.reason[a] = why
 	c.trail = append(c.trail, l)
 }
 
@@ -113,7 +118,8 @@ func (c *chooser) back(level int) {
 		c.value[l/2] = 0
 	}
 	c.trail = c.trail[:c.ends[level]]
-	c.ends, c.asked = c.ends[:level], c.asked[:level]
+	c.ends = c.ends[:level]
+	c.asked = c.asked[:level]
 	c.done = len(c.trail)
 }
 
@@ -189,7 +195,8 @@ func (c *chooser) decide() bool {
 	}
 	for n := from; n < len(c.order); n++ {
 		q := c.order[n]
-		first, end := c.questions[q].first, c.questions[q].first+c.questions[q].n
+		first := c.questions[q].first
+		end := c.questions[q].first + c.questions[q].n
 		open := int32(unforced)
 		for a := first; a < end; a++ {
 			if c.value[a] == 1 {
@@ -201,7 +208,8 @@ func (c *chooser) decide() bool {
 			}
 		}
 		if open != unforced {
-			c.ends, c.asked = append(c.ends, len(c.trail)), append(c.asked, n)
+			c.ends = append(c.ends, len(c.trail))
+			c.asked = append(c.asked, n)
 			c.set(chosen(open), unforced)
 			return true
 		}
@@ -215,7 +223,8 @@ func (c *chooser) learn(bad int32) {
 	now := int32(len(c.ends))
 	clause := []lit{0} // the first is found last
 	seen := map[lit]bool{}
-	open, at := 0, len(c.trail)
+	open := 0
+	at := len(c.trail)
 	for why := bad; ; {
 		for _, l := range c.clauses[why] {
 			if c.is(l) == 1 || seen[l/2] || c.level[l/2] == 0 { // what the clause concluded, or is known

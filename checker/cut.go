@@ -28,13 +28,15 @@ type piece struct {
 func cut(ops []op, least int) []piece {
 	var pieces []piece
 	s := forced{known: true, lastWrite: math.MinInt64, lastRead: math.MinInt64}
-	start, init := 0, (*string)(nil)
+	start := 0
+	init := (*string)(nil)
 	open := int64(math.MinInt64) // the latest return so far
 	for i := range ops {
 		o := &ops[i]
 		if s.known && open < o.Call && i-start >= least {
 			pieces = append(pieces, piece{init, ops[start:i]})
-			start, init = i, s.state
+			start = i
+			init = s.state
 		}
 		s.take(o)
 		open = max(open, o.ret)
@@ -59,13 +61,16 @@ func (s *forced) take(o *op) {
 	switch {
 	case !o.writes():
 		if alone && !s.known && o.observes() {
-			s.known, s.state, s.lastRead = true, o.Result, o.ret
+			s.known = true
+			s.state = o.Result
+			s.lastRead = o.ret
 		}
 		return
 	case !alone:
 		s.known = false // two writes at once: either may be the last
 	case o.Kind != history.Append: // its effect does not depend on the state before it
-		s.known, s.state = true, o.Value
+		s.known = true
+		s.state = o.Value
 	case s.known && s.lastRead < o.Call: // else the read may have seen this append already
 		s.state = concat(s.state, *o.Value)
 	default:

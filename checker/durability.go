@@ -182,7 +182,8 @@ func (d *durability) addLong(ctx context.Context, key *history.Part, n int) {
 		if ctx.Err() != nil {
 			return
 		}
-		all, told := append(slices.Clip(makers.ops), split(ops)[0].ops...), map[int64]bool{}
+		all := append(slices.Clip(makers.ops), split(ops)[0].ops...)
+		told := map[int64]bool{}
 		for i := range finals.ops {
 			lost, p, _ := lostBy(&finals.ops[i], all, w)
 			lost = missingAfter(&finals.ops[i], slices.DeleteFunc(lost, isMaker), finals.ops, w)
@@ -219,7 +220,8 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 func (d *durability) trim() {
 	slices.SortStableFunc(d.res.Lost, func(a, b LostWrite) int { return strings.Compare(a.Key, b.Key) })
 	if n := len(d.res.Lost); n > maxLost {
-		d.res.Lost, d.res.Unlisted = d.res.Lost[:maxLost], d.res.Unlisted+n-maxLost
+		d.res.Lost = d.res.Lost[:maxLost]
+		d.res.Unlisted = d.res.Unlisted + n - maxLost
 	}
 }
 

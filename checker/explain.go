@@ -263,7 +263,8 @@ func (f *finder) places() {
 			if f.outOfTime() || f.full() {
 				return
 			}
-			p, q := a.proof[o], b.proof[o]
+			p := a.proof[o]
+			q := b.proof[o]
 			if p.ret > q.ret {
 				a, b, p, q = b, a, q, p
 			}
@@ -393,7 +394,9 @@ func (f *finder) pair(a, b *block) {
 	if f.outOfTime() || f.full() {
 		return
 	}
-	x, z := b.after(a.f, nil), a.after(b.f, nil) // the first that prove it
+	// the first that prove it
+	x := b.after(a.f, nil)
+	z := a.after(b.f, nil)
 	if b.writer == nil || a.writer != nil && x.Call > z.Call {
 		a, b, x, z = b, a, z, x
 	}
@@ -570,7 +573,8 @@ func (f *finder) missing() {
 		if !ok {
 			continue
 		}
-		p, z := f.w.parse(&v), latest[v]
+		p := f.w.parse(&v)
+		z := latest[v]
 		made := make(map[string]bool, len(p.words))
 		for _, word := range p.words {
 			made[word] = true

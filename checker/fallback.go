@@ -38,7 +38,13 @@ func (l *limit) blame(init *string, ops []op, i int, stop time.Time) (g guilt, g
 	// read searches with a get of v in place of z, called at a time.
 	read := func(v *string, from int64) Verdict {
 		o := *z.Op
-		o.Kind, o.Value, o.Expect, o.Result, o.Blind, o.Swapped, o.Call = history.Get, nil, nil, v, false, false, from
+		o.Kind = history.Get
+		o.Value = nil
+		o.Expect = nil
+		o.Result = v
+		o.Blind = false
+		o.Swapped = false
+		o.Call = from
 		with := slices.Clone(ops)
 		with[i] = op{&o, o.Return}
 		answer, _, _ := settle(piece{init, with}, l, stop)

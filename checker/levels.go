@@ -41,7 +41,8 @@ func (g *Guarantee) note(broken bool, o *op, first *string) {
 	if broken {
 		g.Broken++
 		if g.Broken == 1 || o.Key < *first {
-			g.First, *first = o.ID, o.Key
+			g.First = o.ID
+			*first = o.Key
 		}
 	}
 }
@@ -145,7 +146,8 @@ func (s *session) find(v *version) {
 		s.floor = v
 	}
 	if s.newest == nil {
-		s.newest, s.before = map[int]*version{}, map[*version]bool{}
+		s.newest = map[int]*version{}
+		s.before = map[*version]bool{}
 	}
 	if n := s.newest[v.client]; n == nil || n.call < v.call {
 		s.newest[v.client] = v
@@ -196,7 +198,8 @@ func levelsOfKey(ctx context.Context, k *keyed, all *levels) {
 			sessions[o.Client] = s
 		}
 		if n := found[i]; n >= 0 {
-			v, name := &versions[n], ""
+			v := &versions[n]
+			name := ""
 			if o.Kind == history.Get {
 				name = all.mode(o.Op)
 			}
@@ -285,7 +288,8 @@ func observed(k *keyed) (found []int32, ok bool) {
 	if w.empty {
 		return nil, false
 	}
-	numbers, n := make([]int32, len(ops)), int32(0)
+	numbers := make([]int32, len(ops))
+	n := int32(0)
 	for i := range ops {
 		if ops[i].writes() {
 			n++

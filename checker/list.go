@@ -95,7 +95,8 @@ func (l *lister) decide() Verdict {
 	for _, w := range writers {
 		slices.SortFunc(w, byReturn)
 	}
-	at, known := len(l.start), 0
+	at := len(l.start)
+	known := 0
 	if l.init == nil {
 		at = -1
 	}

@@ -36,7 +36,10 @@ func (f *finder) lock() {
 	}
 	slices.SortStableFunc(done, func(a, b *op) int { return cmp.Compare(a.ret, b.ret) })
 	acquires := func(o *op) bool { return *o.Expect == free }
-	next, may, has := 0, map[bool]int{}, map[bool]int{} // by whether they acquire: called, and completed
+	// by whether they acquire: called, and completed
+	next := 0
+	may := map[bool]int{}
+	has := map[bool]int{}
 	for n, z := range done {
 		for ; next < len(called) && called[next].Call <= z.ret; next++ {
 			may[acquires(called[next])]++

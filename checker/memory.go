@@ -110,7 +110,8 @@ func memoryGroups(root fs.FS) (out []memoryGroup) {
 	}
 	for line := range strings.Lines(read(root, "proc/self/mountinfo")) {
 		before, after, _ := strings.Cut(line, " - ")
-		f, kind := strings.Fields(before), strings.Fields(after)
+		f := strings.Fields(before)
+		kind := strings.Fields(after)
 		if len(f) < 5 || len(kind) < 3 {
 			continue
 		}
@@ -118,7 +119,9 @@ func memoryGroups(root fs.FS) (out []memoryGroup) {
 		switch {
 		case kind[0] == "cgroup2":
 		case kind[0] == "cgroup" && strings.Contains(","+kind[2]+",", ",memory,"):
-			g.limit, g.usage, g.cached = "memory.limit_in_bytes", "memory.usage_in_bytes", "total_inactive_file"
+			g.limit = "memory.limit_in_bytes"
+			g.usage = "memory.usage_in_bytes"
+			g.cached = "total_inactive_file"
 		default:
 			continue
 		}

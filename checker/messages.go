@@ -32,7 +32,8 @@ func (t formatter) who(o *op) string {
 	if o.Client < 0 {
 		return "the initial state"
 	}
-	call, ret := t.clock.time(o.Call), t.clock.time(o.Return)
+	call := t.clock.time(o.Call)
+	ret := t.clock.time(o.Return)
 	from, to := seconds(call), seconds(ret)+" s"
 	if t.untimed {
 		from, to = fmt.Sprintf("line %d", call), fmt.Sprint(ret)

@@ -97,7 +97,9 @@ func (c *Online) begin(key string) *onlineKey {
 	c.recent = append(c.recent, key)
 	if len(c.recent) > maxKeys {
 		old := c.keys[c.recent[0]]
-		old.zones, old.buckets = nil, nil // the queue may still know it
+		// the queue may still know it
+		old.zones = nil
+		old.buckets = nil
 		delete(c.keys, c.recent[0])
 		c.recent[0] = ""
 		c.recent = c.recent[1:]
@@ -147,7 +149,8 @@ func (c *Online) note(k *onlineKey, o *history.Op, token string, ret int64) (str
 			c.queue = c.queue[1:]
 		}
 	}
-	z.f, z.s = min(z.f, ret), max(z.s, o.Call)
+	z.f = min(z.f, ret)
+	z.s = max(z.s, o.Call)
 	if z.f == never {
 		return "", false
 	}

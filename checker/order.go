@@ -21,8 +21,10 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 		return false, v == Illegal
 	}
 	blocks := e.chains()
-	of, place := make([]int32, len(e.versions)), make([]int32, len(e.versions)) // by version: its block, and where in it
-	alone := map[int32]int32{}                                                  // by operation: an append that no read saw is a block of its own
+	// by version: its block, and where in it
+	of := make([]int32, len(e.versions))
+	place := make([]int32, len(e.versions))
+	alone := map[int32]int32{} // by operation: an append that no read saw is a block of its own
 	for i := range of {
 		of[i] = -1
 	}
@@ -32,7 +34,8 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 			continue
 		}
 		for v, at := b.root, int32(0); ; v, at = e.versions[v].succ, at+1 {
-			of[v], place[v] = int32(n), at
+			of[v] = int32(n)
+			place[v] = at
 			if e.versions[v].succ == 0 {
 				break
 			}
@@ -44,7 +47,8 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 		}
 		return of[e.facts[i].version()]
 	}
-	then, waits := make([][]int32, len(blocks)), make([]int32, len(blocks))
+	then := make([][]int32, len(blocks))
+	waits := make([]int32, len(blocks))
 	for _, t := range all {
 		for n := 1; n < len(t.ops); n++ {
 			a, b := t.ops[n-1], t.ops[n]
@@ -54,7 +58,8 @@ func inOrder(k *keyed, all []touch) (right, ok bool) {
 				then[x] = append(then[x], y)
 				waits[y]++
 			default:
-				v, w := e.facts[a].version(), e.facts[b].version()
+				v := e.facts[a].version()
+				w := e.facts[b].version()
 				if place[v] > place[w] || v == w && e.facts[b].writes {
 					return false, true
 				}

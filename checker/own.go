@@ -124,7 +124,8 @@ func retime(k *keyed, some []touch) (*keyed, *clock) {
 		return &f
 	}
 	out := *k
-	out.ops, out.failed = make([]op, len(k.ops)), make([]*history.Op, len(k.failed))
+	out.ops = make([]op, len(k.ops))
+	out.failed = make([]*history.Op, len(k.failed))
 	for i := range k.ops {
 		out.ops[i] = op{fine(k.ops[i].Op), never}
 	}
@@ -189,7 +190,9 @@ func checkKey(k *keyed, l *limit, who touching) answer {
 	if !known && (len(k.ops) > maxSearched || !l.disordered(k.ops, all, k.ops)) {
 		return a
 	}
-	a.verdict, a.blocks, a.conflict = Illegal, known, l.together(k, all)
+	a.verdict = Illegal
+	a.blocks = known
+	a.conflict = l.together(k, all)
 	return a
 }
 
@@ -241,7 +244,8 @@ func (l *limit) together(k *keyed, touches []touch) Conflict {
 	ops = ops[:min(len(ops), maxWhole)]
 	c := Conflict{Key: k.key, Label: "not linearizable"}
 	for i := range ops {
-		c.Ops, c.Core = append(c.Ops, ops[i].ID), append(c.Core, *ops[i].Op)
+		c.Ops = append(c.Ops, ops[i].ID)
+		c.Core = append(c.Core, *ops[i].Op)
 		if ops[i].completed() {
 			c.At = max(c.At, ops[i].Return)
 		}

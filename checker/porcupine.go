@@ -53,7 +53,8 @@ func (l *limit) spent() bool { return l.ctx.Err() != nil || time.Now().After(l.d
 // explained looks for the conflict to tell of a key, within the time for explanations and the budget.
 // Looking at a key that is certainly illegal, or that turns out to be, counts for the former.
 func (l *limit) explained(k *keyed, ops []op, w *words, illegal bool) (Conflict, bool) {
-	start, left := time.Now(), time.Duration(l.explain.Load())
+	start := time.Now()
+	left := time.Duration(l.explain.Load())
 	c, found := explain(k, ops, w, l.formatter, func() bool { return l.spent() || time.Since(start) > left })
 	if illegal || found {
 		l.explain.Add(-int64(time.Since(start)))
@@ -295,7 +296,8 @@ func searchInOrder(ops []op, before []int32, l *limit, until time.Time) Verdict 
 	model := porcupine.Model{
 		Init: func() any { return ordered{done: string(make([]byte, len(bits)/8+1))} },
 		Step: func(s, in, _ any) (bool, any) {
-			now, o := s.(ordered), in.(input)
+			now := s.(ordered)
+			o := in.(input)
 			if w.stop() || o.waits >= 0 && now.done[o.waits/8]>>(o.waits%8)&1 == 0 {
 				return false, s
 			}
@@ -392,7 +394,8 @@ func Draw(ops []history.Op, marks []Mark, label Labels, to io.Writer) error {
 		n   int
 		end int64
 	}
-	rows, names := map[int]row{}, []string{}
+	rows := map[int]row{}
+	names := []string{}
 	for i := range ops {
 		o := &op{&ops[i], ops[i].Return}
 		at, known := rows[o.Client]

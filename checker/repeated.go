@@ -59,7 +59,8 @@ func (w *writers) add(o *op) {
 	if n := len(w.last); n > 0 && w.last[n-1].ret > o.ret {
 		last = w.last[n-1]
 	}
-	w.all, w.last = append(w.all, o), append(w.last, last)
+	w.all = append(w.all, o)
+	w.last = append(w.last, last)
 }
 
 // repeated finds reads that no write of what they found explains, where there are several.
@@ -112,7 +113,8 @@ func (f *finder) repeated() {
 		if !z.observes() || z.writes() && equal(z.Value, z.Result) {
 			continue
 		}
-		by, since := &deletes, (*op)(nil)
+		by := &deletes
+		since := (*op)(nil)
 		if z.Result != nil {
 			by = of[*z.Result]
 		}
@@ -145,13 +147,16 @@ func (f *finder) repeated() {
 // over tells of z, which found what n wrote, the last of whom to return was since, although
 // b had then found or written something else.
 func (f *finder) over(z, since, b *op, n int) {
-	label, what := labelBackwards, fmt.Sprintf("%s had found %s", f.who(b), f.saw(left(b)))
+	label := labelBackwards
+	what := fmt.Sprintf("%s had found %s", f.who(b), f.saw(left(b)))
 	switch {
 	case b.Blind:
-		label, what = labelStale, fmt.Sprintf("%s had been rejected because the value was not %s", f.who(b),
+		label = labelStale
+		what = fmt.Sprintf("%s had been rejected because the value was not %s", f.who(b),
 			f.show(b.Expect))
 	case b.writes():
-		label, what = labelStale, f.did(b)+" had been acknowledged"
+		label = labelStale
+		what = f.did(b) + " had been acknowledged"
 		if f.neverSeen(&block{writer: b, f: b.ret}, z) {
 			label = lostLabel(b)
 		}
@@ -161,7 +166,8 @@ func (f *finder) over(z, since, b *op, n int) {
 	}
 	wrote, past := "wrote "+f.saw(z.Result), "written "+f.saw(z.Result)
 	if z.Result == nil {
-		wrote, past = "deleted the key", "deleted the key"
+		wrote = "deleted the key"
+		past = "deleted the key"
 	}
 	before := fmt.Sprintf("no operation had %s by then", past)
 	switch {

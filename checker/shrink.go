@@ -122,7 +122,9 @@ func until(ops []op, t int64) []op {
 			out = append(out, o)
 		case o.writes():
 			open := *o.Op
-			open.Outcome, open.Result, open.Swapped = history.Unknown, nil, false
+			open.Outcome = history.Unknown
+			open.Result = nil
+			open.Swapped = false
 			out = append(out, op{&open, never})
 		}
 	}
@@ -136,7 +138,8 @@ func minimize(ops []op, w *words, illegal func([]op) bool, over func() bool) []o
 		for at := 0; at < len(ops) && !over(); {
 			rest := without(ops, at, min(at+size, len(ops)), w)
 			if len(rest) < len(ops) && illegal(rest) {
-				ops, smaller = rest, true
+				ops = rest
+				smaller = true
 				continue
 			}
 			at += size

@@ -71,7 +71,8 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 		start = time.Now()
 	}
 	some := func(ops []history.Op) {
-		keys, hard := split(ops), map[string]bool{}
+		keys := split(ops)
+		hard := map[string]bool{}
 		for i, a := range checkKeys(keys, s.rules.touching, l, opt.Workers) {
 			all.add(keys[i].key, &a)
 			if a.verdict == OK && a.unique {
@@ -175,9 +176,11 @@ func load(ops []history.Op, p *history.Part) []history.Op {
 // chunks yields the operations of a part, n at a time. The next chunk overwrites the last.
 func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 	return func(yield func([]history.Op) bool) {
-		ops, left := make([]history.Op, 0, n), p.Len()
+		ops := make([]history.Op, 0, n)
+		left := p.Len()
 		for o := range p.Ops() {
-			ops, left = append(ops, *o), left-1
+			ops = append(ops, *o)
+			left = left - 1
 			if len(ops) == n || left == 0 {
 				if !yield(ops) {
 					return

@@ -40,7 +40,8 @@ func (t *table) fetchTexts(vs []*string) {
 
 // fetch has the places of values brought near.
 func (t *table) fetch(hashes []uint64) {
-	mask, all := uint64(len(t.slots)-1), uint64(0)
+	mask := uint64(len(t.slots) - 1)
+	all := uint64(0)
 	for _, h := range hashes {
 		all |= t.slots[h&mask]
 	}

@@ -53,7 +53,8 @@ func engineWords(e *blockEngine) *words {
 	w := &words{engine: e}
 	for _, v := range e.versions[1:] {
 		if o := &e.ops[v.writer]; e.facts[v.writer].appends {
-			w.lens, e.leads[(*o.Value)[0]] = addLen(w.lens, len(*o.Value)), true
+			w.lens = addLen(w.lens, len(*o.Value))
+			e.leads[(*o.Value)[0]] = true
 		} else {
 			w.blens = addLen(w.blens, len(*o.Value))
 		}
@@ -80,7 +81,8 @@ func (w *words) apart() *words {
 		return w
 	}
 	can := *w
-	can.empty, can.cache = false, map[string]parse{}
+	can.empty = false
+	can.cache = map[string]parse{}
 	return &can
 }
 

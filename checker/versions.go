@@ -26,10 +26,12 @@ type block struct {
 
 func (b *block) add(o *op) {
 	if o.ret < b.f || b.first == nil && b.f != math.MinInt64 {
-		b.f, b.first = o.ret, o
+		b.f = o.ret
+		b.first = o
 	}
 	if o.Call > b.s || b.last == nil {
-		b.s, b.last = o.Call, o
+		b.s = o.Call
+		b.last = o
 	}
 	b.ops = append(b.ops, o)
 }

@@ -76,7 +76,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 			return answer{verdict: Unknown}
 		case a.verdict == Illegal:
 		case horizon == never:
-			a.pruned, a.bounded = r.dropped, a.bounded+r.bounded
+			a.pruned = r.dropped
+			a.bounded = a.bounded + r.bounded
 		default:
 			a.bounded += w.advance(e, held)
 		}
@@ -87,7 +88,8 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 
 // admitted returns the operations that can be judged, and a time before which no other operation was called.
 func (w *window) admitted() (k *keyed, held int64) {
-	k, held = &keyed{ops: make([]op, 0, len(w.ops))}, w.horizon
+	k = &keyed{ops: make([]op, 0, len(w.ops))}
+	held = w.horizon
 	for i := range w.ops {
 		o := op{&w.ops[i], w.ops[i].Return}
 		if o.observes() && o.Return >= w.horizon && w.horizon != never {
@@ -96,7 +98,9 @@ func (w *window) admitted() (k *keyed, held int64) {
 				continue
 			}
 			open := *o.Op
-			open.Outcome, open.Result, open.Swapped = history.Unknown, nil, false
+			open.Outcome = history.Unknown
+			open.Result = nil
+			open.Swapped = false
 			o.Op = &open
 		}
 		k.add(o.Op)
@@ -110,7 +114,8 @@ func (k *keyed) add(h *history.Op) {
 	if !o.completed() {
 		o.ret = never
 	}
-	k.key, k.ops = h.Key, append(k.ops, o)
+	k.key = h.Key
+	k.ops = append(k.ops, o)
 	if o.writes() {
 		k.writes++
 	}
@@ -118,7 +123,10 @@ func (k *keyed) add(h *history.Op) {
 }
 
 // relax turns a swap into the put of its value.
-func relax(o *history.Op) { o.Kind, o.Swapped = history.Put, true }
+func relax(o *history.Op) {
+	o.Kind = history.Put
+	o.Swapped = true
+}
 
 // relaxed reports whether a put stands for a swap.
 func relaxed(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
@@ -126,7 +134,8 @@ func relaxed(o *history.Op) bool { return o.Kind == history.Put && o.Swapped }
 // unrelaxed returns an operation as the history has it.
 func unrelaxed(o history.Op) history.Op {
 	if relaxed(&o) {
-		o.Kind, o.Swapped = history.CAS, o.Outcome == history.OK
+		o.Kind = history.CAS
+		o.Swapped = o.Outcome == history.OK
 	}
 	return o
 }
@@ -164,7 +173,8 @@ func (w *window) advance(e *blockEngine, held int64) (unknown int) {
 // before returns the versions that can leave for an anchor that was called at t, and for each swap that then starts its
 // chain, the chain's earliest return.
 func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
-	gone, fronts = make([]bool, len(e.versions)), map[int32]int64{}
+	gone = make([]bool, len(e.versions))
+	fronts = map[int32]int64{}
 	for root := range int32(len(e.versions)) {
 		if x := &e.versions[root]; !x.effective { // no operation observed it
 			gone[root] = e.facts[x.writer].ret < t
@@ -172,19 +182,24 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 		} else if x.linked {
 			continue
 		}
-		first, swap, front := int64(math.MaxInt64), int32(0), int32(0)
+		first := int64(math.MaxInt64)
+		swap := int32(0)
+		front := int32(0)
 		if root == 0 {
 			first = ever
 		}
 		whole := false
 		for v := root; ; v = e.versions[v].succ {
 			x := &e.versions[v]
-			f, s := int64(math.MaxInt64), ever
+			f := int64(math.MaxInt64)
+			s := ever
 			if x.writer >= 0 {
-				f, s = e.facts[x.writer].ret, e.facts[x.writer].call
+				f = e.facts[x.writer].ret
+				s = e.facts[x.writer].call
 			}
 			if x.least >= 0 {
-				f, s = min(f, e.facts[x.least].ret), max(s, e.facts[x.latest].call)
+				f = min(f, e.facts[x.least].ret)
+				s = max(s, e.facts[x.latest].call)
 			}
 			if s >= t {
 				break
@@ -210,7 +225,8 @@ func (e *blockEngine) before(t int64) (gone []bool, fronts map[int32]int64) {
 			fronts[e.versions[front].writer] = first
 		}
 		for v, more := root, true; more; more = v != front {
-			gone[v], v = true, e.versions[v].succ
+			gone[v] = true
+			v = e.versions[v].succ
 		}
 	}
 	return gone, fronts
@@ -242,7 +258,8 @@ func (w *window) evidence(p *history.Part) evidence {
 	}
 	kept, words, _, _ := prune(k.ops)
 	var wanted []string
-	e, inside := evidence{k: &keyed{}}, map[int64]bool{}
+	e := evidence{k: &keyed{}}
+	inside := map[int64]bool{}
 	for i := range kept {
 		o := &kept[i]
 		switch v := strange(o, words); {

@@ -80,7 +80,8 @@ func makeExt4(ctx context.Context, file string, size int64, options ...string) e
 
 // makeBlock makes the node's device with a file system for its user.
 func (c *Cluster) makeBlock(ctx context.Context, n *Node, uid int) error {
-	file, journal := filepath.Join(n.dir, blockFile), "has_journal"
+	file := filepath.Join(n.dir, blockFile)
+	journal := "has_journal"
 	if c.cfg.Block == BlockBare {
 		journal = "^has_journal"
 	}
@@ -118,7 +119,8 @@ func (b *block) table(f BlockFault) dm.Table {
 	t := dm.Table{Sectors: blockSectors, Target: "linear", Args: b.loop + " 0"}
 	switch {
 	case f.FailWrites: // never up, for an hour down, and then again
-		t.Target, t.Args = "flakey", b.loop+" 0 0 3600 1 error_writes"
+		t.Target = "flakey"
+		t.Args = b.loop + " 0 0 3600 1 error_writes"
 	case f.Read > 0 || f.Flush > 0:
 		t.Target = "delay"
 		t.Args = fmt.Sprintf("%[1]s 0 %[2]d %[1]s 0 0 %[1]s 0 %[3]d", b.loop, f.Read.Milliseconds(), f.Flush.Milliseconds())

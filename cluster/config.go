@@ -86,7 +86,9 @@ type Disk struct {
 // Watched returns d with all that [Config.WatchFiles] needs. A loop device excludes it.
 func (d Disk) Watched() Disk {
 	if !d.Loop {
-		d.Disk, d.Passthrough, d.WatchFiles = DiskSlowFS, false, true
+		d.Disk = DiskSlowFS
+		d.Passthrough = false
+		d.WatchFiles = true
 	}
 	return d
 }

@@ -66,7 +66,8 @@ func noUserNamespaces(err error) error {
 // newContainerSpec validates c and adds the mounts that every container has. hosts is its /etc/hosts.
 func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSpec, error) {
 	c := &containerSpec{Container: *f.Container}
-	c.Dir, c.Container.Mounts = filepath.Join("/", c.Dir), nil
+	c.Dir = filepath.Join("/", c.Dir)
+	c.Container.Mounts = nil
 	if st, err := os.Stat(c.Root); err != nil || !st.IsDir() || !filepath.IsAbs(c.Root) {
 		return nil, fmt.Errorf("image %q is not the absolute path of a directory", c.Root)
 	}
@@ -193,12 +194,14 @@ func (c *containerSpec) build(layer string) (how string, err error) {
 // mountRoot makes layer/root a writable view of the image. Overlayfs refuses some file systems for the upper
 // directory, itself among them; the layer is then in memory. Without overlayfs the image is copied.
 func (c *containerSpec) mountRoot(layer string) (how string, err error) {
-	root, memory := filepath.Join(layer, "root"), filepath.Join(layer, "memory")
+	root := filepath.Join(layer, "root")
+	memory := filepath.Join(layer, "memory")
 	if err := errors.Join(os.Mkdir(root, 0o700), os.Mkdir(memory, 0o700)); err != nil {
 		return "", err
 	}
 	overlay := func(dir string) error {
-		upper, work := filepath.Join(dir, "upper"), filepath.Join(dir, "work")
+		upper := filepath.Join(dir, "upper")
+		work := filepath.Join(dir, "work")
 		err := errors.Join(makeOwned(upper, 0o755, ContainerIDBase, ContainerIDBase), os.Mkdir(work, 0o700))
 		if err != nil {
 			return err

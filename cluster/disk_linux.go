@@ -43,7 +43,10 @@ func isProbe(path string) bool { return strings.HasPrefix(path, "/data/"+faultfs
 
 // mount shows the directory backing at another one.
 func (d *disk) mount(backing, at string, o faultfs.Options) (err error) {
-	d.backing, d.at, d.options, d.ended = backing, at, o, make(chan error, 1)
+	d.backing = backing
+	d.at = at
+	d.options = o
+	d.ended = make(chan error, 1)
 	return d.again()
 }
 
@@ -63,7 +66,8 @@ func (d *disk) again() error {
 
 func (d *disk) arm(k faultfs.Keep, provisioning bool) error {
 	d.server.Load().Provision(provisioning)
-	d.keep.Torn, d.keep.Names = d.keep.Torn || k.Torn, d.keep.Names || k.Names
+	d.keep.Torn = d.keep.Torn || k.Torn
+	d.keep.Names = d.keep.Names || k.Names
 	return d.server.Load().Arm(d.keep)
 }
 

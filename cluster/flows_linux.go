@@ -35,7 +35,9 @@ func (s *Switch) CutFlow(ctx context.Context, src int, f Flow) error {
 		if err != nil {
 			return err
 		}
-		c.prog, c.ports, c.cut = prog, map[int]bool{}, map[Flow]int{}
+		c.prog = prog
+		c.ports = map[int]bool{}
+		c.cut = map[Flow]int{}
 	}
 	if err := c.prog.Cut(f); err != nil {
 		return err

@@ -124,7 +124,8 @@ func numbered(groups []Group) (n int) {
 
 // NewNodes returns the nodes of groups, in order, with names, addresses and paths but without sandboxes.
 func NewNodes(dir string, groups []Group) (all []*Node) {
-	number, port := 0, numbered(groups)
+	number := 0
+	port := numbered(groups)
 	for _, g := range groups {
 		for k := range g.Count {
 			n := &Node{name: NodeName(number), index: number, group: g}
@@ -132,7 +133,8 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 				number++
 			} else {
 				port++
-				n.name, n.index = g.nodeName(k), port
+				n.name = g.nodeName(k)
+				n.index = port
 			}
 			n.dir = filepath.Join(dir, "nodes", n.name)
 			all = append(all, n)
@@ -143,7 +145,8 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 			n := &Node{name: NodeName(number), index: number, group: g, dir: filepath.Join(dir, "nodes", NodeName(number))}
 			n.added.Store(true)
 			n.SetMembership(Spare)
-			all, number = append(all, n), number+1
+			all = append(all, n)
+			number = number + 1
 		}
 	}
 	for _, n := range all {

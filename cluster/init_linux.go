@@ -142,9 +142,11 @@ func (in *initProcess) handle(o request) (response, error) {
 		if in.target != 0 {
 			return response{}, errors.New("already running")
 		}
-		stdout, stderr := uintptr(fdStdout), uintptr(fdStderr)
+		stdout := uintptr(fdStdout)
+		stderr := uintptr(fdStderr)
 		if in.stdout != nil {
-			stdout, stderr = in.stdout.in.Fd(), in.stderr.in.Fd()
+			stdout = in.stdout.in.Fd()
+			stderr = in.stderr.in.Fd()
 		}
 		in.watcher.Started()
 		pid, notes, err := in.start(o, stdout, stderr)
@@ -226,7 +228,8 @@ func (in *initProcess) handle(o request) (response, error) {
 		st := in.disk.server.Load().Stats()
 		if o.Brief {
 			for op, one := range st.Ops {
-				one.Delays, one.Backings = nil, nil
+				one.Delays = nil
+				one.Backings = nil
 				st.Ops[op] = one
 			}
 		}
@@ -237,7 +240,9 @@ func (in *initProcess) handle(o request) (response, error) {
 
 // build makes the sandbox and mounts its disk.
 func (in *initProcess) build(s *sandboxSpec) error {
-	in.setup, in.beside, in.jobs = s, map[int]bool{}, map[int]*job{}
+	in.setup = s
+	in.beside = map[int]bool{}
+	in.jobs = map[int]*job{}
 	in.disk.paths = diskPaths{"/data": true}
 	if s.Container != nil {
 		in.disk.paths = s.Container.diskPaths()

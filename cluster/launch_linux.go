@@ -100,7 +100,9 @@ func (l launch) program() (string, error) {
 func inUserNamespace(attr *syscall.SysProcAttr) *syscall.SysProcAttr {
 	ids := []syscall.SysProcIDMap{{ContainerID: 0, HostID: ContainerIDBase, Size: ContainerIDs}}
 	attr.Cloneflags = syscall.CLONE_NEWUSER | syscall.CLONE_NEWNS
-	attr.UidMappings, attr.GidMappings, attr.GidMappingsEnableSetgroups = ids, ids, true
+	attr.UidMappings = ids
+	attr.GidMappings = ids
+	attr.GidMappingsEnableSetgroups = true
 	attr.Credential = &syscall.Credential{}
 	return attr
 }
@@ -207,7 +209,8 @@ func enterMain(argv []string) int {
 	}
 	r, w, pipeErr := os.Pipe()
 	if err = errors.Join(err, pipeErr); err == nil {
-		l.Argv, l.Env = argv, append(l.Env, "TERM="+os.Getenv("TERM"), "BROWNOUT_NODE="+os.Getenv("BROWNOUT_NODE"))
+		l.Argv = argv
+		l.Env = append(l.Env, "TERM="+os.Getenv("TERM"), "BROWNOUT_NODE="+os.Getenv("BROWNOUT_NODE"))
 		go l.send(w)
 		err = (&exec.Cmd{
 			Path: brownout, Args: launcherArgv, Env: []string{}, ExtraFiles: []*os.File{r},

@@ -33,7 +33,8 @@ func (c *Cluster) moveToDisks() error {
 	if !c.cfg.LayersOnDisk && !c.cfg.WatchFiles || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
 		return nil
 	}
-	users, writers := map[string][]*mountSpec{}, map[string][]*Node{}
+	users := map[string][]*mountSpec{}
+	writers := map[string][]*Node{}
 	for _, n := range c.all {
 		spec := n.sandbox.container
 		if spec == nil {
@@ -76,7 +77,8 @@ func (n *Node) adoptVolume(source string, mounts []*mountSpec) error {
 	for _, m := range mounts {
 		m.Source = n.dir + at
 		if !m.ReadOnly {
-			m.Kind, m.From = MountVolume, at
+			m.Kind = MountVolume
+			m.From = at
 		}
 	}
 	return os.Rename(source, n.dir+at)
@@ -98,7 +100,8 @@ func (c *containerSpec) covered() (paths []string) {
 // splitRoot makes diskRoot the root, and adds a mount for each part of the image that stays in the overlay.
 func (c *containerSpec) splitRoot() {
 	var mounts []mountSpec
-	root, covered := filepath.Clean(c.Root), c.covered()
+	root := filepath.Clean(c.Root)
+	covered := c.covered()
 	entries, _ := os.ReadDir(root) // copyRoot reports the error
 	for _, e := range entries {
 		stay := []string{filepath.Join(root, e.Name())}

@@ -120,7 +120,8 @@ func makeServiceDirs(r string, s *sandboxSpec) {
 
 // identity returns the files in /etc that describe the node and its user.
 func identity(s *sandboxSpec) map[string]string {
-	passwd, group := "root:x:0:0:root:/root:/bin/sh\n", "root:x:0:\n"
+	passwd := "root:x:0:0:root:/root:/bin/sh\n"
+	group := "root:x:0:\n"
 	for _, name := range []string{NodeUser, s.Name} { // the first name of an id is the one that programs report
 		passwd += fmt.Sprintf("%s:x:%d:%[2]d:node:/data:/bin/sh\n", name, s.UID)
 		group += fmt.Sprintf("%s:x:%d:\n", name, s.UID)

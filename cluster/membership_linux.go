@@ -44,7 +44,8 @@ func (n *Node) Listed(ctx context.Context) (listed bool, names []string, err err
 	others := slices.DeleteFunc(n.Peers(), func(o *Node) bool { return o == n })
 	ctx, cancel := context.WithTimeout(ctx, 2*statusWithin)
 	defer cancel()
-	lists, errs := make([][]string, len(others)), make([]error, len(others))
+	lists := make([][]string, len(others))
+	errs := make([]error, len(others))
 	var wg sync.WaitGroup
 	for i, o := range others {
 		t, ok := o.Target().(Reconfigurable)

@@ -108,7 +108,8 @@ func walkMount(root *os.Root, top string, visit func(name string, st fs.FileInfo
 // filesInUse returns the paths that the node's processes have mapped for writing, which need not change a file's
 // time, and those of their standard output and error.
 func (n *Node) filesInUse() (mapped, output map[string]bool) {
-	mapped, output = map[string]bool{}, map[string]bool{}
+	mapped = map[string]bool{}
+	output = map[string]bool{}
 	pids, _ := n.Pids() // none while it is down, and each may exit at any time
 	for _, pid := range pids {
 		for _, fd := range []int{1, 2} {

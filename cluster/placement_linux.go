@@ -44,7 +44,8 @@ func (c *Cluster) place() {
 		c.placement.Why = err.Error()
 		return
 	}
-	c.placement.Testbed, c.placement.Nodes = plan.FormatCPUs(l.testbed), map[string]string{}
+	c.placement.Testbed = plan.FormatCPUs(l.testbed)
+	c.placement.Nodes = map[string]string{}
 	for i, n := range c.all {
 		n.sandbox.cpus, n.ownCPUs, c.placement.Nodes[n.name] = l.nodes[i], len(l.nodes[i]), plan.FormatCPUs(l.nodes[i])
 	}
@@ -78,7 +79,8 @@ func readCores(dir string, cpus []int) (cores []core) {
 		if links, _ := filepath.Glob(filepath.Join(at, "node[0-9]*")); links != nil {
 			c.numa, _ = strconv.Atoi(strings.TrimPrefix(filepath.Base(links[0]), "node"))
 		}
-		index[string(siblings)], cores = len(cores), append(cores, c)
+		index[string(siblings)] = len(cores)
+		cores = append(cores, c)
 	}
 	return cores
 }
@@ -92,7 +94,8 @@ func (c *Cluster) claim(testbed []int) error {
 		if err != nil {
 			return fmt.Errorf("another cluster on this host has these CPUs (%w)", err)
 		}
-		placed.lock, placed.testbed = lock, map[*Cluster][]int{}
+		placed.lock = lock
+		placed.testbed = map[*Cluster][]int{}
 	}
 	placed.testbed[c] = testbed
 	if err := pinTestbed(); err != nil {

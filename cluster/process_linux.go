@@ -25,7 +25,8 @@ func (n *Node) targetEnded(e exit, cause string) {
 		return
 	}
 	t.exited = true
-	expect, oomsBefore := t.expect || n.mayExit.Load(), t.ooms
+	expect := t.expect || n.mayExit.Load()
+	oomsBefore := t.ooms
 	b.mu.Unlock()
 	n.checkOOM()
 	if e.Signal == syscall.SIGKILL {
@@ -183,7 +184,8 @@ func (n *Node) abandon(t *process) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.target == t && !t.exited {
-		b.target, t.exited = nil, true
+		b.target = nil
+		t.exited = true
 		close(t.done)
 	}
 }

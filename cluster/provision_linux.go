@@ -127,9 +127,12 @@ func setCPUWeight(g *cgroup.Group, nodes int) error {
 	if err != nil {
 		return err
 	}
-	file, each := "cpu.shares", 1024 // of v1: a group's default
+	// of v1: a group's default
+	file := "cpu.shares"
+	each := 1024
 	if version == 2 {
-		file, each = "cpu.weight", 100
+		file = "cpu.weight"
+		each = 100
 	}
 	return os.WriteFile(filepath.Join(dir, file), []byte(strconv.Itoa(each*nodes)), 0)
 }

@@ -17,9 +17,12 @@ func leaderOf(st []Status) (node string, term uint64) {
 		claims := s.Role == RoleLeader
 		switch {
 		case claims && (!claimed || s.Term > term):
-			node, term, claimed = s.Node, s.Term, true
+			node = s.Node
+			term = s.Term
+			claimed = true
 		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !denies(st, s.Leader, s.Term):
-			node, term = s.Leader, s.Term
+			node = s.Leader
+			term = s.Term
 		}
 	}
 	return node, term

@@ -316,7 +316,8 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 	}
 	cause := context.Cause(ctx)
 	if e, ok := errors.AsType[*StepError](st.Err); ok { // a verdict quotes only the first line
-		short, lines := *e, strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
+		short := *e
+		lines := strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
 		short.Result.Tail = fmt.Sprintf("%.300s", strings.Join(lines[max(len(lines)-3, 0):], " | "))
 		why = strings.ReplaceAll(short.Error(), "\n", " ")
 	}
@@ -379,7 +380,8 @@ func (n *Node) query(ctx context.Context, ask func(context.Context, *Node) (Stat
 func (n *Node) answer(ctx context.Context, ask func(context.Context, *Node) (Status, error)) Status {
 	st, err := ask(ctx, n)
 	if errors.Is(err, errors.ErrUnsupported) {
-		st, err = Status{Ready: n.Running()}, nil
+		st = Status{Ready: n.Running()}
+		err = nil
 	}
 	if errors.Is(err, os.ErrDeadlineExceeded) || errors.Is(err, context.DeadlineExceeded) {
 		err = errNoAnswer

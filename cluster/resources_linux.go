@@ -16,8 +16,10 @@ func (n *Node) Resources() plan.Resources {
 // Limits returns the node's limits without faults: the tighter of its container's and its [Node.Resources].
 func (n *Node) Limits() Limits {
 	f, _ := n.furniture()
-	l, r := f.Limits, n.Resources()
-	l.CPUs, l.MemoryBytes = tighter(l.CPUs, r.CPU/100), tighter(l.MemoryBytes, r.MemoryBytes)
+	l := f.Limits
+	r := n.Resources()
+	l.CPUs = tighter(l.CPUs, r.CPU/100)
+	l.MemoryBytes = tighter(l.MemoryBytes, r.MemoryBytes)
 	return l
 }
 

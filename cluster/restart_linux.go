@@ -47,7 +47,9 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	ooms, _ := b.group.OOMKills()
 	logs := n.logSizes()
 	b.mu.Lock()
-	t.exited, t.ooms, t.logs = false, ooms, logs
+	t.exited = false
+	t.ooms = ooms
+	t.logs = logs
 	b.starts++
 	b.mu.Unlock()
 	if err := n.execute(context.Background(), t); err != nil { // it returns when init is gone

@@ -161,7 +161,9 @@ func (n *Node) clone(s sandboxSpec) error {
 		return err
 	}
 	defer closeAll(procs...)
-	s.Joins, s.Procs, s.Into = len(joins), len(procs), into != nil
+	s.Joins = len(joins)
+	s.Procs = len(procs)
+	s.Into = into != nil
 	if into == nil { // its number must be taken
 		if into, err = os.Open(os.DevNull); err != nil {
 			return err

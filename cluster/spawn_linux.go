@@ -50,11 +50,13 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 	} else if s.UID != 0 {
 		attr.Sys.Credential = &syscall.Credential{Uid: uint32(s.UID), Gid: uint32(s.UID)}
 	}
-	trap, joins := in.trap, 0
+	trap := in.trap
+	joins := 0
 	if o.Verb == verbPoll {
 		trap = nil
 	}
-	path, argv := brownout, launcherArgv
+	path := brownout
+	argv := launcherArgv
 	launched := l.Container != nil || o.Verb == verbExec || mayUseDisk(l)
 	if launched {
 		r, w, err := os.Pipe()
@@ -65,12 +67,15 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		defer func() { go l.send(w) }() // after the launcher has joined the cgroup
 		attr.Files = append(attr.Files, r.Fd())
 	} else {
-		argv, attr.Env = l.Argv, l.Env
+		argv = l.Argv
+		attr.Env = l.Env
 		if path, err = l.program(); err != nil {
 			return 0, nil, err
 		}
 		if o.Verb == verbStart {
-			joins, attr.Sys.UseCgroupFD, attr.Sys.CgroupFD = s.Joins, s.Into, fdCgroup
+			joins = s.Joins
+			attr.Sys.UseCgroupFD = s.Into
+			attr.Sys.CgroupFD = fdCgroup
 		}
 	}
 	if l.Container != nil && trap != nil && len(trap.classes) > 0 {
@@ -104,7 +109,8 @@ func mayUseDisk(l launch) bool {
 
 // launchOf writes the files that a request's command needs, and returns what to execute.
 func (in *initProcess) launchOf(o request) (launch, error) {
-	s, c := in.setup, o.Run
+	s := in.setup
+	c := o.Run
 	if len(c.Argv) == 0 {
 		return launch{}, errors.New("no program given")
 	}
@@ -145,9 +151,11 @@ func shiftClocks(offset time.Duration) error {
 	if err := unix.Unshare(unix.CLONE_NEWTIME); err != nil {
 		return fmt.Errorf("make a time namespace: %w", err)
 	}
-	sec, nsec := int64(offset/time.Second), int64(offset%time.Second)
+	sec := int64(offset / time.Second)
+	nsec := int64(offset % time.Second)
 	if nsec < 0 {
-		sec, nsec = sec-1, nsec+int64(time.Second)
+		sec = sec - 1
+		nsec = nsec + int64(time.Second)
 	}
 	text := fmt.Sprintf("monotonic %d %d\nboottime %d %d\n", sec, nsec, sec, nsec)
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); err != nil {

@@ -101,7 +101,8 @@ func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]s
 const stepRetry = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
-	began, argv := time.Now(), step.Argv(n)
+	began := time.Now()
+	argv := step.Argv(n)
 	err := n.Step(ctx, step.Name, argv...)
 	for err != nil && step.Retry && !cannotRun(err) {
 		select {

@@ -111,7 +111,8 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 	defer func() {
 		if err != nil {
 			s.Close()
-			s, err = nil, fmt.Errorf("make switch: %w", err)
+			s = nil
+			err = fmt.Errorf("make switch: %w", err)
 		}
 	}()
 	loaded := make(chan struct{})

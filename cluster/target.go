@@ -50,7 +50,10 @@ type ShardStatus struct {
 func (s Status) Shard(i int) Status {
 	if i < len(s.Shards) {
 		one := s.Shards[i]
-		s.Role, s.Leader, s.Term, s.Applied = one.Role, one.Leader, one.Term, one.Applied
+		s.Role = one.Role
+		s.Leader = one.Leader
+		s.Term = one.Term
+		s.Applied = one.Applied
 	} else if i > 0 && s.Err == nil {
 		s = Status{Node: s.Node, Group: s.Group, Auxiliary: s.Auxiliary, Err: fmt.Errorf("it has no shard %d", i)}
 	}

@@ -101,7 +101,8 @@ func (c *containerSpec) makeShared() error {
 
 // fill creates the path to with a mount's first content: a copy of the host's files, or of the image's.
 func (c *containerSpec) fill(m mountSpec, to string) error {
-	from, cp := filepath.Join(c.Root, resolveIn(c.Root, m.Target)), copier{}
+	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
+	cp := copier{}
 	if m.Kind == MountBind {
 		from, _ = filepath.EvalSymlinks(m.Source) // "" if it is missing
 		cp.bounded = true
@@ -139,7 +140,8 @@ func (c *copier) copy(from, to string) error {
 	if err != nil || slices.Contains(c.omit, from) {
 		return err
 	}
-	c.files, c.bytes = c.files+1, c.bytes+st.Size()
+	c.files = c.files + 1
+	c.bytes = c.bytes + st.Size()
 	if c.bounded && (c.files > maxBindFiles || c.bytes > maxBindBytes) {
 		return fmt.Errorf("each node gets a copy of a bind mount, and this one exceeds %d GiB or %d files at %s; "+
 			"mount a smaller directory, or put the files into the image", maxBindBytes>>30, maxBindFiles, from)
@@ -219,7 +221,8 @@ func hostID(id uint32) int {
 // not exist. A loop of links resolves to a name that is too long to exist.
 func resolveIn(root, path string) string {
 	const maxLinks = 40
-	done, rest := "/", strings.Split(path, "/")
+	done := "/"
+	rest := strings.Split(path, "/")
 	for links := 0; len(rest) > 0; {
 		next := filepath.Join(done, rest[0])
 		rest = rest[1:]

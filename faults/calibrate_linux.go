@@ -150,7 +150,8 @@ func doseWords(d fault.Dose) string {
 	var out []string
 	for k, v := range d {
 		if at, ok := v.(int64); ok && strings.HasSuffix(k, "_ns") {
-			v, k = fault.Short(time.Duration(at)), strings.TrimSuffix(k, "_ns")
+			v = fault.Short(time.Duration(at))
+			k = strings.TrimSuffix(k, "_ns")
 		}
 		out = append(out, fmt.Sprintf("%s %v", k, v))
 	}
@@ -186,7 +187,8 @@ func Quick(ctx context.Context, exe string) (_ []fault.Row, err error) {
 		if err != nil {
 			continue // the survey says why
 		}
-		doses, hold := table[i].Trial.Doses, quickHold
+		doses := table[i].Trial.Doses
+		hold := quickHold
 		if kind == "cpu.quota" { // a share of time takes some periods to be seen
 			hold *= 2
 		}
@@ -262,9 +264,11 @@ func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Benc
 	if _, err := m.Baseline(ctx); err != nil {
 		return r, err
 	}
-	begun, up := time.Now(), b.Ups.Load()
+	begun := time.Now()
+	up := b.Ups.Load()
 	inj, err := by.Inject(ctx, site, d)
-	injected, injectUp := time.Since(begun), b.Ups.Load()-up
+	injected := time.Since(begun)
+	injectUp := b.Ups.Load() - up
 	if err != nil {
 		return r, err
 	}
@@ -273,17 +277,21 @@ func calibrate(ctx context.Context, b *fault.Bench, k fault.Mechanism[fault.Benc
 	cancel()
 	heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 	defer cancel()
-	begun, up = time.Now(), b.Ups.Load()
+	begun = time.Now()
+	up = b.Ups.Load()
 	if e := inj.Heal(heal); e != nil {
 		return r, errors.Join(err, fmt.Errorf("%w: heal: %w", errStays, e))
 	}
-	healed, healUp := time.Since(begun), b.Ups.Load()-up
+	healed := time.Since(begun)
+	healUp := b.Ups.Load() - up
 	if err == nil {
 		err = ctx.Err()
 	}
 	r = calibrated(k.Kind, by.Name, trial.Print, d, reading, answer)
-	r.InjectNS, r.HealNS = int64(injected), int64(healed)
-	r.InjectUpNS, r.HealUpNS = min(injectUp, r.InjectNS), min(healUp, r.HealNS)
+	r.InjectNS = int64(injected)
+	r.HealNS = int64(healed)
+	r.InjectUpNS = min(injectUp, r.InjectNS)
+	r.HealUpNS = min(healUp, r.HealNS)
 	return r, err
 }
 
@@ -301,7 +309,8 @@ func leader(ctx context.Context, b *fault.Bench) (*cluster.Node, error) {
 func calibrated(kind, provider string, print func(*fault.Row, fault.Dose, fault.Dose), d fault.Dose, got fault.Reading, answer fault.Answer) fault.Row {
 	r := fault.Row{Kind: kind, Provider: provider, Verdict: fault.RowOff, Why: answer.Why}
 	if answer.Yes {
-		r.Verdict, r.Why = fault.RowOK, ""
+		r.Verdict = fault.RowOK
+		r.Why = ""
 	}
 	v := fault.Dose(got.Values)
 	r.N = int(v.Float("n"))

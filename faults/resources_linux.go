@@ -108,9 +108,12 @@ func (c *resourceCheck) verify(ctx context.Context) {
 	c.event = run.Event{Type: run.ResourceMeasured, Kind: c.Name, Nodes: c.Site.Names(), Requested: c.Dose}
 	for range resourceTries {
 		r, answer, err := c.measure(ctx)
-		c.event.Measured, c.event.Bit, c.event.Text = r.Values, run.BitNo, answer.Why
+		c.event.Measured = r.Values
+		c.event.Bit = run.BitNo
+		c.event.Text = answer.Why
 		if err != nil {
-			c.event.Bit, c.event.Text = run.BitUnmeasured, err.Error()
+			c.event.Bit = run.BitUnmeasured
+			c.event.Text = err.Error()
 		} else if answer.Yes {
 			c.event.Bit = run.BitYes
 			return
@@ -149,7 +152,8 @@ func (c *resourceCheck) recheck(ctx context.Context, b *fault.Bench) {
 		c.misses = 0
 	}
 	if c.misses == resourceMisses {
-		c.event.Bit, c.event.Text = run.BitNo, why+"; before that: "+c.event.Text
+		c.event.Bit = run.BitNo
+		c.event.Text = why + "; before that: " + c.event.Text
 		c.emit(b)
 	}
 }

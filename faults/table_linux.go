@@ -42,7 +42,8 @@ func Survey(ctx context.Context) []fault.Row {
 		if base == nil {
 			row = nemesis.Survey(ctx, m.Kind, fault.CandidatesOf(m, nil))
 		} else if u, ok := errors.AsType[*fault.Unsupported](base); ok { // no nodes, no faults
-			row.Why, row.Cure = u.What+": "+u.Why, u.Cure
+			row.Why = u.What + ": " + u.Why
+			row.Cure = u.Cure
 		} else {
 			row.Why = base.Error()
 		}

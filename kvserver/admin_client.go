@@ -143,6 +143,8 @@ func (a *Asker) connect(ctx context.Context) error {
 		conn.Close()
 		return err
 	}
-	a.conn, a.in, a.idle = conn, gob.NewDecoder(in), time.AfterFunc(askIdle, a.Close)
+	a.conn = conn
+	a.in = gob.NewDecoder(in)
+	a.idle = time.AfterFunc(askIdle, a.Close)
 	return nil
 }

@@ -191,7 +191,8 @@ func (s *codecState) encode(c *coding, ops []op, size int) (entry []byte, err er
 
 // decode is decodeEntry, measured.
 func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
-	start, had := time.Now(), len(ops)
+	start := time.Now()
+	had := len(ops)
 	if len(entry) > 0 && int(entry[0]) < len(decodeLabels) && decodeLabels[entry[0]] != nil {
 		pprof.SetGoroutineLabels(decodeLabels[entry[0]])
 		defer pprof.SetGoroutineLabels(context.Background())

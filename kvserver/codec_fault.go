@@ -29,7 +29,8 @@ func (s *codecState) change(r CodecRequest) error {
 
 // apply puts in force what a fault asks on top of the node's own codec. The caller holds mu.
 func (s *codecState) apply() error {
-	own, r := s.own.Load(), s.fault
+	own := s.own.Load()
+	r := s.fault
 	c, err := newCoding(cmp.Or(r.Codec, own.codec.name), own.bloat+r.BloatBytes, own.fields+r.Fields)
 	if err != nil {
 		return fmt.Errorf("%w: %v", errBadRequest, err)

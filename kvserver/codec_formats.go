@@ -61,7 +61,8 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 			return nil, errors.New("command has two sessions")
 		}
 		if len(c.Once) == 1 {
-			o.session, o.seq = present(c.Once[0].Session), uint64(c.Once[0].Seq)
+			o.session = present(c.Once[0].Session)
+			o.seq = uint64(c.Once[0].Seq)
 		}
 		if err := o.called(c.Command); err != nil {
 			return nil, err
@@ -258,7 +259,8 @@ func decodeXML(b []byte, ops []op) ([]op, error) {
 			o.args[j] = a
 		}
 		if c.Once != nil {
-			o.session, o.seq = present(c.Once.Session), c.Once.Seq
+			o.session = present(c.Once.Session)
+			o.seq = c.Once.Seq
 		}
 		if err := o.called(c.Name); err != nil {
 			return nil, err

@@ -17,7 +17,12 @@ func encodeProto(b []byte, ops []op, x *extras) ([]byte, error) {
 	}
 	for i := range ops {
 		c := &all[i]
-		c.Kind, c.Args, c.Session, c.Seq, c.Fields, c.Padding = uint32(ops[i].kind), ops[i].args, ops[i].session, ops[i].seq, fields, x.padding
+		c.Kind = uint32(ops[i].kind)
+		c.Args = ops[i].args
+		c.Session = ops[i].session
+		c.Seq = ops[i].seq
+		c.Fields = fields
+		c.Padding = x.padding
 		e.Commands[i] = c
 	}
 	return proto.MarshalOptions{}.MarshalAppend(b, &e)

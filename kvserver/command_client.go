@@ -39,7 +39,8 @@ func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 // hello answers HELLO [version [AUTH user password] [SETNAME name]] and goes on in
 // that version of the protocol.
 func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
-	resp3, name := w.Version3, []byte(nil)
+	resp3 := w.Version3
+	name := []byte(nil)
 	if len(args) > 1 {
 		switch n, ok := resp.ParseInt(args[1]); {
 		case !ok:
@@ -94,8 +95,12 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 
 // reset makes the connection as it was when it was new.
 func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
-	w.Version3, cl.stale = false, false
-	f.identify(cl, func(me *identity) { me.name, me.resp3 = "", false })
+	w.Version3 = false
+	cl.stale = false
+	f.identify(cl, func(me *identity) {
+		me.name = ""
+		me.resp3 = false
+	})
 	w.Word("RESET")
 }
 
@@ -113,7 +118,8 @@ func isName(name []byte) bool {
 
 // clientCommand answers CLIENT. What it refuses, libraries that ask for it go on without.
 func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
-	sub, rest := args[1], args[2:]
+	sub := args[1]
+	rest := args[2:]
 	onOff := len(rest) == 1 && is(rest[0], "on", "off")
 	switch {
 	case is(sub, "id") && len(rest) == 0:

@@ -129,7 +129,9 @@ func (f *front) clusterNodes() string {
 	peers, owners := f.owners()
 	var b strings.Builder
 	for i, p := range peers {
-		flags, master, ranges := "slave", "-", ""
+		flags := "slave"
+		master := "-"
+		ranges := ""
 		for shard, lead := range owners {
 			switch {
 			case lead == i:
@@ -140,7 +142,8 @@ func (f *front) clusterNodes() string {
 			}
 		}
 		if ranges != "" {
-			flags, master = "master", "-"
+			flags = "master"
+			master = "-"
 		}
 		if p.ID == f.c.ID {
 			flags = "myself," + flags
@@ -153,7 +156,10 @@ func (f *front) clusterNodes() string {
 }
 
 func (f *front) clusterInfo() string {
-	state, led, sizes, term := "ok", 0, map[string]bool{}, uint64(0)
+	state := "ok"
+	led := 0
+	sizes := map[string]bool{}
+	term := uint64(0)
 	for i, g := range f.groups {
 		term = max(term, g.raft.CurrentTerm())
 		lead, known := g.leader()

@@ -37,7 +37,8 @@ func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
 		}
 		return
 	}
-	sub, rest := args[1], args[2:]
+	sub := args[1]
+	rest := args[2:]
 	switch {
 	case is(sub, "count") && len(rest) == 0:
 		w.Number(int64(len(names)))
@@ -165,7 +166,8 @@ func config(f *front, w *resp.Writer, _ *client, args [][]byte) {
 		"maxclients": strconv.Itoa(f.c.MaxClients), "dir": f.c.Dir, "timeout": "0",
 	}
 	if f.c.Log == "memory" {
-		known["appendonly"], known["appendfsync"] = "no", "no"
+		known["appendonly"] = "no"
+		known["appendfsync"] = "no"
 	}
 	var pairs []string
 	for _, name := range sortedKeys(known) {

@@ -187,7 +187,8 @@ func (c Config) withDefaults() (Config, error) {
 	c.LogLevel = cmp.Or(c.LogLevel, "info")
 	c.CacheTimeout = cmp.Or(c.CacheTimeout, Duration(200*time.Millisecond))
 	if c.Defend {
-		c.DropAbandoned, c.HandOver = true, true
+		c.DropAbandoned = true
+		c.HandOver = true
 		c.StepDownAfter = cmp.Or(c.StepDownAfter, Duration(time.Second))
 		c.MaxQueueWait = cmp.Or(c.MaxQueueWait, Duration(250*time.Millisecond))
 	}

@@ -39,7 +39,8 @@ type defender struct {
 func (d *defender) run(ctx context.Context) error {
 	tick := time.NewTicker(defenceInterval)
 	defer tick.Stop()
-	d.lastRound, d.lastCPU = time.Now(), cpuTime()
+	d.lastRound = time.Now()
+	d.lastCPU = cpuTime()
 	for {
 		select {
 		case <-ctx.Done():
@@ -97,11 +98,14 @@ func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Durat
 func (d *defender) checkSpeed(ctx context.Context, led []*group) {
 	o := observation{probe: d.rule.nextProbe(time.Now())}
 	o.reports, o.quorum = d.survey(ctx, led[0], o.probe)
-	o.now, o.own, o.stall = time.Now(), d.s.health.report(transport.NoProbe), d.stalls.take()
+	o.now = time.Now()
+	o.own = d.s.health.report(transport.NoProbe)
+	o.stall = d.stalls.take()
 	used := cpuTime()
 	o.elapsed = o.now.Sub(d.lastRound)
 	o.cpu = perSecond(used-d.lastCPU, o.elapsed)
-	d.lastRound, d.lastCPU = o.now, used
+	d.lastRound = o.now
+	d.lastCPU = used
 
 	found, ok := d.rule.observe(o)
 	if !ok || found.cause == "cpu" && !d.confirmCPU(ctx, &found) {
@@ -125,7 +129,8 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 		own := make(chan time.Duration)
 		go func() { own <- probeCPU() }()
 		reports := d.s.peers.survey(ctx, []Peer{found.heirs[0].Peer}, 1, transport.ProbeCPU)
-		found.own, found.peers = <-own, 0
+		found.own = <-own
+		found.peers = 0
 		if len(reports) > 0 {
 			found.peers = reports[0].Probed
 		}
@@ -144,7 +149,8 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, count *atomic.Uint64, msg string,
 	args ...any,
 ) {
-	terms, resumes := make([]uint64, len(groups)), make([]func(), len(groups))
+	terms := make([]uint64, len(groups))
+	resumes := make([]func(), len(groups))
 	var drains sync.WaitGroup
 	for i, g := range groups {
 		terms[i], _ = g.reads.leads()
@@ -162,7 +168,8 @@ func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, c
 			g.resign(terms[i], heir)
 			count.Add(1)
 			d.s.health.handedOver.Store(new(time.Now()))
-			d.rule, d.pausedTo = slowLeaderRule{}, time.Now().Add(time.Duration(g.c.HandOverPause))
+			d.rule = slowLeaderRule{}
+			d.pausedTo = time.Now().Add(time.Duration(g.c.HandOverPause))
 		}
 		if resumes[i] != nil {
 			resumes[i]()
@@ -214,7 +221,8 @@ func (d *defender) trackHeirs(ctx context.Context) {
 			continue
 		}
 		if !asked {
-			reports, asked = d.s.peers.survey(ctx, without(g.voters(), g.c.ID), 1, transport.NoProbe), true
+			reports = d.s.peers.survey(ctx, without(g.voters(), g.c.ID), 1, transport.NoProbe)
+			asked = true
 		}
 		for _, p := range reports {
 			if p.Shards[g.index].Leads {

@@ -126,7 +126,8 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 			free = append(free, i)
 			continue
 		}
-		d.slots, d.res = append(d.slots, batch[i]), append(d.res, res[i])
+		d.slots = append(d.slots, batch[i])
+		d.res = append(d.res, res[i])
 	}
 	defer func() { // with its answer, a client's command may be overwritten
 		for _, i := range free {

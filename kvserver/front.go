@@ -225,8 +225,12 @@ func (f *front) begin(cl *client, plan []step) (n int) {
 	}
 	cl.drain(0, 0)
 	r := &cl.own
-	r.class, r.group, r.refused = class, f.groups[shard], r.refused[:0]
-	r.plan, r.received, r.parsed = plan[:n], cl.received, cl.parsed
+	r.class = class
+	r.group = f.groups[shard]
+	r.refused = r.refused[:0]
+	r.plan = plan[:n]
+	r.received = cl.received
+	r.parsed = cl.parsed
 	r.call.fill(r.plan)
 	r.call.at = passage{queued: f.notes.Now()}
 	if class == classRead && f.cache != nil {
@@ -247,8 +251,12 @@ func (f *front) begin(cl *client, plan []step) (n int) {
 // start proposes a run of writes. The writer will answer it.
 func (f *front) start(cl *client, g *group, plan []step) {
 	r := cl.next()
-	r.class, r.group, r.plan, r.bytes = classWrite, g, append(r.plan[:0], plan...), 0
-	r.received, r.parsed = cl.received, cl.parsed
+	r.class = classWrite
+	r.group = g
+	r.plan = append(r.plan[:0], plan...)
+	r.bytes = 0
+	r.received = cl.received
+	r.parsed = cl.parsed
 	for i := range plan {
 		r.bytes += plan[i].bytes
 	}
@@ -285,9 +293,11 @@ func cut(plan []step, local bool) (n int, c class, shard int) {
 		case local && c != classLocal && (c == classRead) != s.op.kind.isRead():
 			return n, c, shard
 		case !s.op.kind.isRead():
-			c, shard = classWrite, s.shard
+			c = classWrite
+			shard = s.shard
 		case c == classLocal:
-			c, shard = classRead, s.shard
+			c = classRead
+			shard = s.shard
 		}
 		n++
 	}
@@ -296,12 +306,14 @@ func cut(plan []step, local bool) (n int, c class, shard int) {
 
 // fill gives the call the operations of plan.
 func (c *call) fill(plan []step) {
-	c.ops, c.shards = c.ops[:0], c.shards[:0]
+	c.ops = c.ops[:0]
+	c.shards = c.shards[:0]
 	c.finished.Store(false)
 	for i := range plan {
 		if s := &plan[i]; s.bad == "" && s.op.kind != 0 {
 			s.at = len(c.ops)
-			c.ops, c.shards = append(c.ops, s.op), append(c.shards, uint8(s.shard))
+			c.ops = append(c.ops, s.op)
+			c.shards = append(c.shards, uint8(s.shard))
 		}
 	}
 	for len(c.res) < len(c.ops) {
@@ -465,7 +477,8 @@ func (f *front) note(cl *client, r *run) {
 	if len(r.call.ops) == 0 || f.notes == nil {
 		return
 	}
-	at, now := &r.call.at, f.notes.Now()
+	at := &r.call.at
+	now := f.notes.Now()
 	keep, slow := f.notes.Wants(now-r.received, len(r.call.ops))
 	if !keep {
 		return

@@ -56,13 +56,16 @@ func (r *run) refuse(shard int, why string, shards int) {
 func (f *front) look(r *run) {
 	c := r.call
 	c.at.locking = f.notes.Now()
-	waited, timed := int64(0), c.turns%sampled == 0
+	waited := int64(0)
+	timed := c.turns%sampled == 0
 	for from := 0; from < len(c.ops); {
-		shard, to := c.shards[from], from+1
+		shard := c.shards[from]
+		to := from + 1
 		for to < len(c.ops) && c.shards[to] == shard {
 			to++
 		}
-		ops, res := c.ops[from:to], c.res[from:to]
+		ops := c.ops[from:to]
+		res := c.res[from:to]
 		from = to
 		if len(r.refused) > 0 && r.refused[shard] != "" {
 			for i := range res {
@@ -77,5 +80,6 @@ func (f *front) look(r *run) {
 		}
 	}
 	c.turns++
-	c.at.locked, c.at.answered = c.at.locking+waited, f.notes.Now()
+	c.at.locked = c.at.locking + waited
+	c.at.answered = f.notes.Now()
 }

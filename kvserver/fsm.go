@@ -117,7 +117,8 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 
 // decode puts the commands of all entries into f.ops.
 func (f *fsm) decode(logs []*raft.Log) {
-	f.ops, f.ends = f.ops[:0], f.ends[:0]
+	f.ops = f.ops[:0]
+	f.ends = f.ends[:0]
 	for _, l := range logs {
 		if l.Type == raft.LogCommand {
 			ops, err := f.codec.decode(l.Data, f.ops)
@@ -343,7 +344,8 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	f.locks.lock(&t, all)
 	defer f.locks.unlock(&t, all)
 	f.keys.Replace(fresh.keys)
-	f.sessions, f.applied = fresh.sessions, fresh.applied
+	f.sessions = fresh.sessions
+	f.applied = fresh.applied
 	return nil
 }
 

@@ -45,7 +45,8 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 		var now, nap unix.Timespec
 		for {
 			unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(&now)), 0)
-			nap.Sec, nap.Nsec = 0, 20_000
+			nap.Sec = 0
+			nap.Nsec = 20_000
 			if end := until.Load(); end != 0 {
 				left := end - (int64(now.Sec)*1e9 + int64(now.Nsec))
 				if left <= 0 {

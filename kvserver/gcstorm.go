@@ -52,8 +52,10 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 // start returns at once; the ballast grows meanwhile. The caller holds mu.
 func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
-	g.end, g.over = cancel, make(chan struct{})
-	g.percent, g.limit = debug.SetGCPercent(int(req.GOGC)), debug.SetMemoryLimit(-1)
+	g.end = cancel
+	g.over = make(chan struct{})
+	g.percent = debug.SetGCPercent(int(req.GOGC))
+	g.limit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
 		debug.SetMemoryLimit(req.LimitBytes)
 	}
@@ -99,7 +101,8 @@ func growBallast(ctx context.Context, size int64) ballast {
 				head.to[0] = head
 			}
 		}
-		b, last = append(b, head), head
+		b = append(b, head)
+		last = head
 	}
 	return b
 }
@@ -124,7 +127,8 @@ func makeGarbage(ctx context.Context, perS int64) {
 	tick := time.NewTicker(garbageTick)
 	defer tick.Stop()
 	var keep [64]*grain
-	last, owed := time.Now(), 0.0
+	last := time.Now()
+	owed := 0.0
 	for {
 		select {
 		case <-ctx.Done():

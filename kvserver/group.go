@@ -54,8 +54,12 @@ func newGroup(s *server, index int) *group {
 	}
 	g.stand = s.c.Kick && !s.c.Join && (s.c.Shards == 1 || s.c.Peers[index%len(s.c.Peers)].ID == s.c.ID)
 	g.fsm.bugs = newFSMBugs(s.c)
-	g.fsm.notes, g.fsm.group, g.fsm.codec = s.notes, uint8(index), s.codec
-	g.fsm.locks.meter, g.fsm.locks.faults, g.fsm.locks.watch = &s.locks, &s.lockFaults, &s.lockWatch
+	g.fsm.notes = s.notes
+	g.fsm.group = uint8(index)
+	g.fsm.codec = s.codec
+	g.fsm.locks.meter = &s.locks
+	g.fsm.locks.faults = &s.lockFaults
+	g.fsm.locks.watch = &s.lockWatch
 	return g
 }
 
@@ -146,11 +150,14 @@ func (g *group) startRaft() error {
 		return err
 	}
 	g.writes = newProposer(g.raft, g.c, g.fsm.codec, g.redirect)
-	g.writes.notes, g.writes.group, g.writes.leads = g.notes, uint8(g.index), g.reads.leads
+	g.writes.notes = g.notes
+	g.writes.group = uint8(g.index)
+	g.writes.leads = g.reads.leads
 	if g.c.Downstream != nil {
 		read := func(ops []op, res []result) { g.fsm.read(ops, res, false) }
 		g.writes.through = newThrough(g.c, read, g.down)
-		g.writes.through.notes, g.writes.through.group = g.notes, uint8(g.index)
+		g.writes.through.notes = g.notes
+		g.writes.through.group = uint8(g.index)
 	}
 	return nil
 }
@@ -164,7 +171,8 @@ func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
 	if len(logs) == 0 || len(logs) > maxAppend {
 		return
 	}
-	term, commit := logs[0].Term, r.CommitIndex()
+	term := logs[0].Term
+	commit := r.CommitIndex()
 	// As in confirmer.leads: a leader's role between two equal terms belongs to that term.
 	if r.CurrentTerm() == term && r.State() == raft.Leader && r.CurrentTerm() == term && logs[len(logs)-1].Term == term {
 		g.trans.SendAhead(logs, commit)

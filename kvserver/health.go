@@ -42,7 +42,8 @@ func (h *health) report(probe transport.Probe) (out transport.Health) {
 	}
 	for _, g := range h.s.groups {
 		m := g.store.meter
-		out.Appends, out.AppendTime = out.Appends+m.appends.Load(), out.AppendTime+time.Duration(m.appendNS.Load())
+		out.Appends = out.Appends + m.appends.Load()
+		out.AppendTime = out.AppendTime + time.Duration(m.appendNS.Load())
 		out.Appending = max(out.Appending, m.appending())
 		_, leads := g.reads.leads()
 		out.Shards = append(out.Shards, transport.ShardHealth{LastIndex: g.raft.LastIndex(), Leads: leads})
@@ -97,7 +98,8 @@ func quorumRTT(reports []report, need int) time.Duration {
 
 // probeCPU returns the CPU time per second that the process gets when it asks for at least one CPU; 0 if unknown.
 func probeCPU() time.Duration {
-	start, before := time.Now(), cpuTime()
+	start := time.Now()
+	before := cpuTime()
 	for time.Since(start) < cpuProbe {
 		for slice := time.Now(); time.Since(slice) < 50*time.Microsecond; {
 		}

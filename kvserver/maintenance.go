@@ -28,7 +28,8 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		out.SnapshotIndex, out.FirstIndex = out.SnapshotIndex+snapshot, out.FirstIndex+first
+		out.SnapshotIndex = out.SnapshotIndex + snapshot
+		out.FirstIndex = out.FirstIndex + first
 		if g.store.file == nil {
 			continue
 		}

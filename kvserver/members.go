@@ -172,7 +172,8 @@ func (g *group) addMember(ctx context.Context, term uint64, p Peer) error {
 	if _, err := g.trans.Health(raft.ServerAddress(p.Raft), transport.NoProbe); err != nil {
 		return fmt.Errorf("%s must run, with join and the same number of shards: %w", p.ID, err)
 	}
-	id, addr := raft.ServerID(p.ID), raft.ServerAddress(p.Raft+transport.AddressSeparator+p.Client)
+	id := raft.ServerID(p.ID)
+	addr := raft.ServerAddress(p.Raft + transport.AddressSeparator + p.Client)
 	if err := await(ctx, g.raft.AddNonvoter(id, addr, 0, time.Duration(g.c.Timeout))); err != nil {
 		return err
 	}

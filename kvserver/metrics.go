@@ -142,19 +142,29 @@ func (s *server) metrics() Metrics {
 	}
 	var commit, store, wait, rtt []*histogram
 	for i, g := range s.groups {
-		commit, store = append(commit, &g.writes.commit), append(store, &g.store.meter.store)
-		wait, rtt = append(wait, &g.reads.wait), append(rtt, &g.trans.rtt)
+		commit = append(commit, &g.writes.commit)
+		store = append(store, &g.store.meter.store)
+		wait = append(wait, &g.reads.wait)
+		rtt = append(rtt, &g.trans.rtt)
 		ahead, asked := g.trans.SentAhead()
 		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.waiting()}
-		m.Entries, m.EntryCommands, m.Queued = m.Entries+one.Entries, m.EntryCommands+one.EntryCommands, m.Queued+one.Queued
-		m.StoreEntries, m.StoreBytes = m.StoreEntries+g.store.meter.entries.Load(), m.StoreBytes+g.store.meter.bytes.Load()
-		m.ReadsConfirmed, m.ReadRounds = m.ReadsConfirmed+g.reads.confirmed.Load(), m.ReadRounds+g.reads.rounds.Load()
-		m.PeerRPCs, m.PeerFailed = m.PeerRPCs+g.trans.rpcs.Load(), m.PeerFailed+g.trans.failed.Load()
-		m.SentAhead, m.AheadAsked = m.SentAhead+ahead, m.AheadAsked+asked
+		m.Entries = m.Entries + one.Entries
+		m.EntryCommands = m.EntryCommands + one.EntryCommands
+		m.Queued = m.Queued + one.Queued
+		m.StoreEntries = m.StoreEntries + g.store.meter.entries.Load()
+		m.StoreBytes = m.StoreBytes + g.store.meter.bytes.Load()
+		m.ReadsConfirmed = m.ReadsConfirmed + g.reads.confirmed.Load()
+		m.ReadRounds = m.ReadRounds + g.reads.rounds.Load()
+		m.PeerRPCs = m.PeerRPCs + g.trans.rpcs.Load()
+		m.PeerFailed = m.PeerFailed + g.trans.failed.Load()
+		m.SentAhead = m.SentAhead + ahead
+		m.AheadAsked = m.AheadAsked + asked
 		if len(s.groups) == 1 {
 			break
 		}
-		one.Commit, one.Store, one.ReadWait = g.writes.commit.summary(), g.store.meter.store.summary(), g.reads.wait.summary()
+		one.Commit = g.writes.commit.summary()
+		one.Store = g.store.meter.store.summary()
+		one.ReadWait = g.reads.wait.summary()
 		one.Raft = m.Raft
 		if i > 0 {
 			one.Raft = g.stats()
@@ -171,7 +181,10 @@ func (s *server) metrics() Metrics {
 			m.Downstream.Queued += g.writes.through.behind()
 		}
 	}
-	m.Commit, m.Store, m.ReadWait, m.PeerRTT = summaryOf(commit...), summaryOf(store...), summaryOf(wait...), summaryOf(rtt...)
+	m.Commit = summaryOf(commit...)
+	m.Store = summaryOf(store...)
+	m.ReadWait = summaryOf(wait...)
+	m.PeerRTT = summaryOf(rtt...)
 	return m
 }
 
@@ -244,7 +257,8 @@ func summarize(h *metrics.Float64Histogram) (out RuntimeH) {
 
 // infoText is the answer to INFO: Redis' form, sections and all.
 func (s *server) infoText() string {
-	st, m := s.status(), s.metrics()
+	st := s.status()
+	m := s.metrics()
 	var b strings.Builder
 	section := func(name string, pairs ...any) {
 		if b.Len() > 0 {

@@ -187,7 +187,9 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	clear(p.inflight)
 	p.inflight = p.inflight[:0]
 	p.shed(time.Now())
-	bytes, whole, n := 0, 0, 0
+	bytes := 0
+	whole := 0
+	n := 0
 	for _, s := range p.queue {
 		if len(p.inflight) >= p.limits.MaxBatch || whole >= p.limits.MaxBatchBytes {
 			break

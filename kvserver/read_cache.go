@@ -51,7 +51,8 @@ func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, fail
 
 // load waits until the keys of a run of reads are in the cache, or refuses the reads.
 func (f *front) load(r *run) {
-	now, longest := time.Now(), time.Duration(0)
+	now := time.Now()
+	longest := time.Duration(0)
 	for i, o := range r.call.ops {
 		if len(o.args) == 0 {
 			continue

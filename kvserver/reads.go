@@ -130,14 +130,16 @@ func (f *confirmer) setVoters(voters []Peer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	old := f.peers
-	f.peers, f.need = nil, len(voters)/2
+	f.peers = nil
+	f.need = len(voters) / 2
 	for _, v := range without(voters, f.c.ID) {
 		if i := slices.IndexFunc(old, func(p *peerProbe) bool { return p.Peer == v }); i >= 0 {
 			f.peers, old = append(f.peers, old[i]), slices.Delete(old, i, i+1)
 			continue
 		}
 		p := &peerProbe{Peer: v, wake: make(chan struct{}, 1), removed: make(chan struct{})}
-		f.peers, f.unprobed = append(f.peers, p), append(f.unprobed, p)
+		f.peers = append(f.peers, p)
+		f.unprobed = append(f.unprobed, p)
 		nudge(p.wake)
 	}
 	for _, p := range old {
@@ -223,7 +225,8 @@ func (f *confirmer) enter(term uint64) {
 	f.refuse("UNAVAIL leadership was lost before the read was confirmed")
 	f.term = term
 	for _, p := range f.peers {
-		p.accepted, p.sent = 0, time.Time{}
+		p.accepted = 0
+		p.sent = time.Time{}
 	}
 }
 
@@ -282,7 +285,8 @@ func (f *confirmer) release() {
 		slices.Sort(accepted)
 		upTo = accepted[len(accepted)-f.need]
 	}
-	now, n := time.Now(), 0
+	now := time.Now()
+	n := 0
 	for n < len(f.waiting) && f.seq[n] <= upTo {
 		f.wait.record(now.Sub(f.waiting[n].at))
 		f.waiting[n].answer(okResult)
@@ -333,7 +337,8 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 // round sends one heartbeat for all reads that have arrived.
 func (f *confirmer) round(p *peerProbe) (reached bool) {
 	f.mu.Lock()
-	term, upTo := f.term, f.arrived
+	term := f.term
+	upTo := f.arrived
 	idle := len(f.waiting) == 0 || upTo == p.accepted
 	f.asked = upTo
 	f.mu.Unlock()

@@ -163,6 +163,7 @@ func parseOnce(t table, args [][]byte) (op, string) {
 	case in.op.kind == 0 || in.op.kind.isRead() || in.op.kind == opSession || in.op.session != nil:
 		return op{}, "ERR ONCE is for writes"
 	}
-	in.op.session, in.op.seq = args[1], seq
+	in.op.session = args[1]
+	in.op.seq = seq
 	return in.op, ""
 }

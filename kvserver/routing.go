@@ -38,7 +38,8 @@ func (s *step) route(shards int) {
 	case s.bad != "" || s.op.kind == 0:
 		return
 	case s.op.kind == opDBSize:
-		s.spec, s.op = &spec{local: countKeys}, op{}
+		s.spec = &spec{local: countKeys}
+		s.op = op{}
 		return
 	}
 	at := -1

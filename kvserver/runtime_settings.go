@@ -14,7 +14,9 @@ import (
 func (s *server) settings(context.Context, json.RawMessage) (any, error) {
 	c := s.c
 	own := s.codec.own.Load()
-	c.Codec, c.CodecBloat, c.CodecFields = own.codec.name, own.bloat, own.fields
+	c.Codec = own.codec.name
+	c.CodecBloat = own.bloat
+	c.CodecFields = own.fields
 	return c, nil
 }
 

@@ -44,7 +44,8 @@ func Main(ctx context.Context, args []string, stdout, stderr io.Writer) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", *path, err)
 	}
-	c.Bug, c.AllowBugs = cmp.Or(*bug, c.Bug), *allow || c.AllowBugs
+	c.Bug = cmp.Or(*bug, c.Bug)
+	c.AllowBugs = *allow || c.AllowBugs
 	if err := c.checkBug(); err != nil {
 		return err
 	}
@@ -114,7 +115,8 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 	if s.codec, err = newCodecState(c); err != nil {
 		return nil, err
 	}
-	s.lockWatch.limit, s.lockWatch.dir = time.Duration(c.LockDump), c.Dumps
+	s.lockWatch.limit = time.Duration(c.LockDump)
+	s.lockWatch.dir = c.Dumps
 	if c.MutexProfile > 0 || c.BlockProfile > 0 {
 		ProfileRequest{c.MutexProfile, int64(c.BlockProfile)}.set()
 	}
@@ -143,7 +145,8 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 		g.trans = &meteredTransport{link: between.around(l.Groups[i])}
 		s.groups = append(s.groups, g)
 	}
-	s.peers.link, s.peers.open = s.groups[0].trans, map[string]int{}
+	s.peers.link = s.groups[0].trans
+	s.peers.open = map[string]int{}
 	s.health.s, s.defender.s, s.defender.stalls.wanted = s, s, make(chan struct{}, 1)
 	if err := s.listen(); err != nil {
 		return nil, err

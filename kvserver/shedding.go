@@ -62,7 +62,8 @@ func (f *confirmer) shed(now time.Time) {
 		f.waiting[to].answer(failure(overdue))
 	}
 	f.dropped.overdue.Add(uint64(to - from))
-	f.waiting, f.seq = slices.Delete(f.waiting, from, to), slices.Delete(f.seq, from, to)
+	f.waiting = slices.Delete(f.waiting, from, to)
+	f.seq = slices.Delete(f.seq, from, to)
 }
 
 // shedLogInterval is the minimum interval between two log lines about shed commands.
@@ -81,7 +82,8 @@ func (l *shedLog) report(s *server, now time.Time) {
 	d := s.defences()
 	if abandoned, late := d.Abandoned-l.last.Abandoned, d.Overdue-l.last.Overdue; abandoned+late > 0 {
 		s.log.Warn("defence: shed commands", "abandoned", abandoned, "overdue", late)
-		l.at, l.last = now, d
+		l.at = now
+		l.last = d
 	}
 }
 
@@ -94,7 +96,8 @@ type Defences struct {
 }
 
 func (s *server) defences() (d Defences) {
-	d.HandOvers, d.StepDowns = s.defender.handOvers.Load(), s.defender.stepDowns.Load()
+	d.HandOvers = s.defender.handOvers.Load()
+	d.StepDowns = s.defender.stepDowns.Load()
 	for _, g := range s.groups {
 		d.Abandoned += g.writes.dropped.abandoned.Load()
 		d.Overdue += g.writes.dropped.overdue.Load() + g.reads.dropped.overdue.Load()

@@ -92,7 +92,9 @@ func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 		}
 	}
 	if len(o.reports) < o.quorum { // the followers could not form a quorum without this node
-		r.disk, r.link, r.cpu = 0, 0, 0
+		r.disk = 0
+		r.link = 0
+		r.cpu = 0
 		return found, false
 	}
 	diskOf := func(p report) time.Duration { return disks[p.ID] }
@@ -109,7 +111,8 @@ func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 	ownLink := quorumRTT(o.reports, o.quorum-1)
 	switch {
 	case ownLink < slowMargin:
-		r.link, r.probeLinkAt = 0, time.Time{}
+		r.link = 0
+		r.probeLinkAt = time.Time{}
 	case o.probe == transport.ProbeLink:
 		peers := nthSmallest(o.reports, 1, func(p report) time.Duration { return p.Probed })
 		points := min(max(int(o.elapsed/defenceInterval), 1), 3) // a slow link makes rounds longer

@@ -63,12 +63,16 @@ func (s *server) status() Status {
 	if len(s.groups) == 1 {
 		return st
 	}
-	st.Keys, st.Won, st.Lost = 0, 0, 0
+	st.Keys = 0
+	st.Won = 0
+	st.Lost = 0
 	for i, g := range s.groups {
 		one := ShardStatus{Shard: i, GroupStatus: g.status()}
 		one.FirstSlot, one.LastSlot = slots.Range(i, len(s.groups))
 		st.Shards = append(st.Shards, one)
-		st.Keys, st.Won, st.Lost = st.Keys+one.Keys, st.Won+one.Won, st.Lost+one.Lost
+		st.Keys = st.Keys + one.Keys
+		st.Won = st.Won + one.Won
+		st.Lost = st.Lost + one.Lost
 	}
 	return st
 }
@@ -99,7 +103,8 @@ func (g *group) status() GroupStatus {
 		Commit: g.raft.CommitIndex(), Applied: g.raft.AppliedIndex(), LastIndex: g.raft.LastIndex(), Keys: g.fsm.keys.Reader().Size(),
 	}
 	if p, known := g.leader(); known {
-		st.Leader, st.LeaderClient = p.ID, p.Client
+		st.Leader = p.ID
+		st.LeaderClient = p.Client
 	}
 	st.Snapshot, _ = strconv.ParseUint(stats["last_snapshot_index"], 10, 64)
 	if term, ok := g.reads.leads(); ok {
@@ -107,7 +112,8 @@ func (g *group) status() GroupStatus {
 	}
 	g.changes.Lock()
 	defer g.changes.Unlock()
-	st.Won, st.Lost = g.changes.won, g.changes.lost
+	st.Won = g.changes.won
+	st.Lost = g.changes.lost
 	return st
 }
 

@@ -47,7 +47,8 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 		entries = between(entries)
 	}
 	m.LogStore = plantInLog(c, entries)
-	s.logs, s.stable = logstore.NewCache(m, c.LogCache, c.LogCacheBytes, c.SnapshotBytes), logstore.NewVoteStore(votes)
+	s.logs = logstore.NewCache(m, c.LogCache, c.LogCacheBytes, c.SnapshotBytes)
+	s.stable = logstore.NewVoteStore(votes)
 	return s, nil
 }
 

@@ -37,7 +37,8 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 		report
 		err error
 	}
-	answers, pending := make(chan answer, len(peers)), 0
+	answers := make(chan answer, len(peers))
+	pending := 0
 	for _, p := range peers {
 		if !s.begin(p) {
 			continue

@@ -93,7 +93,8 @@ func (f Fix) length() time.Duration { return cmp.Or(f.For, plan.ActionLength) }
 func (s *Scenario) resolveActions(baselineEnd time.Duration) (out []plan.Action) {
 	for i := range s.Timeline.Actions {
 		a := s.resolveFix(&s.Timeline.Actions[i], baselineEnd)
-		a.ID, a.For = plan.ActionID(i), s.Timeline.Actions[i].length()
+		a.ID = plan.ActionID(i)
+		a.For = s.Timeline.Actions[i].length()
 		out = append(out, a)
 	}
 	once := len(out)
@@ -122,7 +123,8 @@ func (t *Timeline) operations() (all []*Fix) {
 
 // newNodes names the node of each member.add that brings a new one. They are numbered in the order of time.
 func (s *Scenario) newNodes() map[*Fix]string {
-	in, names := s.Target.extent(), map[*Fix]string{}
+	in := s.Target.extent()
+	names := map[*Fix]string{}
 	if in.Nodes == in.Unnumbered {
 		return nil
 	}
@@ -174,7 +176,8 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 	bad := func(name, hint, format string, a ...any) {
 		out = append(out, problem{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: []string{"target"}})
 	}
-	t, on := &s.Target, cmp.Or(f.On, k.On)
+	t := &s.Target
+	on := cmp.Or(f.On, k.On)
 	groups := t.selectable(on)
 	if len(groups) == 0 { // a new node
 		groups = t.selectable(selector.All)
@@ -217,7 +220,8 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
 	}
 	members, fresh, in := s.Target.Nodes, s.newNodes(), s.extent()
-	maybeRemoved, later := false, map[string]bool{}
+	maybeRemoved := false
+	later := map[string]bool{}
 	all := s.Timeline.operations()
 	for i, o := range all {
 		switch from := selector.Parse(cmp.Or(o.On, selector.Follower)); {

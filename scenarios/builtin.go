@@ -60,7 +60,8 @@ func entries(names []string) []Entry {
 		src, _ := Get(name)
 		e := Entry{Name: name, Summary: summary(string(src)), Kinds: []string{}}
 		if s, err := Parse(src, "builtin:"+name); err == nil { // a test parses them all
-			e.Summary, e.Tags = cmp.Or(s.Description, e.Summary), append(s.Tags, s.Target.Kind)
+			e.Summary = cmp.Or(s.Description, e.Summary)
+			e.Tags = append(s.Tags, s.Target.Kind)
 			if s.Timeline.Load != nil {
 				e.Tags = append(e.Tags, "load")
 			}

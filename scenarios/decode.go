@@ -149,7 +149,8 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	if s.begin != nil {
 		s.begin(n)
 	}
-	text, isText := n.Text, n.Kind == yamldoc.Scalar
+	text := n.Text
+	isText := n.Kind == yamldoc.Scalar
 	if s.leaf != nil {
 		text, isText = joined(n, s.leaf.separators)
 	}
@@ -322,7 +323,8 @@ func (s *spec) within(n *yamldoc.Node, key string) string {
 
 // unknown records a key of n that is no field.
 func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
-	msg, hint := fmt.Sprintf("unknown field %q", e.Key), ""
+	msg := fmt.Sprintf("unknown field %q", e.Key)
+	hint := ""
 	if why, ok := s.absent[e.Key]; ok {
 		msg = why
 	} else if in := s.within(n, e.Key); in != "" {

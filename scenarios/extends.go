@@ -41,7 +41,9 @@ func (doc *document) open() (*document, Errors) {
 		if doc.recorded {
 			return nil, Errors{doc.errorAt(e.Value, errors.New("a stored file cannot extend another"))}
 		}
-		doc.composed, doc.external, doc.extendsLine = true, true, e.At.Line
+		doc.composed = true
+		doc.external = true
+		doc.extendsLine = e.At.Line
 	}
 	keys := len(doc.root.Keys)
 	if err := doc.inherit(doc.root, []string{doc.name}); err != nil {
@@ -141,7 +143,8 @@ var scripts = []string{
 // merge returns child with the fields of base that it lacks. Mappings merge; lists and scalars replace; null removes.
 func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 	if child.Kind == yamldoc.Mapping || path == "workload.load" {
-		base, child = longForm(base, path), longForm(child, path)
+		base = longForm(base, path)
+		child = longForm(child, path)
 	}
 	if base.Kind != yamldoc.Mapping || child.Kind != yamldoc.Mapping || slices.Contains(replaced, ungrouped(path)) {
 		return child
@@ -167,11 +170,13 @@ func merge(base, child *yamldoc.Node, path string) *yamldoc.Node {
 
 // longForm returns the mapping that a shorthand stands for: {profile: wan} for network: wan.
 func longForm(n *yamldoc.Node, path string) *yamldoc.Node {
-	value, key := *n, "profile"
+	value := *n
+	key := "profile"
 	switch {
 	case n.Kind == yamldoc.Scalar && path == "network":
 	case n.Kind == yamldoc.Scalar && path == "workload.load" && strings.EqualFold(n.Text, "closed"):
-		key, value.Text = "closed", "true"
+		key = "closed"
+		value.Text = "true"
 	default:
 		return n
 	}

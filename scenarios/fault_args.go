@@ -96,7 +96,8 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	if errs != nil {
 		return nil, errs
 	}
-	s, d := &Scenario{ClusterOnly: true}, &decoder{marks: map[string]mark{}}
+	s := &Scenario{ClusterOnly: true}
+	d := &decoder{marks: map[string]mark{}}
 	d.decode(doc.root, scenarioSpec(s), "")
 	s.Target = Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,

@@ -118,7 +118,10 @@ func scenarioSpec(s *Scenario) *spec {
 					s.Expect = append(s.Expect, Expectation{})
 					e := &s.Expect[len(s.Expect)-1]
 					sp := text("an expectation", "p99(put) during disk.delay < 3x baseline", &e.Text)
-					sp.begin = func(n *yamldoc.Node) { e.Line, e.Col = n.At.Line, n.At.Col }
+					sp.begin = func(n *yamldoc.Node) {
+						e.Line = n.At.Line
+						e.Col = n.At.Col
+					}
 					return sp
 				},
 			}},
@@ -169,7 +172,8 @@ func workloadSpec(w *Workload) *spec {
 		{"rate", false, parsed("operations per second, or a share of the calibrated maximum (default 500/s)", "2000/s",
 			ratePattern, new(quantity.Rate), func(t string) (quantity.Rate, error) {
 				r, err := quantity.ParseRate(t)
-				l.Rate, l.OfMax = r.PerS, r.OfMax
+				l.Rate = r.PerS
+				l.OfMax = r.OfMax
 				if err == nil && r.PerS == 0 && r.OfMax == 0 {
 					err = errors.New("a rate of 0/s sends no requests")
 				}
@@ -305,7 +309,9 @@ func countSpec(doc, example string, v *int64) *spec {
 		}
 		return n, err
 	})
-	sp.leaf.integer, sp.leaf.least, sp.leaf.most = true, 1, maxKeys
+	sp.leaf.integer = true
+	sp.leaf.least = 1
+	sp.leaf.most = maxKeys
 	return sp
 }
 
@@ -322,7 +328,8 @@ func distSpec(k *Keys) *spec {
 			case k.Hot > 0 && t == "uniform":
 				return nil
 			case name == "zipf" || name == "zipfian":
-				k.Dist, k.Zipf = "zipf", defaultZipf
+				k.Dist = "zipf"
+				k.Zipf = defaultZipf
 				if exp == "" {
 					return nil
 				}

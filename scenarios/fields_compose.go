@@ -127,8 +127,12 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 		t.Warnings = append(t.Warnings, w.String())
 	}
 	first := r.Groups[slices.IndexFunc(r.Groups, func(g plan.Group) bool { return g.Serves })].Program
-	shared.Port, shared.Leader, shared.Env = first.Port, first.Leader, nil
-	t.Groups, t.Program, t.StartTimeout = r.Groups, &shared, cmp.Or(t.StartTimeout, compose.StartTimeout)
+	shared.Port = first.Port
+	shared.Leader = first.Leader
+	shared.Env = nil
+	t.Groups = r.Groups
+	t.Program = &shared
+	t.StartTimeout = cmp.Or(t.StartTimeout, compose.StartTimeout)
 	return nil
 }
 
@@ -160,7 +164,9 @@ func (doc *document) loadCompose(t *Target, d *decoder) (errs Errors) {
 			continue
 		}
 		if m := d.mark(e.Path); e.Line == 0 {
-			e.Line, e.Col, e.Width = m.at.Line, m.at.Col, m.width
+			e.Line = m.at.Line
+			e.Col = m.at.Col
+			e.Width = m.width
 		}
 		errs[i] = doc.place(e)
 	}

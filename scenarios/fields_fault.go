@@ -120,7 +120,9 @@ func outside(p plan.Param, v any) error {
 		}
 		// Its longest is what the bounds are about, and what a message can print.
 		longest := slices.Max(all)
-		p.Type, v, number = plan.Duration, int64(longest), float64(longest)
+		p.Type = plan.Duration
+		v = int64(longest)
+		number = float64(longest)
 	}
 	for _, b := range []struct {
 		text string
@@ -236,7 +238,8 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	}
 	// A number without a unit is a number in YAML; its bounds are the schema's, too.
 	sp.leaf.integer = p.Type == plan.Text || p.Type == plan.Count || p.Type == plan.CPUs || p.Type == plan.Limit
-	sp.leaf.least, sp.leaf.most = 0, 1<<53
+	sp.leaf.least = 0
+	sp.leaf.most = 1 << 53
 	sp.leaf.set = func(t string) error {
 		if spread {
 			s, err := quantity.ParseSpread(t)

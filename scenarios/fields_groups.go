@@ -73,13 +73,17 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 	if e == nil {
 		return "", nil
 	}
-	inherited, replicas, all := false, 0, 0
+	inherited := false
+	replicas := 0
+	all := 0
 	for _, e := range e.Value.Keys {
-		g, of := plan.Group{Name: e.Key, Count: cmp.Or(t.Nodes, 1), Serves: true}, Target{}
+		g := plan.Group{Name: e.Key, Count: cmp.Or(t.Nodes, 1), Serves: true}
+		of := Target{}
 		kind := e.Value.Entry("kind")
 		if p := t.Program; p != nil && (kind == nil || strings.EqualFold(kind.Value.Text, t.Kind)) {
 			of.Program = new(*p)
-			of.Program.Env, of.Program.Files = maps.Clone(p.Env), maps.Clone(p.Files)
+			of.Program.Env = maps.Clone(p.Env)
+			of.Program.Files = maps.Clone(p.Files)
 			of.Program.Guarantees = maps.Clone(p.Guarantees)
 		}
 		(&decoder{marks: map[string]mark{}}).decode(e.Value, groupSpec(&g, &of), "") // its errors are reported already
@@ -96,7 +100,8 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 			}
 		}
 		t.Groups = append(t.Groups, g)
-		inherited, all = inherited || e.Value.Entry("nodes") == nil, all+g.Count
+		inherited = inherited || e.Value.Entry("nodes") == nil
+		all = all + g.Count
 		if g.Serves {
 			replicas += g.Count
 		}

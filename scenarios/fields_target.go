@@ -55,7 +55,8 @@ func targetSpec(t *Target) *spec {
 			name = strings.ToLower(e.Value.Text)
 		}
 		if k, ok := target.Named(name); ok {
-			config.doc, config.fields = "settings of "+k.Name, settingFields(k.Settings, store)
+			config.doc = "settings of " + k.Name
+			config.fields = settingFields(k.Settings, store)
 			if k.Cache != nil {
 				downstream.fields = settingFields(k.Cache, through)
 			}

@@ -98,7 +98,8 @@ func (s *Scenario) checks() []plan.Check {
 
 // commandProblems validates the placeholders of a command that runs on a node, or in the clients' namespace.
 func (s *Scenario) commandProblems(path string, argv []string, env map[string]string, onNode bool) (out []problem) {
-	me, places := -1, program.Planned(s.Target.planned())
+	me := -1
+	places := program.Planned(s.Target.planned())
 	if onNode && len(places) > 0 {
 		me = 0
 	}

@@ -20,7 +20,8 @@ const maxTraceBytes = 16 << 20
 // readTrace replaces the fault's parameter p, if it is @FILE or has options for reading, by the list of its delays. The
 // plan then needs neither the file nor the options.
 func (f *Fault) readTrace(p plan.Param) error {
-	text, o := f.Params.String(p.Name), delaytrace.Options{
+	text := f.Params.String(p.Name)
+	o := delaytrace.Options{
 		Unit: f.Params.String("unit"), Column: f.Params.String("column"), Decimal: f.Params.String("decimal"),
 	}
 	name, isFile := strings.CutPrefix(text, "@")

@@ -52,7 +52,10 @@ func namesOf(kinds []plan.FixKind) (names []string) {
 
 func fixKindSpec(k plan.FixKind, f *Fix) *spec {
 	sp := &spec{doc: k.Doc}
-	sp.begin = func(*yamldoc.Node) { f.Kind, f.Params = k.Name, plan.Params{} }
+	sp.begin = func(*yamldoc.Node) {
+		f.Kind = k.Name
+		f.Params = plan.Params{}
+	}
 	add := func(name string, required bool, s *spec) { sp.fields = append(sp.fields, field{name, required, s}) }
 	switch {
 	case k.Changes != plan.NoFault:
@@ -119,7 +122,8 @@ func (s *Scenario) validateFix(f *Fix) (out []problem) {
 	when := problem{path: "at", needs: entryPaths}
 	switch end := t.Faulty() + t.Recovery; {
 	case triggered && f.At <= first, !triggered && !action: // an action may be rehearsed on a healthy cluster
-		when.msg, when.hint = "no fault is active at "+quantity.Duration(f.At), s.faultTimes()
+		when.msg = "no fault is active at " + quantity.Duration(f.At)
+		when.hint = s.faultTimes()
 		if action {
 			when.hint += "; timeline.actions needs no fault"
 		}
@@ -199,7 +203,8 @@ func validateRestart(f *Fix, k kind.Kind, of plan.Target) (out []problem) {
 		return out
 	}
 	for _, p := range validateConfig(k, withSettings(of.Config, f.Config)) {
-		p.path, p.needs = strings.TrimPrefix(p.path, "target."), []string{"target.config"}
+		p.path = strings.TrimPrefix(p.path, "target.")
+		p.needs = []string{"target.config"}
 		out = append(out, p)
 	}
 	return out

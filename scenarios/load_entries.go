@@ -84,7 +84,8 @@ func loadEntriesSpec(entries *[]LoadEntry) *spec {
 
 func (e *LoadEntry) setRate(text string) error {
 	if v, err := quantity.ParseFactor(text); err == nil {
-		e.Factor, e.Idle = v, v == 0
+		e.Factor = v
+		e.Idle = v == 0
 		return nil
 	}
 	r, err := quantity.ParseRate(text)
@@ -122,7 +123,8 @@ func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
 // defaultClients grows with the highest rate of the load entries, so that the clients do not limit a burst. A user's
 // program keeps the usual number, because its clients may be processes and its connections limited.
 func (s *Scenario) defaultClients() int {
-	factor, base := 1.0, s.Workload.Load
+	factor := 1.0
+	base := s.Workload.Load
 	if s.Target.Program != nil || s.Target.Compose != nil {
 		return defaultClients
 	}
@@ -161,7 +163,8 @@ func (s *Scenario) loadProblems() (out []problem) {
 	for i, e := range entries {
 		path := fmt.Sprintf("timeline.load[%d]", i)
 		for _, p := range e.problems(&s.Workload) {
-			p.path, p.needs = strings.TrimSuffix(join(path, p.path), "."), []string{path, "workload"}
+			p.path = strings.TrimSuffix(join(path, p.path), ".")
+			p.needs = []string{path, "workload"}
 			out = append(out, p)
 		}
 	}

@@ -52,7 +52,8 @@ func Locate(err error, p *plan.Plan, source []byte) error {
 			e = doc.asks(fmt.Sprintf("timeline.actions[%d]", at), p.Actions[at].Kind, p.Actions[at].Line)
 		}
 		if e != nil {
-			e.Msg, e.Err = r.Error(), r
+			e.Msg = r.Error()
+			e.Err = r
 			all[i] = e
 		}
 	}

@@ -28,7 +28,8 @@ func (doc *document) apply(set []string) (errs Errors) {
 		if err := doc.override(text); err != nil {
 			e := &Error{File: "--set " + text, Msg: err.Error()}
 			if h, ok := err.(*hinted); ok {
-				e.Msg, e.Hint = h.msg, h.hint
+				e.Msg = h.msg
+				e.Hint = h.hint
 			}
 			errs = append(errs, e)
 		}
@@ -98,7 +99,9 @@ func (t spot) graft(yaml string) error {
 		n = &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{{Key: key, Value: n}}}
 	}
 	n.EachNode(func(n *yamldoc.Node) {
-		n.At, n.Raw, n.Flow = t.node.At, "", false
+		n.At = t.node.At
+		n.Raw = ""
+		n.Flow = false
 		for i := range n.Keys {
 			n.Keys[i].At = t.node.At
 		}
@@ -143,7 +146,8 @@ func (doc *document) locate(path string) (spot, error) {
 				}
 				return t, fmt.Errorf("%s[%d] does not exist: %s has %d %s", done, i, done, n, entries)
 			}
-			t.node, t.entry = t.node.Items[i], nil
+			t.node = t.node.Items[i]
+			t.entry = nil
 			sp, done, rest = sp.item(i), path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 			continue
 		}
@@ -161,7 +165,8 @@ func (doc *document) locate(path string) (spot, error) {
 			return t, fmt.Errorf("%s is %s in this file and has no %s; set it as a whole: %s={%s: ...}",
 				done, t.node.Kind, f.name, done, f.name)
 		default:
-			t.node, t.entry = e.Value, e
+			t.node = e.Value
+			t.entry = e
 		}
 		sp, done, rest = f.spec, path[:len(path)-len(after)], strings.TrimPrefix(after, ".")
 	}

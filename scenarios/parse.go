@@ -33,7 +33,8 @@ func Load(arg string, set []string) (*Scenario, []byte, error) {
 // LoadCluster is [Load] for a long-running cluster, whose file needs no timeline, name or version. If arg is empty, it
 // loads the defaults.
 func LoadCluster(arg string, set []string) (*Scenario, []byte, error) {
-	src, name := []byte("version: 1\nname: cluster\n"), ""
+	src := []byte("version: 1\nname: cluster\n")
+	name := ""
 	if arg != "" {
 		var err error
 		if src, name, err = readScenario(arg); err != nil {
@@ -152,14 +153,17 @@ func (doc *document) load(original []byte, set []string) (*Scenario, []byte, err
 		return nil, nil, errs
 	}
 	sum := sha256.Sum256(src)
-	s.File, s.Hash = doc.name, hex.EncodeToString(sum[:])
+	s.File = doc.name
+	s.Hash = hex.EncodeToString(sum[:])
 	return s, src, nil
 }
 
 // clone returns a copy that overrides can change.
 func (doc *document) clone() *document {
 	out := *doc
-	out.root, out.set, out.inserted = doc.root.Clone(), slices.Clone(doc.set), slices.Clone(doc.inserted)
+	out.root = doc.root.Clone()
+	out.set = slices.Clone(doc.set)
+	out.inserted = slices.Clone(doc.inserted)
 	return &out
 }
 
@@ -188,13 +192,16 @@ func (doc *document) yamlMistake(err error) *Error {
 	if !errors.As(err, &y) {
 		y = &yamldoc.Error{At: yamldoc.Position{Line: 1, Col: 1}, Msg: err.Error()}
 	}
-	e, lines := &Error{Line: y.At.Line, Col: y.At.Col, Width: 1, Msg: y.Msg, Hint: y.Hint}, doc.lines()
+	e := &Error{Line: y.At.Line, Col: y.At.Col, Width: 1, Msg: y.Msg, Hint: y.Hint}
+	lines := doc.lines()
 	for _, line := range []int{e.Line, e.Line - 1, e.Line + 1} { // the parser may stumble a line away from the cause
 		if line < 1 || line > len(lines) {
 			continue
 		}
 		if col, _ := lookalikeIn(lines[line-1]); col > 0 {
-			e.Line, e.Col, e.Hint = line, col, ""
+			e.Line = line
+			e.Col = col
+			e.Hint = ""
 			break
 		}
 	}

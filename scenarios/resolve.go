@@ -55,7 +55,8 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	end := zero + full.Timeline.Faulty()
 	for i, f := range full.Timeline.Faults {
 		r := f.resolve(zero, p.Target.Shards())
-		r.ID, r.When = faultID(i), full.Timeline.resolveTrigger(f, p.Target.Shards())
+		r.ID = faultID(i)
+		r.When = full.Timeline.resolveTrigger(f, p.Target.Shards())
 		p.Faults = append(p.Faults, r)
 	}
 	p.Actions = full.resolveActions(zero)
@@ -66,7 +67,8 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 		p.Fixes = append(p.Fixes, r)
 		fixed = min(fixed, r.At)
 	}
-	p.Load.Thin, p.Load.Entries = thinOf(p.Fixes), full.loadEntries(zero)
+	p.Load.Thin = thinOf(p.Fixes)
+	p.Load.Entries = full.loadEntries(zero)
 	full.Timeline.repeat(p)
 	p.Phases = phases(full.Timeline.Warmup, zero, fixed, end, end+full.Timeline.Recovery)
 	for _, e := range full.Expect {
@@ -165,7 +167,8 @@ func (s *Scenario) load() plan.Load {
 	}
 	l.Zipf, l.Hot = w.Keys.parameters()
 	row, _ := catalog.Named(w.Kind) // validated
-	l.Mix, l.Settings = ordered(w.Mix, row.Ops), row.WithDefaults(w.Settings)
+	l.Mix = ordered(w.Mix, row.Ops)
+	l.Settings = row.WithDefaults(w.Settings)
 	return l
 }
 

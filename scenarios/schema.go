@@ -53,7 +53,8 @@ var patternNames = map[string]string{
 // tables that the parser reads. The parser may reject a file that the schema accepts, because it also knows how fields
 // depend on each other.
 func Schema() ([]byte, error) {
-	whole, sweep := scenarioSpec(new(Scenario)), sweepSpec(new(Sweep))
+	whole := scenarioSpec(new(Scenario))
+	sweep := sweepSpec(new(Sweep))
 	needsVary := object{}
 	for _, f := range sweep.fields {
 		f.spec.doc = "sweep: " + f.spec.doc
@@ -121,7 +122,9 @@ func schemaOf(s *spec, inherited bool) object {
 }
 
 func (s *spec) mappingSchema(inherited bool) object {
-	properties, patterns, required := object{}, object{}, []string{}
+	properties := object{}
+	patterns := object{}
+	required := []string{}
 	out := object{"type": "object", "properties": properties, "additionalProperties": false}
 	for _, f := range s.fields {
 		properties[f.name] = schemaOf(f.spec, inherited)

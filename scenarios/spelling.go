@@ -54,7 +54,8 @@ func foldSelector(text string) string {
 // selectorSpec is a node selector: text, or a list of its parts. separators join the list and the lists inside it.
 func selectorSpec(doc, example string, v *string, separators ...string) *spec {
 	sp := text(doc, example, v)
-	sp.leaf.respell, sp.leaf.separators = foldSelector, append(separators, ",")
+	sp.leaf.respell = foldSelector
+	sp.leaf.separators = append(separators, ",")
 	return sp
 }
 

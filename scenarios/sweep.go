@@ -168,7 +168,8 @@ func (s *Sweep) decode() Errors {
 		return Errors{s.mistake(root, "a sweep file must be a mapping of fields", "")}
 	}
 	sp := sweepSpec(s)
-	own, d := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}, &decoder{marks: map[string]mark{}}
+	own := &yamldoc.Node{Kind: yamldoc.Mapping, At: root.At}
+	d := &decoder{marks: map[string]mark{}}
 	own.Keys = slices.DeleteFunc(slices.Clone(root.Keys), func(e yamldoc.Entry) bool { return sp.field(e.Key) == nil })
 	s.base = s.whole.without(own)
 	d.decode(own, sp, "")
@@ -186,7 +187,8 @@ func (s *Sweep) decode() Errors {
 
 // without returns the document without the top-level fields that own has; nil if that leaves nothing.
 func (doc *document) without(own *yamldoc.Node) *document {
-	out, keys := doc.clone(), doc.root.Keys
+	out := doc.clone()
+	keys := doc.root.Keys
 	out.root.Keys = slices.DeleteFunc(out.root.Keys, func(e yamldoc.Entry) bool { return own.Entry(e.Key) != nil })
 	if len(out.root.Keys) == 0 {
 		return nil
@@ -252,7 +254,8 @@ func sweepSpec(s *Sweep) *spec {
 func anything(sp *spec) *spec {
 	sp.leaf = &leaf{example: "[1ms, 10ms]", set: func(string) error { return nil }}
 	sp.free = func(string) *spec { return sp }
-	sp.item, sp.most = func(int) *spec { return sp }, maxLevels
+	sp.item = func(int) *spec { return sp }
+	sp.most = maxLevels
 	return sp
 }
 
@@ -318,7 +321,8 @@ func (s *Sweep) readVary() (errs Errors) {
 			}
 			setting[i] = AsWritten
 			if !slices.Contains(f.Levels, AsWritten) {
-				s.Factors[i].Levels, s.Factors[i].nodes = append(f.Levels, AsWritten), append(f.nodes, row)
+				s.Factors[i].Levels = append(f.Levels, AsWritten)
+				s.Factors[i].nodes = append(f.nodes, row)
 			}
 		}
 		if slices.ContainsFunc(s.Listed, func(other []string) bool { return slices.Equal(other, setting) }) {
@@ -338,7 +342,8 @@ func (f *Factor) add(s *Sweep, n *yamldoc.Node) bool {
 	if slices.Contains(f.Levels, text) {
 		return false
 	}
-	f.Levels, f.nodes = append(f.Levels, text), append(f.nodes, n)
+	f.Levels = append(f.Levels, text)
+	f.nodes = append(f.nodes, n)
 	return true
 }
 
@@ -383,7 +388,8 @@ func (s *Sweep) override(set []string) (errs Errors) {
 		if _, err := s.base.locate(foldPath(f.Path)); err != nil {
 			e := &Error{Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
 			if h, ok := err.(*hinted); ok {
-				e.Msg, e.Hint = h.msg, h.hint
+				e.Msg = h.msg
+				e.Hint = h.hint
 			}
 			errs = append(errs, s.whole.place(e))
 		}
@@ -399,7 +405,8 @@ func (s *Sweep) validateLevels(all bool) error {
 	check := func(setting []string) {
 		sc, _, err := s.Scenario(setting)
 		if err == nil {
-			s.Name, s.Seed = sc.Name, sc.Seed
+			s.Name = sc.Name
+			s.Seed = sc.Seed
 			return
 		}
 		for _, e := range err.(Errors) {
@@ -475,7 +482,8 @@ func (s *Sweep) relocate(e *Error, set, setting []string) *Error {
 		return e
 	}
 	moved := s.mistake(f.nodes[k], e.Msg, e.Hint)
-	moved.Path, moved.Err = e.Path, e.Err
+	moved.Path = e.Path
+	moved.Err = e.Err
 	return moved
 }
 

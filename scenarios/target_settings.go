@@ -30,9 +30,15 @@ func settingSpec(s kind.Setting, store func(string)) *spec {
 	case kind.Time:
 		l.pattern = durationPattern
 	case kind.Bytes:
-		l.pattern, l.respell, l.integer, l.most = sizePattern, quantity.AsSize, true, math.MaxInt64
+		l.pattern = sizePattern
+		l.respell = quantity.AsSize
+		l.integer = true
+		l.most = math.MaxInt64
 	case kind.Count:
-		l.integer, l.least, l.most, l.pattern = true, s.Least, s.Most, countPattern
+		l.integer = true
+		l.least = s.Least
+		l.most = s.Most
+		l.pattern = countPattern
 	case kind.Text:
 		if _, err := time.ParseDuration(s.Default); err == nil { // a duration that the target reads itself, or a word
 			l.respell = func(t string) string { return strings.ToLower(respellDurations(t)) }

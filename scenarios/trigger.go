@@ -58,7 +58,8 @@ func (s *Scenario) triggerProblems() (out []problem) {
 		if f.When == nil {
 			continue
 		}
-		t, at := f.When, fmt.Sprintf("timeline.faults[%d].when", i)
+		t := f.When
+		at := fmt.Sprintf("timeline.faults[%d].when", i)
 		bad := func(field, hint, format string, a ...any) {
 			out = append(out, problem{
 				path: strings.TrimSuffix(at+"."+field, "."), msg: fmt.Sprintf(format, a...), hint: hint,
@@ -151,7 +152,9 @@ func (t Timeline) resolveTrigger(f Fault, shards int) *plan.Trigger {
 		within = max(r.Every-f.length(), time.Second)
 	}
 	w := *f.When
-	w.On, w.Nth, w.Within = inShards(w.On, shards), max(w.Nth, 1), cmp.Or(w.Within, within)
+	w.On = inShards(w.On, shards)
+	w.Nth = max(w.Nth, 1)
+	w.Within = cmp.Or(w.Within, within)
 	if w.OnFile() {
 		w.Hold = cmp.Or(w.Hold, plan.HoldBefore)
 	}

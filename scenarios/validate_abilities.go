@@ -67,7 +67,8 @@ func (t *Target) lacks(path, name, on, asks, instead string) []problem {
 // selectable returns the groups from which a selector can pick nodes. Only names select nodes that are not replicas.
 func (t *Target) selectable(on string) []plan.Group {
 	planned := t.planned()
-	places, words := program.Planned(planned), selector.Parse(cmp.Or(on, selector.All)).Words
+	places := program.Planned(planned)
+	words := selector.Parse(cmp.Or(on, selector.All)).Words
 	return slices.DeleteFunc(slices.Clone(planned.NodeGroups()), func(g plan.Group) bool {
 		return !slices.ContainsFunc(words, func(w selector.Word) bool {
 			if w.Kind == selector.Role || w.Kind == selector.Drawn || w.Text == selector.All {

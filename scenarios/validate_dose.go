@@ -44,7 +44,8 @@ const delayShows = 200 * time.Millisecond
 // what no mechanism can give, or nobody could see, is refused here and not in the
 // middle of a run.
 func (f *Fault) validateDose() (out []problem) {
-	p, d := f.Params, quantity.Duration
+	p := f.Params
+	d := quantity.Duration
 	bad := func(name string, remedies []remedy, format string, args ...any) {
 		out = append(out, problem{path: join(f.Kind, name), msg: fmt.Sprintf(format, args...), remedies: remedies})
 	}
@@ -55,7 +56,8 @@ func (f *Fault) validateDose() (out []problem) {
 	}
 	switch f.Kind {
 	case "cpu.steal":
-		percent, burst := p.Float("percent"), p.Duration("burst")
+		percent := p.Float("percent")
+		burst := p.Duration("burst")
 		if most := time.Duration(percent / 100 * float64(cgroup.MaxPeriod)); most >= cgroup.MinQuota && burst > most {
 			bad("burst", anyOf(setTo("burst", most.Truncate(time.Millisecond))),
 				"a burst of %s at %s needs a period above the kernel's maximum of %s", d(burst),
@@ -130,13 +132,17 @@ func (f *Fault) validateDose() (out []problem) {
 
 // validateJitter refuses a jitter that reaches below a delay of zero.
 func (f *Fault) validateJitter() []problem {
-	add, jitter := f.Params.Duration("add"), f.Params.Duration("jitter")
-	reach, than := 1.0, "more than" // how many jitters a delay lies below add
+	add := f.Params.Duration("add")
+	jitter := f.Params.Duration("jitter")
+	// how many jitters a delay lies below add
+	reach := 1.0
+	than := "more than"
 	if f.Params.String("dist") == "pareto" {
 		if f.Kind == "disk.delay" { // its tail only adds
 			return nil
 		}
-		reach, than = 1/math.Sqrt(3), "more than 1.73 times"
+		reach = 1 / math.Sqrt(3)
+		than = "more than 1.73 times"
 	}
 	if !f.Params.Has("add_ns") || reach*float64(jitter) <= float64(add) {
 		return nil

@@ -24,9 +24,11 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 	}
 	var out []problem
 	within := func(word, msg, hint string, needs ...string) {
-		at, width := strings.Index(strings.Map(asciiLower, text), word), len(word)
+		at := strings.Index(strings.Map(asciiLower, text), word)
+		width := len(word)
 		if word == "" || at < 0 {
-			at, width = 0, 0
+			at = 0
+			width = 0
 		}
 		at = utf8.RuneCountInString(text[:at])
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})

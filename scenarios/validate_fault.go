@@ -34,9 +34,11 @@ func (f *Fault) problems(in selector.Cluster, mustEnd bool) (out []problem) {
 		out = append(out, problem{path: join(k.Name, "provider"), msg: fmt.Sprintf("%[1]s has no provider %[2]q; its providers are %[3]s", k.Name, f.Provider, strings.Join(names, ", "))})
 	}
 	if r := plan.Cannot(f.Kind, f.Provider, f.Params); r != nil {
-		path, needs := join(k.Name, r.Param), []string(nil)
+		path := join(k.Name, r.Param)
+		needs := []string(nil)
 		if p, _ := param(k, r.Param); !f.Params.Has(p.Key()) { // its default is meant
-			path, needs = join(k.Name, "provider"), []string{k.Name}
+			path = join(k.Name, "provider")
+			needs = []string{k.Name}
 		}
 		out = append(out, problem{
 			path: path, msg: fmt.Sprintf("%s cannot inject this %s: %s", f.Provider, k.Name, r.Why),
@@ -154,7 +156,8 @@ func (f *Fault) validateNet() (out []problem) {
 	}
 	switch f.Kind {
 	case "net.loss":
-		percent, burst := p.Float("percent"), p.Float("burst")
+		percent := p.Float("percent")
+		burst := p.Float("burst")
 		if burst > 0 && percent < 100 && percent/(100-percent) > burst {
 			bad("burst", "a mean burst length of %g cannot produce %g %% loss", burst, percent)
 			offer(anyOf(fmt.Sprintf("burst: %.0f", math.Ceil(percent/(100-percent))), "no burst")...)
@@ -189,7 +192,9 @@ func (f *Fault) length() time.Duration {
 }
 
 func (f *Fault) validateDuration(k plan.Kind, mustEnd bool) (out []problem) {
-	length, every, restart := f.Params.Duration("length"), f.Params.Duration("every"), f.Params.Duration("restart")
+	length := f.Params.Duration("length")
+	every := f.Params.Duration("every")
+	restart := f.Params.Duration("restart")
 	_, hasLength := param(k, "length")
 	_, hasRestart := param(k, "restart")
 	switch {

@@ -20,7 +20,8 @@ var routings = []string{"leader", "any", "nearest", selector.Client}
 
 // validateGroups checks the groups, their programs and the setup steps.
 func (t *Target) validateGroups() (out []problem) {
-	planned, total := t.planned(), 0
+	planned := t.planned()
+	total := 0
 	places := program.Planned(planned)
 	for i, g := range t.Groups {
 		bad := func(field, hint, format string, a ...any) {
@@ -88,8 +89,10 @@ func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Pl
 		return out
 	}
 	me := slices.IndexFunc(places, func(p program.Place) bool { return p.Group == g.Name })
-	p, base := cmp.Or(of.Program, &plan.Program{}), cmp.Or(t.Program, &plan.Program{})
-	missing, inherited := program.Check(&plan.Program{}, me, places), program.Check(base, me, places)
+	p := cmp.Or(of.Program, &plan.Program{})
+	base := cmp.Or(t.Program, &plan.Program{})
+	missing := program.Check(&plan.Program{}, me, places)
+	inherited := program.Check(base, me, places)
 	for _, m := range program.Check(p, me, places) {
 		at := problemsOf(path, []kind.Mistake{m})[0]
 		at.needs = []string{"target." + m.Setting}
@@ -168,8 +171,10 @@ func (s *Scenario) needsClient() bool { return !s.ClusterOnly && s.Workload.Tool
 
 // validateEntry checks that clients can reach the nodes that workload.endpoints names.
 func (s *Scenario) validateEntry() []problem {
-	t, endpoints := &s.Target, s.Workload.Endpoints
-	planned, in := t.planned(), t.extent()
+	t := &s.Target
+	endpoints := s.Workload.Endpoints
+	planned := t.planned()
+	in := t.extent()
 	at := func(hint, format string, a ...any) []problem {
 		return []problem{{path: "workload.endpoints", msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
 	}

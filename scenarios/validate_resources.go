@@ -18,7 +18,8 @@ import (
 // endpoints returns the target's nodes, and all names that stand for some of them.
 func (t Target) endpoints() (nodes []plan.Endpoint, names []string) {
 	for _, p := range program.Planned(t.planned()) {
-		nodes, names = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group}), append(names, p.Name, p.Group)
+		nodes = append(nodes, plan.Endpoint{Name: p.Name, Group: p.Group})
+		names = append(names, p.Name, p.Group)
 	}
 	slices.Sort(names)
 	return nodes, append(slices.Compact(names), plan.AllNodes)
@@ -72,8 +73,10 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		return nil
 	}
 	ends, names := s.Target.endpoints()
-	ends, names = append(ends, plan.Endpoint{Name: selector.Client}), append(names, selector.Client)
-	regions, regionOf := slices.Sorted(maps.Keys(top.Regions)), map[string]string{}
+	ends = append(ends, plan.Endpoint{Name: selector.Client})
+	names = append(names, selector.Client)
+	regions := slices.Sorted(maps.Keys(top.Regions))
+	regionOf := map[string]string{}
 	for _, region := range regions {
 		path := "network.regions." + region
 		if !selector.ValidGroup(region) || slices.Contains(names, region) {
@@ -106,7 +109,8 @@ func (s *Scenario) topologyProblems() (out []problem) {
 		}
 	}
 	for i, d := range top.Delays {
-		path, before := fmt.Sprintf("network.delays[%d]", i), len(out)
+		path := fmt.Sprintf("network.delays[%d]", i)
+		before := len(out)
 		for _, name := range slices.Concat(d.Between, d.From, d.To) {
 			if !slices.Contains(names, name) {
 				out = append(out, unknownName(path, "node, group or region", name, names))

@@ -62,7 +62,8 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 	if !slices.Contains([]string{"", "peer", "client", "both"}, f.Plane) {
 		out = append(out, problem{path: "plane", msg: fmt.Sprintf("%q is not one of peer, client, both", f.Plane)})
 	}
-	isolate, bridge := f.Params.String("isolate"), f.Params.String("bridge")
+	isolate := f.Params.String("isolate")
+	bridge := f.Params.String("bridge")
 	if k.Where == plan.Cut && isolate+bridge != "" {
 		return append(out, f.validatePartition(isolate, bridge, in)...)
 	}
@@ -93,7 +94,8 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			needs: []string{k.Name},
 		})
 	}
-	senders, receivers := selector.Parse(f.From), selector.Parse(f.To)
+	senders := selector.Parse(f.From)
+	receivers := selector.Parse(f.To)
 	for _, side := range []struct {
 		name string
 		selector.Selector
@@ -137,9 +139,11 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 
 // validatePartition checks the words for shapes of a partition.
 func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (out []problem) {
-	shape, words := "isolate", isolate
+	shape := "isolate"
+	words := isolate
 	if isolate == "" {
-		shape, words = "bridge", bridge
+		shape = "bridge"
+		words = bridge
 	}
 	switch {
 	case isolate != "" && f.Split != "":

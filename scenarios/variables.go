@@ -35,7 +35,9 @@ func expandSome(text string, wanted func(reference string) bool) (out string, us
 			return whole
 		}
 		m := reference().FindStringSubmatch(whole)
-		name, operator, operand := m[2], m[3], m[4]
+		name := m[2]
+		operator := m[3]
+		operand := m[4]
 		use := func(value string) string {
 			if v := (yamldoc.Variable{Name: name, Value: value, Marked: m[1] != ""}); !slices.Contains(used, v) {
 				used = append(used, v)
@@ -131,7 +133,8 @@ func (doc *document) substitute() (errs Errors) {
 		if n.Text, n.Variables, err = expandSome(n.Text, wanted); err != nil {
 			errs = append(errs, doc.errorAt(n, err))
 		}
-		doc.composed, doc.external = true, true
+		doc.composed = true
+		doc.external = true
 	})
 	return errs
 }

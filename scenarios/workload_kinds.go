@@ -30,7 +30,10 @@ func kindFields(w *Workload) (fields []field) {
 			}}
 			switch s.Form {
 			case catalog.Count:
-				l.pattern, l.integer, l.least, l.most = countPattern, true, s.Least, s.Most
+				l.pattern = countPattern
+				l.integer = true
+				l.least = s.Least
+				l.most = s.Most
 			case catalog.Duration:
 				l.pattern = durationPattern
 			case catalog.Percent:
@@ -80,7 +83,8 @@ func (s *Scenario) kindProblems() (out []problem) {
 }
 
 func settingProblems(row catalog.Workload, name, value string) []problem {
-	path, named := "workload."+name, func(s catalog.Setting) bool { return s.Name == name }
+	path := "workload." + name
+	named := func(s catalog.Setting) bool { return s.Name == name }
 	if i := slices.IndexFunc(row.Settings, named); i >= 0 {
 		if _, err := row.Settings[i].Canonical(value); err != nil {
 			return []problem{problemAt(path, err)}
@@ -90,7 +94,8 @@ func settingProblems(row catalog.Workload, name, value string) []problem {
 	p := problem{path: path, msg: fmt.Sprintf("the workload %s has no setting %s", row.Name, name)}
 	for _, other := range catalog.Workloads {
 		if slices.ContainsFunc(other.Settings, named) {
-			p.hint, p.needs = "remove it, or write workload.kind: "+other.Name, []string{"workload.kind"}
+			p.hint = "remove it, or write workload.kind: " + other.Name
+			p.needs = []string{"workload.kind"}
 		}
 	}
 	return []problem{p}

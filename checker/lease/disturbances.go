@@ -44,7 +44,9 @@ func (c *leaseChecker) findDisturbances() {
 			c.disturbed = append(c.disturbed, span{c.replies[i-1], c.replies[i]})
 		}
 	}
-	c.disturbed, c.handovers, c.clocks = c.disturbed.merged(), c.handovers.merged(), c.clocks.merged()
+	c.disturbed = c.disturbed.merged()
+	c.handovers = c.handovers.merged()
+	c.clocks = c.clocks.merged()
 }
 
 // A span is a period, both ends included.
@@ -82,7 +84,8 @@ func (all spans) longestGap(start, end int64) (longest int64) {
 		if s.start > end {
 			break
 		}
-		longest, start = max(longest, s.start-start), min(s.end, end)
+		longest = max(longest, s.start-start)
+		start = min(s.end, end)
 	}
 	return max(longest, end-start)
 }

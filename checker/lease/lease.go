@@ -123,7 +123,9 @@ func (c *leaseChecker) Add(op *history.Op) {
 		c.reject(op, "is not a lease operation")
 		return
 	}
-	k, reply, ok := anomaly.Entry(c.locks, op.Key), payload.Raw(op.Data).Field("reply"), op.Outcome == history.OK
+	k := anomaly.Entry(c.locks, op.Key)
+	reply := payload.Raw(op.Data).Field("reply")
+	ok := op.Outcome == history.OK
 	if ok {
 		c.replies = append(c.replies, op.Return)
 	}
@@ -149,8 +151,10 @@ func (c *leaseChecker) Add(op *history.Op) {
 		}
 		l.acquire, l.acquired, l.lastSent = anomaly.RefOf(op), isTrue("acquired"), max(l.lastSent, op.Return)
 		l.refused = !l.acquired && op.Outcome != history.Unknown
-		l.ttl, l.token = int64(payload.GrantedTTL(payload.Raw(op.Data))), reply.Field("token").Number(-1)
-		c.ttl, c.slack = max(c.ttl, l.ttl), max(c.slack, reply.Field("slack_ms").Number(0)*int64(time.Millisecond))
+		l.ttl = int64(payload.GrantedTTL(payload.Raw(op.Data)))
+		l.token = reply.Field("token").Number(-1)
+		c.ttl = max(c.ttl, l.ttl)
+		c.slack = max(c.slack, reply.Field("slack_ms").Number(0)*int64(time.Millisecond))
 		if l.ttl <= 0 && l.acquired {
 			c.reject(op, `needs a positive "ttl_ms" in its request or reply`)
 		}
@@ -293,10 +297,13 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 		ended = gone.Returned
 	}
 	if l.denial != nil && l.denial.Returned < ended {
-		gone, ended = nil, l.denial.Returned
+		gone = nil
+		ended = l.denial.Returned
 	}
 	// A renewal counts only if it was acknowledged before the previous one ran out.
-	basis, last, ttl := l.acquire, l.acquire, l.ttl-clockError(l.ttl)
+	basis := l.acquire
+	last := l.acquire
+	ttl := l.ttl - clockError(l.ttl)
 	slices.SortFunc(l.renewals, func(a, b anomaly.Ref) int { return cmp.Compare(a.Sent, b.Sent) })
 	for _, r := range l.renewals {
 		if r.Returned >= last.Sent+ttl || r.Returned > ended && ended < basis.Sent+ttl {
@@ -316,7 +323,8 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 			k.key, quantity.At(ended), unmonitored)
 		return
 	}
-	label, steps := "lease ended early", []checker.Step{l.granted()}
+	label := "lease ended early"
+	steps := []checker.Step{l.granted()}
 	if basis != l.acquire {
 		steps = append(steps, basis.Step(basis.Sent, "renew of %s sent and acknowledged", l.name))
 	}
@@ -325,7 +333,8 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 	case gone == nil:
 		steps = append(steps, l.denial.Step(ended, "renew of %s found the lease gone", l.name))
 	case gone.acquire:
-		label, how = "two holders", gone.holder.name+" acquired it"
+		label = "two holders"
+		how = gone.holder.name + " acquired it"
 		fallthrough
 	default:
 		steps = append(steps, gone.describe())
@@ -349,7 +358,8 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 		})
 	}
 	// A renewal with an unknown outcome may arrive at any time, and restart the TTL once.
-	idle, need := max(l.lastSent, l.firstSeen.Returned), (1+l.unsure)*(c.ttl+clockError(c.ttl)+c.slack+expiryGrace)
+	idle := max(l.lastSent, l.firstSeen.Returned)
+	need := (1 + l.unsure) * (c.ttl + clockError(c.ttl) + c.slack + expiryGrace)
 	switch {
 	case c.clocks.overlap(l.acquire.Sent, seen.Returned):
 	case l.released != nil && l.released.Returned < seen.Sent:
@@ -425,9 +435,11 @@ func (c *leaseChecker) checkTokens(k *lockLog) {
 				highest = byReturn[0]
 			}
 		}
-		label, other := "token reused", owners[l.token]
+		label := "token reused"
+		other := owners[l.token]
 		if other == nil && highest != nil && highest.token > l.token {
-			label, other = "token fell", highest
+			label = "token fell"
+			other = highest
 		}
 		owners[l.token] = l
 		if other != nil {

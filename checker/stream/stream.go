@@ -99,8 +99,10 @@ type delivery struct{ offset, number int64 }
 func (*streamChecker) Close() {}
 
 func (c *streamChecker) Add(op *history.Op) {
-	s, reply := anomaly.Entry(c.streams, op.Key), payload.Raw(op.Data).Field("reply")
-	ok, final := op.Outcome == history.OK, op.Phase == history.Final
+	s := anomaly.Entry(c.streams, op.Key)
+	reply := payload.Raw(op.Data).Field("reply")
+	ok := op.Outcome == history.OK
+	final := op.Phase == history.Final
 	switch {
 	case op.Kind == Publish && op.Value != nil:
 		m := published{Ref: anomaly.RefOf(op), number: c.number(*op.Value), offset: -1, outcome: history.Unknown}
@@ -110,7 +112,8 @@ func (c *streamChecker) Add(op *history.Op) {
 		}
 		switch op.Outcome { // constants: op's texts are not retained
 		case history.OK:
-			m.outcome, m.offset = history.OK, reply.Field("offset").Number(-1)
+			m.outcome = history.OK
+			m.offset = reply.Field("offset").Number(-1)
 		case history.Fail:
 			m.outcome = history.Fail
 		case history.Unknown:
@@ -266,7 +269,8 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 			}
 			switch {
 			case m.first == nil:
-				m.first, m.seenAt = b, d.offset
+				m.first = b
+				m.seenAt = d.offset
 			case m.seenAt != d.offset && !m.repeated:
 				m.repeated = true
 				c.duplicate.Add("duplicate message", func() (string, []checker.Step) {
@@ -286,7 +290,9 @@ func (c *streamChecker) checkDeliveries(s *streamLog, byNumber map[int64]*publis
 						d.offset, max(b.from-1, before.offset)), []checker.Step{b.delivered(m, d.offset)}
 				})
 			}
-			m.latest, m.final, before = b, m.final || b.final, d
+			m.latest = b
+			m.final = m.final || b.final
+			before = d
 		}
 	}
 }

@@ -144,7 +144,8 @@ func (l *logBuilder) addEvent(e Entry, witness func() checker.Step) (other *call
 	}
 	w := l.writeOf(e.Value)
 	if waiting := l.deletes[e.Key]; e.Deleted && len(waiting) > 0 {
-		w, l.deletes[e.Key] = waiting[0], waiting[1:]
+		w = waiting[0]
+		l.deletes[e.Key] = waiting[1:]
 	}
 	switch {
 	case w == nil || !slices.ContainsFunc(w.changes, same):

@@ -131,7 +131,8 @@ func changesOf(c *call, op *history.Op, q Query, a Answer) []Entry {
 
 // order compares an operation with those that returned before its call, and a write with the writes in flight.
 func (r *revisions) order(c *call) {
-	f, other := r.floor, r.owners[c.revision]
+	f := r.floor
+	other := r.owners[c.revision]
 	switch {
 	case f != nil && f.end < c.start && c.revision < f.revision:
 		r.found.Add("revision fell", func() (string, []checker.Step) {

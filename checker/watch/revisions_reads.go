@@ -64,13 +64,15 @@ func (r *revisions) remember(c *call) {
 		}
 		e.Revision = c.revision
 		if e.Revision == 0 {
-			k.maybeWritten, k.maybeDeleted = k.maybeWritten || !e.Deleted, k.maybeDeleted || e.Deleted
+			k.maybeWritten = k.maybeWritten || !e.Deleted
+			k.maybeDeleted = k.maybeDeleted || e.Deleted
 			continue
 		}
 		k.since = cmp.Or(k.since, e.Revision)
 		k.versions = slices.Insert(k.versions, k.upTo(e.Revision), version{e, c})
 		for len(k.versions) > keptVersions || len(k.versions) > 1 && k.versions[1].by.end < c.start-keptFor {
-			k.since, k.versions = max(k.since, k.versions[0].Revision+1), k.versions[1:]
+			k.since = max(k.since, k.versions[0].Revision+1)
+			k.versions = k.versions[1:]
 		}
 	}
 }
@@ -86,7 +88,8 @@ func (k *keyState) upTo(revision int64) int {
 
 // snapshot checks that a read returned each key as it was at the read's revision, and omitted none.
 func (r *revisions) snapshot(c *call) {
-	entries, q := c.read.entries, c.read.query
+	entries := c.read.entries
+	q := c.read.query
 	for i, e := range entries {
 		if c.kind == Range && (i >= q.Limit || e.Key < c.key || e.Key >= q.End || i > 0 && e.Key <= entries[i-1].Key) {
 			r.wrongRead(c, nil, e.Key+" out of order or outside the range")
@@ -151,7 +154,8 @@ func (r *revisions) absent(c *call, key string) {
 // wrongRead reports what a read saw, against the last write of that key if there is one.
 func (r *revisions) wrongRead(c, last *call, saw string) {
 	r.found.Add("inconsistent snapshot", func() (string, []checker.Step) {
-		text, steps := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw), []checker.Step{c.step()}
+		text := fmt.Sprintf("a %s at revision %d returned %s", c.kind, c.revision, saw)
+		steps := []checker.Step{c.step()}
 		steps[0].Text += ", " + saw
 		if last != nil {
 			text += fmt.Sprintf(", but the key's last write until then has revision %d", last.revision)

@@ -193,7 +193,8 @@ func (c *watchChecker) respond(w *openWatch, op *history.Op, a Answer) {
 		}
 		kept := &c.recent[uint64(4*e.Revision+int64(nth))%uint64(len(c.recent))]
 		if *kept != e {
-			e.Key, e.Value = strings.Clone(e.Key), strings.Clone(e.Value)
+			e.Key = strings.Clone(e.Key)
+			e.Value = strings.Clone(e.Value)
 			*kept = e
 			c.firsts = push(c.firsts, receipt{&a.Events[len(events)], w, len(w.responses)})
 		}
@@ -309,7 +310,8 @@ func (c *watchChecker) follow(w *openWatch, log []change) {
 			if !cover(i, rest[0].Revision, rest[:n]) {
 				return
 			}
-			needed, rest = w.next, rest[n:]
+			needed = w.next
+			rest = rest[n:]
 		}
 		if r.progress > 0 && r.progress < w.next-1 {
 			c.report("progress went back", w, fmt.Sprintf("was notified of progress %d when it needed revision %d next",
@@ -342,16 +344,20 @@ func (c *watchChecker) skipped(w *openWatch, i int, ch *change, got []Entry) {
 	if late != nil {
 		steps = append(steps, w.step(late))
 	}
-	label, text := "missing event", "never received "+describe(ch.Entry)
+	label := "missing event"
+	text := "never received " + describe(ch.Entry)
 	switch {
 	case got == nil && (late != nil || w.find(i+1, func(Entry) bool { return true }) == nil):
-		label, text = "early progress", fmt.Sprintf("was notified of progress %d before it had received %s",
+		label = "early progress"
+		text = fmt.Sprintf("was notified of progress %d before it had received %s",
 			r.progress, describe(ch.Entry))
 	case late == nil:
 	case got[0].Revision == ch.Revision && late != r:
-		label, text = "split revision", fmt.Sprintf("received revision %d in two responses", ch.Revision)
+		label = "split revision"
+		text = fmt.Sprintf("received revision %d in two responses", ch.Revision)
 	default:
-		label, text = "event out of order", fmt.Sprintf("received %s after revision %d", describe(ch.Entry),
+		label = "event out of order"
+		text = fmt.Sprintf("received %s after revision %d", describe(ch.Entry),
 			got[0].Revision)
 	}
 	c.report(label, w, text, steps...)

@@ -144,7 +144,8 @@ func (opt trialOptions) count(w io.Writer, scenario string, logged []compare.Pai
 		}
 		done := false
 		for !done && len(left) > 0 {
-			e.Pairs, left = append(e.Pairs, left[0]), left[1:]
+			e.Pairs = append(e.Pairs, left[0])
+			left = left[1:]
 			done = e.Look()
 		}
 		if !done {

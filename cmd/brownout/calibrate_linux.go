@@ -35,7 +35,8 @@ func calibrate(ctx context.Context, families []string, format string) error {
 	if slices.Contains(families, "all") {
 		families = nil
 	}
-	began, before := time.Now(), loadAverage()
+	began := time.Now()
+	before := loadAverage()
 	rows, err := faults.Calibrate(ctx, self, families)
 	if rows == nil && err != nil { // a table of nothing is none
 		return err

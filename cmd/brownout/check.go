@@ -143,14 +143,17 @@ func concludeChecks(o *output, all []checkResult) error {
 			worst = one
 		}
 	}
-	verdict, subject, reason := "error", worst.name, cmp.Or(worst.reason, "cannot be read")
+	verdict := "error"
+	subject := worst.name
+	reason := cmp.Or(worst.reason, "cannot be read")
 	for _, v := range []run.Verdict{run.Pass, run.Fail, run.Violation, run.Inconclusive} {
 		if v.ExitCode() == worst.code {
 			verdict = string(v)
 		}
 	}
 	if len(all) > 1 {
-		subject, reason = fmt.Sprint(len(all), " inputs"), worst.name+": "+reason
+		subject = fmt.Sprint(len(all), " inputs")
+		reason = worst.name + ": " + reason
 		if worst.code == 0 {
 			reason = "every check passed"
 		}

@@ -23,7 +23,8 @@ func clean(ctx context.Context, format string, dry, all bool) error {
 	}
 	if !dry {
 		removed, failed := cleanImages()
-		found, err = append(found, removed...), errors.Join(err, failed)
+		found = append(found, removed...)
+		err = errors.Join(err, failed)
 	}
 	if o.json {
 		return errors.Join(err, o.print(found))

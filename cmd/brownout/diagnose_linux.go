@@ -44,8 +44,11 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 	}
 	tick := time.NewTicker(lookAgain)
 	defer tick.Stop()
-	began, told := time.Now(), false
-	last, before := "", "" // what was told, and the answer before this one
+	began := time.Now()
+	told := false
+	// what was told, and the answer before this one
+	last := ""
+	before := ""
 	for {
 		now, err := r.Diagnose(ctx, opt.blackbox)
 		switch {
@@ -62,7 +65,8 @@ func diagnoseLive(ctx context.Context, name string, opt liveOptions) error {
 			if !told || last != "" {
 				fmt.Fprintln(o.talk, "waiting for a few seconds of requests:", passiveHelp)
 			}
-			told, last = true, ""
+			told = true
+			last = ""
 		case !now.Known && time.Since(began) > knownWithin:
 			return errors.New("the cluster answers no probe requests, so client impact is unknown")
 		case !now.Known && !told:

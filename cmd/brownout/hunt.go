@@ -132,10 +132,13 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 		return run.Result{}, err
 	}
 	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
-	opt.Watch, opt.Checkpoints, opt.FileOps = true, r.Checkpoints, r.FileOps
+	opt.Watch = true
+	opt.Checkpoints = r.Checkpoints
+	opt.FileOps = r.FileOps
 	live := newProgress(b.o, r.Label)
 	if r.Label != "" && !r.Beside {
-		opt.Status, opt.Ended = live.load, live.done
+		opt.Status = live.load
+		opt.Ended = live.done
 	}
 	full := false
 	opt.Warn = func(err error) {

@@ -45,7 +45,9 @@ func listRuns(ctx context.Context, o *output, _ []string) error {
 			continue // removed this moment
 		}
 		if res, err := run.ReadResult(run.FS(row.Dir)); err == nil {
-			row.Scenario, row.Verdict, row.Why = res.Scenario, string(res.Verdict), res.Why
+			row.Scenario = res.Scenario
+			row.Verdict = string(res.Verdict)
+			row.Why = res.Why
 			row.Notes = text.Notes(res)
 		}
 		rows = append(rows, row)

@@ -116,7 +116,8 @@ func rootCommand() *cobra.Command {
 	root.InitDefaultCompletionCmd()
 	for _, group := range root.Commands() { // else an unknown subcommand is a success with help
 		if group.HasSubCommands() && group.RunE == nil {
-			group.Args, group.RunE = usageArgs(cobra.NoArgs), func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
+			group.Args = usageArgs(cobra.NoArgs)
+			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
 	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })

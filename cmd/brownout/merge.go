@@ -83,7 +83,9 @@ func merge(dirs []string, opt mergeOptions) error {
 	if opt.out == "" {
 		return &usageError{errors.New("--out is missing: name the output directory")}
 	}
-	found, most, empty := make([][]string, len(mergers)), 0, dirs
+	found := make([][]string, len(mergers))
+	most := 0
+	empty := dirs
 	for i, m := range mergers {
 		var none []string
 		if found[i], none, err = shard.Find(dirs, m.file); err != nil {
@@ -182,9 +184,11 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 	if o.json {
 		t.out = o.talk
 	}
-	all, took := suite.Merge(set), time.Duration(0)
+	all := suite.Merge(set)
+	took := time.Duration(0)
 	for _, one := range all {
-		t.width, took = max(t.width, len(one.Scenario)), took+one.Took
+		t.width = max(t.width, len(one.Scenario))
+		took = took + one.Took
 	}
 	for _, one := range all {
 		fmt.Fprint(t.out, line(one, t.width))

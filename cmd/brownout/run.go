@@ -210,9 +210,12 @@ func tally(o *output, done []text.Outcome, missing int, dir string, code int) {
 			fmt.Fprintln(o.talk, "brownout: write the combined reports:", err)
 		}
 	}
-	w, term := o.out, o.term
+	w := o.out
+	term := o.term
 	if o.json {
-		w, term = o.talk, text.Terminal{} // stdout has only each run's result
+		// stdout has only each run's result
+		w = o.talk
+		term = text.Terminal{}
 	}
 	_ = term.Overall(w, done, missing, code) // stdout remembers its errors
 }
@@ -250,7 +253,9 @@ func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 		t.dir, t.id = runDir(t.plan, opt, several, t.number)
 		began := time.Now()
 		one := runner.Run(ctx, begin(t))
-		one.File, one.Number, one.Took = t.plan.File, t.number, time.Since(began)
+		one.File = t.plan.File
+		one.Number = t.number
+		one.Took = time.Since(began)
 		next := ended(&one)
 		done = append(done, one)
 		if next != retry {

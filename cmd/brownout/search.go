@@ -132,7 +132,8 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 // valid reports whether the target accepts a timeline.
 func (s *search) valid(entries []hunt.Fault) bool {
 	c := s.Like
-	c.Before, c.Faults = time.Second, entries
+	c.Before = time.Second
+	c.Faults = entries
 	_, err := s.Testbed.Source(c)
 	return err == nil
 }

@@ -94,7 +94,8 @@ func runSweep(ctx context.Context, file string, opt sweepOptions) error {
 		return err
 	}
 	fmt.Fprintln(o.talk, d.Estimate(before))
-	began, n := time.Now(), 0
+	began := time.Now()
+	n := 0
 	trials, err := store.Run(ctx, d, func(ctx context.Context, j sweep.Job, dir string) ([]sweep.Trial, error) {
 		n++
 		j.Busy = opt.busy

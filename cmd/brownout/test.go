@@ -120,9 +120,11 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	if err != nil {
 		return err
 	}
-	id, total := identityOf(all, part), len(all)
+	id := identityOf(all, part)
+	total := len(all)
 	if part.Of > 1 {
-		all, opt.out = runsOf(all, part), cmp.Or(opt.out, part.Dir(run.StoreDir))
+		all = runsOf(all, part)
+		opt.out = cmp.Or(opt.out, part.Dir(run.StoreDir))
 		fmt.Fprintf(o.talk, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
 	}
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
@@ -256,7 +258,8 @@ type tester struct {
 
 func (t *tester) begin(now job) runner.Options {
 	if now.place != t.place {
-		t.place, t.retried = now.place, 0
+		t.place = now.place
+		t.retried = 0
 	}
 	opt := runnerOptions(t.o, now.loaded, now.dir, now.id, now.plan.Scenario, false)
 	t.o.term.Details = t.opt.verbose

@@ -61,7 +61,10 @@ func traceLive(ctx context.Context, name, command string, opt traceOptions) erro
 		return fmt.Errorf("%s answered %s", node, answer.Text)
 	}
 	fmt.Fprintf(o.talk, "%s: %s\n\n", node, answer.Text)
-	op.Node, op.Due, op.Call, op.Return = node, answer.Call, answer.Call, answer.Return
+	op.Node = node
+	op.Due = answer.Call
+	op.Call = answer.Call
+	op.Return = answer.Return
 	notes, story, err := awaitNotes(ctx, info.Dir, op, events)
 	if err != nil {
 		return err
@@ -127,13 +130,15 @@ func liveCommand(text string) (words []string, op history.Op, err error) {
 // split cuts a command at blanks, outside of quotes: 'a b' and "a b" are one word.
 func split(text string) (words []string, err error) {
 	var word strings.Builder
-	in, quote := false, rune(0)
+	in := false
+	quote := rune(0)
 	for _, c := range text {
 		switch {
 		case quote != 0 && c == quote:
 			quote = 0
 		case quote == 0 && (c == '\'' || c == '"'):
-			quote, in = c, true
+			quote = c
+			in = true
 		case quote == 0 && (c == ' ' || c == '\t'):
 			if in {
 				words = append(words, word.String())

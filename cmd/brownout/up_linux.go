@@ -92,7 +92,8 @@ func runningClusters(ctx context.Context) []runRow {
 		row := runRow{Run: id, Scenario: upWord, Verdict: upWord, Why: "belongs to another user"}
 		if r, err := standing.Connect(id); err == nil {
 			if info, err := r.Info(ctx); err == nil {
-				row.Run, row.Dir = filepath.Base(info.Dir), info.Dir
+				row.Run = filepath.Base(info.Dir)
+				row.Dir = info.Dir
 				row.Why = fmt.Sprintf("cluster %s, %d nodes; brownout down -c %[1]s stops it", id, len(info.Nodes))
 			}
 		}
@@ -114,7 +115,8 @@ func describeUp(ctx context.Context, o *output, id string) error {
 	if o.json {
 		return o.print(info)
 	}
-	leader, width := info.Nodes[0].Name, 4
+	leader := info.Nodes[0].Name
+	width := 4
 	for _, n := range info.Nodes {
 		width = max(width, len(n.Name))
 	}

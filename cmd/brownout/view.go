@@ -52,7 +52,9 @@ func newView(p *plan.Plan, label string, lines *progress, in, out *os.File) *vie
 
 // follow has the view shown from the run's first event until its end.
 func (v *view) follow(o *runner.Options) {
-	event, status, ended := o.Event, o.Status, o.Ended
+	event := o.Event
+	status := o.Status
+	ended := o.Ended
 	o.Event = func(e run.Event) {
 		v.begin.Do(func() {
 			v.lines.hold()
@@ -67,7 +69,8 @@ func (v *view) follow(o *runner.Options) {
 		v.model.Load(p, time.Now())
 	}
 	o.Sample = v.model.Sample
-	o.Heal, o.HoldPhase = v.heal, v.hold
+	o.Heal = v.heal
+	o.HoldPhase = v.hold
 	o.Ended = func() {
 		if showing.Load() == v {
 			v.close()

@@ -41,7 +41,8 @@ func Conform(t *testing.T, s Subject) {
 	}
 	left(t, s, "a failed Inject")
 
-	first, second := open(ctx, t, s, s.Dose), faults.Meter(nil)
+	first := open(ctx, t, s, s.Dose)
+	second := faults.Meter(nil)
 	if s.Changed != nil { // before the injection: its baseline must be healthy
 		second = open(ctx, t, s, s.Changed)
 	}

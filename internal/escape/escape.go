@@ -29,9 +29,11 @@ func Visible(s string) string {
 		r, size := utf8.DecodeRuneInString(s[i:])
 		switch {
 		case r == utf8.RuneError && size == 1:
-			b, done = fmt.Appendf(append(b, s[done:i]...), `\x%02x`, s[i]), i+size
+			b = fmt.Appendf(append(b, s[done:i]...), `\x%02x`, s[i])
+			done = i + size
 		case r != '\n' && r != '\t' && !unicode.IsGraphic(r):
-			b, done = appendRune(append(b, s[done:i]...), r), i+size
+			b = appendRune(append(b, s[done:i]...), r)
+			done = i + size
 		}
 		i += size
 	}
@@ -99,7 +101,8 @@ func Markdown(s string) string {
 // MarkdownBlock returns a fenced code block that s cannot close.
 func MarkdownBlock(s string) string {
 	s = Terminal(strings.TrimRight(s, "\n"))
-	longest, run := 2, 0
+	longest := 2
+	run := 0
 	for _, r := range s {
 		run++
 		if r != '`' {

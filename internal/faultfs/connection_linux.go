@@ -189,7 +189,8 @@ func (l *listener) next() (bytes int, errno syscall.Errno) {
 
 // answer answers the request of so many bytes.
 func (l *listener) answer(bytes int) {
-	in, out := l.buffer[:bytes], l.buffer[(bytes+7)&^7:]
+	in := l.buffer[:bytes]
+	out := l.buffer[(bytes+7)&^7:]
 	n, status := l.protocol.HandleRequest([][]byte{in}, [][]byte{out})
 	if !status.Ok() { // go-fuse did not understand it, and left its caller to wait
 		header := (*fuse.OutHeader)(unsafe.Pointer(&out[0]))

@@ -246,7 +246,8 @@ func (u *unsynced) lose() (lost int64, err error) {
 // tear takes back the end of the last write: a share of it survives, up to a sector's boundary.
 func (u *unsynced) tear(share float64) (lost int64, err error) {
 	w := u.last
-	cut, size := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off), w.size
+	cut := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off)
+	size := w.size
 	if cut > w.off {
 		size = max(size, cut)
 	}
@@ -293,7 +294,8 @@ func hasHole(data []byte, off int64) bool {
 		if len(bytes.TrimLeft(data[:n], "\x00")) == 0 {
 			return true
 		}
-		data, off = data[n:], 0
+		data = data[n:]
+		off = 0
 	}
 	return false
 }
@@ -324,7 +326,8 @@ func writeFull(fd int, b []byte, off int64) error {
 		if err != nil {
 			return err
 		}
-		b, off = b[n:], off+int64(n)
+		b = b[n:]
+		off = off + int64(n)
 	}
 	return nil
 }

@@ -72,7 +72,8 @@ var (
 // file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
 func (n *node) file(f *os.File) *file {
 	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
-	h.exempt, h.opened = exemptions(f.Name()), f.Name()
+	h.exempt = exemptions(f.Name())
+	h.opened = f.Name()
 	n.mu.Lock()
 	n.open = append(n.open, h)
 	n.mu.Unlock()
@@ -94,7 +95,8 @@ func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	if errno := h.again(off); errno != 0 {
 		return nil, errno
 	}
-	e, begun := h.n.s.engine.Load(), false
+	e := h.n.s.engine.Load()
+	begun := false
 	errno = h.n.s.transfer(ctx, h.call(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
 		begun = true
 		// Into a buffer, not by splice, which would happen after we return and count.
@@ -202,7 +204,8 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 			c := h.change(int64(off), int64(off+size), false)
 			switch {
 			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // no byte changes
-				c.off, c.end = 0, 0
+				c.off = 0
+				c.end = 0
 			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
 				c.end = -1
 			}

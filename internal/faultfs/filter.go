@@ -112,8 +112,12 @@ func (x *scope) decide(call Call, now time.Duration, d *Decision) {
 	}
 	own := x.engine.decide(call, now)
 	d.filtered = d.filtered || x.engine.Limited(call.Op)
-	d.Hang, d.Bound, d.Until = d.Hang || own.Hang, d.Bound || own.Bound, max(d.Until, own.Until)
-	d.Delay, d.Errno, d.Flip = min(d.Delay+own.Delay, MaxDelay), cmp.Or(d.Errno, own.Errno), append(d.Flip, own.Flip...)
+	d.Hang = d.Hang || own.Hang
+	d.Bound = d.Bound || own.Bound
+	d.Until = max(d.Until, own.Until)
+	d.Delay = min(d.Delay+own.Delay, MaxDelay)
+	d.Errno = cmp.Or(d.Errno, own.Errno)
+	d.Flip = append(d.Flip, own.Flip...)
 }
 
 func (x *scope) drawn() bool {

@@ -100,13 +100,15 @@ func newJournal(root int, k Keep) (*journal, error) {
 func (j *journal) keep(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.torn, j.strict = j.torn || k.Torn, j.strict || k.Names
+	j.torn = j.torn || k.Torn
+	j.strict = j.strict || k.Names
 }
 
 // sync lets f make a file or directory durable. A probe's sync (not own) commits no names.
 func (j *journal) sync(ino uint64, own, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	j.mu.Lock()
-	u, seq := j.files[ino], j.seq
+	u := j.files[ino]
+	seq := j.seq
 	commits := j.touched[ino] > j.committed || !dataOnly && j.stamped[ino] > j.committed
 	j.mu.Unlock()
 	var upTo *generation // the newest that f covers
@@ -144,7 +146,8 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func() syscall.Errno) s
 // syncAll makes all of the node's bytes and names durable, as syncfs(2) does.
 func (j *journal) syncAll() error {
 	j.mu.Lock()
-	files, seq := slices.Collect(maps.Values(j.files)), j.seq
+	files := slices.Collect(maps.Values(j.files))
+	seq := j.seq
 	j.mu.Unlock()
 	for _, u := range files {
 		if !u.own {
@@ -188,7 +191,8 @@ func (j *journal) commit(seq uint64) {
 
 // tick ages the journal once a second, so that it stays small.
 func (j *journal) tick() {
-	now, last := int64(time.Since(j.epoch)), j.aged.Load()
+	now := int64(time.Since(j.epoch))
+	last := j.aged.Load()
 	if now-last > int64(time.Second) && j.aged.CompareAndSwap(last, now) {
 		j.age()
 	}

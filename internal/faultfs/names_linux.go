@@ -134,7 +134,8 @@ func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
 // aside chooses the place in the Trash for what a change removes.
 func (j *journal) aside(o *naming, st *unix.Stat_t) {
 	j.asides++
-	o.trash, o.bytes = path.Join(Trash, strconv.FormatUint(j.asides, 10)), st.Blocks*sector
+	o.trash = path.Join(Trash, strconv.FormatUint(j.asides, 10))
+	o.bytes = st.Blocks * sector
 }
 
 // moveAside moves a file or an empty directory to the Trash. Its inode thus stays in use, and
@@ -159,9 +160,12 @@ func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
 // note appends a change. The caller holds j, as for all that follows.
 func (j *journal) note(o *naming) {
 	j.seq++
-	o.seq, o.at = j.seq, time.Since(j.epoch)
+	o.seq = j.seq
+	o.at = time.Since(j.epoch)
 	for _, e := range o.edits {
-		j.touched[e.dir], j.touched[e.before], j.touched[e.after] = o.seq, o.seq, o.seq
+		j.touched[e.dir] = o.seq
+		j.touched[e.before] = o.seq
+		j.touched[e.after] = o.seq
 	}
 	j.trashed += o.bytes
 	j.names = append(j.names, o)
@@ -207,13 +211,15 @@ func (j *journal) syncedDir(dir, seq uint64) {
 	for _, o := range j.names[:j.upTo(seq)] {
 		for i := range o.edits {
 			if e := &o.edits[i]; e.dir == dir && !e.synced {
-				e.synced, again = true, true
+				e.synced = true
+				again = true
 			}
 		}
 	}
 	for again { // a mkdir that lasts lets the synced changes in that directory last
 		again = false
-		unborn, needed := map[uint64]bool{}, prerequisites{}
+		unborn := map[uint64]bool{}
+		needed := prerequisites{}
 		for _, o := range j.names {
 			if o.mkdir {
 				unborn[o.edits[0].after] = true
@@ -245,7 +251,8 @@ const (
 
 func (n prerequisites) add(o *naming) {
 	for _, e := range o.edits {
-		n[e.entry], n[entry{e.dir, mkdirOf}] = true, true
+		n[e.entry] = true
+		n[entry{e.dir, mkdirOf}] = true
 		n[entry{e.before, namesOf}], n[entry{e.after, namesOf}] = true, true
 	}
 	delete(n, entry{0, namesOf})
@@ -320,7 +327,8 @@ func (j *journal) undo(series []*naming) error {
 
 // openDirs opens the directories in which changes were made, wherever they are now.
 func (j *journal) openDirs(series []*naming) (map[uint64]int, error) {
-	missing, dirs := map[uint64]bool{}, map[uint64]int{}
+	missing := map[uint64]bool{}
+	dirs := map[uint64]int{}
 	for _, o := range series {
 		for _, e := range o.edits {
 			missing[e.dir] = true

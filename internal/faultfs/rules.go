@@ -286,14 +286,16 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	for _, l := range r.Limit {
 		x := &limit{Limit: l}
 		if i := slices.IndexFunc(before.limits, func(o *limit) bool { return o.ID == l.ID }); i >= 0 {
-			x.next, x.own = before.limits[i].next, before.limits[i].own
+			x.next = before.limits[i].next
+			x.own = before.limits[i].own
 		}
 		e.limits = append(e.limits, x)
 	}
 	for _, f := range r.Error {
 		x := &failing{Error: f, rd: seed.Stream(r.Seed, fmt.Sprint("slowfs error ", f.ID))}
 		if i := slices.IndexFunc(before.errors, func(o *failing) bool { return o.ID == f.ID }); i >= 0 {
-			x.n, x.rd = before.errors[i].n, before.errors[i].rd
+			x.n = before.errors[i].n
+			x.rd = before.errors[i].rd
 		}
 		e.errors = append(e.errors, x)
 	}

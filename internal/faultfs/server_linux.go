@@ -119,7 +119,8 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	opt.Passthrough = opt.Passthrough && opt.Volume == Volume{}
 	s := &Server{opt: opt, done: make(chan struct{})}
 	s.log = log.New(s, "slowfs: ", log.LstdFlags|log.Lmicroseconds)
-	release, change := make(chan struct{}), make(chan struct{})
+	release := make(chan struct{})
+	change := make(chan struct{})
 	s.release.Store(&release)
 	s.change.Store(&change)
 	s.epoch = time.Now()

@@ -133,7 +133,8 @@ func below(i int) time.Duration {
 		return 1 << minExp
 	}
 	i--
-	e, sub := i/8+minExp, i%8
+	e := i/8 + minExp
+	sub := i % 8
 	return time.Duration(8+sub+1) << (e - 3)
 }
 

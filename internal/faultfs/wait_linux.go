@@ -80,7 +80,8 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 				w.s.killed.Add(1)
 				return syscall.EINTR
 			}
-			interrupted, pause = nil, min(pause, look)
+			interrupted = nil
+			pause = min(pause, look)
 		}
 		t := time.NewTimer(pause)
 		select {

@@ -49,7 +49,8 @@ const (
 )
 
 func (t *Tally) add(now int64) {
-	t.Count, t.Last = t.Count+1, now
+	t.Count = t.Count + 1
+	t.Last = now
 	if n := len(t.Again); n < againMost && now-t.First >= againAfter && (n == 0 || now-t.Again[n-1] >= againAfter) {
 		t.Again = append(t.Again, now)
 	}
@@ -151,7 +152,8 @@ func (t *armed) report(c Call) {
 // count adds a call to its tally, and returns the name of the call before it on the same file.
 func (w *Watcher) count(c Call) (previous string) {
 	if w.kinds == nil {
-		w.files, w.kinds = map[string]*watched{}, map[Kind]*Tally{}
+		w.files = map[string]*watched{}
+		w.kinds = map[Kind]*Tally{}
 	}
 	f := w.files[c.File]
 	if f == nil {
@@ -170,7 +172,8 @@ func (w *Watcher) count(c Call) (previous string) {
 	case "unlink", "rmdir":
 		delete(w.files, c.File)
 	}
-	now, t := clock.Raw(), w.kinds[k]
+	now := clock.Raw()
+	t := w.kinds[k]
 	if t == nil && len(w.kinds) < maxWatched {
 		t = &Tally{Kind: k, Example: c.File, First: now}
 		w.kinds[k] = t

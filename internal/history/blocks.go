@@ -85,7 +85,8 @@ type splitter struct {
 
 // next fills a block; it reports false if it is the last one.
 func (s *splitter) next(b *lineBlock) (more bool) {
-	b.err, b.read = nil, nil
+	b.err = nil
+	b.read = nil
 	b.text = append(b.text[:0], s.rest...)
 	s.rest = s.rest[:0]
 	for {
@@ -117,7 +118,9 @@ func (s *splitter) next(b *lineBlock) (more bool) {
 
 // decode takes a block's lines apart, up to the first error.
 func (b *lineBlock) decode(d *decoder) {
-	b.ops, b.at, b.n = b.ops[:0], b.at[:0], 0
+	b.ops = b.ops[:0]
+	b.at = b.at[:0]
+	b.n = 0
 	if d.text.lend {
 		if b.lent == nil {
 			b.lent = make([]string, blockSize/32) // a line is longer, and has two values at most times

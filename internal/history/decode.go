@@ -74,8 +74,10 @@ func (d *decoder) parse(line string) (op Op, err error) {
 
 // into decodes a line into op, which must be the zero value.
 func (d *decoder) into(op *Op, line string) error {
-	d.in, d.pos = line, 0
-	seen, next := 0, 0
+	d.in = line
+	d.pos = 0
+	seen := 0
+	next := 0
 	if err := d.want('{'); err != nil {
 		return err
 	}
@@ -98,7 +100,8 @@ func (d *decoder) into(op *Op, line string) error {
 		if seen&bit != 0 {
 			return fmt.Errorf("duplicate field %q", fieldNames[field])
 		}
-		seen, next = seen|bit, field+1
+		seen = seen | bit
+		next = field + 1
 		if err := d.field(op, bit); err != nil {
 			return fmt.Errorf("%s: %w", fieldNames[field], err)
 		}
@@ -111,7 +114,8 @@ func (d *decoder) into(op *Op, line string) error {
 		return nil
 	}
 	if d.core && op.Kind == CAS && op.Outcome == OK && !op.Swapped && seen&fResult == 0 {
-		op.Blind, seen = true, seen|fResult
+		op.Blind = true
+		seen = seen | fResult
 	}
 	return validate(op, seen)
 }
@@ -191,7 +195,8 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		var data Data // decoding into op would move every operation to the heap
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
 		err = in.Decode(&data)
-		op.Data, d.pos = data, d.pos+int(in.InputOffset())
+		op.Data = data
+		d.pos = d.pos + int(in.InputOffset())
 	}
 	return err
 }
@@ -259,7 +264,9 @@ func (d *decoder) token() (string, error) {
 	if err := d.want('"'); err != nil {
 		return "", err
 	}
-	start, escaped, ascii := d.pos, false, true
+	start := d.pos
+	escaped := false
+	ascii := true
 	for ; d.pos < len(d.in); d.pos++ {
 		switch c := d.in[d.pos]; {
 		case c == '"':
@@ -358,7 +365,8 @@ func (d *decoder) int() (int64, error) {
 	}
 	digits := d.pos
 	var n uint64
-	rest, i := d.in[digits:], 0
+	rest := d.in[digits:]
+	i := 0
 	for ; i < len(rest) && rest[i]-'0' <= 9; i++ {
 		n = n*10 + uint64(rest[i]-'0')
 	}

@@ -126,7 +126,8 @@ func eachSpooled(r io.ReaderAt, size int64, take func(*Op)) error {
 		return ErrTorn
 	}
 	const some = 512
-	full, free := make(chan []Op, 2), make(chan []Op, 4)
+	full := make(chan []Op, 2)
+	free := make(chan []Op, 4)
 	for range cap(free) {
 		free <- make([]Op, 0, some)
 	}

@@ -123,7 +123,9 @@ func tornLine(err error, text []byte, torn bool) error {
 // valid until take returns.
 func eachOp(r io.Reader, lend bool, take func(*Op)) (Places, error) {
 	var places Places
-	line, n, shift := 0, 0, 0
+	line := 0
+	n := 0
+	shift := 0
 	for b := range decoded(r, lend) {
 		for i := range b.ops {
 			take(&b.ops[i])

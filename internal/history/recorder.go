@@ -64,7 +64,8 @@ func (l *Log) Add(op *Op) {
 	if int(n)+len(l.scratch) > len(l.tail.data) {
 		c := &chunk{data: make([]byte, max(chunkSize, len(l.scratch)))}
 		l.tail.next.Store(c)
-		l.tail, n = c, 0
+		l.tail = c
+		n = 0
 	}
 	copy(l.tail.data[n:], l.scratch)
 	l.tail.n.Store(n + int64(len(l.scratch)))
@@ -142,6 +143,7 @@ func (l *Log) drain(b []byte) []byte {
 		if next == nil {
 			return b
 		}
-		l.head, l.done = next, 0
+		l.head = next
+		l.done = 0
 	}
 }

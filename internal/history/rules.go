@@ -82,7 +82,8 @@ func validate(op *Op, seen int) error {
 	if err := op.checkEnums(); err != nil {
 		return err
 	}
-	must, may := always, optional
+	must := always
+	may := optional
 	switch op.Kind {
 	case Put, Append:
 		must |= fValue

@@ -40,7 +40,8 @@ func (s *spill) put(b []byte) extent {
 		}
 		s.refused = true
 	}
-	s.memory, s.held = append(s.memory, slices.Clone(b)), s.held+len(b)
+	s.memory = append(s.memory, slices.Clone(b))
+	s.held = s.held + len(b)
 	return extent{^int64(len(s.memory) - 1), len(b)}
 }
 

@@ -74,7 +74,8 @@ type delta struct {
 
 // append encodes op. Kinds and outcomes outside of the tables are kept as text.
 func (d *delta) append(b []byte, op *Op) []byte {
-	kind, outcome := slices.Index(spoolKinds[:], op.Kind), slices.Index(spoolOutcomes[:], op.Outcome)
+	kind := slices.Index(spoolKinds[:], op.Kind)
+	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
 	head := uint64(0)
 	if kind == literal {
 		head |= kindBits
@@ -115,7 +116,8 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	b = binary.AppendVarint(b, op.Due-d.due)
 	b = binary.AppendVarint(b, op.Call-op.Due)
 	b = binary.AppendVarint(b, op.Return-op.Call)
-	d.id, d.due = op.ID, op.Due
+	d.id = op.ID
+	d.due = op.Due
 	if head&newClient != 0 {
 		b = binary.AppendVarint(b, int64(op.Client))
 		d.client = op.Client
@@ -162,7 +164,8 @@ func cutToken(s string) (token int, n int64, rest string) {
 	case len(s) >= 2 && s[0] == 'x':
 		token = 1
 	case len(s) >= 3 && s[0] == '+' && s[1] == 'a':
-		token, i = 2, 2
+		token = 2
+		i = 2
 	default:
 		return literal, 0, s
 	}
@@ -182,7 +185,8 @@ func cutToken(s string) (token int, n int64, rest string) {
 // appendKey keeps k17 as a number and any other key as text.
 func appendKey(b []byte, key string) []byte {
 	if len(key) >= 2 && len(key) <= 18 && key[0] == 'k' && (key[1] != '0' || len(key) == 2) {
-		n, digits := uint64(0), true
+		n := uint64(0)
+		digits := true
 		for _, c := range []byte(key[1:]) {
 			digits = digits && '0' <= c && c <= '9'
 			n = n*10 + uint64(c-'0')
@@ -240,7 +244,8 @@ const (
 func (r *spoolReader) uvarint() uint64 {
 	n, size := binary.Uvarint(r.in)
 	if size <= 0 {
-		r.bad, r.in = true, nil
+		r.bad = true
+		r.in = nil
 		return 0
 	}
 	r.in = r.in[size:]
@@ -250,7 +255,8 @@ func (r *spoolReader) uvarint() uint64 {
 func (r *spoolReader) varint() int64 {
 	n, size := binary.Varint(r.in)
 	if size <= 0 {
-		r.bad, r.in = true, nil
+		r.bad = true
+		r.in = nil
 		return 0
 	}
 	r.in = r.in[size:]
@@ -259,7 +265,8 @@ func (r *spoolReader) varint() int64 {
 
 func (r *spoolReader) bytes(n uint64) string {
 	if n > uint64(len(r.in)) {
-		r.bad, r.in = true, nil
+		r.bad = true
+		r.in = nil
 		return ""
 	}
 	b := r.in[:n]
@@ -346,7 +353,8 @@ func (r *spoolReader) next(op *Op) bool {
 	op.Due = r.due + r.varint()
 	op.Call = op.Due + r.varint()
 	op.Return = op.Call + r.varint()
-	r.id, r.due = op.ID, op.Due
+	r.id = op.ID
+	r.due = op.Due
 	if head&newClient != 0 {
 		r.client = int(r.varint())
 	}
@@ -359,7 +367,9 @@ func (r *spoolReader) next(op *Op) bool {
 	if head&newError != 0 {
 		r.err = r.text()
 	}
-	op.Client, op.Node, op.Phase = r.client, r.node, r.phase
+	op.Client = r.client
+	op.Node = r.node
+	op.Phase = r.phase
 	if head&hasError != 0 {
 		op.Error = r.err
 	}

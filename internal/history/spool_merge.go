@@ -62,7 +62,8 @@ func surveySpool(r io.ReaderAt, size int64) (segments []segment, err error) {
 			break
 		}
 		if segments == nil || in.at-start > segmentSize {
-			segments, start = append(segments, segment{later: math.MaxInt64}), in.at
+			segments = append(segments, segment{later: math.MaxInt64})
+			start = in.at
 		}
 		s := &segments[len(segments)-1]
 		s.blocks++
@@ -151,16 +152,19 @@ func (m *merger) load(in *blockReader) error {
 
 // advance decodes a log's next operation, if there is one.
 func (m *merger) advance(l *logReader) error {
-	l.op, l.more = (Op{}), len(l.in) > 0
+	l.op = (Op{})
+	l.more = len(l.in) > 0
 	if !l.more {
 		l.in = nil
 		return nil
 	}
-	m.dec.delta, m.dec.in = l.delta, l.in
+	m.dec.delta = l.delta
+	m.dec.in = l.in
 	if !m.dec.next(&l.op) {
 		return errBadRecord
 	}
-	l.delta, l.in = m.dec.delta, m.dec.in
+	l.delta = m.dec.delta
+	l.in = m.dec.in
 	l.op.trim()
 	if err := l.op.check(); err != nil {
 		return fmt.Errorf("operation %d: %w", l.op.ID, err)

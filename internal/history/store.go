@@ -53,7 +53,8 @@ func (s *Store) Add(op *Op) {
 
 func (t *partition) add(to *spill, op *Op, position int) {
 	if t.parts == nil {
-		t.seed, t.parts = maphash.MakeSeed(), make([]*Part, fanOut)
+		t.seed = maphash.MakeSeed()
+		t.parts = make([]*Part, fanOut)
 	}
 	slot := &t.parts[maphash.String(t.seed, op.Key)%fanOut]
 	if *slot == nil {
@@ -61,7 +62,8 @@ func (t *partition) add(to *spill, op *Op, position int) {
 	}
 	p := *slot
 	if len(p.tail) >= pieceSize {
-		p.pieces, p.tail = append(p.pieces, to.put(p.tail)), p.tail[:0]
+		p.pieces = append(p.pieces, to.put(p.tail))
+		p.tail = p.tail[:0]
 	}
 	p.latest, p.lag = max(p.latest, op.Call), max(p.lag, p.latest-op.Call)
 	was := p.delta
@@ -76,7 +78,9 @@ func (t *partition) add(to *spill, op *Op, position int) {
 	if p.delta.err != was.err {
 		p.delta.err = strings.Clone(op.Error)
 	}
-	p.n, p.last, p.mixed = p.n+1, position, p.mixed || op.Key != p.key
+	p.n = p.n + 1
+	p.last = position
+	p.mixed = p.mixed || op.Key != p.key
 }
 
 // Parts returns the parts, the smallest first. A part of more than most operations has a single key. No operation may
@@ -95,7 +99,8 @@ func (s *Store) Parts(most int) []*Part {
 			}
 			for _, p := range finer.parts {
 				if p != nil {
-					p.pieces, p.tail = append(p.pieces, s.spill.put(p.tail)), nil
+					p.pieces = append(p.pieces, s.spill.put(p.tail))
+					p.tail = nil
 				}
 			}
 			todo = append(todo, finer.parts...)

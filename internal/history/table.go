@@ -74,7 +74,9 @@ func (t *Table) Add(op *Op) {
 	}
 	if len(t.open) == 0 {
 		t.blocks = append(t.blocks, tableBlock{from: math.MaxInt64, to: math.MinInt64, call: op.Call})
-		t.last.id, t.last.due, t.last.err = 0, 0, t.last.err[:0]
+		t.last.id = 0
+		t.last.due = 0
+		t.last.err = t.last.err[:0]
 	}
 	block := &t.blocks[len(t.blocks)-1]
 	block.from, block.to = min(block.from, op.Due, op.Call), max(block.to, op.Due, op.Return)
@@ -82,8 +84,10 @@ func (t *Table) Add(op *Op) {
 	numbers := [...]int64{
 		op.ID - t.last.id, int64(op.Client), op.Due - t.last.due, op.Call - op.Due, op.Return - op.Call,
 	}
-	t.last.id, t.last.due = op.ID, op.Due
-	kind, outcome := slices.Index(spoolKinds[:], op.Kind), slices.Index(spoolOutcomes[:], op.Outcome)
+	t.last.id = op.ID
+	t.last.due = op.Due
+	kind := slices.Index(spoolKinds[:], op.Kind)
+	outcome := slices.Index(spoolOutcomes[:], op.Outcome)
 	head := byte(kind&kindBits | outcome<<outcomeShift&outcomeBits)
 	if op.Swapped {
 		head |= rowSwapped
@@ -114,7 +118,8 @@ func (t *Table) Add(op *Op) {
 		if op.Error == string(t.last.err) {
 			b = append(b, 0)
 		} else {
-			b, t.last.err = appendRowText(append(b, 1), op.Error), append(t.last.err[:0], op.Error...)
+			b = appendRowText(append(b, 1), op.Error)
+			t.last.err = append(t.last.err[:0], op.Error...)
 		}
 	}
 	t.open = b
@@ -186,13 +191,21 @@ func (r *rowReader) next(op *Op) {
 		r.at += 1 + len(b)
 	} else {
 		b := (*[20]byte)(r.in[r.at+1:])
-		id, client, due = narrow(b[0:]), narrow(b[4:]), narrow(b[8:])
-		wait, took = narrow(b[12:]), narrow(b[16:])
+		id = narrow(b[0:])
+		client = narrow(b[4:])
+		due = narrow(b[8:])
+		wait = narrow(b[12:])
+		took = narrow(b[16:])
 		r.at += 1 + len(b)
 	}
-	op.ID, op.Client, op.Due = op.ID+id, int(client), op.Due+due
-	op.Call, op.Return, op.Swapped = op.Due+wait, op.Due+wait+took, head&rowSwapped != 0
-	op.Key, op.Node = r.text(), r.text()
+	op.ID = op.ID + id
+	op.Client = int(client)
+	op.Due = op.Due + due
+	op.Call = op.Due + wait
+	op.Return = op.Due + wait + took
+	op.Swapped = head&rowSwapped != 0
+	op.Key = r.text()
+	op.Node = r.text()
 	changed := head ^ r.head
 	if k := int(head & kindBits); k < len(spoolKinds) {
 		op.Kind = spoolKinds[k]
@@ -213,7 +226,8 @@ func (r *rowReader) next(op *Op) {
 		}
 		op.Error = r.err
 	} else if changed&rowNotes != 0 {
-		op.Phase, op.Error = "", ""
+		op.Phase = ""
+		op.Error = ""
 	}
 }
 

@@ -57,9 +57,11 @@ func (p Padding) OnWire(kind Kind, token string) string {
 // Short is the inverse of [Padding.OnWire], also for a padded base followed by padded elements. A value that does not
 // match its own padding exactly is corrupt: it is returned whole, and marked if it could be mistaken for a token.
 func (p Padding) Short(raw string) string {
-	base, rest := raw, ""
+	base := raw
+	rest := ""
 	if i := strings.IndexByte(raw, '+'); i >= 0 {
-		base, rest = raw[:i], raw[i:]
+		base = raw[:i]
+		rest = raw[i:]
 	}
 	short, _, _ := strings.Cut(base, string(filler))
 	if raw == "" || base != "" && (!isToken(short, "vx") && !isSized(short) || p.Pad(short) != base) {

@@ -38,14 +38,16 @@ func Word(word string, candidates []string) string {
 	if all := meant(word, candidates); all != nil {
 		return all[0]
 	}
-	best, least := "", len(word)
+	best := ""
+	least := len(word)
 	for _, c := range candidates {
 		if len(c) > longest || len(word) > longest {
 			continue
 		}
 		d := distance(word, c)
 		if d < least && d <= max(1, min(len(word), len(c))/3+len(c)/8) {
-			best, least = c, d
+			best = c
+			least = d
 		}
 	}
 	return best
@@ -68,7 +70,8 @@ func distance(a, b string) int {
 	for j := range rows[0] {
 		rows[0][j] = j
 	}
-	before, above := rows[2], rows[0]
+	before := rows[2]
+	above := rows[0]
 	spare := rows[1]
 	for i := 1; i <= len(a); i++ {
 		row := spare
@@ -83,7 +86,9 @@ func distance(a, b string) int {
 				row[j] = min(row[j], before[j-2]+1)
 			}
 		}
-		spare, before, above = before, above, row
+		spare = before
+		before = above
+		above = row
 	}
 	return above[len(b)]
 }

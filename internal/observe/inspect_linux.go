@@ -113,7 +113,8 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 func (in *inspection) resolve() {
 	cgroups, noCgroups := cgroup.Discover()
 	for _, p := range in.processes {
-		s, facts := Subject{Name: p.Name, Pids: p.pids}, diagnose.Process{Name: p.Name}
+		s := Subject{Name: p.Name, Pids: p.pids}
+		facts := diagnose.Process{Name: p.Name}
 		if pids, _ := p.pids(); len(pids) > 0 {
 			var limits cgroup.Limits
 			err := noCgroups
@@ -123,13 +124,15 @@ func (in *inspection) resolve() {
 			if err != nil {
 				in.miss(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
 			}
-			facts.Quota, facts.MemoryLimit = limits.CPU, limits.Memory
+			facts.Quota = limits.CPU
+			facts.MemoryLimit = limits.Memory
 			if _, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", pids[0])); errors.Is(err, os.ErrPermission) {
 				in.miss(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
 					"Without tracepoints, only uninterruptible sleep shows a slow disk")
 			}
 		}
-		in.subjects, in.Processes = append(in.subjects, s), append(in.Processes, facts)
+		in.subjects = append(in.subjects, s)
+		in.Processes = append(in.Processes, facts)
 	}
 }
 
@@ -137,7 +140,9 @@ func (in *inspection) resolve() {
 func (in *inspection) running() (some bool) {
 	for i, p := range in.processes {
 		if pids, err := p.pids(); err != nil || len(pids) > 0 {
-			some, in.Processes[i].Exited = true, 0 // a cgroup can be populated again
+			// a cgroup can be populated again
+			some = true
+			in.Processes[i].Exited = 0
 		} else if in.Processes[i].Exited == 0 {
 			in.Processes[i].Exited = int64(in.clock.Now())
 		}

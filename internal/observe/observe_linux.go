@@ -61,7 +61,8 @@ func sample(
 	sampler.Ticks = beat.Ticks
 	sources := append([]telemetry.Source{host.Source()}, extra...)
 	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
-	peers, groups := map[netip.Addr]string{}, map[string]string{}
+	peers := map[netip.Addr]string{}
+	groups := map[string]string{}
 	var ends []telemetry.Box
 	for i, s := range subjects {
 		groups[s.Name] = s.Group

@@ -93,10 +93,13 @@ func (p *paths) round() {
 		} else if s.BytesSent > p.acked[f] {
 			e.RTT = s.RTT
 		}
-		e.Segments, e.Retrans, e.Spurious = uint64(s.Segments), uint64(s.Retrans), uint64(s.Spurious)
+		e.Segments = uint64(s.Segments)
+		e.Retrans = uint64(s.Retrans)
+		e.Spurious = uint64(s.Spurious)
 		ends[f] = e
 	}
-	round, acked := map[*diagnose.Path]*bounds{}, map[flow]uint64{}
+	round := map[*diagnose.Path]*bounds{}
+	acked := map[flow]uint64{}
 	for f, s := range sockets {
 		acked[f] = s.BytesSent
 		key := pathKey{s.owner, f.remote.Addr().String()}
@@ -131,12 +134,15 @@ func (p *paths) round() {
 	for path, b := range round {
 		b.addTo(path)
 	}
-	p.last, p.acked = ends, acked
+	p.last = ends
+	p.acked = acked
 }
 
 // merge adds what an end measured in a round to the sum of a path.
 func merge(sum *tracepoint.End, now, was tracepoint.End) {
-	sum.RTT, sum.Hold, sum.Overlap = lowest(sum.RTT, now.RTT), lowest(sum.Hold, now.Hold), max(sum.Overlap, now.Overlap)
+	sum.RTT = lowest(sum.RTT, now.RTT)
+	sum.Hold = lowest(sum.Hold, now.Hold)
+	sum.Overlap = max(sum.Overlap, now.Overlap)
 	if now.Segments >= was.Segments { // else a new connection has the same ports
 		sum.Segments += now.Segments - was.Segments
 		sum.Retrans += now.Retrans - min(was.Retrans, now.Retrans)
@@ -150,7 +156,8 @@ func (b *bounds) addTo(path *diagnose.Path) {
 	path.Local = path.Local || b.far.Hold > 0
 	path.Unsent = append(path.Unsent, b.unsent)
 	if least, most := b.rtt(); most > 0 {
-		path.Least, path.Most = append(path.Least, float64(least)), append(path.Most, float64(most))
+		path.Least = append(path.Least, float64(least))
+		path.Most = append(path.Most, float64(most))
 	}
 }
 
@@ -172,7 +179,8 @@ func lowest(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(
 
 // sockets returns the established connections of all processes.
 func (p *paths) sockets() map[flow]socket {
-	owners, namespaces := map[uint32]*Process{}, map[string]bool{}
+	owners := map[uint32]*Process{}
+	namespaces := map[string]bool{}
 	for _, process := range p.processes {
 		pids, err := process.pids()
 		var inodes map[uint32]bool
@@ -184,7 +192,8 @@ func (p *paths) sockets() map[flow]socket {
 		}
 		for _, pid := range pids {
 			name, nsErr := p.watch(pid)
-			namespaces[name], err = true, cmp.Or(err, nsErr)
+			namespaces[name] = true
+			err = cmp.Or(err, nsErr)
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			p.unreadable[process] = err

@@ -114,7 +114,8 @@ func (p *Process) pids() (pids []int, err error) {
 		if seen[pid] || slices.Contains(p.others, pid) || !alive(pid) {
 			continue
 		}
-		seen[pid], pids = true, append(pids, pid)
+		seen[pid] = true
+		pids = append(pids, pid)
 		if p.cgroup == nil {
 			children, _ := proc.Children(pid) // none if it has just exited
 			next = append(next, children...)

@@ -91,8 +91,13 @@ func (w *Watcher) Diagnose(opt diagnose.Options) (d run.Diagnosis, known bool, e
 	w.diagnosing.Lock()
 	defer w.diagnosing.Unlock()
 	w.mu.Lock()
-	samples, stacks, ops, err := w.samples, w.stacks, w.ops, w.err
-	w.samples, w.stacks, w.ops = nil, nil, nil
+	samples := w.samples
+	stacks := w.stacks
+	ops := w.ops
+	err = w.err
+	w.samples = nil
+	w.stacks = nil
+	w.ops = nil
 	w.mu.Unlock()
 	if err != nil {
 		return d, false, fmt.Errorf("monitoring has stopped: %w", err)

@@ -86,11 +86,13 @@ func (l Load) Calibrated(maxPerS float64) Load {
 	if l.Entries == nil || maxPerS <= 0 {
 		return l
 	}
-	l.Rate, l.OfMax = cmp.Or(l.Rate, l.OfMax*maxPerS), 0
+	l.Rate = cmp.Or(l.Rate, l.OfMax*maxPerS)
+	l.OfMax = 0
 	l.Entries = slices.Clone(l.Entries)
 	for i := range l.Entries {
 		e := &l.Entries[i]
-		e.Rate, e.OfMax = cmp.Or(e.Rate, e.OfMax*maxPerS), 0
+		e.Rate = cmp.Or(e.Rate, e.OfMax*maxPerS)
+		e.OfMax = 0
 	}
 	return l
 }
@@ -194,7 +196,8 @@ func (s *Schedule) Next() Slot {
 // severity returns the entry's severity in the slot that starts at a time, and when it next jumps. Unlike those of a
 // fault, ramps and sine waves change with every slot.
 func (e *LoadEntry) severity(at time.Duration) (severity float64, until time.Duration) {
-	p, mid := e.Profile, float64(at-e.Start+slotLength/2)
+	p := e.Profile
+	mid := float64(at - e.Start + slotLength/2)
 	switch {
 	case p != nil && p.Ramp > 0:
 		return min(mid/float64(p.Ramp), 1), e.End

@@ -70,7 +70,8 @@ func (t *Topology) Entry(from, to Endpoint) int {
 // Link returns n with the Delay and Jitter of one link.
 func (n Network) Link(from, to Endpoint) Network {
 	if i := n.Topology.Entry(from, to); i >= 0 {
-		n.Delay, n.Jitter = n.Topology.Delays[i].Delay, n.Topology.Delays[i].Jitter
+		n.Delay = n.Topology.Delays[i].Delay
+		n.Jitter = n.Topology.Delays[i].Jitter
 	}
 	return n
 }

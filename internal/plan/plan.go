@@ -122,7 +122,8 @@ func (t Target) Of(g Group) Target {
 	of := Target{Kind: t.Kind, Nodes: t.Nodes, Program: cmp.Or(g.Program, t.Program), Config: map[string]string{}}
 	switch {
 	case g.Kind != "" && g.Kind != t.Kind:
-		of.Kind, of.Program = g.Kind, g.Program
+		of.Kind = g.Kind
+		of.Program = g.Program
 	case g.Program != nil && g.Program.Container == nil && t.Kind != ExecKind:
 		of.Kind = ExecKind
 	default:

@@ -16,7 +16,9 @@ func (p *Plan) PutOff(from, by time.Duration) *Plan {
 			}
 		}
 	}
-	out.Phases, out.Faults, out.Fixes = slices.Clone(p.Phases), slices.Clone(p.Faults), slices.Clone(p.Fixes)
+	out.Phases = slices.Clone(p.Phases)
+	out.Faults = slices.Clone(p.Faults)
+	out.Fixes = slices.Clone(p.Fixes)
 	for i := range out.Phases {
 		move(&out.Phases[i].Start, &out.Phases[i].End)
 	}

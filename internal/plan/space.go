@@ -48,7 +48,9 @@ func (p *Plan) Space() Space {
 	if l.Preload {
 		keys = float64(l.Keys)
 		loaded := keys * float64(l.ValueSize+entryOverhead)
-		state, written, s.Ops = max(state, loaded), written+loaded, s.Ops+keys
+		state = max(state, loaded)
+		written = written + loaded
+		s.Ops = s.Ops + keys
 	}
 	s.History = (s.Ops + keys) * historyPerOp // with the final reads
 	boxes := 0
@@ -76,7 +78,8 @@ func (l Load) volume(length time.Duration) (ops, writes, written float64, guesse
 	for s := l.Schedule(0); last.End < length; {
 		last = s.Next()
 		n := last.Rate * (min(last.End, length) - last.Start).Seconds()
-		share, size := writeShare(l.Mix), float64(l.ValueSize)
+		share := writeShare(l.Mix)
+		size := float64(l.ValueSize)
 		for _, e := range last.Layers {
 			if e.Mix != nil {
 				share += e.Severity * (writeShare(e.Mix) - share)
@@ -85,7 +88,9 @@ func (l Load) volume(length time.Duration) (ops, writes, written float64, guesse
 				size += e.Severity * (float64(e.ValueSize) - size)
 			}
 		}
-		ops, writes, written = ops+n, writes+n*share, written+n*share*(size+entryOverhead)
+		ops = ops + n
+		writes = writes + n*share
+		written = written + n*share*(size+entryOverhead)
 	}
 	return ops, writes, written, guessed
 }
@@ -128,7 +133,8 @@ func (s Space) Total() float64 { return s.History + s.Telemetry + s.Traces + s.D
 
 // String returns the estimate with its parts.
 func (s Space) String() string {
-	how, traces := "about", ""
+	how := "about"
+	traces := ""
 	if s.Guessed {
 		how = "at least"
 	}

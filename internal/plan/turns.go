@@ -19,7 +19,8 @@ func (t Turns) own() [2]time.Duration {
 
 // Has reports whether the load is offered at a time since its start.
 func (t Turns) Has(at time.Duration) bool {
-	own, n := t.own(), at/t.Slice%4
+	own := t.own()
+	n := at / t.Slice % 4
 	return n == own[0] || n == own[1]
 }
 

@@ -41,7 +41,8 @@ func ParseDuration(s string) (time.Duration, error) {
 			return 0, err
 		}
 		end := strings.IndexAny(after+"0", "0123456789.")
-		name, first := strings.TrimSpace(after[:end]), least == len(durations)
+		name := strings.TrimSpace(after[:end])
+		first := least == len(durations)
 		u, i := durationUnit(name)
 		switch {
 		case after == "" && first && isZero(num):
@@ -65,7 +66,8 @@ func ParseDuration(s string) (time.Duration, error) {
 		if sum < 0 {
 			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
-		least, rest = i, after[end:]
+		least = i
+		rest = after[end:]
 		if rest == "" {
 			return time.Duration(sum), nil
 		}

@@ -77,9 +77,11 @@ func split(s, what, example string) (num, rest string, err error) {
 		return "", "", fmt.Errorf("%s is negative", s)
 	}
 	if m := leadingNumber().FindStringSubmatchIndex(s); m != nil {
-		num, rest = strings.ReplaceAll(s[m[2]:m[3]], "_", ""), strings.TrimSpace(s[m[3]:])
+		num = strings.ReplaceAll(s[m[2]:m[3]], "_", "")
+		rest = strings.TrimSpace(s[m[3]:])
 	}
-	grouped, decimal := strings.ReplaceAll(num, ",", ""), strings.Replace(num, ",", ".", 1)
+	grouped := strings.ReplaceAll(num, ",", "")
+	decimal := strings.Replace(num, ",", ".", 1)
 	_, notDecimal := strconv.ParseFloat(decimal, 64)
 	switch isGrouped := thousands().MatchString(num); {
 	case isGrouped && notDecimal == nil:

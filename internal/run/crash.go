@@ -16,8 +16,10 @@ func (r *Result) MarkCrashed(stack string) {
 		first = "" // the runtime prints the message of a fatal error only to standard error
 	}
 	r.Verdict, r.ExitCode = Inconclusive, Inconclusive.ExitCode()
-	r.Reason, r.HiddenReason = TestbedBroken, ""
-	r.Guarantee, r.FailedNodes = nil, nil
+	r.Reason = TestbedBroken
+	r.HiddenReason = ""
+	r.Guarantee = nil
+	r.FailedNodes = nil
 	r.Why = "brownout crashed (" + cmp.Or(first, "fatal error") + "): this is a defect in brownout, not in the store; " +
 		"report it with the stack in " + CrashFile
 }

@@ -57,9 +57,12 @@ func kernelMetrics() []Metric {
 	row := func(source string, unit Unit, kind MetricKind) func(name, doc string) Metric {
 		return func(name, doc string) Metric { return Metric{source, name, unit, kind, FromNode, doc} }
 	}
-	count, time := row(KernelSource, Count, Counter), row(KernelSource, Nanoseconds, Counter)
-	sched, rtt := row(SchedSource, Nanoseconds, Counter), row(TCPSource, Nanoseconds, Gauge)
-	queue, total := row(TCPSource, Bytes, Gauge), row(TCPSource, Count, Counter)
+	count := row(KernelSource, Count, Counter)
+	time := row(KernelSource, Nanoseconds, Counter)
+	sched := row(SchedSource, Nanoseconds, Counter)
+	rtt := row(TCPSource, Nanoseconds, Gauge)
+	queue := row(TCPSource, Bytes, Gauge)
+	total := row(TCPSource, Count, Counter)
 	traffic := row(TCPSource, Bytes, Counter)
 	return []Metric{
 		count(KernelRuns, "times that a thread got a CPU"),

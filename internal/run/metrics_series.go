@@ -71,7 +71,9 @@ func ParseSeries(name string) (metric string, labels map[string]string, ok bool)
 func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(Value)) error {
 	known := map[string]map[string]float64{} // by node
 	var scrape Value                         // identifies the sample that is being read
-	changed, up, full := map[string]float64{}, false, false
+	changed := map[string]float64{}
+	up := false
+	full := false
 	flush := func() {
 		if full || known[scrape.Node] == nil {
 			known[scrape.Node] = map[string]float64{}
@@ -82,11 +84,14 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(
 			maps.Copy(give, changed)
 		}
 		for _, name := range slices.Sorted(maps.Keys(give)) {
-			scrape.Name, scrape.V = name, give[name]
+			scrape.Name = name
+			scrape.V = give[name]
 			take(scrape)
 		}
 		clear(changed)
-		scrape, up, full = Value{}, false, false
+		scrape = Value{}
+		up = false
+		full = false
 	}
 	err := EachValue(fsys, func(v Value) {
 		if scrape.Source != "" && (v.Source != scrape.Source || v.Node != scrape.Node || v.T != scrape.T) {
@@ -95,7 +100,8 @@ func EachFilledValue(fsys fs.FS, want func(source, name string) bool, take func(
 		switch {
 		case v.Source == PrometheusSource:
 			scrape = v
-			up, full = up || v.Name == ScrapeUp && v.V == 1, full || v.Name == ScrapeFull
+			up = up || v.Name == ScrapeUp && v.V == 1
+			full = full || v.Name == ScrapeFull
 			if v.Name != ScrapeFull && want(v.Source, v.Name) {
 				changed[v.Name] = v.V
 			}

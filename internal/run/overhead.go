@@ -52,8 +52,11 @@ func (p *OverheadParts) All() []OverheadPart {
 
 // Sub returns the overhead between an earlier cumulative reading and o, with its sum and ratio.
 func (o Overhead) Sub(earlier Overhead) Overhead {
-	o.For, o.Nodes, o.Faults = o.For-earlier.For, max(o.Nodes-earlier.Nodes, 0), max(o.Faults-earlier.Faults, 0)
-	o.Testbed, o.Ratio = 0, 0
+	o.For = o.For - earlier.For
+	o.Nodes = max(o.Nodes-earlier.Nodes, 0)
+	o.Faults = max(o.Faults-earlier.Faults, 0)
+	o.Testbed = 0
+	o.Ratio = 0
 	before := earlier.Parts.All()
 	for i, p := range o.Parts.All() {
 		*p.CPU = max(*p.CPU-*before[i].CPU, 0)

@@ -12,7 +12,8 @@ func RemedyFor(culprit string) Remedy { return remedies[culprit] }
 // WithRemedy returns the suspect with the remedy for its culprit, unless it has a more specific one.
 func (s Suspect) WithRemedy() Suspect {
 	if r := RemedyFor(s.Culprit); s.Remedy == "" {
-		s.Remedy, s.Command = r.Action, r.Command
+		s.Remedy = r.Action
+		s.Command = r.Command
 	}
 	return s
 }

@@ -30,12 +30,14 @@ func StackKind(frames string, on bool) string {
 	}
 	frames = ";" + frames + ";"
 	for _, tier := range tiers {
-		kind, innermost := "", -1
+		kind := ""
+		innermost := -1
 		for _, h := range tier {
 			for _, name := range h.names {
 				if strings.Contains(frames, name) { // much quicker than LastIndex, and most are not
 					if at := strings.LastIndex(frames, name); at > innermost {
-						kind, innermost = h.kind, at
+						kind = h.kind
+						innermost = at
 					}
 				}
 			}

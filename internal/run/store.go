@@ -88,7 +88,8 @@ func place(store, id string) string {
 // Number returns the sequence number of the run in dir among its scenario's runs in the same parent directory: 1, or
 // one more than the highest.
 func Number(dir, scenario string) int {
-	folder, n := filepath.Dir(dir), 0
+	folder := filepath.Dir(dir)
+	n := 0
 	entries, _ := os.ReadDir(folder) // none that can be read: it is the first
 	for _, e := range entries {
 		if !e.IsDir() || e.Name() == filepath.Base(dir) {

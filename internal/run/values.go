@@ -99,7 +99,8 @@ func (r *seriesReader) fast(line []byte) bool {
 	}
 	r.line = r.line[:0]
 	for last := &l.start; ; {
-		f, n := last.next, 0
+		f := last.next
+		n := 0
 		if f == nil || len(b) < len(f.key) || string(b[:len(f.key)]) != f.key {
 			end := min(bytes.Index(b, []byte(`":`))+2, len(b))
 			f = l.fields[string(b[:end])]
@@ -113,7 +114,8 @@ func (r *seriesReader) fast(line []byte) bool {
 		if n == 0 {
 			return false
 		}
-		r.line, last = append(r.line, f), f
+		r.line = append(r.line, f)
+		last = f
 		b = b[n:]
 		if b[0] != ',' {
 			break

@@ -35,7 +35,8 @@ func Judge(ctx context.Context, dir string, bounds judge.Options) (run.Result, e
 // Record returns a run's files for judging. If the run was killed or could not write its history, the history is
 // rebuilt from the load generator's spool in a temporary directory, which done removes. The run is not changed.
 func Record(dir string) (fsys fs.FS, done func(), err error) {
-	fsys, done = run.FS(dir), func() {}
+	fsys = run.FS(dir)
+	done = func() {}
 	spool := filepath.Join(dir, run.SpoolFile)
 	if _, err := fs.Stat(fsys, run.SpoolFile); err != nil || !idle(dir) {
 		return fsys, done, nil

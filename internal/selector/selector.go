@@ -139,7 +139,8 @@ func (s Selector) Without(word string) (rest Selector, had bool) {
 			had = true
 		case "":
 		default:
-			rest.Words, texts = append(rest.Words, w), append(texts, w.Text)
+			rest.Words = append(rest.Words, w)
+			texts = append(texts, w.Text)
 		}
 	}
 	rest.Text = strings.Join(texts, ",")
@@ -177,8 +178,10 @@ func (s Selector) Sole(nodes int) Word {
 
 // least is how many nodes some words mean at least, in a cluster of so many.
 func least(words []Word, nodes int) int {
-	named, most := map[string]bool{}, 0
-	leads, follow := false, false
+	named := map[string]bool{}
+	most := 0
+	leads := false
+	follow := false
 	for _, w := range words {
 		n := 1
 		switch w.Name {

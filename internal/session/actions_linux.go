@@ -56,7 +56,8 @@ func (s *session) playActions(ctx context.Context) error {
 	}
 	s.holding.Lock()
 	defer s.holding.Unlock()
-	due, waiter := s.line.At(end.End), "actions"
+	due := s.line.At(end.End)
+	waiter := "actions"
 	if s.Plan.HasTriggers() {
 		waiter = "triggers"
 	}

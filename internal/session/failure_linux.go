@@ -164,7 +164,8 @@ func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFo
 			ahead = all[i]
 		}
 		for _, s := range all {
-			id, same := replicaID{s.Node, shard}, s.Err == nil && s.Applied == ahead.Applied
+			id := replicaID{s.Node, shard}
+			same := s.Err == nil && s.Applied == ahead.Applied
 			if was, seen := c[id]; !seen || same || s.Err == nil && s.Applied != was.applied {
 				c[id] = lastChange{s.Applied, now}
 			}

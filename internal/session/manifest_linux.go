@@ -47,14 +47,19 @@ func manifest(p *plan.Plan, id, dir, exe string, argv []string) run.Manifest {
 // what the kernel has.
 func networkOf(c *cluster.Cluster, n plan.Network) run.Network {
 	out := c.Network()
-	out.Profile, out.Delay, out.Jitter, out.Rate, out.Queue = n.Profile, int64(n.Delay), int64(n.Jitter), n.Rate, n.Queue
+	out.Profile = n.Profile
+	out.Delay = int64(n.Delay)
+	out.Jitter = int64(n.Jitter)
+	out.Rate = n.Rate
+	out.Queue = n.Queue
 	return out
 }
 
 // describe adds to the manifest what a running cluster reports about its links and CPUs.
 func (s *session) describe() {
 	p := s.cluster.Placement()
-	s.manifest.Network, s.manifest.Placement = networkOf(s.cluster, s.Plan.Network), &p
+	s.manifest.Network = networkOf(s.cluster, s.Plan.Network)
+	s.manifest.Placement = &p
 	if p.Why == "" {
 		var nodes []string
 		for _, n := range s.cluster.Boxes() {

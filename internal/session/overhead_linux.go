@@ -65,7 +65,8 @@ func (m *overheadMeter) read() run.Overhead {
 	}
 	if m.s.clients != nil {
 		p := m.s.clients.Progress()
-		o.Parts.History, o.Parts.Checker = int64(p.HistoryCPU), int64(p.CheckerCPU)
+		o.Parts.History = int64(p.HistoryCPU)
+		o.Parts.Checker = int64(p.CheckerCPU)
 	}
 	o.Parts.Load = int64(m.s.loadCPU()) - o.Parts.History - o.Parts.Checker
 	last := m.total.Parts.All()
@@ -82,7 +83,9 @@ func (m *overheadMeter) supervisor() run.OverheadParts {
 		Telemetry: int64(cost.Telemetry.Total()), Stacks: int64(cost.Stacks.Total()),
 		Probes: int64(cost.Probes.Total()), Supervisor: int64(cost.Rest()),
 	}
-	runs, last, share := overheadMeters.Load(), m.own.All(), m.share.All()
+	runs := overheadMeters.Load()
+	last := m.own.All()
+	share := m.share.All()
 	for i, p := range now.All() {
 		*share[i].CPU += (*p.CPU - *last[i].CPU) / runs
 	}

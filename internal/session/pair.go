@@ -79,7 +79,8 @@ func (p *Pair) wait(ctx context.Context, until int) error {
 func (p *Pair) meet(ctx context.Context, of *plan.Plan, rate float64, cpu func() time.Duration) (clock.Clock, float64, error) {
 	i := side(of)
 	p.mu.Lock()
-	p.cpu[i], p.met[i] = cpu, true
+	p.cpu[i] = cpu
+	p.met[i] = true
 	p.zero = clock.Raw() + int64(startIn) // that of the later one counts
 	if p.rate == 0 || rate < p.rate {
 		p.rate = rate
@@ -100,7 +101,8 @@ func (p *Pair) leave(of *plan.Plan) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if i := side(of); !p.met[i] {
-		p.met[i], p.left = true, true
+		p.met[i] = true
+		p.left = true
 		close(p.ready[i])
 	}
 }

@@ -107,7 +107,8 @@ func (m *matcher) add(node int, shards []cluster.Digest) {
 
 // unite makes one group of those that two nodes are in.
 func unite(groups []int, a, b int) {
-	to, from := groups[a], groups[b]
+	to := groups[a]
+	from := groups[b]
 	for i, g := range groups {
 		if g == from {
 			groups[i] = to
@@ -161,7 +162,8 @@ func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Eve
 	for _, n := range nodes {
 		shards, err := digests(ctx, n)
 		if err != nil {
-			states, same = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()}), false
+			states = append(states, run.Event{Type: run.ReplicaState, Node: n.Name(), Text: err.Error()})
+			same = false
 			continue
 		}
 		if first == nil {

@@ -254,9 +254,18 @@ func (s *session) setup(ctx context.Context) error {
 	}
 	began := time.Now()
 	cfg, disk := s.config, s.disks()
-	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Emit = s.Short, s.Dir, s.Exe, s.journal, s.events.Emit
-	cfg.Disk, cfg.Passthrough, cfg.Trap = disk.Disk, disk.Passthrough, disk.Trap
-	cfg.Block, cfg.Loop, cfg.Keep, cfg.WatchFiles = disk.Block, disk.Loop, disk.Keep, disk.WatchFiles
+	cfg.ID = s.Short
+	cfg.Dir = s.Dir
+	cfg.Exe = s.Exe
+	cfg.Journal = s.journal
+	cfg.Emit = s.events.Emit
+	cfg.Disk = disk.Disk
+	cfg.Passthrough = disk.Passthrough
+	cfg.Trap = disk.Trap
+	cfg.Block = disk.Block
+	cfg.Loop = disk.Loop
+	cfg.Keep = disk.Keep
+	cfg.WatchFiles = disk.WatchFiles
 	if err := s.start(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
@@ -372,7 +381,8 @@ func (s *session) calibrate(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("calibrate load: %w", err)
 	}
-	s.max, s.rate = max, cmp.Or(l.Rate, max*l.OfMax)
+	s.max = max
+	s.rate = cmp.Or(l.Rate, max*l.OfMax)
 	return nil
 }
 
@@ -387,7 +397,8 @@ func (s *session) spec() workload.Spec {
 	if s.Plan.ChangesMembers() && slices.Equal(entry, s.cluster.Nodes()) {
 		entry = entry[0].Replicas() // clients use those of sp.Nodes
 	}
-	sp.Endpoints, sp.Load.Endpoints = testbed.EndpointsOf(entry), routing
+	sp.Endpoints = testbed.EndpointsOf(entry)
+	sp.Load.Endpoints = routing
 	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, entry[0].Target())
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
@@ -407,7 +418,8 @@ func (s *session) drive(ctx context.Context) error {
 		s.rate = cmp.Or(s.Plan.Load.Rate, s.max*s.Plan.Load.OfMax)
 	}
 	s.nemesis.Start(s.clock)
-	s.line, s.lasted = s.nemesis.Line(), s.Plan
+	s.line = s.nemesis.Line()
+	s.lasted = s.Plan
 	s.events.Start(s.clock)
 	s.follow()
 	defer s.follower.Store(nil)

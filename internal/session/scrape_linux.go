@@ -89,7 +89,8 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 	}
 	switch {
 	case err == nil:
-		c.succeeded, c.dropped = true, max(c.dropped, c.recorder.Dropped)
+		c.succeeded = true
+		c.dropped = max(c.dropped, c.recorder.Dropped)
 		return values, nil
 	case errors.Is(ctx.Err(), context.Canceled): // the run has ended
 		return nil, nil
@@ -125,7 +126,8 @@ func (s *session) closeScrapers(all []*scraper) {
 	for _, c := range all {
 		c.endpoint.Close()
 		if p := c.problem(); p != "" && nodes[p] == "" {
-			problems, nodes[p] = append(problems, p), c.node.Name()
+			problems = append(problems, p)
+			nodes[p] = c.node.Name()
 		} else if p != "" {
 			nodes[p] += ", " + c.node.Name()
 		}

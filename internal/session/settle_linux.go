@@ -40,15 +40,19 @@ func (s *session) settle(ctx context.Context) error {
 		return err
 	}
 	defer measured(nil)
-	within, healthy := readWithin, true
+	within := readWithin
+	healthy := true
 	unknown := s.cluster.Reconcile(ctx)
 	record := func(f *failure) {
 		if f != nil && unknown != nil { // brownout's own change may have cost the quorum
-			within, healthy = readHasty, false
+			within = readHasty
+			healthy = false
 			s.note("members    %s %s, but the membership of %s is unknown", f.Nodes[0].Node, f.Nodes[0].State,
 				strings.Join(unknown, ", "))
 		} else if f != nil && ctx.Err() == nil {
-			f.Start, f.End, within = int64(began), int64(s.clock.Now()), readHasty
+			f.Start = int64(began)
+			f.End = int64(s.clock.Now())
+			within = readHasty
 			healthy = false
 			measured(&f.FailureData)
 			s.recordFailure(f)
@@ -143,7 +147,8 @@ func patience(p *plan.Plan) time.Duration {
 // quiesce waits until every node is ready and has applied as much as the
 // others, so that the final reads see what a client would see for good.
 func (s *session) quiesce(ctx context.Context) *failure {
-	wait, began := patience(s.Plan), time.Now()
+	wait := patience(s.Plan)
+	began := time.Now()
 	ready, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("timeout after %v", wait))
 	defer cancel()
 	if err := s.cluster.WaitReady(ready); err != nil && !byStore(err) {

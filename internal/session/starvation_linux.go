@@ -17,13 +17,15 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 	var nodes []*cluster.Node
 	own := func() time.Duration { return telemetry.CPUTime(0) }
 	if s.cluster != nil {
-		nodes, own = s.cluster.Nodes(), s.ownCPU
+		nodes = s.cluster.Nodes()
+		own = s.ownCPU
 	}
 	host, err := telemetry.NewHost(own)
 	if err != nil {
 		return nil, err
 	}
-	began, waited := time.Now(), cpuWaits(nodes)
+	began := time.Now()
+	waited := cpuWaits(nodes)
 	ctx, cancel := context.WithCancel(ctx)
 	var watchers sync.WaitGroup
 	var disk telemetry.Stalls
@@ -47,7 +49,8 @@ func (s *session) watchWait(ctx context.Context) (end func(*run.FailureData), er
 		}
 		share := func(part time.Duration) float64 { return float64(part) / float64(time.Since(began)) }
 		if noise, err := host.Noise(); err == nil {
-			d.ForeignCPU, d.StolenCPU = noise.ForeignCPU, noise.StolenCPU
+			d.ForeignCPU = noise.ForeignCPU
+			d.StolenCPU = noise.StolenCPU
 			d.Throttled = noise.Throttled
 		}
 		d.DiskStalled, d.Unwatched = disk.Share, share(stood[""])

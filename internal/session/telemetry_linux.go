@@ -164,7 +164,9 @@ func (s *session) watchHost(ctx context.Context, host *telemetry.Host, p plan.Ph
 		s.note("%v", diskErr)
 	} else {
 		longest := int64(disk.Longest)
-		d.FsyncMax, d.DiskStalled, d.DiskStill = &longest, &disk.Share, []run.Still{}
+		d.FsyncMax = &longest
+		d.DiskStalled = &disk.Share
+		d.DiskStill = []run.Still{}
 		for _, w := range disk.Waits {
 			began := s.clock.Now() - time.Since(w.Began)
 			d.DiskStill = append(d.DiskStill, run.Still{Start: int64(began), End: int64(began + w.Took)})

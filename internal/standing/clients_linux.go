@@ -49,7 +49,8 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	if err != nil {
 		return nil, err
 	}
-	cl, info := &clients{dialer: dialer}, Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
+	cl := &clients{dialer: dialer}
+	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
 	cl.to = workload.Cluster{
 		Endpoints: testbed.EndpointsOf(entry), Shards: testbed.Shards(c.Target()), Prefer: routing, Options: options,
 		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },

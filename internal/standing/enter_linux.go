@@ -73,7 +73,9 @@ func runInside(ctx context.Context, node string, argv []string) (int, error) {
 		argv = cluster.Entered(argv)
 	}
 	cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = os.Stdin, os.Stdout, os.Stderr
+	cmd.Stdin = os.Stdin
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	cmd.Env = append(os.Environ(), "BROWNOUT_NODE="+node)
 	if node != "client" {
 		cmd.Dir = "/"

@@ -67,10 +67,12 @@ func Find(ctx context.Context, id, node string) (info Info, inRun bool, err erro
 
 // choose selects the one long-running cluster, or failing that the one run, that id names.
 func choose(clusters, runs []string, id string) (r *Remote, inRun bool, err error) {
-	prefix, hits := socketPrefix, matching(clusters, id)
+	prefix := socketPrefix
+	hits := matching(clusters, id)
 	inRun = len(hits) == 0
 	if inRun {
-		prefix, hits = runPrefix, matching(runs, id)
+		prefix = runPrefix
+		hits = matching(runs, id)
 	}
 	switch all := slices.Concat(clusters, runs); {
 	case len(hits) == 1:

@@ -117,7 +117,8 @@ func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	cmd := exec.Command(o.Exe, "_up", "-dir", o.Dir, "-id", o.Short, "-wait", o.Wait.String(), fmt.Sprintf("-blind=%t", o.Blind))
 	cmd.Stdin = bytes.NewReader(plan.Encode(o.Plan))
 	cmd.Env = append(os.Environ(), secret.Environ()...)
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.ExtraFiles = []*os.File{w}
 	return cmd, r, nil
 }
@@ -176,8 +177,13 @@ func withCluster(
 		return err
 	}
 	defer func() { err = errors.Join(err, journal.Unwind()) }()
-	cfg.ID, cfg.Dir, cfg.Exe, cfg.Journal, cfg.Ready = o.Short, o.Dir, o.Exe, journal, cmp.Or(o.Wait, cfg.Ready)
-	cfg.Disk, cfg.Keep = cluster.DiskAny, &faultfs.Keep{Torn: true, Names: true}
+	cfg.ID = o.Short
+	cfg.Dir = o.Dir
+	cfg.Exe = o.Exe
+	cfg.Journal = journal
+	cfg.Ready = cmp.Or(o.Wait, cfg.Ready)
+	cfg.Disk = cluster.DiskAny
+	cfg.Keep = &faultfs.Keep{Torn: true, Names: true}
 	if o.Plan.Target.Disk == plan.DiskPlain {
 		cfg.Disk = cluster.DiskPlain
 	}

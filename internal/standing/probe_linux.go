@@ -18,7 +18,8 @@ import (
 
 // openPlace opens the network namespace of a running cluster's node, client or cache.
 func openPlace(info Info, name string) (faults.Place, error) {
-	path, index := info.Client, 0
+	path := info.Client
+	index := 0
 	at := func(n NodeInfo) bool { return n.IP4 == cluster.IP4(index).String() } // each switch port has its own address
 	if name != cluster.ClientName {
 		n, err := info.node(name)
@@ -119,7 +120,8 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 				if len(f.Data) < 12 {
 					return
 				}
-				to, from := string(f.Data[:6]), string(f.Data[6:12])
+				to := string(f.Data[:6])
+				from := string(f.Data[6:12])
 				if !(to == macs[0] && from == macs[1] || to == macs[1] && from == macs[0]) {
 					return
 				}
@@ -136,7 +138,8 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 			if err == nil {
 				err = file.Write(p)
 			}
-			got.Frames, got.Bytes = got.Frames+1, got.Bytes+p.Length
+			got.Frames = got.Frames + 1
+			got.Bytes = got.Bytes + p.Length
 		}
 		if err != nil {
 			return got, err

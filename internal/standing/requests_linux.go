@@ -52,10 +52,13 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 	if w.passive {
 		nodes := map[netip.Addr]string{}
 		for _, n := range w.cluster.Boxes() {
-			nodes[n.IP4()], nodes[n.IP6()] = n.Name(), n.Name()
+			nodes[n.IP4()] = n.Name()
+			nodes[n.IP6()] = n.Name()
 		}
 		// A load tool can send more requests than the diagnosis can keep, so every nth of them is recorded.
-		second, seen, nth := int64(0), 0, 1
+		second := int64(0)
+		seen := 0
+		nth := 1
 		return tool.Watch(ctx, w.cluster.ClientNetNS(), nodes, w.clock.Now, func(op history.Op) {
 			if now := op.Return / int64(time.Second); now > second {
 				second, seen, nth = now, 0, 1+seen/mostWatched
@@ -108,7 +111,8 @@ func (w *prober) askAs(ctx context.Context, c workload.Client, client int, began
 		}
 		req := history.Request{Kind: history.Get, Key: fmt.Sprint(askKey, 1+n/2%askKeys)}
 		if n%2 == 1 {
-			req.Kind, req.Value = history.Put, strconv.Itoa(n)
+			req.Kind = history.Put
+			req.Value = strconv.Itoa(n)
 		}
 		bounded, cancel := context.WithTimeout(ctx, askWithin)
 		call := w.clock.Now()

@@ -105,7 +105,8 @@ func answer(ctx context.Context, conn net.Conn, do handler) {
 	}
 	rep, err := do(ctx, req)
 	if err != nil {
-		rep.Error, rep.Unsupported = err.Error(), errors.Is(err, errors.ErrUnsupported)
+		rep.Error = err.Error()
+		rep.Unsupported = errors.Is(err, errors.ErrUnsupported)
 	}
 	_ = json.NewEncoder(conn).Encode(rep) // a caller that went away needs no answer
 }
@@ -150,7 +151,8 @@ func (h *Server) describe(all []cluster.Status) Info {
 		ID: h.ID, PID: os.Getpid(), Dir: h.Dir, Target: h.Kind, Hosts: filepath.Join(h.Dir, hostsFile),
 		Client: clientNetNS(h.Cluster),
 	}
-	status, groups := map[string]cluster.Status{}, testbed.Groups(h.Cluster.Boxes())
+	status := map[string]cluster.Status{}
+	groups := testbed.Groups(h.Cluster.Boxes())
 	info.Shards = cluster.Shards(all)
 	for _, st := range all {
 		status[st.Node] = st

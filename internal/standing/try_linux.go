@@ -198,7 +198,8 @@ func (t *tryout) send(ctx context.Context, c workload.Client, kind string, req h
 		began := time.Now()
 		rep := c.Do(once, req)
 		cancel()
-		s, err := Step{Kind: kind, Node: rep.Node, Asked: asked}, error(nil)
+		s := Step{Kind: kind, Node: rep.Node, Asked: asked}
+		err := error(nil)
 		if rep.Found != nil {
 			s.Raw = *rep.Found
 		}
@@ -234,7 +235,8 @@ func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	}
 	s := Step{Kind: StepLoad, Argv: o.Command(tryLoad).Argv}
 	var report run.Tool
-	o.Length, o.Emit = tryLoad, func(e run.Event) {
+	o.Length = tryLoad
+	o.Emit = func(e run.Event) {
 		if e.Type == run.ToolReport {
 			report, _ = run.Unpack[run.Tool](e)
 		}

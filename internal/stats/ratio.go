@@ -29,7 +29,9 @@ func (r Ratio) String() string {
 
 // Interval returns the Clopper-Pearson confidence interval of the success rate, for a confidence such as 0.95.
 func (r Ratio) Interval(confidence float64) (low, high float64) {
-	tail, hits, misses := (1-confidence)/2, float64(r.Hits), float64(r.N-r.Hits)
+	tail := (1 - confidence) / 2
+	hits := float64(r.Hits)
+	misses := float64(r.N - r.Hits)
 	high = 1
 	if hits > 0 {
 		low = betaQuantile(tail, hits, misses+1)

@@ -68,7 +68,9 @@ func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
 			}
 		}
 	}
-	took, good := never, int64(0) // good: windows in a row
+	// good: windows in a row
+	took = never
+	good := int64(0)
 	slide(samples, heal, end, count, func(t int64, steps []below, done float64) bool {
 		good++
 		if !b.holds(steps, done) {
@@ -124,7 +126,8 @@ func slide[T any](samples Samples, start, end int64, add func(*T, int64), visit 
 		if len(steps) < perWindow {
 			from := t + int64(len(steps))*step
 			to := min(from+int64(n)*step, end)
-			steps, done = append(steps, make([]T, n)...), append(done, make([]float64, n)...)
+			steps = append(steps, make([]T, n)...)
+			done = append(done, make([]float64, n)...)
 			n = min(2*n, perPass)
 			for s := range samples(from, to) {
 				if s.Due >= from && s.Due < to {

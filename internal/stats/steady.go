@@ -39,7 +39,9 @@ func Steady(samples Samples, start, end int64) (ok bool, why string) {
 		return false, fmt.Sprintf("%v is too short to assess (at least %v)", time.Duration(end-start),
 			time.Duration(minBuckets*width))
 	}
-	counts, medians, total := make([]float64, n), make([]float64, 0, n), 0.0
+	counts := make([]float64, n)
+	medians := make([]float64, 0, n)
+	total := 0.0
 	for i := range counts {
 		from := start + int64(i)*width
 		var latencies Hist

@@ -23,7 +23,8 @@ func PrepareAction(groups []cluster.Group, t plan.Target, f plan.Fix) error {
 			}
 		}
 	}
-	on, known := f.On, program.Planned(t)
+	on := f.On
+	known := program.Planned(t)
 	if f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove ||
 		number > 0 && !slices.ContainsFunc(known, func(p program.Place) bool { return p.Name == on }) {
 		on = selector.All

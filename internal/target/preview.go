@@ -44,7 +44,8 @@ func Commands(t plan.Target, dir string) (out []NodeCommand) {
 		case p != nil && p.Container != nil:
 			c.Argv = p.Command
 		case p != nil:
-			c.Argv, c.Init = program.ExpandFor(p.Command, i, places), program.ExpandFor(p.Init, i, places)
+			c.Argv = program.ExpandFor(p.Command, i, places)
+			c.Init = program.ExpandFor(p.Init, i, places)
 		case nodes != nil:
 			c.Argv = nodes[i].Target().Command(nodes[i]).Argv
 		}

@@ -23,7 +23,8 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 
 // stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
 func stepsOn(t plan.Target, g plan.Group) []plan.Step {
-	steps, places := slices.Clone(t.Setup), program.Planned(t)
+	steps := slices.Clone(t.Setup)
+	places := program.Planned(t)
 	for i, s := range steps {
 		if !selects(s.On, g, places) {
 			steps[i].Command = nil

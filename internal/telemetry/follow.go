@@ -16,7 +16,8 @@ const (
 // time, and misses samples while its queue is full. Call end once after the last sample: it gives f a moment to drain
 // the queue, and at most one call of f continues afterwards.
 func Follow(f func(run.Sample)) (tell func(run.Sample), end func()) {
-	waiting, done := make(chan run.Sample, mostWaiting), make(chan struct{})
+	waiting := make(chan run.Sample, mostWaiting)
+	done := make(chan struct{})
 	var ended atomic.Bool
 	go func() {
 		defer close(done)

@@ -132,7 +132,9 @@ func usable(st proc.Host) (sum proc.CPU) {
 	for _, i := range proc.AllowedCPUs() {
 		if i < len(st.PerCPU) {
 			c := st.PerCPU[i]
-			sum.User, sum.Steal, sum.Idle = sum.User+c.Busy(), sum.Steal+c.Steal, sum.Idle+c.Idle+c.IOWait
+			sum.User = sum.User + c.Busy()
+			sum.Steal = sum.Steal + c.Steal
+			sum.Idle = sum.Idle + c.Idle + c.IOWait
 		}
 	}
 	return sum

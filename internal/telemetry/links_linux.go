@@ -137,7 +137,8 @@ func (l *Links) take(to int, b []byte, at time.Duration) {
 	}
 	k := &l.links[n]
 	k.arrived++
-	k.took, k.fresh = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:]))), true
+	k.took = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:])))
+	k.fresh = true
 }
 
 // numbers returns the metrics of a box's links that have news, or nil. The probe budget thus also bounds the size of a
@@ -151,7 +152,8 @@ func (l *Links) numbers(from int) (v map[string]float64) {
 		if v == nil {
 			v = make(map[string]float64, 3*others)
 		}
-		v[k.names.sent], v[k.names.arrived] = k.sent, k.arrived
+		v[k.names.sent] = k.sent
+		v[k.names.arrived] = k.arrived
 		if k.fresh {
 			v[k.names.took] = float64(k.took)
 		}

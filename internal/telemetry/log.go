@@ -80,7 +80,8 @@ func (l *Log) flushIfDue() error {
 
 func (l *Log) flush() error {
 	lines := l.buf
-	l.buf, l.flushed = l.buf[:0], time.Now()
+	l.buf = l.buf[:0]
+	l.flushed = time.Now()
 	if l.full || len(lines) == 0 {
 		return nil
 	}

@@ -61,7 +61,8 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	add := func(name string, slow bool, skip int, read Numbers) {
 		sources = append(sources, Source{Node: n.Name, Name: name, Slow: slow, Skip: skip, Read: read})
 	}
-	frozen, counters := false, n.skip(countersEvery*time.Duration(min(n.nines(), 2)))
+	frozen := false
+	counters := n.skip(countersEvery * time.Duration(min(n.nines(), 2)))
 	if n.Group != nil {
 		add(run.CgroupSource, false, counters, func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
@@ -79,7 +80,8 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	}
 	if n.Pids != nil { // read after the group, by the same goroutine
 		p := newProcesses(files, n.Pids, func() bool { return frozen })
-		p.skip, p.traced = counters, n.Traced
+		p.skip = counters
+		p.traced = n.Traced
 		sources = append(sources, p.source(n.Name))
 	}
 	if n.NetNS != nil {
@@ -151,7 +153,8 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 	now := fsyncHistogram{counts: map[string]float64{}}
 	for name, n := range from {
 		if isFsyncBucket(name, n) {
-			now.counts[name], now.total = n, now.total+n
+			now.counts[name] = n
+			now.total = now.total + n
 		}
 	}
 	for name, n := range now.counts {
@@ -170,18 +173,24 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 func groupNumbers(st cgroup.Stat) map[string]float64 {
 	v := make(map[string]float64, 20)
 	if st.Has.CPU {
-		v[run.CgroupCPU], v[run.CgroupCPUUser], v[run.CgroupCPUSystem] = float64(st.Usage), float64(st.User), float64(st.System)
+		v[run.CgroupCPU] = float64(st.Usage)
+		v[run.CgroupCPUUser] = float64(st.User)
+		v[run.CgroupCPUSystem] = float64(st.System)
 	}
 	if st.Has.Throttling {
-		v[run.CgroupPeriods], v[run.CgroupThrottled] = float64(st.Periods), float64(st.Throttled)
+		v[run.CgroupPeriods] = float64(st.Periods)
+		v[run.CgroupThrottled] = float64(st.Throttled)
 		v[run.CgroupThrottledTime] = float64(st.ThrottledTime)
 	}
 	if st.Has.Memory {
-		v[run.CgroupMemory], v[run.CgroupOOMKills] = float64(st.MemoryBytes), float64(st.OOMKills)
+		v[run.CgroupMemory] = float64(st.MemoryBytes)
+		v[run.CgroupOOMKills] = float64(st.OOMKills)
 	}
 	if st.Has.IO {
-		v[run.ReadBytes], v[run.WriteBytes] = float64(st.ReadBytes), float64(st.WriteBytes)
-		v[run.CgroupReads], v[run.CgroupWrites] = float64(st.ReadOps), float64(st.WriteOps)
+		v[run.ReadBytes] = float64(st.ReadBytes)
+		v[run.WriteBytes] = float64(st.WriteBytes)
+		v[run.CgroupReads] = float64(st.ReadOps)
+		v[run.CgroupWrites] = float64(st.WriteOps)
 	}
 	if st.Has.Pressure {
 		pressure(v, run.CPUSome, run.CPUFull, st.CPU)
@@ -192,5 +201,6 @@ func groupNumbers(st cgroup.Stat) map[string]float64 {
 }
 
 func pressure(v map[string]float64, some, full string, p proc.Pressure) {
-	v[some], v[full] = float64(p.Some.Total), float64(p.Full.Total)
+	v[some] = float64(p.Some.Total)
+	v[full] = float64(p.Full.Total)
 }

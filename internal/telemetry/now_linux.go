@@ -34,7 +34,8 @@ type Quota struct {
 
 // Look measures the host for d, and fsync latency in dir.
 func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
-	began, own := time.Now(), CPUTime(0)
+	began := time.Now()
+	own := CPUTime(0)
 	before, err := proc.ReadHost()
 	if err != nil {
 		return Now{}, err

@@ -35,7 +35,8 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	if p.err != nil {
 		return Stalls{}, p.err
 	}
-	s, t := p.syncs, &tally{from: time.Now()}
+	s := p.syncs
+	t := &tally{from: time.Now()}
 	s.mu.Lock()
 	s.tallies = append(s.tallies, t)
 	s.mu.Unlock()

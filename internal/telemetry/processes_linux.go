@@ -87,7 +87,9 @@ func (p *processes) look() error {
 	p.round++
 	p.due--
 	if p.due >= 0 && !p.ended && !p.stopped {
-		p.io, p.sched, p.kernel = nil, nil, nil
+		p.io = nil
+		p.sched = nil
+		p.kernel = nil
 		p.lookAtThreads(false)
 		return nil
 	}
@@ -109,7 +111,9 @@ func (p *processes) readCounters() (err error) {
 	p.kernel = p.traced.numbers()
 	var sum proc.IO
 	var faults uint64
-	alive, stopped, threads := 0, 0, 0
+	alive := 0
+	stopped := 0
+	threads := 0
 	for _, pid := range p.pids {
 		st, err := p.files.Stat(pid)
 		var io proc.IO
@@ -170,7 +174,8 @@ func (p *processes) listThreads() error {
 	for _, t := range p.threads {
 		known[t.tid] = t
 	}
-	p.threads, p.ended = nil, false
+	p.threads = nil
+	p.ended = false
 	for _, pid := range p.pids {
 		tids, err := proc.Threads(pid)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -191,7 +196,9 @@ func (p *processes) listThreads() error {
 // lookAtThreads adds up what they had of the CPUs, and says what they do.
 func (p *processes) lookAtThreads(stopped bool) {
 	p.census = make(map[string]float64, 10)
-	p.census[run.ThreadsRunning], p.census[run.ThreadsUninterruptible], p.census[run.ThreadsStopped] = 0, 0, 0
+	p.census[run.ThreadsRunning] = 0
+	p.census[run.ThreadsUninterruptible] = 0
+	p.census[run.ThreadsStopped] = 0
 	if callsAreTold() {
 		for _, name := range []string{
 			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet, run.ThreadsInFault,
@@ -199,7 +206,8 @@ func (p *processes) lookAtThreads(stopped bool) {
 			p.census[name] = 0
 		}
 	}
-	some, ended := min(len(p.threads), lookAtMost), 0
+	some := min(len(p.threads), lookAtMost)
+	ended := 0
 	var busiest proc.SchedStat
 	for range some {
 		p.next = (p.next + 1) % len(p.threads)
@@ -214,15 +222,18 @@ func (p *processes) lookAtThreads(stopped bool) {
 			continue
 		}
 		// A number that another thread had before starts from 0 again.
-		ran, waited := max(0, s.Run-t.last.Run), max(0, s.Wait-t.last.Wait)
+		ran := max(0, s.Run-t.last.Run)
+		waited := max(0, s.Wait-t.last.Wait)
 		p.total.Run += ran
 		p.total.Wait += waited
 		rounds := time.Duration(p.round - t.lookedAt)
 		if t.lookedAt > 0 && (ran+waited)/rounds > busiest.Run+busiest.Wait {
-			busiest.Run, busiest.Wait = ran/rounds, waited/rounds
+			busiest.Run = ran / rounds
+			busiest.Wait = waited / rounds
 		}
 		if ran > 0 && p.collects(t) {
-			p.gc, p.hasGC = p.gc+ran, true
+			p.gc = p.gc + ran
+			p.hasGC = true
 		}
 		t.lookedAt = p.round
 		if s.Slices > t.last.Slices {
@@ -330,7 +341,8 @@ func (p *processes) doing(t *thread) {
 // state looks at a thread's state, and whether it is the kernel's worker for io_uring.
 func (p *processes) state(t *thread) (state byte, worker bool) {
 	b := p.read(t.at + "stat")
-	name, end := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
+	name := bytes.IndexByte(b, '(')
+	end := bytes.LastIndexByte(b, ')')
 	if name < 0 || len(b) < end+3 {
 		return 0, false
 	}

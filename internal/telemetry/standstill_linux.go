@@ -106,7 +106,8 @@ func (n *stander) saw(how run.Standstill, at time.Duration, tell func(string, ru
 	if n.how != "" {
 		tell(n.Name, run.StoodData{Still: run.Still{Start: int64(n.since), End: int64(at)}, How: n.how})
 	}
-	n.how, n.since = how, at
+	n.how = how
+	n.since = at
 }
 
 // look asks for the states that can change at any time.

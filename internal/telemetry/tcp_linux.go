@@ -16,7 +16,8 @@ import (
 
 // tcpReader returns the reader of a node's TCP metrics.
 func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
-	t, own := newTCP(n.Peers), owner{pids: n.Pids}
+	t := newTCP(n.Peers)
+	own := owner{pids: n.Pids}
 	return func(context.Context) (map[string]float64, error) {
 		conns, err := watch.Conns()
 		if err != nil {
@@ -29,7 +30,8 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 		conns = slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return n.Peers[c.Remote.Addr()] == n.Name })
 		v := t.numbers(conns)
 		if sent, received, err := watch.Traffic(); err == nil {
-			v[run.TCPInterfaceSent], v[run.TCPInterfaceReceived] = float64(sent), float64(received)
+			v[run.TCPInterfaceSent] = float64(sent)
+			v[run.TCPInterfaceReceived] = float64(received)
 		}
 		return v, nil
 	}
@@ -91,12 +93,14 @@ func newTCP(peers map[netip.Addr]string) *tcp {
 }
 
 func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
-	t.peer.tcpState, t.client.tcpState = tcpState{}, tcpState{}
+	t.peer.tcpState = tcpState{}
+	t.client.tcpState = tcpState{}
 	for _, p := range t.to {
 		p.tcpState = tcpState{}
 	}
 	for _, c := range conns {
-		was, now := t.last[c.Cookie], tcpTotals{1, uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
+		was := t.last[c.Cookie]
+		now := tcpTotals{1, uint64(c.Retrans), uint64(c.Segments), c.BytesSent, c.BytesReceived}
 		t.now[c.Cookie] = now
 		peer, ok := t.peers[c.Remote.Addr().Unmap()]
 		if !ok {

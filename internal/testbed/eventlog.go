@@ -80,7 +80,8 @@ func (l *EventLog) Start(c clock.Clock) {
 	if l.started {
 		return
 	}
-	l.clock, l.started = c, true
+	l.clock = c
+	l.started = true
 	for _, e := range l.held {
 		e.T -= c.Zero()
 		l.write(e)

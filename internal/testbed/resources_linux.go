@@ -19,9 +19,11 @@ func exceedsHost(t plan.Target) error {
 		var field, why string
 		switch r := t.Resources[name]; {
 		case r.CPU > 100*float64(cpus):
-			field, why = "cpu", fmt.Sprintf("the limit is %.4g CPUs, and brownout may use %d", r.CPU/100, cpus)
+			field = "cpu"
+			why = fmt.Sprintf("the limit is %.4g CPUs, and brownout may use %d", r.CPU/100, cpus)
 		case memory.Total > 0 && r.MemoryBytes > int64(memory.Total):
-			field, why = "memory", fmt.Sprintf("the limit is %d MiB, and the host has %d MiB", r.MemoryBytes>>20,
+			field = "memory"
+			why = fmt.Sprintf("the limit is %d MiB, and the host has %d MiB", r.MemoryBytes>>20,
 				memory.Total>>20)
 		default:
 			continue

@@ -165,7 +165,8 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	case low && !g.low:
 		e.Text = fmt.Sprintf("the host's disk under the run directory had only %s free", plan.RoughSize(float64(free)))
 	default:
-		g.low, g.enough = low, time.Now()
+		g.low = low
+		g.enough = time.Now()
 		return false
 	}
 	e.Data = run.Pack(run.SpaceData{Within: int64(time.Since(g.enough)), Free: int64(free), Stopped: g.full})

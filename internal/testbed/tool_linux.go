@@ -95,7 +95,8 @@ func (s *Commands) Values(left time.Duration) tool.Values {
 
 // command replaces the placeholders of a command for the clients' namespace.
 func (s *Commands) command(argv []string, env map[string]string, left time.Duration) tool.Command {
-	v, places := s.Values(left), program.Places(s.Cluster.Nodes()[0])
+	v := s.Values(left)
+	places := program.Places(s.Cluster.Nodes()[0])
 	expand := func(text string) string {
 		text, _ = program.Expand(v.Expand(text), -1, places) // validated with the scenario
 		return text
@@ -141,7 +142,8 @@ func (s *Commands) ToolOptions() (tool.Options, error) {
 		o.Length = s.Plan.Phases[n-1].End
 	}
 	for _, n := range s.Cluster.Boxes() {
-		o.Nodes[n.IP4()], o.Nodes[n.IP6()] = n.Name(), n.Name()
+		o.Nodes[n.IP4()] = n.Name()
+		o.Nodes[n.IP6()] = n.Name()
 	}
 	return o, err
 }

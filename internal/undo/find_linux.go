@@ -121,7 +121,8 @@ func Sweep(ctx context.Context, all bool) ([]Record, error) {
 		}
 		r.State = Undone
 		if err := Revert(*r); err != nil && !errors.Is(err, os.ErrNotExist) {
-			r.State, r.Error = Failed, err.Error()
+			r.State = Failed
+			r.Error = err.Error()
 			errs = append(errs, fmt.Errorf("revert %s %s: %w", r.Kind, r.Name, err))
 		}
 	}

@@ -112,7 +112,8 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 	}
 	if imp.Partition {
 		p.Dropped += uint64(e.remove(src, dst))
-		p.nextFree, p.lastDue = 0, 0
+		p.nextFree = 0
+		p.lastDue = 0
 		return
 	}
 	leaves := func(t time.Duration) time.Duration { return t } // the rate's queue, from now on
@@ -369,12 +370,15 @@ const (
 type pool struct{ tiny, small, large [][]byte }
 
 func (p *pool) get(n int) []byte {
-	free, size := &p.tiny, tinyFrame
+	free := &p.tiny
+	size := tinyFrame
 	switch {
 	case n > smallFrame:
-		free, size = &p.large, maxFrame
+		free = &p.large
+		size = maxFrame
 	case n > tinyFrame:
-		free, size = &p.small, smallFrame
+		free = &p.small
+		size = smallFrame
 	}
 	if k := len(*free); k > 0 {
 		b := (*free)[k-1]
@@ -417,8 +421,10 @@ func (q *queue) push(f Frame) {
 
 func (q *queue) pop() Frame {
 	a := *q
-	top, n := a[0], len(a)-1
-	a[0], a[n] = a[n], Frame{}
+	top := a[0]
+	n := len(a) - 1
+	a[0] = a[n]
+	a[n] = Frame{}
 	*q = a[:n]
 	(*q).down(0)
 	return top

@@ -36,7 +36,8 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 		return 0, 0, 0, false
 	}
 	m := b[vnetLen:]
-	dst, src = int(m[0])-1, int(m[1])-1
+	dst = int(m[0]) - 1
+	src = int(m[1]) - 1
 	arrival = time.Duration(native.Uint64(m[4:12]))
 	return src, dst, arrival, src >= 0 && src < MaxPorts && dst >= 0 && dst < MaxPorts
 }
@@ -44,8 +45,18 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 // restoreMAC undoes the mark.
 func restoreMAC(b []byte, src, dst int) {
 	m := b[vnetLen:]
-	m[0], m[1], m[2], m[3], m[4], m[5] = 0x02, 'b', 'o', 0, 0, byte(dst+1)
-	m[6], m[7], m[8], m[9], m[10], m[11] = 0x02, 'b', 'o', 0, 0, byte(src+1)
+	m[0] = 0x02
+	m[1] = 'b'
+	m[2] = 'o'
+	m[3] = 0
+	m[4] = 0
+	m[5] = byte(dst + 1)
+	m[6] = 0x02
+	m[7] = 'b'
+	m[8] = 'o'
+	m[9] = 0
+	m[10] = 0
+	m[11] = byte(src + 1)
 }
 
 // A super is a super-packet taken apart: its headers end where its payload begins.
@@ -133,7 +144,8 @@ func split(b []byte, s super, buf []byte, emit func([]byte)) {
 			ip := q[etherLen:s.transport]
 			binary.BigEndian.PutUint16(ip[2:], uint16(s.header-etherLen+n))
 			binary.BigEndian.PutUint16(ip[4:], binary.BigEndian.Uint16(ip[4:])+uint16(i))
-			ip[10], ip[11] = 0, 0
+			ip[10] = 0
+			ip[11] = 0
 			binary.BigEndian.PutUint16(ip[10:], ^fold(sum(ip, 0)))
 			pseudo = sum(ip[12:20], 0)
 		}

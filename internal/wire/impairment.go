@@ -234,7 +234,9 @@ func Compose(faults ...Impairment) Impairment {
 		all.Delay += f.Delay
 		jitter = math.Hypot(jitter, float64(f.Jitter))
 		if f.Jitter > largest {
-			largest, all.Dist, all.Corr = f.Jitter, f.Dist, f.Corr
+			largest = f.Jitter
+			all.Dist = f.Dist
+			all.Corr = f.Corr
 		}
 		if all.Trace == "" {
 			all.Trace = f.Trace
@@ -259,7 +261,8 @@ func Compose(faults ...Impairment) Impairment {
 			all.Loss = either(all.Loss, f.GE.Mean())
 		}
 		if f.RateBitsPerSec > 0 && (all.RateBitsPerSec == 0 || f.RateBitsPerSec < all.RateBitsPerSec) {
-			all.RateBitsPerSec, all.QueueBytes = f.RateBitsPerSec, f.QueueBytes
+			all.RateBitsPerSec = f.RateBitsPerSec
+			all.QueueBytes = f.QueueBytes
 		}
 	}
 	if all.Ahead == all.Delay {

@@ -239,7 +239,8 @@ func (l *loop) answer(q request) (r reply) {
 		l.send(now)
 	case opStats:
 		s := l.stats
-		s.Lateness, s.Transit = spreadOf(l.late), spreadOf(l.transit)
+		s.Lateness = spreadOf(l.late)
+		s.Transit = spreadOf(l.transit)
 		s.Still = slices.Clone(s.Still) // the loop goes on while it is sent
 		s.Uptime = l.clock.Now() - l.start
 		s.Held = l.engine.Held()
@@ -263,7 +264,8 @@ func (l *loop) run() error {
 	// the Go scheduler its turn would take two thread switches instead of none.
 	events := make([]unix.EpollEvent, 4)
 	now := l.clock.Now()
-	l.settled, l.slept = now, now
+	l.settled = now
+	l.slept = now
 	for {
 		now = l.send(l.clock.Now())
 		n, err := l.wait(events, now)
@@ -329,13 +331,15 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 		l.yielded = l.clock.Now()
 		return 0, nil
 	}
-	epoll, wake := l.epoll, time.Duration(0)
+	epoll := l.epoll
+	wake := time.Duration(0)
 	if some {
 		wake = due - early
 		if l.fetched && l.engine.MinHold() > 2*batch {
 			// Traffic is flowing. Frames that come in now carry their time with
 			// them and are not due for long: they are fetched with the next wake-up.
-			epoll, wake = l.quiet, min(wake, now+batch)
+			epoll = l.quiet
+			wake = min(wake, now+batch)
 		}
 	}
 	if wake != l.armed {
@@ -349,7 +353,8 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	n, err := l.sleep(epoll, events, some)
 	woke := l.clock.Now()
 	l.slept = woke
-	l.settled, l.budget = woke, min(spinSaved, l.budget+(woke-now)/spinShare)
+	l.settled = woke
+	l.budget = min(spinSaved, l.budget+(woke-now)/spinShare)
 	if errors.Is(err, unix.EINTR) {
 		return 0, nil
 	}

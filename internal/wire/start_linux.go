@@ -38,7 +38,8 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make control socket: %w", err)
 	}
-	ours, theirs := os.NewFile(uintptr(fds[0]), "wire control"), os.NewFile(uintptr(fds[1]), "wire control")
+	ours := os.NewFile(uintptr(fds[0]), "wire control")
+	theirs := os.NewFile(uintptr(fds[1]), "wire control")
 	conn, err := net.FileConn(ours)
 	ours.Close()
 	if err != nil {

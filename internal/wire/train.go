@@ -47,7 +47,8 @@ func couples(first, b []byte) bool {
 		first[1] != gsoNone || native.Uint16(first[8:]) != 6 {
 		return false
 	}
-	p, q := first[vnetLen:], b[vnetLen:]
+	p := first[vnetLen:]
+	q := b[vnetLen:]
 	switch transport := int(native.Uint16(first[6:])); {
 	case transport == udp4 && len(q) > udp4+8:
 		// All but the length, the identification and the checksum. The
@@ -84,7 +85,8 @@ func couple(buf []byte, run []Frame) []byte {
 		pseudo = sum(ip[8:], 0)
 	} else {
 		binary.BigEndian.PutUint16(ip[2:], uint16(len(q)-etherLen))
-		ip[10], ip[11] = 0, 0
+		ip[10] = 0
+		ip[11] = 0
 		binary.BigEndian.PutUint16(ip[10:], ^fold(sum(ip, 0)))
 		pseudo = sum(ip[12:], 0)
 	}

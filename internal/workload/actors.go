@@ -47,7 +47,9 @@ func (p *pool) startActors() {
 	ctx, cancel := context.WithCancel(context.Background())
 	p.actors = &actors{cancel: cancel}
 	for _, s := range p.sessions {
-		s.all, s.pool = p.actors, &pool{spec: p.spec, clock: p.clock} // a copy: later calls replace p's spec
+		// a copy: later calls replace p's spec
+		s.all = p.actors
+		s.pool = &pool{spec: p.spec, clock: p.clock}
 		p.actors.running.Go(func() {
 			if sleepUntil(ctx, s.pool.clock.Time(s.pool.spec.Start)) == nil {
 				s.actor(ctx, s)
@@ -159,9 +161,11 @@ func (s *session) Send(ctx context.Context, req history.Request, timeout time.Du
 	defer cancel()
 	op.Call = int64(s.Now())
 	rep := s.client.Do(ctx, req)
-	op.Due, op.Return = op.Call, int64(s.Now())
+	op.Due = op.Call
+	op.Return = int64(s.Now())
 	s.pool.fill(&op, req, &rep, new(string))
-	rep.Outcome, rep.Found = op.Outcome, op.Result
+	rep.Outcome = op.Outcome
+	rep.Found = op.Result
 	if rep.Outcome != history.OK && rep.Err == nil {
 		rep.Err = fmt.Errorf("%s: %s", req.Kind, op.Error)
 	}

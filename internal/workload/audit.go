@@ -206,7 +206,8 @@ func BeforeSend(ctx context.Context, node string) error {
 	if !ok || d.write == nil {
 		return nil
 	}
-	a, w := d.audit, d.write
+	a := d.audit
+	w := d.write
 	if s := &a.slots[w.slot]; a.toLeader && s.wrote != "" && s.wrote != node {
 		a.leave(s, 0)
 	}

@@ -51,7 +51,8 @@ func (c *caller) send(a *attempt) {
 
 // clear audits the key of a write, and reports whether the write may be sent. If not, the write fails as the read did.
 func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
-	key, v := a.req.Key, c.audit.versions
+	key := a.req.Key
+	v := c.audit.versions
 	if v.rereadDue(key, c.clock.Now()) {
 		if rep := c.readKey(a.slot, key, until); rep.Outcome != history.OK && !v.behind(key) {
 			if c.audit.unsettled() {
@@ -71,7 +72,8 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 
 // readKey sends an audit read with a client of the load, and records it if it is evidence.
 func (l *load) readKey(slot int, key string, until time.Duration) history.Reply {
-	epoch, req := l.audit.epoch.Load(), l.workload.Final(key)
+	epoch := l.audit.epoch.Load()
+	req := l.workload.Final(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
 	ctx := &deadline{at: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()

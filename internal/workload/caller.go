@@ -45,7 +45,8 @@ func (l *load) assign(slot int, it item) {
 
 // work does jobs, and after each one the queued operations, as that job's client. It begins nothing after ctx's end.
 func (l *load) work(ctx context.Context, first job) {
-	c, a := &caller{load: l}, new(attempt)
+	c := &caller{load: l}
+	a := new(attempt)
 	for j, more := first, true; more; j, more = <-l.jobs {
 		for it, queued := j.item, true; queued; it, queued = l.queue.release(j.slot, l.clock.Now()) {
 			a.slot = j.slot
@@ -75,7 +76,8 @@ func (c *caller) do(ctx context.Context, a *attempt, it item) {
 
 // closedLoop is one client of a closed loop.
 func (l *load) closedLoop(ctx context.Context, slot int) {
-	c, a := &caller{load: l}, &attempt{slot: slot}
+	c := &caller{load: l}
+	a := &attempt{slot: slot}
 	if sleepUntil(ctx, c.clock.Time(c.spec.Start)) != nil {
 		return
 	}
@@ -98,7 +100,8 @@ func (c *caller) prepare(a *attempt, it item) {
 	if it.wire == "" && it.row.Value != "" {
 		it.wire = c.spec.padding().OnWire(kind, it.row.Value)
 	}
-	a.item, a.req = it, history.Request{Kind: kind, Key: it.row.Key, Value: it.wire, Data: history.Data(it.row.Data)}
+	a.item = it
+	a.req = history.Request{Kind: kind, Key: it.row.Key, Value: it.wire, Data: history.Data(it.row.Data)}
 	if kind == history.CAS {
 		var there bool
 		a.req.Expect, there = c.seen.get(it.row.Key)
@@ -129,7 +132,8 @@ func (c *caller) begin(a *attempt) {
 
 // end notes that an attempt has its reply.
 func (c *caller) end(a *attempt, rep history.Reply) {
-	a.rep, a.ret = rep, c.clock.Now()
+	a.rep = rep
+	a.ret = c.clock.Now()
 	c.inFlight.Add(-1)
 }
 
@@ -186,14 +190,16 @@ func (c *caller) unsend(a *attempt) {
 	a.call = c.clock.Now()
 	a.ret = a.call
 	op := c.describe(a)
-	op.Outcome, op.Error = history.Fail, "not sent: the load ended before a client was free"
+	op.Outcome = history.Fail
+	op.Error = "not sent: the load ended before a client was free"
 	c.unsent.Add(1)
 	c.logs[a.slot].Add(op)
 }
 
 // record adds an attempt that has ended to the history and the counters.
 func (c *caller) record(a *attempt) {
-	op, sent := c.describe(a), c.sent.Add(1)
+	op := c.describe(a)
+	sent := c.sent.Add(1)
 	if !op.Kind.IsRead() {
 		c.written.add(op.Key)
 	}

@@ -51,7 +51,8 @@ func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
 	free = len(d.free) > 0
 	switch {
 	case free:
-		slot, d.free = d.free[0], d.free[1:]
+		slot = d.free[0]
+		d.free = d.free[1:]
 	case len(d.queue) < queueSize:
 		it.wire = "" // a full queue of padded values would be large
 		d.queue = append(d.queue, it)
@@ -82,7 +83,8 @@ func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool)
 	defer d.mu.Unlock()
 	queued = len(d.queue) > 0
 	if queued {
-		it, d.queue = d.queue[0], d.queue[1:]
+		it = d.queue[0]
+		d.queue = d.queue[1:]
 	} else {
 		d.free = append(d.free, slot)
 	}
@@ -126,8 +128,10 @@ type usage struct {
 // set records the state that begins now.
 func (u *usage) set(now time.Duration, busy, queued int64) {
 	i := u.advance(now)
-	u.busy, u.queued = busy, queued
-	u.Busy[i], u.Queued[i] = max(u.Busy[i], busy), max(u.Queued[i], queued)
+	u.busy = busy
+	u.queued = queued
+	u.Busy[i] = max(u.Busy[i], busy)
+	u.Queued[i] = max(u.Queued[i], queued)
 }
 
 // advance extends the latest state until now, and returns the current step.
@@ -139,8 +143,10 @@ func (u *usage) advance(now time.Duration) int {
 			continue
 		}
 		if i == len(u.Busy) {
-			u.Busy, u.Queued = append(u.Busy, u.busy), append(u.Queued, u.queued)
-			u.FullFor, u.DeniedIn = append(u.FullFor, 0), append(u.DeniedIn, 0)
+			u.Busy = append(u.Busy, u.busy)
+			u.Queued = append(u.Queued, u.queued)
+			u.FullFor = append(u.FullFor, 0)
+			u.DeniedIn = append(u.DeniedIn, 0)
 		}
 		if u.at >= int64(now) {
 			return i
@@ -159,9 +165,14 @@ func (u *usage) coarsen() {
 	const n = usageSteps / 2
 	for i := range n {
 		a, b := 2*i, 2*i+1
-		u.Busy[i], u.Queued[i] = max(u.Busy[a], u.Busy[b]), max(u.Queued[a], u.Queued[b])
-		u.FullFor[i], u.DeniedIn[i] = u.FullFor[a]+u.FullFor[b], u.DeniedIn[a]+u.DeniedIn[b]
+		u.Busy[i] = max(u.Busy[a], u.Busy[b])
+		u.Queued[i] = max(u.Queued[a], u.Queued[b])
+		u.FullFor[i] = u.FullFor[a] + u.FullFor[b]
+		u.DeniedIn[i] = u.DeniedIn[a] + u.DeniedIn[b]
 	}
-	u.Busy, u.Queued, u.FullFor, u.DeniedIn = u.Busy[:n], u.Queued[:n], u.FullFor[:n], u.DeniedIn[:n]
+	u.Busy = u.Busy[:n]
+	u.Queued = u.Queued[:n]
+	u.FullFor = u.FullFor[:n]
+	u.DeniedIn = u.DeniedIn[:n]
 	u.Step *= 2
 }

@@ -77,7 +77,8 @@ func (p *pool) finalReads(
 			op.Error = ""
 			op.Result = nil
 			rep := c.within(ctx, max(finalTimeout, p.spec.Load.Timeout), req)
-			op.Due, op.Return = op.Call, int64(p.clock.Now())
+			op.Due = op.Call
+			op.Return = int64(p.clock.Now())
 			p.fill(&op, req, &rep, new(string))
 			if op.Outcome != history.OK {
 				return false

@@ -70,10 +70,12 @@ func Start(ctx context.Context, exe string, ns *os.File, logPath, run string) (*
 	if err != nil {
 		return nil, fmt.Errorf("start load generator: socket pair: %w", err)
 	}
-	ours, theirs := os.NewFile(uintptr(fds[0]), "load generator"), os.NewFile(uintptr(fds[1]), "supervisor")
+	ours := os.NewFile(uintptr(fds[0]), "load generator")
+	theirs := os.NewFile(uintptr(fds[1]), "supervisor")
 	defer theirs.Close()
 	cmd := exec.Command(exe, "_load")
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.Env = []string{undo.RunEnv + "=" + owner.String(), "PATH=/usr/bin:/bin", "HOME=/"}
 	cmd.Env = append(cmd.Env, secret.Environ()...)
@@ -173,7 +175,8 @@ func (g *Generator) send(c call) (int64, chan answer, error) {
 		return 0, nil, g.gone()
 	}
 	g.next++
-	c.ID, c.Roles = g.next, g.leaderOf != nil
+	c.ID = g.next
+	c.Roles = g.leaderOf != nil
 	b, err := json.Marshal(c)
 	if err != nil {
 		return 0, nil, fmt.Errorf("call load generator: %w", err)
@@ -323,12 +326,16 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 		return Report{}, err
 	}
 	g.mu.Lock()
-	g.spec, g.started, g.running, g.bound = s, true, id, limit
+	g.spec = s
+	g.started = true
+	g.running = id
+	g.bound = limit
 	g.mu.Unlock()
 	defer context.AfterFunc(ctx, g.Stop)()
 	a, err := g.await(bound, id, ch)
 	g.mu.Lock()
-	g.running, g.bound = 0, nil
+	g.running = 0
+	g.bound = nil
 	g.mu.Unlock()
 	if a.Report == nil {
 		a.Report = &Report{}
@@ -420,7 +427,8 @@ func (g *Generator) Finish(ctx context.Context) error {
 		return nil
 	}
 	g.finished = true
-	spec, started := g.spec, g.started
+	spec := g.spec
+	started := g.started
 	g.mu.Unlock()
 	_, err := g.ask(ctx, call{Verb: "finish"})
 	g.conn.Close() // its end: the process leaves

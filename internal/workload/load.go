@@ -232,9 +232,13 @@ func (l *load) watch(ended chan struct{}, stop context.CancelFunc, news func(New
 		case <-ended:
 			more = false // after the totals
 		}
-		p.InFlight, p.Queued = l.inFlight.Load(), l.queue.queued()
-		p.OK, p.Failed, p.Unknown = l.ok.Load(), l.fail.Load(), l.unknown.Load()
-		p.HistoryCPU, p.CheckerCPU = l.historyCPU.Total(), l.checkerCPU.Total()
+		p.InFlight = l.inFlight.Load()
+		p.Queued = l.queue.queued()
+		p.OK = l.ok.Load()
+		p.Failed = l.fail.Load()
+		p.Unknown = l.unknown.Load()
+		p.HistoryCPU = l.historyCPU.Total()
+		p.CheckerCPU = l.checkerCPU.Total()
 		if l.watcher != nil {
 			p.Checked = l.watcher.looked.Load()
 		}
@@ -412,7 +416,8 @@ func (p *pool) ask(c Client, call time.Duration, req history.Request) history.Re
 
 // fill copies a reply into an operation, and strips the padding from the values in its payload.
 func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, result *string) {
-	op.Outcome, op.Node = rep.Outcome, rep.Node
+	op.Outcome = rep.Outcome
+	op.Node = rep.Node
 	switch op.Outcome {
 	case history.OK:
 		if rep.Found != nil && (op.Kind == history.Get || op.Kind == history.CAS) {
@@ -420,7 +425,8 @@ func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, res
 			op.Result = result
 		}
 		rep.Data = p.spec.padding().ShortData(rep.Data)
-		op.Swapped, op.Data = rep.Swapped, history.Payload(op.Kind, req.Data, rep.Data)
+		op.Swapped = rep.Swapped
+		op.Data = history.Payload(op.Kind, req.Data, rep.Data)
 	case history.Fail, history.Unknown:
 	default: // a client that does not say what it knows knows nothing
 		op.Outcome = history.Unknown

@@ -86,7 +86,8 @@ func (e *eventLoop) next() item {
 
 // plan fills the batch of planned operations.
 func (e *eventLoop) plan() {
-	e.planned, e.taken = slices.Delete(e.planned, 0, e.taken), 0
+	e.planned = slices.Delete(e.planned, 0, e.taken)
+	e.taken = 0
 	for len(e.planned) < batch {
 		it := goroutines{e.load}.next()
 		size, _ := history.SizeOf(it.row.Value)
@@ -161,7 +162,8 @@ func (e *eventLoop) resume(slot, written int, received []byte) {
 		ln.attempt.onWire = true
 		ln.direct.Resume(e.clock.Time(ln.attempt.call), written, slices.Clone(received))
 	}
-	ln.fd, ln.skip = -1, cooldown
+	ln.fd = -1
+	ln.skip = cooldown
 	e.active--
 	e.handOver(slot, item{begun: new(ln.attempt)})
 }

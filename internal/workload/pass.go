@@ -84,11 +84,14 @@ func (k keyPass) run(
 // watch flushes the spool and reports progress. It returns when ctx ends, the spool fails or the pass stalls.
 func (k keyPass) watch(ctx context.Context, rec *history.Recorder, done *atomic.Int64) {
 	began := time.Now()
-	advanced, reported, last := began, began, int64(0)
+	advanced := began
+	reported := began
+	last := int64(0)
 	for sleepUntil(ctx, time.Now().Add(min(flushEvery, k.patience))) == nil && rec.Flush() == nil {
 		now := time.Now()
 		if n := done.Load(); n > last {
-			advanced, last = now, n
+			advanced = now
+			last = n
 		}
 		if now.Sub(advanced) >= k.patience {
 			return

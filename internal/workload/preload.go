@@ -46,9 +46,12 @@ func (p *pool) preload(ctx context.Context, d Dialer, news func(News)) error {
 		id := history.Preloaded + int64(n)
 		return untilDone(ctx, func() bool {
 			op, req := p.request(id, kind, keyName(n))
-			op.Phase, op.Client, op.Call = history.Preload, c.number, ticks.Add(1)
+			op.Phase = history.Preload
+			op.Client = c.number
+			op.Call = ticks.Add(1)
 			rep := c.within(ctx, max(preloadTimeout, l.Timeout), req)
-			op.Due, op.Return = op.Call, ticks.Add(1)
+			op.Due = op.Call
+			op.Return = ticks.Add(1)
 			p.fill(&op, req, &rep, new(string))
 			if op.Outcome != history.OK && ctx.Err() == nil {
 				lastErr.Store(new(errors.New(op.Error)))

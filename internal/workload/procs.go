@@ -29,22 +29,28 @@ const (
 
 // run adjusts GOMAXPROCS until ctx ends.
 func (s *scaler) run(ctx context.Context) {
-	s.cpus, s.procs = runtime.GOMAXPROCS(1), 1
-	at, used := time.Now(), cputime.Process()
+	s.cpus = runtime.GOMAXPROCS(1)
+	s.procs = 1
+	at := time.Now()
+	used := cputime.Process()
 	for sleepUntil(ctx, at.Add(scaleEvery)) == nil {
-		now, total, before := time.Now(), cputime.Process(), s.procs
+		now := time.Now()
+		total := cputime.Process()
+		before := s.procs
 		s.step(float64(total-used) / float64(now.Sub(at)))
 		if s.procs != before {
 			runtime.GOMAXPROCS(s.procs)
 			s.many.Store(s.procs > 1)
 		}
-		at, used = now, total
+		at = now
+		used = total
 	}
 }
 
 // step takes the CPUs that the process used in the last interval.
 func (s *scaler) step(used float64) {
-	most, limit := s.cpus, 0.9
+	most := s.cpus
+	limit := 0.9
 	switch looped, assigned := s.looped.Swap(0), s.assigned.Swap(0); {
 	case looped+assigned == 0: // a closed loop has no schedule to keep, and must leave CPUs to the nodes
 		most = max(s.cpus/2, s.procs)
@@ -54,10 +60,12 @@ func (s *scaler) step(used float64) {
 	s.slack++
 	switch procs := float64(s.procs); {
 	case used > limit*procs:
-		s.procs, s.slack = min(2*s.procs, most), 0
+		s.procs = min(2*s.procs, most)
+		s.slack = 0
 	case used > 0.25*procs+0.2:
 		s.slack = 0
 	case s.slack >= scaleDown:
-		s.procs, s.slack = max(1, s.procs/2), 0
+		s.procs = max(1, s.procs/2)
+		s.slack = 0
 	}
 }

@@ -65,7 +65,8 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 					op.Value = &sent.Value
 				}
 				if kind == history.CAS {
-					op.Kind, op.Error = history.Put, lostReason+"; it was a cas"
+					op.Kind = history.Put
+					op.Error = lostReason + "; it was a cas"
 				}
 				client++
 				if !yield(op) {
@@ -170,7 +171,8 @@ func survey(r io.ReaderAt, size int64) (k spooled, last int64, until time.Durati
 		if op.Phase != "" || op.ID < 0 {
 			continue
 		}
-		id, try := op.ID%history.Again, int(op.ID/history.Again)
+		id := op.ID % history.Again
+		try := int(op.ID / history.Again)
 		if op.Outcome == history.OK {
 			delete(k.failed, id)
 		} else {

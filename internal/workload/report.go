@@ -80,6 +80,7 @@ func (m *Meter) Turn() Progress {
 		OKPerS: float64(m.last.ok + m.now.ok),
 		P50:    time.Duration(all.Quantile(0.5)), P99: time.Duration(all.Quantile(0.99)),
 	}
-	m.last, m.now = m.now, window{}
+	m.last = m.now
+	m.now = window{}
 	return p
 }

@@ -50,7 +50,8 @@ type roleQuestions struct {
 
 // leaderOf implements [LeaderOf] in the load generator's process.
 func (s *service) leaderOf(ctx context.Context, node string) (string, error) {
-	q, reply := &s.roles, make(chan roleAnswer, 1)
+	q := &s.roles
+	reply := make(chan roleAnswer, 1)
 	q.mu.Lock()
 	if q.open == nil {
 		q.open = map[int64]chan roleAnswer{}

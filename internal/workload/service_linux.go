@@ -65,7 +65,8 @@ func warn(err error) {
 // a thread takes a whole CPU, it stays favoured among the ordinary. A closed loop has
 // nothing to be late for, and would interrupt nodes for each answer.
 func keepTime() (end func()) {
-	busy, over := make(chan os.Signal, 1), make(chan struct{})
+	busy := make(chan os.Signal, 1)
+	over := make(chan struct{})
 	signal.Notify(busy, syscall.SIGXCPU)
 	if err := sched.RealTime(priority, busyLimit, false); err != nil {
 		signal.Stop(busy)
@@ -259,7 +260,8 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		}
 		a.Refusal, err = c.Probe.send(ctx, d, *c.Spec)
 	case "final":
-		keys, began := c.Keys, time.Now()
+		keys := c.Keys
+		began := time.Now()
 		if keys == nil {
 			keys = s.pool.written.keys()
 		}
@@ -291,7 +293,8 @@ func (s *service) open(ctx context.Context, d Dialer, spec Spec) error {
 		return errors.Join(err, spool.Close())
 	}
 	s.mu.Lock()
-	s.pool, s.spool = p, spool
+	s.pool = p
+	s.spool = spool
 	s.mu.Unlock()
 	return nil
 }

@@ -131,7 +131,8 @@ func (s *Stream) weigh(exponent float64) {
 	if exponent == 0 || s.zipf[exponent] != nil {
 		return
 	}
-	weights, sum := make([]float64, s.load.Keys), 0.0
+	weights := make([]float64, s.load.Keys)
+	sum := 0.0
 	for i := range weights {
 		sum += exp(-exponent * log(float64(i+1)))
 		weights[i] = sum
@@ -217,7 +218,8 @@ func Describe(l plan.Load, seedOf uint64) plan.Ops {
 	if !l.Closed && l.Rate <= 0 {
 		ops.Unit = "gaps"
 	}
-	s, h := NewStream(l, seedOf), sha256.New()
+	s := NewStream(l, seedOf)
+	h := sha256.New()
 	var line []byte
 	for ; ops.Hashed < HashedOps; ops.Hashed++ {
 		if s.shaper != nil && !s.shaper.fill(s.arrivals, describedSteps) {

@@ -31,7 +31,8 @@ func (s *shaper) fill(arrivals *rand.Rand, limit int64) bool {
 		s.steps += 1 + int64(len(s.slot.Layers))
 		length := s.slot.End - s.slot.Start
 		s.owed += s.slot.Rate * float64(length) / 1e9
-		s.dues, s.taken = s.dues[:0], 0
+		s.dues = s.dues[:0]
+		s.taken = 0
 		for ; s.owed >= 0.5; s.owed-- {
 			s.dues = append(s.dues, s.slot.Start+time.Duration(arrivals.Uint64()%uint64(length)))
 		}
@@ -51,7 +52,9 @@ func (s *shaper) next(arrivals *rand.Rand) time.Duration {
 // nextShaped is [Stream.Next] for a load with entries.
 func (s *Stream) nextShaped() plan.Row {
 	due := s.shaper.next(s.arrivals)
-	mix, keys, size := s.load.Mix, s.space, s.load.ValueSize
+	mix := s.load.Mix
+	keys := s.space
+	size := s.load.ValueSize
 	for _, l := range s.shaper.slot.Layers {
 		if l.Severity < 1 && unit(s.shaper.layers) > l.Severity {
 			continue
@@ -63,7 +66,9 @@ func (s *Stream) nextShaped() plan.Row {
 			keys.count = l.Keys
 		}
 		if l.Dist != "" {
-			keys.dist, keys.zipf, keys.hot = l.Dist, l.Zipf, l.Hot
+			keys.dist = l.Dist
+			keys.zipf = l.Zipf
+			keys.hot = l.Hot
 		}
 		if l.ValueSize > 0 {
 			size = l.ValueSize

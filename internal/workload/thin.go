@@ -25,14 +25,16 @@ func offeredAt(due time.Duration, l plan.Load) time.Duration {
 // thinned returns when an operation of an open loop is due that would be due at due if
 // no fix thinned the load out: the stream stays the same and goes by more slowly.
 func thinned(due time.Duration, by []plan.Thin) time.Duration {
-	at, share := time.Duration(0), 1.0
+	at := time.Duration(0)
+	share := 1.0
 	for _, t := range by {
 		step := time.Duration(math.Round(float64(float64(t.At-at) * share)))
 		if due < step {
 			break
 		}
 		due -= step
-		at, share = t.At, t.To
+		at = t.At
+		share = t.To
 	}
 	return at + time.Duration(math.Round(float64(due)/share))
 }

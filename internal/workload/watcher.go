@@ -38,7 +38,8 @@ func (w *watcher) look(op *history.Op, now func() time.Duration) {
 	}
 	text, bad := w.online.Add(op)
 	if w.preloaded && op.Outcome == history.OK && op.Result == nil && op.Kind == history.Get {
-		text, bad = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID), true
+		text = fmt.Sprintf("%s: operation %d found the preloaded key absent", op.Key, op.ID)
+		bad = true
 	}
 	w.looked.Add(1)
 	if !bad {

@@ -124,7 +124,8 @@ type line struct {
 func (l *line) run() {
 	var out []byte
 	sent := make([]time.Time, 0, 2*l.clients) // of what waits for its reply, in order
-	in, have := make([]byte, 64<<10), 0
+	in := make([]byte, 64<<10)
+	have := 0
 	send := func(now time.Time) bool {
 		i := l.next.Add(1) - 1
 		if l.Count > 0 && i >= l.Count || l.Count == 0 && now.After(l.to) {
@@ -151,7 +152,9 @@ func (l *line) run() {
 			l.err = fmt.Errorf("read replies: %w", err)
 			return
 		}
-		now, rest, done := time.Now(), in[:have], 0
+		now := time.Now()
+		rest := in[:have]
+		done := 0
 		for len(rest) > 0 {
 			size, err := l.reply(rest)
 			l.err = err

@@ -31,7 +31,8 @@ func floor(i int) int64 {
 	if i < 8 {
 		return int64(i)
 	}
-	exp, rest := i/8+2, i%8
+	exp := i/8 + 2
+	rest := i % 8
 	return int64(8+rest) << (exp - 3)
 }
 

@@ -71,7 +71,8 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r.zero = hostTime(r.base) - offset
-	h.Format, h.Offset = stagefile.Packed, offset
+	h.Format = stagefile.Packed
+	h.Offset = offset
 	line, err := json.Marshal(h)
 	if err != nil {
 		return nil, err
@@ -101,7 +102,8 @@ func hostTime(at time.Time) (ns int64) {
 		since := int64(time.Since(at))
 		after := monotonic()
 		if took := after - before; took < best {
-			best, ns = took, before+took/2-since
+			best = took
+			ns = before + took/2 - since
 		}
 	}
 	return ns
@@ -116,7 +118,8 @@ func (r *Recorder) begin() error {
 	if err := r.file.Truncate(end); err != nil {
 		return err
 	}
-	r.size, r.records = end, end/packedSize
+	r.size = end
+	r.records = end / packedSize
 	return r.write(r.head)
 }
 
@@ -214,7 +217,9 @@ func (r *Recorder) drain() {
 		}
 		r.mu.Lock()
 		r.buf, r.spare = r.spare[:0], r.buf
-		r.quota, r.slow, r.from = perDrain, perDrain, r.took.slowest()
+		r.quota = perDrain
+		r.slow = perDrain
+		r.from = r.took.slowest()
 		lost := r.lost
 		r.lost = 0
 		r.mu.Unlock()
@@ -231,17 +236,22 @@ func (r *Recorder) flush(lost uint64) bool {
 	if lost > 0 {
 		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
 	}
-	r.held, r.pending = r.held+uint64(len(r.spare))+lost, r.pending+int64(len(r.spare))
+	r.held = r.held + uint64(len(r.spare)) + lost
+	r.pending = r.pending + int64(len(r.spare))
 	if len(r.out) == 0 {
 		return true
 	}
 	if r.err = r.write(r.out); r.err != nil {
 		if r.pending > room {
-			r.out, r.pending = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0]), 0
+			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0])
+			r.pending = 0
 		}
 		return true
 	}
-	r.out, r.held, r.records, r.pending = r.out[:0], 0, r.records+r.pending, 0
+	r.out = r.out[:0]
+	r.held = 0
+	r.records = r.records + r.pending
+	r.pending = 0
 	if r.size <= r.most {
 		return true
 	}

@@ -67,7 +67,9 @@ func (r *Recorder) watchStill() error {
 	if err := look(calmEvery); err != nil {
 		return err
 	}
-	last, used := due, processTime() // it ran then, so that nothing is told twice
+	// it ran then, so that nothing is told twice
+	last := due
+	used := processTime()
 	gc := pauses{}
 	gc.longest()
 	var buf [8]byte
@@ -94,7 +96,8 @@ func (r *Recorder) watchStill() error {
 		if late > alarming {
 			calmFrom = now + alarmedFor
 		}
-		due, last = due+times*every, now
+		due = due + times*every
+		last = now
 		so := calmEvery
 		if now < calmFrom {
 			so = stillEvery
@@ -158,7 +161,8 @@ func runDelay(fd int) (int64, error) {
 	if errno != 0 {
 		return 0, fmt.Errorf("read schedstat: %w", errno)
 	}
-	field, ns := 0, int64(0)
+	field := 0
+	ns := int64(0)
 	for _, c := range buf[:n] {
 		switch {
 		case c < '0' || c > '9':

@@ -125,7 +125,8 @@ const Samples = 15
 func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
 	for i := range Samples {
-		before, at := ours(), time.Now()
+		before := ours()
+		at := time.Now()
 		got, err := theirs(ctx)
 		after := ours()
 		if err != nil {
@@ -233,9 +234,11 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		}
 	}
 	got := slices.Sorted(slices.Values(all))[len(all)/2]
-	n, by := len(all)*Samples, "read by the target"
+	n := len(all) * Samples
+	by := "read by the target"
 	if !reports(m.nodes[0]) {
-		n, by = len(all), "reported by the kernel"
+		n = len(all)
+		by = "reported by the kernel"
 	}
 	values := map[string]any{"off_ns": int64(got), "n": n}
 	why := fmt.Sprintf("clock offset %s (requested %s); %s, n=%d", fault.Short(got), want, by, n)

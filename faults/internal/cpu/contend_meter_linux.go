@@ -148,7 +148,8 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.base, m.idle = look.percent+look.stolen, make([]float64, len(m.nodes))
+	m.base = look.percent + look.stolen
+	m.idle = make([]float64, len(m.nodes))
 	for i := range m.nodes {
 		m.idle[i] = now[i].since(was[i])
 	}
@@ -201,7 +202,8 @@ func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
 	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
-		sum, err = sum-used, cmp.Or(err, e)
+		sum = sum - used
+		err = cmp.Or(err, e)
 	}
 	return sum, err
 }
@@ -219,7 +221,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		} else {
 			length = whole(length, stealPeriod(d))
 		}
-		m.since, m.waits = nil, nil
+		m.since = nil
+		m.waits = nil
 		for _, n := range m.nodes {
 			before, err := count(n)
 			if err != nil {
@@ -228,7 +231,9 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			cpus := len(m.cpus[n.Name()])
 			look, err := spin(ctx, m.b.Exe, n, cpus, length, func() (time.Duration, error) { return m.others(n) }, settle)
 			if err != nil {
-				m.spins, m.taken, m.ours = nil, nil, nil
+				m.spins = nil
+				m.taken = nil
+				m.ours = nil
 				if ctx.Err() != nil {
 					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length),
 						"the probe did not finish")
@@ -247,7 +252,9 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			// Less what the run used beside its nodes before: that is not burnt.
 			burnt := percentOf(look.beside, look.wall) - m.idle[len(m.ours)]
 			m.ours = append(m.ours, burnt/float64(cpus))
-			m.spins, m.since, m.waits = append(m.spins, look), append(m.since, before), append(m.waits, wait)
+			m.spins = append(m.spins, look)
+			m.since = append(m.since, before)
+			m.waits = append(m.waits, wait)
 		}
 	}
 	<-ctx.Done()
@@ -278,7 +285,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		}
 		had := taken
 		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
-			had, missing = m.ours[i], missing+taken/float64(len(m.nodes))
+			had = m.ours[i]
+			missing = missing + taken/float64(len(m.nodes))
 		}
 		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
 		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen
@@ -312,7 +320,10 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		why += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}
 	if bad != nil {
-		m.spins, m.taken, m.ours = nil, nil, nil // to be looked at again
+		// to be looked at again
+		m.spins = nil
+		m.taken = nil
+		m.ours = nil
 	}
 	return fault.Judge(values.Values, why, bad)
 }
@@ -367,16 +378,19 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	if m.ratio { // who begins to want the CPU has more than its share for a while
 		look += weighSettle
 	}
-	was, called := m.watched, m.called
+	was := m.watched
+	called := m.called
 	m.called = now[0].when
 	switch {
 	case was == nil || m.called.Sub(called) > fault.WatchGap: // not asked for a while: it was not in force
-		m.watched, m.verdict = now, ""
+		m.watched = now
+		m.verdict = ""
 		return ""
 	case m.called.Sub(was[0].when) < look:
 		return m.verdict
 	}
-	m.watched, m.verdict = now, ""
+	m.watched = now
+	m.verdict = ""
 	for i, n := range m.nodes {
 		cpus := len(m.cpus[n.Name()])
 		asked, err := m.expect(d, n, cpus)

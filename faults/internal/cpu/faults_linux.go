@@ -93,7 +93,8 @@ func printTaken(r *fault.Row, _, v fault.Dose) {
 }
 
 func printPin(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = "on "+d.String("cpus"), "on "+v.String("cpus")
+	r.Requested = "on " + d.String("cpus")
+	r.MeasuredP50 = "on " + v.String("cpus")
 }
 
 // keepBusy has clients ping a node as fast as they can until stop is called.

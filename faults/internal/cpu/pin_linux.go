@@ -70,9 +70,11 @@ func (f *pinFault) Probe(context.Context) error {
 	if f.how == "affinity" {
 		return nil // whoever can start a node can move its threads
 	}
-	version, other := 2, "cgroup1"
+	version := 2
+	other := "cgroup1"
 	if f.how == other {
-		version, other = 1, "cgroup2"
+		version = 1
+		other = "cgroup2"
 	}
 	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.how, other)
 	if err != nil {

@@ -64,7 +64,8 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 		return l, err
 	}
 	fault.Sleep(ctx, 10*time.Millisecond) // until it is where it has to be
-	begun, from := time.Now(), time.Duration(0)
+	begun := time.Now()
+	from := time.Duration(0)
 	if from, err = g.CPUUsage(); err != nil {
 		return l, err
 	}
@@ -172,7 +173,8 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 		values["percent"] = fault.Round1(l.percent)
 	}
 	slices.Sort(seen)
-	values["cpus"], values["n"] = tenant.FormatCPUs(slices.Compact(seen)), n
+	values["cpus"] = tenant.FormatCPUs(slices.Compact(seen))
+	values["n"] = n
 	why := fmt.Sprintf("threads ran on CPUs %s (requested %s); n=%d, CPU usage %v%%", values["cpus"],
 		tenant.FormatCPUs(want), n, values["percent"])
 	return fault.Judge(values, why, bad)

@@ -36,7 +36,9 @@ func (q quota) of(node string) (quota, error) {
 		if !ok {
 			return q, fmt.Errorf("of_demand: the baseline CPU usage of %s was not measured", node)
 		}
-		q.percent, q.demand, q.used = used*q.demand/100, 0, nil
+		q.percent = used * q.demand / 100
+		q.demand = 0
+		q.used = nil
 		if _, err := cgroup.QuotaFor(q.percent, q.period); err != nil {
 			return q, fmt.Errorf("of_demand: %s used %.2f %% of a CPU: %w", node, used, err)
 		}
@@ -348,7 +350,8 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 		if now, err = n.Group().CPUUsage(); err == nil {
 			debt = max(now-from-budget, 0)
 			// Periods follow each other by the clock, however late a thaw was.
-			from, begin = now, end
+			from = now
+			begin = end
 			if time.Since(end) > q.period {
 				begin = time.Now()
 			}

@@ -109,7 +109,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.dose, m.asked = d, nil
+		m.dose = d
+		m.asked = nil
 		length := spinLength
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)/3)
@@ -130,7 +131,10 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
-				m.spins, m.since, m.last = nil, nil, nil // of the nodes before it
+				// of the nodes before it
+				m.spins = nil
+				m.since = nil
+				m.last = nil
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if err == nil {
@@ -140,7 +144,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.since, m.last = append(m.since, c), append(m.last, c)
+			m.since = append(m.since, c)
+			m.last = append(m.last, c)
 		}
 		if len(m.spins) < len(m.nodes) {
 			m.spins = nil
@@ -153,7 +158,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	frozen := m.lookFrozen(ctx)
 	for i, n := range m.nodes {
 		c, err := count(n)
-		c.periods, c.throttled = c.periods+frozen[i].looks, c.throttled+frozen[i].yes
+		c.periods = c.periods + frozen[i].looks
+		c.throttled = c.throttled + frozen[i].yes
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -203,10 +209,14 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		a, b := m.since[i], m.last[i]
 		share := 100 * float64(b.usage-a.usage) / float64(max(b.when.Sub(a.when), 1))
 		used += share / float64(len(m.nodes))
-		nodeThrottled, nodePeriods := b.throttled-a.throttled, b.periods-a.periods
-		throttled, periods, stalled = throttled+nodeThrottled, periods+nodePeriods, stalled+b.stalled-a.stalled
+		nodeThrottled := b.throttled - a.throttled
+		nodePeriods := b.periods - a.periods
+		throttled = throttled + nodeThrottled
+		periods = periods + nodePeriods
+		stalled = stalled + b.stalled - a.stalled
 		busy := nodePeriods >= busyPeriods && float64(nodeThrottled) >= busyShare*float64(nodePeriods)
-		best, wall := s.percent, s.wall
+		best := s.percent
+		wall := s.wall
 		if busy { // it wanted more all the time, and what was too much for the probe is repaid later
 			wall += b.when.Sub(a.when)
 			best = percentOf(s.usage+b.usage-a.usage, wall)
@@ -249,7 +259,10 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
 	}
 	if !found.None() {
-		m.spins, m.since, m.last = nil, nil, nil // to be looked at again
+		// to be looked at again
+		m.spins = nil
+		m.since = nil
+		m.last = nil
 	}
 	return found.Answer(values.Values, why)
 }
@@ -275,7 +288,8 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["percent"], values["throttled_periods"] = fault.Round1(look.percent), int64(look.throttled)
+		values["percent"] = fault.Round1(look.percent)
+		values["throttled_periods"] = int64(look.throttled)
 		most := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
 		cpus := n.Limits().CPUs
@@ -363,7 +377,8 @@ func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
 	case !ok || now.Sub(w.called) > fault.WatchGap: // not asked for a while: it was not in force
 		w = draw{from: now, used: used}
 	case took >= max(overdrawLook, 10*own.period):
-		share, why := 100*float64(used-w.used)/float64(took), ""
+		share := 100 * float64(used-w.used) / float64(took)
+		why := ""
 		if share > own.percent+2*quotaTolerance(own.percent) {
 			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.Short(took),
 				own.percent)
@@ -404,7 +419,8 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		now, err := n.Group().CPUQuota()
-		got, wanted := now.Percent(), own.percent*(1-quotaShare)
+		got := now.Percent()
+		wanted := own.percent * (1 - quotaShare)
 		if err != nil || now.Quota < 0 {
 			wanted = before.percent + quotaTolerance(before.percent)
 			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedLook, nil, 0)
@@ -422,7 +438,8 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		periods, throttled = periods+b.periods-a.periods, throttled+b.throttled-a.throttled
+		periods = periods + b.periods - a.periods
+		throttled = throttled + b.throttled - a.throttled
 		if i == 0 || got < least {
 			least = got
 		}

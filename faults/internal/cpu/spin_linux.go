@@ -208,11 +208,14 @@ func spin(
 		before = now
 	}
 	before.stolen = stolen(cpus)
-	look.periods, look.throttled = before.periods-begin.periods, before.throttled-begin.throttled
+	look.periods = before.periods - begin.periods
+	look.throttled = before.throttled - begin.throttled
 	if first.when.IsZero() || last.periods < first.periods+2 { // nothing enforces: the whole length will do
 		first, last = begin, before
 	}
-	look.wall, look.usage, look.beside = last.when.Sub(first.when), last.usage-first.usage, last.beside-first.beside
+	look.wall = last.when.Sub(first.when)
+	look.usage = last.usage - first.usage
+	look.beside = last.beside - first.beside
 	if look.wall <= 0 {
 		return look, errors.New("too short to measure: no time was left for the probe")
 	}

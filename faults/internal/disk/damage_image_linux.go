@@ -32,7 +32,8 @@ type content struct {
 
 // readImage reads the regular files of a node that match a glob.
 func readImage(data fs.FS, glob string) (image, error) {
-	im, total := image{}, 0
+	im := image{}
+	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
 		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") { // most of it is the image's
 			return fs.SkipDir
@@ -46,13 +47,16 @@ func readImage(data fs.FS, glob string) (image, error) {
 			return ignoreMissing(err)
 		}
 		defer f.Close()
-		c, buf, zeros := &content{blocks: map[int64][]byte{}}, make([]byte, 1<<20), make([]byte, damageBlock)
+		c := &content{blocks: map[int64][]byte{}}
+		buf := make([]byte, 1<<20)
+		zeros := make([]byte, damageBlock)
 		for im[name] = c; err == nil; {
 			var n int
 			n, err = io.ReadFull(f, buf)
 			for block := range slices.Chunk(buf[:n], damageBlock) {
 				if !bytes.Equal(block, zeros[:len(block)]) {
-					c.blocks[c.size], total = bytes.Clone(block), total+len(block)
+					c.blocks[c.size] = bytes.Clone(block)
+					total = total + len(block)
 				}
 				c.size += int64(len(block))
 			}
@@ -96,7 +100,8 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 	candidates := map[string][]int64{}
 	for name, c := range now {
 		for _, at := range slices.Sorted(maps.Keys(c.blocks)) {
-			was, b := older[name], c.blocks[at]
+			was := older[name]
+			b := c.blocks[at]
 			if d.String("how") != "stale" || was != nil && at < was.size && !bytes.Equal(was.block(at, len(b)), b) {
 				candidates[name] = append(candidates[name], at)
 			}
@@ -113,7 +118,8 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 	}
 	for range min(max(int(d.Float("files")), 1), len(names)) {
 		i := draw(len(names))
-		c, offsets := now[names[i]], candidates[names[i]]
+		c := now[names[i]]
+		offsets := candidates[names[i]]
 		e := edit{file: names[i], size: c.size, blocks: map[int64][]byte{}}
 		names = slices.Delete(names, i, i+1)
 		used := func(at int64) int { return len(bytes.TrimRight(c.blocks[at], "\x00")) }
@@ -155,7 +161,8 @@ type damage struct{ older, before, after image }
 // what a dose requests.
 func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
-		was, is := g.before[name], g.after[name]
+		was := g.before[name]
+		is := g.after[name]
 		if is == nil {
 			return nil, 0, fmt.Errorf("%s is gone", name)
 		}

@@ -112,7 +112,9 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		return found.Answer(map[string]any{"n": 0},
 			fmt.Sprintf("%s latency not measured (requested %s)", named(m.op), m.asked()))
 	}
-	p50, p99, p10 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99), slices.Min(floors)
+	p50 := stats.Quantile(all, 0.5)
+	p99 := stats.Quantile(all, 0.99)
+	p10 := slices.Min(floors)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
 		named(m.op), fault.Signed(p50), m.asked(), fault.Signed(p10), fault.Signed(p99), len(all),
@@ -153,14 +155,16 @@ func (m *diskMeter) long() bool { return m.delay.Quantile(0) >= diskLong }
 
 // showsAlone reports whether one operation with this latency shows a long delay.
 func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
-	least, most := m.delay.Quantile(0), m.delay.Quantile(1)
+	least := m.delay.Quantile(0)
+	most := m.delay.Quantile(1)
 	added := float64(took - m.base[i])
 	return least >= diskLong && added >= (1-diskShare)*float64(least) && added <= (1+diskShare)*float64(most)
 }
 
 // judge compares the latencies of prober i with the requested delay. Its current operation began on ago.
 func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on time.Duration) {
-	p, n := m.probers[i], len(took)
+	p := m.probers[i]
+	n := len(took)
 	got, tol := stats.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
 	switch {
 	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
@@ -190,7 +194,8 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 // to sleeps, of which there are two in a row, the file system's and the probe's, up to
 // a third, so that half of a delay is never taken for the whole.
 func (m *diskMeter) tolerance(i int) time.Duration {
-	own, most := max(diskLeast, m.floor[i]/2, m.scatter[i]), m.delay.Quantile(0.9)
+	own := max(diskLeast, m.floor[i]/2, m.scatter[i])
+	most := m.delay.Quantile(0.9)
 	late := 2 * fault.WakeupJitter(m.late)(0.5)
 	return max(fault.Tolerance(m.add, diskShare, 0), min(own, most/2), min(late, most/3))
 }
@@ -287,7 +292,8 @@ func (m *diskMeter) Close() error { m.probers.close(); return nil }
 
 // Again has operations timed anew, more of them than of one long fault.
 func (m *diskMeter) Again() {
-	m.looks, m.late = nil, nil
+	m.looks = nil
+	m.late = nil
 	for _, p := range m.probers {
 		p.setPace(diskOften)
 	}

@@ -142,7 +142,8 @@ func counts(name string, ns ...int64) (out []fault.Dose) {
 func diskErrors(ps ...float64) []fault.Dose {
 	out := fault.Percents(ps...)
 	for _, d := range out {
-		d["op"], d["errno"] = "fsync", "EIO"
+		d["op"] = "fsync"
+		d["errno"] = "EIO"
 	}
 	return out
 }
@@ -163,25 +164,29 @@ func flipDoses(bits ...int64) (out []fault.Dose) {
 }
 
 func printHang(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = d.String("op")+": blocked", fmt.Sprintf("%.0f returned, blocked for %s",
+	r.Requested = d.String("op") + ": blocked"
+	r.MeasuredP50 = fmt.Sprintf("%.0f returned, blocked for %s",
 		v.Float("returned"), fault.Short(v.Duration("on")))
 	r.ErrorPct = 100 * v.Float("returned")
 }
 
 func printFull(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("ENOSPC after %.0f bytes",
-		d.Float("free_bytes")), fmt.Sprintf("%.4g%% ENOSPC afterwards", v.Float("percent"))
+	r.Requested = fmt.Sprintf("ENOSPC after %.0f bytes",
+		d.Float("free_bytes"))
+	r.MeasuredP50 = fmt.Sprintf("%.4g%% ENOSPC afterwards", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100)
 }
 
 func printPowerLoss(r *fault.Row, _, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = "only fsynced data survives", fmt.Sprintf("%.0f B fsynced lost, %.0f B unsynced kept",
+	r.Requested = "only fsynced data survives"
+	r.MeasuredP50 = fmt.Sprintf("%.0f B fsynced lost, %.0f B unsynced kept",
 		v.Float("synced_lost_bytes"), v.Float("unsynced_kept_bytes"))
 	r.ErrorPct = 100 * (v.Float("synced_lost_bytes") + v.Float("unsynced_kept_bytes"))
 }
 
 func printTorn(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.4g%% of a write", d.Float("prefix")), fmt.Sprintf("%.4g%%, in sectors", v.Float("percent"))
+	r.Requested = fmt.Sprintf("%.4g%% of a write", d.Float("prefix"))
+	r.MeasuredP50 = fmt.Sprintf("%.4g%%, in sectors", v.Float("percent"))
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
 }
 

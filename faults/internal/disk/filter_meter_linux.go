@@ -25,7 +25,8 @@ func (m *someMeter) affected() diskProbers      { return m.probers }
 // matches glob, if there is one. Call it before start.
 func (p *diskProber) apart(glob string) {
 	dir, parts, subject := strings.Cut(filepath.Base(p.path), "+")
-	p.dir, p.remote = filepath.Join(filepath.Dir(p.path), dir), nil
+	p.dir = filepath.Join(filepath.Dir(p.path), dir)
+	p.remote = nil
 	p.path = filepath.Join(p.dir, "file")
 	if glob != "" {
 		p.path += faultfs.StandIn(glob)
@@ -98,7 +99,8 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
-	look, n := fault.Spans{{From: from, To: time.Now()}}, 0
+	look := fault.Spans{{From: from, To: time.Now()}}
+	n := 0
 	for i, p := range m.controls {
 		if !m.b.disks.Alone(p.node) { // another fault may affect the control
 			continue
@@ -106,7 +108,8 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		seen, on, err := p.probes(look)
 		took, _, _ := p.look(look)
 		n += len(seen)
-		why, added := "", stats.Quantile(took, diskFloor)-m.base[i]
+		why := ""
+		added := stats.Quantile(took, diskFloor) - m.base[i]
 		for _, x := range seen {
 			if x.note != nil {
 				why = fmt.Sprint("failed: ", x.note)
@@ -165,7 +168,8 @@ func forSome(whole meterFunc) meterFunc {
 		for _, n := range nodes {
 			for range someProbers {
 				p := newDiskProber(n, diskOp(d))
-				p.bare, p.pace = true, diskOften
+				p.bare = true
+				p.pace = diskOften
 				m.probers = append(m.probers, p)
 			}
 		}
@@ -222,7 +226,8 @@ func (m *someMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	}
 	var found fault.Findings
 	share := diskShareMeter{want: m.want + (1-m.want)*m.noise, what: "took " + fault.Short(m.slow) + " or longer"}
-	got, lasted := float64(hits)/float64(max(n, 1)), time.Since(m.from)
+	got := float64(hits) / float64(max(n, 1))
+	lasted := time.Since(m.from)
 	switch {
 	case n < shareSamples || hits == 0 && (n < share.enough() || open > 0 && lasted < 2*m.slow):
 		found.TooFew(max(2*lasted, 2*m.slow), "only %d operations completed", n)

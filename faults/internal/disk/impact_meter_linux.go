@@ -44,7 +44,9 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 	trapped, err := n.TrapStats(ctx)
 	for op, o := range trapped {
 		sum := out[op]
-		sum.N, sum.Held, sum.Failed = sum.N+o.N, sum.Held+o.Held, sum.Failed+o.Failed
+		sum.N = sum.N + o.N
+		sum.Held = sum.Held + o.Held
+		sum.Failed = sum.Failed + o.Failed
 		out[op] = sum
 	}
 	return out, err
@@ -86,7 +88,8 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	cause := run.NotCalled
 	for _, n := range m.nodes {
 		ops, hits := now[n.Name()].since(m.before[n.Name()], m.kind, m.op, n.Block() != "")
-		did, hit = did+ops, hit+hits
+		did = did + ops
+		hit = hit + hits
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
 			cause = run.NotReached
 		}
@@ -102,7 +105,8 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if r.Values == nil {
 		r.Values = map[string]any{}
 	}
-	r.Values["node_n"], r.Values["node_hits"] = did, hit
+	r.Values["node_n"] = did
+	r.Values["node_hits"] = hit
 	m.met = spared == nil
 	switch {
 	case !answer.Yes:
@@ -127,7 +131,8 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 		if kind != "disk.full" && op != class && op != faultfs.All {
 			continue
 		}
-		is, was := now[class], before[class]
+		is := now[class]
+		was := before[class]
 		ops += is.N - was.N
 		switch kind {
 		case "disk.full":
@@ -236,6 +241,7 @@ func onDisk(kind string, meter meterFunc) meterFunc {
 // Again counts what the nodes meet from now on.
 func (m *impactMeter) Again() {
 	if now, err := m.metNow(context.Background()); err == nil {
-		m.before, m.met = now, false
+		m.before = now
+		m.met = false
 	}
 }

@@ -77,7 +77,9 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_
 			op = faultfs.Write
 		}
 		p := newDiskProber(n, op)
-		p.bare, p.size, p.train = true, size, train
+		p.bare = true
+		p.size = size
+		p.train = train
 		p.subjectTo(faultfs.AllParts)
 		p.count = func() float64 { return m.counts(n) }
 		m.probers = append(m.probers, p)
@@ -157,7 +159,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	m.looks.Extend(from, time.Now(), min(diskLookGap, m.trainTime(m.probers[0])/8))
 	var found fault.Findings
 	var words []string
-	n, typical := 0, math.Inf(1)
+	n := 0
+	typical := math.Inf(1)
 	for _, p := range m.probers {
 		rs, all, on, err := m.rates(p, m.looks)
 		if err != nil {
@@ -174,7 +177,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if len(rs) >= limitEnough {
 			p.setPace(time.Second)
 		}
-		best, most := rs[len(rs)*9/10], rs[len(rs)-1]
+		best := rs[len(rs)*9/10]
+		most := rs[len(rs)-1]
 		together := math.NaN()
 		if len(all) > 0 {
 			together = all[len(all)/2]

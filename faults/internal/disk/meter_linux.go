@@ -48,7 +48,8 @@ func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		}
 		stuck := newDiskProber(n, op)
 		stuck.bare = op == faultfs.All // what comes before the operation would hang as well
-		m.stuck, m.free = append(m.stuck, stuck), append(m.free, free)
+		m.stuck = append(m.stuck, stuck)
+		m.free = append(m.free, free)
 	}
 	return m, nil
 }
@@ -74,7 +75,9 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	now := time.Now()
 	m.looks.Add(from, now)
 	var bad []string
-	least, others, ended := m.looks.Length()+time.Second, 0, 0
+	least := m.looks.Length() + time.Second
+	others := 0
+	ended := 0
 	for i, p := range m.stuck {
 		took, on, err := p.look(m.looks)
 		if err != nil {
@@ -185,7 +188,8 @@ func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, erro
 	}
 	m := &diskShareMeter{want: d.Float("percent") / 100, what: "failed with " + unix.ErrnoName(want)}
 	if d.Has("after") {
-		m.want, m.after = 1, true
+		m.want = 1
+		m.after = true
 	}
 	return m.with(b, site, diskOp(d), failsWith(want))
 }
@@ -242,7 +246,8 @@ func (m *diskShareMeter) with(b *Bench, site fault.Site, op faultfs.Op, judge fu
 	}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
-		p.bare, p.size = true, 4096
+		p.bare = true
+		p.size = 4096
 		p.judge = func(data []byte, err error) any { return judge(data, p.block, err) }
 		m.probers = append(m.probers, p)
 	}
@@ -277,7 +282,9 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	<-ctx.Done()
 	m.looks.Add(from, time.Now())
 	var found fault.Findings
-	hits, n, wrongs := 0, 0, 0
+	hits := 0
+	n := 0
+	wrongs := 0
 	for _, p := range m.probers {
 		seen, on, err := p.probes(m.looks)
 		if err != nil {
@@ -299,7 +306,8 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 				hit++
 			}
 		}
-		hits, n = hits+hit, n+len(seen)
+		hits = hits + hit
+		n = n + len(seen)
 		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
 			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(on))
@@ -315,7 +323,8 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	share := 0.0
 	if n > 0 {
 		share = float64(hits) / float64(n)
-		values.Values["percent"], values.Values["sigma_percent"] = 100*share, 100*fault.Sigma(m.want, n)
+		values.Values["percent"] = 100 * share
+		values.Values["sigma_percent"] = 100 * fault.Sigma(m.want, n)
 	}
 	return found.Answer(values.Values, m.found(share, n, m.probers[0].op))
 }

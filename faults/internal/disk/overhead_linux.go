@@ -67,7 +67,8 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	if len(took[0]) == 0 {
 		return "", ctx.Err()
 	}
-	native, ours := took[0][len(took[0])/2], took[1][len(took[1])/2]
+	native := took[0][len(took[0])/2]
+	ours := took[1][len(took[1])/2]
 	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.Short(ours),
 		fault.Short(native), len(took[0]), float64(ours)/float64(native)), ctx.Err()
 }

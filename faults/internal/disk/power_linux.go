@@ -275,7 +275,8 @@ func (w *canary) start() error {
 		return fmt.Errorf("create a canary file on %s's disk: %w", w.n.Name(), err)
 	}
 	ctx, cancel := context.WithCancel(context.Background())
-	w.stop, w.done = cancel, make(chan struct{})
+	w.stop = cancel
+	w.done = make(chan struct{})
 	go func() {
 		defer close(w.done)
 		for {
@@ -294,7 +295,8 @@ func (w *canary) start() error {
 			}
 			mount = settled(ctx, w.n.Remounts)
 			w.mu.Lock()
-			w.begun, w.blocks = w.synced, 0
+			w.begun = w.synced
+			w.blocks = 0
 			w.mu.Unlock()
 			log, block, err = w.open(nil)
 		}
@@ -401,13 +403,15 @@ func (w *canary) look(share float64) (r remnant, err error) {
 		if k < 1 {
 			break
 		}
-		last, before := w.version(k), w.version(k-1)
+		last := w.version(k)
+		before := w.version(k - 1)
 		n := 0
 		for n < canaryBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
 			n += sector
 		}
 		if bytes.Equal(block[n:canaryBlock], before[n:]) && n < canaryBlock {
-			r.prefix, r.torn = int64(n), true
+			r.prefix = int64(n)
+			r.torn = true
 			if r.prefix == r.cut {
 				break
 			}
@@ -470,7 +474,8 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	all, spared := m.lost()
 	reading.Values["node_lost_n"] = all.Own
 	if !m.torn {
-		reading.Values["default_lost_n"], reading.Values["strict_only_n"] = all.Default, len(all.StrictOnly)
+		reading.Values["default_lost_n"] = all.Default
+		reading.Values["strict_only_n"] = len(all.StrictOnly)
 	}
 	if len(all.StrictOnly) > 0 {
 		reading.Values["strict_only"] = firstFew(all.StrictOnly)
@@ -546,8 +551,11 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		if err != nil {
 			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
 		}
-		all.synced, all.lost, all.kept = all.synced+r.synced, all.lost+r.lost, all.kept+r.kept
-		all.prefix, all.cut = r.prefix, r.cut
+		all.synced = all.synced + r.synced
+		all.lost = all.lost + r.lost
+		all.kept = all.kept + r.kept
+		all.prefix = r.prefix
+		all.cut = r.cut
 		name := w.n.Name()
 		w.mu.Lock()
 		failed := w.failed

@@ -93,7 +93,8 @@ func (p *diskProber) subjectTo(parts faultfs.Parts) {
 
 func (p *diskProber) start() {
 	ctx, cancel := context.WithCancel(context.Background())
-	p.cancel, p.done = cancel, make(chan struct{})
+	p.cancel = cancel
+	p.done = make(chan struct{})
 	if p.remote != nil {
 		p.err = p.remote.start(p)
 		close(p.done)
@@ -195,11 +196,13 @@ func (p *diskProber) run(ctx context.Context) error {
 			return err
 		}
 	}
-	block, got := p.block, []byte(nil)
+	block := p.block
+	got := []byte(nil)
 	write := func() error { _, err := unix.Pwrite(fd, block, 0); return err }
 	sync := func() error { return unix.Fdatasync(fd) }
 	none := func() error { return nil }
-	before, op := none, none
+	before := none
+	op := none
 	switch p.op {
 	case faultfs.Write:
 		op = write
@@ -259,7 +262,8 @@ func (p *diskProber) run(ctx context.Context) error {
 	default: // fsync, and of all classes the one that matters most
 		op = p.metaOp(fd)
 		if op == nil {
-			before, op = write, sync
+			before = write
+			op = sync
 		}
 	}
 	if p.bare {
@@ -375,7 +379,9 @@ func (p *diskProber) once(op func() error, got []byte) (err error) {
 	}
 	keep := err == nil
 	if p.judge != nil && (err == nil || !p.remounted()) {
-		x.note, keep, err = p.judge(got, err), true, nil
+		x.note = p.judge(got, err)
+		keep = true
+		err = nil
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -59,7 +59,10 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	exempt.close()
 	p := newDiskProber(m.node, exempt.op)
-	p.bare, p.size, p.train, p.count = exempt.bare, exempt.size, exempt.train, exempt.count
+	p.bare = exempt.bare
+	p.size = exempt.size
+	p.train = exempt.train
+	p.count = exempt.count
 	p.subjectTo(m.part)
 	probers[0] = p
 	p.start()

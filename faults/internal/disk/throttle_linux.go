@@ -29,9 +29,11 @@ func newThrottle(kind, provider string) func(*Bench) fault.Provider {
 }
 
 func (f *throttleFault) Probe(context.Context) error {
-	version, other := 2, "blkio.throttle"
+	version := 2
+	other := "blkio.throttle"
 	if f.provider == other {
-		version, other = 1, "io.max"
+		version = 1
+		other = "io.max"
 	}
 	h, err := tenant.Controller("io", version, f.kind+" by "+f.provider, other)
 	if err != nil {

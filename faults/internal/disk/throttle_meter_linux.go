@@ -68,7 +68,8 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 			counts.file = kept.Bytes
 		}
 		p := newDiskProber(n, m.op)
-		p.bare, p.size = true, size
+		p.bare = true
+		p.size = size
 		p.remote = &remote{n: n, name: filepath.Base(p.path), inside: b.Bench, busy: m.busy, counts: counts}
 		m.probers = append(m.probers, p)
 	}
@@ -128,7 +129,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	m.looks.Add(from, time.Now())
 	var found fault.Findings
 	var words []string
-	n, typical := 0, math.Inf(1)
+	n := 0
+	typical := math.Inf(1)
 	for _, p := range m.probers {
 		seen, on, err := p.probes(m.looks)
 		if err != nil {

@@ -39,12 +39,15 @@ func (a account) read() (int64, error) {
 	if err != nil {
 		return 0, err
 	}
-	word, key := "Read", "rios"
+	word := "Read"
+	key := "rios"
 	switch {
 	case a.op == faultfs.Write && a.bytes:
-		word, key = "Write", "wbytes"
+		word = "Write"
+		key = "wbytes"
 	case a.op == faultfs.Write:
-		word, key = "Write", "wios"
+		word = "Write"
+		key = "wios"
 	case a.bytes:
 		key = "rbytes"
 	}

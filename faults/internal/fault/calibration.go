@@ -122,9 +122,11 @@ func Off(got, want float64) float64 { return 100 * (got - want) / want }
 // Time fills in a row for a fault whose dose is a duration.
 func (r *Row) Time(d, v Dose) {
 	want := cmp.Or(d.Duration("add"), d.Duration("length"))
-	r.Requested, r.MeasuredP50 = Short(want), Short(v.Duration("p50"))
+	r.Requested = Short(want)
+	r.MeasuredP50 = Short(v.Duration("p50"))
 	r.MeasuredP99 = Short(cmp.Or(v.Duration("p99"), v.Duration("max")))
-	r.ErrorPct, r.ErrorNS = Off(v.Float("p50_ns"), float64(want)), int64(v.Duration("p50")-want)
+	r.ErrorPct = Off(v.Float("p50_ns"), float64(want))
+	r.ErrorNS = int64(v.Duration("p50") - want)
 }
 
 // Compare fills in a row that compares one measured number with the requested one.

@@ -22,7 +22,8 @@ func DisksFor(rows []Mechanism[Bench], fs []plan.Fault, slowfs bool) cluster.Dis
 	traps := !slowfs || slices.ContainsFunc(fs, func(f plan.Fault) bool { return needOf(rows, f, false).Loop })
 	d := cluster.Disk{Disk: cluster.DiskAny, Passthrough: true}
 	for _, f := range fs {
-		need, op := needOf(rows, f, traps), faultfs.Op(f.Params.String("op"))
+		need := needOf(rows, f, traps)
+		op := faultfs.Op(f.Params.String("op"))
 		if need.Disk == cluster.DiskSlowFS || need.Disk == cluster.DiskPlain && d.Disk == cluster.DiskAny {
 			d.Disk = need.Disk
 		}

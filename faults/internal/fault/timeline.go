@@ -90,7 +90,8 @@ func Together[V any](a, b []Stretch[V]) (out []Stretch[V]) {
 func Longest[V any](all []Stretch[V]) (s Stretch[V], ok bool) {
 	for _, x := range all {
 		if !ok || x.To.Sub(x.From) > s.To.Sub(s.From) {
-			s, ok = x, true
+			s = x
+			ok = true
 		}
 	}
 	return s, ok

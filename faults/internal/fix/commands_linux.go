@@ -26,7 +26,8 @@ func (c *commands) run(ctx context.Context, on, subject *cluster.Node) error {
 		return c.err
 	}
 	r, err := on.Exec(ctx, argv(c.b, c.Run, on, subject)...)
-	c.ran, c.result = true, r
+	c.ran = true
+	c.result = r
 	switch {
 	case err != nil:
 		c.err = &fault.UnsureError{Why: fmt.Sprintf("the command did not finish: %v%s", err, output(r))}

@@ -133,7 +133,8 @@ func keep(b *fault.Bench, n *cluster.Node, f plan.Fix) {
 	c := collectorsOf(b)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	now, more := c.of[n.Name()], collectorOf(f)
+	now := c.of[n.Name()]
+	more := collectorOf(f)
 	if more.GOGC > 0 {
 		now.GOGC = more.GOGC
 	}

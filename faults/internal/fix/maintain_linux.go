@@ -16,7 +16,8 @@ func maintain(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f plan
 	if f.Commands != nil {
 		return execute(ctx, b, nodes, f)
 	}
-	values, changes := map[string]any{}, []string{}
+	values := map[string]any{}
+	changes := []string{}
 	err := eachNode(ctx, b, nodes, f, func(ctx context.Context, n *cluster.Node) error {
 		before, after, err := maintainOne(ctx, n, cluster.Maintenance(f.Kind))
 		values[n.Name()+"."+after.Name] = after.Value
@@ -41,7 +42,8 @@ func maintainOne(
 	}
 	ctx, giveUp := context.WithCancelCause(ctx)
 	defer giveUp(nil)
-	life, sent := -1, false
+	life := -1
+	sent := false
 	err = until(ctx, "wait for its effect", func() (err error) {
 		if n.Crashed() {
 			giveUp(errors.New("the node exited"))
@@ -51,7 +53,8 @@ func maintainOne(
 			if before, err = t.Marker(ctx, n, op); err != nil {
 				return err
 			}
-			life, sent = now, false
+			life = now
+			sent = false
 		}
 		if !sent {
 			if err := t.Maintain(ctx, n, op); err != nil {

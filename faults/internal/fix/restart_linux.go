@@ -169,7 +169,8 @@ func cycle(ctx context.Context, b *fault.Bench, n *cluster.Node, grace time.Dura
 	if err != nil {
 		return false, err
 	}
-	lives, began := n.Lives(), time.Now()
+	lives := n.Lives()
+	began := time.Now()
 	err = n.Terminate(ctx, grace)
 	forced = time.Since(began) >= grace
 	if err = errors.Join(err, down.Heal(ctx)); err != nil {

@@ -165,7 +165,8 @@ func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, o
 		gaps, _, _ := p.State(since)
 		for _, x := range gaps {
 			if x.To.Sub(x.From) >= least && (!ok || x.From.Before(at)) {
-				at, ok = x.From, true
+				at = x.From
+				ok = true
 			}
 		}
 	}
@@ -177,7 +178,8 @@ func (g *Monitors) Again(ctx context.Context, length, every time.Duration) strin
 	if every <= 0 {
 		return ""
 	}
-	since, least := time.Now(), max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
+	since := time.Now()
+	least := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
 	if !fault.Sleep(ctx, min(every+length, fault.RelapseWithin)) {
 		return ""
 	}
@@ -213,7 +215,8 @@ func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Readin
 			}
 		}
 		if longest > worst || node == "" {
-			worst, node = longest, g.Nodes[i].Name()
+			worst = longest
+			node = g.Nodes[i].Name()
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"max_ns": int64(worst)}}

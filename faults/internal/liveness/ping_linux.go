@@ -34,7 +34,8 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 	if !ok {
 		return
 	}
-	addr, ask := n.Addr(target.ClientPort()), target.Ping()
+	addr := n.Addr(target.ClientPort())
+	ask := target.Ping()
 	if ask.Port != 0 {
 		addr = n.Addr(ask.Port)
 	}

@@ -129,7 +129,8 @@ func (w *threadWatch) scan() (seen [states]int) {
 			s := stateOf(pid, tid)
 			seen[s]++
 			if s == asleep || s == runnable || s == held && seen[runnable] == 0 {
-				w.pid, w.tid = pid, tid
+				w.pid = pid
+				w.tid = tid
 			}
 			if s == asleep {
 				return seen

@@ -54,9 +54,12 @@ const limitSlack = 2 << 20
 // stall beats them all.
 func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRequest) error {
 	g := n.Group()
-	low, stall, kill := cgroup.NoLimit, false, false
+	low := cgroup.NoLimit
+	stall := false
+	kill := false
 	for _, a := range asked {
-		stall, kill = stall || a.stall, kill || a.kill
+		stall = stall || a.stall
+		kill = kill || a.kill
 		limit := a.limit
 		if a.room > 0 {
 			m, err := g.Memory()
@@ -238,7 +241,8 @@ func (b *Bench) injectPressure(ctx context.Context, site fault.Site, d fault.Dos
 		return nil, err
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	p.cancel, p.dose = cancel, d
+	p.cancel = cancel
+	p.dose = d
 	p.wg.Go(func() { p.follow(own) })
 	return p, nil
 }
@@ -288,7 +292,8 @@ func (p *pressure) starve() {
 	for _, f := range p.files {
 		go f.Close() // it has no name: its pages are dropped, which took up to 60 ms
 	}
-	p.tenants, p.files = nil, nil
+	p.tenants = nil
+	p.files = nil
 }
 
 // follow keeps the limit at what the nodes hold and the room. A neighbour that
@@ -296,7 +301,8 @@ func (p *pressure) starve() {
 func (p *pressure) follow(ctx context.Context) {
 	for fault.Sleep(ctx, roomEvery) {
 		p.mu.Lock()
-		d, ended := p.dose, false
+		d := p.dose
+		ended := false
 		for _, t := range p.tenants {
 			ended = ended || !t.Alive()
 		}
@@ -350,7 +356,8 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	if err != nil {
 		return nil, err
 	}
-	died, errs := make([]time.Time, len(nodes)), make([]error, len(nodes))
+	died := make([]time.Time, len(nodes))
+	errs := make([]error, len(nodes))
 	var all sync.WaitGroup
 	for i, n := range nodes {
 		all.Go(func() {

@@ -58,7 +58,8 @@ func newMemoryMeter(b *Bench, site fault.Site) (memoryMeter, error) {
 }
 
 func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
-	m.before, m.others = nil, map[string]int{}
+	m.before = nil
+	m.others = map[string]int{}
 	for _, n := range m.nodes {
 		m.others[n.Name()] = m.b.memory.Asks(n.Name())
 		l, err := lookAtMemory(n)
@@ -125,7 +126,8 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 	if err := t.Begin(); err != nil {
 		return 0, err
 	}
-	last, end := time.Now(), time.Now().Add(fillTime(n))
+	last := time.Now()
+	end := time.Now().Add(fillTime(n))
 	for (peak < least || time.Since(last) < fillRest) && time.Now().Before(end) {
 		if !fault.Sleep(ctx, fillPoll) {
 			return peak, ctx.Err()
@@ -135,7 +137,8 @@ func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (pea
 			return peak, err
 		}
 		if now.Usage > peak {
-			peak, last = now.Usage, time.Now()
+			peak = now.Usage
+			last = time.Now()
 			if peak < least {
 				end = last.Add(fillTime(n))
 			}
@@ -161,7 +164,8 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.peaks, m.since = append(m.peaks, peak), append(m.since, l)
+			m.peaks = append(m.peaks, peak)
+			m.since = append(m.since, l)
 		}
 	}
 	<-ctx.Done()
@@ -173,8 +177,11 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		peak, hits := max(m.peaks[i], now.Usage), now.Hits-m.since[i].Hits
-		values["bytes"], values["used_bytes"], values["hits"] = peak, now.Usage, int64(hits)
+		peak := max(m.peaks[i], now.Usage)
+		hits := now.Hits - m.since[i].Hits
+		values["bytes"] = peak
+		values["used_bytes"] = now.Usage
+		values["hits"] = int64(hits)
 		whys = append(whys, fmt.Sprintf("%s: memory peaked at %.1f MiB (requested limit %.1f MiB); baseline usage "+
 			"%.1f MiB; the node hit the limit %d times", n.Name(), float64(peak)/(1<<20), float64(m.limit)/(1<<20),
 			float64(m.before[i].Usage)/(1<<20), hits))
@@ -241,7 +248,8 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.since, m.rooms = append(m.since, l), append(m.rooms, headroomSample{})
+			m.since = append(m.since, l)
+			m.rooms = append(m.rooms, headroomSample{})
 		}
 	}
 	settled := time.Now().Add(roomEvery) // the room has to be filled first
@@ -269,7 +277,10 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		rate := float64(now.Hits-m.since[i].Hits) / took
 		stalled := 100 * (now.stalled - m.since[i].stalled).Seconds() / took
 		got := float64(m.rooms[i].most)
-		values["hits_per_s"], values["stalled_percent"], values["bytes"], values["n"] = fault.Round1(rate), fault.Round1(stalled), int64(got), int(m.rooms[i].n)
+		values["hits_per_s"] = fault.Round1(rate)
+		values["stalled_percent"] = fault.Round1(stalled)
+		values["bytes"] = int64(got)
+		values["n"] = int(m.rooms[i].n)
 		values["oom_kills"] = int64(now.OOMKills - m.before[i].OOMKills)
 		whys = append(whys, fmt.Sprintf("%s: headroom %.1f MiB (requested %.1f MiB); n=%d, %.0f limit hits/s, "+
 			"stalled on memory %.1f%% of the time", n.Name(), got/(1<<20), room/(1<<20), m.rooms[i].n, rate, stalled))

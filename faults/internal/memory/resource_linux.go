@@ -47,7 +47,8 @@ func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	answer, tol := fault.Yes, limitTolerance(m.limit)
+	answer := fault.Yes
+	tol := limitTolerance(m.limit)
 	if peak > m.limit+tol || peak < m.limit-tol {
 		answer = fault.No
 	}

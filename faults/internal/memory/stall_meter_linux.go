@@ -164,7 +164,8 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["ping_gap_max_ns"], values["hits"] = int64(longest), int64(now.Hits-m.before[i].Hits)
+		values["ping_gap_max_ns"] = int64(longest)
+		values["hits"] = int64(now.Hits - m.before[i].Hits)
 		if !m.probes[i].t.Alive() {
 			whys = append(whys, fmt.Sprintf("%s: stalls not measured (requested %s)", n.Name(), fault.Short(m.length)))
 			bad = append(bad, n.Name()+": the probe process exited")
@@ -248,12 +249,14 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 
 // Shown is when a process that always needs memory waited for it first.
 func (m *stallMeter) Shown() (at time.Time, ok bool) {
-	begun, now := fault.Monotonic()-int64(time.Since(m.begun)), time.Now()
+	begun := fault.Monotonic() - int64(time.Since(m.begun))
+	now := time.Now()
 	for _, p := range m.probes {
 		p.mu.Lock()
 		for _, g := range p.gaps {
 			if from := now.Add(-time.Duration(fault.Monotonic() - g.From)); g.From > begun && time.Duration(g.To-g.From) >= m.length/2 && (!ok || from.Before(at)) {
-				at, ok = from, true
+				at = from
+				ok = true
 			}
 		}
 		p.mu.Unlock()

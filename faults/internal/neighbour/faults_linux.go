@@ -58,5 +58,6 @@ func printNoisy(r *fault.Row, d, v fault.Dose) {
 			r.ErrorPct = e
 		}
 	}
-	r.Requested, r.MeasuredP50 = strings.TrimSpace(r.Requested), strings.TrimSpace(r.MeasuredP50)
+	r.Requested = strings.TrimSpace(r.Requested)
+	r.MeasuredP50 = strings.TrimSpace(r.MeasuredP50)
 }

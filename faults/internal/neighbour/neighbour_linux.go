@@ -227,7 +227,9 @@ func (n *neighbour) Heal(ctx context.Context) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	tenant.EndAll(n.all())
-	n.spins, n.others, n.disk = nil, nil, nil
+	n.spins = nil
+	n.others = nil
+	n.disk = nil
 	if n.file != nil {
 		n.file.Close()
 		n.file = nil

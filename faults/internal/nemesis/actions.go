@@ -65,7 +65,8 @@ func (n *Nemesis) act(ctx context.Context, a plan.Action) {
 	}
 	e := n.conclude(ctx, run.Event{Type: run.ActionEnded, Fix: a.ID, Kind: a.Kind, Nodes: x.nodes}, look, err)
 	if by, _ := n.triggeredSince(began, x.nodes); by != "" && e.Bit != run.BitYes && !cluster.Rejected(err) {
-		e.Bit, e.Text = run.BitYes, "interrupted as planned by "+by+"; "+e.Text
+		e.Bit = run.BitYes
+		e.Text = "interrupted as planned by " + by + "; " + e.Text
 	}
 	n.emit(e)
 }
@@ -78,14 +79,17 @@ func (n *Nemesis) conclude(ctx context.Context, e run.Event, look fault.Look, er
 	case cluster.Rejected(err):
 		e.Text, e.Measured = "rejected: "+err.Error(), map[string]any{run.RejectedKey: err.Error()}
 	case unsure:
-		e.Bit, e.Text = run.BitUnmeasured, err.Error()
+		e.Bit = run.BitUnmeasured
+		e.Text = err.Error()
 	case err != nil:
 		e.Text = "not applied: " + err.Error()
 	default:
 		r, answer, err := look(ctx)
-		e.Measured, e.Text = r.Values, answer.Why
+		e.Measured = r.Values
+		e.Text = answer.Why
 		if err != nil {
-			e.Bit, e.Text = run.BitUnmeasured, err.Error()
+			e.Bit = run.BitUnmeasured
+			e.Text = err.Error()
 		} else if answer.Yes {
 			e.Bit = run.BitYes
 		}

@@ -280,7 +280,8 @@ func (n *Nemesis) endEarly(ctx context.Context, x *fixing) (fault.Look, error) {
 	l.cancel(errRemoved)
 	for {
 		n.mu.Lock()
-		on, change := l.active, n.change
+		on := l.active
+		change := n.change
 		n.mu.Unlock()
 		if !on {
 			break

@@ -24,7 +24,8 @@ func (n *Nemesis) begin(ctx context.Context, f plan.Fault) (*faultRun, context.C
 		Fault: f, by: by, dose: f.Params, from: f.Start - lead, cancel: cancel, fired: make(chan struct{}), done: make(chan struct{}),
 		state: State{ID: f.ID, Kind: f.Kind, Provider: by.Name, Bit: run.BitUnmeasured},
 	}
-	l.line, l.gate = n.line, n.gates[f.ID]
+	l.line = n.line
+	l.gate = n.gates[f.ID]
 	l.state.Requested = l.requested()
 	n.lives = append(n.lives, l)
 	return l, ctx
@@ -133,7 +134,8 @@ func (n *Nemesis) aim(ctx context.Context, l *faultRun, due, until moment) (*pla
 			a.beside = n.disturbing(l, a.site)
 			if _, err = a.meter.Baseline(base); err != nil {
 				a.close()
-				a.meter, a.why = nil, "no baseline: "+err.Error()
+				a.meter = nil
+				a.why = "no baseline: " + err.Error()
 			}
 			cancel()
 		}
@@ -234,7 +236,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 	case seen = <-looks:
 	case <-time.After(grace):
 	}
-	told, wrong := "", false
+	told := ""
+	wrong := false
 	if end, planned := over.Deadline(); planned && errors.Is(context.Cause(over), context.DeadlineExceeded) {
 		late := l.late
 		if _, ok := inj.(fault.Finite); ok { // it ends as much later
@@ -255,12 +258,16 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		seen = <-looks
 	}
 	if why := undone(); why != "" {
-		seen.bit, seen.why, seen.undone = run.BitNo, why+"; before that: "+seen.why, true
+		seen.bit = run.BitNo
+		seen.why = why + "; before that: " + seen.why
+		seen.undone = true
 		seen.values = run.Undone.Mark(maps.Clone(seen.values))
 	} else if l.watch != nil && l.watch.unheld.Load() {
-		seen.bit, seen.why = run.BitNo, "the injection took so long that the node continued past the event; "+seen.why
+		seen.bit = run.BitNo
+		seen.why = "the injection took so long that the node continued past the event; " + seen.why
 	} else if wrong {
-		seen.bit, seen.why = run.BitNo, told+"; measured: "+seen.why
+		seen.bit = run.BitNo
+		seen.why = told + "; measured: " + seen.why
 		if l.late > (l.End-l.Start)/2 { // the injection itself takes that long, as a restart does
 			seen.values = run.MarkTooShort(maps.Clone(seen.values), 3*l.late)
 		} else {
@@ -268,7 +275,8 @@ func (n *Nemesis) runAtSite(ctx context.Context, l *faultRun, a *placement, inj 
 		}
 	} else {
 		if why := n.tooShort(l, a, seen); why != "" {
-			seen.bit, seen.why = run.BitUnmeasured, why+"; "+seen.why
+			seen.bit = run.BitUnmeasured
+			seen.why = why + "; " + seen.why
 		}
 		if told != "" {
 			seen.why += "; " + told

@@ -36,7 +36,8 @@ func successors(fs []plan.Fault) map[int]int {
 	}
 	byStart := indexes(fs, func(f *plan.Fault) time.Duration { return f.Start })
 	for i := range fs {
-		f, next := &fs[i], -1
+		f := &fs[i]
+		next := -1
 		if f.End <= f.Start || f.Follow != "" {
 			continue
 		}
@@ -51,7 +52,8 @@ func successors(fs []plan.Fault) map[int]int {
 			}
 		}
 		if next >= 0 {
-			out[i], taken[next] = next, true
+			out[i] = next
+			taken[next] = true
 		}
 	}
 	return out
@@ -94,7 +96,8 @@ func mayDisturb(f, g plan.Fault) bool {
 		return false
 	}
 	if f.On != "" && g.On != "" && !roleBound(f) && !roleBound(g) {
-		at, bt := selector.Parse(f.On), selector.Parse(g.On)
+		at := selector.Parse(f.On)
+		bt := selector.Parse(g.On)
 		shared := slices.ContainsFunc(at.Words, func(w selector.Word) bool { return bt.Has(w.Name) })
 		if !shared && !at.Has(selector.All) && !bt.Has(selector.All) {
 			return false
@@ -137,7 +140,8 @@ func (n *Nemesis) inherit(ctx context.Context, l *faultRun) *placement {
 		anew, _ := serves(a.meter)
 		anew()
 		l.handover.taken <- true
-		a.site, a.seats = now.site, now.seats
+		a.site = now.site
+		a.seats = now.seats
 		return a
 	case <-ctx.Done():
 		return nil
@@ -183,12 +187,18 @@ func serves(m fault.Meter) (anew func(), ok bool) {
 func (n *Nemesis) vouched(l *faultRun) {
 	<-l.successor.done
 	n.mu.Lock()
-	l.proof, l.proofOf = l.successor.proof, l.successor.proofOf
+	l.proof = l.successor.proof
+	l.proofOf = l.successor.proofOf
 	n.mu.Unlock()
 	e := l.proof
-	e.Type, e.Fault, e.Kind, e.T = run.FaultVerified, l.ID, l.Kind, n.now()
+	e.Type = run.FaultVerified
+	e.Fault = l.ID
+	e.Kind = l.Kind
+	e.T = n.now()
 	if l.proofOf == "" {
-		e.Measured, e.Healed, e.Text = nil, run.HealedNo, "not checked: "+l.successor.ID+" followed too soon on the "+
+		e.Measured = nil
+		e.Healed = run.HealedNo
+		e.Text = "not checked: " + l.successor.ID + " followed too soon on the " +
 			"same nodes or links, and its heal was not verified either"
 	} else {
 		e.Text = "checked after " + l.proofOf + ", the last fault on the same nodes or links: " + e.Text

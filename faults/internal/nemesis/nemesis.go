@@ -179,10 +179,12 @@ func (n *Nemesis) Play(ctx context.Context, fs []plan.Fault) error {
 				faultRun.after = lives[j]
 			}
 		}
-		lives, begun = append(lives, faultRun), append(begun, ctx)
+		lives = append(lives, faultRun)
+		begun = append(begun, ctx)
 	}
 	for i, next := range successors(fs) {
-		lives[i].successor, lives[next].handover = lives[next], newHandover()
+		lives[i].successor = lives[next]
+		lives[next].handover = newHandover()
 	}
 	for i, faultRun := range lives {
 		wg.Go(func() { n.live(begun[i], faultRun) })
@@ -249,7 +251,8 @@ func (n *Nemesis) List() []State {
 	var out []State
 	for _, l := range n.lives {
 		s := l.state
-		s.Requested, s.Measured = maps.Clone(s.Requested), maps.Clone(s.Measured)
+		s.Requested = maps.Clone(s.Requested)
+		s.Measured = maps.Clone(s.Measured)
 		out = append(out, s)
 	}
 	return out

@@ -106,7 +106,8 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 		var group []string
 		rest, client := words.Without(selector.Client)
 		if client {
-			group, named = append(group, cluster.ClientName), true
+			group = append(group, cluster.ClientName)
+			named = true
 		}
 		if i == len(parts)-1 && (rest.Is(selector.Majority) || rest.Is(selector.Minority) || rest.Is(selector.Others)) {
 			rest = selector.Parse(selector.Others) // that are left
@@ -309,10 +310,12 @@ func moved(was []roleHolder, st []cluster.Status) string {
 	several := cluster.Shards(st) > 1
 	var words []string
 	for _, w := range was {
-		lead, term := "", w.term
+		lead := ""
+		term := w.term
 		for _, s := range cluster.Shard(st, w.shard) {
 			if s.Err == nil && s.Role == "leader" && (s.Term > term || lead == "" && s.Term == term) {
-				lead, term = s.Node, s.Term
+				lead = s.Node
+				term = s.Term
 			}
 		}
 		of := ""

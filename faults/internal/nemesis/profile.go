@@ -139,7 +139,8 @@ const longestWindow = time.Minute
 func (c *profiled) window(ctx context.Context) (_ context.Context, healthy bool, _ context.CancelFunc) {
 	for {
 		c.mu.Lock()
-		severity, change := c.severity, c.change
+		severity := c.severity
+		change := c.change
 		c.mu.Unlock()
 		at := max(c.l.line.Now()-c.l.Start, 0)
 		end := c.l.Profile.Steady(at, at+longestWindow)

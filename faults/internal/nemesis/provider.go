@@ -108,7 +108,8 @@ func Survey(ctx context.Context, kind string, cands []fault.Candidate) fault.Row
 		u, _ := errors.AsType[*fault.Unsupported](err)
 		switch {
 		case err == nil && row.Provider == "":
-			row.Provider, row.Verdict = c.Name, fault.RowOK
+			row.Provider = c.Name
+			row.Verdict = fault.RowOK
 		case err == nil:
 			row.Others = append(row.Others, c.Name)
 		case u != nil:

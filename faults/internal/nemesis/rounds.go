@@ -81,7 +81,8 @@ type dated interface {
 
 // rounds plays a fault in rounds until its end.
 func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
-	every, rng := l.Params.Duration("every"), seed.Stream(n.seed, "rounds/"+l.ID)
+	every := l.Params.Duration("every")
+	rng := seed.Stream(n.seed, "rounds/"+l.ID)
 	end := n.planned(l.End)
 	if l.endless {
 		end = at(clock.Never)
@@ -125,7 +126,8 @@ func (n *Nemesis) rounds(ctx context.Context, l *faultRun) {
 	if !l.endless {
 		n.sleepUntil(ctx, end)
 	}
-	start, over := n.line.At(l.Start), min(n.clock.Now(), end())
+	start := n.line.At(l.Start)
+	over := min(n.clock.Now(), end())
 	seen := tally(all, every, over-start)
 	if told, wrong := mistimed(end()-start, all[0].begun-start, 0); told != "" {
 		seen.why += "; " + told
@@ -230,11 +232,14 @@ func tally(all []round, every, length time.Duration) *observation {
 	seen := &observation{bit: run.BitYes}
 	var bad []string
 	var between, lengths []time.Duration
-	missed, spared, off := 0, 0, 0
+	missed := 0
+	spared := 0
+	off := 0
 	for i, r := range all {
 		if i > 0 {
 			before := all[i-1]
-			gap, longest := r.shown-before.shown, max(every, before.ended-before.begun+aimTakes)
+			gap := r.shown - before.shown
+			longest := max(every, before.ended-before.begun+aimTakes)
 			length -= longest - every
 			between = append(between, gap)
 			if slack := fault.Tolerance(every, roundShare, roundLeast); gap < every-slack || gap > longest+slack {

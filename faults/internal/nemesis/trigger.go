@@ -149,7 +149,8 @@ func (n *Nemesis) arm(ctx context.Context, l *faultRun, nodes []string) (*watch,
 			defer cancel()
 			armed.Release(ctx)
 		})
-		w.armed, w.releases = append(w.armed, armed), append(w.releases, release)
+		w.armed = append(w.armed, armed)
+		w.releases = append(w.releases, release)
 		go func() { // a baseline or the injection may wait for a lock that the held call has
 			select {
 			case <-held:
@@ -179,8 +180,11 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 		w.release("")
 		a.close()
 		if ctx.Err() == nil {
-			outcome.Why, outcome.Similar = err.Error(), w.similar(ctx, err)
-			e.Type, e.Text, e.Data = run.TriggerExpired, expired(outcome), run.Pack(outcome)
+			outcome.Why = err.Error()
+			outcome.Similar = w.similar(ctx, err)
+			e.Type = run.TriggerExpired
+			e.Text = expired(outcome)
+			e.Data = run.Pack(outcome)
 			n.emit(e)
 		}
 		return
@@ -188,7 +192,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 	go w.release(outcome.Node)
 	n.mu.Lock()
 	crashes := comesBack(l.Fault) || l.Kind == "process.restart" || l.Kind == "process.crashloop"
-	l.gate.event, l.gate.crash = outcome, crashes && slices.Contains(a.site.Nodes, outcome.Node)
+	l.gate.event = outcome
+	l.gate.crash = crashes && slices.Contains(a.site.Nodes, outcome.Node)
 	n.mu.Unlock()
 	e.Text, e.Data = outcome.Event, run.Pack(outcome)
 	n.emit(e)
@@ -218,7 +223,8 @@ func (n *Nemesis) triggered(ctx context.Context, l *faultRun) {
 func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 	a *placement, w *watch, outcome run.Trigger, err error,
 ) {
-	w, outcome = &watch{}, run.Trigger{When: l.When.String()}
+	w = &watch{}
+	outcome = run.Trigger{When: l.When.String()}
 	waiting, stop := n.line.Until(ctx, expiry)
 	defer stop()
 	nodes, site := n.settled(waiting, l.Fault, func(_, _ []string) bool { return true })
@@ -243,7 +249,10 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 			}
 			l.gate.arm()
 		}
-		moved, watched, aimed, f := make(chan struct{}), w.nodes, a.site.Names(), l.Fault
+		moved := make(chan struct{})
+		watched := w.nodes
+		aimed := a.site.Names()
+		f := l.Fault
 		go func() {
 			defer close(moved)
 			nodes, site = n.settled(waiting, f, func(nodes, site []string) bool {
@@ -252,7 +261,9 @@ func (n *Nemesis) awaitEvent(ctx context.Context, l *faultRun, expiry moment) (
 		}()
 		select {
 		case event := <-w.fired:
-			outcome.At, outcome.Node, outcome.Event = event.At, event.Node, event.Event
+			outcome.At = event.At
+			outcome.Node = event.Node
+			outcome.Event = event.Event
 			return a, w, outcome, nil
 		case <-moved:
 		}

@@ -104,17 +104,24 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 		switch {
 		case isUnsure && (seen.bit == run.BitUnmeasured || seen.bit == run.BitNo && run.CauseOf(seen.values) != ""):
 			// A "no" without a cause is evidence, and stays.
-			seen.values, seen.bit, seen.why = r.Values, run.BitUnmeasured, unsure.Why+note
+			seen.values = r.Values
+			seen.bit = run.BitUnmeasured
+			seen.why = unsure.Why + note
 		case err != nil && !isUnsure && seen.bit == run.BitYes && time.Since(good) >= firstLook: // it may have been undone meanwhile
-			seen.bit, seen.why = run.BitUnmeasured, fmt.Sprintf("not measured for its last %s: %v; before that: %s",
+			seen.bit = run.BitUnmeasured
+			seen.why = fmt.Sprintf("not measured for its last %s: %v; before that: %s",
 				fault.Short(time.Since(good)), err, seen.why)
 		case err != nil && seen.values != nil: // what was seen before still counts
 		case err != nil:
 			seen.why = err.Error() + note
 		case answer.Yes:
-			seen.values, seen.bit, seen.why = r.Values, run.BitYes, answer.Why+note
+			seen.values = r.Values
+			seen.bit = run.BitYes
+			seen.why = answer.Why + note
 		default:
-			seen.values, seen.bit, seen.why = r.Values, run.BitNo, answer.Why+note
+			seen.values = r.Values
+			seen.bit = run.BitNo
+			seen.why = answer.Why + note
 		}
 		n.see(l, seen)
 		if err == nil {
@@ -142,7 +149,9 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 func (n *Nemesis) see(l *faultRun, seen *observation) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l.state.Measured, l.state.Bit, l.state.Why = maps.Clone(seen.values), seen.bit, seen.why
+	l.state.Measured = maps.Clone(seen.values)
+	l.state.Bit = seen.bit
+	l.state.Why = seen.why
 }
 
 // beside says in words which other faults are part of a reading of a kind.
@@ -179,7 +188,8 @@ func accounted(kind string, base, now []string) bool {
 func (n *Nemesis) active(l *faultRun, site fault.Site, on bool) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	l.active, l.site = on, site
+	l.active = on
+	l.site = site
 	if on {
 		l.state.Nodes = site.Names()
 	}
@@ -228,7 +238,8 @@ func (n *Nemesis) undisturbed(
 func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wanted func(now []string) bool) []string {
 	for {
 		n.mu.Lock()
-		now, change := n.disturbingLocked(l, site), n.change
+		now := n.disturbingLocked(l, site)
+		change := n.change
 		n.mu.Unlock()
 		if wanted(now) {
 			return now
@@ -277,7 +288,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 		}
 	}()
 	if a.meter == nil {
-		e.T, e.Text = n.now(), a.why
+		e.T = n.now()
+		e.Text = a.why
 		return
 	}
 	patience := ctx
@@ -292,7 +304,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 	}
 	others := n.await(patience, l, a.site, known)
 	if ctx.Err() == nil && !known(others) {
-		e.T, e.Text = n.now(), "not checked: other faults are still active here ("+strings.Join(others, ", ")+")"
+		e.T = n.now()
+		e.Text = "not checked: other faults are still active here (" + strings.Join(others, ", ") + ")"
 		e.Measured = run.Overlapped.Mark(nil)
 		return
 	}
@@ -328,12 +341,14 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 				e.Measured = r.Values
 			}
 		default:
-			e.Measured, e.Text = r.Values, answer.Why+note
+			e.Measured = r.Values
+			e.Text = answer.Why + note
 			if answer.Yes {
 				e.Healed = run.HealedYes
 				again = n.relapse(look, l, a, others, again)
 				if again != "" {
-					e.Healed, e.Text = run.HealedNo, again
+					e.Healed = run.HealedNo
+					e.Text = again
 				}
 			}
 		}
@@ -348,7 +363,8 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 // it took over.
 func (n *Nemesis) prove(l *faultRun, e run.Event) {
 	n.mu.Lock()
-	l.proof, l.proofOf = e, l.ID
+	l.proof = e
+	l.proofOf = l.ID
 	n.mu.Unlock()
 	n.emit(e)
 }

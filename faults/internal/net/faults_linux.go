@@ -181,11 +181,13 @@ func printDelay(r *fault.Row, d, v fault.Dose) {
 	if d.Duration("jitter") > 0 {
 		r.Requested += " ± " + fault.Short(d.Duration("jitter")) + " " + d.String("dist")
 	}
-	r.MeasuredP50, r.MeasuredP99 = fault.Short(v.Duration("p50")), fault.Short(v.Duration("p99"))
+	r.MeasuredP50 = fault.Short(v.Duration("p50"))
+	r.MeasuredP99 = fault.Short(v.Duration("p99"))
 	if sd := v.Duration("sd"); sd > 0 {
 		r.Sigma = fault.Short(sd)
 	}
-	r.ErrorPct, r.ErrorNS = fault.Off(v.Float("p50_ns"), float64(want)), int64(v.Duration("p50")-want)
+	r.ErrorPct = fault.Off(v.Float("p50_ns"), float64(want))
+	r.ErrorNS = int64(v.Duration("p50") - want)
 }
 
 func printRate(r *fault.Row, d, v fault.Dose) {
@@ -197,7 +199,8 @@ func printRate(r *fault.Row, d, v fault.Dose) {
 
 func printShare(r *fault.Row, d, v fault.Dose) {
 	if d.Float("first") > 0 {
-		r.Requested, r.MeasuredP50 = fmt.Sprintf("first %.0f packets", d.Float("first")), fmt.Sprintf("%.0f probes lost", v.Float("hits"))
+		r.Requested = fmt.Sprintf("first %.0f packets", d.Float("first"))
+		r.MeasuredP50 = fmt.Sprintf("%.0f probes lost", v.Float("hits"))
 		return // of which the link's own traffic had the others
 	}
 	percent := func(name string) string { return fmt.Sprintf("%.4g%%", v.Float(name)) }
@@ -220,7 +223,8 @@ func printPartition(r *fault.Row, d, v fault.Dose) {
 }
 
 func printResets(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = "every "+fault.Short(d.Duration("every")), fmt.Sprintf("every %s, %.0f resets", fault.Short(v.Duration("every")), v.Float("resets"))
+	r.Requested = "every " + fault.Short(d.Duration("every"))
+	r.MeasuredP50 = fmt.Sprintf("every %s, %.0f resets", fault.Short(v.Duration("every")), v.Float("resets"))
 	r.ErrorPct = fault.Off(v.Float("every_ns"), d.Float("every_ns"))
 }
 

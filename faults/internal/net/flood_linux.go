@@ -61,13 +61,15 @@ type flooding struct {
 
 // start opens the sockets and lets the process go.
 func (x *flooding) start(ctx context.Context, d fault.Dose) (err error) {
-	limit, udp := d.Float("limit_bits_per_s"), d.Float("udp")/100
+	limit := d.Float("limit_bits_per_s")
+	udp := d.Float("udp") / 100
 	p := floodPlan{Links: len(x.links), Flows: max(int(d.Float("flows")), 0), UDP: limit * udp}
 	if limit <= 0 {
 		return fmt.Errorf("flood of %v bit/s: the rate must be above 0", limit)
 	}
 	if udp >= 1 || p.Flows == 0 {
-		p.Flows, p.UDP = 0, limit
+		p.Flows = 0
+		p.UDP = limit
 	}
 	var files []*os.File
 	defer func() {
@@ -159,7 +161,8 @@ func (x *flooding) run(ctx context.Context, plan string, files []*os.File) error
 		return errors.Join(err, group.Delete(context.WithoutCancel(ctx)))
 	}
 	x.mu.Lock()
-	x.sender, x.group = sender, group
+	x.sender = sender
+	x.group = group
 	x.mu.Unlock()
 	if err := sender.Begin(); err != nil {
 		return fault.Abort(ctx, err, x)

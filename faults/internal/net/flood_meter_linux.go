@@ -141,7 +141,8 @@ func (m *floodMeter) offered() (bits float64) {
 }
 
 func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	from, sent := time.Now(), m.offered()
+	from := time.Now()
+	sent := m.offered()
 	before, err := m.came()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
@@ -161,7 +162,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for _, l := range m.links {
 		links[l.To]++
 	}
-	limit, capacity := d.Float("limit_bits_per_s"), m.capacity
+	limit := d.Float("limit_bits_per_s")
+	capacity := m.capacity
 	for _, with := range m.with { // another fault may have come since
 		if r := float64(with.now.RateBitsPerSec); r > 0 {
 			capacity = min(capacity, r)
@@ -181,7 +183,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if each < limit {
 			extra = got // the flood and those before it share what there is
 		}
-		goodput, asked = goodput+extra, asked+want
+		goodput = goodput + extra
+		asked = asked + want
 		if extra < (1-floodShare)*want {
 			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.Rate(extra),
 				fault.Rate(want)))
@@ -192,7 +195,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for i := range m.links {
 		seen := m.probes.look(i, m.looks, time.Second/2)
 		s := shareOf(seen, (*datagram).lost)
-		gone.k, gone.n = gone.k+s.k, gone.n+s.n
+		gone.k = gone.k + s.k
+		gone.n = gone.n + s.n
 		late = append(late, beyond(delays(seen), stats.Quantile(m.base[i], 0.5))...)
 	}
 	values := map[string]any{

@@ -146,7 +146,8 @@ func (m *halfOpenMeter) Baseline(ctx context.Context) (r fault.Reading, err erro
 		if err != nil {
 			return r, fmt.Errorf("%s: %w", l, err)
 		}
-		f.near, f.far = near, far
+		f.near = near
+		f.far = far
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	m.stop = cancel
@@ -185,7 +186,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		// What was on its way when it was cut, on a slow link for long.
 		under := m.b.slowness(c.link) + m.b.slowness(fault.Link{From: c.link.To, To: c.link.From})
 		c.mu.Lock()
-		there, back := m.looks.Past(under).Count(c.there), m.looks.Past(under).Count(c.back)
+		there := m.looks.Past(under).Count(c.there)
+		back := m.looks.Past(under).Count(c.back)
 		switch {
 		case there > halfLate:
 			bad = append(bad, fmt.Sprintf("%s: an established connection still delivered %d bytes", c.link, there))
@@ -199,7 +201,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 		}
 		c.mu.Unlock()
 	}
-	tried, made := 0, 0
+	tried := 0
+	made := 0
 	m.mu.Lock()
 	for _, at := range m.dials {
 		if m.looks.Hold(at.from, at.to) {
@@ -222,7 +225,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	var udp share
 	for i := range m.probes.links {
 		s := shareOf(m.untouched(i, arriveBy), func(p *datagram) bool { return !p.lost() })
-		udp.k, udp.n = udp.k+s.k, udp.n+s.n
+		udp.k = udp.k + s.k
+		udp.n = udp.n + s.n
 	}
 	if udp.n > 0 && udp.of() < halfPasses {
 		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))

@@ -80,7 +80,8 @@ func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int)
 		return fault.Reading{}, err
 	}
 	all := len(m.probes.links)
-	m.probes.owed, m.probes.keep = m.owed, cmp.Or(m.keep, maxProbes)
+	m.probes.owed = m.owed
+	m.probes.keep = cmp.Or(m.keep, maxProbes)
 	// One link after the other, so that the probes of a fault are no burst.
 	m.probes.start(perLink*float64(all)/float64(batch), func(n int) { m.probes.send(n%all, size, batch) })
 	if !fault.Sleep(ctx, netBase) {
@@ -101,14 +102,17 @@ func (m *linkMeter) begin(ctx context.Context, perLink float64, batch, size int)
 // longest time in which nobody changed their link, and have had time to arrive.
 func (m *linkMeter) settle() {
 	now := time.Now()
-	m.base, m.before, m.with = nil, nil, nil
+	m.base = nil
+	m.before = nil
+	m.with = nil
 	m.sure = true
 	for i, l := range m.probes.links {
 		start, end, asked := m.b.steady(l, m.began, m.ready)
 		then, _ := m.b.beside(l, asked, wire.Impairment{})
 		patience := netBase/8 + m.law(then)(0.999)
 		if last := now.Add(-patience); end.After(last) {
-			end, m.sure = last, false
+			end = last
+			m.sure = false
 		}
 		w := fault.Spans{{From: start, To: end}}
 		seen := m.probes.look(i, w, 0)
@@ -129,7 +133,8 @@ func sampleLinks(links []fault.Link) (some []fault.Link) {
 	if len(links) <= probeAll {
 		return links
 	}
-	out, in := map[string]int{}, map[string]int{}
+	out := map[string]int{}
+	in := map[string]int{}
 	take := func(wanted func(out, in int) bool) {
 		for _, l := range links {
 			if wanted(out[l.From], in[l.To]) {
@@ -154,7 +159,8 @@ func (m *linkMeter) probed(n int, noun string) string {
 
 func (m *linkMeter) open() (err error) {
 	if m.ask != nil { // an impairment is the same on each link; [linkMeter.Undone] still visits all
-		m.links, m.others = sampleLinks(m.links), sampleLinks(m.others)
+		m.links = sampleLinks(m.links)
+		m.others = sampleLinks(m.others)
 	}
 	if m.probes, err = openProbes(m.b, slices.Concat(m.links, m.others)); err != nil {
 		return err
@@ -227,7 +233,8 @@ func (m *linkMeter) watch(ctx context.Context, d fault.Dose) {
 		same = same && m.with[i] == was
 	}
 	if !same {
-		m.looks, m.late = nil, nil
+		m.looks = nil
+		m.late = nil
 	}
 	m.late = append(m.late, late...)
 	if last := len(m.looks) - 1; last >= 0 && m.unchanged(m.looks[last].From, to) {
@@ -245,7 +252,8 @@ func (m *linkMeter) unchanged(from, to time.Time) bool {
 // host is what a link takes by itself: the baseline without what was asked for
 // then. Quantile by quantile, since a delay may have more than one usual value.
 func (m *linkMeter) host(i int) time.Duration {
-	sorted, then := slices.Sorted(slices.Values(m.base[i])), m.law(m.with[i].then)
+	sorted := slices.Sorted(slices.Values(m.base[i]))
+	then := m.law(m.with[i].then)
 	if len(sorted) == 0 {
 		return 0
 	}
@@ -264,7 +272,8 @@ func (m *linkMeter) own(i int, ds []time.Duration) []time.Duration {
 
 // wanted is the distribution that they shall have.
 func (m *linkMeter) wanted(i int) fault.Distribution {
-	all, others := m.law(m.with[i].all), m.law(m.with[i].now)(0.5)
+	all := m.law(m.with[i].all)
+	others := m.law(m.with[i].now)(0.5)
 	return func(q float64) time.Duration { return all(q) - others }
 }
 
@@ -374,7 +383,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	var bad []string
 	few := &fault.Findings{}
 	var gone share
-	hidden, host := 0, fault.DoubleWakeupJitter(m.late)
+	hidden := 0
+	host := fault.DoubleWakeupJitter(m.late)
 	for i, l := range m.links {
 		with := m.with[i]
 		if with.hidden() {
@@ -384,7 +394,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		seen := m.probes.look(i, m.looks, m.law(with.all)(0.999)+arriveBy)
 		extra := m.own(i, delays(seen))
 		lost := share{len(seen) - len(extra), len(seen)}
-		gone.k, gone.n = gone.k+lost.k, gone.n+lost.n
+		gone.k = gone.k + lost.k
+		gone.n = gone.n + lost.n
 		sum = append(sum, extra...)
 		switch {
 		case len(m.base[i]) == 0:
@@ -506,7 +517,8 @@ func (m *linkMeter) healed(ctx context.Context, most time.Duration) (fault.Readi
 			if s.with.Partition {
 				continue
 			}
-			seen, usual := m.probes.sentIn(i, s.Spans, patience), m.law(s.with)
+			seen := m.probes.sentIn(i, s.Spans, patience)
+			usual := m.law(s.with)
 			extra = append(extra, beyond(delays(seen), m.host(i)+usual(0.5))...)
 			sent += float64(len(seen))
 			pass += float64(len(seen)) * (1 - lostBy(s.with))
@@ -557,7 +569,11 @@ func (m *partitionMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	m.watch(ctx, d)
-	n, through, pass, passN, hidden := 0, 0, 0, 0, 0
+	n := 0
+	through := 0
+	pass := 0
+	passN := 0
+	hidden := 0
 	var bad []string
 	few := &fault.Findings{}
 	for i, l := range m.probes.links {
@@ -571,7 +587,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			}
 			seen := m.untouched(i, patience)
 			came := len(delays(seen))
-			pass, passN = pass+came, passN+len(seen)
+			pass = pass + came
+			passN = passN + len(seen)
 			if lost := len(seen) - came; lost > delayProbes && float64(came) < passes*float64(len(seen)) {
 				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-came,
 					len(seen)))
@@ -580,7 +597,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		}
 		seen := m.probes.look(i, m.looks, patience)
 		came := len(delays(seen))
-		n, through = n+len(seen), through+came
+		n = n + len(seen)
+		through = through + came
 		switch {
 		case came > 0:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived", l, came, len(seen)))
@@ -621,7 +639,8 @@ func shareOf(ps []datagram, is func(*datagram) bool) (s share) {
 func (s share) of() float64 { return float64(s.k) / float64(max(s.n, 1)) }
 
 func (m *linkMeter) forget() {
-	m.looks, m.late = nil, nil
+	m.looks = nil
+	m.late = nil
 	if m.tcp != nil {
 		for _, c := range m.tcp.conns() {
 			m.tcp.base[c.Cookie] = c // what it sent again from now on

@@ -156,7 +156,8 @@ func lostBy(imp wire.Impairment) float64 {
 // twinnedBy is the share of those that arrive twice among those that arrive:
 // each copy may be damaged by itself.
 func twinnedBy(imp wire.Impairment) float64 {
-	p, c := imp.Duplicate, imp.Corrupt
+	p := imp.Duplicate
+	c := imp.Corrupt
 	return p * (1 - c) / (1 + p*c)
 }
 

@@ -108,20 +108,24 @@ func ProbePath(ctx context.Context, at Places, a, b string, opt PathOptions) ([]
 // settle waits for probes that are on their way, as long as some still come in.
 func (p *prober) settle(ctx context.Context) {
 	const patience = 300 * time.Millisecond
-	last, at := -1, time.Now()
+	last := -1
+	at := time.Now()
 	for time.Since(at) < patience && fault.Sleep(ctx, probeRead) {
 		p.read()
 		p.mu.Lock()
-		came, all := 0, 0
+		came := 0
+		all := 0
 		for _, ps := range p.sent {
-			came, all = came+len(delays(ps)), all+len(ps)
+			came = came + len(delays(ps))
+			all = all + len(ps)
 		}
 		p.mu.Unlock()
 		if came == all {
 			return
 		}
 		if came != last {
-			last, at = came, time.Now()
+			last = came
+			at = time.Now()
 		}
 	}
 }
@@ -184,7 +188,8 @@ func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length ti
 		n, err := far.Read(buf)
 		now := time.Now()
 		if n > 0 && !first.IsZero() {
-			bytes, last = bytes+int64(n), now
+			bytes = bytes + int64(n)
+			last = now
 		}
 		if n > 0 && first.IsZero() && now.After(begin) {
 			first = now
@@ -198,13 +203,15 @@ func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length ti
 	}
 	for _, conn := range w.conns() {
 		if conn.Local.String() == near.LocalAddr().String() {
-			x.Retrans, x.RTT = int(conn.Retrans), int64(conn.RTT)
+			x.Retrans = int(conn.Retrans)
+			x.RTT = int64(conn.RTT)
 		}
 	}
 	took := last.Sub(first)
 	if took <= 0 {
 		return fmt.Errorf("connected, but almost no data arrived within %s", fault.Short(length))
 	}
-	x.Goodput, x.Measured = 8*float64(bytes)/took.Seconds(), int64(took)
+	x.Goodput = 8 * float64(bytes) / took.Seconds()
+	x.Measured = int64(took)
 	return nil
 }

@@ -86,7 +86,8 @@ func meterRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	m.others, m.ask = nil, rateOf
+	m.others = nil
+	m.ask = rateOf
 	limit := d.Float("limit_bits_per_s")
 	return &rateMeter{
 		linkMeter: m, limit: limit, trainShape: trainsFor(limit, queueOf(d)), starts: make([][]train, len(m.links)),
@@ -231,7 +232,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 	var xs, ys []float64
 	for _, p := range run {
 		if !p.lost() {
-			xs, ys = append(xs, float64(len(xs))), append(ys, float64(p.delay()))
+			xs = append(xs, float64(len(xs)))
+			ys = append(ys, float64(p.delay()))
 		}
 	}
 	if len(xs) < 3 || len(xs)*2 < len(run) {
@@ -242,7 +244,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 		x, y = x+xs[i]/float64(len(xs)), y+ys[i]/float64(len(xs))
 	}
 	for i := range xs {
-		xy, xx = xy+(xs[i]-x)*(ys[i]-y), xx+(xs[i]-x)*(xs[i]-x)
+		xy = xy + (xs[i]-x)*(ys[i]-y)
+		xx = xx + (xs[i]-x)*(xs[i]-x)
 	}
 	return xy / xx, true
 }
@@ -306,7 +309,8 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	var bad []string
 	few := &fault.Findings{}
 	var all, sds []float64
-	hidden, n := 0, 0
+	hidden := 0
+	n := 0
 	if m.before < m.limit*(1+2*rateShare) {
 		few.Unknown(run.NotReached, "the baseline bandwidth of %s is not clearly above the limit",
 			fault.Rate(m.before))
@@ -318,7 +322,8 @@ func (m *rateMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 		}
 		got := m.outflowOf(i, m.looks)
 		n += got.n
-		all, sds = append(all, got.bits), append(sds, got.sd)
+		all = append(all, got.bits)
+		sds = append(sds, got.sd)
 		switch other := m.with[i].now.RateBitsPerSec; {
 		case other > 0 && float64(other) <= m.limit:
 			few.Unknown(run.Overlapped, "%s: another limit of %s masks this one",
@@ -370,7 +375,8 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		start, end, asked := m.b.steady(l, from, to) // others may have come or gone
 		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
 		got := m.outflowOf(i, fault.Spans{{From: start, To: end}})
-		n, all = n+got.n, append(all, got.bits)
+		n = n + got.n
+		all = append(all, got.bits)
 		need := min(2*m.limit, (m.before+m.limit)/2)
 		if other := m.with[i].all; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {
 			return fault.CannotTell(run.Overlapped, map[string]any{"n": got.n},
@@ -395,7 +401,9 @@ func (m *rateMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fa
 	for {
 		m.trains()
 		more := fault.Sleep(ctx, pause)
-		n, least, slow := 0, 0.0, ""
+		n := 0
+		least := 0.0
+		slow := ""
 		for i, l := range m.links {
 			got := m.outflowOf(i, fault.Spans{{From: from, To: time.Now()}})
 			n += got.n

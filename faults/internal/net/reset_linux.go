@@ -137,7 +137,9 @@ func (m *resetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			fault.Sleep(context.WithoutCancel(ctx), canaryRedial)
 		}
 	}
-	resets, polite, fewest := 0, 0, -1
+	resets := 0
+	polite := 0
+	fewest := -1
 	turn := m.looks.Length() // from one reset to the next
 	var bad []string
 	for _, c := range m.conns.canaries {

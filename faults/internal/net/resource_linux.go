@@ -47,7 +47,8 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 	want := m.law(healthy)
 	wakeups := fault.StartWakeupProbe(true)
 	fault.Sleep(ctx, want(1)+arriveBy)
-	host, sent := fault.DoubleWakeupJitter(wakeups.Stop()), fault.Spans{{From: m.began, To: time.Now()}}
+	host := fault.DoubleWakeupJitter(wakeups.Stop())
+	sent := fault.Spans{{From: m.began, To: time.Now()}}
 	var found fault.Findings
 	var all []time.Duration
 	for i, l := range m.links {
@@ -61,7 +62,8 @@ func (m *topologyMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			found.Wrong("%s: p50 %s (n=%d)", l, fault.Short(p50), len(got))
 		}
 	}
-	p50, p99 := stats.Quantile(all, 0.5), stats.Quantile(all, 0.99)
+	p50 := stats.Quantile(all, 0.5)
+	p99 := stats.Quantile(all, 0.99)
 	return found.Answer(map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "n": len(all)},
 		fmt.Sprintf("one-way latency %s (requested %s); p99 %s, n=%d on %s", fault.Short(p50),
 			fault.Short(healthy.Delay), fault.Short(p99), len(all), m.probed(len(m.links), "link")))

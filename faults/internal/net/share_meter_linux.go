@@ -114,7 +114,9 @@ func newShareMeter(b *Bench, site fault.Site, kind shareKind, ask func(fault.Dos
 	}
 	s.rate = min(pace(len(m.links)+len(m.others), 50, sharePace, shareSum), max(sharePaceL, shareSeen/want))
 	if b.Idle {
-		s.rate, s.owed, s.keep = shareIdle, shareOwed, shareKeep
+		s.rate = shareIdle
+		s.owed = shareOwed
+		s.keep = shareKeep
 	}
 	return s, nil
 }
@@ -153,7 +155,8 @@ type expectation struct{ with, without, err, errWithout float64 }
 // expect says what n probes on a link will show.
 func (m *shareMeter) expect(i, n int) (e expectation) {
 	c := m.with[i]
-	usual, err := 0.0, 0.0
+	usual := 0.0
+	err := 0.0
 	if m.kind.word == kindLost.word { // what the host loses by itself is known no better than it was measured
 		was := m.before[i]
 		err = lossError(c.then, was.of(), was.n)
@@ -233,7 +236,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		s := m.kind.of(seen)
 		e := m.expect(i, s.n)
 		sum = sum.and(all.n, e, s.n)
-		all.k, all.n = all.k+s.k, all.n+s.n
+		all.k = all.k + s.k
+		all.n = all.n + s.n
 		way = append(way, delays(seen)...)
 		damaged += float64(s.n) * m.with[i].all.Corrupt * (1 - e.without)
 		tol := 4*e.err + shareLeast
@@ -253,7 +257,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			bad = append(bad, fmt.Sprintf("%s: %s", l, against))
 		}
 	}
-	want, sd := sum.with, sum.err
+	want := sum.with
+	sd := sum.err
 	if bad == nil && few.None() && hidden < len(m.links) && m.damage == nil { // of damage, checksums tell
 		against, little := sum.doubt(all, m.kind.word)
 		if against != "" {
@@ -323,7 +328,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		_, _, asked := m.b.steady(l, from, from)
 		others, _ := m.b.beside(l, asked, wire.Impairment{})
 		e := m.expectBeside(i, 1, others)
-		with, without = with+e.with/links, without+e.without/links
+		with = with + e.with/links
+		without = without + e.without/links
 	}
 	need := time.Duration(2 * shareCount / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
 	patience := arriveBy + m.slowest()
@@ -338,7 +344,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			}
 			got := m.kind.of(m.probes.sentIn(i, s.Spans, patience))
 			sum = sum.and(all.n, m.expectBeside(i, got.n, s.with), got.n)
-			all.k, all.n = all.k+got.k, all.n+got.n
+			all.k = all.k + got.k
+			all.n = all.n + got.n
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"percent": 100 * all.of(), "n": all.n}}
@@ -421,13 +428,16 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			continue
 		}
 		seen := m.probes.look(i, w, arriveBy+2*stats.Quantile(m.base[i], 1))
-		lost, last := 0, -1
+		lost := 0
+		last := -1
 		for j, p := range seen {
 			if p.lost() {
-				lost, last = lost+1, j
+				lost = lost + 1
+				last = j
 			}
 		}
-		all.k, all.n = all.k+lost, all.n+len(seen)
+		all.k = all.k + lost
+		all.n = all.n + len(seen)
 		switch {
 		case lost == 0:
 			bad = append(bad, fmt.Sprintf("%s: none of %d probes lost", l, len(seen)))

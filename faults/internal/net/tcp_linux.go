@@ -90,7 +90,8 @@ func (w *tcpWatch) baseline(values map[string]any) {
 	}
 	w.rtt = stats.Quantile(rtts(cs), 0.5)
 	if len(cs) > 0 {
-		values["tcp_rtt_ns"], values["tcp_conns"] = int64(w.rtt), len(cs)
+		values["tcp_rtt_ns"] = int64(w.rtt)
+		values["tcp_conns"] = len(cs)
 	}
 }
 
@@ -110,7 +111,9 @@ func (w *tcpWatch) measured(values map[string]any) string {
 		again += c.Retrans - w.base[c.Cookie].Retrans
 	}
 	rtt := stats.Quantile(rtts(cs), 0.5)
-	values["tcp_rtt_ns"], values["tcp_conns"], values["tcp_retrans"] = int64(rtt), len(cs), int(again)
+	values["tcp_rtt_ns"] = int64(rtt)
+	values["tcp_conns"] = len(cs)
+	values["tcp_retrans"] = int(again)
 	return fmt.Sprintf("; %d TCP connections of the target: RTT %s (baseline %s), %d retransmits", len(cs),
 		fault.Short(rtt), fault.Short(w.rtt), again)
 }

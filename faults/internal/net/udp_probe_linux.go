@@ -85,7 +85,8 @@ func openProbes(at endpoints, links []fault.Link) (_ *prober, err error) {
 		}
 	}()
 	for _, l := range links {
-		p.ends[l.From], p.ends[l.To] = nil, nil
+		p.ends[l.From] = nil
+		p.ends[l.To] = nil
 	}
 	names := slices.Collect(maps.Keys(p.ends))
 	sockets := make([]*stamp.Socket, len(names))

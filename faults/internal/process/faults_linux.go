@@ -78,7 +78,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 })
 
 func printRestart(r *fault.Row, d, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fault.Short(d.Duration("down"))+" "+d.String("data"), fault.Short(v.Duration("down"))
+	r.Requested = fault.Short(d.Duration("down")) + " " + d.String("data")
+	r.MeasuredP50 = fault.Short(v.Duration("down"))
 	r.ErrorPct = fault.Off(v.Float("down_ns"), d.Float("down_ns"))
 }
 

@@ -101,7 +101,8 @@ func (m *KillMeter) watch() error {
 			if err != nil {
 				return fmt.Errorf("open processes of %s: %w", n.Name(), err)
 			}
-			m.old, m.whose = append(m.old, fd), append(m.whose, n.Name())
+			m.old = append(m.old, fd)
+			m.whose = append(m.whose, n.Name())
 			w.old = append(w.old, fd)
 		}
 		m.downs = append(m.downs, w)
@@ -123,7 +124,10 @@ func (m *KillMeter) unwatch() error {
 	for _, fd := range m.old {
 		errs = append(errs, fd.Close())
 	}
-	m.old, m.whose, m.downs, m.syns = nil, nil, nil, nil
+	m.old = nil
+	m.whose = nil
+	m.downs = nil
+	m.syns = nil
 	return errors.Join(errs...)
 }
 
@@ -151,11 +155,13 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		}
 	}
 	var down, silent []time.Duration
-	undone, restartedLate := false, 0
+	undone := false
+	restartedLate := 0
 	for i := range m.Of {
 		longest := m.silence(i, end)
 		without, over := m.downs[i].down()
-		down, silent = append(down, without), append(silent, longest)
+		down = append(down, without)
+		silent = append(silent, longest)
 		if !killed[m.Nodes[i].Name()] {
 			continue
 		}
@@ -194,7 +200,8 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
-		why, alive = why+quiet, append(alive, replied...)
+		why = why + quiet
+		alive = append(alive, replied...)
 	}
 	if alive != nil {
 		if len(alive) == restartedLate {

@@ -154,7 +154,8 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	}
 	why := ""
 	if emulated {
-		why, values["emulated"] = "emulated by stopping the process: ", true
+		why = "emulated by stopping the process: "
+		values["emulated"] = true
 	}
 	if bad != nil {
 		return fault.Reading{Values: values}, fault.Answer{Why: why + strings.Join(bad, "; ")}, nil
@@ -202,7 +203,8 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 	}
 	for _, q := range m.quantiles() {
 		got, want := stats.Quantile(outside, q), m.want(q, len(outside))
-		early, late := pauseEarly(want, usual), fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
+		early := pauseEarly(want, usual)
+		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
 		if m.gc {
 			late = max(late, gcLate)
 		}

@@ -326,7 +326,8 @@ const copyStep = 64 << 10
 // stay the hole that they are in a new file: a log that is made in its full length
 // is zeroes for the most part, but no hole.
 func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
-	buf, old := make([]byte, copyStep), make([]byte, copyStep)
+	buf := make([]byte, copyStep)
+	old := make([]byte, copyStep)
 	for at < end {
 		n, err := from.ReadAt(buf[:min(copyStep, end-at)], at)
 		if n > 0 {

@@ -164,7 +164,8 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	m.cancel, m.begun = cancel, time.Now()
+	m.cancel = cancel
+	m.begun = time.Now()
 	m.wg.Go(func() {
 		for fault.Sleep(own, crashPoll) {
 			m.look()
@@ -223,7 +224,8 @@ func firstProcess(n *cluster.Node) *proc.Pidfd {
 func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	got := m.look()
-	every, looked := d.Duration("every"), time.Since(m.begun)
+	every := d.Duration("every")
+	looked := time.Since(m.begun)
 	most := 1 + int(looked/every) // of a node: the first is at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * most, "every_ns": int64(looked)}}
 	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*most,
@@ -305,7 +307,8 @@ func (m *crashMeter) Shown() (at time.Time, ok bool) {
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
 		if !c.first.IsZero() && (!ok || c.first.Before(at)) {
-			at, ok = c.first, true
+			at = c.first
+			ok = true
 		}
 	}
 	return at, ok

@@ -67,7 +67,8 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 				return nil
 			}
 			p.mu.Lock()
-			p.sent, p.answered = p.sent+1, p.answered+max(replies, 0)
+			p.sent = p.sent + 1
+			p.answered = p.answered + max(replies, 0)
 			p.mu.Unlock()
 			expired := len(open) - int(synWithin/synEvery)
 			open = slices.DeleteFunc(open, func(s unix.PollFd) bool {
@@ -103,7 +104,8 @@ func (p *synProbe) connect() (int, error) {
 // judgeSilence adds the counts of the probes to values. It returns a phrase for nodes that
 // were silent, and one for each node that replied.
 func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
-	sent, answered := 0, 0
+	sent := 0
+	answered := 0
 	for _, p := range probes {
 		p.mu.Lock()
 		if p.err != nil {
@@ -113,10 +115,12 @@ func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []
 			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
 				p.w.n.Name(), p.answered, p.sent))
 		}
-		sent, answered = sent+p.sent, answered+p.answered
+		sent = sent + p.sent
+		answered = answered + p.answered
 		p.mu.Unlock()
 	}
-	values["syn_n"], values["syn_answered_n"] = sent, answered
+	values["syn_n"] = sent
+	values["syn_answered_n"] = answered
 	if sent == 0 {
 		return "; the downtime was too short for a connection attempt", bad, err
 	}

@@ -45,7 +45,8 @@ func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.Code
 		if r.Codec != "" {
 			all.Codec = r.Codec
 		}
-		all.BloatBytes, all.Fields = all.BloatBytes+r.BloatBytes, all.Fields+r.Fields
+		all.BloatBytes = all.BloatBytes + r.BloatBytes
+		all.Fields = all.Fields + r.Fields
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/codec", all); err != nil {
 		return fmt.Errorf("switch the codec of %s: %w", node, err)
@@ -128,7 +129,8 @@ func (m *codecMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) 
 	}
 	values := map[string]any{}
 	for _, c := range m.nodes {
-		values["bytes"], values["n"] = c.saw.perCommand(c.saw.bytes), c.saw.commands
+		values["bytes"] = c.saw.perCommand(c.saw.bytes)
+		values["n"] = c.saw.commands
 		if c.saw.same() {
 			return fault.Reading{}, fmt.Errorf("%s already uses the requested encoding: %s, %d bytes per command",
 				c.Name(), c.saw.codec, c.saw.perCommand(c.saw.bytes))
@@ -207,8 +209,12 @@ func (m *codecMeter) look(c *codecNode) error {
 		if err != nil {
 			return err
 		}
-		s.entries, s.commands, s.bytes, s.codec = s.entries+1, s.commands+e.Commands, s.bytes+e.Bytes, e.Codec
-		s.ownBytes, s.askedBytes = s.ownBytes+own, s.askedBytes+asked
+		s.entries = s.entries + 1
+		s.commands = s.commands + e.Commands
+		s.bytes = s.bytes + e.Bytes
+		s.codec = e.Codec
+		s.ownBytes = s.ownBytes + own
+		s.askedBytes = s.askedBytes + asked
 		if e.Codec == c.own.Name && alike(e.Bytes, own) {
 			s.own++
 		}
@@ -230,7 +236,9 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	short, cancel := context.WithTimeout(context.WithoutCancel(ctx), 5*time.Second)
 	defer cancel()
 	if ask, err := codecOf(d); err == nil && ask != m.ask {
-		m.ask, m.begun = ask, false // what was seen was of another dose
+		// what was seen was of another dose
+		m.ask = ask
+		m.begun = false
 	}
 	if !m.begun {
 		m.begun = true
@@ -275,10 +283,17 @@ func (m *codecMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 // judge says what was seen of a node, and what of it is not as asked for, "" for nothing.
 func (c *codecNode) judge(now kvserver.Codec, values map[string]any) (why, bad string) {
 	s := &c.saw
-	got, want, usual := s.perCommand(s.bytes), s.perCommand(s.askedBytes), s.perCommand(s.ownBytes)
-	encode, decode := perCommand(now.Encode, c.before.Encode), perCommand(now.Decode, c.before.Decode)
-	values["bytes"], values["asked_bytes"], values["usual_bytes"], values["n"] = got, want, usual, s.commands
-	values["encode_ns"], values["decode_ns"] = int64(encode), int64(decode)
+	got := s.perCommand(s.bytes)
+	want := s.perCommand(s.askedBytes)
+	usual := s.perCommand(s.ownBytes)
+	encode := perCommand(now.Encode, c.before.Encode)
+	decode := perCommand(now.Decode, c.before.Decode)
+	values["bytes"] = got
+	values["asked_bytes"] = want
+	values["usual_bytes"] = usual
+	values["n"] = s.commands
+	values["encode_ns"] = int64(encode)
+	values["decode_ns"] = int64(decode)
 	why = fmt.Sprintf("%d bytes per command in %s (baseline %d); n=%d in %d log entries; the target reports %s to "+
 		"encode and %s to decode", got, s.codec, usual, s.commands, s.entries, fault.Short(encode), fault.Short(decode))
 	switch {
@@ -304,7 +319,8 @@ func (m *codecMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	values := map[string]any{}
 	for _, c := range m.nodes {
-		values["bytes"], values["n"] = c.saw.perCommand(c.saw.bytes), c.saw.commands
+		values["bytes"] = c.saw.perCommand(c.saw.bytes)
+		values["n"] = c.saw.commands
 		if c.saw.own < c.saw.entries-1 { // one may have been on its way
 			return fault.No(values, "%s: only %d of %d entries use the configured encoding; %d bytes per command",
 				c.Name(), c.saw.own, c.saw.entries, c.saw.perCommand(c.saw.bytes))

@@ -113,12 +113,16 @@ func convoys(millis, contenders int64) fault.Dose {
 }
 
 func printConvoy(r *fault.Row, _, v fault.Dose) {
-	r.Requested, r.MeasuredP50, r.MeasuredP99 = fault.Short(v.Duration("asked")), fault.Short(v.Duration("p50")), fault.Short(v.Duration("max"))
-	r.ErrorPct, r.ErrorNS = fault.Off(v.Float("p50_ns"), v.Float("asked_ns")), int64(v.Duration("p50")-v.Duration("asked"))
+	r.Requested = fault.Short(v.Duration("asked"))
+	r.MeasuredP50 = fault.Short(v.Duration("p50"))
+	r.MeasuredP99 = fault.Short(v.Duration("max"))
+	r.ErrorPct = fault.Off(v.Float("p50_ns"), v.Float("asked_ns"))
+	r.ErrorNS = int64(v.Duration("p50") - v.Duration("asked"))
 }
 
 func printCodec(r *fault.Row, _, v fault.Dose) {
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%.0fB/command", v.Float("asked_bytes")), fmt.Sprintf("%.0fB/command", v.Float("bytes"))
+	r.Requested = fmt.Sprintf("%.0fB/command", v.Float("asked_bytes"))
+	r.MeasuredP50 = fmt.Sprintf("%.0fB/command", v.Float("bytes"))
 	r.ErrorPct = fault.Off(v.Float("bytes"), v.Float("asked_bytes"))
 }
 
@@ -128,7 +132,8 @@ func printSkew(r *fault.Row, d, v fault.Dose) {
 		r.Compare(float64(clock.Signed(d)), v.Float("off_ns"), fault.Nanos)
 		return
 	}
-	r.Requested, r.MeasuredP50 = fmt.Sprintf("%+.4g%%", 100*ask.Rate), fmt.Sprintf("%+.4g%%", v.Float("percent"))
+	r.Requested = fmt.Sprintf("%+.4g%%", 100*ask.Rate)
+	r.MeasuredP50 = fmt.Sprintf("%+.4g%%", v.Float("percent"))
 	r.ErrorPct = fault.Off(v.Float("percent"), 100*ask.Rate)
 }
 

@@ -53,7 +53,10 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 		q := 1 - j.ask.Share/200
 		outside := stats.Quantile(side.is, q) - stats.Quantile(side.was, q)
 		inside := mean(side.now) - mean(side.before)
-		values["p50_ns"], values["hold_ns"], values["n"], values["turns"] = int64(outside), int64(inside), len(side.is), side.now.Count
+		values["p50_ns"] = int64(outside)
+		values["hold_ns"] = int64(inside)
+		values["n"] = len(side.is)
+		values["turns"] = side.now.Count
 		whys = append(whys, fmt.Sprintf("%s latency %s (p%g, n=%d), mean lock hold time %s (requested +%s, n=%d)",
 			side.requests, fault.Signed(outside), 100*q, len(side.is), fault.Signed(inside),
 			fault.Short(time.Duration(float64(j.ask.AddNS)*j.ask.Share/100)), side.now.Count))
@@ -74,9 +77,11 @@ func (j holdJudge) judge(was, is lockSample, values map[string]any) (why, bad st
 // dose is what one holder takes: how long the queue before it is was not asked for.
 func (j holdJudge) compare(outside, inside time.Duration, n int, saturated bool) string {
 	add := time.Duration(j.ask.AddNS)
-	wait, most := fault.Tolerance(add, waitEarlyShare, waitEarlyLeast), waitMost*add+waitMostLeast
+	wait := fault.Tolerance(add, waitEarlyShare, waitEarlyLeast)
+	most := waitMost*add + waitMostLeast
 	want := time.Duration(float64(add) * j.ask.Share / 100)
-	early, late := fault.Tolerance(want, holdEarlyShare, holdEarlyLeast), fault.Tolerance(want, holdLateShare, holdLateLeast)
+	early := fault.Tolerance(want, holdEarlyShare, holdEarlyLeast)
+	late := fault.Tolerance(want, holdLateShare, holdLateLeast)
 	switch {
 	case n == 0:
 		return fmt.Sprintf("no request completed (requested +%s)", fault.Short(add))
@@ -159,13 +164,17 @@ func (j convoyJudge) judge(was, is lockSample, values map[string]any) (why, bad 
 	got := stats.Quantile(held, 0.5) + j.missed(usual, want)
 	// All that applying waited for, by round: the tasks keep it out for so long at most.
 	inside := time.Duration(is.locks.ApplyWait.SumNS-mean(was.locks.ApplyWait).Nanoseconds()*is.locks.ApplyWait.Count) / time.Duration(rounds)
-	values["asked_ns"], values["p50_ns"] = int64(want), int64(got)
-	values["max_ns"], values["n"] = int64(stats.Quantile(held, 1)), len(held)
-	values["wait_ns"], values["read_max_ns"] = int64(inside), int64(stats.Quantile(is.reads, 1))
+	values["asked_ns"] = int64(want)
+	values["p50_ns"] = int64(got)
+	values["max_ns"] = int64(stats.Quantile(held, 1))
+	values["n"] = len(held)
+	values["wait_ns"] = int64(inside)
+	values["read_max_ns"] = int64(stats.Quantile(is.reads, 1))
 	why = fmt.Sprintf("writes blocked for %s (requested %s); p50 estimated from %d writes in %d periods; the target "+
 		"reports an apply lock wait of %s per period", fault.Short(got), fault.Short(want), len(held), rounds,
 		fault.Short(inside))
-	early, late := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast), fault.Tolerance(want, convoyLateShare, convoyLateLeast)
+	early := fault.Tolerance(want, convoyEarlyShare, convoyEarlyLeast)
+	late := fault.Tolerance(want, convoyLateShare, convoyLateLeast)
 	// The probe's own writes meet nearly all of a long convoy. On a busy host a client's
 	// time has others' waits in it, which the account has not: it knows half a dose.
 	least := want / 2
@@ -202,7 +211,8 @@ func (j convoyJudge) missed(usual, want time.Duration) time.Duration {
 func (j convoyJudge) round() time.Duration { return time.Duration(j.ask.PeriodNS) }
 
 func (j convoyJudge) healed(was, is lockSample) string {
-	want, usual := j.length(is.locks), stats.Quantile(was.writes, 0.5)
+	want := j.length(is.locks)
+	usual := stats.Quantile(was.writes, 0.5)
 	rounds := int(is.looked/time.Duration(j.ask.PeriodNS)) + 1
 	held := fault.Stalls(is.writes, usual, want, rounds)
 	inside := time.Duration(is.locks.ApplyWait.SumNS) / time.Duration(rounds)

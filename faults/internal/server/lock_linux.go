@@ -49,7 +49,8 @@ func convoyOf(d fault.Dose) (kvserver.LockRequest, error) {
 func (b *Bench) setLocks(ctx context.Context, node string, asked []kvserver.LockRequest) error {
 	var all kvserver.LockRequest
 	for _, r := range asked {
-		all.Holds, all.Convoys = append(all.Holds, r.Holds...), append(all.Convoys, r.Convoys...)
+		all.Holds = append(all.Holds, r.Holds...)
+		all.Convoys = append(all.Convoys, r.Convoys...)
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/lock", all); err != nil {
 		return fmt.Errorf("request a lock fault on %s: %w", node, err)

@@ -86,7 +86,8 @@ func (m *lockMeter) Baseline(ctx context.Context) (_ fault.Reading, err error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	w, r := m.before[0].writes, m.before[0].reads
+	w := m.before[0].writes
+	r := m.before[0].reads
 	return fault.Reading{Values: map[string]any{"write_p50_ns": int64(stats.Quantile(w,
 		0.5)), "read_p50_ns": int64(stats.Quantile(r, 0.5)), "n": len(w)}}, nil
 }
@@ -120,7 +121,8 @@ func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Loc
 	all := make([]lockSample, len(m.nodes))
 	for i, p := range m.probes {
 		l := &all[i]
-		l.locks, l.looked = since(locks[i], was[i]), to.Sub(from)
+		l.locks = since(locks[i], was[i])
+		l.looked = to.Sub(from)
 		var rerr, werr error
 		l.reads, rerr = p.took(&p.reads, from, to)
 		l.writes, werr = p.took(&p.writes, from, to)
@@ -135,7 +137,8 @@ func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Loc
 func since(now, was kvserver.Locks) kvserver.Locks {
 	less := func(a *kvserver.Latency, b kvserver.Latency) {
 		if b.Count <= a.Count {
-			a.Count, a.SumNS = a.Count-b.Count, a.SumNS-b.SumNS
+			a.Count = a.Count - b.Count
+			a.SumNS = a.SumNS - b.SumNS
 		}
 	}
 	less(&now.ApplyWait, was.ApplyWait)
@@ -155,7 +158,9 @@ func (m *lockMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.begun, m.inside, m.lives = at, inside, lives
+		m.begun = at
+		m.inside = inside
+		m.lives = lives
 	}
 	<-ctx.Done()
 	all, err := m.look(short, m.begun, m.inside)
@@ -250,7 +255,8 @@ func (m *lockMeter) Undone(context.Context, fault.Dose) string {
 		return ""
 	}
 	for i, p := range m.probes {
-		want, usual := j.length(m.before[i].locks), stats.Quantile(m.before[i].writes, 0.5)
+		want := j.length(m.before[i].locks)
+		usual := stats.Quantile(m.before[i].writes, 0.5)
 		writes, _ := p.took(&p.writes, from, now)
 		if len(writes) >= lockLeast && len(fault.Stalls(writes, usual, want, 1)) == 0 {
 			return fmt.Sprintf("%s: none of %d writes was blocked in %s", m.nodes[i].Name(), len(writes),

@@ -86,7 +86,8 @@ func (p *lockProbe) again(ctx context.Context, s *series, pause time.Duration, d
 		for ctx.Err() == nil {
 			err := do(ctx, pause)
 			p.mu.Lock()
-			p.err, s.now = err, time.Time{}
+			p.err = err
+			s.now = time.Time{}
 			p.mu.Unlock()
 			fault.Sleep(ctx, max(pause, 5*time.Millisecond))
 		}

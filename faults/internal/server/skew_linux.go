@@ -54,15 +54,18 @@ func (b *Bench) setSkew(ctx context.Context, n *cluster.Node, asked []kvserver.C
 		sum.OffsetNS += r.OffsetNS
 		sum.Rate += r.Rate
 	}
-	now, d := time.Now(), drift{}
+	now := time.Now()
+	d := drift{}
 	if was, ok := b.drifts[n.Name()]; ok && sum.Rate != 0 {
 		d = was
 		d.gained += time.Duration(d.rate * float64(now.Sub(d.since)))
 	}
 	if life := n.Lives(); d.life != life {
-		d.life, d.told = life, d.gained
+		d.life = life
+		d.told = d.gained
 	}
-	d.rate, d.since = sum.Rate, now
+	d.rate = sum.Rate
+	d.since = now
 	sum.OffsetNS += int64(d.told) // what it has gained since, it knows itself
 	if err := admin.Tell(ctx, b.Bench, n.Name(), "/fault/clock", sum); err != nil {
 		return err
@@ -213,7 +216,8 @@ func (m *skewMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if bad != nil {
 		why += ": " + strings.Join(bad, "; ")
 	}
-	m.seen, m.said = fault.Reading{Values: values}, fault.Answer{Yes: bad == nil, Why: why}
+	m.seen = fault.Reading{Values: values}
+	m.said = fault.Answer{Yes: bad == nil, Why: why}
 	return m.seen, m.said, nil
 }
 

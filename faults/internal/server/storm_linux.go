@@ -96,7 +96,8 @@ func lookAtStorm(ctx context.Context, n *cluster.Node) (stormSample, error) {
 	if err := admin.Of(n).Call(ctx, http.MethodGet, "/metrics", nil, &m); err != nil {
 		return l, fmt.Errorf("read the scannable heap of %s: %w", n.Name(), err)
 	}
-	l.follow, l.gogc = int64(m.Runtime.ScanBytes), m.Runtime.GOGC
+	l.follow = int64(m.Runtime.ScanBytes)
+	l.gogc = m.Runtime.GOGC
 	if l.used, err = n.Group().CPUUsage(); err != nil {
 		return l, err
 	}
@@ -129,7 +130,8 @@ func (m *stormMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		}
 		m.before = append(m.before, l)
 	}
-	m.begun, m.last = time.Now(), slices.Clone(m.before)
+	m.begun = time.Now()
+	m.last = slices.Clone(m.before)
 	return fault.Reading{Values: map[string]any{"resident_bytes": m.before[0].rss}}, nil
 }
 
@@ -148,7 +150,8 @@ const stormAhead = 400 * time.Millisecond
 
 // look asks all nodes at once.
 func (m *stormMeter) look(ctx context.Context) ([]stormSample, error) {
-	all, errs := make([]stormSample, len(m.Nodes)), make([]error, len(m.Nodes))
+	all := make([]stormSample, len(m.Nodes))
+	errs := make([]error, len(m.Nodes))
 	var wg sync.WaitGroup
 	for i, n := range m.Nodes {
 		wg.Go(func() { all[i], errs[i] = lookAtStorm(ctx, n) })
@@ -172,20 +175,27 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	heap := d.Float("heap_bytes")
-	m.ask.HeapBytes, m.ask.GOGC = int64(heap), int64(d.Float("gogc"))
+	m.ask.HeapBytes = int64(heap)
+	m.ask.GOGC = int64(d.Float("gogc"))
 	values := map[string]any{}
 	var bad, whys []string
 	for i, n := range m.Nodes {
-		now, was := all[i], m.before[i]
+		now := all[i]
+		was := m.before[i]
 		took := now.when.Sub(m.begun).Seconds()
-		grown, follow := float64(now.rss-was.rss), float64(now.follow-was.follow)
+		grown := float64(now.rss - was.rss)
+		follow := float64(now.follow - was.follow)
 		cycles := float64(now.cycles-was.cycles) / took
 		cpu := 100 * (now.used - was.used).Seconds() / took
 		gaps, usual, _ := m.Of[i].State(m.begun)
 		worst := liveness.Longest(gaps)
 		values["resident_bytes"] = int64(grown)
-		values["heap_bytes"], values["cycles_per_s"], values["n"] = int64(follow), fault.Round1(cycles), int(now.cycles-was.cycles)
-		values["cpu_percent"], values["gap_max_ns"], values["gap_p50_ns"] = fault.Round1(cpu), int64(worst), int64(usual)
+		values["heap_bytes"] = int64(follow)
+		values["cycles_per_s"] = fault.Round1(cycles)
+		values["n"] = int(now.cycles - was.cycles)
+		values["cpu_percent"] = fault.Round1(cpu)
+		values["gap_max_ns"] = int64(worst)
+		values["gap_p50_ns"] = int64(usual)
 		whys = append(whys, fmt.Sprintf("%s: scannable heap %+.1f MiB (requested +%.0f MiB); RSS %+.0f MiB, %.1f GC "+
 			"cycles/s (n=%d), CPU %.0f%%, longest ping gap %s", n.Name(), follow/(1<<20), heap/(1<<20), grown/(1<<20),
 			cycles, now.cycles-was.cycles, cpu, fault.Short(worst)))
@@ -229,7 +239,8 @@ func (m *stormMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if err != nil {
 			return r, fault.Answer{}, err
 		}
-		r.Values["heap_bytes"], r.Values["cycles"] = now.rss-m.before[i].rss, now.cycles-from[i].cycles
+		r.Values["heap_bytes"] = now.rss - m.before[i].rss
+		r.Values["cycles"] = now.cycles - from[i].cycles
 		still, known := stormLeft(m.ask, m.before[i], m.last[i], from[i], now)
 		if still != "" {
 			return r, fault.Answer{Why: n.Name() + ": " + still}, nil

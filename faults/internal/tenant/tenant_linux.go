@@ -180,7 +180,8 @@ const churnStep = 256 << 10
 func churnFile(f *os.File, a Load) error {
 	buf := make([]byte, churnStep)
 	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // no reading ahead beyond what is asked for
-	began, done := time.Now(), int64(0)
+	began := time.Now()
+	done := int64(0)
 	var last int64
 	for {
 		for at := int64(0); at < a.Churn; at += churnStep {
@@ -204,7 +205,9 @@ func churnFile(f *os.File, a Load) error {
 				if wait := time.Until(due); wait > 0 {
 					<-time.After(wait)
 				} else if wait < -time.Second { // what could not be had is not made up for
-					began, done, last = time.Now(), 0, 0
+					began = time.Now()
+					done = 0
+					last = 0
 				}
 			}
 		}
@@ -222,7 +225,8 @@ func sendDatagrams(to string, bits int64) error {
 	}
 	buf := make([]byte, datagramBytes)
 	const frame = (datagramBytes + 28 + 14) * 8 // bits
-	began, sent := time.Now(), int64(0)
+	began := time.Now()
+	sent := int64(0)
 	for {
 		due := int64(time.Since(began).Seconds() * float64(bits) / frame)
 		for n := 0; sent < due && n < 256; n++ {
@@ -232,7 +236,8 @@ func sendDatagrams(to string, bits int64) error {
 			sent++
 		}
 		if due-sent > bits/frame { // a second behind: it is not made up for
-			began, sent = time.Now(), 0
+			began = time.Now()
+			sent = 0
 		}
 		<-time.After(time.Millisecond)
 	}
@@ -346,7 +351,8 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	if err != nil {
 		return nil, err
 	}
-	t.Out, t.cmd.Stdout = r, w
+	t.Out = r
+	t.cmd.Stdout = w
 	begun := make(chan error, 1)
 	go func() {
 		defer close(t.done)

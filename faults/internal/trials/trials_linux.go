@@ -41,7 +41,8 @@ type player struct {
 // A change that cannot be undone ends the experiment with an error.
 func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 	b, emit := nemesis.Parts(n)
-	p, line := &player{b: b}, n.Line()
+	p := &player{b: b}
+	line := n.Line()
 	_ = b.Cluster.Switch().Prepare(ctx) // saves time in the first slice, which reports the same error
 	// The timers run in the baseline slices too, so that their overhead cancels out.
 	if p.slow, p.slowErr = bpf.NewSlowdown(cpus(b.Cluster), plan.CPUSlowdown); p.slowErr == nil {
@@ -73,7 +74,8 @@ func Play(ctx context.Context, n *nemesis.Nemesis, w *plan.WhatIf) (err error) {
 		case plan.Delayed:
 			failed = p.delay(ctx, r)
 		}
-		p.data.Index, p.data.Began = i, int64(began)
+		p.data.Index = i
+		p.data.Began = int64(began)
 		e := run.Event{T: int64(line.Now()), Type: run.SliceStarted, Nodes: p.gone, Data: run.Pack(p.data)}
 		if failed != nil {
 			e.Text = failed.Error()
@@ -94,7 +96,8 @@ func (p *player) relieve(ctx context.Context, r plan.Subject) error {
 		}
 		gone, err := h.Suspend(ctx, at)
 		if names := gone.Names(); len(names) > 0 {
-			p.undo, p.gone = append(p.undo, h.Resume), append(p.gone, names...)
+			p.undo = append(p.undo, h.Resume)
+			p.gone = append(p.gone, names...)
 			p.data.Relieved = append(p.data.Relieved, h.ID)
 			removed += time.Duration(len(names)) * requestedDelay(h.Fault)
 		}
@@ -121,7 +124,8 @@ func (p *player) relieve(ctx context.Context, r plan.Subject) error {
 	if err != nil {
 		return err
 	}
-	p.undo, p.data.Relieved = append(p.undo, inj.Heal), append(p.data.Relieved, string(r.Lift))
+	p.undo = append(p.undo, inj.Heal)
+	p.data.Relieved = append(p.data.Relieved, string(r.Lift))
 	removed += delay
 	return nil
 }
@@ -153,7 +157,8 @@ func (p *player) delay(ctx context.Context, r plan.Subject) (err error) {
 		}
 	}
 	if err == nil {
-		p.undo, p.data.Added = append(p.undo, inj.Heal), int64(add)
+		p.undo = append(p.undo, inj.Heal)
+		p.data.Added = int64(add)
 	}
 	return err
 }
@@ -181,7 +186,9 @@ func (p *player) restore(ctx context.Context) (err error) {
 	for _, undo := range slices.Backward(p.undo) {
 		err = errors.Join(err, undo(context.WithoutCancel(ctx)))
 	}
-	p.undo, p.gone, p.data = nil, nil, run.SliceData{}
+	p.undo = nil
+	p.gone = nil
+	p.data = run.SliceData{}
 	if err != nil {
 		return fmt.Errorf("restore the baseline: %w", err)
 	}

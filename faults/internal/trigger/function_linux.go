@@ -63,7 +63,8 @@ func (ts *Triggers) armFunction(n *cluster.Node, f plan.Fault, fire func(string)
 			return nil, &fault.NoEventError{Why: n.Name() + ": " + err.Error()}
 		}
 		for _, e := range entries {
-			t.names, sites = append(t.names, e.Name), append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
+			t.names = append(t.names, e.Name)
+			sites = append(sites, uprobe.Site{Path: p.Path(), Offset: e.Offset})
 		}
 	}
 	switch {

@@ -136,7 +136,8 @@ func (t *logTrigger) Similar(context.Context) []string {
 			if byText[key] == nil {
 				f := &form{line: strings.TrimSpace(line)}
 				f.score, f.end = bestPart(t.want.Log, f.line)
-				byText[key], forms = f, append(forms, f)
+				byText[key] = f
+				forms = append(forms, f)
 			}
 			at += int64(len(line))
 			if at > l.from {
@@ -161,7 +162,8 @@ func bestPart(want, line string) (score float64, end int) {
 	for from := 0; from < len(line); from += len(want) {
 		to := min(from+2*len(want), len(line))
 		if s := likeness(want, line[from:to]); s > score {
-			score, end = s, to
+			score = s
+			end = to
 		}
 	}
 	return score, end

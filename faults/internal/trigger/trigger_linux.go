@@ -64,7 +64,8 @@ func closest[T any](events []T, score func(T) float64) {
 
 // likeness returns the share of the pairs of letters in want that text has too, in any letter case.
 func likeness(want, text string) float64 {
-	want, text = strings.ToLower(want), strings.ToLower(text)
+	want = strings.ToLower(want)
+	text = strings.ToLower(text)
 	found := 0
 	for i := range len(want) - 1 {
 		if strings.Contains(text, want[i:i+2]) {

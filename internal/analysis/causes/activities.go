@@ -96,11 +96,14 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 		clear(open)
 	}
 	var step int64 // when the previous step of the start ended
-	starting, recovering := false, false
+	starting := false
+	recovering := false
 	for _, m := range marks {
 		for ; len(starts) > 0 && starts[0] <= m.at; starts = starts[1:] {
 			abandon()
-			step, starting, recovering = starts[0], true, false
+			step = starts[0]
+			starting = true
+			recovering = false
 		}
 		begun, isOpen := open[m.topic]
 		isRecovery := m.topic.culprit == run.CulpritRecovery
@@ -127,7 +130,8 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 			add(m, m.at, true) // unless it is a second line about one end
 		}
 		delete(open, m.topic)
-		lastEnd[m.topic], step = m.at, m.at
+		lastEnd[m.topic] = m.at
+		step = m.at
 		starting = starting && m.edge != ready
 		recovering = starting && (recovering || isRecovery)
 	}

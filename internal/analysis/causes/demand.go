@@ -39,7 +39,8 @@ func (q *inquiry) demandRose() *run.Suspect {
 	if q.usual == nil || q.events().closedLoop || q.blames(0.3, outages) {
 		return nil
 	}
-	before, now := q.usual.rate(q.usual.offered), q.measure(q.onset())
+	before := q.usual.rate(q.usual.offered)
+	now := q.measure(q.onset())
 	rise := now.rate(now.offered) / before
 	if rise < 1.5 || now.peak < 1.15*q.usual.peak || now.offered < 5*fewest {
 		return nil
@@ -66,9 +67,11 @@ func (q *inquiry) saturated() *run.Suspect {
 	if l.behind < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outages, imposed) {
 		return nil
 	}
-	offered, served := l.rate(l.offered), l.rate(l.served)
+	offered := l.rate(l.offered)
+	served := l.rate(l.served)
 	if q.usual != nil {
-		before, sent := q.usual.rate(q.usual.offered+q.usual.retries), l.rate(l.offered+l.retries)
+		before := q.usual.rate(q.usual.offered + q.usual.retries)
+		sent := l.rate(l.offered + l.retries)
 		if sent < 1.5*before || l.retries < l.offered/2 || q.blames(0.5, devices, internals) {
 			return nil
 		}
@@ -122,7 +125,8 @@ func (q *inquiry) hotKey() *run.Suspect {
 		now = q.measure(q.onset())
 	}
 	key, count := now.keys.top()
-	share, before := count/max(now.offered, 1), 0.0
+	share := count / max(now.offered, 1)
+	before := 0.0
 	if count < fewest || share < 0.15 || q.blames(0.3, outages) {
 		return nil
 	}
@@ -181,7 +185,8 @@ func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 	for class := range ofKey {
 		a, b := ofKey[class].Quantile(0.5), ofOthers[class].Quantile(0.5)
 		if ofKey[class].N() >= fewest && ofOthers[class].N() >= fewest/2 && (others == 0 || a-b > hot-others) {
-			hot, others = a, b
+			hot = a
+			others = b
 		}
 	}
 	return hot, others
@@ -199,8 +204,10 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	if q.usual == nil || q.blames(0.3, outages) {
 		return nil
 	}
-	m, onset := q.metrics(), q.onset()
-	now, received := q.measure(onset), m.growth(clientBytes, onset)
+	m := q.metrics()
+	onset := q.onset()
+	now := q.measure(onset)
+	received := m.growth(clientBytes, onset)
 	// Few writes are sent during a stall, and few are due while its queue drains: neither may inflate the size.
 	size := received / max(now.writes, now.written, 1)
 	before := m.growth(clientBytes, q.Baseline...) / max(q.usual.writes, 1)

@@ -33,7 +33,8 @@ func readEvents(fsys fs.FS) *events {
 		switch e.Type {
 		case run.LoadStarted:
 			d, err := run.Unpack[run.LoadStartData](e)
-			out.closedLoop, out.valueSize = err == nil && d.RatePerS == 0 && d.Clients > 0, d.ValueSize
+			out.closedLoop = err == nil && d.RatePerS == 0 && d.Clients > 0
+			out.valueSize = d.ValueSize
 		case run.LoadEnded:
 			d, _ := run.Unpack[run.LoadData](e)
 			out.dropped = d.Dropped
@@ -47,7 +48,8 @@ func readEvents(fsys fs.FS) *events {
 			if err != nil || e.Node == "" {
 				continue
 			}
-			shard, now := *cmp.Or(d.Shard, new(0)), leader{e.Node, d.Term}
+			shard := *cmp.Or(d.Shard, new(0))
+			now := leader{e.Node, d.Term}
 			if before, known := leaders[shard]; known && before != now { // else the leader had only missed a poll
 				out.elected = append(out.elected, activity{Span: Span{e.T, e.T}, node: e.Node})
 			}

@@ -24,7 +24,10 @@ type harm struct {
 }
 
 func (h *harm) add(o harm) {
-	h.ops, h.latency, h.excess, h.weight = h.ops+o.ops, h.latency+o.latency, h.excess+o.excess, h.weight+o.weight
+	h.ops = h.ops + o.ops
+	h.latency = h.latency + o.latency
+	h.excess = h.excess + o.excess
+	h.weight = h.weight + o.weight
 	h.done = max(h.done, o.done)
 }
 
@@ -143,7 +146,8 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 			answered[(op.Return-near.From)/step] = true
 		}
 	}
-	longest, from := Span{t, t}, max(load.From, near.From)
+	longest := Span{t, t}
+	from := max(load.From, near.From)
 	for at := from; at <= min(load.To, near.To); at += step {
 		if at+step <= min(load.To, near.To) && !answered[(at-near.From)/step] {
 			continue

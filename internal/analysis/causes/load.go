@@ -126,7 +126,8 @@ func (t *tally) add(text string) {
 func (t *tally) top() (text string, count float64) {
 	for other, n := range t.counts {
 		if *n > count || *n == count && other < text {
-			text, count = other, *n
+			text = other
+			count = *n
 		}
 	}
 	return text, count

@@ -57,7 +57,8 @@ func (m *metrics) growth(name string, spans ...Span) (sum float64) {
 func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
 	for _, c := range m.counters[nodeCPU] {
 		used := (c.at(s.To) - c.at(s.From)) / float64(s.length())
-		cpus, busy = cpus+used, busy || used >= 0.7
+		cpus = cpus + used
+		busy = busy || used >= 0.7
 	}
 	host := m.growth(hostCPU, s) / float64(s.length())
 	return cpus, busy || host > 0 && cpus >= host/3
@@ -84,7 +85,8 @@ func (c *counter) add(t int64, v float64) {
 	}
 	c.last = v
 	if n := len(c.times); n == 0 || t-c.times[n-1] >= second/6 {
-		c.times, c.totals = append(c.times, t), append(c.totals, c.total)
+		c.times = append(c.times, t)
+		c.totals = append(c.totals, c.total)
 	}
 }
 

@@ -103,7 +103,8 @@ type logLine struct {
 
 // classify reads a log message. details is the rest of a structured line, which may have a duration.
 func classify(message, details string) (l logLine, ok bool) {
-	message, details = message[:min(len(message), maxText)], details[:min(len(details), maxText)]
+	message = message[:min(len(message), maxText)]
+	details = details[:min(len(details), maxText)]
 	text, _, _ := strings.Cut(strings.ToLower(message), " (") // statistics in brackets name other work
 	if strings.Contains(text, "ready") && serves().MatchString(text) {
 		return logLine{topic: &topics[0], edge: ready}, true

@@ -43,7 +43,8 @@ func (r *refusals) of(op *history.Op) refusal {
 		return notRefused
 	}
 	if op.Error != r.text {
-		r.text, r.kind = strings.Clone(op.Error), refusalOf(op.Error)
+		r.text = strings.Clone(op.Error)
+		r.kind = refusalOf(op.Error)
 	}
 	return r.kind
 }
@@ -168,7 +169,8 @@ func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
 	}
 	message, _ := r.messages.top()
 	message, _, _ = strings.Cut(wrapping().ReplaceAllString(message, ""), "\n")
-	s.Onset, s.End = max(r.From, q.From), min(r.To, q.To)
+	s.Onset = max(r.From, q.From)
+	s.End = min(r.To, q.To)
 	s.Evidence = []string{
 		fmt.Sprintf("%s refused %.0f %s: %.200s", s.Node, r.count, r.what, message),
 		fmt.Sprintf("that is %.0f %% of the %s that were sent", 100*r.share, r.what),

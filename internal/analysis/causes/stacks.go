@@ -38,17 +38,20 @@ func sampledWork(fsys fs.FS) (all []activity) {
 		if err != nil {
 			break // the diagnosis reports damaged stacks
 		}
-		spent, names := make([]int64, len(workFunctions)), make([]string, len(workFunctions))
+		spent := make([]int64, len(workFunctions))
+		names := make([]string, len(workFunctions))
 		for _, s := range sample.On {
 			if kind, name := workIn(s.Frames); kind >= 0 {
-				spent[kind], names[kind] = spent[kind]+s.NS, name
+				spent[kind] = spent[kind] + s.NS
+				names[kind] = name
 			}
 		}
 		for kind, ns := range spent {
 			if ns == 0 || float64(ns) < leastShare*float64(sample.For) {
 				continue
 			}
-			record, k := Span{sample.T - sample.For, sample.T}, key{sample.Node, kind}
+			record := Span{sample.T - sample.For, sample.T}
+			k := key{sample.Node, kind}
 			if i, ok := latest[k]; ok && all[i].widen(second/4).touches(record) {
 				all[i].To = record.To
 				continue

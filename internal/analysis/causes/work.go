@@ -51,7 +51,8 @@ func (q *inquiry) background() *run.Suspect {
 				}
 			}
 		}
-		timed, confidence = append(timed, slices.DeleteFunc(slices.Clone(q.sampled()), elsewhere)...), possible
+		timed = append(timed, slices.DeleteFunc(slices.Clone(q.sampled()), elsewhere)...)
+		confidence = possible
 	}
 	victims := q.impact.of(spansOf(timed))
 	if !q.accountsFor(victims) {
@@ -107,7 +108,8 @@ func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.S
 		a.source,
 		fmt.Sprintf("%.0f requests that were due meanwhile took %s on average",
 			victims.ops, quantity.Time(int64(victims.latency/max(victims.ops, 1)))))
-	s.Node, s.Onset = a.node, min(max(a.From, q.From), q.To)
+	s.Node = a.node
+	s.Onset = min(max(a.From, q.From), q.To)
 	return s
 }
 
@@ -121,7 +123,8 @@ func (q *inquiry) diskFailed() *run.Suspect {
 	for _, a := range q.activities(run.CulpritDisk, Span{q.From - second, q.onset().To}) {
 		if crashed && a.node == q.Suspects[0].Node || !crashed && a.node == q.Leader {
 			s := q.suspect(a.culprit, possible, q.added(), a.name+" at "+quantity.At(a.From), a.source)
-			s.Node, s.Remedy = a.node, "free space on the data directory's disk, or replace the disk"
+			s.Node = a.node
+			s.Remedy = "free space on the data directory's disk, or replace the disk"
 			s.Command = "df -h DATA_DIR; journalctl -k --grep 'I/O error'"
 			return s
 		}
@@ -230,13 +233,15 @@ func (q *inquiry) election() *run.Suspect {
 	}
 	s := q.suspect(run.CulpritElection, possible, q.shareOf(victims),
 		text+"; no write succeeded for "+quantity.Time(leaderless), "no node was down or stopped at that time")
-	s.Node, s.Onset = cmp.Or(q.Leader, first.node), max(waits[0].From, q.From)
+	s.Node = cmp.Or(q.Leader, first.node)
+	s.Onset = max(waits[0].From, q.From)
 	if first.source != "" {
 		s.Evidence = append(s.Evidence, first.source)
 	}
 	for _, a := range q.activities(run.CulpritNetwork, waits[0].widen(second/4)) {
 		if failed && a.node == s.Node {
-			s.Culprit, s.Evidence = a.culprit, []string{a.name + ", and then an election", a.source, s.Evidence[0]}
+			s.Culprit = a.culprit
+			s.Evidence = []string{a.name + ", and then an election", a.source, s.Evidence[0]}
 			break
 		}
 	}
@@ -283,7 +288,8 @@ func (e *Evidence) Handovers() (spans []Span) {
 	won := e.elections(Span{second, math.MaxInt64})
 	for _, a := range won[:min(len(won), maxElections)] {
 		wait := e.outageAround(a.To, 1)
-		before, during := e.measure(Span{wait.From - second, wait.From - second/4}), e.measure(wait)
+		before := e.measure(Span{wait.From - second, wait.From - second/4})
+		during := e.measure(wait)
 		impact := before.rate(before.writes)*wait.seconds() > 4 && wait.length() > 40*millisecond &&
 			during.latency[1].Max() > before.latency[1].Quantile(0.9)+wait.length()/3
 		if impact && wait.length() <= 2*handover && !e.stalled(wait) {

@@ -50,7 +50,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 	a.hostBusy, _ = o.nodes[host]["host.busy_ns"].rate(s.from, s.to)
 	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].within(s.from, s.to))
 	a.foreignCPU = a.hostBusy
-	traffic, all := map[string]float64{}, 0.0
+	traffic := map[string]float64{}
+	all := 0.0
 	for _, name := range append(a.names, cache) {
 		w := window{&a.period, name}
 		a.foreignCPU = max(0, a.foreignCPU-w.cpu().busy)
@@ -67,7 +68,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 		n.runnable = queue.busy
 		switch {
 		case name == leader && n.role == follower: // it lost the lead
-			n.role, n.front = roleLeader, 1
+			n.role = roleLeader
+			n.front = 1
 		case name == leader || n.role == roleLeader || len(a.names) == 1 || leader == "" && all == 0:
 			n.front = 1
 		case traffic[name] > all/10:
@@ -85,7 +87,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 // bySeconds returns an account whose waits are a statistic of those of its seconds. Requests arrive evenly, while
 // calls do not: in one sum, the many fast calls of a good second would hide the few slow ones of a bad second.
 func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]float64) float64) *account {
-	a, n := o.account(s, class, leader), min(s.length()/shortest, 60)
+	a := o.account(s, class, leader)
+	n := min(s.length()/shortest, 60)
 	if n < 3 {
 		return a
 	}
@@ -108,10 +111,13 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 			var waits, loads, latencies []float64
 			for _, p := range parts {
 				if x := p.reading(name, i); x.known {
-					waits, loads, latencies = append(waits, x.wait), append(loads, x.load), append(latencies, x.value)
+					waits = append(waits, x.wait)
+					loads = append(loads, x.load)
+					latencies = append(latencies, x.value)
 				}
 			}
-			r.wait, r.load = statistic(waits), max(r.load, median(loads))
+			r.wait = statistic(waits)
+			r.load = max(r.load, median(loads))
 			if meters[i].unit == "ns" {
 				// Neither the edges of a period may dilute a latency, nor a long backlog hide it.
 				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
@@ -129,7 +135,8 @@ func (a *account) ledBy(leader string) *account {
 		return a
 	}
 	out := *a
-	out.leader, out.nodes = leader, maps.Clone(a.nodes)
+	out.leader = leader
+	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]
 		n.cpus = a.nodes[name].cpus // a placement stays with its node
@@ -155,13 +162,15 @@ func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
 
 // readRequests sets the client side of a period. Without a history, the segments sent to clients count as requests.
 func (p *period) readRequests() {
-	ops, n := p.o.due(p.span), 0.0
+	ops := p.o.due(p.span)
+	n := 0.0
 	for _, op := range ops {
 		if op.class() == p.class {
 			n, p.latency, p.service = n+1, p.latency+float64(op.took()), p.service+op.service()
 		}
 	}
-	p.latency, p.service = p.latency/max(n, 1), p.service/max(n, 1)
+	p.latency = p.latency / max(n, 1)
+	p.service = p.service / max(n, 1)
 	p.rate, p.classRate = float64(len(ops))/float64(p.length()), n/float64(p.length())
 	if len(p.o.ops) == 0 {
 		for _, n := range p.o.nodes {
@@ -170,7 +179,8 @@ func (p *period) readRequests() {
 		}
 		p.classRate = p.rate
 	}
-	p.rate, p.classRate = max(p.rate, leastRate), max(p.classRate, leastRate)
+	p.rate = max(p.rate, leastRate)
+	p.classRate = max(p.classRate, leastRate)
 }
 
 // reading returns the reading of meter i at a node. The account may be nil.

@@ -12,7 +12,8 @@ import (
 
 // breakdown divides a request's time in an account among its waits. Without a history, their sum is the total.
 func (a *account) breakdown() (waits []wait, unexplained, total float64) {
-	waits, total = a.waitsOver(nil), a.latency
+	waits = a.waitsOver(nil)
+	total = a.latency
 	if total == 0 {
 		for _, w := range waits {
 			total += w.ns
@@ -58,14 +59,16 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	b := &run.Bottleneck{Window: run.SlowdownWindow, Start: f.from, End: f.to, NoBaseline: f.before == nil}
 	when := fmt.Sprintf("in the slowdown from %s to %s", quantity.At(f.from), quantity.At(f.to))
 	if whole {
-		b.Window, when = run.WholeRun, "over "+quantity.Time(f.length())
+		b.Window = run.WholeRun
+		when = "over " + quantity.Time(f.length())
 	}
 	if b.NoBaseline {
 		when += " (no baseline)"
 	}
 	suspects = o.withOwnCauses(f, suspects)
 	if len(suspects) == 0 {
-		b.Culprit, b.Share = run.CulpritUnknown, unexplained/max(total, 1)
+		b.Culprit = run.CulpritUnknown
+		b.Share = unexplained / max(total, 1)
 		b.Evidence = []string{}
 		for _, w := range waits[:min(len(waits), 3)] {
 			part := fmt.Sprintf("%s: %s explains only %s", w.node, w.state, percent(w.ns/total))
@@ -75,8 +78,14 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		return b
 	}
 	s := suspects[0]
-	b.Culprit, b.Node, b.Role, b.Peer, b.Shared = s.Culprit, s.Node, s.Role, s.Peer, s.Shared
-	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
+	b.Culprit = s.Culprit
+	b.Node = s.Node
+	b.Role = s.Role
+	b.Peer = s.Peer
+	b.Shared = s.Shared
+	b.Evidence = s.Evidence
+	b.Remedy = s.Remedy
+	b.Command = s.Command
 	of := "a request's estimated time"
 	if f.now.latency > 0 {
 		of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(total)), o.className(f.now.class))
@@ -102,7 +111,10 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 			x.Window = run.WholeRun
 		}
 		if a.latency > 0 {
-			x.Of, x.Latency, x.Offered, x.Served = o.className(a.class), a.latency, f.offered[i], f.served[i]
+			x.Of = o.className(a.class)
+			x.Latency = a.latency
+			x.Offered = f.offered[i]
+			x.Served = f.served[i]
 		}
 		breakdown := a.breakdown
 		if a == f.now {

@@ -141,9 +141,12 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 			outside = why
 			continue
 		}
-		d.Slow, d.Suspects = append(d.Slow, t), append(d.Suspects, t.Suspects...)
+		d.Slow = append(d.Slow, t)
+		d.Suspects = append(d.Suspects, t.Suspects...)
 		if worst == nil || f.harm() > worst.harm() {
-			worst, d.Answer, d.Text = f, t.Answer, t.Text
+			worst = f
+			d.Answer = t.Answer
+			d.Text = t.Text
 		}
 	}
 	if whole != nil {
@@ -163,7 +166,8 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	}
 	if f := bottleneckWindow(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span
-		d.Bottleneck, d.Accounts = o.bottleneck(f, isWhole), o.accounts(f, isWhole)
+		d.Bottleneck = o.bottleneck(f, isWhole)
+		d.Accounts = o.accounts(f, isWhole)
 	}
 	d.Missing = o.missing
 	return d

@@ -121,7 +121,8 @@ func joined(looks []episode) episode {
 	e := episode{cause: looks[0].cause, span: span{looks[0].from + lookEvery, looks[len(looks)-1].to}}
 	for _, l := range looks {
 		part := float64(lookEvery) / float64(e.length())
-		e.direct, e.ns = e.direct+l.direct*part, e.ns+l.ns*part
+		e.direct = e.direct + l.direct*part
+		e.ns = e.ns + l.ns*part
 	}
 	return e
 }
@@ -167,7 +168,8 @@ type group struct {
 }
 
 func (g *group) add(other *group) {
-	g.span, g.episodes = span{min(g.from, other.from), max(g.to, other.to)}, append(g.episodes, other.episodes...)
+	g.span = span{min(g.from, other.from), max(g.to, other.to)}
+	g.episodes = append(g.episodes, other.episodes...)
 	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
@@ -203,7 +205,8 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 	for i, spans := range [][]span{much, some} {
 		var rest []span
 		for _, s := range spans {
-			touches, covered := func(g *group) bool { return g.common(s) > 0 }, int64(0)
+			touches := func(g *group) bool { return g.common(s) > 0 }
+			covered := int64(0)
 			for _, g := range out {
 				covered += g.common(s)
 				g.severe = g.severe || i == 0 && 2*g.common(s) > g.length()

@@ -30,7 +30,8 @@ func (o *Observed) slowTime(f *finding) run.SlowTime {
 	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}}
 	named, total := f.causes()
 	if f.harm() < 0 {
-		t.Answer, named = run.Hidden, []wait{*f.hidden}
+		t.Answer = run.Hidden
+		named = []wait{*f.hidden}
 	}
 	for _, w := range named {
 		t.Suspects = append(t.Suspects, f.suspect(w, f.before, total, t.Answer == run.Hidden))
@@ -68,7 +69,8 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 		Shared: w.host && w.state != run.OnCPU, Confidence: possible, Onset: f.from, End: f.to, Evidence: []string{},
 	}
 	if i := slices.IndexFunc(f.episodes, func(e episode) bool { return e.cause == w.episode() }); i >= 0 {
-		s.Onset, s.End = max(f.episodes[i].from, f.from), min(f.episodes[i].to, f.to)
+		s.Onset = max(f.episodes[i].from, f.from)
+		s.End = min(f.episodes[i].to, f.to)
 	}
 	if !hidden {
 		s.Share = new(min(w.ns/max(total, 1), 1))
@@ -166,7 +168,8 @@ func (f *finding) sentence(t run.SlowTime) string {
 	for _, s := range t.Suspects {
 		names = append(names, named(s))
 	}
-	who, why := strings.Join(names, " and "), headline(t.Suspects[0])
+	who := strings.Join(names, " and ")
+	why := headline(t.Suspects[0])
 	if t.Answer == run.Hidden {
 		return who + ", with no client impact: " + why
 	}
@@ -222,10 +225,12 @@ func strongestImpact(all []run.Felt) string {
 
 // level prints the highest median latency.
 func level(all []run.Felt) string {
-	text, most := "too few operations", 0.0
+	text := "too few operations"
+	most := 0.0
 	for _, f := range all {
 		if f.Unit == "ns" && !strings.HasPrefix(f.What, "p99") && f.Now > most {
-			text, most = f.What+" "+amount(f.Now, f.Unit), f.Now
+			text = f.What + " " + amount(f.Now, f.Unit)
+			most = f.Now
 		}
 	}
 	return text
@@ -236,10 +241,12 @@ func level(all []run.Felt) string {
 func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal
-		most, level := -1.0, !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
+		most := -1.0
+		level := !slices.ContainsFunc(suspects, func(s run.Suspect) bool { return s.Culprit == culprit })
 		for i, m := range meters {
 			for _, node := range f.now.names {
-				now, before := f.now.reading(node, i), f.before.reading(node, i)
+				now := f.now.reading(node, i)
+				before := f.before.reading(node, i)
 				if culprits[m.state] != culprit || !now.known {
 					continue
 				}

@@ -143,7 +143,8 @@ func (f *finding) added() float64 {
 // difference divides the added latency of a finding among the waits that rose. If none did, it goes to a resource that
 // was saturated already: the queue there grows without any change in its meters.
 func (f *finding) difference() (waits []wait, unexplained, total float64) {
-	waits, total = f.now.waitsOver(f.before), f.added()
+	waits = f.now.waitsOver(f.before)
+	total = f.added()
 	if len(waits) > 0 && f.before != nil {
 		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
 	}
@@ -236,7 +237,8 @@ const longestBaseline = int64(10e9)
 // baseline may hold a fault that was too mild to be found.
 func (o *Observed) fasterBaseline(baselines []span, s span) span {
 	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
-	before, after := nearestBaseline(baselines[:i], s), nearestBaseline(baselines[i:], s)
+	before := nearestBaseline(baselines[:i], s)
+	after := nearestBaseline(baselines[i:], s)
 	class := o.mainClass(s)
 	if before.length() == 0 || after.length() >= 2*shortest &&
 		(before.length() < 2*shortest || o.medians(after)[class] < 0.85*o.medians(before)[class]) {
@@ -247,7 +249,8 @@ func (o *Observed) fasterBaseline(baselines []span, s span) span {
 
 // nearestBaseline returns the baseline that is nearest to a span and long enough; an empty span if there is none.
 func nearestBaseline(baselines []span, s span) span {
-	best, worth := span{}, math.Inf(-1)
+	best := span{}
+	worth := math.Inf(-1)
 	for _, c := range baselines {
 		if c.to <= s.from {
 			c.from = max(c.from, c.to-longestBaseline)
@@ -256,7 +259,8 @@ func nearestBaseline(baselines []span, s span) span {
 		}
 		away := max(c.from-s.to, s.from-c.to, 0)
 		if w := float64(min(c.length(), int64(4e9))) - 0.1*float64(away); w > worth && c.length() >= shortest/2 {
-			best, worth = c, w
+			best = c
+			worth = w
 		}
 	}
 	return best

@@ -84,7 +84,8 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 		}
 		return n
 	}
-	now, before := samples(s), samples(baselines...)
+	now := samples(s)
+	before := samples(baselines...)
 	if now == 0 || before == 0 {
 		return best, false
 	}
@@ -104,7 +105,8 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 			continue
 		}
 		if !ok || cmp.Or(cmp.Compare(r.now-r.before, best.now-best.before), cmp.Compare(best.function, r.function)) > 0 {
-			best, ok = r, true
+			best = r
+			ok = true
 		}
 	}
 	return best, ok
@@ -118,7 +120,8 @@ func (o *Observed) where(c cause, s span, baselines []span) (run.Signal, bool) {
 		Unit: "count", Why: "the function with the largest increase in stack samples",
 	}
 	if r.onCPU() {
-		sig.Name, sig.Unit = "CPU time in "+r.function, "share"
+		sig.Name = "CPU time in " + r.function
+		sig.Unit = "share"
 	}
 	return sig, ok
 }

@@ -89,7 +89,8 @@ func (o *Observed) measure(s span) measured {
 	var m measured
 	_, m.rate = o.rates(s)
 	for c, v := range o.latencies(o.due(s)) {
-		m.p50[c], m.p99[c] = ranked(v, len(v)/2), ranked(v, len(v)*99/100)
+		m.p50[c] = ranked(v, len(v)/2)
+		m.p99[c] = ranked(v, len(v)*99/100)
 	}
 	if o.measured == nil {
 		o.measured = map[span]measured{}
@@ -115,12 +116,15 @@ var impactMetrics = []number{
 
 // metricsOf returns the client metrics for the kind of load that some operations belong to.
 func metricsOf(some ...[]op) []number {
-	p50, p99, rate := impactMetrics[2], impactMetrics[3], impactMetrics[4]
+	p50 := impactMetrics[2]
+	p99 := impactMetrics[3]
+	rate := impactMetrics[4]
 	for _, ops := range some {
 		switch {
 		case len(ops) == 0:
 		case ops[0].is(isRequest):
-			p50.what, p99.what = "p50", "p99"
+			p50.what = "p50"
+			p99.what = "p99"
 			return []number{p50, p99, rate}
 		case ops[0].is(isMean):
 			p50.what = "mean" // that of the median request's interval
@@ -147,7 +151,8 @@ func (o *Observed) impact(s span, baselines []span, sigmas float64) (impact []ru
 	}
 	times = 1
 	for _, n := range metricsOf(o.due(s), o.due(span{0, s.from})) {
-		is, usual := n.of(now), n.near(in, all, s, -1)
+		is := n.of(now)
+		usual := n.near(in, all, s, -1)
 		if math.IsNaN(is) || math.IsNaN(usual) {
 			continue
 		}

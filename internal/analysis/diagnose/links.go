@@ -50,7 +50,8 @@ func (o *Observed) probeSeries() []probe {
 	}
 	o.probes = []probe{}
 	for _, from := range slices.Sorted(maps.Keys(o.nodes)) {
-		n, ends := o.nodes[from], map[string]bool{}
+		n := o.nodes[from]
+		ends := map[string]bool{}
 		for name := range n {
 			if rest, ok := strings.CutPrefix(name, "link.to_"); ok {
 				ends[rest[:max(strings.LastIndexByte(rest, '_'), 0)]] = true
@@ -80,7 +81,8 @@ func (p probe) missing(t int64) float64 {
 func (p *period) readLinks() map[pair]link {
 	links := map[pair]link{}
 	for _, k := range p.o.probeSeries() {
-		l, v := links[pairOf(k.from, k.to)], k.delay.within(p.from, p.to)
+		l := links[pairOf(k.from, k.to)]
+		v := k.delay.within(p.from, p.to)
 		sent, _ := k.sent.grown(p.from, p.to)
 		if len(v) == 0 && sent < 1 {
 			continue // a large cluster probes its links in turn
@@ -88,7 +90,8 @@ func (p *period) readLinks() map[pair]link {
 		if len(v) > 0 {
 			sorted := slices.Sorted(slices.Values(v))
 			delay := sorted[len(sorted)/10]
-			l.delay, l.queue = l.delay+delay, l.queue+max(0, average(v)-delay)
+			l.delay = l.delay + delay
+			l.queue = l.queue + max(0, average(v)-delay)
 		}
 		l.sent += sent
 		if k.sent != nil && k.arrived != nil && !p.down(k.from) && !p.down(k.to) {
@@ -102,7 +105,8 @@ func (p *period) readLinks() map[pair]link {
 			}
 			segments, _ := p.o.nodes[k.from][own+"_segments"].grown(p.from, p.to)
 			resent, _ := p.o.nodes[k.from][own+"_retrans"].grown(p.from, p.to)
-			l.segments, l.resent = l.segments+segments, l.resent+min(resent, segments)
+			l.segments = l.segments + segments
+			l.resent = l.resent + min(resent, segments)
 		}
 		links[pairOf(k.from, k.to)] = l
 	}
@@ -164,7 +168,8 @@ func toPeers(w window) reading {
 // segments too.
 func (p *period) stuck(from, to string) float64 {
 	share := func(node, name string) float64 {
-		v, n := p.o.nodes[node][name].within(p.from-lookFor, p.to+lookFor), 0
+		v := p.o.nodes[node][name].within(p.from-lookFor, p.to+lookFor)
+		n := 0
 		for i := 1; i < len(v); i++ {
 			n += btoi(v[i-1] > 0 && v[i] > 0) // an ordinary loss is repaired before the next sample
 		}
@@ -211,7 +216,8 @@ func toCache(w window) reading {
 	}
 	r := delayOf(w.links[pairOf(w.node, cache)], true)
 	stalls := stopped(window{w.period, cache})
-	r.wait, r.load = r.wait+stalls.wait, max(r.load, stalls.load)
+	r.wait = r.wait + stalls.wait
+	r.load = max(r.load, stalls.load)
 	r.value = r.wait
 	return r
 }
@@ -222,12 +228,14 @@ const retransmitAfter = 200e6
 // lossWhereMost returns the fraction of lost packets on the node's links. A link has two ends, so losses count only
 // for the node at which most of them meet; the leader wins a tie.
 func (w window) lossWhereMost(of func(link) (sent, lost float64)) (share, packets float64) {
-	sent, lost := map[string]float64{}, map[string]float64{}
+	sent := map[string]float64{}
+	lost := map[string]float64{}
 	for k, l := range w.links {
 		all, missing := of(l)
 		for _, end := range k {
 			if k[0] != cache {
-				sent[end], lost[end] = sent[end]+all, lost[end]+missing
+				sent[end] = sent[end] + all
+				lost[end] = lost[end] + missing
 			}
 		}
 	}

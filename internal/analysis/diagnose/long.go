@@ -41,7 +41,10 @@ type soak struct {
 func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.Diagnosis {
 	s := &soak{Recent: NewRecent(), table: table, opt: opt, load: load, all: &Observed{fsys: fsys}}
 	s.known = map[sampled]place{}
-	s.o.start, s.o.end, s.settled, s.next = load.from+begins, load.from, load.from, load.from+firstStep
+	s.o.start = load.from + begins
+	s.o.end = load.from
+	s.settled = load.from
+	s.next = load.from + firstStep
 	if err := s.all.readEvents(fsys); err != nil {
 		s.all.miss("events", err)
 	}
@@ -66,7 +69,9 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 	for s.o.end < load.to {
 		s.step()
 	}
-	s.all.ops, s.all.table, s.all.blackbox = s.o.ops, table, opt.BlackBox
+	s.all.ops = s.o.ops
+	s.all.table = table
+	s.all.blackbox = opt.BlackBox
 	s.all.causes = causes.Read(fsys, table)
 	var busy []span
 	for _, f := range s.slow {
@@ -137,7 +142,8 @@ func (s *soak) read() {
 // window returns the data of a step. Earlier stalls are left out, since the baseline has been moved to their times.
 func (s *soak) window() *Observed {
 	o := s.o.fresh()
-	o.auxiliary, o.blackbox = s.all.auxiliary, s.opt.BlackBox
+	o.auxiliary = s.all.auxiliary
+	o.blackbox = s.opt.BlackBox
 	if s.all.stood != nil {
 		o.stood = map[string][]run.StoodData{}
 	}

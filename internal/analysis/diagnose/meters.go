@@ -241,7 +241,8 @@ func (w window) runnable() (r reading, foreign float64) {
 func behindOthers(w window) reading {
 	r, foreign := w.runnable()
 	r.busy *= foreign
-	r.value, r.load = r.busy, r.busy/max(r.busy+w.cpu().busy, 1e-9)*min(r.busy, 1)
+	r.value = r.busy
+	r.load = r.busy / max(r.busy+w.cpu().busy, 1e-9) * min(r.busy, 1)
 	return r.perRequest(w)
 }
 

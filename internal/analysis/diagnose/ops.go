@@ -38,7 +38,9 @@ func (p *opPacker) pack(o *history.Op) op {
 		}
 		flags := isWrite*btoi(!o.Kind.IsRead()) | isRequest*btoi(o.Kind == history.ToolRequest) |
 			isMean*btoi(o.Kind == history.IntervalMean)
-		i, p.kinds, p.flags = len(p.kinds), append(p.kinds, o.Kind), append(p.flags, int64(flags))
+		i = len(p.kinds)
+		p.kinds = append(p.kinds, o.Kind)
+		p.flags = append(p.flags, int64(flags))
 	}
 	took := o.Return - o.Due
 	queued := min(max(255*(o.Call-o.Due)/max(took, 1), 0), 255)
@@ -60,7 +62,8 @@ func (o op) class() int { return int(o.bits & isWrite) }
 func sortByDue(ops []op) {
 	budget := 32 * len(ops)
 	for i := 1; i < len(ops); i++ {
-		o, j := ops[i], i
+		o := ops[i]
+		j := i
 		for ; j > 0 && ops[j-1].due > o.due; j-- {
 			ops[j] = ops[j-1]
 		}
@@ -97,20 +100,24 @@ func ranked(v []int64, k int) float64 {
 		return math.NaN()
 	}
 	for rounds := 0; len(v) > 12 && rounds < 64; rounds++ {
-		a, b, c := v[0], v[len(v)/2], v[len(v)-1]
+		a := v[0]
+		b := v[len(v)/2]
+		c := v[len(v)-1]
 		pivot := max(min(a, b), min(max(a, b), c))
 		less := partition(v, pivot)
 		switch {
 		case k < less:
 			v = v[:less]
 		case less > 0:
-			v, k = v[less:], k-less
+			v = v[less:]
+			k = k - less
 		default: // the pivot is the minimum
 			equal := partition(v, pivot+1)
 			if k < equal {
 				return float64(pivot)
 			}
-			v, k = v[equal:], k-equal
+			v = v[equal:]
+			k = k - equal
 		}
 	}
 	slices.Sort(v)
@@ -120,7 +127,8 @@ func ranked(v []int64, k int) float64 {
 // partition moves the values below limit to the front, without a branch to mispredict, and counts them.
 func partition(v []int64, limit int64) (n int) {
 	for i, x := range v {
-		v[i], v[n] = v[n], x
+		v[i] = v[n]
+		v[n] = x
 		n += btoi(x < limit)
 	}
 	return n

@@ -59,7 +59,10 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		return d, ErrTooShort
 	}
 	account := &d.Accounts[0]
-	account.Source, account.Parts, account.Links = "", nil, nil // no request was seen
+	// no request was seen
+	account.Source = ""
+	account.Parts = nil
+	account.Links = nil
 	var found, usual []resource
 	for _, p := range in.Processes {
 		u := in.usageOf(p)
@@ -71,13 +74,15 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 		if at >= 0 {
 			node = &account.Nodes[at]
 		}
-		u.gc, node.Saturated = node.Time[run.InGC], nil
+		u.gc = node.Time[run.InGC]
+		node.Saturated = nil
 		for _, w := range u.resources() {
 			if !w.exceeds {
 				usual = append(usual, w)
 				continue
 			}
-			found, node.Saturated = append(found, w), append(node.Saturated, w.culprit)
+			found = append(found, w)
+			node.Saturated = append(node.Saturated, w.culprit)
 		}
 		for _, path := range p.Paths[:min(len(p.Paths), mostLinks)] {
 			if l := u.link(path); path.Segments > 0 {
@@ -103,8 +108,10 @@ func concludeInspection(d *run.Diagnosis, found, usual []resource) {
 	b := d.Bottleneck
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
 	if len(found) == 0 {
-		d.Answer, d.Text = run.None, "no bottleneck found ("+observed+")"
-		b.Culprit, b.Evidence = run.CulpritUnknown, []string{}
+		d.Answer = run.None
+		d.Text = "no bottleneck found (" + observed + ")"
+		b.Culprit = run.CulpritUnknown
+		b.Evidence = []string{}
 		b.Text = "unknown: no measured resource is slow or saturated"
 		for _, w := range usual {
 			if len(w.evidence) > 0 {
@@ -118,9 +125,15 @@ func concludeInspection(d *run.Diagnosis, found, usual []resource) {
 		names = append(names, w.culprit+" on "+w.node)
 	}
 	s := d.Suspects[0]
-	d.Answer, d.Text = run.Named, strings.Join(names, ", then ")+" ("+observed+")"
-	b.Culprit, b.Node, b.Peer, b.Share = s.Culprit, s.Node, s.Peer, *s.Share
-	b.Evidence, b.Remedy, b.Command = s.Evidence, s.Remedy, s.Command
+	d.Answer = run.Named
+	d.Text = strings.Join(names, ", then ") + " (" + observed + ")"
+	b.Culprit = s.Culprit
+	b.Node = s.Node
+	b.Peer = s.Peer
+	b.Share = *s.Share
+	b.Evidence = s.Evidence
+	b.Remedy = s.Remedy
+	b.Command = s.Command
 	b.Text = names[0] + ": " + s.Evidence[0]
 	if b.Culprit != run.CulpritDown {
 		b.Text += "; " + percent(b.Share) + " of a request's estimated wait"

@@ -107,7 +107,8 @@ func (u *usage) throttling() resource {
 
 func (u *usage) cpu() resource {
 	v := u.values
-	running, runnable := v["sched.run_ns"]-v["kernel.reclaim_ns"], v["kernel.runnable_ns"]
+	running := v["sched.run_ns"] - v["kernel.reclaim_ns"]
+	runnable := v["kernel.runnable_ns"]
 	busiest := v["sched.busiest_run_ns"] + v["sched.busiest_wait_ns"]
 	if u.throttled() >= stalledLimit { // the scheduler counts throttled time as run-queue wait
 		busiest = v["sched.busiest_run_ns"]
@@ -141,7 +142,8 @@ func (u *usage) cpu() resource {
 			percentOf(v["host.steal_ns"]/total))
 	}
 	if u.gc >= waitingLimit && u.gc >= running/2 {
-		w.culprit, w.exceeds = run.CulpritGC, true
+		w.culprit = run.CulpritGC
+		w.exceeds = true
 		w.evidence = slices.Insert(w.evidence, 0, "the garbage collector uses "+percentOf(u.gc)+" of a CPU")
 	}
 	return w
@@ -164,17 +166,21 @@ func (u *usage) disk() resource {
 	v := u.values
 	w := resource{culprit: run.CulpritDisk}
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.stalled())
-	blocked, syncs := v["kernel.disk_blocked_ns"], v["kernel.fsync_count"]
+	blocked := v["kernel.disk_blocked_ns"]
+	syncs := v["kernel.fsync_count"]
 	if sampled-u.stalled() >= blocked+0.5 || !u.traced() { // tracepoints miss a call that began before them
-		w.cost, w.exceeds = diskLimit*2*sampled, sampled >= 0.5
+		w.cost = diskLimit * 2 * sampled
+		w.exceeds = sampled >= 0.5
 		w.note("%s threads are blocked on files on average, by sampling", quantity.Digits(sampled))
 		return w
 	}
 	// Only sleep counts: a call that waits for a CPU is not the disk's doing.
-	inSyncs, calls := min(blocked, v["kernel.fsync_ns"]), syncs
+	inSyncs := min(blocked, v["kernel.fsync_ns"])
+	calls := syncs
 	others := v["kernel.file_read_ns"] + v["kernel.file_write_ns"] + v["kernel.file_other_ns"]
 	if others > v["kernel.fsync_ns"] {
-		inSyncs, calls = 0, v["kernel.disk_count"]
+		inSyncs = 0
+		calls = v["kernel.disk_count"]
 	}
 	w.cost = min(per(blocked, max(calls, 1/u.length)), 1e9)
 	w.exceeds = blocked >= blockedLimit && w.cost >= diskLimit || blocked >= saturatedLimit
@@ -215,7 +221,8 @@ func (u *usage) memory() resource {
 		quantity.Digits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceeds && share > 0 && pressure >= pressureLimit {
 		// Reclaim writes pages out and reads them again, so the wait for the disk is its effect.
-		w.cost, w.exceeds = pressure*stallLength+u.disk().cost, true
+		w.cost = pressure*stallLength + u.disk().cost
+		w.exceeds = true
 		w.evidence = slices.Insert(w.evidence, 0, "its cgroup is under memory pressure "+percentOf(pressure)+" of the time")
 	}
 	if used, ok := v["cgroup.memory_bytes"]; ok && u.MemoryLimit > 0 {
@@ -236,7 +243,8 @@ func (u *usage) pause() resource {
 }
 
 func (u *usage) locks() resource {
-	waiting, count := u.values["kernel.lock_ns"], u.values["kernel.lock_count"]
+	waiting := u.values["kernel.lock_ns"]
+	count := u.values["kernel.lock_count"]
 	w := resource{culprit: run.CulpritLocks, exceeds: waiting >= 0.5 && count*1e9 >= 2}
 	if w.exceeds {
 		w.cost = waiting / count
@@ -288,11 +296,13 @@ func (u *usage) network() resource {
 			text += ", and data wait " + timeOf(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= fewestLost {
-			w.cost, w.exceeds = w.cost+l.Loss*retransmission, true
+			w.cost = w.cost + l.Loss*retransmission
+			w.exceeds = true
 			text += ", and " + percentOf(l.Loss) + " of the segments are lost"
 		}
 		if u.cut(p) {
-			w.cost, w.exceeds = w.cost+retransmission, true
+			w.cost = w.cost + retransmission
+			w.exceeds = true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}
 		w.note("%s", text)
@@ -308,7 +318,8 @@ func (u *usage) network() resource {
 	slices.SortStableFunc(slow, func(a, b resource) int { return cmp.Compare(b.cost, a.cost) })
 	worst = slow[0]
 	for _, w := range slow[1:] {
-		worst.peer, worst.evidence = "", append(worst.evidence, w.evidence...)
+		worst.peer = ""
+		worst.evidence = append(worst.evidence, w.evidence...)
 	}
 	// Both ends see a slow link. The likelier cause has more slow links and fewer fast ones.
 	bias := 0.0

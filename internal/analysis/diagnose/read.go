@@ -68,7 +68,8 @@ func (o *Observed) seriesOf(id run.Series) *series {
 	if o.nodes[id.Node] == nil {
 		o.nodes[id.Node] = numbers{}
 	}
-	n, name := o.nodes[id.Node], id.Source+"."+id.Name
+	n := o.nodes[id.Node]
+	name := id.Source + "." + id.Name
 	perPeer := strings.HasPrefix(name, "tcp.to_") &&
 		(strings.HasSuffix(name, "_retrans") || strings.HasSuffix(name, "_segments"))
 	if n[name] == nil && (id.Source == run.LinkSource || perPeer || slices.Contains(used, name)) {
@@ -134,10 +135,12 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	}
 	o.stood = restarts(events)
 	o.auxiliary = map[string]string{}
-	members, ended := memberships(events), false
+	members := memberships(events)
+	ended := false
 	for _, e := range events {
 		if e.Type == run.LoadEnded || !ended {
-			o.loadEnded, ended = max(o.loadEnded, e.T), e.Type == run.LoadEnded
+			o.loadEnded = max(o.loadEnded, e.T)
+			ended = e.Type == run.LoadEnded
 		}
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
@@ -168,7 +171,9 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 
 // restarts returns for each node the times from a restart until it was ready, in which it still counts as down.
 func restarts(events []run.Event) map[string][]run.StoodData {
-	out, since, served := map[string][]run.StoodData{}, map[string]int64{}, map[string]bool{}
+	out := map[string][]run.StoodData{}
+	since := map[string]int64{}
+	served := map[string]bool{}
 	for _, e := range events {
 		start, waiting := since[e.Node]
 		switch {

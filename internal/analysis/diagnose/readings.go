@@ -86,7 +86,8 @@ func (w window) stood(how ...run.Standstill) reading {
 		}
 	}
 	r.busy = min(r.busy, 1)
-	r.value, r.load = r.busy, r.busy
+	r.value = r.busy
+	r.load = r.busy
 	return r
 }
 
@@ -137,7 +138,11 @@ func largest(all ...reading) (most reading) {
 }
 
 func sum(a, b reading) reading {
-	a.known, a.sampled, a.load = a.known || b.known, a.sampled || b.sampled, max(a.load, b.load)
-	a.value, a.busy, a.wait = a.value+b.value, a.busy+b.busy, a.wait+b.wait
+	a.known = a.known || b.known
+	a.sampled = a.sampled || b.sampled
+	a.load = max(a.load, b.load)
+	a.value = a.value + b.value
+	a.busy = a.busy + b.busy
+	a.wait = a.wait + b.wait
 	return a
 }

@@ -166,7 +166,8 @@ func (r *Recent) forget(slow []*finding) {
 func (r *Recent) drop(before int64) {
 	for _, s := range r.lines() {
 		i, _ := slices.BinarySearch(s.t, before)
-		s.t, s.v = slices.Delete(s.t, 0, i), slices.Delete(s.v, 0, i)
+		s.t = slices.Delete(s.t, 0, i)
+		s.v = slices.Delete(s.v, 0, i)
 	}
 	maps.DeleteFunc(r.o.places, func(_ place, s *series) bool { return len(s.t) == 0 })
 	r.o.ops = slices.DeleteFunc(r.o.ops, func(op op) bool { return op.due < before })
@@ -214,7 +215,9 @@ func (s *series) cut(from, to int64) {
 		grown = s.v[min(j, len(s.t)-1)] - s.v[i]
 	}
 	for k := range i {
-		s.t[k], s.v[k] = s.t[k]+to-from, s.v[k]+grown
+		s.t[k] = s.t[k] + to - from
+		s.v[k] = s.v[k] + grown
 	}
-	s.t, s.v = slices.Delete(s.t, i, j), slices.Delete(s.v, i, j)
+	s.t = slices.Delete(s.t, i, j)
+	s.v = slices.Delete(s.v, i, j)
 }

@@ -52,7 +52,8 @@ func (o *Observed) leading(s span) (node string) {
 		sent, ok := o.nodes[name]["tcp.peer_sent_bytes"].grown(s.from, s.to)
 		received, ok2 := o.nodes[name]["tcp.peer_received_bytes"].grown(s.from, s.to)
 		if ok && ok2 && sent-received > most && o.auxiliary[name] == "" && len(o.names()) > 1 {
-			most, node = sent-received, name
+			most = sent - received
+			node = name
 		}
 	}
 	return node

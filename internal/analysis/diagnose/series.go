@@ -33,18 +33,22 @@ func (s *series) add(t int64, v float64) {
 			}
 			grown += s.v[len(s.v)-1]
 		}
-		s.last, v = v, grown
+		s.last = v
+		v = grown
 	}
 	if n := len(s.t); n > 1 && s.t[n-1]-s.t[n-2] < s.resolution {
-		s.t, s.v = s.t[:n-1], s.v[:n-1]
+		s.t = s.t[:n-1]
+		s.v = s.v[:n-1]
 	}
 	// No packet arrived since the last sample, but this one was under way.
 	if n := len(s.t); s.way && n > 0 && s.resolution == 0 {
 		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
-			s.t, s.v = append(s.t, at), append(s.v, v)
+			s.t = append(s.t, at)
+			s.v = append(s.v, v)
 		}
 	}
-	s.t, s.v = append(s.t, t), append(s.v, v)
+	s.t = append(s.t, t)
+	s.v = append(s.v, v)
 }
 
 // longestGap is how far two samples may be apart for what is between them to be known.
@@ -92,7 +96,8 @@ func (s *series) burst(from, to int64) float64 {
 	for ; i < len(s.t) && s.t[i-1] < to; i++ {
 		grown := s.v[i] - s.v[i-1]
 		squares += grown * (2*burst + grown)
-		sum, burst = sum+grown, burst+grown
+		sum = sum + grown
+		burst = burst + grown
 		if grown < 0.9*float64(s.t[i]-s.t[i-1]) {
 			burst = 0
 		}

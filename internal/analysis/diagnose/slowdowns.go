@@ -14,7 +14,9 @@ func (o *Observed) slowPeriods() (much, some []span) {
 	if looks < 1 {
 		return nil, nil
 	}
-	mean, late, none := make([]float64, looks), make([]float64, looks), make([]bool, looks)
+	mean := make([]float64, looks)
+	late := make([]float64, looks)
+	none := make([]bool, looks)
 	limit := o.lateness()
 	for i := range mean {
 		from := o.start + int64(i)*lookEvery

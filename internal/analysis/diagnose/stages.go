@@ -67,11 +67,14 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 	}
 	slow = slices.Clone(slow)
 	slices.SortStableFunc(slow, func(a, b *finding) int { return cmp.Compare(b.harm(), a.harm()) })
-	accounts, spans := []*account{whole.now}, []trace.Span{{Start: whole.from, End: whole.to}}
+	accounts := []*account{whole.now}
+	spans := []trace.Span{{Start: whole.from, End: whole.to}}
 	for _, f := range slow[:min(len(slow), mostTraced)] {
-		accounts, spans = append(accounts, f.now), append(spans, trace.Span{Start: f.now.from, End: f.now.to})
+		accounts = append(accounts, f.now)
+		spans = append(spans, trace.Span{Start: f.now.from, End: f.now.to})
 		if f.before != nil {
-			accounts, spans = append(accounts, f.before), append(spans, trace.Span{Start: f.base.from, End: f.base.to})
+			accounts = append(accounts, f.before)
+			spans = append(spans, trace.Span{Start: f.base.from, End: f.base.to})
 		}
 	}
 	all, err := trace.Breakdowns(o.fsys, o.table, spans...)
@@ -110,7 +113,8 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 		if ns := rise[name]; stateOf(name) == state {
 			sum += ns
 			if ns > most {
-				stage, most = name, ns
+				stage = name
+				most = ns
 			}
 		}
 	}
@@ -126,7 +130,8 @@ func (a *account) withStages(all []wait, base *account) []wait {
 		switch {
 		case !ok || !a.fits(w.direct) || w.floods:
 		case slices.Contains(staged, w.state):
-			all[i].ns, all[i].measured = ns, true
+			all[i].ns = ns
+			all[i].measured = true
 		default:
 			all[i].ns = max(w.ns, ns)
 		}
@@ -149,7 +154,8 @@ func (a *account) stageEvidence(w wait, base *account) []string {
 	case base == nil:
 		return nil
 	}
-	was, is := base.stages.quorum[w.node], a.stages.quorum[w.node]
+	was := base.stages.quorum[w.node]
+	is := a.stages.quorum[w.node]
 	if min(was.Of, is.Of) < fewestTraced || is.Share > was.Share/2 {
 		return nil
 	}

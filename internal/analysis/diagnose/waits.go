@@ -55,7 +55,8 @@ func (a *account) waitsOver(base *account) (out []wait) {
 			own[state] = w
 		}
 		for state, w := range own {
-			w.state, w.node = state, name
+			w.state = state
+			w.node = name
 			w.ns = a.onPath(w, base)
 			byState[state] = append(byState[state], w)
 		}
@@ -80,9 +81,11 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 		}
 		w := out[m.state]
 		if rise := m.rise(r, before); rise > 0 {
-			w.direct, w.load = w.direct+rise, max(w.load, r.load)
+			w.direct = w.direct + rise
+			w.load = max(w.load, r.load)
 			w.certain = w.certain || !m.follows && rise > leastWait/2
-			w.unsure, w.floods = w.unsure || m.follows, w.floods || m.floods && r.load >= saturated
+			w.unsure = w.unsure || m.follows
+			w.floods = w.floods || m.floods && r.load >= saturated
 		}
 		w.usual += before.wait
 		out[m.state] = w
@@ -136,7 +139,8 @@ const alike = 0.4
 func (a *account) origin(all []wait, base *account) wait {
 	most := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.direct, y.direct) })
 	needed := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.ns, y.ns) })
-	at, similar := most, 0
+	at := most
+	similar := 0
 	for _, w := range all {
 		if w.direct >= alike*most.direct {
 			similar++
@@ -158,7 +162,10 @@ func (a *account) origin(all []wait, base *account) wait {
 		at.host = at.shared && rise > at.direct/4
 	}
 	if confined := a.confined(base); at.state == run.Runnable && confined != "" {
-		at.node, at.shared, at.host, at.imposed = confined, false, false, true
+		at.node = confined
+		at.shared = false
+		at.host = false
+		at.imposed = true
 	}
 	at.imposed = at.imposed || slices.Contains(imposed, at.state) && !at.follows() || at.reclaims()
 	if at.state == run.OnLink && a.leader != "" && at.node != a.leader && a.nodes[at.node].front == 0 {
@@ -172,7 +179,8 @@ var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 
 // confined returns the node that may use fewer CPUs than another one, or than in base; "" if there is none.
 func (a *account) confined(base *account) (node string) {
-	most, least := 0.0, 0.0
+	most := 0.0
+	least := 0.0
 	for _, name := range a.names {
 		cpus := a.nodes[name].cpus
 		if base != nil && base.nodes[name] != nil {
@@ -181,7 +189,8 @@ func (a *account) confined(base *account) (node string) {
 		}
 		most = max(most, cpus)
 		if a.nodes[name].cpus > 0 && (node == "" || cpus < least) {
-			node, least = name, cpus
+			node = name
+			least = cpus
 		}
 	}
 	if least > most-0.3 {
@@ -206,7 +215,9 @@ func withoutHostEffects(all []wait, base *account) []wait {
 	for k, w := range all {
 		disk := w.state == run.InDisk && (w.shared || w.node == cause.node && cause.reclaims())
 		if disk || w.state == run.Runnable && cause.floods && !w.imposed {
-			cause.ns, cause.load, all[k].direct = cause.ns+w.ns, max(cause.load, w.load), 0
+			cause.ns = cause.ns + w.ns
+			cause.load = max(cause.load, w.load)
+			all[k].direct = 0
 		}
 	}
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
@@ -223,7 +234,8 @@ func withoutFollowers(all []wait) (out []wait) {
 	}
 	for i, w := range all {
 		if cause >= 0 && w.follows() && all[cause].ns >= w.ns/4 {
-			all[cause].ns, all[i].direct = all[cause].ns+w.ns, 0
+			all[cause].ns = all[cause].ns + w.ns
+			all[i].direct = 0
 		}
 	}
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
@@ -261,8 +273,10 @@ func (a *account) allocate(waits []wait, total float64, base *account) (out []wa
 		}
 		return w.ns * (factor - 1)
 	}
-	out, unexplained = slices.Clone(waits), total
-	direct, room := 0.0, 0.0
+	out = slices.Clone(waits)
+	unexplained = total
+	direct := 0.0
+	room := 0.0
 	for _, w := range waits {
 		direct, room = direct+w.ns, room+queue(w)
 	}

@@ -67,7 +67,9 @@ func slowIn(slow []run.SlowTime, spans []Span) (best run.SlowTime, ok bool) {
 			common += max(0, min(s.End, t.End)-max(s.Start, t.Start))
 		}
 		if common > most && (2*common > t.End-t.Start || 4*common > total(spans)) {
-			best, most, ok = t, common, true
+			best = t
+			most = common
+			ok = true
 		}
 	}
 	return best, ok

@@ -46,7 +46,8 @@ type evaluation struct {
 }
 
 func (e *evaluation) say(v run.Verdict, format string, a ...any) {
-	e.out.Verdict, e.out.Why = v, fmt.Sprintf(format, a...)
+	e.out.Verdict = v
+	e.out.Why = fmt.Sprintf(format, a...)
 }
 
 func (e *evaluation) unclear(r run.Reason, format string, a ...any) {
@@ -207,9 +208,11 @@ func (e *evaluation) spans() (spans []Span, words string) {
 	}
 	name, words := e.s.Period.Name, e.s.Period.String()
 	if name == "" && e.s.Check == Telemetry && len(e.n.Faults) == 0 {
-		name, words = "run", "in run"
+		name = "run"
+		words = "in run"
 	} else if name == "" {
-		name, words = "fault", "during faults"
+		name = "fault"
+		words = "during faults"
 	}
 	if sp, ok := e.phase(name); ok {
 		spans = []Span{sp}
@@ -359,7 +362,8 @@ func (e *evaluation) length(spans []Span) int64 {
 
 // measured compares a figure with a limit, of its own or of the baseline's.
 func (e *evaluation) measured(f, base figure) {
-	l, name := e.s.Limit, e.s.Metric.String()
+	l := e.s.Limit
+	name := e.s.Metric.String()
 	if f.problem != "" {
 		e.unclear(run.TooLittle, "%s", f.problem)
 		return
@@ -380,9 +384,11 @@ func (e *evaluation) measured(f, base figure) {
 		e.unclear(run.TooLittle, "%s was 0 in %s: nothing to compare with", name, e.reference())
 		return
 	}
-	scale, unit := 1.0, "x"
+	scale := 1.0
+	unit := "x"
 	if l.Ratio.Percent {
-		scale, unit = 100, "%"
+		scale = 100
+		unit = "%"
 	}
 	e.judge(f.v/base.v*scale, l.Ratio.Value, unit, fmt.Sprintf("%s %s vs %s", name, f.show, base.show))
 }
@@ -395,12 +401,15 @@ func (e *evaluation) counted(spans []Span, words string) {
 		e.unclear(run.TooLittle, "no %soperation%s was due %s", opWord(m.Op), m.ofShard(), words)
 		return
 	}
-	v, what := float64(c.Errors()), "error"
+	v := float64(c.Errors())
+	what := "error"
 	switch m.Name {
 	case "unknown":
-		v, what = float64(c.Unknown), "unknown outcome"
+		v = float64(c.Unknown)
+		what = "unknown outcome"
 	case "fails":
-		v, what = float64(c.Fail), "fail"
+		v = float64(c.Fail)
+		what = "fail"
 	}
 	show := fmt.Sprintf("%s of %d operations%s %s", plural(v, what), c.All(), m.ofShard(), words)
 	if m.Name == "errors" && c.Late > 0 {
@@ -432,7 +441,8 @@ func (e *evaluation) recovery() {
 			}
 			e.verdict(e.s.Cmp[0] == '>', "%s had not recovered when the run ended %s after the heal, limit %s %s",
 				f.ID, quantity.Time(left), e.s.Cmp, quantity.Duration(e.s.Limit.Time))
-			e.out.Limit, e.out.Unit = new(float64(limit)), "ns"
+			e.out.Limit = new(float64(limit))
+			e.out.Unit = "ns"
 			return
 		}
 		if slowest.ID == "" || f.Recovery > slowest.Recovery {
@@ -462,7 +472,9 @@ func (e *evaluation) holds(observed, limit float64) bool {
 
 // judge compares, and says both numbers.
 func (e *evaluation) judge(observed, limit float64, unit, show string) {
-	e.out.Observed, e.out.Limit, e.out.Unit = new(observed), new(limit), unit
+	e.out.Observed = new(observed)
+	e.out.Limit = new(limit)
+	e.out.Unit = unit
 	switch unit {
 	case "x":
 		show += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.s.Cmp, number(limit))

@@ -159,7 +159,8 @@ func (p *parser) sentence() (Sentence, error) {
 	case first.text == "check" || slices.Contains(checkNames(), first.text):
 		s, err = p.named()
 	case first.text == "no":
-		s.Check, err = Durable, p.phrase("no", "acknowledged", "write", "is", "lost")
+		s.Check = Durable
+		err = p.phrase("no", "acknowledged", "write", "is", "lost")
 	case first.text == "recovers" || first.text == "recovery":
 		s, err = p.recovery()
 	case first.text == "diagnosis":
@@ -217,7 +218,8 @@ func (p *parser) diagnosis() (Sentence, error) {
 		return s, p.wrong(w, "leader, follower or a node after @, as in disk@leader", culprit+"@leader",
 			culprit+"@follower")
 	}
-	s.Culprit, s.At = culprit, at
+	s.Culprit = culprit
+	s.At = at
 	return s, nil
 }
 
@@ -341,7 +343,8 @@ func (p *parser) of(m *Metric, timed bool) error {
 			}
 			return p.wrong(w, "a shard, as in of shard 1", "shard")
 		case w.text == "service" || w.text == "response":
-			timed, m.Service = true, w.text == "service"
+			timed = true
+			m.Service = w.text == "service"
 		case timed:
 			return p.wrong(w, "a shard, as in of shard 1", "shard")
 		default:
@@ -505,7 +508,8 @@ func parseLimit(f Form, text string) (l Limit, err error) {
 		l.Time, err = quantity.ParseDuration(text)
 	case Ratio:
 		if head, ok := strings.CutSuffix(strings.ToLower(text), " fault"); ok {
-			l.Of, text = "fault", head+" baseline"
+			l.Of = "fault"
+			text = head + " baseline"
 		}
 		l.Ratio, err = quantity.ParseRatio(text)
 	case Size, ByteRate:

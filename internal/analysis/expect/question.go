@@ -54,7 +54,8 @@ func ParseGate(text string) (Question, error) {
 	w = p.take()
 	for p.peek().text == "%" || (w.text == "+" || w.text == "-") && p.peek().text != "" { // + 10 %
 		next := p.take()
-		w.text, w.end = w.text+next.text, next.end
+		w.text = w.text + next.text
+		w.end = next.end
 	}
 	number, percent := strings.CutSuffix(w.text, "%")
 	v, err := strconv.ParseFloat(number, 64)
@@ -114,7 +115,8 @@ func (q Question) Measure(n Numbers) Figure {
 	}
 	ops := q.Metric.ops()
 	if q.Metric.Name == "throughput" {
-		done, length := n.Completed(ops, spans), e.length(spans)
+		done := n.Completed(ops, spans)
+		length := e.length(spans)
 		if length <= 0 || done == 0 {
 			return Figure{Idle: true, Problem: "no operation completed " + words}
 		}

@@ -159,7 +159,8 @@ func (p *parser) telemetry() (s Sentence, err error) {
 }
 
 func (p *parser) catchUp(s *Series) (err error) {
-	s.Source, s.Unit = run.ReplicationSource, run.Nanoseconds
+	s.Source = run.ReplicationSource
+	s.Unit = run.Nanoseconds
 	if w := p.peek().text; isFault(w) || slices.Contains(kinds(), w) {
 		s.After = p.take().text
 	} else if s.Nodes, err = p.selector(); err != nil {
@@ -212,12 +213,15 @@ func (p *parser) seriesName(s *Series) error {
 	w := p.take()
 	s.Text = w.text
 	_, percentile := s.Quantile()
-	extreme, change := s.Stat == "max" || s.Stat == Min, s.Stat == RateOf || s.Stat == Increase
+	extreme := s.Stat == "max" || s.Stat == Min
+	change := s.Stat == RateOf || s.Stat == Increase
 	switch own := ownSeries(w.text); {
 	case w.text == Fsync && (change || s.Stat == Last):
 		return p.invalid(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
 	case w.text == Fsync:
-		s.Source, s.Name, s.Unit = run.DeviceSource, Fsync, run.Nanoseconds
+		s.Source = run.DeviceSource
+		s.Name = Fsync
+		s.Unit = run.Nanoseconds
 	case w.text == RateOf:
 		return p.invalid(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
 	case len(own) > 1:
@@ -227,7 +231,10 @@ func (p *parser) seriesName(s *Series) error {
 		}
 		return p.invalid(w, w, fmt.Sprintf("several sources have %s; write %s", w.text, oneOf(names)))
 	case len(own) == 1:
-		s.Source, s.Name, s.Unit, s.Counter = own[0].Source, own[0].Name, own[0].Unit, own[0].Kind == run.Counter
+		s.Source = own[0].Source
+		s.Name = own[0].Name
+		s.Unit = own[0].Unit
+		s.Counter = own[0].Kind == run.Counter
 		if s.Counter && (percentile && !extreme || s.Stat == Mean) {
 			return p.invalid(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.text))
 		}
@@ -250,7 +257,9 @@ func (p *parser) scraped(s *Series, w word) error {
 	if !ok {
 		return p.invalid(w, w, `invalid labels; write them as {code="200",method!="GET"}`)
 	}
-	s.Source, s.Name, s.Unit = run.PrometheusSource, name, run.Count
+	s.Source = run.PrometheusSource
+	s.Name = name
+	s.Unit = run.Count
 	s.Counter = s.Stat == RateOf || s.Stat == Increase
 	metric = strings.TrimSuffix(strings.TrimSuffix(metric, "_total"), "_sum")
 	if !s.Counter {
@@ -266,7 +275,8 @@ func (p *parser) scraped(s *Series, w word) error {
 			"seconds": 1e9, "milliseconds": 1e6, "ms": 1e6, "microseconds": 1e3, "nanoseconds": 1,
 		}
 		if scale := scales[suffix]; scale > 0 {
-			s.Unit, s.Scale = run.Nanoseconds, scale
+			s.Unit = run.Nanoseconds
+			s.Scale = scale
 		}
 	}
 	return nil
@@ -303,7 +313,8 @@ func (p *parser) seriesLimit(s Series) (Limit, error) {
 	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
 	forms := []Form{form}
 	if s.Stat != CatchUp {
-		forms, example = append(forms, Ratio), example+", or a multiple of the baseline"
+		forms = append(forms, Ratio)
+		example = example + ", or a multiple of the baseline"
 	}
 	if s.Source == run.PrometheusSource {
 		forms = append(forms, Number)

@@ -49,7 +49,8 @@ func Show(v float64, unit string) string {
 }
 
 func (e *evaluation) telemetry() {
-	s, l := e.s.Series, e.s.Limit
+	s := e.s.Series
+	l := e.s.Limit
 	if r, why := e.unproven(); why != "" {
 		e.unclear(r, "%s", why)
 		return
@@ -75,10 +76,14 @@ func (e *evaluation) telemetry() {
 			e.unclear(run.TooLittle, "%s", base.Problem)
 			return
 		}
-		show, limit, scale, unit = show+" vs "+shown, l.Ratio.Value, 1, "x"
+		show = show + " vs " + shown
+		limit = l.Ratio.Value
+		scale = 1
+		unit = "x"
 		r.Value, r.Low, r.High = r.Value/base.Value, r.Low/base.High, r.High/max(base.Low, math.SmallestNonzeroFloat64)
 		if l.Ratio.Percent {
-			scale, unit = 100, "%"
+			scale = 100
+			unit = "%"
 		}
 	}
 	e.judge(r.Value*scale, limit, unit, s.String()+" "+show)

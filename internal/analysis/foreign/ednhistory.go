@@ -160,13 +160,15 @@ func ednEvent(h *History, line int, v any) (*event, error) {
 
 // operation takes what was asked or answered.
 func (e *event) operation(h *History, d dict) error {
-	value, key := d[":value"], d[":key"]
+	value := d[":value"]
+	key := d[":key"]
 	if (h.Model == KV && h.Format != KVLog || h.pairs) && key == nil {
 		pair, ok := value.([]any)
 		if !ok || len(pair) != 2 || pair[0] == nil {
 			return e.errorf(":value %s: model %s needs :key or [key value]", show(value), h.Model)
 		}
-		key, value = pair[0], pair[1]
+		key = pair[0]
+		value = pair[1]
 	}
 	if key != nil && (h.Model == CASRegister || h.Model == Mutex) {
 		return e.errorf(":key %s: a %s has no keys; --model kv reads registers by key", show(key), h.Model)

@@ -105,7 +105,9 @@ func (e *etcdReader) learnPut(w etcdWrite, lease int64) {
 // complete refuses a report that lacks the writes which its reads found, as they would seem to be made
 // up: the file of one client alone, or a report of a database that was not empty at the start.
 func (e *etcdReader) complete() error {
-	alone, start := true, int64(math.MaxInt64) // the revision before the first operation, at most
+	// the revision before the first operation, at most
+	alone := true
+	start := int64(math.MaxInt64)
 	for i := range e.ops {
 		o := &e.ops[i]
 		// The tests give a client another number only after an error.
@@ -196,9 +198,12 @@ func (e *etcdReader) take(o *etcdOp) {
 
 // add notes an operation; of several at once, each but the first is a client's of its own.
 func (e *etcdReader) add(o *etcdOp, op keyOp, first bool) {
-	op.Outcome, op.Call, op.Return = cmp.Or(op.Outcome, history.OK), *o.Call, *o.Return
+	op.Outcome = cmp.Or(op.Outcome, history.OK)
+	op.Call = *o.Call
+	op.Return = *o.Return
 	if !o.answered() {
-		op.Outcome, op.Error = history.Unknown, o.Output.Error
+		op.Outcome = history.Unknown
+		op.Error = o.Output.Error
 	}
 	n, renamed := e.client[*o.ClientID]
 	if !renamed {
@@ -289,12 +294,14 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 		}
 		return ops, false
 	}
-	key, expect := ops[0].Key, ops[0].Result
+	key := ops[0].Key
+	expect := ops[0].Result
 	cas := isNot(key, expect, "failed condition")
 	then := t.OperationsOnSuccess
 	puts := len(then) == 1 && then[0].Type == putKeyStep && then[0].Put.Key == key
 	if puts {
-		cas.Value, cas.name = then[0].Put.Value.text(), ""
+		cas.Value = then[0].Put.Value.text()
+		cas.name = ""
 	}
 	switch {
 	case failed && expect != nil && e.puts[[2]string{key, *expect}] != 1:
@@ -302,7 +309,9 @@ func (e *etcdReader) conditions(o *etcdOp) (ops []keyOp, swapped bool) {
 	case failed:
 		return []keyOp{cas}, false
 	case puts:
-		cas.Blind, cas.Swapped, cas.Result = false, true, expect
+		cas.Blind = false
+		cas.Swapped = true
+		cas.Result = expect
 		return []keyOp{cas}, true
 	}
 	return ops, false

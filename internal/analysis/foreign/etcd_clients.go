@@ -25,7 +25,8 @@ func (s Source) JoinClients() (r io.Reader, locate func(error) (path string, err
 		if !ok {
 			return s.Path, err
 		}
-		i, line := 0, at.Line
+		i := 0
+		line := at.Line
 		for ; i < len(lines)-1 && line > lines[i]; i++ {
 			line -= lines[i]
 		}

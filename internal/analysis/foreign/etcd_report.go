@@ -248,7 +248,8 @@ func (o *etcdOp) check() error {
 	if *o.Call < 0 || *o.Return < *o.Call {
 		return fmt.Errorf("times (Call %d, Return %d): want ns from the start, in this order", *o.Call, *o.Return)
 	}
-	in, out := o.Input, o.Output
+	in := o.Input
+	out := o.Output
 	switch in.Type {
 	case "range":
 		if in.Range == nil || o.answered() && out.Range == nil {

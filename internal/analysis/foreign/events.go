@@ -92,8 +92,11 @@ func (b *builder) take(e *event) error {
 				b.h.Lines[i])
 		}
 		e.op.Client = b.clientOf(e.proc)
-		e.op.Outcome, e.op.Call, e.op.Return = history.Unknown, t, t
-		b.open[e.proc], b.f[e.proc] = len(b.h.Ops), e.f
+		e.op.Outcome = history.Unknown
+		e.op.Call = t
+		e.op.Return = t
+		b.open[e.proc] = len(b.h.Ops)
+		b.f[e.proc] = e.f
 		b.add(e.op, e.line)
 		return nil
 	}
@@ -115,12 +118,16 @@ func (b *builder) take(e *event) error {
 		if err := e.same(op, b.h.Lines[i]); err != nil {
 			return err
 		}
-		op.Outcome, op.Result, op.Swapped = history.OK, e.op.Result, op.Kind == history.CAS
+		op.Outcome = history.OK
+		op.Result = e.op.Result
+		op.Swapped = op.Kind == history.CAS
 		if op.Swapped {
 			op.Result = op.Expect
 		}
 		if e.typ == "mismatch" {
-			op.Swapped, op.Blind, op.Result = false, true, nil
+			op.Swapped = false
+			op.Blind = true
+			op.Result = nil
 		}
 		b.drop[i] = e.free
 		if b.h.versions {
@@ -166,7 +173,9 @@ func text(s *string) string {
 // least 1 ns after the one before.
 func (b *builder) at(e *event) (int64, error) {
 	if !b.decided {
-		b.decided, b.h.Untimed, b.lastAt = true, e.time == nil, e.line
+		b.decided = true
+		b.h.Untimed = e.time == nil
+		b.lastAt = e.line
 	}
 	if b.h.Untimed != (e.time == nil) {
 		return 0, e.errorf("only some operations have a :time (line %d)", b.lastAt)
@@ -175,7 +184,8 @@ func (b *builder) at(e *event) (int64, error) {
 	if !b.h.Untimed {
 		said = *e.time
 	}
-	b.last, b.lastAt = max(said, b.last+1), e.line
+	b.last = max(said, b.last+1)
+	b.lastAt = e.line
 	return b.last, nil
 }
 
@@ -208,13 +218,15 @@ func (b *builder) finish() {
 			b.h.Dropped++
 			continue
 		}
-		b.h.Ops[n], b.h.Lines[n] = b.h.Ops[i], b.h.Lines[i]
+		b.h.Ops[n] = b.h.Ops[i]
+		b.h.Lines[n] = b.h.Lines[i]
 		if c := &b.h.Ops[n].Client; *c < -1 {
 			*c = b.most - *c - 1
 		}
 		n++
 	}
-	b.h.Ops, b.h.Lines = b.h.Ops[:n], b.h.Lines[:n]
+	b.h.Ops = b.h.Ops[:n]
+	b.h.Lines = b.h.Lines[:n]
 }
 
 func (e *event) errorf(format string, args ...any) error {

@@ -192,7 +192,8 @@ func Stream(r io.Reader, opt Options, take func(*history.Op)) (History, error) {
 		}
 		head = bytes.TrimLeft(head, " \t\r\n")
 		if isJSONList(head) || opt.Format == Brownout && !isFlat(head) {
-			br, size = bufio.NewReaderSize(&flattener{br: br}, br.Size()), 0
+			br = bufio.NewReaderSize(&flattener{br: br}, br.Size())
+			size = 0
 		}
 	}
 	h := History{Format: opt.Format, Model: opt.Model}
@@ -377,10 +378,13 @@ func readBrownout(r *bufio.Reader, size int64, h *History, take func(*history.Op
 		return fmt.Errorf("model %q: a history of format brownout has model kv, cas-register, append-list, "+
 			"watch, lease or stream", h.Model)
 	}
-	n, odd, kind := 0, -1, history.Kind("")
+	n := 0
+	odd := -1
+	kind := history.Kind("")
 	look := func(op *history.Op) {
 		if odd < 0 && ok && h.Model != KV && !strings.Contains(may, string(op.Kind)) {
-			odd, kind = n, op.Kind
+			odd = n
+			kind = op.Kind
 		}
 		n++
 	}

@@ -28,7 +28,8 @@ func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 		if err != nil {
 			return nil, 0, fmt.Errorf("read what looks like gzip: %w", err)
 		}
-		br, size = bufio.NewReaderSize(z, br.Size()), 0
+		br = bufio.NewReaderSize(z, br.Size())
+		size = 0
 	}
 	for magic, by := range packers {
 		if begins(br, magic) {
@@ -40,7 +41,8 @@ func input(r io.Reader) (br *bufio.Reader, size int64, err error) {
 		_, _ = br.Discard(3) // just seen
 	case begins(br, "\xff\xfe"), begins(br, "\xfe\xff"):
 		utf16 := unicode.UTF16(unicode.LittleEndian, unicode.ExpectBOM)
-		br, size = bufio.NewReaderSize(utf16.NewDecoder().Reader(br), br.Size()), 0
+		br = bufio.NewReaderSize(utf16.NewDecoder().Reader(br), br.Size())
+		size = 0
 	}
 	return br, size, nil
 }

@@ -37,7 +37,9 @@ func logRecords(r io.Reader) records {
 
 func readLog(r io.Reader, yield func(record) bool) error {
 	var form logForm
-	some, operations, ended := false, false, 0
+	some := false
+	operations := false
+	ended := 0
 	for line, err := range history.Lines(r) {
 		if err != nil {
 			return err
@@ -110,7 +112,8 @@ func afterLogger(line string) (message string, ok bool) {
 func (form *logForm) operation(line string) (dict, error) {
 	this := bare
 	if message, ok := afterLogger(line); ok && *form != bare {
-		this, line = logged, message
+		this = logged
+		line = message
 	}
 	if *form != unknownForm && *form != this {
 		return nil, nil

@@ -89,7 +89,8 @@ func (f *flattener) take(c byte) {
 	f.out = append(f.out, c)
 	if f.depth == 0 && f.owed > 0 {
 		f.out = append(f.out, bytes.Repeat([]byte("\n"), f.owed)...)
-		f.owed, f.used = 0, false
+		f.owed = 0
+		f.used = false
 	}
 }
 

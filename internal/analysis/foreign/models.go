@@ -38,7 +38,9 @@ func (e *event) mutex(f string, v any) error {
 	default:
 		return e.errorf(":f %s: model mutex needs :acquire or :release", f)
 	}
-	e.op.Kind, e.op.Expect, e.op.Value = history.CAS, &from, &to
+	e.op.Kind = history.CAS
+	e.op.Expect = &from
+	e.op.Value = &to
 	return nil
 }
 
@@ -66,12 +68,15 @@ func (e *event) register(h *History, f string, v any) error {
 		if !ok || len(pair) != 2 || pair[1] == nil {
 			return e.errorf(":value %s: want [from to]", show(v))
 		}
-		e.op.Kind, e.op.Expect, e.op.Value = history.CAS, printed(pair[0]), printed(pair[1])
+		e.op.Kind = history.CAS
+		e.op.Expect = printed(pair[0])
+		e.op.Value = printed(pair[1])
 	case ":append":
 		if _, text := v.(str); !text || h.Model != KV {
 			return e.errorf(":f :append of %s: model kv concatenates strings; use model append-list for lists", show(v))
 		}
-		e.op.Kind, e.op.Value = history.Append, printed(v)
+		e.op.Kind = history.Append
+		e.op.Value = printed(v)
 	default:
 		return e.unknownFunction(f, ":read, :write or :cas")
 	}
@@ -95,7 +100,8 @@ func holdsList(f string, v any) bool {
 // found notes what a read found; nil constrains nothing where it may mean that nothing is known.
 func (e *event) found(h *History, v any) {
 	if e.typ == "ok" {
-		e.op.Result, e.none = printed(v), v == nil && h.nilTellsNothing
+		e.op.Result = printed(v)
+		e.none = v == nil && h.nilTellsNothing
 		e.free = e.none
 	}
 }
@@ -162,7 +168,8 @@ func (e *event) kvLog(f string, v any) error {
 	if s != "" {
 		e.op.Value = (*string)(&s)
 	} else if e.op.Kind == history.Append { // appends nothing: as a read of which nothing is known
-		e.op.Kind, e.free = history.Get, true
+		e.op.Kind = history.Get
+		e.free = true
 	}
 	return nil
 }

@@ -41,7 +41,8 @@ type versions struct {
 // learn collects what answers tell; it reports false if one lacks its version.
 func (v *versions) learn() bool {
 	for _, i := range v.ops {
-		o, n := &v.b.h.Ops[i], v.b.version[i]
+		o := &v.b.h.Ops[i]
+		n := v.b.version[i]
 		switch {
 		case o.Kind == history.Delete:
 			return false // etcd counts anew after it
@@ -53,7 +54,8 @@ func (v *versions) learn() bool {
 		case o.Kind == history.Get:
 			v.values[n] = *o.Result
 		default:
-			v.values[n], v.made[n] = *o.Value, true
+			v.values[n] = *o.Value
+			v.made[n] = true
 			if o.Kind == history.CAS && o.Expect != nil {
 				v.values[n-1] = *o.Expect
 			}
@@ -87,7 +89,8 @@ func (v *versions) rewrite() {
 		return &s
 	}
 	for _, i := range v.ops {
-		o, n := &v.b.h.Ops[i], v.b.version[i]
+		o := &v.b.h.Ops[i]
+		n := v.b.version[i]
 		switch {
 		case o.Outcome == history.Fail || o.Kind == history.Get && o.Result == nil:
 		case o.Kind == history.Get:
@@ -99,7 +102,9 @@ func (v *versions) rewrite() {
 				o.Value = name(v.values[v.by[i]], v.by[i])
 			}
 			v.b.h.writes[o.ID] = o.Kind == history.Put
-			o.Kind, o.Expect = history.Put, nil // which version a cas expected is not known
+			// which version a cas expected is not known
+			o.Kind = history.Put
+			o.Expect = nil
 		case o.Kind == history.CAS:
 			o.Value = name(*o.Value, n)
 			if o.Expect != nil {
@@ -113,7 +118,8 @@ func (v *versions) rewrite() {
 				continue
 			}
 			v.b.h.writes[o.ID] = true
-			o.Kind, o.Swapped = history.CAS, true
+			o.Kind = history.CAS
+			o.Swapped = true
 			if n > 1 {
 				o.Expect = name(before, n-1)
 				o.Result = o.Expect

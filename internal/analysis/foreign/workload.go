@@ -37,9 +37,11 @@ type readShape struct {
 func shapeOf(v any) (s shape) {
 	switch v := v.(type) {
 	case set:
-		s.depth, s.sets = 1, true
+		s.depth = 1
+		s.sets = true
 	case dict:
-		s.depth, s.maps = 1, true
+		s.depth = 1
+		s.maps = true
 	case []any:
 		for _, x := range v {
 			below := shapeOf(x)
@@ -73,7 +75,8 @@ func (w *workload) see(r record) bool {
 	if d == nil || d[":process"] == nemesis {
 		return false
 	}
-	f, value := nameOf(d[":f"]), d[":value"]
+	f := nameOf(d[":f"])
+	value := d[":value"]
 	steps := stepsOf(value)
 	switch {
 	case workloads[f] != "":
@@ -84,10 +87,13 @@ func (w *workload) see(r record) bool {
 		w.named = unmodelled(r.line, "list-append", fmt.Sprintf(elle, ":txn"))
 	case f == "txn" || steps != nil:
 		if w.txn == 0 {
-			w.txn, w.txnF, w.txnName = r.line, ":txn", "transaction"
+			w.txn = r.line
+			w.txnF = ":txn"
+			w.txnName = "transaction"
 		}
 		if f == "read" || f == "write" {
-			w.txnF, w.txnName = ":"+f, "long-fork or multi-register"
+			w.txnF = ":" + f
+			w.txnName = "long-fork or multi-register"
 		} else if slices.Contains(steps, "w") || slices.Contains(steps, "write") {
 			w.txnName = "rw-register"
 		}
@@ -140,7 +146,8 @@ func (w *workload) err(m Model) error {
 	case i < 0 || m == AppendList && !w.collection[i].sets && !w.collection[i].maps:
 		return nil
 	}
-	r, name := w.collection[i], "set"
+	r := w.collection[i]
+	name := "set"
 	if r.maps {
 		name = "bank"
 	}

@@ -34,8 +34,11 @@ func (rec *record) actions(phases []run.Phase) (out []run.Action) {
 				a.Start = e.T
 				continue
 			}
-			a.Done, a.End = e.T, max(e.T, a.Start+int64(p.For))
-			a.Verified, a.Why, a.Measured = cmp.Or(e.Bit, run.BitUnmeasured), e.Text, cloneOr(e.Measured)
+			a.Done = e.T
+			a.End = max(e.T, a.Start+int64(p.For))
+			a.Verified = cmp.Or(e.Bit, run.BitUnmeasured)
+			a.Why = e.Text
+			a.Measured = cloneOr(e.Measured)
 			a.Rejected, _ = a.Measured[run.RejectedKey].(string)
 			delete(a.Measured, run.RejectedKey)
 		}
@@ -78,7 +81,8 @@ func unverifiedAction(all []run.Action) finding {
 // unavailable returns the periods up to end in which the store may stall without a fault: a node is down, an action
 // is running, or the membership is unknown. A removed node counts as down only until its removal.
 func (rec *record) unavailable(end int64) (busy []span) {
-	since, removed := map[string]int64{}, map[string]bool{}
+	since := map[string]int64{}
+	removed := map[string]bool{}
 	begin := func(what string, t int64) {
 		if _, already := since[what]; !already {
 			since[what] = t

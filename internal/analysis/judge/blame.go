@@ -70,7 +70,9 @@ func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 	d.CPUWait = cpuWait(fsys, rec.end()-int64(hangAfter))
 	if hosts := rec.bed.hosts; len(hosts) > 0 {
 		h := hosts[len(hosts)-1]
-		d.ForeignCPU, d.StolenCPU, d.DiskStalled = or0(h.ForeignCPU), or0(h.StolenCPU), or0(h.DiskStalled)
+		d.ForeignCPU = or0(h.ForeignCPU)
+		d.StolenCPU = or0(h.StolenCPU)
+		d.DiskStalled = or0(h.DiskStalled)
 	}
 	text := strings.TrimPrefix(headline(e.Text), "the nodes did not settle after the run: ")
 	named := nodeAndIndex().FindAllStringSubmatch(text, -1)
@@ -93,7 +95,8 @@ func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 // cpuWait returns the largest share of the time from some point on in which a node's threads waited for a CPU; nil
 // if the telemetry does not have it.
 func cpuWait(fsys fs.FS, from int64) (most *float64) {
-	first, shares := map[string]run.Sample{}, map[string]float64{}
+	first := map[string]run.Sample{}
+	shares := map[string]float64{}
 	for sample, err := range run.Samples(fsys) {
 		if err != nil {
 			return nil
@@ -283,7 +286,8 @@ func (rec *record) markNotBack(faults []run.Fault) {
 	}
 	for i := range faults {
 		if f := &faults[i]; f.End > 0 && f.End >= from {
-			f.NotBack, f.Recovery = true, -1
+			f.NotBack = true
+			f.Recovery = -1
 		}
 	}
 }

@@ -30,7 +30,8 @@ func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Readin
 		}
 		s.Nodes = s.Nodes[min(len(s.Nodes), 1):]
 	}
-	selected, nodes := selector.Parse(s.Nodes), map[string]*catchUp{}
+	selected := selector.Parse(s.Nodes)
+	nodes := map[string]*catchUp{}
 	err := run.ReadSeries(rec.fsys, func(of run.Series) run.Sink {
 		if of.Source != run.ReplicationSource {
 			return nil
@@ -42,12 +43,17 @@ func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Readin
 		}
 		switch c := nodes[of.Node]; of.Name { // the leader's position precedes the node's in a sample
 		case run.ReplicationLeader:
-			return func(t int64, v float64) { c.previous, c.leader, c.at = c.leader, v, t }
+			return func(t int64, v float64) {
+				c.previous = c.leader
+				c.leader = v
+				c.at = t
+			}
 		case run.ReplicationPosition:
 			return func(t int64, v float64) {
 				caught := t == c.at && (v >= c.previous || v >= c.leader)
 				for ; caught && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
-					c.slowest, c.n = max(c.slowest, rec.undisturbed(c.heals[0], t)), c.n+1
+					c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], t))
+					c.n = c.n + 1
 				}
 			}
 		}
@@ -69,14 +75,18 @@ func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Readin
 			if c.at <= c.heals[0] {
 				return expect.Reading{Problem: "telemetry has no position of the leader after the heal"}
 			}
-			c.slowest, high = max(c.slowest, rec.undisturbed(c.heals[0], c.at)), math.Inf(1)
+			c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], c.at))
+			high = math.Inf(1)
 		} else if c.n == 0 {
 			continue
 		}
 		if v := float64(c.slowest); out.Of == "" || high > out.High || high == out.High && v > out.Value {
-			out.Value, out.Of = v, node
+			out.Value = v
+			out.Of = node
 		}
-		out.Low, out.High, out.Problem = max(out.Low, float64(c.slowest)), max(out.High, high), ""
+		out.Low = max(out.Low, float64(c.slowest))
+		out.High = max(out.High, high)
+		out.Problem = ""
 	}
 	return out
 }

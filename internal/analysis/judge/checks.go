@@ -50,7 +50,8 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		return
 	}
 	c := kv.Consistency()
-	res.Consistency, res.Durability = consistencyOf(c), durabilityOf(kv.Durability())
+	res.Consistency = consistencyOf(c)
+	res.Durability = durabilityOf(kv.Durability())
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = levelsOf(kv.Levels(ctx, rec.readMode()))
 	}

@@ -49,13 +49,15 @@ func appendWithoutNumbers(b []byte, text string) []byte {
 	for i := 0; i < len(text); {
 		end := skipDigits(i)
 		if end == i {
-			b, i = append(b, text[i]), i+1
+			b = append(b, text[i])
+			i = i + 1
 			continue
 		}
 		if end < len(text) && text[end] == '.' && skipDigits(end+1) > end+1 {
 			end = skipDigits(end + 1)
 		}
-		b, i = append(b, '#'), end
+		b = append(b, '#')
+		i = end
 	}
 	return b
 }

@@ -46,7 +46,8 @@ func (rec *record) waiting() []span {
 		slices.Sort(calls)
 		slices.Sort(returns)
 		n := min(skip, len(calls))
-		calls, skip = slices.Delete(calls, 0, n), skip-n
+		calls = slices.Delete(calls, 0, n)
+		skip = skip - n
 		// Call number i makes all clients busy until answer number i-clients+1.
 		n = min(len(calls), len(returns))
 		for i, free := range returns[:n] {
@@ -58,7 +59,8 @@ func (rec *record) waiting() []span {
 				out = append(out, span{calls[i], free})
 			}
 		}
-		calls, returns = slices.Delete(calls, 0, n), slices.Delete(returns, 0, n)
+		calls = slices.Delete(calls, 0, n)
+		returns = slices.Delete(returns, 0, n)
 	}
 	return out
 }
@@ -68,7 +70,8 @@ func (rec *record) waiting() []span {
 func mostlyWaiting(waiting []span, periods []span) (out []span, share float64) {
 	for _, p := range periods {
 		if s := float64(within(waiting, p.start, p.end)) / float64(max(p.end-p.start, 1)); s > mostBusy {
-			out, share = append(out, p), max(share, s)
+			out = append(out, p)
+			share = max(share, s)
 		}
 	}
 	return out, share
@@ -89,7 +92,8 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 		if w.Share <= mostBusy && !rec.history.unsent && rec.dropped.Len() == 0 {
 			continue
 		}
-		due, sent := 0, 0
+		due := 0
+		sent := 0
 		for o := range rec.with(asSlowest).due(span{p.Start, p.End}) {
 			if o.Due >= p.Start && o.Due < p.End {
 				due++
@@ -102,7 +106,8 @@ func (rec *record) waited(phases []run.Phase) (out []run.Waited) {
 			}
 		}
 		length := float64(p.End-p.Start) / 1e9
-		w.DuePerS, w.SentPerS = float64(due)/length, float64(sent)/length
+		w.DuePerS = float64(due) / length
+		w.SentPerS = float64(sent) / length
 		if w.Share > mostBusy || float64(w.NeverSent) > maxDropped*float64(due) {
 			out = append(out, w)
 		}
@@ -143,7 +148,8 @@ func (c *crowd) in(t int64) bool { return c != nil && within(c.spans, t, t+1) > 
 // newCrowd looks at the times within periods in which all clients waited.
 func (rec *record) newCrowd(waiting, periods []span) *crowd {
 	c := &crowd{spans: periods}
-	due, sent := 0, 0
+	due := 0
+	sent := 0
 	for o := range rec.during(periods[0].start, periods[len(periods)-1].end) {
 		if c.in(o.Due) && within(waiting, o.Due, o.Due+1) > 0 {
 			due++

@@ -113,7 +113,8 @@ func (rec *record) lostCPU() (out []disturbance) {
 				parts[i].share = 0
 			}
 		}
-		out, parts = append(out, parts[:n]...), parts[n:]
+		out = append(out, parts[:n]...)
+		parts = parts[n:]
 	}
 	return out
 }
@@ -150,7 +151,9 @@ func (rec *record) nodeStalls() (out []disturbance) {
 			continue
 		}
 		g := &groups[i]
-		g.nodes, g.Start, g.End = append(g.nodes, n.node), min(g.Start, n.Start), max(g.End, n.End)
+		g.nodes = append(g.nodes, n.node)
+		g.Start = min(g.Start, n.Start)
+		g.End = max(g.End, n.End)
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
@@ -232,7 +235,9 @@ func newLens(ds []disturbance, closed bool) *lens {
 			shaken = append(shaken, election)
 		}
 	}
-	l.off, l.moves, l.shaken = united(off), united(moves), united(shaken)
+	l.off = united(off)
+	l.moves = united(moves)
+	l.shaken = united(shaken)
 	return l
 }
 
@@ -327,7 +332,8 @@ func (j *judgement) shaken(p expectation, v run.Verdict) disturbance {
 	turned := func(ds []disturbance) bool {
 		return len(ds) > 0 && j.through(p, newLens(ds, j.rec.plan.Load.Closed)) != v
 	}
-	inOwn, inBase := touching(own), touching(base)
+	inOwn := touching(own)
+	inBase := touching(base)
 	for _, side := range [][]disturbance{inOwn, inBase, touching(slices.Concat(own, base))} {
 		if !turned(side) {
 			continue
@@ -367,7 +373,8 @@ func (j *judgement) through(p expectation, l *lens) run.Verdict {
 
 // as gives the verdict of an expectation if the record were another one.
 func (j *judgement) as(p expectation, change func(*record)) run.Verdict {
-	rec, res := *j.rec, *j.res
+	rec := *j.rec
+	res := *j.res
 	change(&rec)
 	if p.err == nil && p.Metric.Name == "time_to_recover" {
 		res.Faults = rec.faults(res.Phases)
@@ -394,7 +401,10 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		n.Expectation = e.Text
 		n.mark(&j.res.Host)
 	}
-	markLoad := func(why string) { j.res.Load.Verdict, j.res.Load.Why = loadStarved, cmp.Or(j.res.Load.Why, why) }
+	markLoad := func(why string) {
+		j.res.Load.Verdict = loadStarved
+		j.res.Load.Why = cmp.Or(j.res.Load.Why, why)
+	}
 	if p.err == nil && e.Verdict == run.Fail { // first, because it also makes clients busy and the generator late
 		own, _ := expect.Periods(p.Sentence, j.numbersOf())
 		if n, ok := j.rec.throttled(united(own), busyThrottled); ok && wantsFast(p.Sentence) {

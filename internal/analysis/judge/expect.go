@@ -43,7 +43,9 @@ func (j *judgement) evaluate(p expectation) (run.Expectation, subject) {
 		return e, aboutHistory
 	}
 	e := expect.Eval(p.Sentence, j.forSeries(p).numbersOf())
-	e.Text, e.File, e.Line = p.Text, j.rec.plan.File, p.Line
+	e.Text = p.Text
+	e.File = j.rec.plan.File
+	e.Line = p.Line
 	switch {
 	case p.Check == expect.Linearizable || p.Check == expect.Durable:
 		return e, aboutHistory
@@ -62,7 +64,8 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 		return run.Expectation{}, false
 	}
 	e := expect.EvalCheck(name, j.res.Checks)
-	e.File, e.Line = j.rec.plan.File, p.Line
+	e.File = j.rec.plan.File
+	e.Line = p.Line
 	e.Text = p.Text
 	if p.Check != expect.Named {
 		e.Text = name // the result claims only what was checked
@@ -90,7 +93,8 @@ func (j *judgement) forSeries(p expectation) *judgement {
 
 // addTimeline adds the periods beside faults that an expectation can name, and the telemetry.
 func (j *judgement) addTimeline(n *expect.Numbers) {
-	n.Series, n.CatchUp = j.rec.series, j.rec.catchUp
+	n.Series = j.rec.series
+	n.CatchUp = j.rec.catchUp
 	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
@@ -98,6 +102,7 @@ func (j *judgement) addTimeline(n *expect.Numbers) {
 	n.Faults = append(n.Faults, expect.OfLoad(entries)...)
 	for i, a := range j.res.Actions {
 		f := &n.Faults[len(n.Faults)-len(j.res.Actions)+i]
-		f.Kind, f.Nodes = a.Kind, a.Nodes
+		f.Kind = a.Kind
+		f.Nodes = a.Nodes
 	}
 }

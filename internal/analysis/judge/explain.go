@@ -90,7 +90,8 @@ func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*hi
 	led := func(node string, t int64) (r leaderTerm, ok bool) {
 		for _, x := range all {
 			if x.node == node && x.from <= t {
-				r, ok = x, true
+				r = x
+				ok = true
 			}
 		}
 		return r, ok

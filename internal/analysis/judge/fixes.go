@@ -58,7 +58,9 @@ func (rec *record) followFix(f *run.Fix) {
 				f.At = d.Began
 			}
 		case run.FixMeasured:
-			f.TookHold, f.Why, f.Measured = cmp.Or(e.Bit, run.BitUnmeasured), e.Text, cloneOr(e.Measured)
+			f.TookHold = cmp.Or(e.Bit, run.BitUnmeasured)
+			f.Why = e.Text
+			f.Measured = cloneOr(e.Measured)
 		}
 	}
 	if !seen {
@@ -75,7 +77,8 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 	slow, hasSlow := phase(phases, "fault")
 	fixed, hasFixed := phase(phases, "fixed")
 	if after, ok := phase(phases, "recovery"); ok && f.At >= after.Start { // its trigger is gone
-		fixed, hasFixed = after, true
+		fixed = after
+		hasFixed = true
 		if hasSlow {
 			slow = after
 		}
@@ -94,7 +97,8 @@ func (rec *record) compare(f *run.Fix, all []run.Fix, phases []run.Phase) (until
 			until = min(until, o.At)
 		}
 	}
-	f.Slow, f.Fixed = rec.pace(from, f.At), rec.pace(f.Done, until)
+	f.Slow = rec.pace(from, f.At)
+	f.Fixed = rec.pace(f.Done, until)
 	f.Lost, f.Regained = regained(f.Before, f.Slow, f.Fixed)
 	return until
 }
@@ -130,7 +134,8 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 		}
 	}
 	took := func(yes bool, format string, a ...any) {
-		f.TookHold, f.Why = run.BitNo, fmt.Sprintf(format, a...)
+		f.TookHold = run.BitNo
+		f.Why = fmt.Sprintf(format, a...)
 		if yes {
 			f.TookHold = run.BitYes
 		}
@@ -140,7 +145,8 @@ func (rec *record) thinned(f *run.Fix, until int64) {
 	case until <= f.Done || full < fewestP99 || now == 0:
 		f.Why = "too few operations to verify it"
 	case rec.plan.Load.Closed:
-		clients, most := rec.clientsIn(f.Done+int64(rec.plan.Load.Timeout), until), max(1, int(share*float64(rec.plan.Load.Clients)))
+		clients := rec.clientsIn(f.Done+int64(rec.plan.Load.Timeout), until)
+		most := max(1, int(share*float64(rec.plan.Load.Clients)))
 		f.Measured = map[string]any{"clients": clients}
 		took(clients <= most, "%d of %d clients stayed active", clients, rec.plan.Load.Clients)
 	default:

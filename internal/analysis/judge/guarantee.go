@@ -73,7 +73,8 @@ func (j *judgement) breach() *run.Breach {
 // ofReads judges an anomaly that a stale read explains. A lost write explains it too, so it breaks a guarantee only
 // if the store promises both.
 func (j *judgement) ofReads(g *run.Guarantees, at int64) run.Breach {
-	reads, writes := j.against(g.Consistency, at), j.against(g.Durability, at)
+	reads := j.against(g.Consistency, at)
+	writes := j.against(g.Durability, at)
 	if reads.Verdict != run.GuaranteeNotPromised && writes.Verdict == run.GuaranteeNotPromised {
 		return writes
 	}
@@ -135,7 +136,8 @@ func (rec *record) startsAnew(t int64) bool {
 	if first == nil || t >= first.Due || rec.plan.Load.Preload || slices.ContainsFunc(rec.plan.Phases, warmsUp) {
 		return false
 	}
-	emptied, exited := map[string]bool{}, map[string]bool{}
+	emptied := map[string]bool{}
+	exited := map[string]bool{}
 	for _, e := range rec.index().sorted {
 		for _, node := range e.Nodes {
 			emptied[node] = emptied[node] || e.Type == run.FaultFired && emptiesDisk(e) && e.T < first.Due

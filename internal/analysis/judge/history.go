@@ -30,7 +30,9 @@ func History(ctx context.Context, r io.Reader, format foreign.Options, opt Optio
 		return run.Consistency{}, err
 	}
 	limits := opt.checker()
-	limits.Untimed, limits.Names, limits.Lock = h.Untimed, &h, h.Model == foreign.Mutex
+	limits.Untimed = h.Untimed
+	limits.Names = &h
+	limits.Lock = h.Model == foreign.Mutex
 	var res checker.Result
 	var findings []checker.Finding
 	weaker := kv.Levels

@@ -176,14 +176,16 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 		Downstream: rec.downstream(),
 	}
 	rec.findDropped()
-	res.Load, res.Host = rec.load(res.Phases), rec.noise(res.Phases)
+	res.Load = rec.load(res.Phases)
+	res.Host = rec.noise(res.Phases)
 	res.Faults = rec.faults(res.Phases)
 	rec.entries = rec.loadEntries(res.Phases)
 	res.LoadEntries = rec.entries
 	rec.confirmFailure(res.Faults)
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed
-	res.Actions, res.Fixes = rec.actions(res.Phases), rec.fixes(res.Phases)
+	res.Actions = rec.actions(res.Phases)
+	res.Fixes = rec.fixes(res.Phases)
 	res.Resources = rec.resources()
 	rec.overlap(res.Faults)
 	rec.overlapInstants(res.Faults)
@@ -220,9 +222,11 @@ func (rec *record) target() run.Target {
 	t := rec.plan.Target
 	out := run.Target{Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream}
 	if m := rec.manifest.Target; m.Config != nil {
-		out.Config, out.Downstream = m.Config, m.Downstream
+		out.Config = m.Config
+		out.Downstream = m.Downstream
 	}
-	out.Program, out.Version = rec.manifest.Target.Program, rec.manifest.Target.Version
+	out.Program = rec.manifest.Target.Program
+	out.Version = rec.manifest.Target.Version
 	out.Guarantees = rec.manifest.Target.Guarantees
 	return out
 }

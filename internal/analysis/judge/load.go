@@ -45,13 +45,16 @@ const (
 func (rec *record) load(phases []run.Phase) run.Load {
 	out := run.Load{Verdict: loadOK}
 	if b := rec.bed.began; b != nil {
-		out.OfferedPerS, out.MaxPerS = b.RatePerS, b.MaxPerS
+		out.OfferedPerS = b.RatePerS
+		out.MaxPerS = b.MaxPerS
 	}
 	b, based := phase(phases, "baseline")
 	if l := rec.bed.load; l != nil {
-		out.Dropped, out.Lateness = l.Dropped, run.Quantiles(l.Lateness)
+		out.Dropped = l.Dropped
+		out.Lateness = run.Quantiles(l.Lateness)
 		if l.Pool != nil {
-			out.Retries, out.RetriesDenied = l.Pool.Retries, l.Pool.Denied
+			out.Retries = l.Pool.Retries
+			out.RetriesDenied = l.Pool.Denied
 		}
 	}
 	if out.Lateness.N == 0 {
@@ -74,7 +77,8 @@ func (rec *record) load(phases []run.Phase) run.Load {
 	starvation, starved := rec.starvedBaseline(phases)
 	switch {
 	case starved:
-		out.Verdict, out.Why = loadStarved, starvation.why
+		out.Verdict = loadStarved
+		out.Why = starvation.why
 	case late > limit && !rec.bed.byPeriod():
 		out.Verdict = loadStarved
 		out.Why = fmt.Sprintf("the load generator was late by %s at p99 (limit %s)", quantity.Time(int64(late)), quantity.Time(int64(limit)))
@@ -83,7 +87,8 @@ func (rec *record) load(phases []run.Phase) run.Load {
 		out.Why = fmt.Sprintf("%d of %d scheduled operations were never sent (limit %.1f %%)", out.Dropped, total,
 			maxDropped*100)
 	case len(out.Waited) > 0:
-		out.Verdict, out.Why = loadWaited, rec.waitedWhy(out.Waited, phases)
+		out.Verdict = loadWaited
+		out.Why = rec.waitedWhy(out.Waited, phases)
 	}
 	return out
 }
@@ -183,7 +188,8 @@ func (rec *record) wire() run.Wire {
 func (rec *record) unfit(res *run.Result) finding {
 	if n, ok := rec.starvedProbe(res.Faults); ok && res.Load.Verdict != loadStarved {
 		n.mark(&res.Host)
-		res.Load.Verdict, res.Load.Why = loadStarved, n.why
+		res.Load.Verdict = loadStarved
+		res.Load.Why = n.why
 	}
 	switch {
 	case res.Load.Verdict == loadStarved:

@@ -155,7 +155,9 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		}
 		second := run.LoadSecond{Start: from, LoadRates: rates(from, to, s.requested, s.offered, s.sent)}
 		e.Seconds = append(e.Seconds, second)
-		requested, offered, sent = requested+s.requested, offered+s.offered, sent+s.sent
+		requested = requested + s.requested
+		offered = offered + s.offered
+		sent = sent + s.sent
 		if off := math.Abs(s.offered - s.requested); off > 1 { // operations are whole
 			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
 		}
@@ -177,7 +179,8 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 	case rec.offered(e.End) == rec.offered(e.Start):
 		e.Why = "the entry lies within time slices of the other run of the comparison; use a longer entry"
 	case miss != "":
-		e.Verified, e.Why = run.BitNo, miss
+		e.Verified = run.BitNo
+		e.Why = miss
 	case t.due == 0 && !p.Idle:
 		e.Why = "no operation was due during the entry; use a longer entry or a higher rate"
 	default:

@@ -23,7 +23,9 @@ func (j *judgement) numbersOf() expect.Numbers {
 	}
 	n.Recovery = j.res.Recovery
 	if t := j.res.Load.Tool; t != nil {
-		n.Tool, n.Summaries, n.Interval = true, t.Source == run.FromIntervals, t.Interval
+		n.Tool = true
+		n.Summaries = t.Source == run.FromIntervals
+		n.Interval = t.Interval
 	}
 	if n.Summaries {
 		j.rec.byWholeIntervals(&n)
@@ -85,9 +87,12 @@ func (rec *record) quantile(ops expect.Ops, service bool, q float64, spans []exp
 }
 
 func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, n int64) {
-	sum, endless := 0.0, false
+	sum := 0.0
+	endless := false
 	for v := range rec.latencies(ops, service, spans) {
-		sum, n, endless = sum+float64(v), n+1, endless || v == math.MaxInt64
+		sum = sum + float64(v)
+		n = n + 1
+		endless = endless || v == math.MaxInt64
 	}
 	if endless {
 		return math.MaxInt64, n
@@ -129,8 +134,10 @@ func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 }
 
 func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
-	n, crowded := int64(0), int64(0)
-	of, during := rec.of(ops), rec.during
+	n := int64(0)
+	crowded := int64(0)
+	of := rec.of(ops)
+	during := rec.during
 	if rec.background(ops.Kind) {
 		during = rec.beside.During
 	}
@@ -174,7 +181,8 @@ type change struct {
 }
 
 func (rec *record) changesIn(shard string, spans []expect.Span) int {
-	n, periods := 0, united(spans)
+	n := 0
+	periods := united(spans)
 	for _, c := range rec.leaderChanges() {
 		byFault := func() bool {
 			return rec.faulty("", run.Still{Start: c.at - int64(hangAfter), End: c.at},

@@ -56,7 +56,9 @@ func (n noise) mark(h *run.Noise) {
 	if h.Noise == noisy {
 		return
 	}
-	h.Noise, h.Why, h.Cause = noisy, n.why, &n.NoiseCause
+	h.Noise = noisy
+	h.Why = n.why
+	h.Cause = &n.NoiseCause
 	if n.Expectation != "" {
 		h.Why += fmt.Sprintf(", which may have changed the result of %q", n.Expectation)
 	}
@@ -74,7 +76,8 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 			return h.phase == p.Name && h.ForeignCPU != nil && h.StolenCPU != nil
 		})
 		if !known && counts(p.Name) && p.End > p.Start && rec.bed.byPeriod() {
-			out.Noise, out.Why = unknown, "the CPU use of other programs on the host was not measured in "+p.Name
+			out.Noise = unknown
+			out.Why = "the CPU use of other programs on the host was not measured in " + p.Name
 			break
 		}
 	}
@@ -102,7 +105,9 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 			out.FsyncMax = max(out.FsyncMax, or0(h.FsyncMax))
 		}
 	}
-	out.ForeignCPU, out.StolenCPU, out.TestbedCPU = foreign.Share, stolen.Share, testbed.Share
+	out.ForeignCPU = foreign.Share
+	out.StolenCPU = stolen.Share
+	out.TestbedCPU = testbed.Share
 	quota, exceeded := rec.throttled([]span{{0, rec.end()}}, maxThrottled)
 	out.Throttled = quota.Share
 	if exceeded {

@@ -63,7 +63,8 @@ func (rec *record) fromTrigger(phases []run.Phase) []run.Phase {
 		phases = slices.Insert(phases, i, run.Phase{Name: "baseline", Start: phases[i].Start})
 		i++
 	}
-	phases[i-1].End, phases[i].Start = start, start
+	phases[i-1].End = start
+	phases[i].Start = start
 	return phases
 }
 
@@ -137,7 +138,8 @@ func (t *tally) add(o *history.Op, d Deadline) {
 		t.unknown++
 	}
 	if o.Kind == history.IntervalMean {
-		t.means, t.meanSum = t.means+1, t.meanSum+o.Return-o.Due
+		t.means = t.means + 1
+		t.meanSum = t.meanSum + o.Return - o.Due
 		return
 	}
 	t.response.Record(o.Return - o.Due)
@@ -169,7 +171,8 @@ func Numbers(
 	ops *history.Table, d Deadline, ofShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
 	tallies := map[string]*tally{allKinds: {}}
-	all, byShard := tallies[allKinds], make([]tally, ofShards)
+	all := tallies[allKinds]
+	byShard := make([]tally, ofShards)
 	for o := range ops.During(start, end) {
 		due := o.Due >= start && o.Due < end
 		done := o.Outcome == history.OK && o.Return >= start && o.Return < end
@@ -267,13 +270,16 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 		switch e.Type {
 		case run.FaultFired:
 			fired = true
-			f.Start, f.Provider = e.T, e.Provider
+			f.Start = e.T
+			f.Provider = e.Provider
 			f.Nodes = append(f.Nodes[:0], e.Nodes...)
 			if len(e.Requested) > 0 {
 				f.Requested = cloneOr(e.Requested)
 			}
 		case run.FaultMeasured:
-			f.Measured, f.Bit, f.Why = cloneOr(e.Measured), cmp.Or(e.Bit, run.BitUnmeasured), e.Text
+			f.Measured = cloneOr(e.Measured)
+			f.Bit = cmp.Or(e.Bit, run.BitUnmeasured)
+			f.Why = e.Text
 		case run.FaultHealed:
 			healed = true
 			f.End = e.T

@@ -57,7 +57,8 @@ func powerModel(faults []run.Fault) string {
 		synced := f.Requested["names"] == "synced"
 		only, ok := f.Measured["strict_only_n"].(float64)
 		lost, _ := f.Measured["default_lost_n"].(float64)
-		measured, strict = measured || ok, strict || synced
+		measured = measured || ok
+		strict = strict || synced
 		unmeasured = unmeasured || synced && !ok
 		common = common || lost > 0 || !ok || f.Provider == "ext4" // ext4 does not report what it lost
 		if list, ok := f.Measured["unsynced_files"].(string); ok && files == "" {

@@ -65,7 +65,8 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 		}
 		graver := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
 		if !any || graver > 0 {
-			worst, any = p, true
+			worst = p
+			any = true
 		}
 	}
 	return worst
@@ -102,7 +103,8 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 			excused.Why = "the client program crashed on most writes " + fromTo(span{p.Start, p.End})
 			continue
 		}
-		stood, starved := rec.stood(span{p.Start, p.End}), rec.starvedWrites(span{p.Start, p.End})
+		stood := rec.stood(span{p.Start, p.End})
+		starved := rec.starvedWrites(span{p.Start, p.End})
 		quota, _ := rec.throttled([]span{{p.Start, p.End}}, 0)
 		starved = max(starved, int64(quota.Share*float64(silent)))
 		if silent-stood-starved < int64(hangAfter) {
@@ -110,7 +112,8 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 			if starved > stood {
 				excuse = "the testbed starved the nodes of CPU time"
 			}
-			p.Verdict, p.Why = unknown, fmt.Sprintf("no write was acknowledged for %s starting at %s, "+
+			p.Verdict = unknown
+			p.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s, "+
 				"but %s for %s of that time",
 				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
 			if silent > excused.End-excused.Start {
@@ -177,7 +180,8 @@ func (s *silence) call(at int64) {
 	if s.open.Tried == 0 {
 		s.open.Start = at
 	}
-	s.open.Tried, s.tried = s.open.Tried+1, true
+	s.open.Tried = s.open.Tried + 1
+	s.tried = true
 }
 
 func (s *silence) end(at int64) {
@@ -191,7 +195,8 @@ func (s *silence) end(at int64) {
 // merge takes sorted calls and acknowledgements. A call at the time of an acknowledgement follows it.
 func (s *silence) merge(calls, acks []int64) {
 	if len(acks) > 0 && !s.acked {
-		s.acked, s.firstAck = true, acks[0]
+		s.acked = true
+		s.firstAck = acks[0]
 	}
 	for _, ack := range acks {
 		for ; len(calls) > 0 && calls[0] < ack; calls = calls[1:] {
@@ -207,7 +212,8 @@ func (s *silence) merge(calls, acks []int64) {
 // silences returns the silence of each shard in a period.
 func (rec *record) silences(period span) []silence {
 	out := make([]silence, rec.plan.Target.Shards())
-	calls, acks := make([][]int64, len(out)), make([][]int64, len(out))
+	calls := make([][]int64, len(out))
+	acks := make([][]int64, len(out))
 	for part := range rec.parts(period) {
 		for o := range rec.during(part.start, part.end) {
 			shard := slots.ShardOf(o.Key, len(out))
@@ -222,7 +228,8 @@ func (rec *record) silences(period span) []silence {
 			slices.Sort(calls[i])
 			slices.Sort(acks[i])
 			out[i].merge(calls[i], acks[i])
-			calls[i], acks[i] = calls[i][:0], acks[i][:0]
+			calls[i] = calls[i][:0]
+			acks[i] = acks[i][:0]
 		}
 	}
 	for i := range out {
@@ -278,7 +285,8 @@ func (rec *record) replicas() run.Replicas {
 		}
 		out.States = append(out.States, run.Replica{Node: r.node, Shard: or0(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
 	}
-	compared, wanted := 0, 0
+	compared := 0
+	wanted := 0
 	for i, a := range out.States {
 		peers := 0 // before it, of its shard
 		for _, b := range out.States[:i] {
@@ -306,9 +314,11 @@ func (rec *record) replicas() run.Replicas {
 	}
 	switch {
 	case len(missing) > 0:
-		out.Verdict, out.Why = unknown, "state digest unavailable: "+strings.Join(missing, "; ")
+		out.Verdict = unknown
+		out.Why = "state digest unavailable: " + strings.Join(missing, "; ")
 	case compared < wanted:
-		out.Verdict, out.Why = unknown, "the nodes were at different applied log indexes when their digests were read"
+		out.Verdict = unknown
+		out.Why = "the nodes were at different applied log indexes when their digests were read"
 	case len(out.States) == 0:
 		out.Verdict = unknown // nobody asked
 	}

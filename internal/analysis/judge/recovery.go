@@ -59,7 +59,8 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if p := &res.Progress; p.Verdict == hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
 		r.Start, r.End = after.Start, p.End
 		if meter.Classify(r).Class == run.Draining {
-			p.Verdict, p.Why = stalled, "no write was acknowledged "+fromTo(span{p.Start, p.End})+
+			p.Verdict = stalled
+			p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) +
 				", while a backlog drained"
 		}
 	}
@@ -89,7 +90,9 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 	now, crowded := rec.crowded([]span{{(r.Start + r.End) / 2, r.End}})
 	before, was := rec.crowded([]span{{base.Start, base.End}})
 	if crowded && (!was || now.Share > before.Share+busyForeignCPU) {
-		r.Class, r.SustainedBy, r.Why = run.RecoveryUnknown, "", r.Why+"; but "+now.why
+		r.Class = run.RecoveryUnknown
+		r.SustainedBy = ""
+		r.Why = r.Why + "; but " + now.why
 	}
 	return &r
 }
@@ -97,7 +100,8 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 // explainHang reclassifies a time without acknowledged writes after the trigger. An overloaded store does not hang,
 // but a metastable failure still fails the run unless a fix ended it or the scenario expects it.
 func (rec *record) explainHang(res *run.Result) {
-	p, r := &res.Progress, res.Recovery
+	p := &res.Progress
+	r := res.Recovery
 	fixed := r.BeforeFix != nil && r.Class == run.Recovered && p.Start < r.Start
 	if fixed {
 		r = r.BeforeFix
@@ -122,7 +126,8 @@ func (rec *record) explainHang(res *run.Result) {
 	why := "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": the recovery is " + string(r.Class)
 	switch {
 	case fixed || expected || r.Class == run.Draining:
-		p.Verdict, p.Why = stalled, why
+		p.Verdict = stalled
+		p.Why = why
 	case p.Verdict == hang && r.SustainedBy == run.ByRetries:
 		p.Why = why + ": " + r.Why
 	}

@@ -28,24 +28,32 @@ func (rec *record) refusedWrites() string {
 		call        int64
 	}
 	var recent uint // a bit for each write, set if it failed
-	writes, lead := 0, 0
+	writes := 0
+	lead := 0
 	for o := range rec.byCall() {
 		if !isWrite(o) {
 			continue
 		}
 		if lead <= onset.lead {
-			onset.index, onset.lead, onset.call = writes, lead, o.Call
+			onset.index = writes
+			onset.lead = lead
+			onset.call = o.Call
 		}
-		writes, lead, recent = writes+1, lead-1, recent<<1
+		writes = writes + 1
+		lead = lead - 1
+		recent = recent << 1
 		if o.Outcome != history.OK {
-			lead, recent = lead+2, recent|1
+			lead = lead + 2
+			recent = recent | 1
 		}
 	}
 	recovered := writes >= fewWrites && 2*bits.OnesCount(recent%(1<<fewWrites)) <= fewWrites
-	when, skip := "of the run", 0
+	when := "of the run"
+	skip := 0
 	switch {
 	case !recovered && lead-onset.lead >= fewWrites && onset.index > 0:
-		when, skip = "from "+quantity.At(onset.call)+" to the end of the load", onset.index
+		when = "from " + quantity.At(onset.call) + " to the end of the load"
+		skip = onset.index
 	case lead <= 0 || writes < fewWrites:
 		return ""
 	}
@@ -62,7 +70,8 @@ func (rec *record) refusedWrites() string {
 			tally.add(o)
 		}
 	}
-	verb, said := "refused", ""
+	verb := "refused"
+	said := ""
 	if errs := tally.common(); len(errs) > 0 {
 		said = fmt.Sprintf(": %.200s", headline(errs[0].Text))
 		if errs[0].Outcome != string(history.Fail) {
@@ -85,7 +94,9 @@ func (rec *record) ranFull(s silence) bool {
 	if !s.acked || s.firstAck > p.Start {
 		return false
 	}
-	noRoom, text, matches := 0, "", false
+	noRoom := 0
+	text := ""
+	matches := false
 	for o := range rec.during(p.Start, p.End) {
 		if o.Kind.IsRead() || o.Call < p.Start || o.Call >= p.End {
 			continue

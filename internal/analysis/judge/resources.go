@@ -31,7 +31,8 @@ func (rec *record) resources() (out []run.Resource) {
 
 // unverifiedResource returns the first resource of the plan that no probe verified.
 func (rec *record) unverifiedResource() finding {
-	all, top := rec.resources(), rec.plan.Network.Topology
+	all := rec.resources()
+	top := rec.plan.Network.Topology
 	if all == nil && (len(rec.plan.Target.Resources) > 0 || top != nil && len(top.Delays) > 0) {
 		return finding{run.ResourceNotSeen, "the scenario's resources and link delays were never measured"}
 	}

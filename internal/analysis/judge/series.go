@@ -136,7 +136,9 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 		s.changes = append(s.changes, g)
 		return differences(s.Counter, func(from, to int64, by float64) {
 			if s.counts(of, (from+to)/2, from, to) {
-				g.by, g.ns, g.n = g.by+by, g.ns+to-from, g.n+1
+				g.by = g.by + by
+				g.ns = g.ns + to - from
+				g.n = g.n + 1
 			}
 		})
 	}
@@ -147,7 +149,11 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 		if !s.counts(of, t, t-sampleEvery, t) {
 			return
 		}
-		g.n, g.sum, g.min, g.max, g.last = g.n+1, g.sum+v, min(g.min, v), max(g.max, v), v
+		g.n = g.n + 1
+		g.sum = g.sum + v
+		g.min = min(g.min, v)
+		g.max = max(g.max, v)
+		g.last = v
 		if q > 0 && q < 1 {
 			g.values = append(g.values, v)
 		}
@@ -165,7 +171,8 @@ func differences(counter bool, take func(from, to int64, by float64)) run.Sink {
 		if !math.IsNaN(last) {
 			take(at, t, v-last)
 		}
-		at, last = t, v
+		at = t
+		last = v
 	}
 }
 
@@ -178,7 +185,8 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 		}
 		h.last = t
 		// One that completed in a sample across the period's start may be from before it.
-		started, every := t-int64(b.lo), max(h.every, sampleEvery)
+		started := t - int64(b.lo)
+		every := max(h.every, sampleEvery)
 		before := started > t-every && within(s.spans, t-every, t) < every
 		if !before && s.counts(of, started, started-every, t) {
 			h.counts[b] += n
@@ -202,7 +210,8 @@ func (s *seriesScan) fsyncSink(of run.Series) run.Sink {
 			}
 		})
 		return differences(true, func(from, to int64, by float64) {
-			pending, until = pending+min(int64(by), to-from), to
+			pending = pending + min(int64(by), to-from)
+			until = to
 			if h.completed {
 				pending = 0
 			}
@@ -308,9 +317,11 @@ func (s *seriesScan) reading() expect.Reading {
 			out = r
 			return
 		}
-		pick, better := math.Max, r.Value > out.Value
+		pick := math.Max
+		better := r.Value > out.Value
 		if s.Stat == expect.Min {
-			pick, better = math.Min, r.Value < out.Value
+			pick = math.Min
+			better = r.Value < out.Value
 		}
 		low, high := pick(out.Low, r.Low), pick(out.High, r.High)
 		if better {
@@ -331,10 +342,14 @@ func (s *seriesScan) reading() expect.Reading {
 		if s.Stat == expect.RateOf {
 			by *= 1e9 / float64(s.covered(g))
 		}
-		out.Value, out.N, all = out.Value+by, out.N+g.n, all+g.n
+		out.Value = out.Value + by
+		out.N = out.N + g.n
+		all = all + g.n
 		out.Low, out.High = out.Value, out.Value
 	}
-	out.Value, out.Low, out.High = out.Value*s.Scale, out.Low*s.Scale, out.High*s.Scale
+	out.Value = out.Value * s.Scale
+	out.Low = out.Low * s.Scale
+	out.High = out.High * s.Scale
 	out.Problem = s.missing(all)
 	return out
 }
@@ -357,7 +372,8 @@ func (s *seriesScan) ofGauge(g *gauge) expect.Reading {
 	case s.Stat == expect.Min:
 		r.Value = g.min
 	case s.quantile:
-		r.Value, r.What = g.max, "scrapes of a summary; its highest value, over the program's own window"
+		r.Value = g.max
+		r.What = "scrapes of a summary; its highest value, over the program's own window"
 	case s.Stat == expect.Mean:
 		r.Value = g.sum / float64(g.n)
 	case s.Stat == expect.Last:
@@ -418,14 +434,16 @@ func (h *histogram) reading(s expect.Series) expect.Reading {
 		r.What = "fsyncs"
 	}
 	if h.count > 0 {
-		r.Value, r.N = h.sum/h.count, int64(h.count)
+		r.Value = h.sum / h.count
+		r.N = int64(h.count)
 		r.Low, r.High = r.Value, r.Value
 		return r
 	}
 	var lo, below, n float64
 	for _, hi := range slices.Sorted(maps.Keys(h.upTo)) {
 		if h.upTo[hi] > below {
-			h.counts[bucket{min(lo, hi), hi}], below = h.upTo[hi]-below, h.upTo[hi]
+			h.counts[bucket{min(lo, hi), hi}] = h.upTo[hi] - below
+			below = h.upTo[hi]
 		}
 		lo = hi
 	}
@@ -439,16 +457,21 @@ func (h *histogram) reading(s expect.Series) expect.Reading {
 		}
 		return b.lo + share*(b.hi-b.lo)
 	}
-	r.N, below = int64(n), 0
+	r.N = int64(n)
+	below = 0
 	q, percentile := s.Quantile()
 	for _, b := range buckets {
 		c := h.counts[b]
 		if !percentile {
-			r.Value, r.Low, r.High = r.Value+at(b, 0.5)*c/n, r.Low+b.lo*c/n, r.High+b.hi*c/n
+			r.Value = r.Value + at(b, 0.5)*c/n
+			r.Low = r.Low + b.lo*c/n
+			r.High = r.High + b.hi*c/n
 		} else {
 			below += c
 			if below >= q*n {
-				r.Value, r.Low, r.High = at(b, max(1-(below-q*n)/c, 0.01)), b.lo, b.hi
+				r.Value = at(b, max(1-(below-q*n)/c, 0.01))
+				r.Low = b.lo
+				r.High = b.hi
 				break
 			}
 		}

@@ -21,9 +21,11 @@ func (rec *record) shortage() (s shortage, ok bool) {
 		}
 		d, _ := run.Unpack[run.SpaceData](e) // validated when it was read
 		if !ok {
-			s.since, ok = e.T-d.Within, true
+			s.since = e.T - d.Within
+			ok = true
 		}
-		s.stopped, s.why = d.Stopped, e.Text
+		s.stopped = d.Stopped
+		s.why = e.Text
 		if e.T > 0 {
 			s.why = fmt.Sprintf("%s at %s", e.Text, quantity.At(e.T))
 		}
@@ -44,7 +46,8 @@ func (j *judgement) excuseFullDisk() {
 			r == run.Hang && res.Progress.Start+int64(hangAfter) < s.since
 	}
 	if res.Progress.Verdict == hang && !earlier(run.Hang) {
-		res.Progress.Verdict, res.Progress.Why = unknown, join(res.Progress.Why, "but "+s.why)
+		res.Progress.Verdict = unknown
+		res.Progress.Why = join(res.Progress.Why, "but "+s.why)
 	}
 	if !earlier(res.HiddenReason) {
 		res.HiddenReason = ""
@@ -62,12 +65,17 @@ func (j *judgement) excuseFullDisk() {
 	}
 	for i := range j.commands {
 		if c := &j.commands[i]; c.Verdict == run.Fail {
-			c.Verdict, c.Reason, c.Why = run.Inconclusive, run.DiskFull, c.Why+"; but "+s.why
+			c.Verdict = run.Inconclusive
+			c.Reason = run.DiskFull
+			c.Why = c.Why + "; but " + s.why
 		}
 	}
 	why := s.why + "; the run was stopped, and what it recorded shows no violation"
 	if !s.stopped {
 		why = s.why + ", which may explain this: " + res.Why
 	}
-	res.Verdict, res.ExitCode, res.Reason, res.Why = run.Inconclusive, run.Inconclusive.ExitCode(), run.DiskFull, why
+	res.Verdict = run.Inconclusive
+	res.ExitCode = run.Inconclusive.ExitCode()
+	res.Reason = run.DiskFull
+	res.Why = why
 }

@@ -58,14 +58,19 @@ func mean(all []usage) (m usage) {
 	for _, u := range all {
 		d := float64(u.end - u.start)
 		sum += d
-		m.Testbed, m.Stolen, m.Idle = m.Testbed+d*u.Testbed, m.Stolen+d*u.Stolen, m.Idle+d*u.Idle
+		m.Testbed = m.Testbed + d*u.Testbed
+		m.Stolen = m.Stolen + d*u.Stolen
+		m.Idle = m.Idle + d*u.Idle
 		m.foreign += d * u.foreign
 	}
 	if sum == 0 {
 		return usage{}
 	}
 	m.span = span{all[0].start, all[len(all)-1].end}
-	m.Testbed, m.Stolen, m.Idle, m.foreign = m.Testbed/sum, m.Stolen/sum, m.Idle/sum, m.foreign/sum
+	m.Testbed = m.Testbed / sum
+	m.Stolen = m.Stolen / sum
+	m.Idle = m.Idle / sum
+	m.foreign = m.foreign / sum
 	return m
 }
 
@@ -117,7 +122,8 @@ func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 	if unsent(o) {
 		return within(spans, o.Due, o.Return+1) > 0
 	}
-	took, text := o.Return-o.Call, strings.ToLower(o.Error)
+	took := o.Return - o.Call
+	text := strings.ToLower(o.Error)
 	timedOut := o.Outcome == history.Unknown && 2*took >= int64(rec.plan.Load.Timeout)
 	return 2*within(spans, o.Call, o.Return+1) > took &&
 		(timedOut || slices.ContainsFunc(overloadErrors, func(w string) bool { return strings.Contains(text, w) }))
@@ -125,7 +131,8 @@ func (rec *record) starvedOp(o *history.Op, spans []span) bool {
 
 // starvedShare returns the share of the chosen operations in s that starvation may have failed.
 func (rec *record) starvedShare(s span, starved []span, of func(*history.Op) bool) float64 {
-	all, failed := 0, 0
+	all := 0
+	failed := 0
 	for o := range rec.during(s.start, s.end) {
 		if of(o) && s.has(o.Call) {
 			all++
@@ -192,7 +199,8 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 		return noise{}, false
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
-	closed, periods := j.rec.plan.Load.Closed, own
+	closed := j.rec.plan.Load.Closed
+	periods := own
 	if closed { // it saturates the CPUs in every period
 		periods = slices.Concat(own, base)
 	} else if !wantsFast(p.Sentence) {
@@ -244,7 +252,9 @@ func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 				o = *recorded
 				starved := within(rec.served, o.Due, o.Due+1) > 0
 				if starved && (o.Outcome == history.OK || rec.starvedOp(&o, rec.served)) {
-					o.Outcome, o.Call, o.Return = history.OK, o.Due, o.Due
+					o.Outcome = history.OK
+					o.Call = o.Due
+					o.Return = o.Due
 				}
 				if !yield(&o) {
 					return

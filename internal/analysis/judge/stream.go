@@ -54,7 +54,8 @@ func (rec *record) take(o *history.Op) {
 	}
 	rec.checker.Add(o)
 	if o.Phase == "" {
-		h.unsorted, h.lastCall = h.unsorted || o.Call < h.lastCall, o.Call
+		h.unsorted = h.unsorted || o.Call < h.lastCall
+		h.lastCall = o.Call
 		h.unsent = h.unsent || unsent(o)
 		h.errors.add(o)
 		rec.table.Add(o)
@@ -119,7 +120,8 @@ func nearby(spans []expect.Span) iter.Seq2[span, func(int64) bool] {
 			for n < len(rest) && rest[n].start-rest[n-1].end < gap {
 				n++
 			}
-			group, period := rest[:n], span{rest[0].start, rest[n-1].end}
+			group := rest[:n]
+			period := span{rest[0].start, rest[n-1].end}
 			has := func(t int64) bool { return period.has(t) && (len(group) == 1 || within(group, t, t+1) > 0) }
 			rest = rest[n:]
 			if !yield(period, has) {

@@ -85,7 +85,9 @@ func (r checkRun) judge(name string) run.Check {
 		c.Why = fmt.Sprintf("could not be started (exit code %d)", r.Code)
 	case r.Code != 0:
 		c.Evidence = run.Evidence(ran)
-		c.Verdict, c.Reason, c.Why = run.Fail, run.CheckFailed, fmt.Sprintf("failed with exit code %d", r.Code)
+		c.Verdict = run.Fail
+		c.Reason = run.CheckFailed
+		c.Why = fmt.Sprintf("failed with exit code %d", r.Code)
 	default:
 		return checkOf(checker.Finding{
 			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.Took),
@@ -164,7 +166,8 @@ func (rec *record) firstFault() int64 {
 
 // assessTool adds a load tool's report to the result, and decides whether its requests count.
 func (j *judgement) assessTool() {
-	rec, res := j.rec, j.res
+	rec := j.rec
+	res := j.res
 	planned := rec.plan.Load.Tool
 	if planned == nil {
 		return
@@ -178,7 +181,8 @@ func (j *judgement) assessTool() {
 			t.Source = run.FromRequests
 		}
 	}
-	res.Load.Tool, res.Load.Lateness = t, run.Quantiles{}
+	res.Load.Tool = t
+	res.Load.Lateness = run.Quantiles{}
 	if e, ok := rec.last(run.ToolFailed); ok {
 		res.Load.Output = lines(e.Text)[1:]
 		return
@@ -216,11 +220,15 @@ func (j *judgement) assessTool() {
 // toolProgress reports whether a load tool's requests succeeded up to the end. It never finds a hang: the tool may be
 // stuck on a dead connection, or talk to a former leader.
 func (rec *record) toolProgress(faults []run.Fault) run.Progress {
-	quiet, end, first := rec.quiet(faults), rec.end(), rec.firstFault()
+	quiet := rec.quiet(faults)
+	end := rec.end()
+	first := rec.firstFault()
 	if rec.bed.tool == nil || len(rec.plan.Phases) == 0 {
 		return run.Progress{Verdict: run.NotChecked, Why: "the load tool did not run to the end"}
 	}
-	last, pace := int64(0), rec.bed.tool.Interval // pace: the longest time between successes before any fault
+	// pace: the longest time between successes before any fault
+	last := int64(0)
+	pace := rec.bed.tool.Interval
 	var acks []int64
 	for part := range rec.parts(always) {
 		acks = acks[:0]

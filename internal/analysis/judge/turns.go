@@ -66,7 +66,8 @@ func (rec *record) samples(from, to int64) iter.Seq[stats.Sample] {
 	}
 	return func(yield func(stats.Sample) bool) {
 		for o := range rec.during(from, to) {
-			done, ok := rec.lens.returned(o), rec.lens.outcome(o) == history.OK
+			done := rec.lens.returned(o)
+			ok := rec.lens.outcome(o) == history.OK
 			if !yield(stats.Sample{Due: rec.offered(o.Due), Done: rec.offered(done), Latency: done - o.Due, OK: ok}) {
 				return
 			}
@@ -106,7 +107,8 @@ func (rec *record) timeRecoveries(all []recoveryTime, phases []run.Phase) {
 	band := rec.band(span{base.Start, base.End})
 	slices.SortStableFunc(all, func(a, b recoveryTime) int { return cmp.Compare(b.end, a.end) })
 	for i, r := range all {
-		from, until := rec.offered(r.end), rec.offered(rec.end())
+		from := rec.offered(r.end)
+		until := rec.offered(rec.end())
 		var later recoveryTime
 		if i >= followedFaults {
 			later = all[i-followedFaults]

@@ -106,7 +106,8 @@ func (j *judgement) notSent(p expectation, v run.Verdict) string {
 		what = "sent too late or never"
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
-	spans, n := slices.Concat(own, base), 0
+	spans := slices.Concat(own, base)
+	n := 0
 	for o := range j.rec.with(asSlowest).dueIn(spans) {
 		if unsent(o) || counted && j.rec.index().deadline.heldBack(o) {
 			n++

@@ -44,7 +44,8 @@ type finding struct {
 
 func (j *judgement) decide() {
 	res := j.res
-	broken, late := j.broken(), j.rec.unfit(res)
+	broken := j.broken()
+	late := j.rec.unfit(res)
 	failed, excused := j.storeFailed(broken)
 	broken = cmp.Or(excused, broken, j.tool)
 	crash, _ := j.rec.clientCrash()
@@ -53,10 +54,12 @@ func (j *judgement) decide() {
 		late = finding{}
 	}
 	doubt := j.withFault(cmp.Or(broken, late))
-	verdict, found := run.Pass, finding{}
+	verdict := run.Pass
+	found := finding{}
 	note := func(v run.Verdict, f finding) {
 		if f.why != "" && run.Worst(verdict, v) != verdict {
-			verdict, found = v, f
+			verdict = v
+			found = f
 		}
 	}
 	note(run.Violation, j.violated())
@@ -90,7 +93,8 @@ func (j *judgement) decide() {
 	}
 	// What a graver reason hides still belongs in the first lines.
 	if also := cmp.Or(j.crashed(), failed); also.why != "" && also != found {
-		res.Warnings, res.HiddenReason = append(res.Warnings, oneLine(also.why)), also.kind
+		res.Warnings = append(res.Warnings, oneLine(also.why))
+		res.HiddenReason = also.kind
 	}
 	if crash.why != "" && found.kind != run.ClientBroken {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))
@@ -349,7 +353,9 @@ func (j *judgement) expectations(doubt finding) {
 		case about == aboutBaseline && unsteady != "" && j.holdsByParts(p, e.Verdict):
 			e.Why = join(e.Why, fmt.Sprintf("the baseline was not steady (%s), but each third of it gives the same result", unsteady))
 		case about == aboutBaseline && unsteady != "":
-			e.Verdict, e.Reason, e.Why = run.Inconclusive, run.Unsteady, join(e.Why, "the baseline was not steady: "+unsteady)
+			e.Verdict = run.Inconclusive
+			e.Reason = run.Unsteady
+			e.Why = join(e.Why, "the baseline was not steady: "+unsteady)
 		}
 		j.res.Expectations = append(j.res.Expectations, e)
 	}
@@ -357,7 +363,9 @@ func (j *judgement) expectations(doubt finding) {
 
 // doubtful makes an expectation inconclusive whose numbers may have another reason.
 func doubtful(e *run.Expectation, f finding) {
-	e.Verdict, e.Reason, e.Why = run.Inconclusive, f.kind, fmt.Sprintf("%s; but %s", e.Why, f.why)
+	e.Verdict = run.Inconclusive
+	e.Reason = f.kind
+	e.Why = fmt.Sprintf("%s; but %s", e.Why, f.why)
 }
 
 // holdsByParts reports whether an expectation has the same verdict with each

@@ -85,7 +85,8 @@ func (m *Meter) Classify(r Run) run.Recovery {
 }
 
 func (c *classifier) say(class run.RecoveryClass, format string, a ...any) {
-	c.out.Class, c.out.Why = class, fmt.Sprintf(format, a...)
+	c.out.Class = class
+	c.out.Why = fmt.Sprintf(format, a...)
 }
 
 func perSecond(v float64) string { return quantity.Digits(v) + "/s" }
@@ -97,7 +98,9 @@ func (c *classifier) overloaded(baseline window) bool {
 	if r.good < r.due/2 {
 		return true
 	}
-	a, b, last := baseline.part(0, 3).rates(), baseline.part(1, 3).rates(), baseline.part(2, 3).rates()
+	a := baseline.part(0, 3).rates()
+	b := baseline.part(1, 3).rates()
+	last := baseline.part(2, 3).rates()
 	return !c.Closed && a.backlog < b.backlog && b.backlog < last.backlog && last.backlog > r.due/4 &&
 		r.ok < (1-headroom/2)*r.due
 }
@@ -120,7 +123,8 @@ func (c *classifier) recovered() (since window, back bool) {
 	for i := range slots {
 		slots[i] = c.healthy(c.all.cut(n-(i+1)*slot, n-i*slot))
 	}
-	since, unhealthy := c.all, 0
+	since = c.all
+	unhealthy := 0
 	for i, ok := range slots {
 		if !ok {
 			unhealthy++
@@ -132,7 +136,8 @@ func (c *classifier) recovered() (since window, back bool) {
 			return c.all.last((i - 1) * slot), false
 		}
 		if 4*unhealthy <= i+1 {
-			since, back = c.all.last((i+1)*slot), true
+			since = c.all.last((i + 1) * slot)
+			back = true
 		}
 	}
 	if back && n-len(since.bins) < slot {
@@ -178,7 +183,9 @@ func (c *classifier) stillDown(down window) {
 func (c *classifier) improvement(down window) (left time.Duration, trend string) {
 	// The first part may still show the trigger's last effects: an election, or timeouts that all expire at once.
 	late := down.cut(len(down.bins)/4, len(down.bins))
-	a, b, last := late.part(0, 3), late.part(1, 3), late.part(2, 3)
+	a := late.part(0, 3)
+	b := late.part(1, 3)
+	last := late.part(2, 3)
 	apart := float64(last.start()+last.end()-a.start()-a.end()) / 2e9
 	// follow reports how fast a value falls, if it falls by more than least, and each step has a share of that.
 	follow := func(x, y, z, goal, least, share float64) (perS float64, ok bool) {
@@ -189,7 +196,10 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 		left = time.Duration(max((z-goal)/perS*1e9-float64(last.length())/2, float64(bin)))
 		return perS, true
 	}
-	ra, rb, rc, all := a.rates(), b.rates(), last.rates(), late.rates()
+	ra := a.rates()
+	rb := b.rates()
+	rc := last.rates()
+	all := late.rates()
 	least := 0.2 * ra.backlog // that of timeouts and retries wanders with the arrivals
 	if all.ok >= all.due {
 		least = 0 // the store serves more than arrives

@@ -58,7 +58,8 @@ func (m *Meter) Add(o *history.Op) {
 	if o.Phase != "" {
 		return
 	}
-	ok, retry := o.Outcome == history.OK, o.ID >= history.Again
+	ok := o.Outcome == history.OK
+	retry := o.ID >= history.Again
 	due := m.at(o.Due)
 	if !retry {
 		due.due++

@@ -182,14 +182,16 @@ func (n *Notes) queued(s *Story) []Stage {
 	if i < 0 {
 		return s.Stages
 	}
-	queue, leader := s.Stages[i], n.nodes[s.Node]
+	queue := s.Stages[i]
+	leader := n.nodes[s.Node]
 	at := position{uint8(s.Shard), s.Index - 1}
 	before := findLast(leader.encode, at, queue.End)
 	if before == nil {
 		return s.Stages
 	}
 	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
-	r.T[stagefile.Proposed], r.T[stagefile.Answered] = before.T[stagefile.EncodeBegun], queue.End
+	r.T[stagefile.Proposed] = before.T[stagefile.EncodeBegun]
+	r.T[stagefile.Answered] = queue.End
 	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
 	n.replicate(&Story{Node: s.Node}, r, t)
 	t.to("wake", s.Node, queue.End)

@@ -50,7 +50,8 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near peri
 		if k := len(s.returns); k > 0 {
 			latest = max(latest, s.returns[k-1])
 		}
-		s.calls, s.returns = append(s.calls, op.Call), append(s.returns, latest)
+		s.calls = append(s.calls, op.Call)
+		s.returns = append(s.returns, latest)
 	}
 	return func(r *stagefile.Record) bool {
 		s := byHash[r.A]

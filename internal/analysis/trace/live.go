@@ -14,13 +14,16 @@ func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes,
 	n := &Notes{live: true}
 	zero := op.Due - 1 // a time of 0 is none
 	n.zero = due
-	op.Due, op.Call, op.Return = 1, op.Call-zero, op.Return-zero
+	op.Due = 1
+	op.Call = op.Call - zero
+	op.Return = op.Return - zero
 	n.Ops = []history.Op{op}
 	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err
 	}
 	for _, e := range active {
-		e.T, e.Type = 0, run.FaultFired
+		e.T = 0
+		e.Type = run.FaultFired
 		n.Events = append(n.Events, e)
 	}
 	n.setPeriods(op.Return)

@@ -36,12 +36,14 @@ func mix(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
 
 // add takes in a note.
 func (q *quorums) add(nd *node, r *stagefile.Record) {
-	member, at := int(r.Peer), int64(0)
+	member := int(r.Peer)
+	at := int64(0)
 	switch r.Kind {
 	case stagefile.Send:
 		at = r.T[stagefile.SendAcked]
 	case stagefile.Store:
-		member, at = slices.Index(nd.members, nd.name), r.T[stagefile.StoreDone]
+		member = slices.Index(nd.members, nd.name)
+		at = r.T[stagefile.StoreDone]
 	}
 	if at == 0 || member < 0 || member >= len(nd.members) || !slices.ContainsFunc(q.spans, func(s Span) bool { return s.has(at) }) {
 		return

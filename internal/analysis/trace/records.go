@@ -238,7 +238,10 @@ const allStalls = 10_000
 
 // collect keeps the records that belong to n.Ops, in two passes.
 func (n *Notes) collect(zero int64, records source) error {
-	n.nodes, n.byHash, n.entries, n.lost = map[string]*node{}, map[uint64][]request{}, map[entry]int{}, 0
+	n.nodes = map[string]*node{}
+	n.byHash = map[uint64][]request{}
+	n.entries = map[entry]int{}
+	n.lost = 0
 	needed, near := n.neededRequests()
 	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
 		if n.each != nil {
@@ -309,7 +312,8 @@ func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Rec
 			if n.nodes[h.Node] == nil {
 				n.nodes[h.Node] = &node{name: h.Node}
 			}
-			header, nd = h, n.nodes[h.Node]
+			header = h
+			nd = n.nodes[h.Node]
 			nd.members = h.Members
 		}
 		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {

@@ -94,7 +94,8 @@ func (n *Notes) Story(op *history.Op) *Story {
 
 // through tells how what an entry changed went downstream before the answer.
 func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
-	from, until := r.T[stagefile.Answered], r.T[stagefile.Encoding]
+	from := r.T[stagefile.Answered]
+	until := r.T[stagefile.Encoding]
 	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
 		return d.T[stagefile.ThroughDone] <= until // else nobody waited for it
 	})
@@ -121,7 +122,8 @@ func (p *pathBuilder) to(name, node string, end int64) {
 	}
 	end = max(end, p.at) // two threads may note the same instant the other way round
 	if p.gap {
-		name, p.gap = Unseen, false
+		name = Unseen
+		p.gap = false
 	}
 	if end > p.at && p.of != nil && name != Unseen {
 		// What it was about first, then that the node could not run: one stage for each reason,
@@ -159,7 +161,8 @@ func (p *pathBuilder) add(name, node string, end int64) {
 func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	leader := r.node
 	at := position{r.Group, r.B}
-	from, until := r.T[stagefile.Proposed], r.T[stagefile.Answered]
+	from := r.T[stagefile.Proposed]
+	until := r.T[stagefile.Answered]
 	s.Quorum = len(leader.members)/2 + 1
 	if e := find(leader.encode, at, from, until, nil); e != nil {
 		t.to("encode commands", leader.name, e.T[stagefile.EncodeDone])
@@ -191,7 +194,8 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 		if c := &s.Copies[i]; c.Acked > 0 && (applied == nil || c.Acked <= applied.T[stagefile.ApplyLocked]) {
 			c.Quorum = true
 			if c.Acked > s.Commit {
-				s.Commit, last = c.Acked, c
+				s.Commit = c.Acked
+				last = c
 			}
 		}
 	}

@@ -98,7 +98,8 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	n.chosen = chosen{map[group]*sample{}, newSample(picks), newSample(firstPicks(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
 	size := max(leastSample, samples/max(1, 2*len(n.rows)))
-	last, seq := int64(0), 0
+	last := int64(0)
+	seq := 0
 	err := eachOp(fsys, func(op *history.Op) {
 		last = max(last, op.Return)
 		seq++

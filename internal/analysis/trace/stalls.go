@@ -49,7 +49,8 @@ func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
 	i := nd.stillFrom(start)
 	for ; i < len(nd.still) && nd.still[i].T[stagefile.StillFrom] < end; i++ {
 		r := &nd.still[i]
-		from, until := max(r.T[stagefile.StillFrom], start), min(r.T[stagefile.StillUntil], end)
+		from := max(r.T[stagefile.StillFrom], start)
+		until := min(r.T[stagefile.StillUntil], end)
 		start = max(start, until) // two of them may overlap where a node was started again
 		reason := stillNames[r.Code]
 		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(onDisk, name) {

@@ -88,7 +88,8 @@ func (n *Notes) Summarize() []Summary {
 				continue
 			}
 			if p.Name == baseline {
-				before[c], usual = s, p
+				before[c] = s
+				usual = p
 			} else if b, ok := before[c]; ok {
 				s.Increase = s.over(b)
 				if s.Increase != nil && c == Writes {
@@ -164,12 +165,16 @@ func (n *Notes) setPeriods(last int64) {
 			}
 		}
 	}
-	n.periods, n.rows, n.named = out, nil, map[string]periods{}
+	n.periods = out
+	n.rows = nil
+	n.named = map[string]periods{}
 	for _, p := range out {
-		name, s := entryName(p.Name), Span{p.Start, max(p.End, p.Start)}
+		name := entryName(p.Name)
+		s := Span{p.Start, max(p.End, p.Start)}
 		i := slices.IndexFunc(n.rows, func(r row) bool { return r.name == name })
 		if i < 0 {
-			i, n.rows = len(n.rows), append(n.rows, row{name: name})
+			i = len(n.rows)
+			n.rows = append(n.rows, row{name: name})
 		}
 		n.rows[i].periods = n.rows[i].with(s)
 		for _, word := range append(strings.Fields(p.Name+" "+name), p.Name) {

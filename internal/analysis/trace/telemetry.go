@@ -22,7 +22,8 @@ type busy struct {
 
 // readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls.
 func (n *Notes) readTelemetry(fsys fs.FS) error {
-	n.host, n.throttled = nil, map[string]periods{}
+	n.host = nil
+	n.throttled = map[string]periods{}
 	var used float64 // a sample's names are sorted, so the busy time precedes the total
 	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		switch {
@@ -37,12 +38,14 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		case id.Source != run.CgroupSource || id.Name != run.CgroupThrottled:
 			return nil
 		}
-		at, count := int64(0), -1.0
+		at := int64(0)
+		count := -1.0
 		return func(t int64, v float64) {
 			if count >= 0 && v > count {
 				n.throttled[id.Node] = n.throttled[id.Node].with(Span{at, t})
 			}
-			at, count = t, v
+			at = t
+			count = v
 		}
 	})
 	n.markThrottled()

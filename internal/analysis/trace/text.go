@@ -206,7 +206,8 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 			say("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
 		}
 	}
-	decode, wait := took("decode commands"), took("lock wait")
+	decode := took("decode commands")
+	wait := took("lock wait")
 	say("It was applied %s later, including %s of decoding and %s of lock wait.",
 		d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }

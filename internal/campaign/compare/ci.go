@@ -35,8 +35,10 @@ func (r *Report) JUnit(w io.Writer) error {
 			Cases    []testCase `xml:"testcase"`
 		} `xml:"testsuite"`
 	}
-	s, seen := &all.Suite, map[string]int{}
-	s.Name, s.Tests = "brownout.compare."+escape.Line(r.name), len(r.checks)
+	s := &all.Suite
+	seen := map[string]int{}
+	s.Name = "brownout.compare." + escape.Line(r.name)
+	s.Tests = len(r.checks)
 	for _, c := range r.checks {
 		one := testCase{Class: s.Name, Name: escape.Line(c.name), Out: escape.Visible(c.text)}
 		seen[c.name]++
@@ -70,7 +72,8 @@ func (r *Report) JUnit(w io.Writer) error {
 func (r *Report) GitHub(w io.Writer) error {
 	var b strings.Builder
 	for _, c := range r.checks {
-		command, text := "warning", c.name+": "+c.text
+		command := "warning"
+		text := c.name + ": " + c.text
 		switch {
 		case c.name == "verdict" && slices.ContainsFunc(r.checks, c.repeats):
 			continue

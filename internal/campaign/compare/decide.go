@@ -97,7 +97,8 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
 			changes = append(changes, scale.change(a[i].Value, b[i].Value))
-			as, bs = append(as, a[i].Value), append(bs, b[i].Value)
+			as = append(as, a[i].Value)
+			bs = append(bs, b[i].Value)
 		} else {
 			out.Why = "a: " + a[i].Problem
 			if a[i].Problem == "" {
@@ -111,7 +112,8 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		return out
 	}
 	out.A, out.B = q.Show(stats.Median(as)), q.Show(stats.Median(bs))
-	out.SummaryA, out.SummaryB = out.Unit.summarize(as), out.Unit.summarize(bs)
+	out.SummaryA = out.Unit.summarize(as)
+	out.SummaryB = out.Unit.summarize(bs)
 	percent := func(v float64) *float64 {
 		v = scale.percent(v)
 		if math.IsInf(v, 0) {
@@ -127,7 +129,8 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
 	find := func(half float64) Finding {
 		low, high := m.Mean-half, m.Mean+half
-		limit, most := scale.from(q.Limit), scale.from(within)
+		limit := scale.from(q.Limit)
+		most := scale.from(within)
 		switch {
 		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
 			return Kept

@@ -64,7 +64,8 @@ func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experimen
 		gates = usual
 	}
 	e := &Experiment{Schema: Schema, Scenario: p.Scenario, Risk: risk, Within: within, Pairs: []Pair{}}
-	e.questions, e.faults = gates, slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
+	e.questions = gates
+	e.faults = slices.ContainsFunc(p.Phases, func(ph plan.Phase) bool { return ph.Name == "fault" })
 	for _, q := range append(details, guards(p, gates)...) {
 		if !slices.Contains(gates, q) && !slices.Contains(e.details, q) {
 			e.details = append(e.details, q)
@@ -195,10 +196,13 @@ func (e *Experiment) figures(i int) (a, b []expect.Figure) {
 // counts more than how fast it was.
 func (e *Experiment) conclude() {
 	const alike = "no significant difference"
-	verdict, why, regressed := run.Pass, alike, false
+	verdict := run.Pass
+	why := alike
+	regressed := false
 	note := func(v run.Verdict, text string) {
 		if run.Worst(verdict, v) != verdict {
-			verdict, why = v, text
+			verdict = v
+			why = text
 		}
 	}
 	for _, a := range e.Answers {
@@ -209,7 +213,8 @@ func (e *Experiment) conclude() {
 			note(run.Inconclusive, text)
 		case More, Less:
 			if verdict == run.Pass && !regressed { // an improvement must not hide a regression
-				why, regressed = text, a.direction() == regression
+				why = text
+				regressed = a.direction() == regression
 			}
 		case Kept:
 			if verdict == run.Pass {

@@ -44,7 +44,8 @@ func (e *Experiment) errorShares(i int) (as, bs []float64) {
 	a, b := e.figures(len(e.questions) + i)
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
-			as, bs = append(as, a[i].Value), append(bs, b[i].Value)
+			as = append(as, a[i].Value)
+			bs = append(bs, b[i].Value)
 		}
 	}
 	return as, bs
@@ -86,7 +87,8 @@ func (e *Experiment) tolerance(errors expect.Question) float64 {
 	points := float64(tolerated)
 	for _, g := range e.questions {
 		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
-		allowed, asked := e.phaseOf(g.Period), e.phaseOf(errors.Period)
+		allowed := e.phaseOf(g.Period)
+		asked := e.phaseOf(errors.Period)
 		period := allowed == asked || allowed == wholeRun.Name || asked == wholeRun.Name
 		if g.Metric.Name == "errors" && g.Cmp == "<" && ops && period {
 			points = max(points, g.Limit)
@@ -143,7 +145,11 @@ func (e *Experiment) withhold() {
 	}
 }
 
-func (a *Answer) withhold(why string) { a.Finding, a.Withheld, a.Needed = Unclear, why, 0 }
+func (a *Answer) withhold(why string) {
+	a.Finding = Unclear
+	a.Withheld = why
+	a.Needed = 0
+}
 
 // stalled reports whether a run lacks a figure because its target completed nothing, or far less than
 // the target of the other run. Such a pair says much about the target, so it must not be left out.
@@ -164,7 +170,8 @@ type stalls struct{ a, b, pairs int }
 func (s *stalls) count(q expect.Question, a, b expect.Figure) (expect.Figure, expect.Figure) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
-	aStalled, bStalled := stalled(a, b), stalled(b, a)
+	aStalled := stalled(a, b)
+	bStalled := stalled(b, a)
 	if aStalled {
 		s.a++
 		if rate && b.Problem == "" {

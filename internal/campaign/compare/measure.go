@@ -109,7 +109,8 @@ func (r record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, n i
 		if service {
 			start = o.Call
 		}
-		sum, n = sum+float64(r.end(o)-start), n+1
+		sum = sum + float64(r.end(o)-start)
+		n = n + 1
 	})
 	return int64(sum / float64(max(n, 1))), n
 }

@@ -147,7 +147,8 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 			}
 			verdict := string(arm.Verdict)
 			if arm.Verdict != run.Pass {
-				verdict, one.Class = verdict+": "+arm.Why, classOf(arm.Verdict)
+				verdict = verdict + ": " + arm.Why
+				one.Class = classOf(arm.Verdict)
 				failed++
 				if failed <= maxListed {
 					r.notes = append(r.notes, "run "+arm.Dir+": "+verdict)
@@ -182,7 +183,8 @@ func (t RunComparison) Report() *Report {
 		why: "One pair cannot show significance; use brownout compare --a ... --b ... SCENARIO.",
 	}
 	for i, f := range []StoredRun{t.A, t.B} {
-		side, verdict := string(rune('a'+i)), fmt.Sprintf("%s: %s", f.Verdict, f.Why)
+		side := string(rune('a' + i))
+		verdict := fmt.Sprintf("%s: %s", f.Verdict, f.Why)
 		r.sides[i] = f.Dir + "  " + verdict
 		r.runs.Rows = append(r.runs.Rows, row{
 			Cells: []string{side, f.Dir, verdict}, Class: classOf(f.Verdict), Dirs: map[int]string{1: f.Dir},
@@ -243,7 +245,8 @@ func (t RunComparison) cells(m Row) []string {
 		cells[3] = u.signed(u.change(*values[0], *values[1]))
 	}
 	if m.Usual > 0 && m.Ratio != nil {
-		cells[4], cells[6] = "["+u.signed(100/m.Usual-100)+", "+u.signed(100*m.Usual-100)+"]", "~"
+		cells[4] = "[" + u.signed(100/m.Usual-100) + ", " + u.signed(100*m.Usual-100) + "]"
+		cells[6] = "~"
 		if max(*m.Ratio, 1 / *m.Ratio) > m.Usual {
 			cells[6] = "possible " + regression
 			if (*m.Ratio > 1) == (u == PerSecond) {

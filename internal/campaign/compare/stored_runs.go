@@ -106,7 +106,8 @@ func Runs(a, b StoredRun, repeats [][]run.Result) RunComparison {
 			out.Repeats += len(group)
 		}
 	}
-	phases, kinds := []string{}, map[string]bool{}
+	phases := []string{}
+	kinds := map[string]bool{}
 	for _, res := range []run.Result{a.Result, b.Result} {
 		for _, p := range res.Phases {
 			if p.Name != "warmup" && !slices.Contains(phases, p.Name) {
@@ -152,7 +153,8 @@ func number(res run.Result, phase, kind string, of func(run.Ops) float64) *float
 // spread is the standard deviation of a number's logarithm over repeated runs, or what is
 // usual if there are too few.
 func spread(groups [][]run.Result, value func(run.Result) *float64, usual float64) float64 {
-	squares, freedom := 0.0, 0
+	squares := 0.0
+	freedom := 0
 	for _, group := range groups {
 		var values []float64
 		for _, res := range group {
@@ -196,11 +198,21 @@ func Repeats(f StoredRun) (out []run.Result) {
 func differences(a, b StoredRun) []Difference {
 	out := []Difference{}
 	flat := func(f StoredRun) map[string]string {
-		p, m := f.Plan, f.Manifest
+		p := f.Plan
+		m := f.Manifest
 		if a.Result.Scenario != b.Result.Scenario {
-			p.Scenario, p.Seed, p.Phases, p.Faults, p.Actions, p.Fixes = "", 0, nil, nil, nil, nil
+			p.Scenario = ""
+			p.Seed = 0
+			p.Phases = nil
+			p.Faults = nil
+			p.Actions = nil
+			p.Fixes = nil
 		}
-		p.File, p.SHA256, p.Expect, p.Ops, p.Version = "", "", nil, plan.Ops{}, ""
+		p.File = ""
+		p.SHA256 = ""
+		p.Expect = nil
+		p.Ops = plan.Ops{}
+		p.Version = ""
 		all := map[string]string{}
 		flatten(all, "", p)
 		flatten(all, "host", m.Host)
@@ -208,7 +220,8 @@ func differences(a, b StoredRun) []Difference {
 		flatten(all, "brownout", m.Version)
 		return all
 	}
-	as, bs := flat(a), flat(b)
+	as := flat(a)
+	bs := flat(b)
 	both := maps.Clone(as)
 	maps.Copy(both, bs)
 	for _, path := range slices.Sorted(maps.Keys(both)) {

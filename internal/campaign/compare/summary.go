@@ -224,7 +224,8 @@ func (e *Experiment) restoreSummaries() {
 		}
 		for n := max(out.Pairs, 1); n <= len(a); n++ { // an early look used only the first pairs
 			if again := decide(q, a[:n], b[:n], 0.05, e.Within); again.Pairs == out.Pairs {
-				out.SummaryA, out.SummaryB = again.SummaryA, again.SummaryB
+				out.SummaryA = again.SummaryA
+				out.SummaryB = again.SummaryB
 				break
 			}
 		}

@@ -49,7 +49,8 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 		b.Before = 0
 	}
 	b.After = max(settle+checkTime/2, checkTime) // a checkpoint waits for the nodes, too
-	at, faults := time.Duration(0), 0
+	at := time.Duration(0)
+	faults := 0
 	for _, s := range slots {
 		id := ""
 		for i, f := range s.entries {
@@ -62,7 +63,8 @@ func newBatch(like hunt.Case, slots []slot, settle time.Duration) batch {
 			}
 			b.Faults = append(b.Faults, f)
 		}
-		b.starts, b.ids = append(b.starts, b.Before+at), append(b.ids, id)
+		b.starts = append(b.starts, b.Before+at)
+		b.ids = append(b.ids, id)
 		at += hunt.Span(s.entries) + b.After
 		b.checkpoints = append(b.checkpoints, b.Before+at-checkTime)
 	}

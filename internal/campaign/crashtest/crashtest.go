@@ -57,7 +57,8 @@ func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 // after an error.
 func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Start(time.Duration(t.Report.Took))
-	t.Report.Campaign, t.Report.Seed = t.Campaign, t.Seed
+	t.Report.Campaign = t.Campaign
+	t.Report.Seed = t.Seed
 	t.Report.Resume()
 	err := t.search(ctx)
 	if err != nil {
@@ -70,7 +71,8 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 func (t *Tester) search(ctx context.Context) error {
 	unjudged := 0 // in a row
 	for tested := false; ctx.Err() == nil && !t.done(); {
-		batches, recording := []batch{t.recording()}, len(t.Report.Kinds) == 0
+		batches := []batch{t.recording()}
+		recording := len(t.Report.Kinds) == 0
 		if t.Report.FirstStart == "" && t.Report.attempts() > 0 && (t.For == 0 || t.Left() > maxRun/2) {
 			if err := t.control(ctx); err != nil {
 				return err
@@ -130,7 +132,8 @@ func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played)
 	for i, c := range counts {
 		if s := b.slots[i]; s.kind != nil {
 			if i == culprit && !o.Kept {
-				c, where = Count{Failed: 1}, s.point.String()
+				c = Count{Failed: 1}
+				where = s.point.String()
 			}
 			s.add(c)
 		}
@@ -154,7 +157,8 @@ func (t *Tester) take(ctx context.Context, b batch, r hunt.Round, o hunt.Played)
 
 // fail records a run that failed after its slots, and reproduces a violation.
 func (t *Tester) fail(ctx context.Context, slots []slot, where string, r hunt.Round, o hunt.Played) error {
-	all, settle := &t.Report.Findings, t.Report.Settle
+	all := &t.Report.Findings
+	settle := t.Report.Settle
 	if isStuck(o) {
 		last := newBatch(t.Like, slots[max(len(slots)-1, 0):], settle).Case
 		last.After = t.Like.Recover + checkTime

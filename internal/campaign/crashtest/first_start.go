@@ -76,7 +76,8 @@ func (t *Tester) control(ctx context.Context) error {
 	t.Report.FirstStart = repeatable
 	for _, k := range t.Report.Kinds {
 		if k.Phase == Start {
-			k.Setup, k.Wait = setup, coarse(minWait+t.Report.Settle)
+			k.Setup = setup
+			k.Wait = coarse(minWait + t.Report.Settle)
 			t.addPoints(k)
 		}
 	}

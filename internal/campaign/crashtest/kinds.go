@@ -99,7 +99,8 @@ type life struct{ start, ready, end int64 }
 
 // livesOf returns the lives of each node. One that never became ready has ready == end.
 func livesOf(events []run.Event) map[string][]life {
-	lives, last := map[string][]life{}, int64(0)
+	lives := map[string][]life{}
+	last := int64(0)
 	for _, e := range events {
 		last = max(last, e.T)
 	}
@@ -112,7 +113,8 @@ func livesOf(events []run.Event) map[string][]life {
 		case e.Type == run.NodeReady:
 			own[n].ready = min(own[n].ready, e.T)
 		case e.Type == run.NodeExited:
-			own[n].ready, own[n].end = min(own[n].ready, e.T), e.T
+			own[n].ready = min(own[n].ready, e.T)
+			own[n].end = e.T
 		}
 	}
 	return lives
@@ -147,7 +149,8 @@ func onlyInActions(op run.FileOp, after int64, causes []cause) (first int64, ok 
 			return 0, false
 		}
 		if !ok {
-			first, ok = t, true
+			first = t
+			ok = true
 		}
 	}
 	return first, ok

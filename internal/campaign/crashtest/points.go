@@ -115,7 +115,8 @@ const maxMisses = 2
 
 // open reports whether another attempt may tell something new.
 func (p point) open() bool {
-	c, all := p.count(), p.kind.total()
+	c := p.count()
+	all := p.kind.total()
 	return c.Failed == 0 && c.Missed+c.Unverified < maxMisses+c.Passed &&
 		(all.Missed < maxMisses || all.attempts() > all.Missed)
 }
@@ -142,7 +143,8 @@ func (p point) slot(campaign uint64) slot {
 	main := len(entries)
 	switch k.Phase {
 	case Recovery:
-		f.At, f.Chained = entries[main-1].At, true
+		f.At = entries[main-1].At
+		f.Chained = true
 	case Action:
 		f.At = entries[main-1].At
 	case Start:
@@ -178,7 +180,8 @@ func inOrder(kinds []*Kind) []*Kind {
 
 // interleave reorders kinds round-robin by their groups.
 func interleave(kinds []*Kind, group func(*Kind) string) {
-	seen, turn := map[string]int{}, map[*Kind]int{}
+	seen := map[string]int{}
+	turn := map[*Kind]int{}
 	for _, k := range kinds {
 		turn[k] = seen[group(k)]
 		seen[group(k)]++
@@ -202,7 +205,9 @@ func commitPoint(kinds []*Kind) (most *Kind) {
 // pass has all variants of the [commitPoint].
 func queue(kinds []*Kind, variants []variant) []point {
 	var all []point
-	pass, first, commit := map[*Kind]map[string]int{}, map[Phase]int{}, commitPoint(kinds)
+	pass := map[*Kind]map[string]int{}
+	first := map[Phase]int{}
+	commit := commitPoint(kinds)
 	for _, k := range inOrder(kinds) {
 		pass[k] = map[string]int{}
 		from := first[k.Phase]

@@ -65,7 +65,8 @@ func (t *Tester) takeRecording(ctx context.Context, b batch, r hunt.Round, o hun
 	for _, e := range o.Events {
 		c := cause{Recovery, e.T, atEnd, []hunt.Fault{powerLoss}}
 		if e.Type == run.ActionStarted {
-			c.phase, c.setup = Action, setupOf(t.Actions[:actions%len(t.Actions)+1])
+			c.phase = Action
+			c.setup = setupOf(t.Actions[:actions%len(t.Actions)+1])
 			actions++
 		} else if e.Type != run.FaultFired {
 			continue

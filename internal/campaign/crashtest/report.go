@@ -60,13 +60,17 @@ func Read(dir string) (r Report, _ shard.Identity, err error) {
 
 // Merge returns the report of all shards, and copies their scenario files to dir.
 func Merge(set shard.Set[Report], dir string) (all Report, err error) {
-	all.Campaign, all.Seed = set.Parts[0].State.Campaign, set.Parts[0].State.Seed
+	all.Campaign = set.Parts[0].State.Campaign
+	all.Seed = set.Parts[0].State.Seed
 	all.Campaign.Shard = shard.Shard{}
 	var parts []hunt.Findings
 	for _, p := range set.Parts {
 		r := p.State
-		all.Took, all.Runs, all.Settle = all.Took+r.Took, all.Runs+r.Runs, max(all.Settle, r.Settle)
-		all.FirstStart, parts = cmp.Or(all.FirstStart, r.FirstStart), append(parts, r.Findings)
+		all.Took = all.Took + r.Took
+		all.Runs = all.Runs + r.Runs
+		all.Settle = max(all.Settle, r.Settle)
+		all.FirstStart = cmp.Or(all.FirstStart, r.FirstStart)
+		parts = append(parts, r.Findings)
 		for _, k := range r.Kinds {
 			sum := all.add(*k)
 			for name, c := range k.Points {

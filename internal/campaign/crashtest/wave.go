@@ -41,7 +41,8 @@ func (t *Tester) wave(must bool) (batches []batch) {
 
 // next returns the run of the first points that fit into the time limit, or at least of one if must is set.
 func (t *Tester) next(points []point, must bool) batch {
-	slots, limit := []slot{t.firstCrash()}, max(maxRun, 8*t.Report.Settle)
+	slots := []slot{t.firstCrash()}
+	limit := max(maxRun, 8*t.Report.Settle)
 	left := time.Duration(atEnd)
 	if t.For > 0 {
 		left = t.Left()
@@ -86,7 +87,8 @@ func (t *Tester) play(ctx context.Context, batches []batch, checkpoints bool) ([
 	group, ctx := errgroup.WithContext(ctx)
 	for i, b := range batches {
 		r := t.Round(b.Case, t.Seed, t.Report.Runs+i)
-		r.FileOps, r.Beside = true, i > 0
+		r.FileOps = true
+		r.Beside = i > 0
 		if checkpoints {
 			r.Checkpoints = b.checkpoints
 		}

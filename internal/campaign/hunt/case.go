@@ -67,7 +67,9 @@ type Session struct {
 // NewSession schedules plans with a fault-free period after each. like supplies the other fields of the case.
 func NewSession(like Case, plans []Plan) Session {
 	s := Session{Case: like, Plans: plans}
-	s.Faults, s.Before, s.After = nil, before, like.quiet()
+	s.Faults = nil
+	s.Before = before
+	s.After = like.quiet()
 	at := time.Duration(0)
 	for _, p := range plans {
 		s.starts = append(s.starts, before+at)

@@ -94,7 +94,8 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		}
 		t.Played[p.Cell]++
 		at := slices.IndexFunc(moments, func(m moment) bool { return m.name == p.Cell.Moment })
-		m, met := moments[at], &t.Moments[at]
+		m := moments[at]
+		met := &t.Moments[at]
 		met.Plans++
 		met.Known = met.Known || m.log == "" || len(logs) > 0
 		if seen(events, func(e run.Event) bool { return e.Type == m.event }) || seen(logs, func(e run.Event) bool { return m.log != "" && strings.Contains(e.Text, m.log) }) {

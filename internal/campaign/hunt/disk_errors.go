@@ -13,7 +13,8 @@ func withoutFailStop(res run.Result, events []run.Event) (run.Result, []run.Even
 	events = slices.Clone(events)
 	for i, e := range events {
 		if exitedUnexpectedly(e) && underDiskError(events, e) {
-			events[i].Data, excused = run.Pack(run.ExitData{Expected: true}), true
+			events[i].Data = run.Pack(run.ExitData{Expected: true})
+			excused = true
 		}
 	}
 	if !excused || res.Reason != run.NodeEnded {
@@ -26,7 +27,9 @@ func withoutFailStop(res run.Result, events []run.Event) (run.Result, []run.Even
 	// The judge does not blame a store for its recovery once a node has exited.
 	if i := slices.IndexFunc(events, storeFailed); i >= 0 {
 		if d, err := run.Unpack[run.FailureData](events[i]); err == nil && !d.Advancing {
-			res.Verdict, res.Reason, res.Why = run.Fail, run.NotRecovered, Headline(events[i].Text)
+			res.Verdict = run.Fail
+			res.Reason = run.NotRecovered
+			res.Why = Headline(events[i].Text)
 		}
 	}
 	return res, events

@@ -182,7 +182,8 @@ const (
 func (d *Generator) plan(r sampler, c Cell) Plan {
 	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && d.Nodes > 2}
 	m := momentNamed(c.Moment)
-	who, at := c.Role, time.Duration(0)
+	who := c.Role
+	at := time.Duration(0)
 	if m.kind != "" {
 		victim := r.node(d.Nodes)
 		setup := Fault{For: r.time(m.least, m.most), Kind: m.kind, Params: r.fill(m.params, victim)}

@@ -46,7 +46,8 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Start(time.Duration(h.Report.Took))
 	h.tally = tallyOf(h.Report, h.Generator.Cells())
-	h.Report.Campaign, h.Report.Seed = h.Campaign, h.Generator.Seed
+	h.Report.Campaign = h.Campaign
+	h.Report.Seed = h.Generator.Seed
 	h.Report.Resume()
 	h.Generator.FileOps = h.Report.FileOps
 	err := h.search(ctx)
@@ -60,13 +61,15 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 func (h *Hunter) search(ctx context.Context) error {
 	unjudged := 0 // in a row
 	for first := true; ctx.Err() == nil && (h.Collect || len(h.Report.Found) == 0); first = false {
-		n, left := h.Campaign.Shard.Item(h.Report.Runs), h.Left()
+		n := h.Campaign.Shard.Item(h.Report.Runs)
+		left := h.Left()
 		s := h.session(n, left, h.tally.Played)
 		if !first && s.Length() > left {
 			return nil
 		}
 		r := h.Round(s.Case, h.Generator.Seed, n)
-		r.Checkpoints, r.FileOps = s.checkpoints(), h.Generator.triggers
+		r.Checkpoints = s.checkpoints()
+		r.FileOps = h.Generator.triggers
 		o, err := h.Play(ctx, r)
 		if err != nil {
 			return err

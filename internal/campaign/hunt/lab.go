@@ -68,7 +68,10 @@ func ErrUnjudged(why string) error {
 }
 
 // Start starts the clock of a search that has already taken some time.
-func (l *Lab) Start(took time.Duration) { l.began, l.before = time.Now(), took }
+func (l *Lab) Start(took time.Duration) {
+	l.began = time.Now()
+	l.before = took
+}
 
 // Took returns the search time of all invocations.
 func (l *Lab) Took() time.Duration { return l.before + time.Since(l.began) }

@@ -70,7 +70,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		}
 		return atEnd
 	}
-	wentDown, oomKill := downForGood(events, c.quiet()), killedByPressure(events)
+	wentDown := downForGood(events, c.quiet())
+	oomKill := killedByPressure(events)
 	// This is more than a plan and the time to come back from it. No write for so long is no hang to
 	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
 	longestStall := 2*longest + c.quiet()
@@ -90,27 +91,33 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	switch v := res.Consistency.Violations; {
 	case res.Reason == run.TestbedBroken && strings.Contains(res.Why, run.CrashFile): // its checks prove nothing
 	case res.Verdict == run.Violation && len(v) > 0:
-		o.Broken, o.Kind = Safety, v[0].Label
+		o.Broken = Safety
+		o.Kind = v[0].Label
 		if v[0].At > 0 {
 			o.At = v[0].At
 		}
 	case failed >= 0:
 		check := res.Checks[failed]
-		o.Broken, o.Kind, o.Why = Safety, check.Name, check.Why
+		o.Broken = Safety
+		o.Kind = check.Name
+		o.Why = check.Why
 		if len(check.Violations) > 0 {
-			o.Kind, o.At = check.Violations[0].Label, firstViolation(res.Checks)
+			o.Kind = check.Violations[0].Label
+			o.At = firstViolation(res.Checks)
 		}
 	case res.Verdict == run.Violation:
 		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
 	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
 		killed := events[oomKill]
-		o.Kept, o.At = safe, killed.T
+		o.Kept = safe
+		o.At = killed.T
 		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node, quantity.At(killed.T))
 		if safe {
 			o.EndedEarly = o.Why
 		}
 	case res.Verdict == run.Fail && res.Reason == run.Hang:
-		o.Broken, o.At = Liveness, res.Progress.Start
+		o.Broken = Liveness
+		o.At = res.Progress.Start
 	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
 		o.Broken, o.At = Uptime, when(exitedUnexpectedly)
 	case res.Reason == run.MemoryExceeded:
@@ -122,9 +129,12 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again",
 			gone.Node, quantity.At(gone.T))
 	case res.Reason == run.NotRecovered:
-		o.Broken, o.Kind = Liveness, "node stays behind"
+		o.Broken = Liveness
+		o.Kind = "node stays behind"
 	case res.Progress.Verdict == "stalled" && stall-heldDown(events, res.Progress) > longestStall:
-		o.Stuck, o.At, o.Why = true, res.Progress.Start, res.Progress.Why
+		o.Stuck = true
+		o.At = res.Progress.Start
+		o.Why = res.Progress.Why
 	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
 	default:
 		o.Kept = safe
@@ -146,23 +156,28 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 // rejudged removes the reason from a result, such as a hang shorter than the time to recover. A result has only one
 // reason, so it checks the events for a crash or a testbed failure and reports that instead.
 func rejudged(res run.Result, events []run.Event) run.Result {
-	res.Verdict, res.Reason = run.Inconclusive, ""
+	res.Verdict = run.Inconclusive
+	res.Reason = ""
 	for _, e := range events {
 		switch {
 		case e.Type == run.TestbedFailed:
-			res.Reason, res.Why = run.TestbedBroken, "the testbed failed: "+Headline(e.Text)
+			res.Reason = run.TestbedBroken
+			res.Why = "the testbed failed: " + Headline(e.Text)
 			return res
 		case exitedUnexpectedly(e):
 			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
 				res.Verdict = run.Fail
 			}
-			res.Reason, res.Why = run.NodeEnded, fmt.Sprintf("%s exited unexpectedly at %s: %s",
+			res.Reason = run.NodeEnded
+			res.Why = fmt.Sprintf("%s exited unexpectedly at %s: %s",
 				e.Node, quantity.At(e.T), Headline(e.Text))
 			return res
 		}
 	}
 	if res.HiddenReason == run.NotRecovered {
-		res.Verdict, res.Reason, res.Why = run.Fail, run.NotRecovered, res.Warnings[0]
+		res.Verdict = run.Fail
+		res.Reason = run.NotRecovered
+		res.Why = res.Warnings[0]
 	}
 	return res
 }

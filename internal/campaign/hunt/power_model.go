@@ -77,7 +77,8 @@ func checkModel(c Case, strict Rate, fails Fails) (*ModelCheck, error) {
 		}
 		m.Ordered.Tries++
 		if hit {
-			m.Ordered.Failed, m.Needs = 1, "ordered"
+			m.Ordered.Failed = 1
+			m.Needs = "ordered"
 			return m, nil
 		}
 	}

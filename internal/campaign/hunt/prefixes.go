@@ -21,7 +21,8 @@ func Curve(c Case, whole Rate, tries int, fails Fails) (steps []Step, err error)
 		if err != nil {
 			return steps, err
 		}
-		steps, last = append(steps, Step{last, r.Hits, r.N}), f.Kind
+		steps = append(steps, Step{last, r.Hits, r.N})
+		last = f.Kind
 	}
 	return append(steps, Step{last, whole.Hits, whole.N}), nil
 }

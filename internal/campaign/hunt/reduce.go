@@ -54,7 +54,8 @@ func (l *Lab) reduce(ctx context.Context, suspects []Case, f *Finding, name stri
 		var all []Case
 		all, err = Shrink(c, Still(rate, timed))
 		cutShort = errors.Is(err, errShrunkEnough)
-		c, rate = all[len(all)-1], Rate{}
+		c = all[len(all)-1]
+		rate = Rate{}
 		if err == nil || cutShort {
 			c, rate, err = Confirm(all, l.Tries, alone)
 		}
@@ -63,7 +64,8 @@ func (l *Lab) reduce(ctx context.Context, suspects []Case, f *Finding, name stri
 		more, err = Measure(c, l.Tries-rate.N, alone)
 		rate = Rate{Hits: rate.Hits + more.Hits, N: rate.N + more.N}
 	}
-	f.Failed, f.Tries = rate.Hits, rate.N
+	f.Failed = rate.Hits
+	f.Tries = rate.N
 	faults, actions := split(c.Faults)
 	left := []string{"no faults", "1 fault", fmt.Sprint(len(faults), " faults")}[min(len(faults), 2)]
 	left += []string{"", " and 1 action", fmt.Sprint(" and ", len(actions), " actions")}[min(len(actions), 2)]
@@ -96,9 +98,11 @@ func (l *Lab) fails(ctx context.Context, f *Finding, jobs int, tries *int) Fails
 			if pending, err = l.try(ctx, c, f, jobs, fmt.Sprint("attempt ", *tries+1)); err != nil {
 				return false, err
 			}
-			of, *tries = c.Set(nil), *tries+jobs
+			of = c.Set(nil)
+			*tries = *tries + jobs
 		}
-		broke, pending = pending[0], pending[1:]
+		broke = pending[0]
+		pending = pending[1:]
 		return broke, nil
 	}
 }

@@ -55,7 +55,8 @@ func (s Session) Suspects() (out []Case) {
 	if n <= 2 {
 		return out
 	}
-	all, trigger := s.last(n), s.Plans[n-1]
+	all := s.last(n)
+	trigger := s.Plans[n-1]
 	out = append(out, NewSession(s.Case, []Plan{trigger, trigger}).Case)
 	restarts := all
 	restarts.Faults = nil

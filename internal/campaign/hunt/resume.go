@@ -37,7 +37,8 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 	}
 	have.Version = want.Version
 	if have.Name == "" { // older versions did not store the scenario
-		have.Name, have.Hash = want.Name, want.Hash
+		have.Name = want.Name
+		have.Hash = want.Hash
 	}
 	if why := have.Differs(want); err == nil && why != "" {
 		err = fmt.Errorf("%s holds another campaign: %s; choose another directory with --out, or remove this one",
@@ -62,7 +63,8 @@ func tallyOf(r Report, cells []Cell) *Tally {
 
 // add adds the counts of a stored report.
 func (t *Tally) add(r Report) {
-	t.Plans, t.Compared = t.Plans+r.Plans, t.Compared+r.Compared
+	t.Plans = t.Plans + r.Plans
+	t.Compared = t.Compared + r.Compared
 	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
 	for kind, plans := range r.Workloads {
 		t.Workloads[kind] += plans
@@ -74,7 +76,9 @@ func (t *Tally) add(r Report) {
 	for _, m := range r.Moments {
 		if i := slices.IndexFunc(t.Moments, func(o Met) bool { return o.Moment == m.Moment }); i >= 0 {
 			sum := &t.Moments[i]
-			sum.Plans, sum.Met, sum.Known = sum.Plans+m.Plans, sum.Met+m.Met, sum.Known || m.Known
+			sum.Plans = sum.Plans + m.Plans
+			sum.Met = sum.Met + m.Met
+			sum.Known = sum.Known || m.Known
 		}
 	}
 	for kind, c := range r.Actions {
@@ -84,7 +88,11 @@ func (t *Tally) add(r Report) {
 
 // store writes the counts into a report.
 func (t *Tally) store(r *Report, cells []Cell) {
-	r.Plans, r.Compared, r.Actions, r.Triggers, r.Workloads = t.Plans, t.Compared, t.Actions, t.Triggers, t.Workloads
+	r.Plans = t.Plans
+	r.Compared = t.Compared
+	r.Actions = t.Actions
+	r.Triggers = t.Triggers
+	r.Workloads = t.Workloads
 	r.Moments, r.Cells, r.Never, r.Covered = t.Moments, len(cells), t.Never(cells), nil
 	for _, c := range cells {
 		if t.Played[c] > 0 {
@@ -104,7 +112,9 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	for _, p := range set.Parts {
 		r := p.State
 		t.add(r)
-		all.Took, all.Runs, parts = all.Took+r.Took, all.Runs+r.Runs, append(parts, r.Findings)
+		all.Took = all.Took + r.Took
+		all.Runs = all.Runs + r.Runs
+		parts = append(parts, r.Findings)
 		own := slices.Clone(r.Never)
 		for _, c := range r.Covered {
 			own = append(own, c.Cell)
@@ -152,7 +162,8 @@ func (f *Findings) MoveTo(dir string) {
 func MergeFindings(parts []Findings, missing []string, dir string) (all Findings, err error) {
 	stopped := slices.Clone(missing)
 	for _, p := range parts {
-		all.Found, all.Stuck = append(all.Found, p.Found...), append(all.Stuck, p.Stuck...)
+		all.Found = append(all.Found, p.Found...)
+		all.Stuck = append(all.Stuck, p.Stuck...)
 		all.Unjudged = append(all.Unjudged, p.Unjudged...)
 		if p.Stopped != "" {
 			stopped = append(stopped, p.Stopped)

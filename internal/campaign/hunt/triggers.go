@@ -98,7 +98,12 @@ func withFrequent(known []FileOp, seen []run.FileOp) []FileOp {
 
 // simplifications return a fault without its trigger, or for all files and calls. Either may change nothing.
 var simplifications = []func(Fault) Fault{
-	func(f Fault) Fault { f.When, f.Wait, f.Chained = "", 0, false; return f },
+	func(f Fault) Fault {
+		f.When = ""
+		f.Wait = 0
+		f.Chained = false
+		return f
+	},
 	func(f Fault) Fault {
 		if narrows(f.Kind) {
 			f.Params = narrowing.ReplaceAllString(f.Params, "")

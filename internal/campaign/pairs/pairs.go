@@ -44,7 +44,8 @@ func (opt Options) arms(scenario string, pair int) (arms [2]runner.Options, err 
 		if err != nil {
 			return arms, setBy(err, set, [...]string{"--a", "--b"}[i])
 		}
-		arms[i].Source, arms[i].Locate = source, scenarios.Locate
+		arms[i].Source = source
+		arms[i].Locate = scenarios.Locate
 	}
 	if a, b := arms[0].Plan, arms[1].Plan; a.HurtsDisks() != b.HurtsDisks() { // else one might do without the file system that the other needs
 		a.Target.Disk, b.Target.Disk = cmp.Or(a.Target.Disk, plan.DiskSlowFS), cmp.Or(b.Target.Disk, plan.DiskSlowFS)
@@ -120,8 +121,10 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 	var runs sync.WaitGroup
 	for i, arm := range arms {
 		name := fmt.Sprintf("%d-%c", len(e.Pairs)+1, 'a'+i)
-		arm.Dir, arm.ID = filepath.Join(dir, name), runner.NewID(arm.Plan.Scenario)
-		arm.Pair, arm.Watch = together, true
+		arm.Dir = filepath.Join(dir, name)
+		arm.ID = runner.NewID(arm.Plan.Scenario)
+		arm.Pair = together
+		arm.Watch = true
 		arm.Warn = func(err error) { fmt.Fprintf(progress, "brownout: %s: %v\n", name, err) }
 		runs.Go(func() { ran[i] = runner.Run(ctx, arm) })
 	}

@@ -94,13 +94,15 @@ type Set[T any] struct {
 
 // Gather reads dirs and returns the shards of the campaign that most of them belong to.
 func Gather[T any](dirs []string, read func(dir string) (T, Identity, error)) (set Set[T], err error) {
-	states, ids := make([]T, len(dirs)), make([]Identity, len(dirs))
+	states := make([]T, len(dirs))
+	ids := make([]Identity, len(dirs))
 	for i, dir := range dirs {
 		if states[i], ids[i], err = read(dir); err != nil {
 			return set, err
 		}
 	}
-	wanted, taken := commonest(ids), map[Shard]string{}
+	wanted := commonest(ids)
+	taken := map[Shard]string{}
 	for i, dir := range dirs {
 		why := ids[i].apart(wanted)
 		if other, twice := taken[ids[i].Shard]; why == "" && twice {
@@ -132,7 +134,8 @@ func commonest(ids []Identity) (best Identity) {
 			}
 		}
 		if len(with) > most {
-			best, most = id, len(with)
+			best = id
+			most = len(with)
 		}
 	}
 	return best

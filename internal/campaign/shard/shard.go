@@ -52,7 +52,8 @@ func Of(text string, env func(string) string) (Shard, error) {
 		return parse("--shard "+text, i, of, 1)
 	}
 	for _, e := range engines {
-		i, of := env(e.index), env(e.count)
+		i := env(e.index)
+		of := env(e.count)
 		if i == "" {
 			continue
 		}

@@ -57,10 +57,12 @@ func Read(dir string) (s State, _ shard.Identity, err error) {
 // Merge returns the runs of all shards. A missing or incomplete shard counts as one inconclusive run, so that JUnit
 // shows it. So does a run whose result is gone, unless it had failed.
 func Merge(set shard.Set[State]) (all []text.Outcome) {
-	inconclusive, numbers := run.Inconclusive.ExitCode(), map[string]int{}
+	inconclusive := run.Inconclusive.ExitCode()
+	numbers := map[string]int{}
 	add := func(o text.Outcome) {
 		numbers[o.Scenario]++ // JUnit needs distinct names, and each shard counts from 1
-		o.Number, o.Result.Number = numbers[o.Scenario], numbers[o.Scenario]
+		o.Number = numbers[o.Scenario]
+		o.Result.Number = numbers[o.Scenario]
 		all = append(all, o)
 	}
 	for _, p := range set.Parts {
@@ -75,7 +77,8 @@ func Merge(set shard.Set[State]) (all []text.Outcome) {
 				o.Err = err
 				o.Dir = ""
 			} else if o.Result, o.Err = run.ReadResult(run.FS(o.Dir)); o.Err != nil {
-				o.Result, o.Err = run.Result{}, fmt.Errorf("%s: %w", o.Dir, o.Err)
+				o.Result = run.Result{}
+				o.Err = fmt.Errorf("%s: %w", o.Dir, o.Err)
 			}
 			if o.Code == exitInterrupted || o.Code == 0 && o.Err != nil {
 				o.Code = inconclusive

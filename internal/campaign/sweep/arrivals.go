@@ -27,8 +27,10 @@ const mostChance = 4
 // Of 100 planned operations a tenth more or less arrive, which would hide a loss of 10 %. The throughput
 // follows the arrivals as long as the store keeps up, so the correction fades as the store falls behind.
 func evenArrivals(p run.Phase, kind string, rate float64) float64 {
-	o, seconds := p.Ops[kind], float64(p.End-p.Start)/1e9
-	planned, due := rate*seconds, float64(o.OK+o.Fail+o.Unknown)
+	o := p.Ops[kind]
+	seconds := float64(p.End-p.Start) / 1e9
+	planned := rate * seconds
+	due := float64(o.OK + o.Fail + o.Unknown)
 	if due == 0 || math.Abs(due-planned) > mostChance*math.Sqrt(planned) {
 		return 1
 	}

@@ -43,7 +43,9 @@ func (d *Design) planMap(limit scenarios.Words) error {
 		return s.Mistake(limit, "recovery is measured after a trigger and compared with a baseline",
 			"give the timeline a baseline, a fault or load entry, and a recovery of about 10s")
 	}
-	d.Map, d.Dose, d.scale = true, i, sc
+	d.Map = true
+	d.Dose = i
+	d.scale = sc
 	return nil
 }
 
@@ -124,14 +126,17 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 			}
 		}
 		if n := cell.safe + cell.unsafe; n > 0 {
-			b.Cells, b.Runs, b.Mixed = append(b.Cells, cell), b.Runs+n, b.Mixed+cell.safe
+			b.Cells = append(b.Cells, cell)
+			b.Runs = b.Runs + n
+			b.Mixed = b.Mixed + cell.safe
 		}
 	}
 	wrong := b.Mixed
 	for i, cell := range b.Cells {
 		wrong += cell.unsafe - cell.safe
 		if wrong < b.Mixed {
-			b.Mixed, b.split = wrong, i+1
+			b.Mixed = wrong
+			b.split = i + 1
 		}
 	}
 	if b.split > 0 {
@@ -154,7 +159,8 @@ func (d *Design) stabilityMap(trials []Trial) *Map {
 	m := &Map{Safe: math.Inf(1)}
 	for _, c := range d.Curves(trials) {
 		b := d.boundary(c, trials)
-		m.Boundaries, m.Safe = append(m.Boundaries, b), min(m.Safe, b.Safe)
+		m.Boundaries = append(m.Boundaries, b)
+		m.Safe = min(m.Safe, b.Safe)
 	}
 	return m
 }
@@ -221,7 +227,8 @@ func (d *Design) MapLines(m *Map) (out []string) {
 		if b.Legend != "" {
 			text = b.Legend + ": " + text
 		}
-		out, bounded = append(out, text), bounded || b.Unsafe > 0
+		out = append(out, text)
+		bounded = bounded || b.Unsafe > 0
 	}
 	switch {
 	case m.Safe == 0:

@@ -62,7 +62,8 @@ func (p Point) with(f Metric, values []float64) Point {
 		values[i] = max(values[i], nothing)
 	}
 	g := stats.NewGeometric(values)
-	p.Mid, p.sd = g.Mean, g.SD
+	p.Mid = g.Mean
+	p.sd = g.SD
 	p.Low, p.High = g.Interval(confidence)
 	return p
 }

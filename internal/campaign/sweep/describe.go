@@ -64,10 +64,12 @@ func (d *Design) Estimate(done []Trial) string {
 		return fmt.Sprintf("%s: all %d runs are done", d.Sweep.Name, len(done))
 	}
 	each := float64(d.each(done))
-	what, times := "runs", fmt.Sprintf("%d", least)
+	what := "runs"
+	times := fmt.Sprintf("%d", least)
 	long := FormatDuration(float64(least) * each)
 	if most > least {
-		times, long = fmt.Sprintf("%d to %d", least, most), long+" to "+FormatDuration(float64(most)*each)
+		times = fmt.Sprintf("%d to %d", least, most)
+		long = long + " to " + FormatDuration(float64(most)*each)
 	}
 	switch {
 	case d.Sweep.Standing:

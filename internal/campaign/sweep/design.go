@@ -55,7 +55,8 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 			return strings.HasPrefix(f.Path, path)
 		}))
 		if sc, ok := scaleOf(f.Levels); ok && d.Dose < 0 {
-			d.Dose, d.scale = i, sc
+			d.Dose = i
+			d.scale = sc
 		}
 	}
 	if err := d.parseGoals(); err != nil {
@@ -96,7 +97,8 @@ func (d *Design) Repeats() scenarios.Repeats {
 // expand lists the settings and their controls.
 func (d *Design) expand(allowed int) error {
 	s := d.Sweep
-	count, rows := s.Settings(), s.Listed
+	count := s.Settings()
+	rows := s.Listed
 	if runs := count * float64(d.Repeats().Most); runs > float64(allowed) || count > scenarios.MaxSettings {
 		sc, _, err := s.Scenario(d.first())
 		if err != nil {
@@ -105,7 +107,8 @@ func (d *Design) expand(allowed int) error {
 		limit := fmt.Sprintf("%d runs", allowed)
 		hint := "list fewer values, set repeats: 3, or raise --max-runs"
 		if count > scenarios.MaxSettings {
-			limit, hint = fmt.Sprintf("%d settings", scenarios.MaxSettings), "list fewer values"
+			limit = fmt.Sprintf("%d settings", scenarios.MaxSettings)
+			hint = "list fewer values"
 		}
 		return s.TooMuch(fmt.Sprintf("%s settings, each repeated up to %d times, need %s runs and %s; the limit is %s",
 			many(count),
@@ -176,9 +179,11 @@ func (d *Design) whole(s Setting) []string {
 // Next returns the missing trials of the current block, in order, or none if the sweep is complete. A block has the
 // controls and every setting that needs more trials, in seeded random order, so that drift affects all equally.
 func (d *Design) Next(done []Trial) []Trial {
-	first, step := max(0, d.Shard.I-1), max(1, d.Shard.Of)
+	first := max(0, d.Shard.I-1)
+	step := max(1, d.Shard.Of)
 	if d.Sweep.Search {
-		first, step = 0, 1
+		first = 0
+		step = 1
 	}
 	for block := first; ; block += step {
 		var before []Trial
@@ -251,7 +256,8 @@ func (d *Design) open(before []Trial) (out []Setting) {
 	if d.Sweep.Search {
 		return d.searched(before)
 	}
-	least, most := d.Shard.Share(d.Sweep.Repeats.Least), d.Shard.Share(d.Sweep.Repeats.Most)
+	least := d.Shard.Share(d.Sweep.Repeats.Least)
+	most := d.Shard.Share(d.Sweep.Repeats.Most)
 	for _, s := range d.settings {
 		t := tallyOf(s, before)
 		if t.unfit > d.Sweep.Retries || t.fit >= most || t.fit >= least && d.known(s, before) {

@@ -31,7 +31,10 @@ func (l Limit) fit(points []Point) (f line) {
 	trials := 0
 	for _, p := range points {
 		w := weight(p)
-		f.weight, f.x, f.y, trials = f.weight+w, f.x+w*p.Dose, f.y+w*l.excess(p.Mid), trials+p.N
+		f.weight = f.weight + w
+		f.x = f.x + w*p.Dose
+		f.y = f.y + w*l.excess(p.Mid)
+		trials = trials + p.N
 	}
 	f.x, f.y = f.x/f.weight, f.y/f.weight
 	for _, p := range points {
@@ -108,7 +111,8 @@ func (l Limit) lineNear(points []Point, at int) line {
 		return apart(points[i].Dose, centre)
 	}
 	for {
-		below, above := away(from-1), away(to+1)
+		below := away(from - 1)
+		above := away(to + 1)
 		next := min(below, above)
 		if math.IsInf(next, 1) || next > best.reach() && best.doubt() <= mostDoubt {
 			return best

@@ -52,7 +52,8 @@ const (
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.plan(next, version)
-	j.latencies, j.mapped = d.customLatencies(), d.Map
+	j.latencies = d.customLatencies()
+	j.mapped = d.Map
 	j.errors = d.errorMetrics()
 	return j, err
 }
@@ -192,9 +193,12 @@ func (d *Design) standing(next []Trial, version string) (Job, error) {
 		faults, length := sc.Timeline.Faults, sc.Timeline.Faulty()
 		if j.Trials == nil {
 			all = *sc
-			all.Timeline.Faults, all.Expect = nil, nil
+			all.Timeline.Faults = nil
+			all.Expect = nil
 			all.Timeline.Baseline = max(all.Timeline.Baseline, turns.Calm)
-			j.Name, j.Source = strings.Replace(v.name(), "-", "-standing-from-", 1), source // it has others, too
+			// it has others, too
+			j.Name = strings.Replace(v.name(), "-", "-standing-from-", 1)
+			j.Source = source
 		} else if len(all.Timeline.Faults)+len(faults) > maxFaults || at+length > longestTurn {
 			break
 		}
@@ -208,7 +212,8 @@ func (d *Design) standing(next []Trial, version string) (Job, error) {
 				t.faults = append(t.faults, fmt.Sprintf("f%d", len(all.Timeline.Faults)))
 			}
 		}
-		j.Trials, j.turns = append(j.Trials, v), append(j.turns, t)
+		j.Trials = append(j.Trials, v)
+		j.turns = append(j.turns, t)
 		rest, _ := d.rest(kinds)
 		at += length + rest
 	}
@@ -228,10 +233,13 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	out := slices.Clone(j.Trials)
 	for i := range out {
 		v := &out[i]
-		v.Run, v.Verdict, v.Took = j.Name, res.Verdict, int64(took)/int64(len(out))
+		v.Run = j.Name
+		v.Verdict = res.Verdict
+		v.Took = int64(took) / int64(len(out))
 		v.Offered = offered(j.Plan.Load)
 		if unjudged != nil {
-			v.Verdict, v.Excluded = run.Inconclusive, unjudged.Error()
+			v.Verdict = run.Inconclusive
+			v.Excluded = unjudged.Error()
 		}
 	}
 	if unjudged != nil {
@@ -246,7 +254,8 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		return nil, err
 	}
 	if j.turns == nil {
-		out[0].Phases, out[0].LeaderChanges = res.Phases, res.LeaderChanges
+		out[0].Phases = res.Phases
+		out[0].LeaderChanges = res.LeaderChanges
 		invalid := unfit
 		if j.mapped {
 			invalid = unclassified
@@ -308,7 +317,8 @@ func (j Job) hostBusy(v *Trial, others turns.Others) string {
 	when := ""
 	for _, p := range v.Phases {
 		if share := others.Share(p.Start, p.End); share > v.Foreign && (p.Name == "baseline" || p.Name == "fault") {
-			v.Foreign, when = share, p.Name
+			v.Foreign = share
+			when = p.Name
 		}
 	}
 	if v.Foreign <= maxForeign || j.Busy {
@@ -370,7 +380,8 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 
 // leaderChanges returns when another node began to lead, or the same in another term.
 func leaderChanges(events []run.Event) (at []int64, err error) {
-	node, term := "", int64(0)
+	node := ""
+	term := int64(0)
 	for _, e := range events {
 		if e.Type != run.LeaderChanged || e.Node == "" {
 			continue
@@ -382,7 +393,8 @@ func leaderChanges(events []run.Event) (at []int64, err error) {
 		if node != "" && (node != e.Node || term != int64(d.Term)) {
 			at = append(at, e.T)
 		}
-		node, term = e.Node, int64(d.Term)
+		node = e.Node
+		term = int64(d.Term)
 	}
 	return at, nil
 }

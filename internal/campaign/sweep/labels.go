@@ -81,7 +81,8 @@ func (d *Design) fieldName(path string) (name, id string) {
 		return cmp.Or(fieldNames[path], humanize(path)), section
 	}
 	index, _ := strconv.Atoi(m[2])
-	noun, field := map[string]string{"faults": "fault", "fixes": "fix"}[m[1]], m[3]
+	noun := map[string]string{"faults": "fault", "fixes": "fix"}[m[1]]
+	field := m[3]
 	id = fmt.Sprintf("%s %d", noun, index+1)
 	words := strings.Split(field, ".")
 	switch selector, isSelector := selectorNames[words[len(words)-1]]; {

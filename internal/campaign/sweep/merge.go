@@ -98,7 +98,8 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 		return "", nil
 	}
 	baseline := d.Metric
-	baseline.Relative, baseline.Period = false, expect.Period{Place: expect.InPhase, Name: "baseline"}
+	baseline.Relative = false
+	baseline.Period = expect.Period{Place: expect.InPhase, Name: "baseline"}
 	var each []string
 	var first stats.Geometric
 	for i, host := range hosts {

@@ -76,7 +76,9 @@ func (f Metric) phase(v Trial) (run.Phase, bool) {
 }
 
 func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
-	o, ok := p.Ops[f.kind()], len(p.Ops) > 0 // a kind is missing if the store completed none of it
+	// a kind is missing if the store completed none of it
+	o := p.Ops[f.kind()]
+	ok := len(p.Ops) > 0
 	q, timed := v.latency(p, f.kind(), f.Service)
 	switch f.Name {
 	case "p50":
@@ -222,7 +224,8 @@ func readLimit(text string) (l Limit, err error) {
 	if l.Metric, err = metricOf(s); err != nil {
 		return l, err
 	}
-	l.Text, l.Cmp = text, s.Cmp
+	l.Text = text
+	l.Cmp = s.Cmp
 	switch s.Limit.Form {
 	case expect.Time:
 		l.Value = float64(s.Limit.Time)
@@ -230,7 +233,8 @@ func readLimit(text string) (l Limit, err error) {
 		if s.Reference() != "baseline" {
 			return l, fmt.Errorf("a sweep's limit must be relative to the baseline, not to %s", s.Reference())
 		}
-		l.Metric.Relative, l.Value = true, s.Limit.Ratio.Factor()
+		l.Metric.Relative = true
+		l.Value = s.Limit.Ratio.Factor()
 	case expect.Percent:
 		return l, fmt.Errorf("a sweep's limit must be a count of operations, such as %s > 0", s.Metric.Name)
 	default:

@@ -50,7 +50,8 @@ func measureLatencies(fsys fs.FS, trials []Trial, metrics []Metric) error {
 // latencyOf computes a latency metric over the operations that were due in a phase; false if there are none.
 func (f Metric) latencyOf(ops *history.Table, p run.Phase) (float64, bool) {
 	var h stats.Hist
-	sum, summaries := 0.0, false
+	sum := 0.0
+	summaries := false
 	for o := range ops.During(p.Start, p.End) {
 		summaries = o.Kind == history.IntervalMean
 		if o.Due < p.Start || o.Due >= p.End || f.kind() != "all" && f.kind() != string(o.Kind) {

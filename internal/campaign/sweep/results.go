@@ -81,7 +81,8 @@ func (d *Design) Results(trials []Trial, dir string) Results {
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {
-		r.Doses, r.DoseUnit = d.Sweep.Factors[d.Dose].Path, d.scale.Unit
+		r.Doses = d.Sweep.Factors[d.Dose].Path
+		r.DoseUnit = d.scale.Unit
 	}
 	for _, v := range trials {
 		if v.Verdict == run.Violation && !slices.Contains(r.Violations, v.Run) {
@@ -149,7 +150,11 @@ func (d *Design) crossing(l Limit, points []Point) Crossing {
 	a, b := c.beside[0], c.beside[1]
 	low, high := d.scale.value(a.Levels[d.Dose]), d.scale.value(b.Levels[d.Dose])
 	if c.leap || high/low > near {
-		c.Between, c.Low, c.High, c.Dose, c.Sure = true, low, high, min(max(c.Dose, low), high), l.sure(a) && l.sure(b)
+		c.Between = true
+		c.Low = low
+		c.High = high
+		c.Dose = min(max(c.Dose, low), high)
+		c.Sure = l.sure(a) && l.sure(b)
 	}
 	return c
 }
@@ -221,10 +226,12 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		}
 		sc, isNumber := scaleOf(levels)
 		if !isNumber {
-			more, scales = append(more, export.Column{Name: name, Zero: ""}), append(scales, nil)
+			more = append(more, export.Column{Name: name, Zero: ""})
+			scales = append(scales, nil)
 			continue
 		}
-		more, scales = append(more, export.Column{Name: strings.Trim(name+"_"+sc.Unit, "_"), Zero: (*float64)(nil)}), append(scales, &sc)
+		more = append(more, export.Column{Name: strings.Trim(name+"_"+sc.Unit, "_"), Zero: (*float64)(nil)})
+		scales = append(scales, &sc)
 	}
 	more = append(more, export.Column{Name: "control", Zero: false}, export.Column{Name: "way", Zero: ""}, export.Column{Name: "block", Zero: int64(0)}, export.Column{Name: "try", Zero: int64(0)},
 		export.Column{Name: "foreign_cpu", Zero: 0.0}, export.Column{Name: "left_out", Zero: ""}, export.Column{Name: "machine", Zero: ""})
@@ -235,7 +242,8 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		if res, err := run.ReadResult(run.FS(v.dir)); err == nil { // one that could not be judged has none
 			m.Result = res
 		}
-		m.Result.Run, m.Result.Phases = cmp.Or(m.Result.Run, v.Run), v.Phases
+		m.Result.Run = cmp.Or(m.Result.Run, v.Run)
+		m.Result.Phases = v.Phases
 		if d.Sweep.Standing || d.Sweep.Stairs > 0 {
 			m.Result.Diagnosis.Suspects = v.suspects(m.Result.Diagnosis.Suspects)
 		}

@@ -75,7 +75,8 @@ func (d *Design) stairs(next []Trial, version string) (Job, error) {
 		return Job{}, err
 	}
 	j := Job{Name: next[0].name(), Source: source}
-	sc.Timeline.Baseline, sc.Expect = time.Duration(len(steps))*d.Sweep.Stairs, nil
+	sc.Timeline.Baseline = time.Duration(len(steps)) * d.Sweep.Stairs
+	sc.Expect = nil
 	seed := sc.Seed + uint64(next[0].Block)
 	if j.Plan, err = scenarios.Resolve(sc, seed, version); err != nil {
 		return j, err

@@ -36,7 +36,9 @@ func Cross(l Limit, points []Point) Crossing {
 		l.noise = noise(points)
 	}
 	c := l.cross(kept)
-	c.Runs, c.Outliers, c.doubted = trialsOf(points), trialsOf(points)-trialsOf(kept), doubted
+	c.Runs = trialsOf(points)
+	c.Outliers = trialsOf(points) - trialsOf(kept)
+	c.doubted = doubted
 	return c
 }
 
@@ -50,7 +52,9 @@ func (l Limit) cross(points []Point) Crossing {
 	if !m.Found {
 		return c
 	}
-	m.Always, m.UpTo, m.beside = true, true, mirrored(m.beside)
+	m.Always = true
+	m.UpTo = true
+	m.beside = mirrored(m.beside)
 	m.Dose, m.Low, m.High = 1/m.Dose, 1/m.High, 1/m.Low
 	for i, dose := range m.Back {
 		m.Back[i] = 1 / dose
@@ -76,7 +80,8 @@ func (l Limit) rising(points []Point) Crossing {
 		}
 	}
 	c.beside = points[max(at-1, 0):min(at+1, len(points))]
-	c.Always, c.Found = at == 0 && len(points) > 0, len(c.beside) == 2
+	c.Always = at == 0 && len(points) > 0
+	c.Found = len(c.beside) == 2
 	if !c.Found {
 		return c
 	}
@@ -86,7 +91,8 @@ func (l Limit) rising(points []Point) Crossing {
 		c.Dose, c.Low, c.High, c.Sure = math.Sqrt(a.Dose*b.Dose), a.Dose, b.Dose, l.sure(a) && l.sure(b)
 		return c
 	}
-	least, most := points[0].Dose, points[len(points)-1].Dose
+	least := points[0].Dose
+	most := points[len(points)-1].Dose
 	line := l.lineNear(points, at)
 	low, high := line.interval()
 	if low < least || high > most { // the line is too flat for its noise, but points far from the limit still bound the dose
@@ -94,7 +100,8 @@ func (l Limit) rising(points []Point) Crossing {
 		low, high = max(low, below), min(high, above)
 	}
 	c.Dose, c.Low, c.High = line.root(), max(min(low, line.root()/bend), least), min(max(high, line.root()*bend), most)
-	c.Sure, c.reach = low >= least && high <= most, line.reach()
+	c.Sure = low >= least && high <= most
+	c.reach = line.reach()
 	return c
 }
 
@@ -132,7 +139,9 @@ func (l Limit) split(points []Point) (at int) {
 		return first
 	}
 	at = first
-	wrong, least := 0.0, 0.0 // compared with a split at first
+	// compared with a split at first
+	wrong := 0.0
+	least := 0.0
 	for i := first; i < end; i++ {
 		p := points[i]
 		off := float64(p.N) * math.Abs(l.excess(p.Mid))
@@ -141,7 +150,8 @@ func (l Limit) split(points []Point) (at int) {
 		}
 		wrong += off
 		if wrong < least {
-			at, least = i+1, wrong
+			at = i + 1
+			least = wrong
 		}
 	}
 	return at

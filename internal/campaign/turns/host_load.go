@@ -38,7 +38,8 @@ func (o Others) Busy(start, end int64) bool {
 
 // Share returns the share of CPU time that other processes used in an interval, from 0 to 1.
 func (o Others) Share(start, end int64) float64 {
-	sum, n := 0.0, 0
+	sum := 0.0
+	n := 0
 	for _, p := range o {
 		if p.Start < end && start < p.End {
 			sum += p.ForeignCPU

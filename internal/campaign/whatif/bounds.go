@@ -17,7 +17,8 @@ func (r *record) boundByCPUTime(out *Resource, t trials, m metric, baseline floa
 	}
 	var requests, length float64
 	for _, s := range t.baselines() {
-		requests, length = requests+float64(s.completed(s.from, s.to, false)), length+float64(s.to-s.from)
+		requests = requests + float64(s.completed(s.from, s.to, false))
+		length = length + float64(s.to-s.from)
 	}
 	most := float64(*out.Cost) * requests / length
 	if m.Name != throughput {

@@ -58,9 +58,11 @@ func (r *record) linkLatency(from, to string, in []*slice) (float64, bool) {
 // fsyncLatency is the median over the slices of the mean in each. Tracepoints time the whole call. slowfs is the
 // fallback: it does not see the time in which the kernel flushes pages to it and wakes the caller.
 func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
-	calls, total := seriesKey{node, run.KernelSource, run.KernelSyncs}, seriesKey{node, run.KernelSource, run.KernelSync}
+	calls := seriesKey{node, run.KernelSource, run.KernelSyncs}
+	total := seriesKey{node, run.KernelSource, run.KernelSync}
 	if all := r.series[calls]; len(all) == 0 || all[len(all)-1].v == 0 {
-		calls, total = seriesKey{node, run.DeviceSource, run.DeviceSyncs}, seriesKey{node, run.DeviceSource, run.DeviceSync}
+		calls = seriesKey{node, run.DeviceSource, run.DeviceSyncs}
+		total = seriesKey{node, run.DeviceSource, run.DeviceSync}
 	}
 	var all []float64
 	for _, s := range in {
@@ -74,10 +76,12 @@ func (r *record) fsyncLatency(node string, in []*slice) (float64, bool) {
 }
 
 func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
-	sum, requests := 0.0, 0
+	sum := 0.0
+	requests := 0
 	for _, s := range in {
 		used, from, to := r.increase(seriesKey{node, run.CgroupSource, counter}, s)
-		sum, requests = sum+used, requests+s.completed(from, to, false)
+		sum = sum + used
+		requests = requests + s.completed(from, to, false)
 	}
 	return sum / float64(max(requests, 1)), requests > 0
 }

@@ -41,7 +41,8 @@ const (
 
 // Design returns the plan of the experiment on a scenario's plan. It is a pure function.
 func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
-	p, w := *of, &plan.WhatIf{}
+	p := *of
+	w := &plan.WhatIf{}
 	p.WhatIf = w
 	m, err := metricFor(opt.Metric, p.Load)
 	if err != nil {
@@ -50,10 +51,16 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	if p.Faults, err = heldFaults(of.Faults, opt.During); err != nil {
 		return nil, err
 	}
-	w.Metric, w.Notes = m.String(), differences(of, p.Faults)
-	p.Actions, p.Fixes, p.Repeat, p.Checks, p.Expect = nil, nil, nil, nil, []plan.Expectation{}
+	w.Metric = m.String()
+	w.Notes = differences(of, p.Faults)
+	p.Actions = nil
+	p.Fixes = nil
+	p.Repeat = nil
+	p.Checks = nil
+	p.Expect = []plan.Expectation{}
 	if p.Load.Thin != nil || p.Load.Entries != nil {
-		p.Load.Thin, p.Load.Entries = nil, nil
+		p.Load.Thin = nil
+		p.Load.Entries = nil
 		p.Ops = workload.Describe(p.Load, p.Seed)
 	}
 	if t := p.Load.Tool; t != nil && printsSummaries(t.Output) {
@@ -82,7 +89,8 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 
 // schedule sets the phases, and makes the faults last until the last slice has ended.
 func schedule(p *plan.Plan) {
-	w, warmup := p.WhatIf, leastWarmup
+	w := p.WhatIf
+	warmup := leastWarmup
 	if len(p.Phases) > 0 && p.Phases[0].Name == "warmup" {
 		warmup = max(warmup, p.Phases[0].End)
 	}
@@ -98,13 +106,16 @@ func schedule(p *plan.Plan) {
 	}
 	for i := range p.Faults {
 		f := &p.Faults[i]
-		f.Start, f.End, f.Follow = warmup+probeBase, end, ""
+		f.Start = warmup + probeBase
+		f.End = end
+		f.Follow = ""
 	}
 }
 
 // sliceFor returns a slice that is long enough for the latency that the plan implies, and for the metric.
 func sliceFor(p *plan.Plan, m metric) time.Duration {
-	link, disk := p.Network.Delay, time.Duration(0)
+	link := p.Network.Delay
+	disk := time.Duration(0)
 	if t := p.Network.Topology; t != nil {
 		for _, d := range t.Delays {
 			link = max(link, d.Delay)

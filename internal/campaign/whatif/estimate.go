@@ -51,9 +51,11 @@ func (r *record) trialsOf(resource int, m metric, from, to int64) (t trials, err
 		case slices.ContainsFunc(all, func(s slice) bool { return !s.measured }):
 			why = fmt.Sprintf("a slice had fewer than %d operations; use a longer --slice", m.needs())
 		default:
-			t.before, t.after = append(t.before, &all[0]), append(t.after, &all[n])
+			t.before = append(t.before, &all[0])
+			t.after = append(t.after, &all[n])
 			// Two baselines on each side: one that a stall of the host hit does not move the median.
-			earlier, later := r.baselines(from, all[0].to), r.baselines(all[n].from, to)
+			earlier := r.baselines(from, all[0].to)
+			later := r.baselines(all[n].from, to)
 			near := slices.Concat(earlier[max(len(earlier)-2, 0):], later[:min(len(later), 2)])
 			t.base = append(t.base, max(stats.Median(near), 1))
 			for k := range all {
@@ -102,7 +104,10 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 	}
 	var shares, gains, lefts []float64
 	for i, base := range t.base {
-		left, gain, rest := 1.0, 0.0, 0.0 // shares of the baseline
+		// shares of the baseline
+		left := 1.0
+		gain := 0.0
+		rest := 0.0
 		if len(t.changed()) > 0 {
 			left = t.relieved[i].value / base
 		}
@@ -112,7 +117,9 @@ func (r *record) estimate(out *Resource, of plan.Subject, t trials, noise float6
 		if of.Delay != "" {
 			rest = min(max(scale*(t.delayed[i].value/base-left), -restMost*left), restMost*left)
 		}
-		shares, gains, lefts = append(shares, gain+rest), append(gains, gain), append(lefts, left)
+		shares = append(shares, gain+rest)
+		gains = append(gains, gain)
+		lefts = append(lefts, left)
 	}
 	weight := scale // of the slice that the delayed one is compared with
 	if credited {
@@ -173,7 +180,8 @@ func (r *record) verifyRelief(out *Resource, of plan.Subject, t trials) error {
 func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale float64, err error) {
 	var added, latencies []float64
 	for _, s := range t.delayed {
-		added, latencies = append(added, float64(s.Added)), append(latencies, s.typical)
+		added = append(added, float64(s.Added))
+		latencies = append(latencies, s.typical)
 	}
 	if took := stats.Median(latencies); took > float64(r.plan.WhatIf.Slice)/2 {
 		return 0, fmt.Errorf("requests take %s, more than half of a slice; use a longer --slice", nanos(took))
@@ -193,7 +201,8 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 	requested, least := "+"+nanos(stats.Median(added)), stats.Median(added)/2
 	scale = before / (after - before)
 	if of.Delay == plan.DeviceCPU { // a slower node makes larger batches, which is part of the response
-		requested, least = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown), before*plan.CPUSlowdown/4
+		requested = fmt.Sprintf("+%.0f %%", 100*plan.CPUSlowdown)
+		least = before * plan.CPUSlowdown / 4
 		scale = 1 / plan.CPUSlowdown
 	}
 	what := fmt.Sprintf("%s %s → %s (requested %s)", costName(of), nanos(before), nanos(after), requested)
@@ -209,14 +218,18 @@ func (r *record) verifyDelay(out *Resource, of plan.Subject, t trials) (scale fl
 // is pooled with that of the expected standard deviation sd.
 func trimmedMean(values []float64, sd float64) (mean, half float64) {
 	sorted := slices.Sorted(slices.Values(values))
-	n, cut := len(sorted), len(sorted)/5
+	n := len(sorted)
+	cut := len(sorted) / 5
 	kept := sorted[cut : n-cut]
 	mean = stats.NewMean(kept).Mean
 	for i := range cut {
-		sorted[i], sorted[n-1-i] = kept[0], kept[len(kept)-1]
+		sorted[i] = kept[0]
+		sorted[n-1-i] = kept[len(kept)-1]
 	}
-	h, winsorized := float64(len(kept)), stats.NewMean(sorted).SD
-	own, expected := winsorized*winsorized*float64(n-1)/(h*(h-1)), sd*sd/float64(n)
+	h := float64(len(kept))
+	winsorized := stats.NewMean(sorted).SD
+	own := winsorized * winsorized * float64(n-1) / (h * (h - 1))
+	expected := sd * sd / float64(n)
 	se := math.Sqrt(((h-1)*own + priorWeight*expected) / (h - 1 + priorWeight))
 	return mean, stats.StudentT(len(kept)-1+priorWeight, 1-(1-confidence)/2) * se
 }

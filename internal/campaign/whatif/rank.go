@@ -105,7 +105,8 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	}
 	switch {
 	case res.Verdict == run.Violation:
-		out.Violation, out.ExitCode = strings.TrimSpace(res.Why), res.Verdict.ExitCode()
+		out.Violation = strings.TrimSpace(res.Why)
+		out.ExitCode = res.Verdict.ExitCode()
 	case len(r.slices) < len(w.Slices()):
 		out.Notes = append(out.Notes, strings.TrimSuffix(fmt.Sprintf("the run ended after %d of %d slices: %s",
 			len(r.slices), len(w.Slices()), strings.TrimSpace(res.Why)), ": "))
@@ -125,7 +126,9 @@ func (r *record) rank(m metric) *Ranking {
 			"time: the wait for a free client would carry over from slice to slice")
 	}
 	from, to, changes := r.stableLeader()
-	out.Metric, out.Leader, out.LeaderChanges = m.String(), r.leaderAt(from), changes
+	out.Metric = m.String()
+	out.Leader = r.leaderAt(from)
+	out.LeaderChanges = changes
 	for i := range r.slices {
 		r.slices[i].value, r.slices[i].measured = r.slices[i].measure(m)
 	}
@@ -215,7 +218,8 @@ func (r Resource) significant() bool { return r.Share != nil && r.Interval.Low >
 
 // explainedBy reports whether r is a group, and one of its members has about the same share.
 func (r Resource) explainedBy(member Resource) bool {
-	mine, theirs := places(r.subject), places(member.subject)
+	mine := places(r.subject)
+	theirs := places(member.subject)
 	if r.Culprit != member.Culprit || len(theirs) == 0 || len(theirs) >= len(mine) || !member.significant() ||
 		slices.ContainsFunc(theirs, func(s string) bool { return !slices.Contains(mine, s) }) {
 		return false
@@ -235,7 +239,9 @@ func (r *Resource) describe(m metric) {
 	}
 	if r.significant() {
 		remedy := run.RemedyFor(r.Culprit)
-		r.Forecast, r.Remedy, r.Command = r.forecast(t, m), remedy.Action, remedy.Command
+		r.Forecast = r.forecast(t, m)
+		r.Remedy = remedy.Action
+		r.Command = remedy.Command
 	}
 }
 
@@ -254,17 +260,21 @@ func commonNode(places []string) string {
 
 // forecast says what halving a delay would gain, or removing a limit or a fault, which cannot be halved.
 func (r *Resource) forecast(t trials, m metric) string {
-	change, part := "halving "+r.Name, 0.5
+	change := "halving " + r.Name
+	part := 0.5
 	if r.limit {
-		change, part = "removing "+r.Name, 1
+		change = "removing " + r.Name
+		part = 1
 		if r.subject.Delay != "" {
 			change = "removing " + removed(r.subject, t) + " from " + cmp.Or(
 				strings.Join(r.subject.Nodes, ", "), "the links"+strings.TrimPrefix(r.Name, "the delay"))
 		}
 	}
-	verb, percent := "cut", func(share float64) float64 { return 100 * share * part }
+	verb := "cut"
+	percent := func(share float64) float64 { return 100 * share * part }
 	if m.Name == throughput {
-		verb, percent = "raise", func(share float64) float64 { return 100/(1-min(share*part, 0.999)) - 100 }
+		verb = "raise"
+		percent = func(share float64) float64 { return 100/(1-min(share*part, 0.999)) - 100 }
 	}
 	return fmt.Sprintf("%s would %s %s by %.0f %% (%.0f to %.0f)", change, verb, m, percent(*r.Share),
 		percent(r.Interval.Low), percent(r.Interval.High))

@@ -110,7 +110,8 @@ func (r *record) readOps(fsys fs.FS, m metric) error {
 		for _, t := range []int64{x.due, x.call, x.end} {
 			i := sort.Search(len(r.slices), func(i int) bool { return r.slices[i].to > t })
 			if i < len(r.slices) && i != last && t >= r.slices[i].Began {
-				r.slices[i].ops, last = append(r.slices[i].ops, x), i
+				r.slices[i].ops = append(r.slices[i].ops, x)
+				last = i
 			}
 		}
 	}, run.HistoryFile, run.SpoolFile)

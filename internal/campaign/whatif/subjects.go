@@ -73,7 +73,8 @@ func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, node
 	var names []string
 	for _, n := range nodes {
 		names = append(names, n.Name)
-		r, prog := p.Target.Resources.Of(n.Name, n.Group), groups[n.Group].Program
+		r := p.Target.Resources.Of(n.Name, n.Group)
+		prog := groups[n.Group].Program
 		if r.LimitsDisk() {
 			disk.Lift = plan.DeviceDisk
 		}
@@ -83,14 +84,17 @@ func ofNodes(p *plan.Plan, groups map[string]plan.Group, node, name string, node
 	}
 	limited := limit.Lift != "" || limit.Faults != nil
 	if limited && cpu.Faults == nil { // a slower CPU under a quota would show the quota again
-		cpu.Lift, cpu.Faults, cpu.Aside = limit.Lift, limit.Faults, true
+		cpu.Lift = limit.Lift
+		cpu.Faults = limit.Faults
+		cpu.Aside = true
 	}
 	all := []plan.Subject{disk, cpu}
 	if limited {
 		all = append(all, limit)
 	}
 	for i := range all {
-		all[i].Node, all[i].Nodes = node, names
+		all[i].Node = node
+		all[i].Nodes = names
 	}
 	return all
 }

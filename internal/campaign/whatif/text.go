@@ -18,9 +18,11 @@ const forecasts = 3
 // Text prints the ranking. With details, it adds the evidence of each resource.
 func (r *Ranking) Text(w io.Writer, details bool) error {
 	var b strings.Builder
-	baseline, of := nanos(r.Baseline), r.Metric
+	baseline := nanos(r.Baseline)
+	of := r.Metric
 	if strings.HasPrefix(r.Metric, throughput) {
-		baseline, of = quantity.Digits(r.Baseline)+"/s", "the time per operation"
+		baseline = quantity.Digits(r.Baseline) + "/s"
+		of = "the time per operation"
 	}
 	if r.Baseline == 0 {
 		baseline = "unknown"

@@ -240,7 +240,8 @@ func (m *meter) once(ctx context.Context, round int, p point) (samples map[strin
 		if err != nil {
 			return nil, nil, err
 		}
-		all, own := m.ownCPU(), cpuOf(s)
+		all := m.ownCPU()
+		own := cpuOf(s)
 		res, err := s.load(ctx, p, m.warm, m.time)
 		if err != nil {
 			return nil, nil, fmt.Errorf("%s, %s by %d clients: %w", s.name(), p.name, p.clients, err)
@@ -285,7 +286,9 @@ func cpuOf(s system) (all time.Duration) {
 
 // report prints the table, and whether the goals were reached.
 func (m *meter) report() error {
-	systems, got, floor := m.systems, m.got, m.floor
+	systems := m.systems
+	got := m.got
+	floor := m.floor
 	w := tabwriter.NewWriter(os.Stdout, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "operation\tclients\tsystem\tper second\tp50 µs\tp99 µs\tserver CPU µs\tbrownout is\tp99 is\tgoal")
 	missed := 0

@@ -48,9 +48,11 @@ func newNet(ctx context.Context, nodes int) (n *network, err error) {
 		}
 		name := fmt.Sprint("n", i+1)
 		if i == nodes {
-			n.client, name = ns, "clients"
+			n.client = ns
+			name = "clients"
 		} else {
-			n.nodes, n.addrs = append(n.nodes, ns), append(n.addrs, cluster.IP4(i))
+			n.nodes = append(n.nodes, ns)
+			n.addrs = append(n.addrs, cluster.IP4(i))
 		}
 		if _, err := n.sw.Plug(ctx, i, name, ns); err != nil {
 			return n, err
@@ -81,7 +83,10 @@ func (n *network) start(node int, dir, name string, argv ...string) (pid int, er
 	}
 	defer log.Close()
 	cmd := exec.Command(name, argv[1:]...)
-	cmd.Args, cmd.Dir, cmd.Stdout, cmd.Stderr = argv, dir, log, log
+	cmd.Args = argv
+	cmd.Dir = dir
+	cmd.Stdout = log
+	cmd.Stderr = log
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	started := make(chan error, 1)
 	n.wg.Go(func() {

@@ -208,7 +208,8 @@ func startEtcd(ctx context.Context, n *network, dir string) (system, error) {
 		if err != nil {
 			return nil, err
 		}
-		e.procs, e.addrs = append(e.procs, pid), append(e.addrs, a.String()+":2379")
+		e.procs = append(e.procs, pid)
+		e.addrs = append(e.addrs, a.String()+":2379")
 	}
 	// Fill it: fewer at once than it would refuse.
 	return e, eventually(ctx, "wait for etcd", func() error {

@@ -93,12 +93,15 @@ func table(out io.Writer, goals []goal, got results) error {
 			fmt.Fprintln(w, "\nquantity\tgoal\tmeasured\tunit\t\thost itself")
 		}
 		rows++
-		sign, met := "≤", v <= g.limit
+		sign := "≤"
+		met := v <= g.limit
 		switch g.bound {
 		case atLeast:
-			sign, met = "≥", v >= g.limit
+			sign = "≥"
+			met = v >= g.limit
 		case within:
-			sign, met = "±", math.Abs(v) <= g.limit
+			sign = "±"
+			met = math.Abs(v) <= g.limit
 		}
 		word := "met"
 		if !met {

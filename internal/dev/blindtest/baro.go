@@ -24,7 +24,8 @@ type Rival map[seriesKey]*series
 
 // NewRival reads a run's telemetry, without the testbed's own metrics.
 func NewRival(fsys fs.FS) (Rival, error) {
-	r, last := Rival{}, map[seriesKey][2]float64{}
+	r := Rival{}
+	last := map[seriesKey][2]float64{}
 	for s, err := range run.Samples(fsys) {
 		if err != nil {
 			return nil, err
@@ -60,7 +61,8 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 	for _, k := range slices.SortedFunc(maps.Keys(r), func(a, b seriesKey) int {
 		return strings.Compare(a.node+" "+a.source+" "+a.name, b.node+" "+b.source+" "+b.name)
 	}) {
-		before, now := r[k].in(start-stretch, start), r[k].in(start, end)
+		before := r[k].in(start-stretch, start)
+		now := r[k].in(start, end)
 		if len(before) < 4 || len(now) == 0 || k.node == "host" {
 			continue
 		}
@@ -70,7 +72,9 @@ func (r Rival) Names(start, end int64) (culprit, node string) {
 			spread = unit(k)
 		}
 		if score := (slices.Max(now) - stats.Median(before)) / spread; score > highest {
-			highest, culprit, node = score, culpritOfMetric(k), k.node
+			highest = score
+			culprit = culpritOfMetric(k)
+			node = k.node
 		}
 	}
 	return culprit, node

@@ -33,14 +33,21 @@ var setups = []setup{
 		s.load = fmt.Sprintf("{at: 0s, for: 3s, rate: %d/s}", tooMuch(d, s))
 	}},
 	{Cause{Name: "hot row", Culprit: run.CulpritHotKey}, []string{postgres}, func(d dice, s *draft) {
-		s.resources, s.rate, s.reads, s.clients = "{disk: {latency: 3ms}}", 250, 20, 16
+		s.resources = "{disk: {latency: 3ms}}"
+		s.rate = 250
+		s.reads = 20
+		s.clients = 16
 		s.load = fmt.Sprintf("{at: 0s, for: 4s, keys: {hot: %d%%}}", d.count(70, 99))
 	}},
 	{Cause{Name: "larger values", Culprit: run.CulpritLargeValues}, nil, func(d dice, s *draft) {
-		s.rate, s.load = 150, fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.count(64, 512))
+		s.rate = 150
+		s.load = fmt.Sprintf("{at: 0s, for: 4s, value: %dKiB}", d.count(64, 512))
 	}},
 	{Cause{Name: "maintenance", Culprit: run.CulpritBackground}, Targets, func(d dice, s *draft) {
-		s.keys, s.value, s.preload, s.rate = d.count(1500, 3000), 32<<10, true, 80
+		s.keys = d.count(1500, 3000)
+		s.value = 32 << 10
+		s.preload = true
+		s.rate = 80
 		s.action = map[string]string{
 			kvserver: "store.snapshot: {on: all}",
 			etcd:     d.pick("store.defragment: {on: all}", "store.defragment: {on: leader}", "store.snapshot: {}"),
@@ -51,24 +58,38 @@ var setups = []setup{
 		Cause{Name: "frequent snapshots", Culprit: run.CulpritBackground, Throughout: true},
 		[]string{kvserver},
 		func(d dice, s *draft) {
-			s.keys, s.value, s.preload, s.rate, s.reads = d.count(2000, 4000), 32<<10, true, 200, 20
-			s.config["snapshot_threshold"], s.config["snapshot_interval"], s.baseline = "600", "1s", 10*time.Second
+			s.keys = d.count(2000, 4000)
+			s.value = 32 << 10
+			s.preload = true
+			s.rate = 200
+			s.reads = 20
+			s.config["snapshot_threshold"] = "600"
+			s.config["snapshot_interval"] = "1s"
+			s.baseline = 10 * time.Second
 		},
 	},
 	{Cause{Name: "leader moves", Culprit: run.CulpritElection}, []string{kvserver, etcd}, func(d dice, s *draft) {
-		s.rate, s.action = 400, "leader.move: {}"
+		s.rate = 400
+		s.action = "leader.move: {}"
 		s.resources = "{disk: {latency: " + d.ms(1, 10) + "}}" // a new term is written to disk
 	}},
 	{
 		Cause{Name: "log replay", Culprit: run.CulpritRecovery, After: run.CulpritDown},
 		Targets,
 		func(d dice, s *draft) {
-			s.nodes, s.keys, s.value, s.preload, s.rate = 1, d.count(2000, 4000), 32<<10, true, 80
+			s.nodes = 1
+			s.keys = d.count(2000, 4000)
+			s.value = 32 << 10
+			s.preload = true
+			s.rate = 80
 			s.faults = []string{"{at: 0s, for: 3s, process.kill: {on: leader, restart: 1ms}}"}
 		},
 	},
 	{Cause{Name: "quota", Culprit: run.CulpritRefused, Throughout: true}, []string{etcd}, func(d dice, s *draft) {
-		s.config["quota"], s.value, s.reads, s.rate = fmt.Sprintf("%dMiB", d.count(6, 2)), 16<<10, 30, 200
+		s.config["quota"] = fmt.Sprintf("%dMiB", d.count(6, 2))
+		s.value = 16 << 10
+		s.reads = 30
+		s.rate = 200
 	}},
 	{Cause{Name: "read-only", Culprit: run.CulpritRefused}, []string{postgres}, func(_ dice, s *draft) {
 		s.action = `exec: {command: "psql -c 'alter system set default_transaction_read_only = on' -c 'select pg_reload_conf()'"}`
@@ -90,7 +111,8 @@ var setups = []setup{
 		Cause{Name: "CPU limit", Culprit: run.CulpritThrottling, Throughout: true},
 		[]string{kvserver, etcd},
 		func(d dice, s *draft) {
-			s.rate, s.resources = 500, fmt.Sprintf("{cpu: %dm}", d.count(120, 60))
+			s.rate = 500
+			s.resources = fmt.Sprintf("{cpu: %dm}", d.count(120, 60))
 		},
 	},
 	{
@@ -99,13 +121,17 @@ var setups = []setup{
 		func(d dice, s *draft) { s.rate = tooMuch(d, s) },
 	},
 	{Cause{Name: "large values", Culprit: run.CulpritLargeValues, Throughout: true}, nil, func(d dice, s *draft) {
-		s.keys, s.rate, s.value = 100, 100, d.count(256, 768)<<10
+		s.keys = 100
+		s.rate = 100
+		s.value = d.count(256, 768) << 10
 	}},
 	{
 		Cause{Name: "verbose codec", Culprit: run.CulpritSerialization, Throughout: true},
 		[]string{kvserver},
 		func(d dice, s *draft) {
-			s.rate, s.config["codec"], s.config["codec_fields"] = 300, "xml", fmt.Sprint(d.count(80, 200))
+			s.rate = 300
+			s.config["codec"] = "xml"
+			s.config["codec_fields"] = fmt.Sprint(d.count(80, 200))
 		},
 	},
 }

@@ -42,7 +42,8 @@ const (
 // with faults, so every prefix is a fair sample. The same options give the same trials.
 func Draw(o Options) (out []Trial) {
 	r := seed.Stream(o.Seed, "blindtest")
-	faults, causes := bag[template]{all: templates}, bag[placed]{all: placedSetups(o.Targets)}
+	faults := bag[template]{all: templates}
+	causes := bag[placed]{all: placedSetups(o.Targets)}
 	runs := max(1, (o.Faults+o.PerRun-1)/o.PerRun)
 	for i := range runs {
 		if n := (i+1)*o.Faults/runs - i*o.Faults/runs; n > 0 {
@@ -84,7 +85,9 @@ func newDraft(r *rand.Rand, name string) *draft {
 		s.config["reads"] = d.pick("readindex", "readindex", "lease", "local")
 		s.config["lock"] = d.pick("rw", "rw", "global", "sharded")
 	case postgres: // each client is a process, and so is each connection
-		s.rate, s.clients, s.dist = s.rate/2, 12, "uniform"
+		s.rate = s.rate / 2
+		s.clients = 12
+		s.dist = "uniform"
 	default:
 		def, _ := target.Lookup(name)
 		maps.Copy(s.config, def.DurableConfig)
@@ -111,7 +114,9 @@ func placedSetups(targets []string) (out []placed) {
 
 func drawCause(r *rand.Rand, p placed) Trial {
 	s := newDraft(r, p.target)
-	s.dist, s.warmup, s.baseline = "uniform", time.Second, 5*time.Second
+	s.dist = "uniform"
+	s.warmup = time.Second
+	s.baseline = 5 * time.Second
 	if !p.Throughout {
 		s.recovery = 3 * time.Second
 	}
@@ -120,12 +125,15 @@ func drawCause(r *rand.Rand, p placed) Trial {
 }
 
 func drawFaults(r *rand.Rand, b *bag[template], name string, cases int, pairs float64) Trial {
-	s, t := newDraft(r, name), Trial{Target: name}
-	s.baseline, s.recovery = 2*turns.Calm, turns.Calm+2*time.Second
+	s := newDraft(r, name)
+	t := Trial{Target: name}
+	s.baseline = 2 * turns.Calm
+	s.recovery = turns.Calm + 2*time.Second
 	s.cache = name == kvserver && r.IntN(2) == 0
 	switch { // on two CPUs, five nodes or a busy host leave little headroom
 	case name == kvserver && r.IntN(3) == 0:
-		s.nodes, s.rate = 5, s.rate/2
+		s.nodes = 5
+		s.rate = s.rate / 2
 	case r.IntN(4) == 0:
 		t.Busy = float64(10+r.IntN(30)) / 100
 	}

@@ -76,7 +76,8 @@ func (c *clients) worseAt(now map[string]float64, t int64, but int) map[string]f
 // numbers are what clients measured of the operations that were due in a time.
 func (c *clients) numbers(start, end int64) map[string]float64 {
 	hists := map[string]*stats.Hist{reads: {}, writes: {}}
-	due, ok := 0, 0
+	due := 0
+	ok := 0
 	for _, o := range c.due(start, end) {
 		kind := writes
 		if o.Kind == history.Get {
@@ -134,14 +135,17 @@ func (c *clients) effect(start, end int64) Effect {
 	}
 	for _, name := range slices.Sorted(maps.Keys(times)) {
 		e.Known = true
-		by, limit := times[name], max(least, c.spread[name])
+		by := times[name]
+		limit := max(least, c.spread[name])
 		if name == "throughput" {
 			limit = max(1/(2-least), c.spread[name]) // 30 % less
 		} else {
 			e.Slow = max(e.Slow, by)
 		}
 		if by >= limit && by > e.Times {
-			e.Felt, e.What, e.Times = true, name, by
+			e.Felt = true
+			e.What = name
+			e.Times = by
 		}
 	}
 	return e
@@ -160,7 +164,8 @@ func (c *clients) stalled(start, end int64) bool {
 
 func (c *clients) meansBySecond(start, end int64) (means []float64) {
 	for at := start; at+second <= end; at += second {
-		ops, sum := c.due(at, at+second), 0.0
+		ops := c.due(at, at+second)
+		sum := 0.0
 		for _, o := range ops {
 			sum += float64(o.Return - o.Due)
 		}
@@ -193,7 +198,9 @@ func (c *clients) causeCase(cause Cause, start, end int64) *CauseCase {
 		return &CauseCase{cause, start, end, fmt.Sprintf("%s %.1f times worse", e.What, e.Times)}
 	}
 	now := c.numbers(start, end)
-	p50, p99, served := now["p50(put)"]/1e6, now["p99(put)"]/1e6, now["throughput"]
+	p50 := now["p50(put)"] / 1e6
+	p99 := now["p99(put)"] / 1e6
+	served := now["throughput"]
 	if p50 < 6 && p99 < 50 && served > 0.9 {
 		return nil
 	}

@@ -90,7 +90,8 @@ func Label(fsys fs.FS, dir string) (Labels, error) {
 	if err := run.ReadJSON(fsys, run.PlanFile, &p); err != nil {
 		return l, err
 	}
-	l.Nodes, l.Target = p.Target.Nodes, p.Target.Kind
+	l.Nodes = p.Target.Nodes
+	l.Target = p.Target.Kind
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
 		return l, err
@@ -165,7 +166,8 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		t := Truth{Fault: f.ID, Kind: f.Kind, Dose: f.Params, Severity: words(f.Params)}
 		w, _ := templateOf(f, p.Target.Kind)
 		if len(w.culprits) > 0 {
-			t.Culprit, t.Also = w.culprits[0], w.culprits[1:]
+			t.Culprit = w.culprits[0]
+			t.Also = w.culprits[1:]
 		}
 		bit := run.BitUnmeasured
 		why := "it was never injected"
@@ -175,13 +177,15 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 			}
 			switch e.Type {
 			case run.FaultFired:
-				t.Start, t.Nodes = e.T, blamed(e.Nodes)
+				t.Start = e.T
+				t.Nodes = blamed(e.Nodes)
 				t.Role = roleOf(t.Nodes, leader(e.T))
 				if w.shared || t.Role == "cache" { // the cache's delay shows at the cache or at its caller
 					t.Nodes = nil
 				}
 			case run.FaultMeasured:
-				bit, why = e.Bit, e.Text
+				bit = e.Bit
+				why = e.Text
 			case run.FaultHealed:
 				t.End = e.T
 			}
@@ -190,7 +194,8 @@ func truthsOf(p *plan.Plan, events []run.Event) (out []Truth, no []string) {
 		case t.Start == 0 || t.End == 0:
 			no = append(no, fmt.Sprintf("%s %s: %s", f.ID, f.Kind, "was not active"))
 			if t.Start > 0 { // until the end, by all that is known
-				t.End, t.Culprit = int64(p.Phases[len(p.Phases)-1].End), ""
+				t.End = int64(p.Phases[len(p.Phases)-1].End)
+				t.Culprit = ""
 				out = append(out, t)
 			}
 			continue
@@ -254,7 +259,8 @@ func words(p plan.Params) string {
 // blamed are the nodes that a fault's places mean: themselves, or the ends that all of
 // its links have in common. The one link between two nodes is as much the one's as the other's.
 func blamed(places []string) []string {
-	count, links := map[string]int{}, 0
+	count := map[string]int{}
+	links := 0
 	for _, place := range places {
 		from, to, link := strings.Cut(place, ">")
 		if !link {

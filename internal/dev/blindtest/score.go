@@ -55,7 +55,8 @@ type Tally struct{ Culprit, Node stats.Ratio }
 // Add scores one run.
 func (s *Score) Add(l Labels, d run.Diagnosis) {
 	if s.Matrix == nil {
-		s.Matrix, s.Groups = map[string]map[string]int{}, map[string]*Tally{}
+		s.Matrix = map[string]map[string]int{}
+		s.Groups = map[string]*Tally{}
 		s.Levels = map[float64]stats.Ratio{}
 	}
 	if l.Cause != nil {
@@ -138,7 +139,8 @@ func (s *Score) addCase(l Labels, c Case, slow []run.SlowTime) {
 	t := c.Truths[0]
 	s.count(t.Culprit, a.word)
 	culprit := t.accepts(a.word)
-	node, group := culprit && t.is(a.first()), l.Target
+	node := culprit && t.is(a.first())
+	group := l.Target
 	s.Misled.Add(!node && a.certain())
 	s.calibrate(a, node)
 	if s.Groups[group] == nil {

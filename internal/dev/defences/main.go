@@ -53,9 +53,11 @@ func main() {
 	rows := flag.String("faults", "", "comma-separated `names` of the rows (default: all)")
 	columns := flag.String("stores", "", "comma-separated `names` of the columns (default: all)")
 	flag.Parse()
-	faults, stores := choose(faults, *rows), choose(stores, *columns)
+	faults := choose(faults, *rows)
+	stores := choose(stores, *columns)
 
-	table, failed := "| fault |", false
+	table := "| fault |"
+	failed := false
 	for _, s := range stores {
 		table += " " + s.name + " |"
 	}
@@ -68,7 +70,8 @@ func main() {
 				"timeline={warmup: 1s, baseline: 2s, faults: [{at: 0s, for: 4s, "+f.set+"}], recovery: 500ms}")
 			if err != nil {
 				log.Print(err)
-				cell, failed = "failed", true
+				cell = "failed"
+				failed = true
 			}
 			log.Printf("%s, %s: %s", f.name, s.name, cell)
 			table += " " + cell + " |"

@@ -99,7 +99,10 @@ func (t *trial) plain(ctx context.Context, s plainServer) (err error) {
 		}
 	}
 
-	quota, iops, rate, burners := t.between(5, 25), t.between(20, 80), t.between(2, 20), t.between(2, 6)
+	quota := t.between(5, 25)
+	iops := t.between(20, 80)
+	rate := t.between(2, 20)
+	burners := t.between(2, 6)
 	cpu := strconv.Itoa(proc.AllowedCPUs()[0])
 	contended := fmt.Sprintf("for i in $(seq %d); do taskset -c %s sh -c 'while :; do :; done' & done; %s",
 		burners, cpu, s.reads)

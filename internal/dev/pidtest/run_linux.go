@@ -84,17 +84,21 @@ func (t *trial) diagnose(ctx context.Context, args ...string) (d run.Diagnosis, 
 
 // score counts a case. culprit is "" for a healthy server, and node is a part of the name of the right node.
 func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
-	b, verdict := d.Bottleneck, "right"
+	b := d.Bottleneck
+	verdict := "right"
 	switch {
 	case culprit == "":
 		t.Healthy++
 		if d.Answer != run.None {
-			t.Accused, verdict = t.Accused+1, "WRONG"
+			t.Accused = t.Accused + 1
+			verdict = "WRONG"
 		}
 	case b.Culprit == culprit && strings.Contains(b.Node, node):
-		t.Faulty, t.Right = t.Faulty+1, t.Right+1
+		t.Faulty = t.Faulty + 1
+		t.Right = t.Right + 1
 	default:
-		t.Faulty, verdict = t.Faulty+1, "WRONG"
+		t.Faulty = t.Faulty + 1
+		verdict = "WRONG"
 	}
 	fmt.Fprintf(t.Out, "%s  %s: %s\n       %s\n", verdict, t.suite, name, b.Text)
 	if t.Keep == "" {
@@ -114,7 +118,9 @@ func (t *trial) cluster(ctx context.Context) (err error) {
 		return err
 	}
 	defer func() { err = errors.Join(err, t.brownout(context.WithoutCancel(ctx), nil, "down", "-c", info.ID)) }()
-	args, names, leader := []string{"--pid"}, map[string]string{}, ""
+	args := []string{"--pid"}
+	names := map[string]string{}
+	leader := ""
 	for _, n := range info.Nodes {
 		children, err := proc.Children(n.Init)
 		if err != nil || len(children) == 0 {

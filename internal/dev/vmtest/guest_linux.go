@@ -130,7 +130,8 @@ func load(file string) error {
 
 // run prints what a suite prints; a command as if it were a test.
 func (s suite) run(out *os.File) error {
-	argv, dir := s.Args, "/tmp"
+	argv := s.Args
+	dir := "/tmp"
 	if s.Test {
 		argv = append([]string{"/" + testFile(s.Name), "-test.v=test2json", "-test.paniconexit0", "-test.timeout=5m"}, s.Args...)
 		dir = "/" + testDir(s.Name)
@@ -147,7 +148,9 @@ func (s suite) run(out *os.File) error {
 			defer func() { err = errors.Join(err, unix.Rmdir(group)) }() // fails if anything is left in it
 		}
 		plain := struct{ io.Writer }{out} // a pipe, which is no terminal
-		cmd.Dir, cmd.Stdout, cmd.Stderr = dir, plain, plain
+		cmd.Dir = dir
+		cmd.Stdout = plain
+		cmd.Stderr = plain
 		// What this machine is for must not be skipped in it.
 		cmd.Env = []string{"PATH=/bin:/sbin", "HOME=/root", "TMPDIR=" + disk, "BROWNOUT_REQUIRE=root,netem,dm,cgroup2"}
 		return cmd.Run()
@@ -159,10 +162,12 @@ func (s suite) run(out *os.File) error {
 	fmt.Fprintf(out, "\x16=== RUN   %s\n", name)
 	begin := time.Now()
 	err := start()
-	verdict, last := "PASS", "PASS"
+	verdict := "PASS"
+	last := "PASS"
 	if err != nil {
 		fmt.Fprintf(out, "\n%v: %v\n", argv, err)
-		verdict, last = "FAIL", "FAIL"
+		verdict = "FAIL"
+		last = "FAIL"
 	}
 	fmt.Fprintf(out, "\n\x16--- %s: %s (%.2fs)\n\x16%s\n", verdict, name, time.Since(begin).Seconds(), last)
 	return err

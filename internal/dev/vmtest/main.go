@@ -251,7 +251,8 @@ func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, fai
 		case strings.HasPrefix(line, markBegin):
 			pkg = strings.TrimSpace(line[len(markBegin):])
 			conv = exec.Command("go", "tool", "test2json", "-t", "-p", pkg)
-			conv.Stdout, conv.Stderr = out, os.Stderr
+			conv.Stdout = out
+			conv.Stderr = os.Stderr
 			if to, err = conv.StdinPipe(); err != nil {
 				return false, failed, err
 			}

@@ -119,9 +119,12 @@ func valueAfter(text string, start, end int) Span {
 	if m == nil {
 		return Span{}
 	}
-	before, name, separator := text[:start], text[start:end], text[end:end+m[3]]
+	before := text[:start]
+	name := text[start:end]
+	separator := text[end : end+m[3]]
 	s := lastGroup(name, m, end)
-	value, quoted := text[s.Start:s.End], m[len(m)-1] < 0
+	value := text[s.Start:s.End]
+	quoted := m[len(m)-1] < 0
 	upTo := func(stop string) Span {
 		value, _, _ := strings.Cut(value, stop)
 		return Span{name, s.Start, s.Start + len(value)}

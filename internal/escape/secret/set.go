@@ -53,7 +53,9 @@ type value struct {
 func formsOf(text string) []string {
 	inner := func(quoted string) string { return quoted[1 : len(quoted)-1] }
 	encoded, _ := json.Marshal(text) // a string always encodes
-	quoted, query, markup := inner(strconv.Quote(text)), url.QueryEscape(text), html.EscapeString(text)
+	quoted := inner(strconv.Quote(text))
+	query := url.QueryEscape(text)
+	markup := html.EscapeString(text)
 	percent := strings.ReplaceAll(query, "+", "%20")
 	decoded, _ := url.PathUnescape(text) // "" if it is not encoded
 	unquoted, _ := strconv.Unquote(`"` + text + `"`)

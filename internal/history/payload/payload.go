@@ -58,12 +58,14 @@ func (r Raw) Items() iter.Seq[Raw] {
 
 // Field returns a field of an object.
 func (r Raw) Field(name string) Raw {
-	isName, found := true, false
+	isName := true
+	found := false
 	for item := range r.Items() {
 		if found {
 			return item
 		}
-		found, isName = isName && r[0] == '{' && item.Text() == name, !isName
+		found = isName && r[0] == '{' && item.Text() == name
+		isName = !isName
 	}
 	return ""
 }

@@ -67,7 +67,8 @@ func Read(name string, data []byte, o Options) (Trace, error) {
 const wantFormat = "write one duration with its unit on each line, as in 5ms"
 
 func (t *Trace) add(d time.Duration, line int) {
-	t.Delays, t.Lines = append(t.Delays, d), append(t.Lines, line)
+	t.Delays = append(t.Delays, d)
+	t.Lines = append(t.Lines, line)
 }
 
 // linesOf decodes UTF-8, UTF-16 with a byte order mark, or else Latin-1, with any kind of line end.

@@ -81,7 +81,9 @@ func readTable(name string, lines []line, o Options) (Trace, *Error) {
 		if err := checkFioName(name, t.rows[0].line); err != nil {
 			return out, err
 		}
-		o.Column, unit, out.Source = "2", cmp.Or(unit, time.Nanosecond), "latencies of fio"
+		o.Column = "2"
+		unit = cmp.Or(unit, time.Nanosecond)
+		out.Source = "latencies of fio"
 	}
 	cells, title, source, err := t.cells(o.Column)
 	if err != nil {
@@ -114,7 +116,8 @@ var quotedText = regexp.MustCompile(`"[^"]*"`)
 // delimiterOf returns the first delimiter that at least half of the lines with digits have outside of quotes.
 func delimiterOf(lines []line, o Options) string {
 	for _, d := range []string{"\t", ";", "|", ","} {
-		with, all := 0, 0
+		with := 0
+		all := 0
 		for _, l := range lines {
 			if !strings.ContainsAny(l.text, "0123456789") {
 				continue
@@ -170,7 +173,9 @@ func split(text, delimiter string) (cells []string) {
 		text = strings.Trim(strings.ReplaceAll(text, "\t", " "), " ")
 	}
 	r := csv.NewReader(strings.NewReader(text))
-	r.Comma, r.LazyQuotes, r.TrimLeadingSpace = rune(cmp.Or(delimiter, " ")[0]), true, delimiter != "\t"
+	r.Comma = rune(cmp.Or(delimiter, " ")[0])
+	r.LazyQuotes = true
+	r.TrimLeadingSpace = delimiter != "\t"
 	fields, err := r.Read()
 	if err != nil {
 		return []string{text}

@@ -32,7 +32,9 @@ func ednHistory(w io.Writer, r Run, _ string) (int, error) {
 // as the value. A cas that found another value is :fail there, without that value. An append joins texts, for which
 // Knossos has no model. Only operations in flight are in memory, since a run's history is sorted by call.
 func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int, err error) {
-	out, index, called := bufio.NewWriter(w), 0, int64(math.MinInt64)
+	out := bufio.NewWriter(w)
+	index := 0
+	called := int64(math.MinInt64)
 	write := func(e end) {
 		out.WriteString(e.text(index)) // Flush returns the error
 		index++
@@ -54,7 +56,8 @@ func writeEDN(w io.Writer, each func(take func(*history.Op) error) error) (n int
 		write(end{op, op.Call, false})
 		kept := *op
 		i := sort.Search(len(open), func(i int) bool { return open[i].at > op.Return })
-		open, called = slices.Insert(open, i, end{&kept, op.Return, true}), op.Call
+		open = slices.Insert(open, i, end{&kept, op.Return, true})
+		called = op.Call
 		n++
 		return nil
 	})
@@ -68,7 +71,9 @@ var functions = map[history.Kind]string{history.Get: ":read", history.Put: ":wri
 
 // text is the event with its number in the history.
 func (e end) text(index int) string {
-	o, typ, value := e.op, ":invoke", text(e.op.Value)
+	o := e.op
+	typ := ":invoke"
+	value := text(e.op.Value)
 	if e.done {
 		typ = map[history.Outcome]string{history.OK: ":ok", history.Fail: ":fail", history.Unknown: ":info"}[o.Outcome]
 	}

@@ -33,7 +33,9 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 	}
 	timed := res.Load.Tool == nil || res.Load.Tool.Source != run.FromIntervals
 	for _, p := range res.Phases {
-		all, get, put := p.Ops["all"], p.Ops["get"].Response, p.Ops["put"].Response
+		all := p.Ops["all"]
+		get := p.Ops["get"].Response
+		put := p.Ops["put"].Response
 		row := runRow{
 			Run: res.Run, Scenario: res.Scenario, Seed: int64(res.Seed), Verdict: string(res.Verdict), Why: res.Why, Culprit: culprit,
 			Target: res.Target.Kind, Version: res.Target.Version, Nodes: int64(res.Target.Nodes), Config: config, Host: res.Host.Noise,
@@ -44,7 +46,8 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 			GetP50: known(get.P50, get.N > 0), GetP99: known(get.P99, get.N > 0), PutP50: known(put.P50, put.N > 0), PutP99: known(put.P99, put.N > 0),
 		}
 		if r := res.Recovery; r != nil {
-			row.Recovery, row.Amplification = string(r.Class), &r.Amplification
+			row.Recovery = string(r.Class)
+			row.Amplification = &r.Amplification
 			row.RecoveryTime = known(r.Time, r.Class == run.Recovered || r.Class == run.Draining)
 		}
 		if o := res.Overhead; o != nil && o.Ratio > 0 {

@@ -46,7 +46,8 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 	if err != nil {
 		return 0, err
 	}
-	out, id := bufio.NewWriter(w), label("run", r.Result.Run)
+	out := bufio.NewWriter(w)
+	id := label("run", r.Result.Run)
 	var b []byte
 	line := func(name, labels string, p point) {
 		at := zero.Add(time.Duration(p.at)).UnixMilli()
@@ -56,7 +57,8 @@ func telemetryText(w io.Writer, r Run, dir string) (n int, err error) {
 		n++
 	}
 	for _, name := range slices.Sorted(maps.Keys(all)) {
-		f, sample := all[name], name
+		f := all[name]
+		sample := name
 		if f.Kind == run.Counter {
 			sample += "_total"
 		}
@@ -96,7 +98,8 @@ func label(name, value string) string { return name + `="` + escape.OpenMetrics(
 
 // families reads the telemetry into points.
 func families(fsys fs.FS, points *spill) (map[string]*family, error) {
-	all, known := map[string]*family{}, map[run.Series]*timeSeries{}
+	all := map[string]*family{}
+	known := map[run.Series]*timeSeries{}
 	err := eachValue(fsys, func(v run.Value) {
 		id := run.Series{Node: v.Node, Source: v.Source, Name: v.Name}
 		s := known[id]
@@ -108,7 +111,8 @@ func families(fsys fs.FS, points *spill) (map[string]*family, error) {
 				all[name] = &family{m, map[string]*timeSeries{}}
 			}
 			s = cmp.Or(all[name].series[labels], &timeSeries{})
-			known[id], all[name].series[labels] = s, s
+			known[id] = s
+			all[name].series[labels] = s
 		}
 		points.add(s, point{v.T, v.V})
 	})

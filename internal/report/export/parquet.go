@@ -82,7 +82,9 @@ func (c *parquetColumn) takePage() (page []byte) {
 		page = append(binary.LittleEndian.AppendUint32(nil, uint32(len(levels))), levels...)
 	}
 	page = append(append(page, c.bools.bytes...), c.values...)
-	c.defined, c.bools, c.values = bitmap{}, bitmap{}, c.values[:0]
+	c.defined = bitmap{}
+	c.bools = bitmap{}
+	c.values = c.values[:0]
 	return page
 }
 
@@ -108,7 +110,8 @@ func newParquet[Row any](out io.Writer, row reflect.Type) (*parquetWriter[Row], 
 		t := row.Field(i).Type
 		c := parquetColumn{name: name, kind: t.Kind()}
 		if c.kind == reflect.Pointer {
-			c.kind, c.optional = t.Elem().Kind(), true
+			c.kind = t.Elem().Kind()
+			c.optional = true
 		}
 		if _, ok := physicalTypes[c.kind]; !ok {
 			return nil, fmt.Errorf("column %s: no Parquet type for %v", name, t)
@@ -163,7 +166,8 @@ func (w *parquetWriter[Row]) endGroup() error {
 	}
 	w.groups = append(w.groups, thriftStruct{1: chunks, 2: size, 3: int64(w.rows)}) // RowGroup
 	w.total += int64(w.rows)
-	w.rows, w.bytes = 0, 0
+	w.rows = 0
+	w.bytes = 0
 	return nil
 }
 
@@ -181,7 +185,8 @@ func (w *parquetWriter[Row]) Close() error {
 			element[3] = int32(1)
 		}
 		if c.kind == reflect.String { // converted type UTF8, logical type STRING
-			element[6], element[10] = int32(0), thriftStruct{1: thriftStruct{}}
+			element[6] = int32(0)
+			element[10] = thriftStruct{1: thriftStruct{}}
 		}
 		schema = append(schema, element)
 	}

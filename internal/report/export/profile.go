@@ -101,7 +101,8 @@ func pprofProfile(w io.Writer, r Run, _ string) (int, error) {
 		for _, name := range slices.Backward(strings.Split(k.frames, ";")) {
 			sample = sample.number(1, p.location(name))
 		}
-		on, off := uint64(sums[k]), uint64(0)
+		on := uint64(sums[k])
+		off := uint64(0)
 		if k.state == offCPU {
 			on, off = off, on
 		}

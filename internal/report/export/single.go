@@ -84,7 +84,8 @@ func responseLog(w io.Writer, r Run, _ string) (n int, err error) {
 	}
 	for _, p := range r.Result.Phases {
 		for start := p.Start; start < p.End; start += interval {
-			end, times := min(start+interval, p.End), map[history.Kind]*stats.Hist{}
+			end := min(start+interval, p.End)
+			times := map[history.Kind]*stats.Hist{}
 			for o := range table.During(start, end) {
 				if o.Due < start || o.Due >= end {
 					continue

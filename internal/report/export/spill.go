@@ -38,7 +38,9 @@ func (s *spill) add(to *timeSeries, p point) {
 	if s.err == nil {
 		_, s.err = s.file.Write(to.open)
 	}
-	to.chunks, to.open, s.size = append(to.chunks, s.size), to.open[:0], s.size+chunkSize
+	to.chunks = append(to.chunks, s.size)
+	to.open = to.open[:0]
+	s.size = s.size + chunkSize
 }
 
 // each calls take for the points of a series, in the order in which they were added.

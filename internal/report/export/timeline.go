@@ -56,7 +56,8 @@ func activityOf(res *run.Result) activity {
 		for i, entry := range active {
 			ids[i] = names[entry]
 		}
-		out.times, out.ids = append(out.times, c.at), append(out.ids, strings.Join(ids, " "))
+		out.times = append(out.times, c.at)
+		out.ids = append(out.ids, strings.Join(ids, " "))
 	}
 	return out
 }

@@ -120,7 +120,8 @@ const mostCurves = 6
 
 // clientCharts returns the charts of client metrics: latency, throughput, errors and the heat map.
 func clientCharts(r run.Result, t *timeline) []Chart {
-	limits, kinds := limitsOf(r, t), slices.Clone(t.kinds)
+	limits := limitsOf(r, t)
+	kinds := slices.Clone(t.kinds)
 	var curves []curve
 	for _, l := range limits {
 		if l.curve != (curve{}) && !slices.Contains(curves, l.curve) && len(curves) < mostCurves {
@@ -135,7 +136,8 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	} else if len(curves) == 0 {
 		curves = []curve{{"p50", "all"}, {"p99", "all"}}
 	}
-	x, colours := t.middles(), operationColours(kinds)
+	x := t.middles()
+	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
 	drawn := map[string]int{}
 	for _, c := range curves {

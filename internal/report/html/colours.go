@@ -37,7 +37,8 @@ func operationColours(kinds []history.Kind) map[string]int {
 		case i >= 0:
 			colours[string(k)] = i
 		case len(free) > 0:
-			colours[string(k)], free = free[0], free[1:]
+			colours[string(k)] = free[0]
+			free = free[1:]
 		default:
 			colours[string(k)] = firstGenerated + n
 		}

@@ -20,7 +20,8 @@ type factList struct {
 
 // entryLists returns the load entries, actions and fixes, each if the run has any.
 func entryLists(res run.Result) (out []factList) {
-	load, actions := factList{Title: "Load"}, factList{Title: "Actions"}
+	load := factList{Title: "Load"}
+	actions := factList{Title: "Actions"}
 	entries, omitted := shortlist(res.LoadEntries, func(e run.LoadEntry) int64 {
 		return entryRank(e.ID, e.Verified == run.BitYes, e.Recovery)
 	})
@@ -56,7 +57,8 @@ func addPlanned(rate *Chart, load plan.Load, res run.Result, t *timeline) {
 		return
 	}
 	end := time.Duration(res.Phases[len(res.Phases)-1].End)
-	width, planned := time.Duration(t.width), make(Numbers, len(t.slices))
+	width := time.Duration(t.width)
+	planned := make(Numbers, len(t.slices))
 	schedule := load.Calibrated(res.Load.MaxPerS).Schedule(0)
 	for slot := schedule.Next(); slot.Start < end; slot = schedule.Next() {
 		for i := slot.Start / width; i*width < slot.End && int(i) < len(planned); i++ {

@@ -110,9 +110,11 @@ func eventRows(events []run.Event) (rows []eventRow, omitted int) {
 func newEventRow(e run.Event) eventRow {
 	kind, known := eventLabels[e.Type]
 	if !known {
-		kind.label, kind.rank = string(e.Type), routine
+		kind.label = string(e.Type)
+		kind.rank = routine
 	}
-	subject, detail := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase), e.Text
+	subject := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase)
+	detail := e.Text
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
 		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
@@ -153,7 +155,8 @@ func newEventRow(e run.Event) eventRow {
 	case run.NodeExited:
 		detail, _, _ = strings.Cut(e.Text, "\n")
 		if crashed(e) {
-			kind.label, kind.rank = "exited unexpectedly", alarm
+			kind.label = "exited unexpectedly"
+			kind.rank = alarm
 		}
 	}
 	return eventRow{

@@ -43,7 +43,8 @@ func gaugeOf(e run.Expectation) *gauge {
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
 		return nil
 	}
-	value, limit := *e.Observed, *e.Limit
+	value := *e.Observed
+	limit := *e.Limit
 	whole := 1.25 * max(value, limit)
 	if whole <= 0 || math.IsInf(whole, 0) {
 		return nil
@@ -54,9 +55,11 @@ func gaugeOf(e run.Expectation) *gauge {
 	case '<':
 		g.AllowedWide = g.Limit
 	case '>':
-		g.AllowedFrom, g.AllowedWide = g.Limit, 100-g.Limit
+		g.AllowedFrom = g.Limit
+		g.AllowedWide = 100 - g.Limit
 	default:
-		g.AllowedFrom, g.AllowedWide = g.Limit, 1
+		g.AllowedFrom = g.Limit
+		g.AllowedWide = 1
 	}
 	return g
 }
@@ -83,7 +86,8 @@ func newFaultView(f run.Fault) faultView {
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
 			cmp.Or(text.Params(f.Requested), f.Kind), cmp.Or(text.Params(f.Measured), "nothing"))
 	case i > 0:
-		b.Dose, b.Rest = strings.TrimSpace(f.Why[:i]), f.Why
+		b.Dose = strings.TrimSpace(f.Why[:i])
+		b.Rest = f.Why
 	default:
 		b.Dose = f.Why
 	}

@@ -35,7 +35,8 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 			out = append(out, period{p.Name, []span{{p.Start, p.End}}})
 		}
 	}
-	limit, places := len(out)+maxPeriods, map[string]int{}
+	limit := len(out) + maxPeriods
+	places := map[string]int{}
 	add := func(id, name, repeated string, s span) {
 		entry := plan.EntryID(id)
 		switch i, known := places[entry]; {
@@ -44,7 +45,8 @@ func periodsOf(r run.Result) (out []period, omitted int) {
 			out[i].spans = append(out[i].spans, s)
 			out[i].name = fmt.Sprintf("%s %s, %d times", entry, repeated, len(out[i].spans))
 		default:
-			places[entry], out = len(out), append(out, period{name, []span{s}})
+			places[entry] = len(out)
+			out = append(out, period{name, []span{s}})
 		}
 	}
 	for _, f := range r.Faults {

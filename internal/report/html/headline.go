@@ -206,15 +206,18 @@ func who(s run.Suspect) string {
 // effect tells the change that clients felt most: a median rather than another number.
 func effect(felt []run.Felt) string {
 	const clear = 1.5
-	best, most := run.Felt{}, clear
+	best := run.Felt{}
+	most := clear
 	for _, prefix := range []string{"p50", "mean", "p99"} {
 		for _, f := range felt {
 			if strings.HasPrefix(f.What, prefix) && f.Before > 0 && f.Now/f.Before > most {
-				best, most = f, f.Now/f.Before
+				best = f
+				most = f.Now / f.Before
 			}
 		}
 		if best.What != "" {
-			before, now := quantity.Time(int64(best.Before)), quantity.Time(int64(best.Now))
+			before := quantity.Time(int64(best.Before))
+			now := quantity.Time(int64(best.Now))
 			return fmt.Sprintf(": %s latency rose from %s to %s", best.What, before, now)
 		}
 	}

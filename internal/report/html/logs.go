@@ -149,13 +149,16 @@ func (l *logs) view(res run.Result, budget int) *logView {
 		return nil
 	}
 	v := &logView{Excerpts: l.excerpts(res), Dated: l.dated}
-	lines, shown := l.within(budget), map[*logFile]int{}
+	lines := l.within(budget)
+	shown := map[*logFile]int{}
 	for _, line := range lines {
 		shown[line.file]++
 	}
 	for _, f := range l.files {
 		v.Files = append(v.Files, logFileView{f.name, shown[f], f.total, f.total - f.timed})
-		v.Shown, v.Total, v.Timed = v.Shown+shown[f], v.Total+f.total, v.Timed || f.timed > 0
+		v.Shown = v.Shown + shown[f]
+		v.Total = v.Total + f.total
+		v.Timed = v.Timed || f.timed > 0
 		if !slices.Contains(v.Nodes, f.node) {
 			v.Nodes = append(v.Nodes, f.node)
 		}
@@ -233,9 +236,11 @@ func (l *logs) merged(lines []logLine) []logLine {
 func (l *logs) excerpts(res run.Result) (out []excerpt) {
 	covered := map[string]bool{}
 	for _, f := range l.files {
-		number, title := f.culprit, "Around the error of "+f.node
+		number := f.culprit
+		title := "Around the error of " + f.node
 		if number == 0 && res.Verdict != run.Pass && len(res.FailedNodes) == 0 {
-			number, title = f.fatal, "Around the first serious error of "+f.node
+			number = f.fatal
+			title = "Around the first serious error of " + f.node
 		}
 		lines := f.lines()
 		i := slices.IndexFunc(lines, func(line logLine) bool { return line.Number == number })
@@ -250,7 +255,8 @@ func (l *logs) excerpts(res run.Result) (out []excerpt) {
 			}
 			e.Rows = append(e.Rows, row)
 		}
-		out, covered[f.node] = append(out, e), true
+		out = append(out, e)
+		covered[f.node] = true
 	}
 	for _, at := range l.failures {
 		if e := l.aroundTime(at); !covered[at.node] && len(e.Rows) > 0 {
@@ -293,7 +299,8 @@ func (l logLine) row() logRow {
 		Place: fmt.Sprintf("%s:%d", strings.TrimSuffix(path.Base(l.file.name), ".log"), l.Number),
 	}
 	if l.timed {
-		row.Time, row.At = runTime(l.at), fmt.Sprint(seconds(l.at))
+		row.Time = runTime(l.at)
+		row.At = fmt.Sprint(seconds(l.at))
 	}
 	if l.timed && l.coarse {
 		row.Time = fmt.Sprintf("≈%.0fs", seconds(l.at))

@@ -77,7 +77,9 @@ type logScanner struct {
 }
 
 func (s *logScanner) scan(fsys fs.FS) error {
-	s.kept, s.stride, s.last = map[int]logLine{}, 1, int64(s.clock.From)
+	s.kept = map[int]logLine{}
+	s.stride = 1
+	s.last = int64(s.clock.From)
 	s.follow[atEdge] = contextLines
 	err := nodelog.Scan(fsys, s.name, s.add)
 	for _, a := range s.anchors { // they lie after the last line
@@ -126,7 +128,8 @@ func (s *logScanner) add(e nodelog.Entry) {
 		for i := range maxSampled / 2 {
 			s.sample[i] = s.sample[2*i]
 		}
-		s.sample, s.stride = s.sample[:maxSampled/2], 2*s.stride
+		s.sample = s.sample[:maxSampled/2]
+		s.stride = 2 * s.stride
 	}
 	s.total++
 	s.recent = append(s.recent[max(len(s.recent)-contextLines+1, 0):], l)

@@ -61,14 +61,16 @@ func (s *availability) outages() (out []Outage) {
 		return nil
 	}
 	least := max(gap, 10*int64(s.due.n)*moment/s.count)
-	last, asked := -1, false
+	last := -1
+	asked := false
 	for i := range s.done.n {
 		if s.done.has(i) {
 			if start, end := int64(last+1)*moment, int64(i)*moment; last >= 0 && asked && end-start >= least {
 				out = append(out, Outage{start, end, fmt.Sprintf("No %s succeeded for %s, starting at %s",
 					s.what, quantity.Time(end-start), quantity.At(start))})
 			}
-			last, asked = i, false
+			last = i
+			asked = false
 		}
 		asked = asked || s.due.has(i)
 	}

@@ -21,14 +21,18 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 		return Charts{}, nil, fmt.Errorf("%d runs: want 1 to %d", len(runs), MostBeside)
 	}
 	all := make([]*aligned, len(runs))
-	width, before, after := firstWidth, int64(0), int64(0)
+	width := firstWidth
+	before := int64(0)
+	after := int64(0)
 	for i, fsys := range runs {
 		r, err := read(fsys)
 		if err != nil {
 			return Charts{}, nil, fmt.Errorf("run %s: %w", letter(i), err)
 		}
 		a := align(r)
-		width, before, after = max(width, a.width()), max(before, a.zero), max(after, a.end-a.zero)
+		width = max(width, a.width())
+		before = max(before, a.zero)
+		after = max(after, a.end-a.zero)
 		all[i] = a
 	}
 	// Slices of all runs are equally wide, and one of them begins at zero.
@@ -64,7 +68,8 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			}
 		}
 		for _, m := range a.marks() {
-			m.At, m.Text = m.At-seconds(a.zero), name+": "+m.Text
+			m.At = m.At - seconds(a.zero)
+			m.Text = name + ": " + m.Text
 			data.Marks = append(data.Marks, m)
 		}
 		if len(a.line.slices) == 0 && len(a.gaps) == 0 {
@@ -74,7 +79,8 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			lacks = append(lacks, fmt.Sprintf("%s lacks %s. %s.", name, g.Lacks, g.Why))
 		}
 	}
-	data.Faults, data.Marks = thinBands(data.Faults, data.End-data.Start), thinMarks(data.Marks)
+	data.Faults = thinBands(data.Faults, data.End-data.Start)
+	data.Marks = thinMarks(data.Marks)
 	slices.SortStableFunc(data.Marks, func(a, b Mark) int { return cmp.Compare(a.At, b.At) })
 	data.Charts = besideCharts(all, before)
 	return data, lacks, nil
@@ -87,12 +93,14 @@ func (c *Charts) addFault(b Band, of string) {
 		names, text, _ := strings.Cut(c.Faults[i].Text, ": ")
 		if text == b.Text && math.Abs(c.Faults[i].Start-b.Start) < same && math.Abs(c.Faults[i].End-b.End) < same {
 			if !strings.HasSuffix(names, of) {
-				c.Faults[i].Text, c.Faults[i].Short = names+", "+of+": "+text, names+", "+of+": "+b.Short
+				c.Faults[i].Text = names + ", " + of + ": " + text
+				c.Faults[i].Short = names + ", " + of + ": " + b.Short
 			}
 			return
 		}
 	}
-	b.Text, b.Short = of+": "+b.Text, of+": "+b.Short
+	b.Text = of + ": " + b.Text
+	b.Short = of + ": " + b.Short
 	c.Faults = append(c.Faults, b)
 }
 

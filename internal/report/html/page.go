@@ -82,7 +82,8 @@ func render(v *view, charts Charts) ([]byte, error) {
 		return nil, err
 	}
 	style := embedded("uplot/uPlot.min.css") + embedded("page.css")
-	library, program := embedded("uplot/uPlot.iife.min.js"), join()
+	library := embedded("uplot/uPlot.iife.min.js")
+	program := join()
 	v.Data = data
 	v.Style = element("style", style)
 	v.Program = element("script", library) + element("script", program)

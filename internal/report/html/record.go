@@ -124,7 +124,9 @@ func (r *record) unjudged() run.Result {
 			case run.FaultHealed:
 				f.End = e.T
 			case run.FaultMeasured:
-				f.Bit, f.Measured, f.Why = e.Bit, e.Measured, e.Text
+				f.Bit = e.Bit
+				f.Measured = e.Measured
+				f.Why = e.Text
 			default:
 				f.Healed = e.Healed
 			}
@@ -218,7 +220,8 @@ func (r *record) leaders() (marks []Mark) {
 		if err != nil {
 			continue // named when the events were read
 		}
-		shard, of := 0, ""
+		shard := 0
+		of := ""
 		if d.Shard != nil {
 			shard, of = *d.Shard, fmt.Sprintf(" of shard %d", *d.Shard)
 		}

@@ -172,12 +172,14 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 		unknown = slices.DeleteFunc(unknown, func(title string) bool { return title == s.title })
 		row := Row{Title: s.title, Help: s.help}
 		var of []Chart
-		top, known := 0.0, false
+		top := 0.0
+		known := false
 		for _, node := range t.nodes {
 			values := t.values(s, node, n)
 			for _, v := range values {
 				if !math.IsNaN(v) {
-					top, known = max(top, v), true
+					top = max(top, v)
+					known = true
 				}
 			}
 			id := fmt.Sprintf("node-%s-%s", s.id, node)
@@ -197,7 +199,8 @@ func (t *tracks) rows() (rows []Row, charts []Chart, quiet, unknown []string) {
 		for i := range of {
 			of[i].Top = top
 		}
-		rows, charts = append(rows, row), append(charts, of...)
+		rows = append(rows, row)
+		charts = append(charts, of...)
 	}
 	return rows, charts, quiet, unknown
 }

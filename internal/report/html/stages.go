@@ -215,9 +215,11 @@ func journey(title string, s *trace.Story) Journey {
 			b.Text += ", " + p.Node
 		}
 		if p.few > 1 {
-			b.Text, b.Class = fmt.Sprintf("%d short stages", p.few), "soft"
+			b.Text = fmt.Sprintf("%d short stages", p.few)
+			b.Class = "soft"
 		}
-		b.From, b.Wide = percent(p.Start-s.Op.Due, took), max(percent(p.Length(), took), 0.4)
+		b.From = percent(p.Start-s.Op.Due, took)
+		b.Wide = max(percent(p.Length(), took), 0.4)
 		j.Steps = append(j.Steps, b)
 	}
 	return j

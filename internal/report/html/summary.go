@@ -53,17 +53,20 @@ func Summarize(fsys fs.FS, now time.Time) Summary {
 		missing.add("the start time", err)
 	}
 	if !judged {
-		res.Scenario, res.Target = m.Scenario, m.Target
+		res.Scenario = m.Scenario
+		res.Target = m.Target
 	}
 	s := Summary{Scenario: res.Scenario, Started: started(m), Target: targetWords(res.Target), Verdict: string(res.Verdict), Headline: headline(res), Factor: slower(res), Lacks: []string{}}
 	if judged {
-		s.Cause, s.Notes = cause(res.Verdict, text.Checked(res).Diagnosis), text.Notes(res)
+		s.Cause = cause(res.Verdict, text.Checked(res).Diagnosis)
+		s.Notes = text.Notes(res)
 		if unchecked := text.Unchecked(res); unchecked != "" {
 			s.Notes = append(s.Notes, unchecked)
 		}
 	}
 	if running {
-		s.Verdict, s.Headline = Running, "This run is in progress or being analysed."
+		s.Verdict = Running
+		s.Headline = "This run is in progress or being analysed."
 	}
 	for _, g := range missing {
 		s.Lacks = append(s.Lacks, fmt.Sprintf("%s. %s.", g.Lacks, g.Why))

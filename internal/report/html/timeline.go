@@ -19,7 +19,8 @@ const maxKinds = 16
 func (t *timeline) index(k history.Kind) int {
 	i := slices.Index(t.kinds, k)
 	if i < 0 && len(t.kinds) < maxKinds && k != all {
-		i, t.kinds = len(t.kinds), append(t.kinds, k)
+		i = len(t.kinds)
+		t.kinds = append(t.kinds, k)
 	}
 	return i + 1
 }
@@ -96,7 +97,8 @@ func (t *timeline) late(op *history.Op) bool {
 // time counts an operation that took so long.
 func (c *tally) time(ns int64) {
 	c.due++
-	c.max, c.total = max(c.max, ns), c.total+ns
+	c.max = max(c.max, ns)
+	c.total = c.total + ns
 	if c.rows == nil {
 		c.rows = make([]uint32, rowCount)
 	}
@@ -126,7 +128,8 @@ func (c *tally) merge(o *tally) {
 	c.fail += o.fail
 	c.late += o.late
 	c.unknown += o.unknown
-	c.max, c.total = max(c.max, o.max), c.total+o.total
+	c.max = max(c.max, o.max)
+	c.total = c.total + o.total
 	switch {
 	case c.rows == nil:
 		c.rows = o.rows

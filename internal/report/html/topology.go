@@ -68,7 +68,8 @@ func (b box) overlaps(o box, gap float64) bool {
 
 // edge returns the point just outside the box on the line from its centre to that of another.
 func (b box) edge(o box) (x, y float64) {
-	dx, dy := o.X-b.X, o.Y-b.Y
+	dx := o.X - b.X
+	dy := o.Y - b.Y
 	share := min((b.W/2+2)/math.Abs(dx), (b.H/2+2)/math.Abs(dy))
 	return b.X + share*dx, b.Y + share*dy
 }
@@ -142,11 +143,13 @@ func (r *record) diagrams() (out []diagram, omitted int) {
 		all.Title = "No fault was injected"
 	}
 	if len(names) > maxDrawn {
-		all.Note, names = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawn), names[:maxDrawn]
+		all.Note = fmt.Sprintf("%d more nodes are left out", len(names)-maxDrawn)
+		names = names[:maxDrawn]
 	}
 	for _, f := range faults[:min(len(faults), maxDiagrams, max(2*maxMeshes/(len(names)*len(names)), 1))] {
 		d := draw(names, []run.Fault{f}, r.leadersAt(f.Start))
-		d.Title, d.Note = faultLabel(f), quantity.At(f.Start)+" to "+quantity.At(f.End)
+		d.Title = faultLabel(f)
+		d.Note = quantity.At(f.Start) + " to " + quantity.At(f.End)
 		out = append(out, d)
 	}
 	if len(entries) == 1 && len(faults) == 1 && all.Note == "" {
@@ -216,7 +219,8 @@ func (d *diagram) addLink(from, to int, id string) {
 		return l.from == from && l.to == to || l.from == to && l.to == from
 	})
 	if i < 0 {
-		i, d.Links = len(d.Links), append(d.Links, faultyLink{from: from, to: to})
+		i = len(d.Links)
+		d.Links = append(d.Links, faultyLink{from: from, to: to})
 	}
 	l := &d.Links[i]
 	l.Both = l.Both || l.from != from
@@ -244,7 +248,8 @@ func (d *diagram) arrange() {
 			crowded = crowded || slices.ContainsFunc(d.Boxes[:i], func(o nodeBox) bool { return b.overlaps(o.box, 4) })
 		}
 	}
-	left, top := 0.0, 0.0
+	left := 0.0
+	top := 0.0
 	for _, b := range d.Boxes {
 		left, top = min(left, b.Left()-2), min(top, b.Top()-2)
 	}
@@ -278,7 +283,8 @@ func (d *diagram) connect() {
 			x, y := math.Round(x1+along*(x2-x1)), math.Round(y1+along*(y2-y1))
 			tag := box{x, y, math.Ceil(textWidth(text)), tagHeight, text}
 			if labelled[text] < 6 && !slices.ContainsFunc(taken, func(o box) bool { return tag.overlaps(o, 1) }) {
-				taken, d.Tags = append(taken, tag), append(d.Tags, tag)
+				taken = append(taken, tag)
+				d.Tags = append(d.Tags, tag)
 				labelled[text]++
 				break
 			}

@@ -53,10 +53,12 @@ func trust(r run.Result) (out []Fact) {
 		out = append(out, Fact{mark(l.Verdict), what, allOf(text, l.Why)})
 	}
 	if w := r.Wire; w.Frames > 0 {
-		sign, text := mark("ok"), fmt.Sprintf("%d packets delayed, with a p99 timing error of %s",
+		sign := mark("ok")
+		text := fmt.Sprintf("%d packets delayed, with a p99 timing error of %s",
 			w.Frames, quantity.Time(w.LatenessP99))
 		if w.Lost > 0 {
-			sign, text = mark("unknown"), fmt.Sprintf("%s; it fell behind and dropped %d", text, w.Lost)
+			sign = mark("unknown")
+			text = fmt.Sprintf("%s; it fell behind and dropped %d", text, w.Lost)
 		}
 		out = append(out, Fact{sign, "link emulator", text})
 	}

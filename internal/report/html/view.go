@@ -306,7 +306,8 @@ func (r *record) view() (*view, Charts) {
 		Charts: clientCharts(res, c.line),
 	}
 	data.Marks = thinMarks(slices.DeleteFunc(data.Marks, func(m Mark) bool { return m.At > data.End }))
-	v.About, v.Errors = readAbout(r.fsys), c.errors
+	v.About = readAbout(r.fsys)
+	v.Errors = c.errors
 	addPlanned(&data.Charts[1], v.About.Load, res, c.line)
 	for _, p := range res.Phases {
 		data.Phases = append(data.Phases, Band{Start: seconds(p.Start), End: seconds(p.End), Text: p.Name})
@@ -320,12 +321,15 @@ func (r *record) view() (*view, Charts) {
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)
 	}
-	v.Requests, data.Charts = requestTimes(res.Diagnosis.Accounts), append(data.Charts, threads...)
+	v.Requests = requestTimes(res.Diagnosis.Accounts)
+	data.Charts = append(data.Charts, threads...)
 	if v.Flames != nil {
 		data.Flames = v.Flames.graphs
 	}
 	if ways != nil {
-		v.Legend, v.Journeys, v.Omitted.Journeys = ways.legend, ways.told, ways.omitted
+		v.Legend = ways.legend
+		v.Journeys = ways.told
+		v.Omitted.Journeys = ways.omitted
 		for _, chart := range ways.charts {
 			v.Stages = append(v.Stages, chart.ID)
 			data.Charts = append(data.Charts, chart)
@@ -337,7 +341,8 @@ func (r *record) view() (*view, Charts) {
 		v.logs.events = slices.DeleteFunc(slices.Clone(v.Events), func(e eventRow) bool { return e.rank > milestone })
 		v.Logs = v.logs.view(res, logBudget)
 		if v.Logs != nil && v.Logs.Timed && end >= v.logs.width {
-			v.Logs.Charted, data.Charts = true, append(data.Charts, v.logs.chart())
+			v.Logs.Charted = true
+			data.Charts = append(data.Charts, v.logs.chart())
 		}
 	}
 	if text, err := readScenario(r.fsys); err == nil {

@@ -72,7 +72,8 @@ func paragraph(text string) string { return wrap(text, 112, "") }
 
 // measured are the figures of a run, with how they came about.
 func measured(m Measured) string {
-	res, host := m.Result, m.Manifest.Host
+	res := m.Result
+	host := m.Manifest.Host
 	kernel, _, _ := strings.Cut(host.Kernel, "-") // without the builder's suffix
 	var b strings.Builder
 	b.WriteString(markdown(figures(res)) + "\n")

@@ -65,7 +65,8 @@ func markdown(rows [][]string) string {
 
 // diagnoses are what the diagnosis says of the time before the fix and after it.
 func diagnoses(res run.Result) []string {
-	slow, fixed := diagnosis(res, "fault"), diagnosis(res, "fixed")
+	slow := diagnosis(res, "fault")
+	fixed := diagnosis(res, "fixed")
 	if slow == fixed { // one culprit, which the fix has left there
 		return []string{"before and after the fix: " + slow}
 	}
@@ -79,7 +80,8 @@ func diagnosis(res run.Result, phase string) string {
 		return "not diagnosed"
 	}
 	i := slices.IndexFunc(res.Phases, func(p run.Phase) bool { return p.Name == phase })
-	text, most := "no client impact", int64(0)
+	text := "no client impact"
+	most := int64(0)
 	for _, t := range res.Diagnosis.Slow {
 		if i < 0 {
 			break
@@ -87,7 +89,8 @@ func diagnosis(res run.Result, phase string) string {
 		p := res.Phases[i]
 		common := min(t.End, p.End) - max(t.Start, p.Start)
 		if common > most && 2*common > min(t.End-t.Start, p.End-p.Start) {
-			text, most = t.Text, common
+			text = t.Text
+			most = common
 		}
 	}
 	return text

@@ -76,15 +76,18 @@ func (c Chart) layout() *layout {
 	ys := slices.Clone(c.Limits)
 	for _, line := range c.Lines {
 		for _, p := range line.Points {
-			xs, ys = append(xs, p.X), append(ys, p.Y)
+			xs = append(xs, p.X)
+			ys = append(ys, p.Y)
 			if p.High > 0 {
 				ys = append(ys, p.Low, p.High)
 			}
 		}
 	}
 	l.title = wrap(c.Title, (l.width-2*margin)/1.2, 3) // it is larger and bold
-	top, tall := margin+17*float64(len(l.title))+8, min(310, 0.65*l.width)
-	l.y, l.yLabel = newAxis(ys, top+tall, top), wrap(c.Y, tall, 3)
+	top := margin + 17*float64(len(l.title)) + 8
+	tall := min(310, 0.65*l.width)
+	l.y = newAxis(ys, top+tall, top)
+	l.yLabel = wrap(c.Y, tall, 3)
 	left := 0.0
 	for _, v := range l.y.ticks() {
 		left = max(left, length(tick(v)))
@@ -97,7 +100,8 @@ func (c Chart) layout() *layout {
 	add := func(text, colour string, zone bool, series Line) {
 		if text != "" {
 			e := legendEntry{wrap(text, l.width-2*margin-24, 3), colour, zone, series, l.height + lineHeight + 2}
-			l.legend, l.height = append(l.legend, e), l.height+lineHeight*float64(len(e.lines))+2
+			l.legend = append(l.legend, e)
+			l.height = l.height + lineHeight*float64(len(e.lines)) + 2
 		}
 	}
 	for i, line := range c.Lines {
@@ -122,8 +126,11 @@ func (l *layout) placeTicks() float64 {
 		}
 		return lineHeight
 	}
-	l.x.log, l.x.min, l.x.max = false, 0.5, float64(len(l.Names))+0.5
-	slot, height := (l.x.to-l.x.from)/float64(len(l.Names)), 0.0
+	l.x.log = false
+	l.x.min = 0.5
+	l.x.max = float64(len(l.Names)) + 0.5
+	slot := (l.x.to - l.x.from) / float64(len(l.Names))
+	height := 0.0
 	l.upright = slices.ContainsFunc(l.Names, func(name string) bool {
 		return slices.ContainsFunc(strings.Fields(name), func(word string) bool { return length(word) > slot-4 })
 	})
@@ -136,14 +143,18 @@ func (l *layout) placeTicks() float64 {
 				height = max(height, length(line)+4)
 			}
 		}
-		l.ticks, l.names = append(l.ticks, float64(i+1)), append(l.names, lines)
+		l.ticks = append(l.ticks, float64(i+1))
+		l.names = append(l.names, lines)
 	}
 	return height
 }
 
 // draw draws the chart on a canvas of its size.
 func (l *layout) draw(on canvas) {
-	left, right, bottom, top := l.x.from, l.x.to, l.y.from, l.y.to
+	left := l.x.from
+	right := l.x.to
+	bottom := l.y.from
+	top := l.y.to
 	across := func(y float64, s stroke) { on.line([][2]float64{{left, y}, {right, y}}, s) }
 	down := func(x float64, s stroke) { on.line([][2]float64{{x, top}, {x, bottom}}, s) }
 	// write draws lines of text below each other, or from left to right if they are rotated.

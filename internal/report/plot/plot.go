@@ -73,7 +73,9 @@ type axis struct {
 
 func (a axis) at(v float64) float64 {
 	if a.log {
-		v, a.min, a.max = math.Log(v), math.Log(a.min), math.Log(a.max)
+		v = math.Log(v)
+		a.min = math.Log(a.min)
+		a.max = math.Log(a.max)
 	}
 	return a.from + (a.to-a.from)*min(1, max(0, (v-a.min)/(a.max-a.min)))
 }
@@ -172,10 +174,13 @@ const (
 func (l Line) draw(on canvas, x, y axis, colour string, joined bool) {
 	var path [][2]float64
 	for _, p := range l.Points {
-		px, py := x.at(p.X), y.at(p.Y)
+		px := x.at(p.X)
+		py := y.at(p.Y)
 		path = append(path, [2]float64{px, py})
 		if p.High > 0 {
-			low, high, s := y.at(p.Low), y.at(p.High), stroke{colour: colour, width: 1}
+			low := y.at(p.Low)
+			high := y.at(p.High)
+			s := stroke{colour: colour, width: 1}
 			on.line([][2]float64{{px - 4, low}, {px + 4, low}}, s)
 			on.line([][2]float64{{px, low}, {px, high}}, s)
 			on.line([][2]float64{{px - 4, high}, {px + 4, high}}, s)

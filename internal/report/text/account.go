@@ -81,7 +81,8 @@ func links(b *printer, a run.Account) {
 	all := slices.SortedStableFunc(slices.Values(a.Links), func(x, y run.LinkAccount) int {
 		return cmp.Or(cmp.Compare(y.Loss, x.Loss), cmp.Compare(y.Delay+y.Queue, x.Delay+x.Queue))
 	})
-	shown, width := all[:min(len(all), mostLinks)], 0
+	shown := all[:min(len(all), mostLinks)]
+	width := 0
 	for _, l := range shown {
 		width = max(width, len(l.Node+" to "+l.Peer))
 	}

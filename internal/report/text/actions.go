@@ -52,9 +52,11 @@ func ActionImpact(a run.Action) string {
 	if a.During == nil || a.During.N == 0 && a.Errors == 0 {
 		return ""
 	}
-	p50, p99 := Duration(a.During.P50), Duration(a.During.P99)
+	p50 := Duration(a.During.P50)
+	p99 := Duration(a.During.P99)
 	if a.Before != nil {
-		p50, p99 = Duration(a.Before.P50)+" → "+p50, Duration(a.Before.P99)+" → "+p99
+		p50 = Duration(a.Before.P50) + " → " + p50
+		p99 = Duration(a.Before.P99) + " → " + p99
 	}
 	return fmt.Sprintf("p50 %s, p99 %s, %s", p50, p99, counted(int(a.Errors), "error"))
 }

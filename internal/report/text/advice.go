@@ -56,7 +56,8 @@ func Next(r run.Result) string {
 	case run.Violation:
 		where := run.HistoryFile
 		if v := r.Consistency.Violations; len(v) > 0 {
-			where, again = where+" or the diagrams in "+run.ViolationsDir+"/", cmp.Or(v[0].Again, again)
+			where = where + " or the diagrams in " + run.ViolationsDir + "/"
+			again = cmp.Or(v[0].Again, again)
 		}
 		return "inspect the conflicting operations in " + where +
 			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + again

@@ -83,7 +83,8 @@ const longestFor = 24 * time.Hour
 
 // longer says how long a fault has to last for its probe.
 func longer(f run.Fault) string {
-	needs, lasted := f.NeedsFor(), time.Duration(f.End-f.Start)
+	needs := f.NeedsFor()
+	lasted := time.Duration(f.End - f.Start)
 	if needs <= lasted { // the estimate was too low
 		needs = (2*lasted + time.Second).Truncate(time.Second)
 	}
@@ -163,7 +164,8 @@ func apart(f run.Fault, other string) string {
 // measured about the same, or nothing that compares.
 func intensityOff(f run.Fault) int {
 	const same = 0.05
-	requested, measured := plan.Params(f.Requested), plan.Params(f.Measured)
+	requested := plan.Params(f.Requested)
+	measured := plan.Params(f.Measured)
 	if measured.Has("n") && measured.Float("n") == 0 {
 		return 0
 	}
@@ -184,7 +186,8 @@ func intensityOff(f run.Fault) int {
 		{"limit_bytes", "bytes", true},
 		{"limit", "ops_per_s", true},
 	} {
-		want, got := requested.Float(pair.requested), measured.Float(pair.measured)
+		want := requested.Float(pair.requested)
+		got := measured.Float(pair.measured)
 		if strings.HasPrefix(pair.requested, "asked_") { // the probe has worked it out
 			want = measured.Float(pair.requested)
 		}

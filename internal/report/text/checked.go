@@ -74,7 +74,8 @@ func Checked(r run.Result) run.Result {
 	none(&r.Host.Noise, &r.Host.Why, "unknown", r.Host.ForeignCPU == 0, "the host was not measured")
 	served := slices.ContainsFunc(r.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	if d := &r.Diagnosis; d.Answer == run.None && !served {
-		d.Answer, d.Text = run.NotChecked, "no operation succeeded"
+		d.Answer = run.NotChecked
+		d.Text = "no operation succeeded"
 	}
 	return r
 }
@@ -82,7 +83,8 @@ func Checked(r run.Result) run.Result {
 // checkedHistory is [Checked] for a history. One that is "ok" has a reason only if it proves nothing.
 func checkedHistory(c run.Consistency) run.Consistency {
 	if c.Verdict == "ok" && (c.Ops == 0 || c.Why != "") {
-		c.Verdict, c.Why = run.NotChecked, cmp.Or(c.Why, "the history is empty")
+		c.Verdict = run.NotChecked
+		c.Why = cmp.Or(c.Why, "the history is empty")
 	}
 	return c
 }

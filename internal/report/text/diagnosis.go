@@ -93,7 +93,8 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 	if s.Role != "" {
 		role = " (" + s.Role + ")"
 	}
-	share, explains := "", ""
+	share := ""
+	explains := ""
 	switch {
 	case s.Share == nil:
 	case t.Answer == run.Several:

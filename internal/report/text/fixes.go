@@ -59,7 +59,8 @@ func Fixed(r run.Result, f run.Fix) string {
 
 // change is the number in which clients had lost, before the fault, before the fix and after it.
 func change(f run.Fix) string {
-	name, show := f.Lost, func(p *run.Pace) string { return Duration(p.P50) }
+	name := f.Lost
+	show := func(p *run.Pace) string { return Duration(p.P50) }
 	switch f.Lost {
 	case "p99":
 		show = func(p *run.Pace) string { return Duration(p.P99) }

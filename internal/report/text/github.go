@@ -47,7 +47,8 @@ func unmet(o Outcome) (all []Remark) {
 	if o.Result.Verdict == run.Pass {
 		return nil
 	}
-	broken, told := o.Result.Verdict != run.Inconclusive, false
+	broken := o.Result.Verdict != run.Inconclusive
+	told := false
 	for _, e := range o.Result.Expectations {
 		if e.Verdict == run.Pass {
 			continue

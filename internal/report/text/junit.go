@@ -128,7 +128,8 @@ func suiteOf(r run.Result) suite {
 		add("history: "+c.Name, c.Verdict, string(c.Verdict), c.Why, strings.Join(c.Output, "\n"))
 	}
 	for _, f := range r.Faults {
-		v, message := run.Inconclusive, fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)
+		v := run.Inconclusive
+		message := fmt.Sprintf("%s, %s. %s", Effect(f.Bit), Heal(f.Healed), f.Why)
 		switch {
 		case f.Bit == run.BitYes && f.Healed == run.HealedYes:
 			v = run.Pass

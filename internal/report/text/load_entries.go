@@ -119,7 +119,8 @@ func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)
 		if n == 1 {
 			continue
 		}
-		mark, times := run.BitYes, ""
+		mark := run.BitYes
+		times := ""
 		if verified < n {
 			mark = run.BitNo
 		}

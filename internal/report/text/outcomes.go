@@ -62,7 +62,8 @@ var order = []string{string(run.Violation), string(run.Fail), string(run.Inconcl
 
 // Count returns the number of runs per verdict, as in "3 runs: 1 fail, 2 pass".
 func Count(all []Outcome) string {
-	count, again := map[string]int{}, 0
+	count := map[string]int{}
+	again := 0
 	for _, o := range all {
 		if o.Again {
 			again++

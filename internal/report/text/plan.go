@@ -110,7 +110,8 @@ func commandLines(commands []Command, full bool) (lines []string) {
 	for _, line := range order {
 		on := strings.Join(nodes[line], ", ")
 		if !full && len(line) > maxLen {
-			line, shortened = line[:strings.LastIndex(line[:maxLen], " ")+1]+"…", true
+			line = line[:strings.LastIndex(line[:maxLen], " ")+1] + "…"
+			shortened = true
 		}
 		lines = append(lines, on+": "+line)
 	}
@@ -148,7 +149,8 @@ func loadLines(l plan.Load) []string {
 	for _, s := range l.Mix {
 		mix = append(mix, s.Kind+" "+quantity.Digits(100*s.P)+"%")
 	}
-	retries, preloaded := "", ""
+	retries := ""
+	preloaded := ""
 	if share := func(v float64) string { return quantity.Digits(100*v) + "%" }; l.Retries > 0 {
 		retries = joined(", ", fmt.Sprint("retries ", l.Retries), nonZero("backoff ", l.Backoff, quantity.Duration),
 			nonZero("jitter ", l.Jitter, share), nonZero("retry budget ", l.RetryBudget, share))

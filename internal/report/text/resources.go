@@ -88,7 +88,8 @@ func planResources(b *printer, p *plan.Plan) {
 	b.list("Links", lines)
 	lines = nil
 	for _, name := range slices.Sorted(maps.Keys(p.Target.Resources)) {
-		r, cpu := p.Target.Resources[name], ""
+		r := p.Target.Resources[name]
+		cpu := ""
 		if r.CPU > 0 {
 			cpu = fmt.Sprintf("cpu %.4g", r.CPU/100)
 		}

@@ -47,7 +47,8 @@ func Summary(w io.Writer, _ fs.FS, r run.Result) error {
 				Mark(string(e.Verdict)), e.Verdict, e.Text, Observed(e), Where(e), e.Why)
 		}
 	}
-	c, d := r.Consistency, r.Durability
+	c := r.Consistency
+	d := r.Durability
 	item := func(what, verdict, words string) {
 		b.printf("- %s %s: **%s**", Mark(verdict), what, Word(verdict))
 		if words != "" {
@@ -145,7 +146,8 @@ func phasesPage(b *printer, r run.Result) {
 	b.WriteString("|---|---|---|---|---|---|---|---|---|---|---|---|\n")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p) {
-			o, q := row.Ops, row.Response
+			o := row.Ops
+			q := row.Response
 			b.printf("| %s | %s | %.0f | %s | %s | %s | %s | %s | %d | %d | %d | %d |\n", p.Name, row.name, o.Rate,
 				Duration(q.P50), Duration(q.P90), Duration(q.P99), Duration(q.P999), Duration(q.Max),
 				q.N, o.Fail, o.Unknown, o.Late)

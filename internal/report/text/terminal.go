@@ -132,7 +132,9 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 	worst := slices.MinFunc(all, func(x, y Outcome) int {
 		return slices.Index(order, x.word()) - slices.Index(order, y.word())
 	})
-	verdict, subject, reason := worst.word(), Count(all), worst.Scenario+": "+worst.Reason()
+	verdict := worst.word()
+	subject := Count(all)
+	reason := worst.Scenario + ": " + worst.Reason()
 	if verdict == string(run.Pass) {
 		reason = "every run passed"
 	}
@@ -140,7 +142,8 @@ func (t Terminal) Overall(w io.Writer, all []Outcome, missing, code int) error {
 		subject += "; " + counted(missing, "run") + " not started"
 	}
 	if verdict == string(run.Pass) && code != 0 {
-		verdict, reason = string(run.Inconclusive), "the command did not complete"
+		verdict = string(run.Inconclusive)
+		reason = "the command did not complete"
 	}
 	return t.Conclusion(w, verdict, subject, code, reason)
 }

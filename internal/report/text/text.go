@@ -38,7 +38,8 @@ func expectations(b *printer, r run.Result) {
 	if len(r.Expectations) == 0 {
 		return
 	}
-	met, wide := 0, 0
+	met := 0
+	wide := 0
 	for _, e := range r.Expectations {
 		wide = max(wide, min(len(e.Text), 48))
 		if e.Verdict == run.Pass {
@@ -359,7 +360,8 @@ func phases(b *printer, r run.Result) {
 	b.printf("\n"+format, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
 	for _, p := range r.Phases {
 		for _, row := range rowsOf(p) {
-			name, q := "  "+p.Name, row.Response
+			name := "  " + p.Name
+			q := row.Response
 			switch {
 			case b.Details && (q.N > 0 || row.name == "all"):
 				name = fmt.Sprintf("%-10s %s", name, row.name)

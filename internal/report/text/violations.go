@@ -165,7 +165,8 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	below := rowHeight*(len(core)+1) + 14*len(shown) + 24 // where the times stand
 	height := below + lineHeight*(len(story)+len(legend)) + 16
 	top := rowHeight + 14*len(shown) + 6
-	bars, wide := make([]bar, len(core)), leftMargin+barsWidth+20.0
+	bars := make([]bar, len(core))
+	wide := leftMargin + barsWidth + 20.0
 	for i := range core {
 		o := &core[i]
 		end := x(o.Return)
@@ -197,8 +198,10 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 	}
 	drawArrows(&b, core, bars) // behind the bars and their texts
 	for i := range core {
-		o, r := &core[i], bars[i]
-		y, style := r.y-(rowHeight-8)/2, ""
+		o := &core[i]
+		r := bars[i]
+		y := r.y - (rowHeight-8)/2
+		style := ""
 		if o.Outcome != hist.OK {
 			style = ` stroke-dasharray="4 3"`
 		}
@@ -232,13 +235,16 @@ func timeline(v *run.Conflict, core []hist.Op, faults []run.Fault, say foreign.W
 // told is what a conflict is about, in lines that fit below its timeline.
 func told(v *run.Conflict) (lines []string) {
 	for _, text := range slices.Concat([]string{v.Text}, v.Arrows, v.Context, []string{v.Again}) {
-		line, sep := "", ""
+		line := ""
+		sep := ""
 		for word := range strings.FieldsSeq(text) {
 			if line != "" && len(line)+1+len(word) > lineWidth {
 				lines = append(lines, line)
-				line, sep = "    ", ""
+				line = "    "
+				sep = ""
 			}
-			line, sep = line+sep+word, " "
+			line = line + sep + word
+			sep = " "
 		}
 		if line != "" {
 			lines = append(lines, line)

@@ -20,7 +20,8 @@ func Wrap(line string, width, indent int) string {
 		line = rest[len(word):]
 		if word != "" && used > indent && used+len(gap)+columns(word) > width {
 			b.WriteByte('\n')
-			gap, used = strings.Repeat(" ", indent), 0
+			gap = strings.Repeat(" ", indent)
+			used = 0
 		}
 		b.WriteString(gap + word)
 		used += len(gap) + columns(word)

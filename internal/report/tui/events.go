@@ -58,7 +58,8 @@ func Line(e run.Event) string {
 	case run.FaultFailed, run.RoleMoved, run.TriggerExpired:
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
 	case run.LeaderChanged:
-		d, of := dataOf[run.LeaderData](e), ""
+		d := dataOf[run.LeaderData](e)
+		of := ""
 		if d.Shard != nil {
 			of = fmt.Sprintf(" of shard %d", *d.Shard)
 		}

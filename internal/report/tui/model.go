@@ -141,12 +141,14 @@ func (m *Model) Event(e run.Event, now time.Time) {
 			m.remember()
 		}
 	case run.PhaseHeld:
-		m.held, m.manual = e.Phase, true
+		m.held = e.Phase
+		m.manual = true
 	case run.PhaseReleased:
 		m.lengthen(time.Duration(e.T))
 		m.held = ""
 	case run.LoadEnded:
-		m.phase, m.doing = "", "running the final reads"
+		m.phase = ""
+		m.doing = "running the final reads"
 	case run.RunEnded:
 		m.doing = "stopping the nodes"
 	case run.Violated:
@@ -176,21 +178,27 @@ func (f *fault) event(e run.Event) {
 	}
 	switch e.Type {
 	case run.FaultFired:
-		f.state, f.from = active, at
+		f.state = active
+		f.from = at
 		f.requested = Dose(e.Requested)
 	case run.FaultMeasured:
-		f.bit, f.seen = e.Bit, e.Text
+		f.bit = e.Bit
+		f.seen = e.Text
 	case run.FaultRemoved:
 		f.manual = true
 	case run.FaultHealed:
-		f.state, f.to = healed, at
+		f.state = healed
+		f.to = at
 	case run.TriggerFired:
 		f.Start, f.End = at, at+f.End-f.Start
 	case run.FaultFailed, run.TriggerExpired:
 		if f.state == planned {
-			f.state, f.from, f.to = failed, at, at
+			f.state = failed
+			f.from = at
+			f.to = at
 		}
-		f.bit, f.seen = run.BitNo, e.Text
+		f.bit = run.BitNo
+		f.seen = e.Text
 	}
 }
 
@@ -217,7 +225,8 @@ func (m *Model) settled() *baseline {
 	var p99, rate []float64
 	for _, p := range m.points {
 		if p.at >= m.plan.Phases[i].Start+time.Second && p.at <= m.plan.Phases[i].End+time.Second/2 && p.p99 > 0 {
-			p99, rate = append(p99, p.p99), append(rate, p.okPerS)
+			p99 = append(p99, p.p99)
+			rate = append(rate, p.okPerS)
 		}
 	}
 	if p99 == nil {

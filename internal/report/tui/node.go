@@ -46,10 +46,13 @@ type rate struct {
 func (r *rate) add(t int64, v float64) {
 	switch d := t - r.t; {
 	case r.t == 0 || v < r.v: // a program that was started anew counts from 0
-		r.t, r.v = t, v
+		r.t = t
+		r.v = v
 	case d >= window:
-		r.perS, r.known = (v-r.v)/float64(d)*1e9, true
-		r.t, r.v = t, v
+		r.perS = (v - r.v) / float64(d) * 1e9
+		r.known = true
+		r.t = t
+		r.v = v
 	}
 }
 
@@ -64,11 +67,16 @@ type mean struct {
 func (m *mean) add(t int64, count, sum float64) {
 	switch {
 	case m.t == 0 || count < m.count:
-		m.t, m.count, m.sum = t, count, sum
+		m.t = t
+		m.count = count
+		m.sum = sum
 	case t-m.t >= window && sum > m.sum:
 		// One that hangs counts with its time so far.
-		m.ns, m.known = (sum-m.sum)/max(count-m.count, 1), true
-		m.t, m.count, m.sum = t, count, sum
+		m.ns = (sum - m.sum) / max(count-m.count, 1)
+		m.known = true
+		m.t = t
+		m.count = count
+		m.sum = sum
 	}
 }
 
@@ -95,7 +103,8 @@ func (n *node) sample(s run.Sample) {
 		count(&n.cpu, run.CgroupCPU)
 		count(&n.throttled, run.CgroupThrottledTime)
 		if v, ok := s.Values[run.CgroupMemory]; ok {
-			n.memory, n.frozen = v, s.Values[run.CgroupFrozen] > 0
+			n.memory = v
+			n.frozen = s.Values[run.CgroupFrozen] > 0
 		}
 	case run.SchedSource:
 		count(&n.wait, run.SchedWait)
@@ -186,7 +195,8 @@ func (m *Model) roundTrip(n *node) (ns float64, known bool) {
 		if l.name != m.leader() || l == n {
 			continue
 		}
-		there, back := n.to[l.name], l.to[n.name]
+		there := n.to[l.name]
+		back := l.to[n.name]
 		if there.at == 0 && back.at == 0 {
 			return 0, false
 		}

@@ -211,7 +211,8 @@ func (m *Model) layout(height int) layout {
 func atOnce(fs []plan.Fault) (most int) {
 	var starts, ends []time.Duration
 	for _, f := range fs {
-		starts, ends = append(starts, f.Start), append(ends, max(f.End, f.Start+1))
+		starts = append(starts, f.Start)
+		ends = append(ends, max(f.End, f.Start+1))
 	}
 	slices.Sort(starts)
 	slices.Sort(ends)
@@ -291,15 +292,26 @@ func (m *Model) timeline(s *sheet, bands int) (first int) {
 
 // band draws when a fault is active.
 func (m *Model) band(s *sheet, f *fault) {
-	from, to, fill, style, mark := f.Start, f.End, "░", faint, " "
+	from := f.Start
+	to := f.End
+	fill := "░"
+	style := faint
+	mark := " "
 	switch f.state {
 	case active:
-		from, fill, style, mark = f.from, "█", bad, "▼"
+		from = f.from
+		fill = "█"
+		style = bad
+		mark = "▼"
 		to = max(f.End, s.now)
 	case healed:
-		from, to, fill, style = f.from, f.to, "▓", plain
+		from = f.from
+		to = f.to
+		fill = "▓"
+		style = plain
 	case failed:
-		fill, mark = "×", "!"
+		fill = "×"
+		mark = "!"
 	}
 	a, b := m.column(s, from), m.column(s, to)
 	s.put(s.row().cell(style, mark+f.ID+" "+f.Kind+" "+f.nodes, s.gutter-1).add(plain, " ").
@@ -312,7 +324,8 @@ func (m *Model) figures() (p99, times, perS, share string) {
 		return "-", "", "-", ""
 	}
 	now := m.points[len(m.points)-1]
-	p99, perS = quantity.Time(int64(now.p99)), fmt.Sprintf("%.0f op/s", now.okPerS)
+	p99 = quantity.Time(int64(now.p99))
+	perS = fmt.Sprintf("%.0f op/s", now.okPerS)
 	if now.p99 == 0 && now.okPerS > 0 { // a load tool that prints only means
 		p99 = "-"
 	}
@@ -327,9 +340,13 @@ func (m *Model) figures() (p99, times, perS, share string) {
 func (m *Model) charts(s *sheet, lines int) {
 	p99, rate := make([]float64, s.plot()), make([]float64, s.plot())
 	for i := range p99 {
-		p99[i], rate[i] = none, none
+		p99[i] = none
+		rate[i] = none
 	}
-	least, most, mostRate, from := math.Inf(1), 0.0, 0.0, 0
+	least := math.Inf(1)
+	most := 0.0
+	mostRate := 0.0
+	from := 0
 	for _, p := range m.points {
 		to := m.column(s, p.at)
 		for i := min(from, to); i <= to; i++ { // the worst of each column
@@ -340,13 +357,16 @@ func (m *Model) charts(s *sheet, lines int) {
 			}
 		}
 		from = to + 1
-		most, mostRate = max(most, p.p99), max(mostRate, p.okPerS)
+		most = max(most, p.p99)
+		mostRate = max(mostRate, p.okPerS)
 		if p.p99 > 0 {
 			least = min(least, p.p99)
 		}
 	}
-	p99Scale, rateScale := logarithmic(least, most), linear(mostRate)
-	usualP99, usualRate := none, none
+	p99Scale := logarithmic(least, most)
+	rateScale := linear(mostRate)
+	usualP99 := none
+	usualRate := none
 	if m.baseline != nil {
 		usualP99, usualRate = p99Scale(m.baseline.p99), rateScale(m.baseline.okPerS)
 	}
@@ -423,14 +443,22 @@ func (m *Model) doses(s *sheet, lines int) {
 			s.put(r)
 			r = s.row().add(plain, "  ")
 		}
-		mark, style, seen := "…", faint, "not measured yet"
+		mark := "…"
+		style := faint
+		seen := "not measured yet"
 		switch f.bit {
 		case run.BitYes:
-			mark, style, seen = "✓", good, f.seen
+			mark = "✓"
+			style = good
+			seen = f.seen
 		case run.BitNo:
-			mark, style, seen = "✗", bad, f.seen
+			mark = "✗"
+			style = bad
+			seen = f.seen
 		case run.BitUnmeasured:
-			mark, style, seen = "?", odd, f.seen
+			mark = "?"
+			style = odd
+			seen = f.seen
 		}
 		s.put(r.add(style, " "+mark).add(plain, " "+seen))
 	}
@@ -510,7 +538,8 @@ func (m *Model) keys(s *sheet) *row {
 	if slices.ContainsFunc(m.faults, func(f *fault) bool { return f.state == active }) {
 		heal = plain
 	}
-	hold, words := faint, " hold  "
+	hold := faint
+	words := " hold  "
 	if m.phase != "" {
 		hold = plain
 	}

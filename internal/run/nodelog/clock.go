@@ -26,7 +26,8 @@ func ClockOf(events []run.Event, end int64) Clock {
 	var c Clock
 	first := int64(0)
 	for _, e := range events {
-		first, end = min(first, e.T), max(end, e.T)
+		first = min(first, e.T)
+		end = max(end, e.T)
 		if e.Type != run.LoadStarted {
 			continue
 		}
@@ -89,13 +90,15 @@ func (c *Clock) Time(line string) (t time.Duration, coarse, ok bool) {
 	var fits []time.Duration
 	for offset := -12 * time.Hour; offset <= 14*time.Hour; offset += 15 * time.Minute {
 		if at, fit := c.resolve(date, clock, offset); fit && (fits == nil || at != t) {
-			t, fits = at, append(fits, offset)
+			t = at
+			fits = append(fits, offset)
 		}
 	}
 	if len(fits) != 1 {
 		return 0, false, false
 	}
-	c.offset, c.zoned = fits[0], true
+	c.offset = fits[0]
+	c.zoned = true
 	return t, coarse, true
 }
 
@@ -119,7 +122,8 @@ func (c *Clock) resolve(date, clock string, offset time.Duration) (t time.Durati
 			if ok {
 				return 0, false
 			}
-			t, ok = at, true
+			t = at
+			ok = true
 		}
 	}
 }

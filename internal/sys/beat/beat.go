@@ -78,7 +78,8 @@ func (t *Ticker) from(now time.Duration) {
 func (t *Ticker) Late() (d time.Duration, ok bool) {
 	mu.Lock()
 	defer mu.Unlock()
-	d, t.late = t.late, -1
+	d = t.late
+	t.late = -1
 	return max(d, 0), d >= 0
 }
 

@@ -78,7 +78,9 @@ func (g *Group) setQuota2(q Quota) error {
 // parent's ratio. Without a quota every period is fine. One update of
 // containerd/cgroups writes period before quota, but does not clear first.
 func (g *Group) setQuota1(dir string, q Quota) error {
-	none, period, quota := int64(-1), uint64(q.Period.Microseconds()), q.Quota.Microseconds()
+	none := int64(-1)
+	period := uint64(q.Period.Microseconds())
+	quota := q.Quota.Microseconds()
 	steps := []*specs.LinuxCPU{{Quota: &none}, {Period: &period}}
 	if q.Quota >= 0 {
 		steps = append(steps, &specs.LinuxCPU{Quota: &quota})
@@ -172,7 +174,8 @@ func (g *Group) SetCPUShares(shares int) error {
 	}
 	file := "cpu.shares"
 	if version == 2 {
-		file, shares = "cpu.weight", min(max(shares*100/DefaultShares, 1), 10_000)
+		file = "cpu.weight"
+		shares = min(max(shares*100/DefaultShares, 1), 10_000)
 	}
 	if err := write(filepath.Join(dir, file), strconv.Itoa(shares)); err != nil {
 		return fmt.Errorf("set cpu shares of group %s: %w", g.name, err)

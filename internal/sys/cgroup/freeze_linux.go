@@ -96,9 +96,11 @@ func (f *Freezer) Thaw(ctx context.Context) error {
 }
 
 func (f *Freezer) set(ctx context.Context, frozen bool, enough func() bool) error {
-	verb, value := "thaw", "0"
+	verb := "thaw"
+	value := "0"
 	if frozen {
-		verb, value = "freeze", "1"
+		verb = "freeze"
+		value = "1"
 	}
 	if f.Version == 1 {
 		value = map[bool]string{true: "FROZEN", false: "THAWED"}[frozen]
@@ -144,7 +146,8 @@ func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 			continue // no hierarchy of this version
 		}
 		if is, e := f.FrozenBy(files); e == nil {
-			frozen, err = frozen || is, nil
+			frozen = frozen || is
+			err = nil
 		}
 	}
 	return frozen, err

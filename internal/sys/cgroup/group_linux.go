@@ -499,7 +499,8 @@ func (g *Group) Kill() error {
 			if seen[pid] {
 				continue
 			}
-			seen[pid], fresh = true, true
+			seen[pid] = true
+			fresh = true
 			if err := g.kill(pid); err != nil && !errors.Is(err, os.ErrNotExist) {
 				errs = append(errs, err)
 			}

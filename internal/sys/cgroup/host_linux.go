@@ -136,7 +136,8 @@ func (h *Host) Controller(name string) (Controller, error) {
 	e := &unsupported.Error{What: name + " controller"}
 	switch h.mode {
 	case "":
-		e.Why, e.Cure = "no cgroup file system is mounted", "mount cgroup2 on /sys/fs/cgroup"
+		e.Why = "no cgroup file system is mounted"
+		e.Cure = "mount cgroup2 on /sys/fs/cgroup"
 	case V2:
 		e.Why = "not among the controllers of " + h.v2().dir
 		e.Cure = "in a container: --privileged --cgroupns=host, or delegate it (systemd: Delegate=yes); on a host: boot without cgroup_disable=" + name

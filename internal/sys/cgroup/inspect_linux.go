@@ -77,7 +77,8 @@ func (h *Host) named(name string) (paths []string) {
 	isID := len(name) >= shortID && strings.Trim(name, "0123456789abcdef") == ""
 	for _, hi := range h.hs {
 		for _, at := range tree(hi.dir) {
-			base, path := filepath.Base(at), filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
+			base := filepath.Base(at)
+			path := filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
 			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
 			matches := base == name || base == name+".service" || base == name+".scope" ||
 				isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon")
@@ -109,7 +110,8 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 	}
 	g := &Group{host: h, name: "of process " + strconv.Itoa(pid)}
 	for i := range h.hs {
-		hi, key := &h.hs[i], ""
+		hi := &h.hs[i]
+		key := ""
 		if hi.version == 1 {
 			key = hi.controllers[0]
 		}
@@ -119,7 +121,8 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 		}
 		for up := at; below(up, hi.dir); up = filepath.Dir(up) {
 			if percent := quotaIn(up); percent > 0 && (limits.CPU == 0 || percent < limits.CPU) {
-				limits.CPU, at = percent, up
+				limits.CPU = percent
+				at = up
 			}
 			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
 				n, err := readInt(filepath.Join(up, file)) // "max" is an error

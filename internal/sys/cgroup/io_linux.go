@@ -189,7 +189,8 @@ func (g *Group) ioDir() (dir string, version int, err error) {
 	if err != nil {
 		return "", 0, err
 	}
-	file, config := filepath.Join(dir, "io.max"), "CONFIG_BLK_DEV_THROTTLING"
+	file := filepath.Join(dir, "io.max")
+	config := "CONFIG_BLK_DEV_THROTTLING"
 	if version == 1 {
 		file = throttleFile(dir, 0)
 	}

@@ -35,9 +35,13 @@ func (g *Group) Memory() (Memory, error) {
 		return Memory{}, err
 	}
 	var m Memory
-	used, anon, file := "memory.usage_in_bytes", "total_rss", "total_cache"
+	used := "memory.usage_in_bytes"
+	anon := "total_rss"
+	file := "total_cache"
 	if version == 2 {
-		used, anon, file = "memory.current", "anon", "file"
+		used = "memory.current"
+		anon = "anon"
+		file = "file"
 	}
 	if m.Usage, err = readInt(filepath.Join(dir, used)); err != nil {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
@@ -46,10 +50,12 @@ func (g *Group) Memory() (Memory, error) {
 	if err != nil {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
 	}
-	m.Anon, m.File = int64(kv[anon]), int64(kv[file])
+	m.Anon = int64(kv[anon])
+	m.File = int64(kv[file])
 	if version == 2 {
 		kv, err = flat(nil, filepath.Join(dir, "memory.events"))
-		m.Hits, m.OOMKills = kv["max"]+kv["high"], kv["oom_kill"]
+		m.Hits = kv["max"] + kv["high"]
+		m.OOMKills = kv["oom_kill"]
 		return m, err
 	}
 	hits, err := readInt(filepath.Join(dir, "memory.failcnt"))
@@ -57,7 +63,9 @@ func (g *Group) Memory() (Memory, error) {
 		return m, err
 	}
 	kv, err = flat(nil, filepath.Join(dir, "memory.oom_control"))
-	m.Hits, m.OOMKills, m.UnderOOM = uint64(hits), kv["oom_kill"], kv["under_oom"] == 1
+	m.Hits = uint64(hits)
+	m.OOMKills = kv["oom_kill"]
+	m.UnderOOM = kv["under_oom"] == 1
 	return m, err
 }
 
@@ -91,9 +99,11 @@ func (g *Group) SetMemoryLimit(bytes int64) error {
 }
 
 func limit2(dir string, bytes int64) error {
-	value, swap := strconv.FormatInt(bytes, 10), "0"
+	value := strconv.FormatInt(bytes, 10)
+	swap := "0"
 	if bytes == NoLimit {
-		value, swap = "max", "max"
+		value = "max"
+		swap = "max"
 	}
 	if err := write(filepath.Join(dir, "memory.swap.max"), swap); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return err

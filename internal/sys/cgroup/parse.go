@@ -49,7 +49,8 @@ func parseMounts(mountinfo string) ([]mount, error) {
 			continue
 		}
 		head, tail, ok := strings.Cut(line, " - ") // between them are optional fields
-		h, t := strings.Fields(head), strings.Fields(tail)
+		h := strings.Fields(head)
+		t := strings.Fields(tail)
 		if !ok || len(h) < 6 || len(t) < 2 {
 			return nil, fmt.Errorf("parse mountinfo line %.80q", line)
 		}
@@ -138,7 +139,8 @@ func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 	for _, m := range ms {
 		h := hierarchy{version: 1, dir: m.point, root: m.root}
 		if m.v2 {
-			h.version, h.inside = 2, below(own[""], m.root)
+			h.version = 2
+			h.inside = below(own[""], m.root)
 		} else {
 			for _, o := range m.options {
 				if _, is := own[o]; is && o != "" {

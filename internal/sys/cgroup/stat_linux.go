@@ -80,7 +80,9 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 		if err != nil {
 			return err
 		}
-		s.Usage, s.Has.CPU = time.Duration(n), true // ns: finer than v2's µs
+		// ns: finer than v2's µs
+		s.Usage = time.Duration(n)
+		s.Has.CPU = true
 		if kv, err := flat(files, filepath.Join(p, "cpuacct.stat")); err == nil {
 			s.User, s.System = time.Duration(kv["user"])*proc.Tick, time.Duration(kv["system"])*proc.Tick
 		}
@@ -128,11 +130,14 @@ func (g *Group) ThrottlingBy(files *proc.Reader) (time.Duration, error) {
 }
 
 func (g *Group) statMemory(files *proc.Reader, s *Stat) error {
-	used, events := "", ""
+	used := ""
+	events := ""
 	if p := g.v1("memory"); p != "" {
-		used, events = filepath.Join(p, "memory.usage_in_bytes"), filepath.Join(p, "memory.oom_control")
+		used = filepath.Join(p, "memory.usage_in_bytes")
+		events = filepath.Join(p, "memory.oom_control")
 	} else if p := g.v2(); p != "" {
-		used, events = filepath.Join(p, "memory.current"), filepath.Join(p, "memory.events")
+		used = filepath.Join(p, "memory.current")
+		events = filepath.Join(p, "memory.events")
 	} else {
 		return nil
 	}
@@ -140,7 +145,8 @@ func (g *Group) statMemory(files *proc.Reader, s *Stat) error {
 	if err != nil {
 		return err
 	}
-	s.MemoryBytes, s.Has.Memory = uint64(n), true
+	s.MemoryBytes = uint64(n)
+	s.Has.Memory = true
 	kv, err := flat(files, events)
 	s.OOMKills = kv["oom_kill"]
 	return err

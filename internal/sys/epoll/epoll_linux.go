@@ -98,7 +98,8 @@ func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	if p.coarse {
 		return p.Park(d)
 	}
-	d, p.events = max(d, 0), p.events[:0]
+	d = max(d, 0)
+	p.events = p.events[:0]
 	timeout := kernelTime{int64(d / time.Second), int64(d % time.Second)}
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)),
 		uintptr(len(p.ready)), uintptr(unsafe.Pointer(&timeout)), 0, 0)

@@ -60,7 +60,9 @@ func (c *Conn) Veth(v Veth) error {
 	l := netlink.NewVeth(attrs(v.Name, v.Index, v.MTU))
 	l.Flags = net.FlagUp
 	l.MasterIndex = v.Bridge
-	l.PeerName, l.PeerHardwareAddr, l.PeerNamespace = v.Peer, v.PeerMAC, netlink.NsFd(v.PeerNS.Fd())
+	l.PeerName = v.Peer
+	l.PeerHardwareAddr = v.PeerMAC
+	l.PeerNamespace = netlink.NsFd(v.PeerNS.Fd())
 	if err := c.h.LinkAdd(l); err != nil {
 		return fmt.Errorf("add veth %s: %w", v.Name, err)
 	}
@@ -105,7 +107,9 @@ func (c *Conn) SetSegments(index, most int) error {
 
 func attrs(name string, index, mtu int) netlink.LinkAttrs {
 	a := netlink.NewLinkAttrs()
-	a.Name, a.Index, a.MTU = name, index, mtu
+	a.Name = name
+	a.Index = index
+	a.MTU = mtu
 	return a
 }
 
@@ -307,7 +311,8 @@ func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) err
 		Protocol: unix.RTPROT_KERNEL, Congctl: congestion,
 	}
 	if p.Addr().Is4() {
-		r.Scope, r.Src = netlink.SCOPE_LINK, p.Addr().AsSlice()
+		r.Scope = netlink.SCOPE_LINK
+		r.Src = p.Addr().AsSlice()
 	} else {
 		const kernel = 256 // the metric of the route that came with the address
 		r.Priority = kernel
@@ -326,7 +331,8 @@ func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error
 		Table: unix.RT_TABLE_LOCAL, Type: unix.RTN_LOCAL, Protocol: unix.RTPROT_KERNEL, Congctl: congestion,
 	}
 	if a.Is4() {
-		r.Scope, r.Src = netlink.SCOPE_HOST, a.AsSlice()
+		r.Scope = netlink.SCOPE_HOST
+		r.Src = a.AsSlice()
 	} else {
 		r.Protocol = unix.RTPROT_STATIC // beside the kernel's, which cannot be replaced
 	}

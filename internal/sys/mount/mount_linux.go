@@ -87,7 +87,8 @@ func Devices(dir string, names ...string) error {
 		if i < 0 {
 			return fmt.Errorf("make device %s: not known", name)
 		}
-		d, p := known[i], filepath.Join(dir, name)
+		d := known[i]
+		p := filepath.Join(dir, name)
 		err := unix.Mknod(p, unix.S_IFCHR|d.mode, int(unix.Mkdev(d.major, d.minor)))
 		if err == nil {
 			err = os.Chmod(p, os.FileMode(d.mode)) // past the umask
@@ -114,7 +115,8 @@ func bindDevice(from, to string) error {
 // Part bind-mounts path from the tree at from read-only below root. A symbolic link (such as /bin to usr/bin) is
 // recreated instead. A missing path is skipped.
 func Part(from, root, path string) error {
-	source, to := filepath.Join(from, path), filepath.Join(root, path)
+	source := filepath.Join(from, path)
+	to := filepath.Join(root, path)
 	st, err := os.Lstat(source)
 	if errors.Is(err, os.ErrNotExist) {
 		return nil

@@ -53,7 +53,8 @@ const (
 // decode reads one record, header included, and returns false for those that tell
 // us nothing. running has the identifiers of events that look at running threads.
 func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
-	u64, u32 := binary.NativeEndian.Uint64, binary.NativeEndian.Uint32
+	u64 := binary.NativeEndian.Uint64
+	u32 := binary.NativeEndian.Uint32
 	if len(b) < 24 {
 		return r, false
 	}
@@ -68,7 +69,9 @@ func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 		}
 		r = Record{Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]), Stack: b[40 : 40+8*n]}
 		if running[u64(b[8:])] {
-			r.Kind, r.N = Running, 1 // its period is a time
+			// its period is a time
+			r.Kind = Running
+			r.N = 1
 		}
 		return r, true
 	case recordLost: // identifier, number

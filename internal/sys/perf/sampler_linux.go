@@ -156,7 +156,8 @@ func (s *Sampler) Close() error {
 	for _, fd := range s.events {
 		errs = append(errs, unix.Close(fd))
 	}
-	s.rings, s.events = nil, nil
+	s.rings = nil
+	s.events = nil
 	return errors.Join(errs...)
 }
 
@@ -177,7 +178,8 @@ func newRing(fd, size int) (*ring, error) {
 }
 
 func (r *ring) read(f func([]byte)) {
-	head, tail := atomic.LoadUint64(&r.page.Data_head), r.page.Data_tail
+	head := atomic.LoadUint64(&r.page.Data_head)
+	tail := r.page.Data_tail
 	size := uint64(len(r.data))
 	for tail < head {
 		at := tail % size // records and the buffer are multiples of 8 bytes, so a header is never torn

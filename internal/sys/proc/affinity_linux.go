@@ -59,7 +59,8 @@ func Pin(pid int, cpus []int) error {
 			if done[tid] {
 				continue
 			}
-			done[tid], fresh = true, true
+			done[tid] = true
+			fresh = true
 			if err := SetAffinity(tid, cpus); err != nil && !errors.Is(err, unix.ESRCH) {
 				return err
 			}

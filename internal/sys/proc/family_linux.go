@@ -33,7 +33,8 @@ func (f *Family) CPUTime(root int) time.Duration {
 			sum += f.members[pid]
 			continue
 		}
-		f.ended, sum = f.ended+last, sum+last
+		f.ended = f.ended + last
+		sum = sum + last
 		delete(f.members, pid)
 	}
 	return sum

@@ -37,7 +37,8 @@ const pfExiting = 0x4
 // ParseStat parses /proc/PID/stat. The second field is parenthesized and may itself contain parentheses and spaces, so
 // it ends at the last one.
 func ParseStat(b []byte) (Stat, error) {
-	open, end := bytes.IndexByte(b, '('), bytes.LastIndexByte(b, ')')
+	open := bytes.IndexByte(b, '(')
+	end := bytes.LastIndexByte(b, ')')
 	if open < 0 || end < open {
 		return Stat{}, fmt.Errorf("parse process stat %.60q: no name", b)
 	}
@@ -308,7 +309,8 @@ func ParseHost(b []byte) (Host, error) {
 	err := pairs(b, " ", func(key, value string, p *numbers) {
 		switch {
 		case key == "cpu":
-			h.CPU, seen = p.cpu(value), true
+			h.CPU = p.cpu(value)
+			seen = true
 		case strings.HasPrefix(key, "cpu"):
 			h.PerCPU[int(p.uint(key[len("cpu"):]))] = p.cpu(value)
 		case key == "ctxt":
@@ -350,7 +352,8 @@ func ParsePressure(b []byte) (Pressure, error) {
 	err := pairs(b, " ", func(key, value string, p *numbers) {
 		switch key {
 		case "some":
-			s.Some, seen = p.stall(value), true
+			s.Some = p.stall(value)
+			seen = true
 		case "full":
 			s.Full = p.stall(value)
 		}

@@ -79,7 +79,8 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 		if err != nil {
 			return n, false, fmt.Errorf("read netem of link %d: %w", index, err)
 		}
-		kind, opts := "", []byte(nil)
+		kind := ""
+		opts := []byte(nil)
 		for _, a := range attrs {
 			switch a.Attr.Type &^ nested {
 			case nl.TCA_KIND:

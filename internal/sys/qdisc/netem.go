@@ -181,7 +181,8 @@ func decode(b []byte) (n Netem, seeded bool, err error) {
 		case attrJitter64:
 			n.Jitter = time.Duration(le.Uint64(body))
 		case attrSeed:
-			n.Seed, seeded = le.Uint64(body), true
+			n.Seed = le.Uint64(body)
+			seeded = true
 		case attrLoss:
 			return eachAttr(body, func(kind uint16, body []byte) error {
 				if kind == lossGE && len(body) >= 16 {

@@ -63,7 +63,8 @@ func (c Call) text(at uint64) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		out, at = append(out, chunk[:n]...), at+uint64(n)
+		out = append(out, chunk[:n]...)
+		at = at + uint64(n)
 	}
 	return "", unix.ENAMETOOLONG
 }

@@ -82,7 +82,8 @@ func (s *Socket) open(ip netip.Addr, buffer int) error {
 		unix.Close(fd)
 		return err
 	}
-	s.fd, s.addr = fd, netip.AddrPortFrom(ip, uint16(at.(*unix.SockaddrInet4).Port))
+	s.fd = fd
+	s.addr = netip.AddrPortFrom(ip, uint16(at.(*unix.SockaddrInet4).Port))
 	return nil
 }
 
@@ -109,7 +110,8 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 			s.out.iov[i].Base = &d[0]
 			s.out.iov[i].SetLen(len(d))
 			h := &s.out.msg[i].hdr
-			h.Name, h.Namelen = (*byte)(unsafe.Pointer(&s.to[i])), unix.SizeofSockaddrInet4
+			h.Name = (*byte)(unsafe.Pointer(&s.to[i]))
+			h.Namelen = unix.SizeofSockaddrInet4
 			h.Iov = &s.out.iov[i]
 			h.SetIovlen(1)
 		}
@@ -134,7 +136,8 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	)
 	oob := make([]byte, unix.CmsgSpace(2))
 	h := (*unix.Cmsghdr)(unsafe.Pointer(&oob[0]))
-	h.Level, h.Type = unix.SOL_UDP, unix.UDP_SEGMENT
+	h.Level = unix.SOL_UDP
+	h.Type = unix.UDP_SEGMENT
 	h.SetLen(unix.CmsgLen(2))
 	binary.NativeEndian.PutUint16(oob[unix.CmsgLen(0):], uint16(size))
 	most := min(segments, largest/size) * size
@@ -148,7 +151,8 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 		if err != nil {
 			return sent > 0
 		}
-		b, sent = b[len(some):], sent+1
+		b = b[len(some):]
+		sent = sent + 1
 	}
 	return true
 }

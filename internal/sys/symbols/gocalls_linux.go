@@ -74,7 +74,8 @@ func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
 	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
 	wrapper := t.wrapperID()
 	for i := range t.count {
-		d, fn := t.description(i), &all[i]
+		d := t.description(i)
+		fn := &all[i]
 		lists := d.uint(pcdataCount, 4)
 		if lists <= treeIndex || d.uint(t.funcBytes-1, 1) <= tree {
 			continue
@@ -86,7 +87,8 @@ func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
 		calls := funcdata.from(d.uint(t.funcBytes+4*(lists+tree), 4))
 		fn.inlined = nil
 		for range count {
-			name, parentPC := calls.uint(t.callName, 4), calls.uint(t.callName+4, 4)
+			name := calls.uint(t.callName, 4)
+			parentPC := calls.uint(t.callName+4, 4)
 			if len(calls) == 0 || name >= uint64(len(t.names)) || t.names.uint(name-1, 1) != 0 ||
 				parentPC >= fn.end-fn.start {
 				return false

@@ -164,7 +164,8 @@ func (p *Process) compiled(addr uint64) string {
 		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map", os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
 			defer file.Close()
 			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitSize {
-				p.jit, p.jitSize = readPerfMap(file), st.Size()
+				p.jit = readPerfMap(file)
+				p.jitSize = st.Size()
 				name = p.jit.find(addr)
 			}
 		}

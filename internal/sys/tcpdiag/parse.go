@@ -53,7 +53,9 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 		return c, false, fmt.Errorf("parse socket: %d bytes", len(b))
 	}
 	n := binary.NativeEndian
-	c.v6, c.state, c.id = b[0] == familyV6, b[1], [48]byte(b[4:52])
+	c.v6 = b[0] == familyV6
+	c.state = b[1]
+	c.id = [48]byte(b[4:52])
 	address := func(at int) (netip.Addr, error) {
 		switch b[0] {
 		case familyV4:
@@ -71,7 +73,8 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 	c.Local = netip.AddrPortFrom(local, binary.BigEndian.Uint16(b[4:]))
 	c.Remote = netip.AddrPortFrom(remote, binary.BigEndian.Uint16(b[6:]))
 	c.Cookie = uint64(n.Uint32(b[44:])) | uint64(n.Uint32(b[48:]))<<32
-	c.RecvQueue, c.SendQueue = n.Uint32(b[56:]), n.Uint32(b[60:])
+	c.RecvQueue = n.Uint32(b[56:])
+	c.SendQueue = n.Uint32(b[60:])
 	c.Inode = n.Uint32(b[68:])
 	for attrs := b[msgSize:]; len(attrs) >= 4; {
 		size, kind := int(n.Uint16(attrs)), n.Uint16(attrs[2:])
@@ -80,11 +83,14 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 		}
 		if body := attrs[4:size]; kind == attrInfo && len(body) >= infoSize {
 			µs := func(at int) time.Duration { return time.Duration(n.Uint32(body[at:])) * time.Microsecond }
-			c.Unacked, c.Lost = n.Uint32(body[24:]), n.Uint32(body[32:])
+			c.Unacked = n.Uint32(body[24:])
+			c.Lost = n.Uint32(body[32:])
 			c.RTT, c.RTTVar = µs(68), µs(72)
 			c.Timeouts, c.Retrans = body[2], n.Uint32(body[100:])
-			c.BytesSent, c.BytesReceived = n.Uint64(body[120:]), n.Uint64(body[128:])
-			c.NotSent, c.Segments = n.Uint32(body[144:]), n.Uint32(body[156:])
+			c.BytesSent = n.Uint64(body[120:])
+			c.BytesReceived = n.Uint64(body[128:])
+			c.NotSent = n.Uint32(body[144:])
+			c.Segments = n.Uint32(body[156:])
 			c.MinRTT = µs(148)
 			if n.Uint32(body[148:]) == ^uint32(0) {
 				c.MinRTT = 0 // not measured yet
@@ -107,7 +113,8 @@ func parseTraffic(b []byte) (sent, received uint64) {
 		if fields := bytes.Fields(rest); len(fields) > 8 && string(bytes.TrimSpace(name)) != "lo" {
 			in, _ := strconv.ParseUint(string(fields[0]), 10, 64)
 			out, _ := strconv.ParseUint(string(fields[8]), 10, 64)
-			sent, received = sent+out, received+in
+			sent = sent + out
+			received = received + in
 		}
 	}
 	return sent, received

@@ -104,7 +104,8 @@ func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 	// The older question is answered for IPv4 and IPv6 at once. The kernel walks the host's whole
 	// table of connections for each, whatever the namespace holds.
 	req := make([]byte, oldReqSize)
-	req[0], req[3] = familyV4, 1<<(attrInfo-1)
+	req[0] = familyV4
+	req[3] = 1 << (attrInfo - 1)
 	binary.NativeEndian.PutUint32(req[52:], states)
 	err := s.ask(getTCP, unix.NLM_F_DUMP, req, func(body []byte) error {
 		c, ok, err := parseConn(body)
@@ -146,7 +147,10 @@ func (s *Socket) Destroy(c Conn) error {
 
 // request fills in a struct inet_diag_req_v2 for one connection.
 func (c *Conn) request(req []byte) {
-	req[0], req[1], req[2], req[3] = familyV4, unix.IPPROTO_TCP, 1<<(attrInfo-1), 0
+	req[0] = familyV4
+	req[1] = unix.IPPROTO_TCP
+	req[2] = 1 << (attrInfo - 1)
+	req[3] = 0
 	if c.v6 {
 		req[0] = familyV6
 	}

@@ -103,7 +103,8 @@ func (w *Watch) Conns() ([]Conn, error) {
 		if w.known, err = w.s.list(1<<established | 1<<synSent); err != nil {
 			return nil, err
 		}
-		w.asked, w.were = 0, counts
+		w.asked = 0
+		w.were = counts
 	}
 	return slices.DeleteFunc(slices.Clone(w.known), func(c Conn) bool { return c.state != established }), nil
 }

@@ -59,7 +59,8 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 			}
 		}()
 	}
-	t.until, t.errno = until, 0
+	t.until = until
+	t.errno = 0
 	if err := t.raw.Read(t.poll); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("wait for timerfd: %w", err)
 	}

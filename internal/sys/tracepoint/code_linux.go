@@ -41,7 +41,8 @@ func (k *kernel) find(path string) (offset btf.Bits, ok bool) {
 		if !ok {
 			return 0, false
 		}
-		t, offset = m.Type, offset+m.Offset
+		t = m.Type
+		offset = offset + m.Offset
 	}
 	return offset, true
 }

@@ -105,13 +105,19 @@ func (k *kernel) onPacket(c *code) {
 		c.do(asm.Mov.Reg(to, asm.R0))
 	}
 	lower := func(member int16) { // to R1
-		set, skip := c.label(), c.label()
+		set := c.label()
+		skip := c.label()
 		c.do(load(asm.R2, end, member), asm.JEq.Imm(asm.R2, 0, set), asm.JLE.Reg(asm.R2, asm.R1, skip))
 		c.mark(set)
 		c.do(store(end, member, asm.R1))
 		c.mark(skip)
 	}
-	v4, first, sampled, held, covered, noData := c.label(), c.label(), c.label(), c.label(), c.label(), c.label()
+	v4 := c.label()
+	first := c.label()
+	sampled := c.label()
+	held := c.label()
+	covered := c.label()
+	noData := c.label()
 	c.do(
 		load(packet, asm.R1, 8), load(asm.R1, asm.R1, 0), asm.FnSkcToTcpSock.Call(), asm.JEq.Imm(asm.R0, 0, "end"),
 		asm.Mov.Reg(socket, asm.R0),

@@ -67,7 +67,8 @@ func (k *kernel) threadPrograms() map[string]func(*code) {
 	}
 	for _, name := range []string{"mm_vmscan_direct_reclaim", "mm_vmscan_memcg_reclaim"} {
 		if k.has(name + "_begin") {
-			programs[name+"_begin"], programs[name+"_end"] = k.onReclaim(Reclaim), k.onReclaim(0)
+			programs[name+"_begin"] = k.onReclaim(Reclaim)
+			programs[name+"_end"] = k.onReclaim(0)
 		}
 	}
 	return programs
@@ -167,7 +168,10 @@ func (k *kernel) onSwitch(c *code) {
 		key   = -40 // of neighbourMap
 		wait  = -48
 	)
-	prev, next, enter, slice := argument(1), argument(2), c.label(), c.label()
+	prev := argument(1)
+	next := argument(2)
+	enter := c.label()
+	slice := c.label()
 	c.do(asm.Mov.Reg(args, asm.R1))
 	c.readClock()
 	prev(c)
@@ -201,7 +205,8 @@ func (k *kernel) onSwitch(c *code) {
 	c.change(threadState)
 	c.do(asm.JNE.Imm(args, int32(Runnable), "end"), asm.Mov.Imm(asm.R1, 0))
 	c.element(cpuMap)
-	short, charge := c.label(), c.label()
+	short := c.label()
+	charge := c.label()
 	c.do(
 		load(asm.R1, thread, threadSince), asm.Mov.Reg(asm.R2, now), asm.Sub.Reg(asm.R2, asm.R1),
 		load(asm.R4, asm.RFP, group), load(asm.R5, asm.R0, cpuLongEnd), asm.JLE.Reg(asm.R5, asm.R1, short),
@@ -233,7 +238,9 @@ func (k *kernel) onSwitch(c *code) {
 // leave sets the state of the thread that leaves a CPU.
 func (k *kernel) leave(c *code, prev task) {
 	const uninterruptible, dead = 0x2, 0x80 // linux/sched.h
-	ready, known, set := c.label(), c.label(), c.label()
+	ready := c.label()
+	known := c.label()
+	set := c.label()
 	number, _ := k.registers()
 	c.do(
 		load(asm.R1, args, 0), asm.And.Imm(asm.R1, 1), asm.JNE.Imm(asm.R1, 0, ready),
@@ -300,7 +307,9 @@ func (k *kernel) onReclaim(state Counter) func(*code) {
 // onEnter handles sys_enter(regs, number).
 func (k *kernel) onEnter(c *code) {
 	const kind, counter = now, -16 // the clock is read last
-	futex, lock, timed := c.label(), c.label(), c.label()
+	futex := c.label()
+	lock := c.label()
+	timed := c.label()
 	c.do(load(args, asm.R1, 0), load(asm.R1, asm.R1, 8))
 	c.element(classMap)
 	c.do(load(kind, asm.R0, 0), asm.JEq.Imm(kind, 0, "end"))
@@ -369,7 +378,8 @@ func (k *kernel) onlyFiles(c *code) {
 func (k *kernel) onlyLocks(c *code, lock string) {
 	const wait, lockPI, waitBitset, lockPI2, private, realtime = 0, 6, 9, 13, 128, 256
 	_, arg := k.registers()
-	bitset, shared := c.label(), c.label()
+	bitset := c.label()
+	shared := c.label()
 	c.do(
 		load(asm.R1, args, arg[1]), load(asm.R2, args, arg[2]), load(asm.R3, args, arg[3]),
 		asm.Mov.Reg(asm.R0, asm.R1), asm.And.Imm(asm.R0, private-1),

@@ -73,7 +73,8 @@ func (c *clock) read(word, now uint64) uint64 {
 	waiters := word & (1<<waiterBits - 1)
 	shifted := word - waiters + waiters*now<<waiterBits
 	if step := int64(shifted - c.last); step > 0 { // else the previous reading was a little ahead
-		c.last, c.total = shifted, c.total+uint64(step)>>waiterBits
+		c.last = shifted
+		c.total = c.total + uint64(step)>>waiterBits
 	}
 	return c.total
 }

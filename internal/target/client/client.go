@@ -125,7 +125,10 @@ func (c *Client) Close() error {
 // Pin implements [workload.Pinner].
 func (c *Client) Pin(node string) {
 	if i := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Node == node }); i >= 0 {
-		c.home, c.fixed, c.sticky, c.roster.place = i, true, false, -1
+		c.home = i
+		c.fixed = true
+		c.sticky = false
+		c.roster.place = -1
 	}
 }
 
@@ -145,7 +148,8 @@ func (c *Client) Warm(ctx context.Context) error {
 				addr = c.endpoints[c.home].Addr
 			}
 			if addr != "" {
-				c.leaders[shard], addrs = addr, append(addrs, addr)
+				c.leaders[shard] = addr
+				addrs = append(addrs, addr)
 			}
 		case c.sticky:
 			addrs = append(addrs, c.guess(shard, history.Request{Kind: history.Get}))
@@ -215,7 +219,8 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		}
 		return a, nil
 	}
-	addr, sent := c.direct.addr, c.direct.resumed
+	addr := c.direct.addr
+	sent := c.direct.resumed
 	resumed := !sent.IsZero()
 	c.direct.resumed = (time.Time{})
 	if !resumed {

@@ -228,6 +228,7 @@ func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (
 	if cs.open == nil {
 		cs.open = map[string]*Conn{}
 	}
-	cs.open[addr], conn.used = conn, time.Now()
+	cs.open[addr] = conn
+	conn.used = time.Now()
 	return conn, nil
 }

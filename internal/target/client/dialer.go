@@ -54,13 +54,15 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	}
 	switch to.Prefer {
 	case "leader", "":
-		c.sticky, c.lingers = true, d.leaderClients.Add(1)%2 == 0
+		c.sticky = true
+		c.lingers = d.leaderClients.Add(1)%2 == 0
 	case "any":
 		c.roster.place = int(d.clients.Add(1) - 1)
 		c.home = c.roster.place % len(to.Endpoints)
 	case "nearest":
 	case workload.ByClient:
-		c.driven, to.LeaderOf = true, nil
+		c.driven = true
+		to.LeaderOf = nil
 	default:
 		c.home = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
 		c.fixed = true
@@ -129,7 +131,8 @@ func (d *Dialer) MostClients() int { return d.Most }
 
 // findNearest connects to all nodes and returns the one whose handshake was fastest.
 func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
-	best, least := 0, time.Hour
+	best := 0
+	least := time.Hour
 	for range 3 {
 		for i, e := range endpoints {
 			began := time.Now()
@@ -138,7 +141,8 @@ func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
 				continue
 			}
 			if took := time.Since(began); took < least {
-				best, least = i, took
+				best = i
+				least = took
 			}
 			conn.Close()
 		}

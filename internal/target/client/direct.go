@@ -77,5 +77,7 @@ func (d *direct) Parse(req history.Request, received []byte) (history.Reply, boo
 }
 
 func (d *direct) Resume(sent time.Time, written int, received []byte) {
-	d.resumed, d.conn.written, d.conn.unread = sent, written, received
+	d.resumed = sent
+	d.conn.written = written
+	d.conn.unread = received
 }

@@ -138,7 +138,8 @@ func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) b
 	for pause := time.Millisecond; ; {
 		d.mu.Lock()
 		v := d.view(failed.addr)
-		answered, leads := v.at.After(failed.since), v.leads(shard)
+		answered := v.at.After(failed.since)
+		leads := v.leads(shard)
 		d.mu.Unlock()
 		if answered || !wait(ctx, end, &pause) {
 			return answered && leads
@@ -162,7 +163,8 @@ func (d *discovery) best(shard int, suspect string) (best *nodeView) {
 			}
 		}
 		if best == nil || votes > most || votes == most && best.Addr == suspect {
-			best, most = v, votes
+			best = v
+			most = votes
 		}
 	}
 	return best
@@ -222,7 +224,8 @@ func (d *discovery) unreachable(failed suspect, err error) {
 	defer d.mu.Unlock()
 	if v := d.view(failed.addr); v.err == nil && !v.at.IsZero() && v.at.Before(failed.since) &&
 		time.Since(v.at) > 2*askEvery {
-		v.leaders, v.err = nil, err
+		v.leaders = nil
+		v.err = err
 	}
 }
 
@@ -274,7 +277,8 @@ func (d *discovery) askAll(every time.Duration) {
 	now := time.Now()
 	for i := range d.nodes {
 		v := &d.nodes[i]
-		since, answered := now.Sub(v.asked), !v.question.Before(v.asked)
+		since := now.Sub(v.asked)
+		answered := !v.question.Before(v.asked)
 		if d.noRoles || since < every || !answered && since < askOverlap {
 			continue
 		}
@@ -296,9 +300,13 @@ func (d *discovery) record(v *nodeView, question time.Time, leaders []string, er
 		return // a later question was answered first
 	}
 	first := v.at.IsZero()
-	v.leaders, v.err, v.question, v.at = leaders, err, question, time.Now()
+	v.leaders = leaders
+	v.err = err
+	v.question = question
+	v.at = time.Now()
 	if d.allAnswered() {
-		with, without := false, false
+		with := false
+		without := false
 		for i := range d.nodes {
 			with, without = with || d.nodes[i].err == nil, without || errors.Is(d.nodes[i].err, ErrNoRoles)
 		}

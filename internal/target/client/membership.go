@@ -28,7 +28,8 @@ func (r *roster) update(endpoints []workload.Endpoint) bool {
 		}
 	}
 	changed := !slices.Equal(members, r.members)
-	r.seen, r.members = now, members
+	r.seen = now
+	r.members = members
 	return changed
 }
 

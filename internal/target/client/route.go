@@ -17,7 +17,8 @@ const recheckEvery = 250 * time.Millisecond
 // knownRoute returns the node to send an operation to, or "" if the leader must be found first. opener may be nil if
 // the caller checks the connection itself.
 func (c *Client) knownRoute(shard int, req history.Request, opener Opener) string {
-	addr, d := c.leaders[shard], c.discovery
+	addr := c.leaders[shard]
+	d := c.discovery
 	switch {
 	case !c.sticky:
 		return c.endpoints[c.home].Addr
@@ -61,7 +62,8 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		}
 	}
 	if err == nil {
-		c.leaders[shard], c.suspects[shard] = addr, suspect{}
+		c.leaders[shard] = addr
+		c.suspects[shard] = suspect{}
 	}
 	return addr, err
 }
@@ -101,7 +103,8 @@ func (c *Client) learn(shard int, addr string, sent time.Time, req history.Reque
 		c.leaders[shard] = a.To
 		c.shared.sawLeader(a.To, true)
 	case a.Result == Never || a.Broken:
-		c.leaders[shard], c.suspects[shard] = "", newSuspect(addr, sent, a.Result == Maybe)
+		c.leaders[shard] = ""
+		c.suspects[shard] = newSuspect(addr, sent, a.Result == Maybe)
 		at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
 		c.home = (at + 1) % len(c.endpoints)
 	}

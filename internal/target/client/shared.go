@@ -74,7 +74,8 @@ func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
 		var a Asker
 		s.mu.Lock()
 		if idle := s.askers[node.Addr]; len(idle) > 0 {
-			a, s.askers[node.Addr] = idle[len(idle)-1], idle[:len(idle)-1]
+			a = idle[len(idle)-1]
+			s.askers[node.Addr] = idle[:len(idle)-1]
 		}
 		s.mu.Unlock()
 		if a == nil {

@@ -56,13 +56,17 @@ func (s *fastSocket) call(trap, fd, flags uintptr) {
 		var n uintptr
 		n, _, s.errno = unix.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))),
 			uintptr(len(s.buf)), flags, 0, 0)
-		s.n, s.tried = max(int(n), 0), true
+		s.n = max(int(n), 0)
+		s.tried = true
 	}
 }
 
 // request writes within the wait for the reply. No reply can then precede the wait, and no read has to rule that out.
 func (s *fastSocket) request(question []byte) (int, error) {
-	s.buf, s.n, s.errno, s.tried = question, 0, 0, false
+	s.buf = question
+	s.n = 0
+	s.errno = 0
+	s.tried = false
 	_ = s.raw.Read(s.send) // the write below or the next read repeats the error
 	switch {
 	case s.n == len(question):

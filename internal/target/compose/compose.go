@@ -110,7 +110,8 @@ func (p *project) assignRoles() {
 		case o.Replica == nil:
 			open = append(open, s)
 		case *o.Replica:
-			named, s.job = append(named, s), false
+			named = append(named, s)
+			s.job = false
 		}
 		if o.Job != nil {
 			s.job = *o.Job
@@ -153,7 +154,9 @@ func (p *project) groups() (groups []plan.Group) {
 			program.Ready = plan.Question{Command: s.health, Timeout: s.healthTimeout}
 		}
 		if s.replica {
-			program.Client, program.Leader, program.Guarantees = p.shared.Client, p.shared.Leader, p.shared.Guarantees
+			program.Client = p.shared.Client
+			program.Leader = p.shared.Leader
+			program.Guarantees = p.shared.Guarantees
 			if p.shared.Ready.Asked() {
 				program.Ready = p.shared.Ready
 			}
@@ -251,7 +254,8 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 			continue
 		}
 		d.Replicas, d.Images, d.Nodes = append(d.Replicas, s.group), append(d.Images, s.repository()), d.Nodes+s.count
-		d.Port, d.Disks = cmp.Or(d.Port, s.port), d.Disks && HasDisk(&s.container)
+		d.Port = cmp.Or(d.Port, s.port)
+		d.Disks = d.Disks && HasDisk(&s.container)
 	}
 	return d, nil
 }

@@ -29,7 +29,8 @@ var consequences = map[string]string{
 
 // warnIgnored gives one warning for each ignored key, at its first use.
 func (p *project) warnIgnored(services []*service) {
-	users, first := map[string][]string{}, map[string]string{}
+	users := map[string][]string{}
+	first := map[string]string{}
 	var keys []string
 	for _, s := range services {
 		var tree map[string]any
@@ -39,7 +40,8 @@ func (p *project) warnIgnored(services []*service) {
 		for _, path := range ignoredBelow(tree, "") {
 			key := generic(path)
 			if users[key] == nil {
-				keys, first[key] = append(keys, key), path
+				keys = append(keys, key)
+				first[key] = path
 			}
 			if !slices.Contains(users[key], s.Name) {
 				users[key] = append(users[key], s.Name)

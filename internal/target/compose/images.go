@@ -22,7 +22,9 @@ func (p *project) findImages(services []*service) {
 		img, exact, err := image.Find(all, s.Image)
 		if err != nil && s.unnamed { // Compose 1 joined project and service with an underscore
 			if old, _, e := image.Find(all, p.Name+"_"+s.Name); e == nil {
-				img, exact, err = old, true, nil
+				img = old
+				exact = true
+				err = nil
 			}
 		}
 		s.image = img
@@ -44,9 +46,11 @@ func (p *project) findImages(services []*service) {
 	if p.draft {
 		return
 	}
-	key, msg := "image", first.Error()
+	key := "image"
+	msg := first.Error()
 	if missing[0].Build != nil {
-		key, msg = "build", msg+", and brownout does not build images"
+		key = "build"
+		msg = msg + ", and brownout does not build images"
 	}
 	var names []string
 	for _, i := range all {

@@ -164,7 +164,9 @@ func syntaxError(file, msg string) Problem {
 		if strings.Contains(msg, "while parsing") { // its parser counts lines from 0, its scanner from 1
 			line++
 		}
-		e.Line, e.Col, e.Msg = max(line, 1), max(col, 1), "invalid YAML: "+m[3]
+		e.Line = max(line, 1)
+		e.Col = max(col, 1)
+		e.Msg = "invalid YAML: " + m[3]
 	}
 	return e
 }
@@ -213,7 +215,8 @@ func (p *project) firstWith(key string) []string {
 
 // at returns a problem at a path, or at its longest prefix that a file has. Later files override earlier ones.
 func (p *project) at(path []string, hint, msg string) Problem {
-	best, deepest := Problem{File: p.files[0].name, Line: 1, Col: 1, Msg: msg, Hint: hint}, 0
+	best := Problem{File: p.files[0].name, Line: 1, Col: 1, Msg: msg, Hint: hint}
+	deepest := 0
 	for _, f := range p.files {
 		n := f.root
 		for depth, name := range path {
@@ -223,7 +226,10 @@ func (p *project) at(path []string, hint, msg string) Problem {
 				break
 			}
 			if depth >= deepest {
-				best.File, best.Line, best.Col, deepest = f.name, key.Line, key.Column, depth
+				best.File = f.name
+				best.Line = key.Line
+				best.Col = key.Column
+				deepest = depth
 			}
 		}
 	}
@@ -332,7 +338,8 @@ var logMu sync.Mutex
 func captureLog(f func()) []string {
 	logMu.Lock()
 	defer logMu.Unlock()
-	log, hook := logrus.StandardLogger(), &logHook{}
+	log := logrus.StandardLogger()
+	hook := &logHook{}
 	defer log.SetOutput(log.Out)
 	log.SetOutput(io.Discard)
 	defer log.ReplaceHooks(log.ReplaceHooks(logrus.LevelHooks{logrus.WarnLevel: {hook}}))

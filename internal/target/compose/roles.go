@@ -52,7 +52,8 @@ func guessReplicas(services []*service, port int) []*service {
 	}
 	// A service that waits for several members and runs a program of its own is a tool from the same image.
 	return prefer(best, func(s *service) bool {
-		awaited, alike := 0, 0
+		awaited := 0
+		alike := 0
 		for _, o := range best {
 			if _, ok := s.DependsOn[o.Name]; ok {
 				awaited++

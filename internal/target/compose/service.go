@@ -67,11 +67,13 @@ func groupName(service string) string {
 // merge resolves a service against its image, by Docker's rules.
 func (p *project) merge(s *service) {
 	config := s.image.Config
-	entrypoint, command := config.Entrypoint, config.Cmd
+	entrypoint := config.Entrypoint
+	command := config.Cmd
 	if s.Entrypoint != nil { // also drops the image's command
-		entrypoint, command = slices.DeleteFunc(slices.Clone(s.Entrypoint), func(w string) bool {
+		entrypoint = slices.DeleteFunc(slices.Clone(s.Entrypoint), func(w string) bool {
 			return w == "" && len(s.Entrypoint) == 1
-		}), nil
+		})
+		command = nil
 	}
 	if len(s.Command) > 0 {
 		command = s.Command
@@ -141,18 +143,24 @@ func (p *project) aliases(s *service) []string {
 }
 
 func (s *service) limits() {
-	c, cpus := &s.container, s.CPUS
-	c.MemoryBytes, c.Pids = int64(s.MemLimit), s.PidsLimit
+	c := &s.container
+	cpus := s.CPUS
+	c.MemoryBytes = int64(s.MemLimit)
+	c.Pids = s.PidsLimit
 	if s.Deploy != nil && s.Deploy.Resources.Limits != nil {
 		l := s.Deploy.Resources.Limits
 		cpus = cmp.Or(float32(l.NanoCPUs), cpus)
-		c.MemoryBytes, c.Pids = cmp.Or(int64(l.MemoryBytes), c.MemoryBytes), cmp.Or(l.Pids, c.Pids)
+		c.MemoryBytes = cmp.Or(int64(l.MemoryBytes), c.MemoryBytes)
+		c.Pids = cmp.Or(l.Pids, c.Pids)
 	}
 	c.CPUs, _ = strconv.ParseFloat(strconv.FormatFloat(float64(cpus), 'g', -1, 32), 64) // 0.1, not 0.10000000149
 	if c.CPUs == 0 {
 		c.CPUs = float64(s.CPUQuota) / float64(cmp.Or(s.CPUPeriod, 100_000))
 	}
-	c.CPUs, c.MemoryBytes, c.Pids = max(c.CPUs, 0), max(c.MemoryBytes, 0), max(c.Pids, 0) // -1 is unlimited
+	// -1 is unlimited
+	c.CPUs = max(c.CPUs, 0)
+	c.MemoryBytes = max(c.MemoryBytes, 0)
+	c.Pids = max(c.Pids, 0)
 	for name, u := range s.Ulimits {
 		if c.Ulimits == nil {
 			c.Ulimits = map[string][2]int64{}
@@ -197,7 +205,8 @@ func (s *service) healthCheck() {
 	var test []string
 	var timeout time.Duration
 	if h := s.image.Config.Healthcheck; h != nil {
-		test, timeout = h.Test, h.Timeout
+		test = h.Test
+		timeout = h.Timeout
 	}
 	if h := s.HealthCheck; h != nil {
 		if h.Disable {

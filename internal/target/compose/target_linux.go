@@ -33,7 +33,8 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t, c := &target{Program: *spec.Program}, spec.Program.Container
+	t := &target{Program: *spec.Program}
+	c := spec.Program.Container
 	if t.Target, err = program.New(spec, dir); err != nil {
 		return nil, err
 	}
@@ -91,13 +92,15 @@ func (t *target) Furniture() cluster.Furniture { return t.furniture }
 
 // Command implements [cluster.Target].
 func (t *target) Command(n *cluster.Node) cluster.Command {
-	c, cmd := t.Program.Container, t.Target.Command(n)
+	c := t.Program.Container
+	cmd := t.Target.Command(n)
 	for _, v := range [][2]string{{"HOME", t.home}, {"HOSTNAME", cmp.Or(c.Hostname, n.Name())}} {
 		if _, set := t.Program.Env[v[0]]; !set {
 			cmd.Env = append(cmd.Env, v[0]+"="+v[1])
 		}
 	}
-	cmd.Restart, cmd.MaxRestarts = cluster.RestartPolicy(c.Restart), c.MaxRestarts
+	cmd.Restart = cluster.RestartPolicy(c.Restart)
+	cmd.MaxRestarts = c.MaxRestarts
 	cmd.StopSignal, _ = signalOf(c.StopSignal) // validated with the scenario
 	// Nothing in a compose file marks a job that no service waits for, so any auxiliary service may finish.
 	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways

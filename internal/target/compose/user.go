@@ -58,7 +58,8 @@ func lookupID(what, name, file string) (entry []string, id int, err error) {
 	number := name
 	for _, r := range records(file) {
 		if r[0] == name || r[2] == name {
-			entry, number = r, r[2]
+			entry = r
+			number = r[2]
 			break
 		}
 	}

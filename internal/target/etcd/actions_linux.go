@@ -82,7 +82,8 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 		if err != nil {
 			return rejection(err)
 		}
-		all, m = added.GetMembers(), added.GetMember()
+		all = added.GetMembers()
+		m = added.GetMember()
 	}
 	if !n.Running() {
 		t.known(ctx, n, m.GetID())

@@ -188,7 +188,8 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	switch {
 	case req.Kind == history.Get:
 		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.stale})
-		reply.Found, a.Stale = value(r.GetKvs()), c.stale
+		reply.Found = value(r.GetKvs())
+		a.Stale = c.stale
 		for _, found := range r.GetKvs() {
 			a.ModRevision = found.GetModRevision()
 		}
@@ -239,7 +240,8 @@ func add(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHea
 		var revision int64 // of an absent key
 		whole := text
 		if len(kvs) > 0 {
-			revision, whole = kvs[0].GetModRevision(), string(kvs[0].GetValue())+text
+			revision = kvs[0].GetModRevision()
+			whole = string(kvs[0].GetValue()) + text
 		}
 		var t *pb.TxnResponse
 		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, whole))

@@ -77,7 +77,8 @@ func check(config map[string]string) (out []kind.Mistake) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
 	all := withDefaults(config)
-	heartbeat, election := kind.Duration(all, "heartbeat"), kind.Duration(all, "election")
+	heartbeat := kind.Duration(all, "heartbeat")
+	election := kind.Duration(all, "election")
 	if election < 5*heartbeat {
 		at := "election"
 		if config[at] == "" {

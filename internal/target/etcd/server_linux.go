@@ -57,7 +57,8 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	t := Speaking(clientPort)
-	t.Config, t.Find = withDefaults(p.Config), Recipe.Find
+	t.Config = withDefaults(p.Config)
+	t.Find = Recipe.Find
 	var err error
 	if t.Path, t.Version, err = Recipe.Find(t.Config["version"]); err != nil {
 		return nil, err
@@ -97,16 +98,19 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	for _, p := range n.Peers() {
 		all = append(all, p.Name()+"="+url(p.IP4(), peerPort))
 	}
-	members, state := strings.Join(all, ","), "new"
+	members := strings.Join(all, ",")
+	state := "new"
 	t.mu.Lock()
 	joins := t.joining[n.Name()]
 	delete(t.joining, n.Name())
 	t.mu.Unlock()
 	if lost := t.lostData(n); joins != "" {
-		members, state = joins, "existing"
+		members = joins
+		state = "existing"
 	} else if lost && n.IsMember() {
 		if now, err := t.replace(n); err == nil { // else etcd says that it was a member before
-			members, state = now, "existing"
+			members = now
+			state = "existing"
 		}
 	}
 	if !n.Founder() {
@@ -189,7 +193,8 @@ func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusRespons
 			return nil, "", plain(err)
 		}
 		t.mu.Lock()
-		t.names, leader = names, names[st.GetLeader()]
+		t.names = names
+		leader = names[st.GetLeader()]
 		t.mu.Unlock()
 	}
 	return st, leader, nil

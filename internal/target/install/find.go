@@ -92,9 +92,11 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 			others = append(others, found+" in "+path)
 		}
 	}
-	what, build := r.Name, r.Name
+	what := r.Name
+	build := r.Name
 	if version != "" {
-		what, build = what+" "+version, build+"@"+version
+		what = what + " " + version
+		build = build + "@" + version
 	}
 	what += " is not installed"
 	if len(others) > 0 {

@@ -34,7 +34,8 @@ func (t *Installed) Prepare(settings map[string]string) error {
 	if t.programs == nil {
 		t.programs = map[string]installed{}
 	}
-	t.programs[settings["version"]], t.programs[found] = installed{path, found}, installed{path, found}
+	t.programs[settings["version"]] = installed{path, found}
+	t.programs[found] = installed{path, found}
 	return err
 }
 

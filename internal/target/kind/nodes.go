@@ -17,7 +17,8 @@ func (s *NodeSettings) Set(node string, settings map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.next == nil {
-		s.next, s.now = map[string]map[string]string{}, map[string]map[string]string{}
+		s.next = map[string]map[string]string{}
+		s.now = map[string]map[string]string{}
 	}
 	s.next[node] = merged(s.next[node], settings)
 }

@@ -83,7 +83,8 @@ func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net
 	if to, ok := redirect(r, addrs); ok { // the leader changed just now: not done
 		return a, to, nil
 	}
-	a.Text, a.Error = r.String(), r.Kind == '-'
+	a.Text = r.String()
+	a.Error = r.Kind == '-'
 	return a, "", nil
 }
 

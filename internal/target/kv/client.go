@@ -39,9 +39,11 @@ const (
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
-	ask, answers := resp.AppendCommand(nil, "CLUSTER", "SLOTS"), []*resp.Reply{&list}
+	ask := resp.AppendCommand(nil, "CLUSTER", "SLOTS")
+	answers := []*resp.Reply{&list}
 	if c.local {
-		ask, answers = slices.Concat(info, ask, info), []*resp.Reply{&before, &list, &after}
+		ask = slices.Concat(info, ask, info)
+		answers = []*resp.Reply{&before, &list, &after}
 	}
 	_, err := c.Ask(ctx, addr, deadline, ask, resp.Into(answers...))
 	switch {

@@ -81,7 +81,8 @@ func (t *Server) leader(ctx context.Context, n *cluster.Node, shard int) (leader
 				g = st.Shards[shard].GroupStatus
 			}
 			if err == nil && g.Readable && g.Term > term {
-				leader, term = p, g.Term
+				leader = p
+				term = g.Term
 			}
 		}
 		if leader == nil {

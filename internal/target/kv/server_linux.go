@@ -164,8 +164,12 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	for i, p := range peers {
 		all[i] = kvserver.Peer{ID: p.name, Raft: hostPort(p.addr, kvRaftPort), Client: hostPort(p.addr, kvClientPort)}
 	}
-	c["id"], c["dir"], c["admin"], c["peers"] = peers[me].name, kvData, kvAdmin, all
-	c["client"], c["raft"] = peers[me].listens(), all[me].Raft
+	c["id"] = peers[me].name
+	c["dir"] = kvData
+	c["admin"] = kvAdmin
+	c["peers"] = all
+	c["client"] = peers[me].listens()
+	c["raft"] = all[me].Raft
 	c["kick"] = me == 0 || t.Shards() > 1
 	if procs, _ := c["procs"].(int64); procs == 0 && peers[me].cpus > 0 {
 		c["procs"] = peers[me].cpus
@@ -173,7 +177,8 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	if peers[me].joins {
 		c["join"] = true
 	}
-	c["stages"], c["dumps"] = kvStages, kvNotes
+	c["stages"] = kvStages
+	c["dumps"] = kvNotes
 	if t.through != nil {
 		down := maps.Clone(t.through)
 		down["addr"] = hostPort(cache, kvClientPort)
@@ -185,7 +190,8 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 // cacheJSON is the configuration of the cache: one node that keeps nothing, and
 // whose requests are nobody's story.
 func cacheJSON(me peer) ([]byte, error) {
-	client, raft := hostPort(me.addr, kvClientPort), hostPort(me.addr, kvRaftPort)
+	client := hostPort(me.addr, kvClientPort)
+	raft := hostPort(me.addr, kvRaftPort)
 	return json.MarshalIndent(kvserver.Config{
 		ID: me.name, Dir: kvData, Admin: kvAdmin, Client: me.listens(), Raft: raft, Log: "memory", Kick: true, Dumps: kvNotes,
 		Peers: []kvserver.Peer{{ID: me.name, Raft: raft, Client: client}},
@@ -296,8 +302,10 @@ func numbers(m kvserver.Metrics) map[string]float64 {
 		run.KVAllocated: float64(m.Runtime.AllocBytes), run.KVGCAssist: float64(m.Runtime.GCAssistNS), run.KVGCPause: float64(m.Runtime.GCPauses.SumNS),
 		run.KVRunnable: float64(m.Runtime.Runnable),
 	}
-	v[run.KVShedAbandoned], v[run.KVShedOverdue] = float64(m.Defences.Abandoned), float64(m.Defences.Overdue)
-	v[run.KVHandOvers], v[run.KVStepDowns] = float64(m.Defences.HandOvers), float64(m.Defences.StepDowns)
+	v[run.KVShedAbandoned] = float64(m.Defences.Abandoned)
+	v[run.KVShedOverdue] = float64(m.Defences.Overdue)
+	v[run.KVHandOvers] = float64(m.Defences.HandOvers)
+	v[run.KVStepDowns] = float64(m.Defences.StepDowns)
 	set := func(name, word string, x float64) { v[run.MetricName(name, word)] = x }
 	for pause, h := range map[string]kvserver.RuntimeH{
 		"gc_pause": m.Runtime.GCPauses, "other_pause": m.Runtime.OtherPauses, "sched": m.Runtime.SchedLatency,
@@ -311,8 +319,12 @@ func numbers(m kvserver.Metrics) map[string]float64 {
 		"codec_encode": m.Codec.Encode.Entry, "codec_decode": m.Codec.Decode.Entry,
 	}
 	if d := m.Downstream; d != nil {
-		v[run.KVDownstreamQueued], v[run.KVDownstreamWrites], v[run.KVDownstreamFailed] = float64(d.Queued), float64(d.Writes), float64(d.Failed)
-		v[run.KVDownstreamRetried], v[run.KVDownstreamDropped], v[run.KVDownstreamLate] = float64(d.Retried), float64(d.Dropped), float64(d.Late)
+		v[run.KVDownstreamQueued] = float64(d.Queued)
+		v[run.KVDownstreamWrites] = float64(d.Writes)
+		v[run.KVDownstreamFailed] = float64(d.Failed)
+		v[run.KVDownstreamRetried] = float64(d.Retried)
+		v[run.KVDownstreamDropped] = float64(d.Dropped)
+		v[run.KVDownstreamLate] = float64(d.Late)
 		steps[run.KVStepDownstreamWait] = d.Wait
 	}
 	for step, l := range steps {

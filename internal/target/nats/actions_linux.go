@@ -201,7 +201,8 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 		} `json:"jetstream"`
 	}
 	err = json.Unmarshal(body, &v)
-	config, have := t.Nodes.Started(n.Name(), t.Config), v.JetStream.Config
+	config := t.Nodes.Started(n.Name(), t.Config)
+	have := v.JetStream.Config
 	config[setVersion] = v.Version
 	if wanted, _ := quantity.ParseDuration(config[setSync]); have.Always {
 		config[setSync] = always

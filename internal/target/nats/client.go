@@ -57,7 +57,8 @@ type caller struct {
 
 func newCaller(to workload.Cluster) *caller {
 	c := &caller{conn: newConn("c" + strconv.FormatInt(clients.Add(1), 10)), nodes: to.Endpoints}
-	c.Connect, c.direct = to.Connect, to.Options[setReads] == fromAny && !to.Final
+	c.Connect = to.Connect
+	c.direct = to.Options[setReads] == fromAny && !to.Final
 	return c
 }
 
@@ -156,7 +157,8 @@ func (c *caller) update(at place, req history.Request) client.Attempt {
 			continue
 		}
 		if a.Result == client.Answered && req.Kind == history.CAS {
-			a.Reply.Found, a.Reply.Swapped = was.value, true
+			a.Reply.Found = was.value
+			a.Reply.Swapped = true
 		}
 		return a
 	}
@@ -173,9 +175,11 @@ func (e *apiError) Error() string { return fmt.Sprintf("%s (%d)", e.Description,
 
 // get reads a key from the bucket's leader, or from any replica.
 func (c *caller) get(at place, key string, direct bool) (e entry, failed *client.Attempt) {
-	subject, question := apiDirect+keys+key, []byte(nil)
+	subject := apiDirect + keys + key
+	question := []byte(nil)
 	if !direct {
-		subject, question = apiGet, fmt.Appendf(nil, `{"last_by_subj":%q}`, keys+key)
+		subject = apiGet
+		question = fmt.Appendf(nil, `{"last_by_subj":%q}`, keys+key)
 	}
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", question)
 	if err != nil {

@@ -45,7 +45,8 @@ var errProtocol = errors.New("not the NATS protocol")
 
 func newConn(inbox string) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + "."}
-	c.Greet, c.Unasked = c.greet, answerPings
+	c.Greet = c.greet
+	c.Unasked = answerPings
 	return c
 }
 
@@ -171,7 +172,8 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 			return m, fmt.Errorf("%w: %.100q", errProtocol, f)
 		}
 	}
-	header, all := sizes[0], sizes[1]
+	header := sizes[0]
+	all := sizes[1]
 	if header < 0 || all < header || all > maxMessage {
 		return m, fmt.Errorf("%w: %.100q", errProtocol, f)
 	}

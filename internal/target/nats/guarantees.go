@@ -26,6 +26,7 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
 			"it may lose acknowledged ones when even one node loses power", kind.PowerCuts...)
 	}
-	g.Watch, g.Stream = new(g.Durability), new(g.Durability)
+	g.Watch = new(g.Durability)
+	g.Stream = new(g.Durability)
 	return g
 }

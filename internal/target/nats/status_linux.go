@@ -76,7 +76,8 @@ func (g group) status(node string) cluster.Status {
 	st := cluster.Status{Node: node, Role: cluster.RoleFollower, Leader: g.Peers[g.Leader].Name, Term: g.Term, Applied: g.Applied}
 	switch g.State {
 	case "LEADER":
-		st.Role, st.Leader = cluster.RoleLeader, node
+		st.Role = cluster.RoleLeader
+		st.Leader = node
 	case "CANDIDATE":
 		st.Role = cluster.RoleCandidate
 	}

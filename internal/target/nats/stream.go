@@ -61,8 +61,11 @@ func (c *caller) createCursor(at place, key string, from int64) error {
 // createConsumer creates an ephemeral consumer with one replica in memory and no acknowledgements. It returns
 // its name.
 func (c *conn) createConsumer(at place, from int64, config map[string]any) (string, error) {
-	config["deliver_policy"], config["opt_start_seq"] = "by_start_sequence", max(from, 1)
-	config["ack_policy"], config["num_replicas"], config["mem_storage"] = "none", 1, true
+	config["deliver_policy"] = "by_start_sequence"
+	config["opt_start_seq"] = max(from, 1)
+	config["ack_policy"] = "none"
+	config["num_replicas"] = 1
+	config["mem_storage"] = true
 	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config}) // plain data
 	var created struct {
 		Name string `json:"name"`
@@ -93,7 +96,8 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 			case number != c.cursor.delivered+1: // NATS may drop a message on its way, and guarantees only this count
 				doubt = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
 			default:
-				count, c.cursor.delivered = count+1, number
+				count = count + 1
+				c.cursor.delivered = number
 				// A replica that is behind starts a new consumer at its own end, before the requested offset.
 				c.cursor.started = c.cursor.started || offset >= f.From
 				if c.cursor.started {

@@ -48,7 +48,9 @@ func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 	case catalog.Revision:
 		a, err = c.lastSequence(at)
 	case catalog.Watch:
-		a.Coalesces, err = true, c.openWatch(at, catalog.QueryOf(req).From) // the bucket keeps one value of a key
+		// the bucket keeps one value of a key
+		a.Coalesces = true
+		err = c.openWatch(at, catalog.QueryOf(req).From)
 	default:
 		a = c.poll(at.ctx, time.Duration(catalog.QueryOf(req).WaitMS)*time.Millisecond)
 	}

@@ -113,12 +113,14 @@ func follow(path string, file *elf.File, rpath []string, seen map[string]bool, n
 			continue
 		}
 		seen[name] = true
-		found, lib := "", (*elf.File)(nil)
+		found := ""
+		lib := (*elf.File)(nil)
 		for _, dir := range dirs {
 			p := filepath.Join(dir, name)
 			if one, err := elf.Open(p); err == nil {
 				if one.Machine == file.Machine {
-					found, lib = p, one
+					found = p
+					lib = one
 					break
 				}
 				one.Close()

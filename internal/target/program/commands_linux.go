@@ -49,7 +49,8 @@ func (t *Target) bringAll(dir string, setup []plan.Step) (err error) {
 	}
 	if t.p.Image == "" {
 		show, path := Dependencies(texts...)
-		t.show, t.path = append(t.show, show...), strings.Join(append(dirs, path...), ":")
+		t.show = append(t.show, show...)
+		t.path = strings.Join(append(dirs, path...), ":")
 	}
 	slices.Sort(t.show)
 	t.show = slices.Compact(t.show)

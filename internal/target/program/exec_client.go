@@ -130,7 +130,11 @@ func (l *execClient) start() error {
 			answers <- append([]byte(nil), scan.Bytes()...)
 		}
 	}()
-	l.cmd, l.in, l.out, l.pending, l.greeted = cmd, in, answers, 0, false
+	l.cmd = cmd
+	l.in = in
+	l.out = answers
+	l.pending = 0
+	l.greeted = false
 	return nil
 }
 
@@ -139,7 +143,9 @@ func (l *execClient) hello(addr string) {
 	if l.greeted {
 		return
 	}
-	l.greeted, l.pending, l.lastReply = true, 1, time.Now()
+	l.greeted = true
+	l.pending = 1
+	l.lastReply = time.Now()
 	// A program that has ended already is told by what is read of it.
 	_ = l.send(request{
 		Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds(),
@@ -173,7 +179,8 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 		if !ok {
 			return l.exited()
 		}
-		l.pending, l.lastReply = l.pending-1, time.Now()
+		l.pending = l.pending - 1
+		l.lastReply = time.Now()
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
@@ -284,7 +291,8 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 					Err:    l.exited(),
 				}
 			}
-			l.pending, l.lastReply = l.pending-1, time.Now()
+			l.pending = l.pending - 1
+			l.lastReply = time.Now()
 			a, err := l.attempt(line, req)
 			if err != nil { // nobody knows what follows is an answer to
 				l.end(0)
@@ -320,7 +328,9 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 	}
 	switch a.Outcome {
 	case history.OK:
-		rep.Outcome, rep.Swapped, rep.Data = history.OK, a.Swapped, a.Data
+		rep.Outcome = history.OK
+		rep.Swapped = a.Swapped
+		rep.Data = a.Data
 		if req.Kind == history.Get || req.Kind == history.CAS {
 			rep.Found = a.Result
 		}

@@ -20,10 +20,12 @@ func inImage(image, name, path string) (inside, file string, err error) {
 		return "", "", err
 	}
 	defer root.Close()
-	places, where := []string{name}, ""
+	places := []string{name}
+	where := ""
 	if !strings.Contains(name, "/") {
 		path = cmp.Or(path, cluster.SearchPath)
-		places, where = nil, " in "+path
+		places = nil
+		where = " in " + path
 		for _, dir := range filepath.SplitList(path) {
 			places = append(places, filepath.Join(dir, name))
 		}

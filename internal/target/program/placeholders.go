@@ -68,10 +68,12 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 		}
 		begin, end := "", ""
 		if strings.HasPrefix(m, "{{") {
-			begin, m = "{", m[1:]
+			begin = "{"
+			m = m[1:]
 		}
 		if strings.HasSuffix(m, "}}") {
-			end, m = "}", m[:len(m)-1]
+			end = "}"
+			m = m[:len(m)-1]
 		}
 		word, format, _ := strings.Cut(m[1:len(m)-1], " ")
 		v, err := value(word, format, me, nodes)
@@ -111,12 +113,14 @@ func value(whole, format string, me int, nodes []Place) (string, error) {
 	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
 	prefix, word, dotted := strings.Cut(whole, ".")
 	if !dotted {
-		prefix, word = selector.All, whole
+		prefix = selector.All
+		word = whole
 		if me >= 0 && nodes[me].Auxiliary {
 			prefix = nodes[me].Group
 		}
 	}
-	among, listed := scope(prefix, nodes), slices.Contains(formats, word)
+	among := scope(prefix, nodes)
+	listed := slices.Contains(formats, word)
 	unknown := func(name string, known []string) error {
 		hint := cmp.Or(nearest.Hint(name, known), "want one of "+strings.Join(known, ", "))
 		return fmt.Errorf("unknown placeholder %s: %s; write {%[1]s} for the literal text", literal, hint)
@@ -200,17 +204,20 @@ func Split(text string) ([]string, error) {
 		case open != 0:
 			word = append(word, r)
 		case r == '"' || r == '\'':
-			open, begun = r, true
+			open = r
+			begun = true
 		case unicode.IsSpace(r):
 			if begun {
-				out, word = append(out, string(word)), nil
+				out = append(out, string(word))
+				word = nil
 			}
 			begun = false
 		default:
 			if r == '{' {
 				open = r
 			}
-			word, begun = append(word, r), true
+			word = append(word, r)
+			begun = true
 		}
 	}
 	if open != 0 {

@@ -108,10 +108,12 @@ func (ps *polls) run(ctx context.Context, n *cluster.Node, probe string, q plan.
 		return p.last
 	}
 	if p.running == nil {
-		p.running, p.began = make(chan struct{}), time.Now()
+		p.running = make(chan struct{})
+		p.began = time.Now()
 		go ps.sample(context.WithoutCancel(ctx), p, probe, q) // ends with its timeout or with the sandbox
 	}
-	done, began := p.running, p.began
+	done := p.running
+	began := p.began
 	ps.mu.Unlock()
 	for impatient := time.After(time.Until(began.Add(patience))); ; {
 		select {
@@ -136,7 +138,8 @@ func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Quest
 	late := fmt.Errorf("no result within %v (%s.timeout)", timeout, probe)
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, late)
 	defer cancel()
-	began, argv := time.Now(), ExpandAll(q.Command, p.node)
+	began := time.Now()
+	argv := ExpandAll(q.Command, p.node)
 	r, err := p.node.Poll(ctx, argv...)
 	s := sample{out: r.Stdout, at: time.Now(), took: time.Since(began)}
 	switch {
@@ -151,7 +154,8 @@ func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Quest
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	close(p.running)
-	p.last, p.running = s, nil
+	p.last = s
+	p.running = nil
 }
 
 // setLeads records whether a node's latest answer says that it leads.

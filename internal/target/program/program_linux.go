@@ -163,7 +163,8 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	for _, p := range n.Peers() {
 		peers = append(peers, p.Name()+"="+p.IP4().String())
 	}
-	c.Argv, c.Init = ExpandAll(t.p.Command, n), ExpandAll(t.p.Init, n)
+	c.Argv = ExpandAll(t.p.Command, n)
+	c.Init = ExpandAll(t.p.Init, n)
 	c.Env = []string{
 		"BROWNOUT_NAME=" + n.Name(), "BROWNOUT_NUMBER=" + strconv.Itoa(n.Index()+1), "BROWNOUT_IP=" + n.IP4().String(),
 		"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "), "BROWNOUT_GROUP=" + n.GroupName(),

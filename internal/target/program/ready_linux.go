@@ -28,7 +28,8 @@ func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.re
 // ready returns why a node is not ready. Unless fresh is set, a command that has passed does not run again for the same
 // process, so that it adds no load during the timeline.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
-	q, a := t.p.Ready, Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
+	q := t.p.Ready
+	a := Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
 	connect := func(what string, port int) {
 		a.Asked = "connect to " + n.Addr(port)
 		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
@@ -51,7 +52,8 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	case q.HTTP != "":
 		a.Asked, response, a.Err = t.get(ctx, n, q)
 		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
-			a.Reading, a.Err = fmt.Sprintf("ready (status %d is below 500)", e.Code), nil
+			a.Reading = fmt.Sprintf("ready (status %d is below 500)", e.Code)
+			a.Err = nil
 		} else if a.Err == nil {
 			a.Err = matches(response, q)
 		}
@@ -68,7 +70,9 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 			}
 			return waiting.after(s.took)
 		}, func(s sample) bool { return !passed(s) })
-		a.Asked, response, a.Err = strings.Join(ExpandAll(q.Command, n), " "), s.out, s.err
+		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
+		response = s.out
+		a.Err = s.err
 		if a.Err == nil && !passed(s) {
 			a.Err = matches(response, q)
 		}

@@ -24,16 +24,20 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		return cluster.Status{Node: n.Name()}, err
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true}
-	q, a := t.p.Leader, Answer{Probe: leaderProbe}
-	places, me := Places(n), slices.Index(n.All(), n)
+	q := t.p.Leader
+	a := Answer{Probe: leaderProbe}
+	places := Places(n)
+	me := slices.Index(n.All(), n)
 	var response []byte
 	switch {
 	case !n.Serves():
 		return st, nil
 	case q.Node != "":
-		a.Asked, response = "fixed by the scenario", []byte(q.Node)
+		a.Asked = "fixed by the scenario"
+		response = []byte(q.Node)
 		if primary := scope(q.Node, places); len(primary) > 0 {
-			st.Role, st.Leader = cluster.RoleFollower, primary[0].Name
+			st.Role = cluster.RoleFollower
+			st.Leader = primary[0].Name
 		}
 		if st.Leader == n.Name() {
 			st.Role = cluster.RoleLeader
@@ -43,13 +47,16 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	case q.Command != nil:
 		s := t.polls.run(ctx, n, leaderProbe, q, func(s sample) time.Duration { return t.leaderInterval(n, s) },
 			func(sample) bool { return true })
-		a.Asked, response, a.Err = strings.Join(ExpandAll(q.Command, n), " "), s.out, s.err
+		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
+		response = s.out
+		a.Err = s.err
 	case t.etcd != nil:
 		a.Asked = "etcd's status call"
 		st, a.Err = t.etcd.Status(ctx, n)
 		response = []byte(st.Leader)
 	case t.client == "redis":
-		a.Asked, response = "ROLE", t.redisRole(ctx, n)
+		a.Asked = "ROLE"
+		response = t.redisRole(ctx, n)
 		if response != nil {
 			st.Role, st.Leader = roleOf(string(response), me, places)
 		}
@@ -58,14 +65,17 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		return st, nil
 	}
 	if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && slices.Contains(standbyCodes, e.Code) {
-		st.Role, st.RoleOnly, a.Err = cluster.RoleFollower, true, nil
+		st.Role = cluster.RoleFollower
+		st.RoleOnly = true
+		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		var text string
 		text, _, a.Err = extract(response, q)
 		st.Role, st.Leader = roleOf(text, me, places)
 		st.RoleOnly = st.Leader == ""
 	}
-	a.Raw, a.Reading = string(response), reading(st)
+	a.Raw = string(response)
+	a.Reading = reading(st)
 	if a.Err == nil || ctx.Err() == nil {
 		t.polls.record(n, a)
 	}

@@ -52,7 +52,8 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 			return err
 		}
 	}
-	ip, port := to.IP4().String(), strconv.Itoa(serverPort)
+	ip := to.IP4().String()
+	port := strconv.Itoa(serverPort)
 	epoch := leader.Status(ctx).Term + 1
 	_, err = t.tell(ctx, leader, serverPort,
 		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handOverWithin.Milliseconds(), 10)})
@@ -185,7 +186,8 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	config := t.Nodes.Started(n.Name(), t.Config)
 	r, err := t.asked.ask(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
 	if have := pairs(r[0]); config[setConf] == "" {
-		config[setFsync], config[setReplicas] = have["appendfsync"], have["min-replicas-to-write"]
+		config[setFsync] = have["appendfsync"]
+		config[setReplicas] = have["min-replicas-to-write"]
 		config[setReplicaLag] = have["min-replicas-max-lag"] + "s"
 	}
 	if err == nil && r[0].Kind == '-' {

@@ -126,7 +126,8 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 		if addr != primary {
 			a := c.send(ctx, addr, deadline, req)
 			if a.Result == client.Answered || a.Result == client.Maybe {
-				a.From, a.Broken = addr, false
+				a.From = addr
+				a.Broken = false
 				return a
 			}
 		}

@@ -19,7 +19,9 @@ var changesDurability = sync.OnceValue(func() *regexp.Regexp {
 func guarantees(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
 		g := keyValueGuarantees(store, config, nodes)
-		g.Stream, g.Lease = new(g.Durability), new(g.Durability) // both need only durable writes
+		// both need only durable writes
+		g.Stream = new(g.Durability)
+		g.Lease = new(g.Durability)
 		return g
 	}
 }

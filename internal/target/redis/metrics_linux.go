@@ -81,7 +81,8 @@ func behind(fields map[string]string, offset float64) (most float64, ok bool) {
 		_, rest, _ := strings.Cut(replica, "offset=")
 		has, _, _ := strings.Cut(rest, ",")
 		if x, err := strconv.ParseFloat(has, 64); err == nil {
-			most, ok = max(most, offset-x), true
+			most = max(most, offset-x)
+			ok = true
 		}
 	}
 }

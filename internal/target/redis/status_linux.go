@@ -30,9 +30,11 @@ func (a *asker) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 	conns := a.take(n)
 	defer a.give(n, conns)
 	var question []byte
-	answers, into := make([]resp.Reply, len(commands)), []*resp.Reply{}
+	answers := make([]resp.Reply, len(commands))
+	into := []*resp.Reply{}
 	for i, c := range commands {
-		question, into = resp.AppendCommand(question, c...), append(into, &answers[i])
+		question = resp.AppendCommand(question, c...)
+		into = append(into, &answers[i])
 	}
 	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, resp.Into(into...))
 	if err != nil && answers[0].Kind == '-' { // the server said why it closes the connection
@@ -117,7 +119,8 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 		st.Applied = uint64(max(0, l[1].N))
 		st.Role = cluster.RoleCandidate // by its own word alone
 		if st.Leader == n.Name() {
-			st.Role, st.Ready = cluster.RoleLeader, true
+			st.Role = cluster.RoleLeader
+			st.Ready = true
 		}
 	case len(l) >= 5 && l[0].Text == "slave":
 		st.Applied = uint64(max(0, l[4].N))

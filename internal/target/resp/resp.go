@@ -194,7 +194,8 @@ func Decode(req history.Request, r Reply) (history.Reply, error) {
 	case set && r.Kind == '+' && r.Text == "OK":
 	case (req.Kind == history.Append || req.Kind == history.Delete && !set) && r.Kind == ':':
 	case req.Kind == history.CAS && len(r.List) == 2 && r.List[0].Kind == ':' && r.List[1].Kind == '$':
-		rep.Swapped, r = r.List[0].N == 1, r.List[1]
+		rep.Swapped = r.List[0].N == 1
+		r = r.List[1]
 	default:
 		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
 	}

@@ -44,7 +44,10 @@ func Main(m *testing.M, protocol string, d workload.Dialer) {
 // Up runs three nodes of target until the test ends. cfg may set further fields.
 func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
 	tb.Helper()
-	cfg.ID, cfg.Dir, cfg.Nodes, cfg.Target = fmt.Sprint("t", clock.Raw()), tb.TempDir(), 3, target
+	cfg.ID = fmt.Sprint("t", clock.Raw())
+	cfg.Dir = tb.TempDir()
+	cfg.Nodes = 3
+	cfg.Target = target
 	var err error
 	cfg.Journal, err = undo.Create(filepath.Join(cfg.Dir, run.CleanupFile), undo.Revert)
 	must(tb, err)
@@ -56,7 +59,8 @@ func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Clust
 
 // Clients returns what a client in the test's own process needs to reach the leader of a [cluster.Speaker].
 func Clients(c *cluster.Cluster) (to workload.Cluster) {
-	to.Prefer, to.Connect = "leader", func(ctx context.Context, network, addr string) (net.Conn, error) {
+	to.Prefer = "leader"
+	to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 	}
 	_, to.Options = c.Target().(cluster.Speaker).Protocol()
@@ -71,7 +75,9 @@ func Clients(c *cluster.Cluster) (to workload.Cluster) {
 func Conform(t *testing.T, c *cluster.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
-	dir, to, keys := t.TempDir(), Clients(c), []string{"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}
+	dir := t.TempDir()
+	to := Clients(c)
+	keys := []string{"k0", "k1", "k2", "k3", "k4", "k5", "k6", "k7"}
 	load, err := workload.Start(ctx, "/proc/self/exe", c.ClientNetNS(), filepath.Join(dir, "load.log"), "conform")
 	must(t, err)
 	t.Cleanup(func() { _ = load.Finish(context.Background()) })
@@ -83,7 +89,8 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 	}
 	spec.Target, _ = c.Target().(cluster.Speaker).Protocol()
 	for _, op := range []string{"get", "put", "cas", "append", "delete"} {
-		spec.Load.Mix, spec.Load.Timeout = append(spec.Load.Mix, plan.Share{Kind: op, P: 0.2}), time.Second
+		spec.Load.Mix = append(spec.Load.Mix, plan.Share{Kind: op, P: 0.2})
+		spec.Load.Timeout = time.Second
 	}
 	leader, _ := c.Node(c.Leaders()[0])
 	restarted := make(chan error, 1)

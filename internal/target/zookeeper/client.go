@@ -91,7 +91,9 @@ func (c *caller) greet(conn *client.Conn) error {
 		return fmt.Errorf("attach the session: %w", err)
 	}
 	m.int()
-	lives, id, password := m.int(), m.long(), m.data()
+	lives := m.int()
+	id := m.long()
+	password := m.data()
 	switch {
 	case m.err != nil:
 		return fmt.Errorf("attach the session: %w", m.err)
@@ -99,7 +101,9 @@ func (c *caller) greet(conn *client.Conn) error {
 		c.session = session{seen: c.session.seen}
 		return errExpired
 	}
-	c.session.id, c.session.password, c.session.timeout = id, *password, time.Duration(lives)*time.Millisecond
+	c.session.id = id
+	c.session.password = *password
+	c.session.timeout = time.Duration(lives) * time.Millisecond
 	return nil
 }
 
@@ -227,7 +231,8 @@ func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 			return rep, err
 		}
 		if code == codeOK {
-			rep.Found, rep.Swapped = found, true
+			rep.Found = found
+			rep.Swapped = true
 			return rep, nil
 		}
 		synced = true // somebody else was faster: the node may be behind
@@ -305,7 +310,8 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 	m.take(4 * 8) // when it was created and changed: transactions, and times
 	version = m.int()
 	if m.err != nil {
-		o.result, o.broken = client.Never, true
+		o.result = client.Never
+		o.broken = true
 		return nil, 0, m.err
 	}
 	return value, version, nil
@@ -393,7 +399,8 @@ func (o *op) ask(sent client.Result, read func(in *bufio.Reader) (code, error)) 
 		return err
 	})
 	if err != nil {
-		o.result, o.broken = client.Never, !errors.Is(err, errExpired)
+		o.result = client.Never
+		o.broken = !errors.Is(err, errExpired)
 		if was {
 			o.result = sent
 		}
@@ -430,7 +437,9 @@ func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
 		if err != nil {
 			return m, 0, err
 		}
-		got, seen, code := m.int(), m.long(), code(m.int())
+		got := m.int()
+		seen := m.long()
+		code := code(m.int())
 		switch {
 		case m.err != nil:
 			return m, 0, m.err

@@ -25,7 +25,10 @@ type gcLog struct {
 // A stop is how often something stood still, and for how long in all.
 type stop struct{ count, ns int64 }
 
-func (s *stop) add(ns int64) { s.count, s.ns = s.count+1, s.ns+ns }
+func (s *stop) add(ns int64) {
+	s.count = s.count + 1
+	s.ns = s.ns + ns
+}
 
 // stops are those of which the longest matter, too.
 type stops struct {
@@ -51,7 +54,8 @@ func (l *gcLog) Write(b []byte) (int, error) {
 			line = append(l.rest, line...)
 		}
 		l.line(string(line))
-		l.rest, b = l.rest[:0], more
+		l.rest = l.rest[:0]
+		b = more
 	}
 }
 
@@ -101,9 +105,11 @@ func (l *gcLog) line(line string) {
 		l.kinds[kind].add(milliseconds(m[2]))
 	}
 	if m := heapLine.FindStringSubmatch(text); m != nil {
-		before, after := memory(m[2], m[3]), memory(m[4], m[5])
+		before := memory(m[2], m[3])
+		after := memory(m[4], m[5])
 		l.allocated += max(0, before-l.after)
-		l.before, l.after = before, after
+		l.before = before
+		l.after = after
 		l.collections++
 	}
 }

@@ -35,12 +35,14 @@ func find(home string) (program, error) {
 	if p.java, err = findJava(); err != nil {
 		return p, err
 	}
-	dir, classes := packageJars, packageJars+"/zookeeper.jar:"+packageJars+"/slf4j-simple.jar"
+	dir := packageJars
+	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar"
 	if home != "" {
 		if !shown(home) {
 			return p, missing("nodes cannot access "+home, "move it under /opt")
 		}
-		dir, classes = filepath.Join(home, "lib"), filepath.Join(home, "lib", "*")
+		dir = filepath.Join(home, "lib")
+		classes = filepath.Join(home, "lib", "*")
 	}
 	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
 	switch {
@@ -51,7 +53,8 @@ func find(home string) (program, error) {
 		return p, missing("ZooKeeper is not installed",
 			"apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
 	}
-	p.jar, p.classes = jars[len(jars)-1], classes
+	p.jar = jars[len(jars)-1]
+	p.classes = classes
 	p.version = versionOf(p.jar)
 	if major, minor := numbers(p.version); major < 3 || major == 3 && minor < 8 {
 		return p, missing("ZooKeeper "+p.version+" is too old", "3.8 or later is required")

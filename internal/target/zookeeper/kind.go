@@ -82,7 +82,8 @@ func check(config map[string]string) (out []kind.Mistake) {
 			bad("garbage", "", "%v", err)
 		}
 	}
-	heap, kept := number(config, "heap"), number(config, "garbage_kept")
+	heap := number(config, "heap")
+	kept := number(config, "garbage_kept")
 	if kept > heap/2 {
 		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept),
 			quantity.Size(heap))

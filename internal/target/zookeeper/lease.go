@@ -147,7 +147,8 @@ func (o *op) closeSession() error {
 
 // asHolder runs do in the session of the latest acquire. That session is not replaced when it expires.
 func (o *op) asHolder(do func() error) error {
-	own, holder := o.c, o.c.holder
+	own := o.c
+	holder := o.c.holder
 	was := holder.session
 	holder.moveTo(o.addr)
 	o.c = holder

@@ -64,7 +64,8 @@ func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	}
 	if err == nil && time.Since(w.monitored) >= seldom {
 		if text, err := ask(ctx, n, "mntr"); err == nil {
-			w.monitor, w.monitored = parseMonitor(text), time.Now()
+			w.monitor = parseMonitor(text)
+			w.monitored = time.Now()
 		}
 	}
 	if err := w.readLog(filepath.Join(n.Dir(), "notes", logName(w.number))); err != nil {
@@ -98,9 +99,14 @@ func (w *life) readLog(path string) error {
 func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
 	if s.mode != "" {
 		v[run.KVClients] = max(0, s.clients-1) // without the one that asked
-		v[run.ZKRequests], v[run.ZKReceived], v[run.ZKSent], v[run.ZKZnodes] = s.requests, s.received, s.sent, s.znodes
-		v[run.ZKLatencyAvg], v[run.ZKLatencyMax] = s.latencyAvg*1e6, s.latencyMax*1e6
-		v[run.ZKEpoch], v[run.ZKTransactions] = float64(s.zxid>>32), float64(s.zxid&(1<<32-1))
+		v[run.ZKRequests] = s.requests
+		v[run.ZKReceived] = s.received
+		v[run.ZKSent] = s.sent
+		v[run.ZKZnodes] = s.znodes
+		v[run.ZKLatencyAvg] = s.latencyAvg * 1e6
+		v[run.ZKLatencyMax] = s.latencyMax * 1e6
+		v[run.ZKEpoch] = float64(s.zxid >> 32)
+		v[run.ZKTransactions] = float64(s.zxid & (1<<32 - 1))
 		v[run.ZKLeads] = 0
 		if s.leads() {
 			v[run.ZKLeads] = 1
@@ -126,15 +132,19 @@ func collectorNumbers(v map[string]float64, l *gcLog) {
 		v[run.MetricName(run.KVPauseMax, pause)] = float64(s.lengths.Max())
 	}
 	v[run.KVGCPause] = float64(l.collector.ns)
-	v[run.KVGCCycles], v[run.KVAllocated] = float64(l.collections), float64(l.allocated)
-	v[run.ZKHeapBefore], v[run.ZKHeapAfter] = float64(l.before), float64(l.after)
-	v[run.ZKStallCount], v[run.ZKStallTime] = float64(l.stalls.count), float64(l.stalls.ns)
+	v[run.KVGCCycles] = float64(l.collections)
+	v[run.KVAllocated] = float64(l.allocated)
+	v[run.ZKHeapBefore] = float64(l.before)
+	v[run.ZKHeapAfter] = float64(l.after)
+	v[run.ZKStallCount] = float64(l.stalls.count)
+	v[run.ZKStallTime] = float64(l.stalls.ns)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {
 		s := l.kinds[kind]
 		if s == nil {
 			s = &stop{}
 		}
-		v[run.MetricName(run.ZKKindCount, kind)], v[run.MetricName(run.ZKKindTime, kind)] = float64(s.count), float64(s.ns)
+		v[run.MetricName(run.ZKKindCount, kind)] = float64(s.count)
+		v[run.MetricName(run.ZKKindTime, kind)] = float64(s.ns)
 	}
 }
 
@@ -145,7 +155,8 @@ var collectorThread = regexp.MustCompile(`^(GC Thread|G1 |Z[A-Z]|VM Thread)`)
 // collectorCPU is the CPU time of the collector's threads, in ns.
 func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
 	if time.Since(w.listed) >= seldom {
-		w.collector, w.listed = w.collector[:0], time.Now()
+		w.collector = w.collector[:0]
+		w.listed = time.Now()
 		pids, err := n.Pids()
 		if err != nil {
 			return 0, false
@@ -157,7 +168,8 @@ func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
 			}
 			for _, task := range tasks {
 				if collectorThread.MatchString(task.Name) {
-					w.pid, w.collector = pid, append(w.collector, task.TID)
+					w.pid = pid
+					w.collector = append(w.collector, task.TID)
 				}
 			}
 		}

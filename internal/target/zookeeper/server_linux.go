@@ -123,9 +123,12 @@ const start = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /da
 
 // Command implements [cluster.Target].
 func (t *Target) Command(n *cluster.Node) cluster.Command {
-	config, script, file := t.own.Start(n.Name(), t.config), start, "/"+configFile
+	config := t.own.Start(n.Name(), t.config)
+	script := start
+	file := "/" + configFile
 	if t.reconfigurable {
-		script, file = keepConfig+start, "/data/zoo.cfg"
+		script = keepConfig + start
+		file = "/data/zoo.cfg"
 	}
 	argv := []string{"/bin/sh", "-c", script, strconv.Itoa(n.Index() + 1), t.program.java}
 	argv = append(argv, t.options(config, n.Lives()+1)...)
@@ -223,13 +226,16 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	if err != nil {
 		return st, err
 	}
-	st.Term, st.Applied = s.zxid>>32, s.zxid
+	st.Term = s.zxid >> 32
+	st.Applied = s.zxid
 	if !t.begun(n, s) {
 		st.Role = cluster.RoleCandidate
 		return st, nil
 	}
 	if s.leads() {
-		st.Role, st.Leader, st.Ready = cluster.RoleLeader, n.Name(), true
+		st.Role = cluster.RoleLeader
+		st.Leader = n.Name()
+		st.Ready = true
 		return st, nil
 	}
 	st.Role = cluster.RoleFollower
@@ -245,14 +251,17 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 func (t *Target) begun(n *cluster.Node, s server) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	seen, term := t.terms[n.Name()], s.zxid>>32
+	seen := t.terms[n.Name()]
+	term := s.zxid >> 32
 	if life := n.Lives(); life != seen.life {
-		seen.life, seen.followed = life, max(seen.followed, seen.last)
+		seen.life = life
+		seen.followed = max(seen.followed, seen.last)
 		seen.leads = time.Time{}
 	}
 	seen.last = term
 	if s.mode != "leader" {
-		seen.followed, seen.leads = term, time.Time{}
+		seen.followed = term
+		seen.leads = time.Time{}
 	} else if seen.leads.IsZero() {
 		seen.leads = time.Now()
 	}

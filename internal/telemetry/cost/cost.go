@@ -35,7 +35,8 @@ var burst struct {
 func Query(f func()) {
 	burst.Lock()
 	if time.Since(burst.began) > burstFor {
-		burst.began, burst.rest = time.Now(), Rest()
+		burst.began = time.Now()
+		burst.rest = Rest()
 	}
 	burst.Unlock()
 	f()

@@ -89,7 +89,8 @@ func seriesOf(line []byte) []byte {
 
 // parse returns the values of the kept metrics, and the number of their lines.
 func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err error) {
-	metric, kept := "", r.Keep == nil
+	metric := ""
+	kept := r.Keep == nil
 	values, err = Parse(text, func(name []byte) bool {
 		if string(name) != metric { // a metric's lines are adjacent
 			metric = string(name)
@@ -118,7 +119,8 @@ func (r *Recorder) replace(text []byte) (map[string]float64, error) {
 	if err := r.admit(now); err != nil {
 		return nil, err
 	}
-	sample, common := map[string]float64{run.ScrapeUp: 1}, 0
+	sample := map[string]float64{run.ScrapeUp: 1}
+	common := 0
 	for name, x := range now {
 		was, known := r.last[name]
 		if known {

@@ -85,7 +85,8 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 	if err != nil {
 		return nil, fmt.Errorf("not in the Prometheus text format: %.200s", err)
 	}
-	values, labels := map[string]float64{}, map[string]string{}
+	values := map[string]float64{}
+	labels := map[string]string{}
 	for name, family := range families {
 		for _, m := range family.GetMetric() {
 			clear(labels)

@@ -37,7 +37,9 @@ func futexPurpose(call string) string {
 			return ""
 		}
 	}
-	op, value, timeout := uint32(args[0])&^flags, uint32(args[1]), args[2]
+	op := uint32(args[0]) &^ flags
+	value := uint32(args[1])
+	timeout := args[2]
 	if op == opLockPI || op == opLockPI2 || op == opWait && (value == 2 || value>>31 == 1) || op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
 		return forMutex
 	}

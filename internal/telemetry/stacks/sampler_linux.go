@@ -277,9 +277,11 @@ func (s *Sampler) look(since int64) {
 
 // tell writes a sample of each node.
 func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
-	on, off := make([]map[string]int64, len(s.nodes)), make([]map[string]int64, len(s.nodes))
+	on := make([]map[string]int64, len(s.nodes))
+	off := make([]map[string]int64, len(s.nodes))
 	for i := range s.nodes {
-		on[i], off[i] = map[string]int64{}, map[string]int64{}
+		on[i] = map[string]int64{}
+		off[i] = map[string]int64{}
 	}
 	for pid, p := range s.procs {
 		s.add(p, on[p.node], off[p.node])
@@ -327,7 +329,8 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 		for w, ns := range t.waits {
 			in := w.in
 			t.spread(in, ns, frames, func() string {
-				best, most := "", 0
+				best := ""
+				most := 0
 				if s.plain[in] && w.purpose != forMutex { // has waited since before it was looked at
 					best = "[" + run.StackIdle + "];" + in
 				}
@@ -335,7 +338,8 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 				if !known {
 					for _, st := range p.stacks {
 						if st.leaves > most && fits(frames(st), in) {
-							other, most = st.frames, st.leaves
+							other = st.frames
+							most = st.leaves
 						}
 					}
 					others[in] = other

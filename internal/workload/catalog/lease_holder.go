@@ -47,7 +47,8 @@ type contest struct {
 func (c *contest) quiet(from, until time.Duration) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.quietFrom, c.quietUntil = from, until
+	c.quietFrom = from
+	c.quietUntil = until
 }
 
 // admits reports whether a holder acquires at a tick.

@@ -28,7 +28,8 @@ type Setting struct {
 
 // Canonical validates a value and returns the form in which a plan stores it.
 func (s Setting) Canonical(text string) (string, error) {
-	parse, format := quantity.ParseCount, func(v int64) string { return strconv.FormatInt(v, 10) }
+	parse := quantity.ParseCount
+	format := func(v int64) string { return strconv.FormatInt(v, 10) }
 	switch s.Form {
 	case Percent:
 		v, err := quantity.ParsePercent(text)

@@ -251,7 +251,8 @@ func (w *watcher) advance(a Answer) {
 
 // follow reads the watch until it ends or is due to be replaced, and reports whether a compaction ended it.
 func (w *watcher) follow(ctx context.Context) (compacted bool) {
-	s, stall := w.s, w.set.Duration("stall")
+	s := w.s
+	stall := w.set.Duration("stall")
 	opened := s.Now()
 	stalled := opened
 	waiting := w.role == payload.Future // for its first event
@@ -287,12 +288,15 @@ func (w *watcher) follow(ctx context.Context) (compacted bool) {
 
 // poll takes the next response, and records it unless it is empty and not needed as proof of a silence.
 func (w *watcher) poll(ctx context.Context, proof bool) (a Answer, ok bool) {
-	q, began := Query{WaitMS: pollWait.Milliseconds()}, w.s.Now()
+	q := Query{WaitMS: pollWait.Milliseconds()}
+	began := w.s.Now()
 	if every := w.set.Duration("progress"); every > 0 && began >= w.asked+every {
-		q.Progress, w.asked = true, began
+		q.Progress = true
+		w.asked = began
 	}
 	op, rep := w.s.Send(ctx, history.Request{Kind: Poll, Key: watchPrefix, Data: q.Data()}, pollWait+w.timeout)
-	a, ok = answerOf(rep), op.Outcome == history.OK
+	a = answerOf(rep)
+	ok = op.Outcome == history.OK
 	if ok && !proof && len(a.Events) == 0 && a.Progress == 0 && a.Compacted == 0 && a.Closed == "" {
 		w.s.Sleep(ctx, began+pollWait/10-w.s.Now()) // in case the client does not wait
 		return a, true

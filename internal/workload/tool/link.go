@@ -97,7 +97,8 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 		c.acked = s.ack
 	}
 	if after(c.acked, c.received) { // the capture missed a part of the reply, so its end is unknown
-		c.received, c.pending = c.acked, false
+		c.received = c.acked
+		c.pending = false
 	}
 	if end := s.seq + uint32(s.size); s.size > 0 && after(end, c.sent) {
 		c.sent = end
@@ -117,8 +118,11 @@ func (l *link) fromClient(c *conn, s segment) (over bool) {
 }
 
 func (c *conn) establish(at time.Duration, next uint32) {
-	c.established, c.setup = true, at-c.opened
-	c.received, c.acked, c.gap = next, next, next
+	c.established = true
+	c.setup = at - c.opened
+	c.received = next
+	c.acked = next
+	c.gap = next
 	c.reader = replyReader{fresh: true, next: next}
 }
 
@@ -132,10 +136,14 @@ func (l *link) sendData(c *conn, s segment) {
 		}
 		l.multiplexed = l.multiplexed || bytes.HasPrefix(s.head, []byte("PRI * HTTP/2"))
 		c.turn = request{due: s.at - c.setup, call: s.at, outcome: history.OK, node: c.node, client: c.number}
-		c.pending, c.answered, c.size, c.setup = true, false, 0, 0
+		c.pending = true
+		c.answered = false
+		c.size = 0
+		c.setup = 0
 		c.reader.request(s.head, c.received, c.acked)
 	}
-	c.size, c.lastSent = c.size+s.size, s.at
+	c.size = c.size + s.size
+	c.lastSent = s.at
 }
 
 // fromNode reports whether the connection is over.
@@ -207,7 +215,10 @@ func (l *link) finish(c *conn) {
 
 // fail ends a request that was sent and not answered.
 func (l *link) fail(c *conn, at time.Duration, why string) {
-	c.pending, c.turn.done, c.turn.outcome, c.turn.err = false, at, history.Unknown, why
+	c.pending = false
+	c.turn.done = at
+	c.turn.outcome = history.Unknown
+	c.turn.err = why
 	l.emit(c.turn)
 }
 

@@ -102,7 +102,10 @@ type Load struct {
 // the error is a [*FailedError]. The caller calls [Load.Finish] unless the load is nil.
 func Start(ctx context.Context, o Options) (*Load, error) {
 	l := &Load{Options: o, origin: time.Now(), works: make(chan struct{}), done: make(chan struct{})}
-	l.path, l.source, l.zero, l.end = filepath.Join(o.Dir, run.SpoolFile), run.FromLink, never, never
+	l.path = filepath.Join(o.Dir, run.SpoolFile)
+	l.source = run.FromLink
+	l.zero = never
+	l.end = never
 	var err error
 	// In a comparison the tool is paused, which would show in the latencies that it prints.
 	if o.Load.Tool.Output.Format != plan.OutputIgnored && o.Load.Turns == nil {
@@ -221,9 +224,12 @@ func (l *Load) closeLink() {
 func (l *Load) tally(now time.Duration) error {
 	l.link.expire(now, false)
 	l.progress = l.live.Turn()
-	l.progress.OK, l.progress.Failed, l.progress.Unknown = l.counts.OK, l.counts.Fail, l.counts.Unknown
+	l.progress.OK = l.counts.OK
+	l.progress.Failed = l.counts.Fail
+	l.progress.Unknown = l.counts.Unknown
 	if l.source == run.FromIntervals {
-		l.progress.P50, l.progress.P99 = 0, 0
+		l.progress.P50 = 0
+		l.progress.P99 = 0
 	}
 	return l.flush()
 }
@@ -276,7 +282,9 @@ func (l *Load) worked() {
 	if l.gapFrom > l.zero && l.firstCall-l.gapFrom >= leastGap && len(l.gaps) < mostGaps {
 		l.gaps = append(l.gaps, run.Still{Start: int64(l.gapFrom - l.zero), End: int64(l.firstCall - l.zero)})
 	}
-	l.working, l.backoff, l.gapFrom = true, 0, 0
+	l.working = true
+	l.backoff = 0
+	l.gapFrom = 0
 }
 
 func (l *Load) launch(now time.Duration) error {
@@ -287,14 +295,18 @@ func (l *Load) launch(now time.Duration) error {
 	}
 	l.mu.Unlock()
 	c := l.Command(left)
-	l.tail, l.lines, l.started, l.paused = &Tail{}, &lineWriter{line: func([]byte) {}}, now, false
+	l.tail = &Tail{}
+	l.lines = &lineWriter{line: func([]byte) {}}
+	l.started = now
+	l.paused = false
 	if l.parser != nil {
 		l.parser.restart(now)
 		l.lines.line = func(text []byte) { l.line(l.parser, text, l.now()) }
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.succeeded, l.report.Command = 0, cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
+	l.succeeded = 0
+	l.report.Command = cmp.Or(l.report.Command, strings.Join(c.Argv, " "))
 	var err error
 	if l.process, err = l.Shell.start(c, io.MultiWriter(l.masked, l.tail, l.lines), true); err != nil {
 		return fmt.Errorf("start the load tool: %w", err)
@@ -309,9 +321,11 @@ func (l *Load) exited() error {
 	if err := l.readLink(); err != nil {
 		return err
 	}
-	now, code := l.now(), l.process.code
+	now := l.now()
+	code := l.process.code
 	l.link.expire(now, true)
-	l.usedCPU, l.process = l.usedCPU+l.process.cpuTime(), nil
+	l.usedCPU = l.usedCPU + l.process.cpuTime()
+	l.process = nil
 	if code == 0 && l.succeeded > 0 {
 		l.worked()
 		l.gapFrom = now
@@ -355,11 +369,15 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	tool := l.report
 	tool.Source, tool.Interval, tool.Multiplexed = l.source, int64(l.interval()), l.link.multiplexed
 	if l.source != run.FromLink {
-		tool.Packets, tool.Dropped, tool.Multiplexed = 0, 0, false
+		tool.Packets = 0
+		tool.Dropped = 0
+		tool.Multiplexed = false
 	}
 	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(tool)})
 	r := l.counts
-	r.Offered, r.Still, r.StillLeast = r.Sent, append([]run.Still{}, l.gaps...), int64(leastGap)
+	r.Offered = r.Sent
+	r.Still = append([]run.Still{}, l.gaps...)
+	r.StillLeast = int64(leastGap)
 	return r, cmp.Or(l.failure, l.flush())
 }
 
@@ -387,7 +405,8 @@ func (l *Load) Progress() workload.Progress {
 // CPUTime returns the CPU time that the tool and its children have used so far.
 func (l *Load) CPUTime() time.Duration {
 	l.mu.Lock()
-	used, p := l.usedCPU, l.process
+	used := l.usedCPU
+	p := l.process
 	l.mu.Unlock()
 	if p != nil {
 		used += p.cpuTime()

@@ -52,7 +52,9 @@ func (m *meter) add(source run.Source, r request) {
 	if source != m.source || m.err != nil {
 		return
 	}
-	r.due, r.call, r.done = r.due-m.zero, r.call-m.zero, r.done-m.zero
+	r.due = r.due - m.zero
+	r.call = r.call - m.zero
+	r.done = r.done - m.zero
 	m.spool.add(r)
 	m.live.Add(r.outcome == history.OK, int64(r.done-r.due))
 	m.counts.Sent++
@@ -72,7 +74,8 @@ func (m *meter) use(source run.Source) {
 		return
 	}
 	_ = m.spool.file.Close() // its content is discarded
-	m.source, m.counts = source, run.LoadData{}
+	m.source = source
+	m.counts = run.LoadData{}
 	m.spool, m.err = createSpool(m.path)
 }
 
@@ -89,7 +92,8 @@ func (m *meter) line(p *parser, text []byte, at time.Duration) {
 		}
 	})
 	if interval > 0 {
-		m.intervals, m.summed = append(m.intervals, interval), at
+		m.intervals = append(m.intervals, interval)
+		m.summed = at
 	}
 }
 

@@ -98,7 +98,11 @@ func newParser(o plan.Output) (*parser, error) {
 }
 
 // restart prepares for the output of a new process.
-func (p *parser) restart(at time.Duration) { p.since, p.elapsed, p.carry = at, 0, 0 }
+func (p *parser) restart(at time.Duration) {
+	p.since = at
+	p.elapsed = 0
+	p.carry = 0
+}
 
 // fields returns the measurements in a line by name.
 func (p *parser) fields(line []byte) map[string]string {
@@ -216,7 +220,8 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 	if r.err != "" {
 		r.outcome = history.Unknown
 	}
-	r.due, r.call = r.done-latency, r.done-latency
+	r.due = r.done - latency
+	r.call = r.done - latency
 	emit(r)
 	return 0
 }
@@ -230,20 +235,24 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 	}
 	count, ok := number(f["count"])
 	if rate, rated := number(f["rate"]); rated && !ok {
-		count, ok = rate*length.Seconds(), true
+		count = rate * length.Seconds()
+		ok = true
 	}
 	failed, _ := number(f["errors"])
 	if !ok || !timed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
 		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)
-	p.since, p.elapsed, p.carry = at, elapsed, fraction
+	p.since = at
+	p.elapsed = elapsed
+	p.carry = fraction
 	p.number++
 	spread := func(n float64, r request) {
 		r.client = p.number
 		for i := 0.5; i < n; i++ {
 			r.done = at - length + time.Duration(i/n*float64(length))
-			r.due, r.call = r.done-mean, r.done-mean
+			r.due = r.done - mean
+			r.call = r.done - mean
 			emit(r)
 		}
 	}

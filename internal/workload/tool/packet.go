@@ -39,11 +39,14 @@ func parseFrame(b []byte) (s segment, ok bool) {
 	ip := b[ethernet:]
 	switch kind := be.Uint16(b[12:]); {
 	case kind == 0x0800 && ip[9] == protoTCP && be.Uint16(ip[6:])&0x1fff == 0:
-		src, dst = netip.AddrFrom4([4]byte(ip[12:])), netip.AddrFrom4([4]byte(ip[16:]))
+		src = netip.AddrFrom4([4]byte(ip[12:]))
+		dst = netip.AddrFrom4([4]byte(ip[16:]))
 		header, total = int(ip[0]&15)*4, int(be.Uint16(ip[2:]))
 	case kind == 0x86dd && ip[6] == protoTCP:
-		src, dst = netip.AddrFrom16([16]byte(ip[8:])), netip.AddrFrom16([16]byte(ip[24:]))
-		header, total = 40, 40+int(be.Uint16(ip[4:]))
+		src = netip.AddrFrom16([16]byte(ip[8:]))
+		dst = netip.AddrFrom16([16]byte(ip[24:]))
+		header = 40
+		total = 40 + int(be.Uint16(ip[4:]))
 	default:
 		return s, false
 	}

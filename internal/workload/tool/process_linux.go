@@ -80,7 +80,9 @@ func (s Shell) start(c Command, out io.Writer, terminal bool) (*process, error) 
 	}
 	defer w.Close()
 	cmd := exec.Command(s.Exe, slices.Concat([]string{Helper, s.Hosts, s.Dir}, c.Argv)...)
-	cmd.Stdout, cmd.Stderr, cmd.ExtraFiles = w, w, []*os.File{theirs}
+	cmd.Stdout = w
+	cmd.Stderr = w
+	cmd.ExtraFiles = []*os.File{theirs}
 	cmd.Env = slices.Concat(slices.DeleteFunc(os.Environ(), isProxy),
 		[]string{"PYTHONUNBUFFERED=1", "TERM=dumb", "NO_COLOR=1", "PAGER=cat"}, c.Env,
 		[]string{undo.RunEnv + "=" + owner.String()})
@@ -205,7 +207,8 @@ func InitMain(args []string) int {
 		err = errors.Join(mount.Proc("/proc"), mount.Bind(args[0], "/etc/hosts"), os.Chdir(args[1]))
 	}
 	cmd := exec.Command(args[2], args[3:]...)
-	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
+	cmd.Stdout = os.Stdout
+	cmd.Stderr = os.Stderr
 	if err == nil {
 		err = cmd.Start()
 	}

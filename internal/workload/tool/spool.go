@@ -54,7 +54,8 @@ func (s *spool) add(r request) {
 	}
 	log := &s.logs[max(i, 0)]
 	log.last = max(log.last, op.Call) // beyond mostLogs, only the service time is wrong
-	op.Call, op.Return = log.last, max(int64(r.done), log.last)
+	op.Call = log.last
+	op.Return = max(int64(r.done), log.last)
 	log.Add(&op)
 }
 

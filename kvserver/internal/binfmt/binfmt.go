@@ -35,7 +35,8 @@ func (r *Reader) Byte() byte {
 func (r *Reader) Uvarint() uint64 {
 	v, n := binary.Uvarint(r.Rest)
 	if n <= 0 {
-		r.Short, r.Rest = true, nil
+		r.Short = true
+		r.Rest = nil
 		return 0
 	}
 	r.Rest = r.Rest[n:]
@@ -46,7 +47,8 @@ func (r *Reader) Uvarint() uint64 {
 func (r *Reader) Bytes() []byte {
 	n := r.Uvarint()
 	if n > uint64(len(r.Rest)) {
-		r.Short, r.Rest = true, nil
+		r.Short = true
+		r.Rest = nil
 		return []byte{}
 	}
 	v := r.Rest[:n:n]

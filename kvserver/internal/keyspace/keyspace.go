@@ -113,7 +113,8 @@ func (p *PartedMap) Publish() { p.Done() }
 func (p *PartedMap) Replace(with Map) {
 	w := with.(*PartedMap)
 	w.Done()
-	p.part, p.fresh = w.part, 0
+	p.part = w.part
+	p.fresh = 0
 	p.keys.Store(w.keys.Load())
 }
 

@@ -126,7 +126,8 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh 
 		s.node, fresh = t.put(s.node, leaf, shift+trieBits)
 	case s.leaf.hash == leaf.hash:
 		rest, there := s.leaf.without(leaf.key)
-		leaf.next, fresh = rest, !there
+		leaf.next = rest
+		fresh = !there
 		s.leaf = leaf
 	default: // both go one level down
 		below := &trieNode{batch: t.batch}

@@ -75,11 +75,15 @@ func (c *Cache) forget(from uint64) {
 		c.newest = c.newest[:n-1]
 	}
 	if n := len(c.newest); n > 0 && c.newest[n-1].Index != from-1 {
-		c.newest, c.bytes = nil, 0
+		c.newest = nil
+		c.bytes = 0
 	}
 	switch end := c.first + uint64(len(c.total)); {
 	case from <= c.first || from > end:
-		c.first, c.base, c.total, c.seen = from, 0, nil, 0
+		c.first = from
+		c.base = 0
+		c.total = nil
+		c.seen = 0
 	default:
 		c.total = c.total[:from-c.first]
 		c.seen = min(c.seen, c.total[len(c.total)-1])
@@ -120,7 +124,8 @@ func (c *Cache) learn(l *raft.Log) {
 	defer c.mu.Unlock()
 	switch n := uint64(len(c.total)); {
 	case n == 0 || n == 1 && l.Index < c.first:
-		c.first, c.total = l.Index, nil
+		c.first = l.Index
+		c.total = nil
 	case l.Index != c.first+n:
 		return
 	}
@@ -130,10 +135,13 @@ func (c *Cache) learn(l *raft.Log) {
 // DeleteRange implements [raft.LogStore].
 func (c *Cache) DeleteRange(from, to uint64) error {
 	c.mu.Lock()
-	c.newest, c.bytes = nil, 0
+	c.newest = nil
+	c.bytes = 0
 	if end := c.first + uint64(len(c.total)); from <= c.first && c.first <= to && to < end-1 {
 		n := to - c.first + 1
-		c.first, c.base, c.total = to+1, c.total[n-1], append([]uint64(nil), c.total[n:]...)
+		c.first = to + 1
+		c.base = c.total[n-1]
+		c.total = append([]uint64(nil), c.total[n:]...)
 	}
 	c.mu.Unlock()
 	return c.LogStore.DeleteRange(from, to)

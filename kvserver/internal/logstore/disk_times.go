@@ -18,7 +18,9 @@ type DiskTimes struct {
 func (d *DiskTimes) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.written, d.asked, d.synced = time.Time{}, time.Time{}, time.Time{}
+	d.written = time.Time{}
+	d.asked = time.Time{}
+	d.synced = time.Time{}
 }
 
 // Note copies the times into a trace record.
@@ -48,5 +50,6 @@ func (d *DiskTimes) write(at time.Time) {
 func (d *DiskTimes) sync(asked, synced time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.asked, d.synced = asked, synced
+	d.asked = asked
+	d.synced = synced
 }

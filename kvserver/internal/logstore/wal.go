@@ -132,7 +132,8 @@ func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 	}
 	w.why = w.reopen(from, logs)
 	if w.why != nil {
-		w.broken, w.next = true, time.Now().Add(repairPause)
+		w.broken = true
+		w.next = time.Now().Add(repairPause)
 		return fmt.Errorf("repair log: %w", w.why)
 	}
 	w.log.Info("log continues in a new segment", "from", from)
@@ -150,7 +151,8 @@ func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
 	}
 	old := w.wal
 	w.mu.Lock()
-	w.wal, w.end = fresh, 0
+	w.wal = fresh
+	w.end = 0
 	w.mu.Unlock()
 	w.broken = false
 	_ = old.Close() // whatever it says, nothing is in it that is not in its files

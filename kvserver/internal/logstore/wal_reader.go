@@ -83,7 +83,8 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 				}
 			}
 			from += int64(len(batch))
-			batch, entries = batch[:0], entries[:0]
+			batch = batch[:0]
+			entries = entries[:0]
 		default:
 			return from, nil
 		}
@@ -95,7 +96,8 @@ func commandsOf(record []byte, each func([]byte)) error {
 	r := binfmt.Reader{Rest: record}
 	r.Uvarint() // index
 	r.Uvarint() // term
-	kind, data := raft.LogType(r.Uvarint()), r.Bytes()
+	kind := raft.LogType(r.Uvarint())
+	data := r.Bytes()
 	if r.Short {
 		return binfmt.ErrShort
 	}

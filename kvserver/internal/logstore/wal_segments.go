@@ -83,7 +83,9 @@ func (s *segments) finishRotation() error {
 	if err := errors.Join(err, file.Close()); err != nil {
 		return err
 	}
-	newest.SealTime, newest.MaxIndex, newest.IndexStart = time.Now(), last, index
+	newest.SealTime = time.Now()
+	newest.MaxIndex = last
+	newest.IndexStart = index
 	s.begin(&state, last+1)
 	return s.meta.CommitState(state)
 }
@@ -149,7 +151,8 @@ func (s *segments) end(info *types.SegmentInfo, last uint64) error {
 		if err != nil {
 			return err
 		}
-		info.MaxIndex, info.SealTime = file.LastIndex(), time.Now()
+		info.MaxIndex = file.LastIndex()
+		info.SealTime = time.Now()
 		if info.MaxIndex >= last {
 			info.IndexStart, err = file.ForceSeal()
 		}

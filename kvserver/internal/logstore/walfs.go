@@ -204,7 +204,8 @@ func (f *walFile) Sync() error {
 		if err := errors.Join(f.File.Sync(), f.walFS.syncNames(f.dir)); err != nil {
 			return err
 		}
-		f.named, f.synced = true, asked
+		f.named = true
+		f.synced = asked
 		return nil
 	}
 	if asked.Sub(f.synced) < f.walFS.syncEvery && f.walFS.syncEvery > 0 {

@@ -61,15 +61,21 @@ func (r *Reader) Fill() error {
 	tail := len(r.buf) - r.at
 	switch mine := !r.pinned && cap(r.buf) <= maxChunk; {
 	case tail == 0 && cap(r.buf) > maxChunk:
-		r.buf, r.at = nil, 0
+		r.buf = nil
+		r.at = 0
 	case mine && (tail == 0 || r.at > 0 && cap(r.buf)-len(r.buf) < minRead):
-		r.buf, r.at, r.slots = r.buf[:copy(r.buf, r.buf[r.at:])], 0, r.slots[:0]
+		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
+		r.at = 0
+		r.slots = r.slots[:0]
 	}
 	if cap(r.buf)-len(r.buf) < minRead {
 		// A command that does not fit gets twice the room that it has filled, whatever it has announced.
 		buf := make([]byte, tail, max(r.size, 2*tail))
 		copy(buf, r.buf[r.at:])
-		r.buf, r.at, r.slots, r.pinned = buf, 0, nil, false
+		r.buf = buf
+		r.at = 0
+		r.slots = nil
+		r.pinned = false
 	}
 	n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
 	r.buf = r.buf[:len(r.buf)+n]
@@ -119,7 +125,8 @@ func (r *Reader) Next() ([][]byte, error) {
 		case n <= 0:
 			r.done()
 		default:
-			r.left, r.bulk = int(n), noBulk
+			r.left = int(n)
+			r.bulk = noBulk
 		}
 	}
 }
@@ -152,7 +159,9 @@ func (r *Reader) arguments(rest []byte) (done bool, err error) {
 			return false, protocolError("invalid bulk line ending")
 		}
 		r.spans = append(r.spans, span{r.pos, end})
-		r.pos, r.seen, r.bulk = end+2, end+2, noBulk
+		r.pos = end + 2
+		r.seen = end + 2
+		r.bulk = noBulk
 		r.left--
 	}
 	return true, nil
@@ -178,7 +187,10 @@ func (r *Reader) take() [][]byte {
 // done goes on behind the command.
 func (r *Reader) done() {
 	r.at += r.pos
-	r.pos, r.seen, r.left, r.spans = 0, 0, 0, r.spans[:0]
+	r.pos = 0
+	r.seen = 0
+	r.left = 0
+	r.spans = r.spans[:0]
 }
 
 // line returns the line at pos and goes behind it. tooLong says what is wrong
@@ -199,7 +211,8 @@ func (r *Reader) line(rest []byte, word, length string) (line []byte, ok bool, e
 		return nil, false, nil
 	}
 	line = bytes.TrimSuffix(rest[r.pos:end], []byte{'\r'})
-	r.pos, r.seen = end+1, end+1
+	r.pos = end + 1
+	r.seen = end + 1
 	return line, true, nil
 }
 
@@ -267,7 +280,8 @@ func nextWord(line []byte) (word, rest []byte, err error) {
 				return nil, nil, errQuotes
 			}
 		default:
-			word, line = append(word, c), line[1:]
+			word = append(word, c)
+			line = line[1:]
 		}
 	}
 	return word, line, nil
@@ -281,15 +295,18 @@ func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 		case c == quote:
 			return word, s[1:], nil
 		case c != '\\' || len(s) < 2 || quote == '\'' && s[1] != '\'':
-			word, s = append(word, c), s[1:]
+			word = append(word, c)
+			s = s[1:]
 		case quote == '"' && s[1] == 'x' && len(s) >= 4 && nibble(s[2]) >= 0 && nibble(s[3]) >= 0:
-			word, s = append(word, byte(nibble(s[2])<<4|nibble(s[3]))), s[4:]
+			word = append(word, byte(nibble(s[2])<<4|nibble(s[3])))
+			s = s[4:]
 		default:
 			c := s[1]
 			if i := bytes.IndexByte([]byte("nrtba"), c); quote == '"' && i >= 0 {
 				c = "\n\r\t\b\a"[i]
 			}
-			word, s = append(word, c), s[2:]
+			word = append(word, c)
+			s = s[2:]
 		}
 	}
 	return nil, nil, errQuotes

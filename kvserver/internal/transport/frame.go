@@ -243,7 +243,9 @@ func readFrame(r io.Reader) (f frame, err error) {
 	if size < frameHeader-4 || size > maxFrame {
 		return f, errFrame
 	}
-	f.id, f.kind, f.group = binary.LittleEndian.Uint32(head[4:]), head[8], head[9]
+	f.id = binary.LittleEndian.Uint32(head[4:])
+	f.kind = head[8]
+	f.group = head[9]
 	for left := int(size) - (frameHeader - 4); left > 0; {
 		more := min(left, max(firstReadSize, len(f.body)))
 		at := len(f.body)

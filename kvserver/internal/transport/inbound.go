@@ -140,7 +140,8 @@ func (l *Mux) serveConn(conn net.Conn) error {
 
 // control answers a request that carries no entries.
 func (in *inbound) control(f frame, m any) error {
-	g, respond := in.l.Groups[f.group], make(chan raft.RPCResponse, 1)
+	g := in.l.Groups[f.group]
+	respond := make(chan raft.RPCResponse, 1)
 	switch m := m.(type) {
 	case *HealthRequest:
 		return in.send(f, in.l.reportHealth(m))

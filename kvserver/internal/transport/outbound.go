@@ -80,9 +80,11 @@ func (n *lane) drain(c *outbound) {
 	for {
 		n.mu.Lock()
 		b := c.out
-		c.out, c.spare = c.spare[:0], nil
+		c.out = c.spare[:0]
+		c.spare = nil
 		if len(b) == 0 {
-			c.out, c.busy = b, false
+			c.out = b
+			c.busy = false
 			n.mu.Unlock()
 			return
 		}

@@ -134,13 +134,16 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 	}
 	p.order = append(p.order, f)
 	p.header = req.RPCHeader
-	end, endTerm := req.PrevLogEntry, req.PrevLogTerm
+	end := req.PrevLogEntry
+	endTerm := req.PrevLogTerm
 	if n := len(req.Entries); n > 0 {
-		end, endTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
+		end = req.Entries[n-1].Index
+		endTerm = req.Entries[n-1].Term
 	}
 	p.term = req.Term
 	if end >= p.end {
-		p.end, p.endTerm = end, endTerm
+		p.end = end
+		p.endTerm = endTerm
 	}
 	return f, nil
 }
@@ -158,7 +161,8 @@ func (p *pipeline) claim(req *raft.AppendEntriesRequest) *appendFuture {
 	if first.Term == req.Term && first.PrevLogEntry == req.PrevLogEntry && first.PrevLogTerm == req.PrevLogTerm {
 		for i, f := range p.early {
 			if end := f.req.Entries[len(f.req.Entries)-1]; end.Index == last.Index && end.Term == last.Term {
-				f.req, p.early = req, p.early[i+1:]
+				f.req = req
+				p.early = p.early[i+1:]
 				p.l.claimed.Add(uint64(i) + 1)
 				return f
 			}
@@ -177,7 +181,8 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 		return nil, p.broken
 	}
 	f := &appendFuture{p: p, req: req, wait: make(chan struct{})}
-	f.exchange.resp, f.done = &f.resp, f.finish
+	f.exchange.resp = &f.resp
+	f.done = f.finish
 	if len(req.Entries) > 0 {
 		f.note = p.l.sending(p.lane.addr, req)
 	}
@@ -195,7 +200,8 @@ func (f *appendFuture) finish(err error) {
 	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f.over, f.err = true, err
+	f.over = true
+	f.err = err
 	if err != nil {
 		p.fail(err)
 	} else if f.note.Kind != 0 {
@@ -242,6 +248,8 @@ func (p *pipeline) ahead(logs []*raft.Log, commit uint64) {
 		return
 	}
 	last := logs[len(logs)-1]
-	p.early, p.end, p.endTerm = append(p.early, f), last.Index, last.Term
+	p.early = append(p.early, f)
+	p.end = last.Index
+	p.endTerm = last.Term
 	p.l.early.Add(1)
 }

@@ -29,7 +29,8 @@ func (l *Group) settle(a *raft.AppendEntriesRequest) {
 	}
 	// The library looks for the entry before the first one in its log, where it is not
 	// if a snapshot has taken its place, and would refuse the request (raft@v1.8.0 raft.go:1502).
-	a.PrevLogEntry, a.PrevLogTerm = 0, 0
+	a.PrevLogEntry = 0
+	a.PrevLogTerm = 0
 	for len(a.Entries) > 0 && a.Entries[0].Index <= applied {
 		a.Entries = a.Entries[1:]
 	}

@@ -259,7 +259,8 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
 	if err == nil {
 		// The call does not tell when its bytes were gone: they count as on their way.
-		rec.T[stages.SendDone], rec.T[stages.SendAcked] = rec.T[stages.SendBegun], l.notes.Now()
+		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
+		rec.T[stages.SendAcked] = l.notes.Now()
 		l.notes.Note(&rec)
 	}
 	return err

@@ -29,7 +29,8 @@ func AppendBlock(b []byte, records ...Record) []byte {
 	var index uint64
 	var at int64
 	appendIndex := func(i uint64) {
-		b, index = binary.AppendVarint(b, int64(i-index)), i
+		b = binary.AppendVarint(b, int64(i-index))
+		index = i
 	}
 	for i := range records {
 		r := &records[i]
@@ -49,7 +50,8 @@ func AppendBlock(b []byte, records ...Record) []byte {
 		b = binary.AppendUvarint(b, set)
 		for _, t := range r.T {
 			if t != 0 {
-				b, at = binary.AppendVarint(b, t-at), t
+				b = binary.AppendVarint(b, t-at)
+				at = t
 			}
 		}
 	}

@@ -148,7 +148,10 @@ func (r *Record) Append(b []byte) []byte {
 }
 
 func (r *Record) decode(b []byte) error {
-	r.Kind, r.Code, r.Peer, r.Group = Kind(b[0]), b[1], b[2], b[3]
+	r.Kind = Kind(b[0])
+	r.Code = b[1]
+	r.Peer = b[2]
+	r.Group = b[3]
 	if r.Kind == 0 || r.Kind >= kinds {
 		return fmt.Errorf("unknown record kind %d", b[0])
 	}

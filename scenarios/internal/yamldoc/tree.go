@@ -84,13 +84,15 @@ func (n *Node) Find(path string) *Node {
 			if !ok || i >= len(n.Items) {
 				return nil
 			}
-			n, path = n.Items[i], strings.TrimPrefix(after, ".")
+			n = n.Items[i]
+			path = strings.TrimPrefix(after, ".")
 			continue
 		}
 		var next *Node
 		for _, e := range n.Keys {
 			if after, ok := strings.CutPrefix(path, e.Key); ok && (after == "" || after[0] == '.' || after[0] == '[') {
-				next, path = e.Value, strings.TrimPrefix(after, ".")
+				next = e.Value
+				path = strings.TrimPrefix(after, ".")
 				break
 			}
 		}
@@ -113,7 +115,8 @@ func (n *Node) EachNode(visit func(*Node)) {
 // Clone returns a deep copy.
 func (n *Node) Clone() *Node {
 	out := *n
-	out.Items, out.Keys = slices.Clone(n.Items), slices.Clone(n.Keys)
+	out.Items = slices.Clone(n.Items)
+	out.Keys = slices.Clone(n.Keys)
 	for i, item := range n.Items {
 		out.Items[i] = item.Clone()
 	}

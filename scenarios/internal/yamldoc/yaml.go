@@ -50,7 +50,8 @@ func (e *Error) Error() string { return fmt.Sprintf("%d:%d %s", e.At.Line, e.At.
 func Parse(text string) (n *Node, err error) {
 	defer func() { // the library is not ours, and a file may be anything
 		if r := recover(); r != nil {
-			n, err = nil, &Error{At: Position{1, 1}, Msg: fmt.Sprintf("invalid YAML (%v)", r)}
+			n = nil
+			err = &Error{At: Position{1, 1}, Msg: fmt.Sprintf("invalid YAML (%v)", r)}
 		}
 	}()
 	if err := validateText(text); err != nil {
@@ -86,7 +87,8 @@ func validateText(text string) error {
 			Msg: fmt.Sprintf("the file has %d bytes; the limit is %d", len(text), MaxBytes),
 		}
 	}
-	line, col := 1, 1
+	line := 1
+	col := 1
 	indenting := true
 	for i, r := range text {
 		switch {
@@ -103,7 +105,8 @@ func validateText(text string) error {
 		indenting = r == '\n' || indenting && unicode.IsSpace(r)
 		col++
 		if r == '\n' {
-			line, col = line+1, 1
+			line = line + 1
+			col = 1
 		}
 	}
 	return nil
@@ -117,10 +120,13 @@ func validateTokens(tokens token.Tokens) error {
 			Msg: fmt.Sprintf("the file is too large: more than %d YAML tokens", maxTokens),
 		}
 	}
-	depth, dashes, line := 0, 0, 0
+	depth := 0
+	dashes := 0
+	line := 0
 	for _, t := range tokens {
 		if t.Position.Line != line {
-			line, dashes = t.Position.Line, 0
+			line = t.Position.Line
+			dashes = 0
 		}
 		switch t.Type {
 		case token.MappingStartType, token.SequenceStartType:
@@ -178,13 +184,15 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 	case *ast.AnchorNode:
 		n, err := c.convert(a.Value, depth)
 		if err == nil {
-			c.anchors[a.Name.GetToken().Value], n.Aliased = n, true
+			c.anchors[a.Name.GetToken().Value] = n
+			n.Aliased = true
 		}
 		return n, err
 	case *ast.AliasNode:
 		return c.alias(a.Value.GetToken().Value, n.At, depth)
 	case *ast.SequenceNode:
-		n.Kind, n.Flow = List, a.IsFlowStyle
+		n.Kind = List
+		n.Flow = a.IsFlowStyle
 		n.At = placeOf(a.Start)
 		if a.End != nil {
 			n.End = placeOf(a.End)
@@ -206,14 +214,16 @@ func (c *converter) convert(a ast.Node, depth int) (*Node, error) {
 		return n, nil
 	case ast.ScalarNode:
 		t := a.GetToken()
-		n.Text, n.Raw = t.Value, strings.TrimSpace(t.Origin)
+		n.Text = t.Value
+		n.Raw = strings.TrimSpace(t.Origin)
 		if strings.Contains(n.Raw, "\n") {
 			n.Raw = ""
 		}
 		if s, ok := a.(*ast.StringNode); ok {
 			n.Text = s.Value
 		}
-		n.Text, n.Raw = c.unmask(n.Text), c.unmask(n.Raw)
+		n.Text = c.unmask(n.Text)
+		n.Raw = c.unmask(n.Raw)
 		return n, nil
 	}
 	return nil, &Error{
@@ -231,7 +241,8 @@ func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
 		return nil, &Error{At: at, Msg: "unknown anchor " + strconv.Quote(name), Hint: hint}
 	}
 	anchored.EachNode(func(n *Node) {
-		c.copied, c.bytes = c.copied+1, c.bytes+len(n.Text)
+		c.copied = c.copied + 1
+		c.bytes = c.bytes + len(n.Text)
 		for _, e := range n.Keys {
 			c.bytes += len(e.Key)
 		}
@@ -242,12 +253,15 @@ func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
 		return nil, &Error{At: at, Msg: msg}
 	}
 	n := anchored.Clone()
-	n.At, n.Raw, n.Flow = at, "*"+name, false
+	n.At = at
+	n.Raw = "*" + name
+	n.Flow = false
 	return n, nil
 }
 
 func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
-	n.Kind, n.Flow = Mapping, a.IsFlowStyle
+	n.Kind = Mapping
+	n.Flow = a.IsFlowStyle
 	if a.IsFlowStyle && a.Start != nil {
 		n.At = placeOf(a.Start)
 	}
@@ -273,9 +287,11 @@ func (c *converter) fillMapping(n *Node, a *ast.MappingNode, depth int) error {
 		case v.Key.Type() != ast.MergeKeyType:
 			n.Keys = append(n.Keys, e)
 		case value.Kind == List:
-			merged, n.Aliased = append(merged, value.Items...), true
+			merged = append(merged, value.Items...)
+			n.Aliased = true
 		default:
-			merged, n.Aliased = append(merged, value), true
+			merged = append(merged, value)
+			n.Aliased = true
 		}
 	}
 	for _, m := range merged { // a mapping's own keys win, then those of the earlier merge

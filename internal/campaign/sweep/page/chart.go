@@ -21,13 +21,15 @@ func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Resu
 		for _, p := range d.Points(curve, f, trials) {
 			if d.Dose < 0 {
 				c.Names = append(c.Names, category(p.Setting))
-				p.Dose, l.Name = float64(len(c.Names)), ""
+				p.Dose = float64(len(c.Names))
+				l.Name = ""
 			}
 			if p.N < 2 {
 				p.Low, p.High = 0, 0
 			}
 			l.Points = append(l.Points, plot.Point{X: p.Dose, Y: p.Mid, Low: p.Low, High: p.High})
-			xs, ys = append(xs, p.Dose), append(ys, p.Mid)
+			xs = append(xs, p.Dose)
+			ys = append(ys, p.Mid)
 		}
 		c.Lines = append(c.Lines, l)
 	}

@@ -107,9 +107,11 @@ func counts(r sweep.Results) string {
 	if len(r.Settings) == 0 {
 		return "0"
 	}
-	least, most := math.MaxInt, 0
+	least := math.MaxInt
+	most := 0
 	for _, m := range r.Settings {
-		least, most = min(least, m.N), max(most, m.N)
+		least = min(least, m.N)
+		most = max(most, m.N)
 	}
 	if least == most {
 		return fmt.Sprint(least)

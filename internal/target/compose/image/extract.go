@@ -86,7 +86,8 @@ func (x *extractor) entry(h *tar.Header, content io.Reader) error {
 	if err != nil {
 		return err
 	}
-	dir, base := path.Dir(name), path.Base(name)
+	dir := path.Dir(name)
+	base := path.Base(name)
 	if name == "." && h.Typeflag != tar.TypeDir {
 		return errors.New("the root is not a directory")
 	}
@@ -241,7 +242,8 @@ func (x *extractor) locate(name string) (string, error) {
 
 // resolve follows the symbolic links in a path as if root were the root directory. The path need not exist.
 func resolve(root *os.Root, name string) (string, error) {
-	done, rest := "/", strings.Split(name, "/")
+	done := "/"
+	rest := strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
 		next := path.Join(done, rest[0]) // ".." stops at the root
 		rest = rest[1:]
