@@ -78,6 +78,10 @@ func check(name string, src []byte) []string {
 			case (path == "math/rand" || path == "math/rand/v2") && !slices.Contains(seeded, n.Sel.Name):
 				say(n.Pos(), "rand.%s draws from a global source: take a stream of internal/seed", n.Sel.Name)
 			}
+		case *ast.IfStmt:
+			if hidesAction(n) {
+				say(n.Pos(), "an if header only declares, or assigns the error that it tests: put this on its own line")
+			}
 		case *ast.BasicLit:
 			if n.Kind == token.STRING && (strings.HasPrefix(n.Value, `"failed to `) || strings.HasPrefix(n.Value, "`failed to ")) {
 				say(n.Pos(), "%.30s...: errors are a path of verbs, that it failed is known", n.Value)

@@ -1,0 +1,47 @@
+package archtest
+
+import (
+	"go/ast"
+	"go/token"
+	"go/types"
+	"regexp"
+	"testing"
+)
+
+// outcome matches the names of variables that hold whether a call succeeded.
+var outcome = regexp.MustCompile(`(?i)(err|errno|\bok)$`)
+
+// hidesAction reports whether an if header does more than declare, or assign the outcome that it tests.
+func hidesAction(n *ast.IfStmt) bool {
+	assign, ok := n.Init.(*ast.AssignStmt)
+	if !ok {
+		return n.Init != nil
+	}
+	if assign.Tok == token.DEFINE {
+		return false
+	}
+	last := types.ExprString(assign.Lhs[len(assign.Lhs)-1])
+	tested := contains(n.Cond, func(n ast.Node) bool {
+		e, ok := n.(ast.Expr)
+		return ok && types.ExprString(e) == last
+	})
+	return !tested || !outcome.MatchString(last)
+}
+
+func TestHeaderRule(t *testing.T) {
+	for header, refused := range map[string]bool{
+		"n > 0":                    false,
+		"n := f(); n > 0":          false,
+		"s.n, err = f(); err != x": false,
+		"v, ok = m[k]; !ok":        false,
+		"t.save(); err != nil":     true,
+		"n++; n > 3":               true,
+		"n = f(); n > 0":           true,
+		"err = f(); done":          true,
+	} {
+		got := check("a.go", []byte("package a\nfunc f() { if "+header+" {} }"))
+		if (len(got) > 0) != refused {
+			t.Errorf("if %s: check = %q, want refused = %v", header, got, refused)
+		}
+	}
+}
