@@ -158,6 +158,9 @@ func Find(store, word string) (string, error) {
 			hits = append(hits, id)
 		}
 	}
+	if isRun(word) { // a name such as "a" may also begin the random part of an id
+		return word, nil
+	}
 	switch len(hits) {
 	case 1:
 		return place(store, hits[0]), nil

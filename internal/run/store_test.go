@@ -144,3 +144,18 @@ func TestNumber(t *testing.T) {
 		t.Errorf("after the first was removed, the next has number %d, want 4: 3 is taken", n)
 	}
 }
+
+func TestFindPrefersADirectoryToAPrefix(t *testing.T) {
+	t.Chdir(t.TempDir())
+	for _, dir := range []string{"a", filepath.Join(StoreDir, NewID(time.Unix(1000, 0), "quickstart", "aa11"))} {
+		if err := os.MkdirAll(dir, 0o755); err != nil {
+			t.Fatal(err)
+		}
+		if err := os.WriteFile(filepath.Join(dir, ManifestFile), []byte("{}"), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dir, err := Find(StoreDir, "a"); dir != "a" {
+		t.Errorf("Find = %q, %v; want the directory a", dir, err)
+	}
+}
