@@ -114,6 +114,8 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.Probe = StartProbe(t.Context(), t.TempDir())
+	h.quotas = make([]cgroup.OuterQuota, 1) // few hosts have one
+	h.first.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
 	for v[run.HostTimerLate] == 0 { // until a timer has woken it
 		time.Sleep(2 * timerEvery)

@@ -97,10 +97,12 @@ var allowed = map[[2]string]string{
 	{"internal/plan", "internal/quantity"}:                "a load entry prints its rate and sizes",
 	// Which of the target's shards a key belongs to is arithmetic that the target,
 	// its clients and its judges must do alike.
-	{"internal/analysis/judge", "kvserver/slots"}: "arithmetic",
+	{"internal/analysis/judge", "kvserver/slots"}:   "arithmetic",
+	{"internal/campaign/compare", "kvserver/slots"}: "through the judge, which counts late operations",
 	// The format of kvserver's trace records, without the recorder.
-	{"internal/analysis", "kvserver/stages/stagefile"}: "a file format",
-	{"internal/report", "kvserver/stages/stagefile"}:   "a file format",
+	{"internal/analysis", "kvserver/stages/stagefile"}:         "a file format",
+	{"internal/report", "kvserver/stages/stagefile"}:           "a file format",
+	{"internal/campaign/compare", "kvserver/stages/stagefile"}: "through the judge",
 	// A fault probes kvserver with its client, and clients are part of the load generator.
 	{"faults", "checker"}: "the load generator checks operations as they return",
 }

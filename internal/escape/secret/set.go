@@ -12,7 +12,7 @@ import (
 	"unicode/utf16"
 )
 
-// A reach says where a value is masked. The likelier it is to occur by chance, the fewer places.
+// A reach says where a value is masked. The likelier it is to occur in other text, the fewer places.
 type reach int
 
 const (

@@ -24,9 +24,9 @@ type Map interface {
 	Publish()
 
 	Reader() Reader
-	Freeze() Frozen         // what was published, for ever; nobody may be changing the keyspace
+	Freeze() Frozen         // a snapshot of the published state; no write may be in progress
 	Empty() Map             // another one of the same kind
-	Replace(with Map)       // by one that empty has given, and that nobody else uses
+	Replace(with Map)       // takes ownership of a map from Empty
 	Place(key []byte) uint8 // keys of different places share nothing that is not safe to share
 }
 
@@ -34,7 +34,7 @@ type Map interface {
 type Frozen interface {
 	Size() int
 	All() iter.Seq2[string, string]
-	Release() // while nobody changes the keyspace that it is of
+	Release() // no write to its map may be in progress
 }
 
 // The map is cut into parts so that a snapshot need not copy it: a frozen state
