@@ -7,8 +7,8 @@ import (
 	"brownout/internal/history"
 )
 
-// readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, and
-// those that found the initial state after a write had restored it. The zero value is empty.
+// readEvidence counts the reads that could have shown a stale or lost write: those that found a written value, those
+// that found the initial state after a write had restored it, and each cas that swapped. The zero value is empty.
 type readEvidence struct {
 	start    *string // the initial value
 	n        int
@@ -31,7 +31,7 @@ func (e *readEvidence) add(h *history.Op) {
 	}
 	o := op{Op: h}
 	at, restored := e.restored[h.Key]
-	if o.observes() && (!e.initial(h.Result) || restored && at <= h.Call) {
+	if o.observes() && (!e.initial(h.Result) || h.Swapped || restored && at <= h.Call) {
 		e.n++
 	}
 	if !restored && o.completed() && o.writes() && e.initial(h.Value) {
