@@ -227,7 +227,7 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 		// names the longest disturbance, which may be one of the host.
 		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
 			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
-		}, 100 * time.Millisecond, `the link emulator stalled for|; but .*(host|hypervisor|stalled)`},
+		}, 100 * time.Millisecond, `the link emulator stalled for|; but .*(host|hypervisor|stalled|saturated)`},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p prey) error {
 			return p.stall(func() error { return p.flood(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},

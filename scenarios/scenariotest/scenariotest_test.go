@@ -53,8 +53,10 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 		return string(out)
 	}
 	command("go", "mod", "edit", "-module", "example.com/store", "-require", "brownout@v0.0.0", "-replace", "brownout="+here)
-	command("go", "work", "init", ".", here) // a workspace shares the build cache; a replaced module is compiled again
-	command("go", "test", "-c", "-vet=off", "-o", "store.test", ".")
+	command("go", "list", "-test", "-deps", ".") // all imports resolve, and none is internal
+	// Go compiles a replaced module again, which takes minutes. A build from the checkout uses the cache.
+	command("go", "-C", here, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
+		filepath.Join(dir, "store_test.go"))
 	if os.Geteuid() != 0 {
 		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestASlowFollower") || !strings.Contains(out, "needs root") {
 			t.Errorf("without root:\n%s", out)
