@@ -71,16 +71,23 @@ func (s *store) replay(records []record) {
 	}
 }
 
-// withoutOne removes the latest of the first n records that no other has overwritten.
+// withoutOne removes one of the first n records that is the last of its key. It takes the one that came longest after
+// the key's previous write, because the loss of one of two concurrent writes is no violation.
 func withoutOne(records []record, n int) []record {
-	overwritten := map[string]bool{}
-	for i, r := range slices.Backward(records) {
-		if i < n && !overwritten[r.Key] {
-			return slices.Delete(records, i, i+1)
+	last := map[string]int{}
+	gaps := make([]time.Duration, len(records)) // 0 for a record that cannot be taken
+	for i, r := range records {
+		previous, found := last[r.Key]
+		if found {
+			gaps[previous] = 0
 		}
-		overwritten[r.Key] = true
+		if i < n {
+			gaps[i] = r.Time.Sub(records[previous].Time)
+		}
+		last[r.Key] = i
 	}
-	return records
+	i := slices.Index(gaps, slices.Max(gaps))
+	return slices.Delete(records, i, i+1)
 }
 
 // commit applies a record. The reply that shows it waits for sync.
