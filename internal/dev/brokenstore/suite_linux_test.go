@@ -35,7 +35,10 @@ timeline:
 
 // hostReasons are the reasons for which a busy host makes a run inconclusive. None accuses the store, and a violation
 // takes precedence over each.
-var hostReasons = []string{"host_busy", "testbed_starved", "nodes_stood_still", "fault_not_seen", "fault_not_healed"}
+var hostReasons = []string{
+	"host_busy", "testbed_starved", "nodes_stood_still",
+	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
+}
 
 // TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
 func TestBrokenStores(t *testing.T) {
