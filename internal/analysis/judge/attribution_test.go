@@ -188,3 +188,27 @@ func TestWhatIsDiagnosed(t *testing.T) {
 		}
 	}
 }
+
+func TestStealOnAnIdleHostExplainsNoErrors(t *testing.T) {
+	for _, tt := range []struct {
+		expect string
+		cpus   int
+		want   run.Verdict
+	}{
+		{"errors during f1 < 20%", 2, run.Fail},
+		{"errors during f1 < 20%", 8, run.Inconclusive}, // one thread may have been saturated
+		{"p99(put) during f1 < 10ms", 2, run.Inconclusive},
+	} {
+		st := healthy()
+		st.manifest.Host.CPUs = tt.cpus
+		st.plan.Expect = st.plan.Expect[:1]
+		st.plan.Expect[0].Text = tt.expect
+		st.spoilt(5*s, 7*s, history.Fail, 100*ms, "refused")
+		st.hostIn("fault", run.HostData{Parts: []run.HostPart{{
+			Still: run.Still{Start: 5 * s, End: 8 * s}, StolenCPU: 0.4, Use: &run.CPUUse{Idle: 0.75, Stolen: 0.1},
+		}}})
+		if res := judged(t, st.files(t)); res.Verdict != tt.want {
+			t.Errorf("%+v: %s: %s", tt, res.Verdict, res.Why)
+		}
+	}
+}

@@ -429,7 +429,9 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		if !wantsFast(p.Sentence) {
 			slow = base
 		}
-		if n, ok := j.rec.crowded(united(slow)); ok {
+		// Contention adds latency at any load, but errors only by a stall, which shaken finds, or by an overload.
+		harmless := p.countsErrors() && j.rec.unsaturated(united(slow))
+		if n, ok := j.rec.crowded(united(slow)); ok && !harmless {
 			d = disturbance{of: ofCPU, why: n.why, cause: n.NoiseCause}
 		}
 	}

@@ -74,6 +74,21 @@ func mean(all []usage) (m usage) {
 	return m
 }
 
+// unsaturated reports whether all work on the host in spans, steal included, would have left idle time on a single
+// CPU. No thread can then have been short of CPU time. It is false for a run that did not measure this.
+func (rec *record) unsaturated(spans []span) bool {
+	var parts []usage
+	for _, h := range rec.bed.hosts {
+		for _, u := range rec.usages(h) {
+			if within(spans, u.start, u.end) > 0 {
+				parts = append(parts, u)
+			}
+		}
+	}
+	cpus := float64(rec.manifest.Host.CPUs)
+	return cpus > 0 && (1-mean(parts).Idle)*cpus < 1-minIdleCPU
+}
+
 // starvation returns the parts that overlap spans and in which the nodes were starved, in order.
 func (rec *record) starvation(spans []span) (out []usage) {
 	for _, u := range rec.index().starvation() {

@@ -97,7 +97,7 @@ func (j *judgement) notSent(p expectation, v run.Verdict) string {
 	if p.err != nil || !j.rec.bed.byPeriod() {
 		return ""
 	}
-	counted := slices.Contains([]string{"errors", "fails", "unknown"}, p.Metric.Name)
+	counted := p.countsErrors()
 	if l := j.rec.bed.load; l.Dropped+l.Unsent == 0 && (!counted || j.shaken(p, v).of == ofLoad) {
 		return ""
 	}
@@ -130,4 +130,8 @@ func (rec *record) with(how neverSent) *record {
 	out := *rec
 	out.never = how
 	return &out
+}
+
+func (p expectation) countsErrors() bool {
+	return slices.Contains([]string{"errors", "fails", "unknown"}, p.Metric.Name)
 }
