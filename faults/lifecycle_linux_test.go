@@ -66,6 +66,9 @@ func TestTermIsActiveFromTheSignal(t *testing.T) {
 	if err := errors.Join(err, n.Close(t.Context())); err != nil {
 		t.Fatal(err)
 	}
+	if e, failed := events[run.FaultFailed]; failed {
+		t.Fatal(e.Text)
+	}
 	if span := time.Duration(events[run.FaultHealed].T - events[run.FaultFired].T); span < grace+restart {
 		t.Errorf("the fault was active for %v, less than the shutdown and the downtime", span)
 	}

@@ -516,6 +516,9 @@ func (g *Group) Kill() error {
 // its number may be that of another.
 func (g *Group) kill(pid int) error {
 	p, err := proc.Open(pid)
+	if errors.Is(err, syscall.EINVAL) { // what older kernels return for a process that is being reaped
+		err = os.ErrNotExist
+	}
 	if err != nil {
 		return err
 	}
@@ -530,6 +533,9 @@ func (g *Group) kill(pid int) error {
 // holds says whether a process is in the group or below it, in any hierarchy.
 func (g *Group) holds(pid int) (bool, error) {
 	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
+	if errors.Is(err, syscall.ESRCH) { // it was reaped after the file's lookup
+		err = os.ErrNotExist
+	}
 	if err != nil {
 		return false, err
 	}

@@ -1,0 +1,31 @@
+package cgroup
+
+import (
+	"errors"
+	"os"
+	"os/exec"
+	"sync"
+	"testing"
+)
+
+// A worker may exit with its parent while Kill looks at it. That must not fail the kill.
+func TestKillRacesWithAnExit(t *testing.T) {
+	empty := &Group{name: "bo-empty"} // it holds no process, so no signal is sent
+	for range 200 {
+		cmd := exec.Command("true")
+		if err := cmd.Start(); err != nil {
+			t.Fatal(err)
+		}
+		pid := cmd.Process.Pid
+		var reaped sync.WaitGroup
+		reaped.Go(func() { _ = cmd.Wait() })
+		var err error
+		for err == nil {
+			err = empty.kill(pid)
+		}
+		reaped.Wait()
+		if !errors.Is(err, os.ErrNotExist) {
+			t.Errorf("%v, want an error that matches os.ErrNotExist", err)
+		}
+	}
+}
