@@ -78,6 +78,11 @@ func checksSpec(checks *[]plan.Check) *spec {
 	}
 }
 
+// Source returns the properties of the workload's load, as its plan will have them.
+func (w Workload) Source() plan.Source {
+	return plan.Load{Kind: w.Kind, Closed: w.Load.Closed, Tool: w.Tool}.Source()
+}
+
 // toolLoad is the plan's load for a load tool, which is a closed loop as far as brownout can know.
 func (w Workload) toolLoad() plan.Load {
 	return plan.Load{

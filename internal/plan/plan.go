@@ -230,6 +230,8 @@ type Load struct {
 	// Tool replaces the built-in load generator. Only Kind, Mix, Closed, Timeout and Turns apply to it.
 	Tool *Tool `json:"tool,omitempty"`
 
+	HTTP *HTTPLoad `json:"http,omitempty"` // set if Kind is [HTTPKind]
+
 	// Compression is the ratio by which a value's padding compresses, 1 for none. Plans without it pad
 	// with one repeated character.
 	Compression float64 `json:"value_compression,omitempty"`

@@ -68,8 +68,8 @@ func (p *Plan) Space() Space {
 
 // volume returns the operations and writes of a load, and the bytes that the writes take in a log.
 func (l Load) volume(length time.Duration) (ops, writes, written float64, guessed bool) {
-	guessed = l.Closed || l.Tool != nil || l.NeedsMax()
-	if l.Closed || l.Tool != nil {
+	guessed = !l.Source().Scheduled || l.NeedsMax()
+	if !l.Source().Scheduled {
 		l.Rate = min(guessedMax, float64(max(l.Clients, 1)*guessedPerClient))
 	}
 	l = l.Calibrated(guessedMax)

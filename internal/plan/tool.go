@@ -11,7 +11,7 @@ type Tool struct {
 
 // Output describes the measurements in a tool's output. The zero value accepts JSON lines with the standard keys.
 type Output struct {
-	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored] or ""
+	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored], a tool's name or ""
 	Regex  string            `json:"regex,omitempty"`  // its named groups are the measurements
 	Keys   map[string]string `json:"json,omitempty"`   // path in a JSON line, by measurement
 	Where  map[string]string `json:"where,omitempty"`  // value that a JSON line must have, by path

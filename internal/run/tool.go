@@ -59,3 +59,6 @@ type CheckData struct {
 	Output string `json:"output,omitempty"` // the last lines
 	Took   int64  `json:"took_ns"`
 }
+
+// PerRequest reports whether the history has the latency of each request, and not only the means of intervals.
+func (l Load) PerRequest() bool { return l.Tool == nil || l.Tool.Source != FromIntervals }

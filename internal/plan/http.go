@@ -1,0 +1,22 @@
+package plan
+
+// HTTPKind is the [Load.Kind] of an HTTP load.
+const HTTPKind = "http"
+
+// An HTTPLoad describes the requests of an HTTP load and their destination. Their weights are the load's mix.
+type HTTPLoad struct {
+	To       string        `json:"to,omitempty"`     // node group or compose service; "" for the serving nodes
+	Port     int           `json:"port,omitempty"`   // 0 for the port of those nodes
+	Scheme   string        `json:"scheme,omitempty"` // http or https; "" for https if the target has TLS
+	Requests []HTTPRequest `json:"requests"`
+}
+
+// An HTTPRequest is one operation of an HTTP load. Its path, header values and body may hold placeholders.
+type HTTPRequest struct {
+	Name    string            `json:"name"` // the kind of its operations
+	Method  string            `json:"method"`
+	Path    string            `json:"path"`
+	Headers map[string]string `json:"headers,omitempty"`
+	Body    string            `json:"body,omitempty"`
+	Status  []string          `json:"status"` // accepted statuses: codes such as 404, or classes such as 2xx
+}
