@@ -25,7 +25,7 @@ const (
 	ofCluster    = "cluster"
 )
 
-// commands are the words of the protocol. COMMAND DOCS and docs/targets/kvserver.md tell of each what stands here.
+// commands are the words of the protocol. COMMAND DOCS and README.md tell of each what stands here.
 var commands = []spec{
 	{
 		name: "get", arity: 2, kind: opGet, group: ofKeys, usage: "key",

@@ -1,5 +1,5 @@
 // Package kvserver is a small replicated key-value server: Raft with the Redis protocol on top. It is a standalone
-// program and knows nothing of the testbed. docs/targets/kvserver.md has its commands, errors, settings and limits.
+// program and knows nothing of the testbed. README.md has its commands, errors, settings and limits.
 //
 // # Write path
 //

@@ -80,7 +80,7 @@ func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
 }
 
 // TestAFailedTransferOfTheLibrary reports whether hashicorp/raft#696 shows. The test counts it for
-// docs/measurements/track-record.md and does not fail on it.
+// docs/evidence/track-record.md and does not fail on it.
 func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")

@@ -12,7 +12,7 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// A lockLoad is one row of docs/measurements/locks.md's table.
+// A lockLoad is one row of MEASUREMENTS.md's table.
 type lockLoad struct {
 	reads   int64 // of 20 commands
 	clients int

@@ -15,9 +15,9 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-const manual = "../docs/targets/kvserver.md"
+const manual = "README.md"
 
-// TestManual holds the lists in docs/targets/kvserver.md against the code; -update writes them.
+// TestManual holds the lists in README.md against the code; -update writes them.
 func TestManual(t *testing.T) {
 	old, err := os.ReadFile(manual)
 	if err != nil {

@@ -10,7 +10,7 @@ func calibrateCommand() *cobra.Command {
 		Long: `Inject each fault at several intensities into a temporary cluster, and print the
 requested and the measured values. One fault family takes up to four minutes,
 all of them about ten. "brownout doctor" is a ten-second version. -o md prints
-the page docs/measurements/calibration.md.`,
+a Markdown page.`,
 		Example: "  sudo brownout calibrate disk net\n  sudo brownout calibrate all -o md",
 		RunE:    func(cmd *cobra.Command, args []string) error { return calibrate(cmd.Context(), args, format) },
 	}

@@ -79,7 +79,7 @@ func unmarshalYAML(t *testing.T, text string, v any) {
 	}
 }
 
-// TestGitHubAction runs the shell steps of action.yml with the inputs of the example in docs/guides/ci.md.
+// TestGitHubAction runs the shell steps of action.yml with the inputs of the example in docs/automate/ci.md.
 func TestGitHubAction(t *testing.T) {
 	type step struct {
 		Run       string
@@ -93,7 +93,7 @@ func TestGitHubAction(t *testing.T) {
 		Jobs map[string]struct{ Steps []step }
 	}
 	unmarshalYAML(t, page(t, "action.yml"), &action)
-	unmarshalYAML(t, examples(t, "docs/guides/ci.md", "yaml")[0], &workflow)
+	unmarshalYAML(t, examples(t, "docs/automate/ci.md", "yaml")[0], &workflow)
 	example := workflow.Jobs["brownout"].Steps[1].With
 	for name := range example {
 		if _, ok := action.Inputs[name]; !ok {
@@ -125,13 +125,13 @@ func TestGitHubAction(t *testing.T) {
 	}
 }
 
-// TestGitLabJob runs the script of the example in docs/guides/ci.md.
+// TestGitLabJob runs the script of the example in docs/automate/ci.md.
 func TestGitLabJob(t *testing.T) {
 	var jobs map[string]struct {
 		Script    []string
 		Artifacts struct{ Reports struct{ JUnit string } }
 	}
-	unmarshalYAML(t, examples(t, "docs/guides/ci.md", "yaml")[1], &jobs)
+	unmarshalYAML(t, examples(t, "docs/automate/ci.md", "yaml")[1], &jobs)
 	job := jobs["brownout"]
 	for _, code := range []int{0, 1, 4} {
 		r := newFakeRunner(t, code)

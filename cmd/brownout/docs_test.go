@@ -173,7 +173,7 @@ func TestDocsScenariosCanBeRead(t *testing.T) {
 }
 
 func TestDocsSweepsCanBeRead(t *testing.T) {
-	all := examples(t, "docs/guides/sweep.md", "yaml")
+	all := examples(t, "docs/automate/compare.md", "yaml")
 	for _, name := range []string{"leader-disk", "leader-disk-grid", "zones", "saturation", "xinda-zones-delay", "xinda-zones-loss"} {
 		all = append(all, page(t, "docs/sweep/"+name+".yaml"))
 	}
@@ -192,9 +192,9 @@ func TestDocsSweepsCanBeRead(t *testing.T) {
 	}
 }
 
-// TestDocsOperationIsOne reads the operation that docs/reference/results.md shows, and wants it written alike.
+// TestDocsOperationIsOne reads the operation that docs/start/results.md shows, and wants it written alike.
 func TestDocsOperationIsOne(t *testing.T) {
-	for _, text := range examples(t, "docs/reference/results.md", "json") {
+	for _, text := range examples(t, "docs/start/results.md", "json") {
 		if !strings.Contains(text, `"op":`) {
 			continue // of another file
 		}
@@ -223,7 +223,7 @@ func TestDocsLinksResolve(t *testing.T) {
 			t.Errorf("docs/README.md does not list %s", name)
 		}
 	}
-	pages = append(pages, "README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/README.md", "docs/glossary.md")
+	pages = append(pages, "README.md", "ARCHITECTURE.md", "CONTRIBUTING.md", "docs/README.md", "docs/README.md#glossary")
 	for _, name := range pages {
 		for _, m := range link.FindAllStringSubmatch(block.ReplaceAllString(page(t, name), ""), -1) {
 			file := name

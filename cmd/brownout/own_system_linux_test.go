@@ -16,12 +16,12 @@ import (
 // saved are the files that a page tells its reader to save.
 var saved = regexp.MustCompile("(?ms)`([a-z.]+)`:\n\n```\\w+\n(.*?)^```$")
 
-// TestYourOwnSystemLiterally does what docs/guides/your-own-system.md tells in its first part, from an
+// TestYourOwnSystemLiterally does what docs/targets/your-own-system.md tells in its first part, from an
 // empty folder: the first run finds that writes are lost, and after the repair there is none.
 func TestYourOwnSystemLiterally(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("python3"))
-	const doc = "docs/guides/your-own-system.md"
+	const doc = "docs/targets/your-own-system.md"
 	dir := t.TempDir()
 	files := 0
 	for _, m := range saved.FindAllStringSubmatch(page(t, doc), -1) {

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestWatchWithAClientProgram runs the example of docs/guides/workloads.md, with and without its planted bug.
+// TestWatchWithAClientProgram runs the example of docs/write/workloads.md, with and without its planted bug.
 func TestWatchWithAClientProgram(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("python3"))

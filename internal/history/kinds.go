@@ -2,7 +2,7 @@ package history
 
 import "slices"
 
-// Operations of stores with revisions. docs/guides/workloads.md has their payloads.
+// Operations of stores with revisions. docs/write/workloads.md has their payloads.
 const (
 	Range    Kind = "range"    // reads the keys from its own up to payload.Query.End
 	Txn      Kind = "txn"      // writes several keys in one revision

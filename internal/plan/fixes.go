@@ -2,7 +2,6 @@ package plan
 
 import (
 	"slices"
-	"strings"
 	"time"
 )
 
@@ -141,42 +140,4 @@ func Limits() (names []string) {
 type Thin struct {
 	At time.Duration `json:"at_ns"`
 	To float64       `json:"to"` // remaining share of the load, 0..1
-}
-
-// FixesMarkdown returns the tables of fixes for docs/reference/scenario.md.
-func FixesMarkdown() string {
-	var b strings.Builder
-	b.WriteString("| fix | effect | verified by |\n|---|---|---|\n")
-	for _, k := range FixKinds {
-		b.WriteString("| `" + k.Name + ": " + k.Example + "` | " + k.Doc + " | " + k.Probe + " |\n")
-	}
-	b.WriteString("\n| parameter | fixes | meaning |\n|---|---|---|\n")
-	b.WriteString("| `fault` | `limit.raise`, `fault.heal` | id of an active fault, such as `f1` |\n")
-	b.WriteString("| `on` | " + strings.Join(fixesWith(func(k FixKind) bool { return k.On != "" }), ", ") +
-		" | node selector, as for faults |\n")
-	b.WriteString("| `config` | `node.restart` | settings as in `target.config`, except those that the data fix |\n")
-	b.WriteString("| `command`, `env`, `verify` | `exec`, `node.restart` | see [actions](../guides/actions.md) |\n")
-	seen := map[string]bool{}
-	for _, k := range FixKinds {
-		for _, p := range k.Params {
-			if seen[p.Name+p.Doc] {
-				continue
-			}
-			seen[p.Name+p.Doc] = true
-			of := fixesWith(func(k FixKind) bool {
-				return slices.ContainsFunc(k.Params, func(o Param) bool { return o.Name == p.Name && o.Doc == p.Doc })
-			})
-			b.WriteString("| `" + p.Name + "` | " + strings.Join(of, ", ") + " | " + p.Doc + " |\n")
-		}
-	}
-	return b.String()
-}
-
-func fixesWith(has func(FixKind) bool) (names []string) {
-	for _, k := range FixKinds {
-		if has(k) {
-			names = append(names, "`"+k.Name+"`")
-		}
-	}
-	return names
 }

@@ -131,6 +131,14 @@ func Cannot(kind, provider string, p Params) *Refusal {
 	return nil
 }
 
+// Refusals lists the parameter values that a provider does not support for a kind of fault.
+func Refusals(kind, provider string) (all []Refusal) {
+	for _, l := range limitations[kind][provider] {
+		all = append(all, l.Refusal)
+	}
+	return all
+}
+
 func notIn(name string, words ...string) func(Params) bool {
 	return func(p Params) bool { return !slices.Contains(words, p.String(name)) }
 }

@@ -45,7 +45,7 @@ var MetricParts = []MetricPart{
 
 const failedDoc = "failed readings so far; the sample of a failed reading has no other value"
 
-// Metrics lists the metrics by source. docs/reference/telemetry.md is generated from it.
+// Metrics lists the metrics by source. docs/reference/metrics.md is generated from it.
 var Metrics = []Metric{
 	{HostSource, HostBusyTime, Nanoseconds, Counter, FromHost, "busy CPU time, summed over CPUs"},
 	{HostSource, HostTotalTime, Nanoseconds, Counter, FromHost, "total CPU time, idle time included"},

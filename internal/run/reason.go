@@ -1,6 +1,6 @@
 package run
 
-// A Reason is a stable, machine-readable code for what decided a verdict. docs/reference/results.md explains each.
+// A Reason is a stable, machine-readable code for what decided a verdict. docs/start/troubleshooting.md lists them.
 type Reason string
 
 // Reasons, grouped by verdict.

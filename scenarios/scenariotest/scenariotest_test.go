@@ -12,12 +12,12 @@ import (
 
 var example = regexp.MustCompile("(?ms)^```go\n(.*?)^```$")
 
-// TestInAModuleOfItsOwn does what docs/guides/go-api.md says, as root and as somebody else.
+// TestInAModuleOfItsOwn does what docs/automate/go-api.md says, as root and as somebody else.
 func TestInAModuleOfItsOwn(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds all of brownout for another module, and makes a run")
 	}
-	page, err := os.ReadFile("../../docs/guides/go-api.md")
+	page, err := os.ReadFile("../../docs/automate/go-api.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -19,7 +19,7 @@ var culprits = map[run.State]string{
 	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDependent: run.CulpritDownstream,
 }
 
-// Levels of confidence. docs/measurements/diagnosis.md has how often each was right in the blind test.
+// Levels of confidence. docs/evidence/accuracy.md has how often each was right in the blind test.
 const (
 	likely   = 0.9 // one cause explains most of the latency
 	possible = 0.6

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Without a baseline, a resource is a suspect only beyond a fixed limit. docs/guides/processes.md lists them.
+// Without a baseline, a resource is a suspect only beyond a fixed limit. docs/diagnose/processes.md lists them.
 const (
 	stalledLimit   = 0.05 // of the time throttled, stopped or stalled on memory
 	pressureLimit  = 0.01 // of the time in which the cgroup stalls on memory, if the process does too

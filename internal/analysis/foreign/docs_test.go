@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// The examples of docs/guides/histories.md are of the formats that they are examples of.
+// The examples of docs/automate/histories.md are of the formats that they are examples of.
 func TestTheDocsExamplesCanBeRead(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/guides/histories.md")
+	page, err := os.ReadFile("../../../docs/automate/histories.md")
 	if err != nil {
 		t.Fatal(err)
 	}

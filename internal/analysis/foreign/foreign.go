@@ -61,7 +61,7 @@ func (m Model) IsWorkload() bool { return m == Watch || m == Lease || m == Messa
 // Models lists them all.
 var Models = []Model{KV, CASRegister, AppendList, Mutex, Watch, Lease, Messages}
 
-// About documents the formats and models; docs/guides/histories.md has an example of each format.
+// About documents the formats and models; docs/automate/histories.md has an example of each format.
 const About = `Formats (--format; detected from the start of the file; gzip and UTF-16 are decoded):
 
   brownout    JSON objects, as those of history.jsonl, or a run's history.bin. ok:

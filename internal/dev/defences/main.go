@@ -1,5 +1,5 @@
 // Command defences runs each of kvserver's defences, and etcd, against each fault, and prints the results as a Markdown
-// table. docs/measurements/defences.md has the method. It needs root.
+// table. kvserver/MEASUREMENTS.md has the method. It needs root.
 package main
 
 import (
@@ -91,7 +91,7 @@ func choose(all []variant, names string) (chosen []variant) {
 	for name := range strings.SplitSeq(names, ",") {
 		i := slices.IndexFunc(all, func(v variant) bool { return v.name == name })
 		if i < 0 {
-			log.Fatalf("%q is not a row or column of the table in docs/measurements/defences.md", name)
+			log.Fatalf("%q is not a row or column of the table in kvserver/MEASUREMENTS.md", name)
 		}
 		chosen = append(chosen, all[i])
 	}

@@ -12,11 +12,11 @@ import (
 	"testing"
 )
 
-var update = flag.Bool("update", false, "write the tables of docs/reference/data.md anew")
+var update = flag.Bool("update", false, "write the tables of docs/reference/files.md anew")
 
-const dataPage = "../../../docs/reference/data.md"
+const dataPage = "../../../docs/reference/files.md"
 
-// described are all tables with what docs/reference/data.md says of them.
+// described are all tables with what docs/reference/files.md says of them.
 var described = []struct {
 	name, doc string
 	row       reflect.Type
@@ -34,7 +34,7 @@ var described = []struct {
 	{"resources", "A row for each resource limit and link delay of the baseline.", reflect.TypeFor[resourceRow]()},
 }
 
-// schema is the part of docs/reference/data.md that follows from the types of rows.
+// schema is the part of docs/reference/files.md that follows from the types of rows.
 func schema() string {
 	var b strings.Builder
 	for _, t := range described {
@@ -97,7 +97,7 @@ var (
 	}
 )
 
-// TestDocsExamplesWork runs what docs/reference/data.md shows for each program that is installed.
+// TestDocsExamplesWork runs what docs/reference/files.md shows for each program that is installed.
 func TestDocsExamplesWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")

@@ -1,7 +1,7 @@
 package export
 
 // The rows of all tables. Tags have a column's name and how Parquet packs it, and what it says:
-// docs/reference/data.md is made of them. A pointer is a column that may be null.
+// docs/reference/files.md is made of them. A pointer is a column that may be null.
 
 // A runRow has the metrics of one phase of a run.
 type runRow struct {
@@ -78,7 +78,7 @@ type sampleRow struct {
 	T      int64   `parquet:"t_ns" doc:"time of the sample"`
 	Node   string  `parquet:"node" doc:"node, host or client"`
 	Source string  `parquet:"source" doc:"source of the metric"`
-	Metric string  `parquet:"metric" doc:"name of the metric; see [telemetry.md](telemetry.md)"`
+	Metric string  `parquet:"metric" doc:"name of the metric; see [Metrics](metrics.md)"`
 	Value  float64 `parquet:"value" doc:"value of the metric"`
 	Unit   string  `parquet:"unit" doc:"ns, bytes, count or share"`
 	Kind   string  `parquet:"kind" doc:"counter (a total: take differences) or gauge"`

@@ -1,4 +1,4 @@
-// Package lessons holds the text of `brownout learn` and docs/concepts/culprits.md. Their figures come from runs.
+// Package lessons holds the text of `brownout learn` and docs/diagnose/causes.md.
 package lessons
 
 import (

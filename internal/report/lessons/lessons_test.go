@@ -1,16 +1,12 @@
 package lessons
 
 import (
-	"flag"
-	"os"
 	"strings"
 	"testing"
 	"time"
 
 	"brownout/internal/run"
 )
-
-var update = flag.Bool("update", false, "rewrite docs/concepts/culprits.md")
 
 func TestEveryCulpritHasALesson(t *testing.T) {
 	for _, c := range []string{
@@ -30,27 +26,6 @@ func TestEveryCulpritHasALesson(t *testing.T) {
 	}
 	if _, _, ok := Get("disc"); ok {
 		t.Error("there is a lesson about discs")
-	}
-}
-
-// TestThePageIsUpToDate writes docs/concepts/culprits.md anew with the figures that it has.
-func TestThePageIsUpToDate(t *testing.T) {
-	old, err := os.ReadFile("../../../docs/concepts/culprits.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	switch page := Page(string(old), nil); {
-	case *update:
-		if err := os.WriteFile("../../../docs/concepts/culprits.md", []byte(page), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	case page != string(old):
-		t.Error("the text has changed: go test ./internal/report/lessons -update, or make lessons for new figures")
-	}
-	for _, l := range All {
-		if !strings.Contains(string(old), blockBegin+l.Plays[0].Name+" -->") {
-			t.Errorf("%s was not measured", l.Culprit)
-		}
 	}
 }
 
@@ -106,21 +81,5 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 		if len([]rune(line)) > columns+1 {
 			t.Errorf("%d columns: %s", len([]rune(line))-1, line)
 		}
-	}
-}
-
-func TestThePageKeepsFiguresThatNoRunRenews(t *testing.T) {
-	first := Page("", map[string]Measured{"disk-leader": {Result: result()}, "downstream": {Result: result()}})
-	if n := strings.Count(first, "| fault | 32ms | 1ms |"); n != 2 {
-		t.Fatalf("%d tables of figures, want 2:\n%s", n, first)
-	}
-	faster := result()
-	faster.Phases[2].Ops["put"] = run.Ops{Response: run.Quantiles{P50: 7e6}}
-	second := Page(first, map[string]Measured{"downstream": {Result: faster}})
-	if strings.Count(second, "| fault | 32ms |") != 1 || strings.Count(second, "| fault | 7ms |") != 1 {
-		t.Errorf("want the old figures of disk-leader and the new ones of downstream:\n%s", second)
-	}
-	if third := Page(second, nil); third != second {
-		t.Error("without runs the page changes")
 	}
 }

@@ -51,18 +51,6 @@ func table(rows [][]string) string {
 	return b.String()
 }
 
-// markdown lays rows out as a table of a page.
-func markdown(rows [][]string) string {
-	var b strings.Builder
-	for i, row := range rows {
-		b.WriteString("| " + strings.Join(row, " | ") + " |\n")
-		if i == 0 {
-			b.WriteString("|---" + strings.Repeat("|--:", len(row)-1) + "|\n")
-		}
-	}
-	return b.String()
-}
-
 // diagnoses are what the diagnosis says of the time before the fix and after it.
 func diagnoses(res run.Result) []string {
 	slow := diagnosis(res, "fault")

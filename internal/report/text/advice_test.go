@@ -1,24 +1,13 @@
 package text
 
 import (
-	"os"
-	"strings"
 	"testing"
 
 	"brownout/internal/run"
 )
 
-// Each reason is explained in the docs, and a run that it makes inconclusive has advice.
-func TestEveryReasonIsExplained(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/reference/results.md")
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, r := range run.Reasons() {
-		if !strings.Contains(string(page), "`"+string(r)+"`") {
-			t.Errorf("docs/reference/results.md does not explain %s", r)
-		}
-	}
+// An inconclusive run gets the advice for its reason.
+func TestAdviceFollowsTheReason(t *testing.T) {
 	for r := range advice {
 		if next := Next(run.Result{Verdict: run.Inconclusive, Reason: r}); next != advice[r] {
 			t.Errorf("%s: %s", r, next)

@@ -124,3 +124,10 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 		}
 	}
 }
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}

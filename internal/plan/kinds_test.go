@@ -1,55 +1,6 @@
 package plan
 
-import (
-	"bytes"
-	"flag"
-	"os"
-	"strings"
-	"testing"
-)
-
-var update = flag.Bool("update", false, "write docs/reference/faults.md")
-
-const faultsDoc = "../../docs/reference/faults.md"
-
-func TestFaultsDocIsWhatTheVocabularySays(t *testing.T) {
-	var b bytes.Buffer
-	if err := Markdown(&b); err != nil {
-		t.Fatal(err)
-	}
-	if *update {
-		if err := os.WriteFile(faultsDoc, b.Bytes(), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	have, err := os.ReadFile(faultsDoc)
-	if err != nil || !bytes.Equal(have, b.Bytes()) {
-		t.Errorf("%s differs from internal/plan/kinds_*.go (%v): go test ./internal/plan -update", faultsDoc, err)
-	}
-}
-
-const scenarioDoc = "../../docs/reference/scenario.md"
-
-func TestScenarioDocHasTheFixes(t *testing.T) {
-	have, err := os.ReadFile(scenarioDoc)
-	if err != nil {
-		t.Fatal(err)
-	}
-	head, rest, begins := strings.Cut(string(have), "<!-- fixes: ")
-	mark, rest, _ := strings.Cut(rest, "\n")
-	_, tail, ends := strings.Cut(rest, "<!-- end of fixes -->")
-	if !begins || !ends {
-		t.Fatalf("%s has no place for the fixes", scenarioDoc)
-	}
-	want := head + "<!-- fixes: " + mark + "\n\n" + FixesMarkdown() + "\n<!-- end of fixes -->" + tail
-	if *update {
-		if err := os.WriteFile(scenarioDoc, []byte(want), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	} else if string(have) != want {
-		t.Errorf("%s differs from internal/plan/fixes.go: go test ./internal/plan -update", scenarioDoc)
-	}
-}
+import "testing"
 
 func TestFixesAreWhole(t *testing.T) {
 	seen := map[string]bool{}
