@@ -3,17 +3,17 @@
 //	func TestMain(m *testing.M) { scenariotest.Main(m) }
 //
 //	func TestSlowDisk(t *testing.T) {
-//		r := scenariotest.Run(t, "testdata/slow-disk.yaml")
-//		if r.Verdict != scenariotest.Pass {
-//			t.Errorf("%s: %s", r.Verdict, r.Why)
-//		}
+//		scenariotest.Check(t, "testdata/slow-disk.yaml")
 //	}
+//
+// [RegisterServer] and [RegisterClient] let a scenario use a store and a client that are written in Go.
 //
 // Runs need Linux and root. Without them a test is skipped, with the reason.
 package scenariotest
 
 import (
 	"errors"
+	"flag"
 	"os"
 	"path/filepath"
 	"strings"
@@ -43,6 +43,9 @@ func Main(m *testing.M) {
 	if code, ok := runner.Helper(os.Args); ok {
 		os.Exit(code)
 	}
+	if code, ok := runRegistered(os.Args); ok {
+		os.Exit(code)
+	}
 	ready = true
 	os.Exit(m.Run())
 }
@@ -50,8 +53,8 @@ func Main(m *testing.M) {
 // ready is set by Main.
 var ready bool
 
-// Run runs a scenario, a file or a built-in name, and returns its result. Each of set overrides a field, as in "seed=7"
-// or "target.nodes=5".
+// Run runs a scenario and returns its result, whatever the verdict; [Check] also judges it. The scenario is YAML text,
+// a file or a built-in name. Each of set overrides a field, as in "seed=7" or "target.nodes=5".
 //
 // The test is skipped if this host cannot run the scenario, and fails if the scenario is invalid or the run has no
 // verdict. The run directory, with report.html, is a test artifact: go test -artifacts keeps it.
@@ -60,12 +63,15 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 	if !ready {
 		t.Fatal("scenariotest: TestMain is missing: func TestMain(m *testing.M) { scenariotest.Main(m) }")
 	}
-	sc, source, err := scenarios.Load(scenario, set)
+	sc, source, err := load(scenario, set)
 	if err != nil {
 		t.Fatal(err)
 	}
 	p, err := scenarios.Resolve(sc, sc.Seed, "go test")
 	if err != nil {
+		t.Fatal(err)
+	}
+	if err := bindRegistered(p.Target); err != nil {
 		t.Fatal(err)
 	}
 	needs.Host(t, needs.Need{Name: needs.Root.Name, Check: needs.Root.Check}) // -short is for the caller to interpret
@@ -86,5 +92,8 @@ func Run(t testing.TB, scenario string, set ...string) Result {
 		t.Fatal(err)
 	}
 	t.Logf("%s\nRun        %s", printed.String(), dir)
+	if keep := flag.Lookup("test.artifacts"); keep != nil && keep.Value.String() == "false" {
+		t.Log("the run directory is deleted when the test ends; go test -artifacts keeps it")
+	}
 	return out.Result
 }

@@ -25,6 +25,9 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	if found == nil {
 		t.Fatal("the page has no example")
 	}
+	if lines := strings.Count(string(found[1]), "\n"); lines >= 50 {
+		t.Errorf("the example has %d lines, want fewer than 50", lines)
+	}
 	here, err := filepath.Abs("../..")
 	if err != nil {
 		t.Fatal(err)
@@ -33,6 +36,11 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	files := map[string][]byte{"store_test.go": found[1]}
 	for _, name := range []string{"go.mod", "go.sum"} { // what go mod tidy would find out with the module proxy
 		if files[name], err = os.ReadFile(filepath.Join(here, name)); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, name := range []string{"store.go", "twins_test.go"} {
+		if files[name], err = os.ReadFile(filepath.Join("testdata", name)); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -56,18 +64,14 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	command("go", "list", "-test", "-deps", ".") // all imports resolve, and none is internal
 	// Go compiles a replaced module again, which takes minutes. A build from the checkout uses the cache.
 	command("go", "-C", here, "test", "-c", "-vet=off", "-o", filepath.Join(dir, "store.test"),
-		filepath.Join(dir, "store_test.go"))
+		filepath.Join(dir, "store.go"), filepath.Join(dir, "store_test.go"), filepath.Join(dir, "twins_test.go"))
 	if os.Geteuid() != 0 {
-		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestASlowFollower") || !strings.Contains(out, "needs root") {
+		if out := command("./store.test", "-test.v"); !strings.Contains(out, "SKIP: TestPowerLoss") || !strings.Contains(out, "needs root") {
 			t.Errorf("without root:\n%s", out)
 		}
 		return
 	}
-	out := command("./store.test", "-test.v")
-	t.Log(out)
-	if !strings.Contains(out, "fault: p99 of puts") && !strings.Contains(out, "SKIP") || !strings.Contains(out, "Run        ") {
-		t.Errorf("as root:\n%s", out)
-	}
+	checkTwins(t, dir)
 	for _, folder := range []string{dir, filepath.Dir(dir)} { // which are their maker's alone
 		if err := os.Chmod(folder, 0o755); err != nil {
 			t.Fatal(err)
@@ -78,5 +82,25 @@ func TestInAModuleOfItsOwn(t *testing.T) {
 	nobody.SysProcAttr = &syscall.SysProcAttr{Credential: &syscall.Credential{Uid: 65534, Gid: 65534}}
 	if b, err := nobody.CombinedOutput(); err != nil || !strings.Contains(string(b), "needs root") {
 		t.Errorf("as nobody: %v\n%s", err, b)
+	}
+}
+
+// checkTwins runs the example's store with and without its fsync.
+func checkTwins(t *testing.T, dir string) {
+	cmd := exec.CommandContext(t.Context(), "./store.test", "-test.v", "-test.run", "TestTwin")
+	cmd.Dir = dir
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		t.Errorf("a store without fsync passed:\n%s", out)
+	}
+	for _, want := range []string{
+		`--- (PASS|SKIP): TestTwinCorrect`, // a busy host makes the run inconclusive
+		`--- FAIL: TestTwinBroken`,
+		`the verdict is violation, want pass: .*lost`,
+		`go test -artifacts keeps it`,
+	} {
+		if !regexp.MustCompile(want).Match(out) {
+			t.Errorf("the output lacks %q:\n%s", want, out)
+		}
 	}
 }

@@ -1,0 +1,57 @@
+package scenariotest
+
+import (
+	"testing"
+
+	"brownout/internal/run"
+)
+
+// A Verdict is one of [Pass], [Fail], [Violation] and [Inconclusive].
+type Verdict = run.Verdict
+
+// An Option changes what [Check] runs or accepts.
+type Option func(*options)
+
+type options struct {
+	want             Verdict
+	set              []string
+	skipInconclusive bool
+}
+
+// Want makes [Check] require v instead of [Pass].
+func Want(v Verdict) Option { return func(o *options) { o.want = v } }
+
+// Set overrides fields of the scenario, as in "seed=7" or "target.nodes=5".
+func Set(fields ...string) Option { return func(o *options) { o.set = append(o.set, fields...) } }
+
+// SkipInconclusive makes [Check] skip the test after an inconclusive run, instead of failing it.
+func SkipInconclusive() Option { return func(o *options) { o.skipInconclusive = true } }
+
+// Check runs a scenario as [Run] does, and fails the test unless the verdict is [Pass], or the one that [Want] names.
+func Check(t testing.TB, scenario string, opts ...Option) Result {
+	t.Helper()
+	o := newOptions(opts)
+	r := Run(t, scenario, o.set...)
+	o.require(t, r)
+	return r
+}
+
+func newOptions(opts []Option) options {
+	o := options{want: Pass}
+	for _, apply := range opts {
+		apply(&o)
+	}
+	return o
+}
+
+// require ends the test unless r has the wanted verdict.
+func (o options) require(t testing.TB, r Result) {
+	t.Helper()
+	switch {
+	case r.Verdict == o.want:
+	case r.Verdict == Inconclusive && o.skipInconclusive:
+		t.Skipf("the run was inconclusive: %s", r.Why)
+	default:
+		t.Fatalf("the verdict is %s, want %s: %s", r.Verdict, o.want, r.Why)
+	}
+}

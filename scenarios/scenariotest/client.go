@@ -1,0 +1,74 @@
+package scenariotest
+
+import (
+	"context"
+	"encoding/json"
+)
+
+// A Client sends operations to one node, one at a time. It must not resend a write, and must return when ctx ends.
+//
+// An error means that the outcome is unknown, unless it comes from [NotApplied] or [Redirect]. After an unknown outcome
+// the client is replaced, and closed if it is an [io.Closer], so that a late reply cannot answer the next operation.
+//
+// For more operations, also implement [Swapper], [Appender], [Deleter] or [Doer].
+type Client interface {
+	Get(ctx context.Context, key string) (value string, found bool, err error)
+	Put(ctx context.Context, key, value string) error
+}
+
+// A Swapper is a [Client] that supports cas.
+type Swapper interface {
+	// CAS writes value if the key holds expect. It returns what the key held before, or "" if the key was absent.
+	CAS(ctx context.Context, key, expect, value string) (previous string, swapped bool, err error)
+}
+
+// An Appender is a [Client] that supports append.
+type Appender interface {
+	Append(ctx context.Context, key, suffix string) error
+}
+
+// A Deleter is a [Client] that supports delete.
+type Deleter interface {
+	Delete(ctx context.Context, key string) error
+}
+
+// A Doer is a [Client] for any workload. Do receives every operation, in place of the other methods.
+type Doer interface {
+	Do(ctx context.Context, req Request) (Reply, error)
+}
+
+// A Request is one operation, with the fields that a client program receives.
+type Request struct {
+	Op     string          `json:"op"`
+	Key    string          `json:"key"`
+	Value  string          `json:"value"`
+	Expect string          `json:"expect"` // of a cas
+	Data   json.RawMessage `json:"data"`   // the workload's arguments
+}
+
+// A Reply is the result of an operation that succeeded, with the fields that a client program returns.
+type Reply struct {
+	Result  *string         `json:"result,omitempty"`  // what a get or a cas found; nil for an absent key
+	Swapped bool            `json:"swapped,omitempty"` // of a cas
+	Data    json.RawMessage `json:"data,omitempty"`    // the workload's result
+}
+
+// NotApplied marks err as the error of an operation that did not take effect and never will. If the operation may
+// have taken effect, the mark makes the checker blame the store. NotApplied returns nil if err is nil.
+func NotApplied(err error) error { return Redirect("", err) }
+
+// Redirect is [NotApplied] for a node that names the leader, by name or address. The operation is sent there.
+func Redirect(leader string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return &refusal{error: err, leader: leader}
+}
+
+// A refusal is the error of an operation with the outcome fail.
+type refusal struct {
+	error
+	leader string
+}
+
+func (r *refusal) Unwrap() error { return r.error }

@@ -1,0 +1,130 @@
+package scenariotest
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"brownout/internal/history"
+)
+
+// A dialer connects to the node at addr.
+type dialer func(ctx context.Context, addr string) (Client, error)
+
+// A clientProgram speaks the protocol of client programs for a registered [Client].
+type clientProgram struct {
+	dial    dialer
+	clients map[string]Client // by address
+}
+
+type requestLine struct {
+	Request
+	Addr      string `json:"addr"`
+	TimeoutMS int64  `json:"timeout_ms"`
+}
+
+type replyLine struct {
+	Outcome history.Outcome `json:"outcome"`
+	Reply
+	Leader string `json:"leader,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// errNoMethod ends the program, so that the run blames the client and not the store.
+var errNoMethod = errors.New("add its method to the Go client, or remove it from workload.mix")
+
+// serveClient answers requests until in ends.
+func serveClient(dial dialer, in io.Reader, out io.Writer) error {
+	p := clientProgram{dial: dial, clients: map[string]Client{}}
+	replies := json.NewEncoder(out)
+	for requests := json.NewDecoder(in); requests.More(); {
+		var req requestLine
+		if err := requests.Decode(&req); err != nil {
+			return fmt.Errorf("read a request: %w", err)
+		}
+		reply, err := p.call(req)
+		if errors.Is(err, errNoMethod) {
+			return err
+		}
+		line := classify(reply, err)
+		if err := replies.Encode(line); err != nil {
+			return fmt.Errorf("write the reply to %s: %w", req.Op, err)
+		}
+		if line.Outcome == history.Unknown {
+			p.drop(req.Addr)
+		}
+	}
+	return nil
+}
+
+// classify gives a method's results their outcome.
+func classify(reply Reply, err error) replyLine {
+	if err == nil {
+		return replyLine{Outcome: history.OK, Reply: reply}
+	}
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return replyLine{Outcome: history.Fail, Leader: r.leader, Error: err.Error()}
+	}
+	return replyLine{Outcome: history.Unknown, Error: err.Error()}
+}
+
+func (p clientProgram) call(req requestLine) (Reply, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Duration(req.TimeoutMS)*time.Millisecond)
+	defer cancel()
+	if p.clients[req.Addr] == nil {
+		c, err := p.dial(ctx, req.Addr)
+		if err != nil {
+			return Reply{}, NotApplied(err)
+		}
+		p.clients[req.Addr] = c
+	}
+	return dispatch(ctx, p.clients[req.Addr], req.Request)
+}
+
+func (p clientProgram) drop(addr string) {
+	if c, ok := p.clients[addr].(io.Closer); ok {
+		_ = c.Close() // the connection has failed already
+	}
+	delete(p.clients, addr)
+}
+
+// dispatch calls the method of c for the request's operation.
+func dispatch(ctx context.Context, c Client, req Request) (Reply, error) {
+	if d, ok := c.(Doer); ok {
+		return d.Do(ctx, req)
+	}
+	switch history.Kind(req.Op) {
+	case history.Get:
+		value, found, err := c.Get(ctx, req.Key)
+		return Reply{Result: valueIf(found, value)}, err
+	case history.Put:
+		return Reply{}, c.Put(ctx, req.Key, req.Value)
+	case history.CAS:
+		if s, ok := c.(Swapper); ok {
+			previous, swapped, err := s.CAS(ctx, req.Key, req.Expect, req.Value)
+			return Reply{Result: valueIf(previous != "", previous), Swapped: swapped}, err
+		}
+	case history.Append:
+		if a, ok := c.(Appender); ok {
+			return Reply{}, a.Append(ctx, req.Key, req.Value)
+		}
+	case history.Delete:
+		if req.Value != "" { // the workload deletes by writing a tombstone
+			return Reply{}, c.Put(ctx, req.Key, req.Value)
+		}
+		if d, ok := c.(Deleter); ok {
+			return Reply{}, d.Delete(ctx, req.Key)
+		}
+	}
+	return Reply{}, fmt.Errorf("%T does not support %s: %w", c, req.Op, errNoMethod)
+}
+
+func valueIf(found bool, value string) *string {
+	if !found {
+		return nil
+	}
+	return &value
+}

@@ -1,0 +1,49 @@
+package scenariotest
+
+import (
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/scenarios"
+)
+
+// load reads a scenario from its text, its file or its built-in name.
+func load(scenario string, set []string) (*scenarios.Scenario, []byte, error) {
+	if !strings.Contains(scenario, "\n") && !strings.HasPrefix(scenario, "{") {
+		return scenarios.Load(scenario, set)
+	}
+	text := dedent(scenario)
+	sc, source, err := scenarios.LoadText([]byte(text), "scenario text", set)
+	if err == nil {
+		return sc, source, nil
+	}
+	// With empty lines in front, the errors have the line numbers of the Go file.
+	if file, before := findLiteral(scenario); file != "" {
+		return scenarios.LoadText([]byte(strings.Repeat("\n", before)+text), file, set)
+	}
+	return nil, nil, err
+}
+
+// dedent removes the tabs that indent text as Go source, since YAML allows none.
+func dedent(text string) string {
+	first := strings.TrimLeft(text, "\r\n")
+	indent := strings.TrimSuffix(first, strings.TrimLeft(first, "\t"))
+	var b strings.Builder
+	for line := range strings.Lines(strings.TrimRight(text, "\t")) {
+		b.WriteString(strings.TrimPrefix(line, indent))
+	}
+	return b.String()
+}
+
+// findLiteral returns the Go file of the tested package that holds text, and the number of lines before the text.
+func findLiteral(text string) (file string, before int) {
+	files, _ := filepath.Glob("*.go") // the pattern is valid
+	for _, file := range files {
+		src, _ := os.ReadFile(file) // an unreadable file holds no match
+		if head, _, found := strings.Cut(string(src), text); found {
+			return file, strings.Count(head, "\n")
+		}
+	}
+	return "", 0
+}
