@@ -282,7 +282,9 @@ func lostBy(r *op, ops []op, w *words) (lost []*op, p parse, clear bool) {
 // tellLost puts the loss of x into words, which r proves by finding p.
 func tellLost(x, r *op, p parse) LostWrite {
 	why := "although nothing could have removed it"
-	if p.based {
+	if p.based && len(p.words) == 1 {
+		why = "an older value"
+	} else if p.based {
 		why = fmt.Sprintf("which starts with the earlier write %s", show(&p.words[0]))
 	}
 	known := "acknowledged"

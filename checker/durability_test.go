@@ -69,7 +69,7 @@ func TestLossesAreTold(t *testing.T) {
 	}{
 		{
 			with().put("a", 0, 1).put("b", 2, 3).get("a", 9, 10).final(),
-			`"b" of client 2's put (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but client 3's get (op 3, n3, 0.009000 to 0.010000 s) found "a", which starts with the earlier write "a"`,
+			`"b" of client 2's put (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but client 3's get (op 3, n3, 0.009000 to 0.010000 s) found "a", an older value`,
 		},
 		{with().app("a,", 0, 1).get("-", 9, 10).final(), `"a," of client 1's append (op 1, n1, 0.000000000 to 0.001000 s) was acknowledged, but client 2's get (op 2, n2, 0.009000 to 0.010000 s) found absent, although nothing could have removed it`},
 		{with().put("a", 0, 1).add("delete", 2, 3, none).get("a", 9, 10).final(), "k7: client 2's delete (op 2, n2, 0.002000 to 0.003000 s) was acknowledged, but"},

@@ -25,6 +25,7 @@ type Result struct {
 	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the node that Why names comes first
 	Target        Target        `json:"target"`
 	Phases        []Phase       `json:"phases"`
+	Periods       []Period      `json:"periods,omitempty"` // latency during each entry of the timeline
 	Faults        []Fault       `json:"faults"`
 	LoadEntries   []LoadEntry   `json:"load_entries,omitempty"`
 	Actions       []Action      `json:"actions,omitempty"`
@@ -93,6 +94,14 @@ type Phase struct {
 	Shards []Ops `json:"shards,omitempty"`
 }
 
+// A Period holds the metrics of all operations that were due during a fault, load entry or action. The repetitions of
+// an entry share one period.
+type Period struct {
+	ID   string `json:"id"`
+	Kind string `json:"kind"`
+	Ops  Ops    `json:"ops"`
+}
+
 // Ops holds counts and latencies of the operations scheduled in an interval.
 type Ops struct {
 	OK       int64     `json:"ok"`
@@ -143,6 +152,9 @@ type Fault struct {
 
 	// Restart is the longest time from the start of a process that the fault restarted until it was ready.
 	Restart int64 `json:"restart_ns,omitempty"`
+
+	Selector string `json:"selector,omitempty"` // as in the scenario: "leader", "leader → followers", "n1 | n2,n3"
+	At       *int64 `json:"at_ns,omitempty"`    // planned start, from the end of the baseline; nil with a trigger
 }
 
 // Expectation is the result of one expectation.
@@ -204,6 +216,8 @@ type Consistency struct {
 	OldReads   int        `json:"old_reads,omitempty"` // reads of old revisions that were ignored
 	Evidence   Evidence   `json:"evidence,omitzero"`
 	Checks     []Check    `json:"checks,omitempty"` // of a history checked on its own, other than linearizability
+
+	Conflicts int `json:"conflicts,omitempty"` // all that were found; Violations has the clearest of some keys
 }
 
 // Counts show how much evidence a history holds.
@@ -252,6 +266,14 @@ type Conflict struct {
 	Context []string          `json:"context,omitempty"` // active faults and leaders at that time
 	Again   string            `json:"again,omitempty"`   // the command that repeats the run
 	Core    []json.RawMessage `json:"core,omitempty"`    // Ops and the writes that they read, as in history.jsonl
+	Steps   []ConflictStep    `json:"steps,omitempty"`   // in place of Core, for a workload's check
+}
+
+// A ConflictStep is one observation that leads to a violation.
+type ConflictStep struct {
+	At   int64  `json:"at_ns"`
+	Op   int64  `json:"op"`
+	Text string `json:"text"`
 }
 
 // Durability compares acknowledged writes with the final reads.
@@ -261,8 +283,17 @@ type Durability struct {
 	Kept         int         `json:"kept,omitempty"` // those that an audit read or a final read returned
 	Lost         []LostWrite `json:"lost"`
 	Unlisted     int         `json:"unlisted,omitempty"` // lost writes beyond the 50 000 in Lost
+	Losses       []Loss      `json:"losses,omitempty"`   // the load's writes in Lost by node, the largest group first
 	Evidence     Evidence    `json:"evidence,omitzero"`
 	Why          string      `json:"why,omitempty"`
+}
+
+// A Loss groups the lost writes that one node acknowledged.
+type Loss struct {
+	Node   string `json:"node"`
+	Writes int    `json:"writes"`
+	First  int64  `json:"first_ns"` // time of the first acknowledgement
+	Last   int64  `json:"last_ns"`
 }
 
 // LostWrite is an acknowledged write that the final read cannot explain.
