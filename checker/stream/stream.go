@@ -1,4 +1,11 @@
 // Package stream checks the history of the producers and consumers of message streams.
+//
+// It keeps these rules:
+//
+//   - Each value is published once, so a delivery identifies its publish.
+//   - An offset has one message, and a publish that returned before another began has the lower offset.
+//   - A message is lost only if a final read went beyond it. An empty batch proves nothing, because a replica may lag.
+//   - A consumer that is behind is judged by whether it reaches the marker after the load, from its own offset.
 package stream
 
 import (

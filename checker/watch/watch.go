@@ -1,4 +1,12 @@
 // Package watch checks the history of a store that numbers its writes: its revisions, its range reads and its watches.
+//
+// The checker builds one log of changes, ordered by revision, and follows each watch along it. It keeps these rules:
+//
+//   - A change enters the log only with proof: an acknowledgement, an event, or a read that shows its revision.
+//   - A write of unknown outcome that nothing shows may or may not have been applied.
+//   - A watch misses a change only if it has advanced beyond it. A watch that is merely behind is judged by whether it
+//     reaches the marker after the load.
+//   - Each watch is followed up to its first anomaly, since its position is unknown after that.
 package watch
 
 import (

@@ -12,6 +12,10 @@ import (
 )
 
 // An unsynced is a file with bytes that are not durable.
+//
+// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens, newest
+// first, always restores the durable contents. The journal may release a record before a caller gets its lock: a caller
+// that finds it closed looks the file up again.
 type unsynced struct {
 	own bool // of the node's own programs
 

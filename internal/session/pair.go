@@ -19,6 +19,9 @@ const startIn = 100 * time.Millisecond
 
 // A Pair lets two runs share a host for a comparison: both start at the same instant, and their loads alternate in time
 // slices. Each is otherwise a complete run.
+//
+// Each run writes zero and rate under mu before it closes its ready channel. Once both channels are closed, the two
+// fields are final and are read without the lock.
 type Pair struct {
 	ready [2]chan struct{} // closed when the first, or the second, is ready or has given up
 

@@ -19,6 +19,9 @@ import (
 //
 // The run's zero is the start of the warm-up, which is known only once the cluster is up. Earlier events are held until
 // then and get negative times.
+//
+// mu guards the fields below it and is held during watch. So watch sees events in the order of the file, and must not
+// call Emit.
 type EventLog struct {
 	Groups map[string]string // node groups for the events, by node; set it before the first Emit
 

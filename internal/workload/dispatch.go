@@ -26,6 +26,9 @@ type item struct {
 }
 
 // A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it.
+//
+// mu guards the fields below it. At most one of free and queue has elements, so no operation waits while a client is
+// idle. busy mirrors the number of clients that are not in free, for readers without the lock.
 type dispatcher struct {
 	busy atomic.Int64 // clients
 

@@ -9,6 +9,9 @@ import (
 
 // A Ledger combines concurrent faults on the same place (a node or a link). It stores each fault's request and applies
 // their combination, so healing one leaves the others, and no state is ever read back from the kernel.
+//
+// mu guards the fields below it and is held during Apply. So the changes of a place reach the kernel in the order of
+// the entries, and Apply must not call the ledger. If Apply fails, the entries of its place stay as they were.
 type Ledger[K comparable, V any] struct {
 	// Apply applies the combination of all requests for a place, oldest first. No requests means no fault.
 	Apply ApplyFunc[K, V]

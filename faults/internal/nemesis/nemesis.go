@@ -47,6 +47,8 @@ type mechanisms interface {
 
 // A Nemesis runs faults. It resolves each fault's selectors when the fault is due, injects and measures it, always
 // heals it, and verifies the heal. It is safe for concurrent use.
+//
+// mu guards the fields from chosen on, and those of each faultRun that say so. emits only serializes the calls of out.
 type Nemesis struct {
 	at    mechanisms
 	clock clock.Clock
