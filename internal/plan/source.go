@@ -1,5 +1,10 @@
 package plan
 
+import (
+	"slices"
+	"strings"
+)
+
 // A Source lists the properties of a load that other features depend on. Validators, the judge and the reports ask
 // for a property, not for the program that sends the load.
 //
@@ -17,7 +22,14 @@ type Source struct {
 // Source returns the properties of the load.
 func (l Load) Source() Source {
 	if l.Tool != nil {
-		return Source{PerRequest: true}
+		return Source{PerRequest: !l.Tool.Output.summarizes()}
 	}
 	return Source{Scheduled: !l.Closed, Keyed: l.Kind != HTTPKind, Adjustable: true, PerRequest: true}
+}
+
+// summarizes reports whether each line of the output covers an interval.
+func (o Output) summarizes() bool {
+	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {
+		return o.Keys[name] != "" || strings.Contains(o.Regex, "<"+name+">")
+	})
 }
