@@ -17,6 +17,19 @@ func IP6(i int) netip.Addr {
 	return netip.AddrFrom16(a)
 }
 
+// portPrefixes returns the addresses of a switch port. The first two are its main ones, of IPv4 and of IPv6.
+func portPrefixes(index int, static Instance) []netip.Prefix {
+	all := []netip.Prefix{netip.PrefixFrom(IP4(index), 24), netip.PrefixFrom(IP6(index), 64)}
+	for _, p := range static.Addresses {
+		if p.Addr() == static.IP4() {
+			all[0] = p
+		} else {
+			all = append(all, p)
+		}
+	}
+	return all
+}
+
 // HasIP6 reports whether this host's kernel has IPv6. Without it, nodes have IPv4
 // addresses only.
 func HasIP6() bool {
@@ -29,15 +42,15 @@ func HasIP6() bool {
 func HostsFile(nodes []*Node) []byte {
 	b := []byte("127.0.0.1 localhost\n::1 ip6-localhost ip6-loopback\n")
 	for _, n := range nodes {
-		b = appendHost(b, n.index, n.hostNames()...)
+		b = appendHost(b, n.IP4(), n.IP6(), n.hostNames()...)
 	}
 	return b
 }
 
-func appendHost(b []byte, index int, names ...string) []byte {
-	b = fmt.Appendf(b, "%s %s\n", IP4(index), strings.Join(names, " "))
+func appendHost(b []byte, ip4, ip6 netip.Addr, names ...string) []byte {
+	b = fmt.Appendf(b, "%s %s\n", ip4, strings.Join(names, " "))
 	if HasIP6() {
-		b = fmt.Appendf(b, "%s ip6-%s\n", IP6(index), names[0])
+		b = fmt.Appendf(b, "%s ip6-%s\n", ip6, names[0])
 	}
 	return b
 }

@@ -212,7 +212,7 @@ func (c *Cluster) join(ctx context.Context, n *Node, started map[*Node]chan stru
 		return nil
 	}
 	c.plugging.Lock() // the kernel has one lock for all links anyway
-	_, err := c.sw.Plug(ctx, n.index, n.name, n.sandbox.netns)
+	_, err := c.sw.plug(ctx, n.index, n.name, n.sandbox.netns, n.instance)
 	c.plugging.Unlock()
 	if err != nil {
 		return err

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"cmp"
-	"net/netip"
 	"os"
 
 	"brownout/internal/sys/link"
@@ -26,12 +25,8 @@ func (s *Switch) setCongestion(p *port, tenant *os.File) (string, error) {
 	if got, err := link.Congestion(tenant, want); err == nil {
 		return got, nil
 	}
-	prefixes := []netip.Prefix{netip.PrefixFrom(p.IP4, 24)}
-	if s.ipv6 {
-		prefixes = append(prefixes, netip.PrefixFrom(p.IP6, 64))
-	}
 	err := link.CongestionKnown(tenant, want)
-	for _, prefix := range prefixes {
+	for _, prefix := range s.prefixes(p) {
 		if err == nil {
 			err = p.conn.RouteCongestion(p.eth0, prefix, want)
 		}

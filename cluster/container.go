@@ -3,6 +3,8 @@ package cluster
 import (
 	"io/fs"
 	"slices"
+
+	"brownout/internal/plan"
 )
 
 // A container's user or group N is ContainerIDBase+N on the host, for N below ContainerIDs. Distributions and
@@ -26,6 +28,22 @@ type Container struct {
 	Mounts   []Mount
 	ReadOnly bool                // the root file system is read-only
 	Ulimits  map[string][2]int64 // soft and hard limit by name, such as nofile; -1 is unlimited
+
+	Instances []Instance // of the group's nodes, in order; optional
+	Omit      []string   // host paths that the copies of bind mounts leave out
+}
+
+// An Instance holds the name and the static addresses of one node of a [Container].
+type Instance = plan.Instance
+
+// instanceOf returns what a target's container specifies for node k of its group.
+func instanceOf(t Target, k int) Instance {
+	if f, ok := t.(Furnished); ok {
+		if c := f.Furniture().Container; c != nil && k < len(c.Instances) {
+			return c.Instances[k]
+		}
+	}
+	return Instance{}
 }
 
 // A Mount is a file or directory that covers a path of a [Container].
@@ -38,6 +56,8 @@ type Mount struct {
 	Bytes    int64       // size of a tmpfs; default [DefaultTmpBytes]
 	Content  []byte      // of a file
 	Mode     fs.FileMode // of a file, default 0444, or of a tmpfs, default 1777
+	Subpath  string      // the part of a volume or bind mount to mount; created as a directory if missing
+	Shared   bool        // all nodes with this bind mount's Source use one copy, as with [MountShared]
 }
 
 // A MountKind says what backs a [Mount].
@@ -99,7 +119,7 @@ func (n *Node) furniture() (f Furniture, ok bool) {
 func (n *Node) hostNames() []string {
 	f, _ := n.furniture()
 	var names []string
-	for _, name := range append([]string{n.name, f.Hostname}, f.Aliases...) {
+	for _, name := range append([]string{n.name, f.Hostname, n.instance.Name}, f.Aliases...) {
 		if name != "" && !slices.Contains(names, name) {
 			names = append(names, name)
 		}

@@ -40,6 +40,9 @@ type containerSpec struct {
 type mountSpec struct {
 	Mount
 	From string
+	Host string // of a shared mount: the host's path that is mounted at From
+
+	owner bool // see adoptShared
 }
 
 // onDisk reports whether the mount is on the node's disk.
@@ -82,8 +85,9 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		}
 	}
 	for _, dir := range []string{"/proc", "/sys", "/dev"} {
-		c.Mounts = append(c.Mounts, mountSpec{Mount{Target: dir}, dir})
+		c.Mounts = append(c.Mounts, mountSpec{Mount: Mount{Target: dir}, From: dir})
 	}
+	c.Mounts = append(c.Mounts, mountSpec{Mount: Mount{Target: "/proc/1/fd"}, From: outputDir})
 	file := func(path, content string) Mount {
 		return Mount{Kind: MountFile, Target: path, Content: []byte(content), Mode: 0o644}
 	}
@@ -102,14 +106,28 @@ func newContainerSpec(f Furniture, hostname, hosts, runDir string) (*containerSp
 		}
 		c.Mounts = append(c.Mounts, spec)
 	}
+	c.sortMounts()
+	return c, nil
+}
+
+func (c *containerSpec) sortMounts() {
 	slices.SortStableFunc(c.Mounts, func(a, b mountSpec) int {
 		return strings.Count(a.Target, "/") - strings.Count(b.Target, "/")
 	})
-	return c, nil
+}
+
+// hashedName returns a file name that stands for a path.
+func hashedName(path string) string {
+	sum := sha256.Sum256([]byte(path))
+	return fmt.Sprintf("%.40s-%x", filepath.Base(path), sum[:4])
 }
 
 // locate decides where a mount's content is: on the node's disk, or else at inLayer.
 func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
+	if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
+		return mountSpec{}, fmt.Errorf("subpath %q leaves the volume", m.Subpath)
+	}
+	spec := mountSpec{Mount: m, From: inLayer}
 	switch m.Kind {
 	case MountTmpfs, MountFile:
 	case MountVolume, MountShared:
@@ -117,9 +135,10 @@ func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 			return mountSpec{}, fmt.Errorf("%q is not a volume name", m.Source)
 		}
 		if m.Kind == MountVolume {
-			return mountSpec{m, "/data/" + m.Source}, nil
+			spec.From = "/data/" + m.Source
+		} else {
+			spec.Host = filepath.Join(runDir, sharedDir, m.Source)
 		}
-		m.Source = filepath.Join(runDir, sharedDir, m.Source)
 	case MountBind:
 		st, err := os.Stat(m.Source)
 		switch {
@@ -130,14 +149,15 @@ func locate(m Mount, inLayer, runDir string) (mountSpec, error) {
 		case err == nil && !st.IsDir() && !st.Mode().IsRegular():
 			return mountSpec{}, fmt.Errorf("%s is a socket or a device, and a node gets only copies of files; "+
 				"remove the mount", m.Source)
+		case m.Shared:
+			spec.Host = filepath.Join(runDir, sharedBindsDir, "bind-"+hashedName(m.Source))
 		case !m.ReadOnly && (err != nil || st.IsDir()):
-			sum := sha256.Sum256([]byte(m.Source))
-			return mountSpec{m, fmt.Sprintf("/data/bind-%.40s-%x", filepath.Base(m.Source), sum[:4])}, nil
+			spec.From = "/data/bind-" + hashedName(m.Source)
 		}
 	default:
 		return mountSpec{}, fmt.Errorf("unknown kind %q", m.Kind)
 	}
-	return mountSpec{m, inLayer}, nil
+	return spec, nil
 }
 
 // diskPaths returns where the container sees the node's disk.
@@ -163,17 +183,17 @@ func (c *containerSpec) build(layer string) (how string, err error) {
 		if !inLayer || m.Kind == "" {
 			continue
 		}
-		switch at := layer + name; m.Kind {
-		case MountTmpfs:
+		switch at := layer + name; {
+		case m.Kind == MountTmpfs:
 			err = os.Mkdir(at, 0o700)
 			if err == nil {
 				err = m.mountTmpfs(at)
 			}
-		case MountFile:
+		case m.Kind == MountFile:
 			err = errors.Join(os.WriteFile(at, m.Content, 0o600), os.Chmod(at, cmp.Or(m.Mode.Perm(), 0o444)),
 				os.Chown(at, ContainerIDBase+c.UID, ContainerIDBase+c.GID))
-		case MountShared:
-			err = errors.Join(os.Mkdir(at, 0o700), mount.Bind(m.Source, at))
+		case m.Host != "":
+			err = attachShared(m.Host, at)
 		default:
 			err = c.fill(m, at)
 		}

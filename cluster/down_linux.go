@@ -54,6 +54,7 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 		}
 		punchHoles(filepath.Join(n.dir, "data"))
 	}
+	errs = append(errs, os.RemoveAll(filepath.Join(c.cfg.Dir, sharedBindsDir)))
 	errs = append(errs, c.cfg.Journal.UnwindTo(c.mark), c.unplace())
 	if c.parent != nil {
 		c.parent.end()

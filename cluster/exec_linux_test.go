@@ -64,7 +64,7 @@ func TestOneOffCommands(t *testing.T) {
 	must(t, restart(func() error { return os.Remove(n.Root() + "/tmp/fail") }))
 	wantOutput(t, n, "cat /tmp/inits /data/f", "conf conf conf blue")
 
-	inGroup := []string{"grep", "-q", "/" + n.Group().Name() + "$", "/proc/self/cgroup"}
+	inGroup := []string{"sh", "-c", "cd /sys/fs/cgroup; cat cgroup.procs */cgroup.procs | grep -qx $$"}
 	inside, _ := n.Exec(ctx, inGroup...)
 	if outside, _ := n.Poll(ctx, inGroup...); inside.Code != 0 || outside.Code != 1 {
 		t.Errorf("grep for the node's cgroup: Exec %+v, Poll %+v", inside, outside)

@@ -128,7 +128,7 @@ func NewNodes(dir string, groups []Group) (all []*Node) {
 	port := numbered(groups)
 	for _, g := range groups {
 		for k := range g.Count {
-			n := &Node{name: NodeName(number), index: number, group: g}
+			n := &Node{name: NodeName(number), index: number, group: g, instance: instanceOf(g.Target, k)}
 			if g.Hostname == "" {
 				number++
 			} else {

@@ -71,7 +71,8 @@ type initProcess struct {
 	watcher faultfs.Watcher
 	held    chan heldCall // from the disk's goroutines
 
-	stdout, stderr *drain // of a foreign target
+	stdout, stderr *drain   // of a foreign target
+	cgroupNS       *os.File // nil if the node needs none
 }
 
 // run handles requests until the supervisor is gone.
@@ -258,10 +259,16 @@ func (in *initProcess) build(s *sandboxSpec) error {
 	if s.Foreign {
 		relaxLimits()
 		var err1, err2 error
-		in.stdout, err1 = newDrain(secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
-		in.stderr, err2 = newDrain(secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
+		in.stdout, err1 = s.logDrain("1", secret.NewWriter(os.NewFile(fdStdout, "stdout.log")))
+		in.stderr, err2 = s.logDrain("2", secret.NewWriter(os.NewFile(fdStderr, "stderr.log")))
 		if err := errors.Join(err1, err2); err != nil {
 			return fmt.Errorf("build sandbox: %w", err)
+		}
+	}
+	if s.needsCgroupNamespace() {
+		var err error
+		if in.cgroupNS, err = newCgroupNamespace(); err != nil {
+			return fmt.Errorf("create a cgroup namespace: %w", err)
 		}
 	}
 	if s.Disk != DiskSlowFS {

@@ -36,6 +36,7 @@ const lastLaunch = private + "/launch.json"
 type launch struct {
 	Argv, Env []string
 	Container *containerSpec
+	Files     int64 // limit of open files; 0 for none
 }
 
 var launcherArgv = []string{"brownout", "_init", launchFlag}
@@ -48,6 +49,9 @@ func launchMain() int {
 	err := errors.Join(json.NewDecoder(pipe).Decode(&l), pipe.Close())
 	if err == nil && l.Container != nil {
 		err = l.Container.enter()
+	}
+	if err == nil && l.Files > 0 {
+		err = l.limitFiles()
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "brownout: error:", err)
@@ -66,6 +70,17 @@ func launchMain() int {
 	}
 	fmt.Fprintf(os.Stderr, "brownout: error: execute %s: %v\n", l.Argv[0], err)
 	return 126
+}
+
+// limitFiles sets the soft and the hard limit of open files. A container's own ulimit applies if it is lower.
+func (l launch) limitFiles() error {
+	limit := allowedLimit(unix.RLIMIT_NOFILE, [2]int64{l.Files, l.Files})
+	if l.Container != nil {
+		if own, ok := l.Container.Ulimits["nofile"]; ok {
+			limit.Cur = min(limit.Cur, uint64(own[0]))
+		}
+	}
+	return os.NewSyscallError("setrlimit", syscall.Setrlimit(unix.RLIMIT_NOFILE, limit))
 }
 
 func (l launch) searchPath() string {
@@ -121,7 +136,7 @@ func (c *containerSpec) enter() error {
 	trees := make([]*os.File, len(c.Mounts))
 	for i, m := range c.Mounts {
 		var err error
-		if trees[i], err = mount.Clone(m.From); err != nil {
+		if trees[i], err = c.cloneMount(m); err != nil {
 			return fmt.Errorf("mount %s: %w", m.Target, err)
 		}
 	}

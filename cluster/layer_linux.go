@@ -30,58 +30,24 @@ const (
 
 // moveToDisks puts the containers' roots and shared volumes on the nodes' disks, before those are mounted.
 func (c *Cluster) moveToDisks() error {
-	if !c.cfg.LayersOnDisk && !c.cfg.WatchFiles || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
+	layers := c.cfg.LayersOnDisk || c.cfg.WatchFiles
+	if !layers && !c.cfg.Resources.LimitsDisk() || c.cfg.Disk != DiskSlowFS || c.cfg.Block != "" {
 		return nil
 	}
-	users := map[string][]*mountSpec{}
-	writers := map[string][]*Node{}
+	if err := c.adoptShared(); err != nil || !layers {
+		return err
+	}
 	for _, n := range c.all {
 		spec := n.sandbox.container
-		if spec == nil {
+		if spec == nil || spec.ReadOnly {
 			continue
 		}
-		if !spec.ReadOnly {
-			spec.splitRoot()
-			if err := spec.copyRoot(n.dir + diskRoot); err != nil {
-				return fmt.Errorf("%s: %w", n.name, err)
-			}
-		}
-		for i, m := range spec.Mounts {
-			if m.Kind != MountShared {
-				continue
-			}
-			users[m.Source] = append(users[m.Source], &spec.Mounts[i])
-			if !m.ReadOnly {
-				writers[m.Source] = append(writers[m.Source], n)
-			}
-		}
-	}
-	for source, nodes := range writers {
-		if len(nodes) == 1 && nodes[0].Serves() {
-			if err := nodes[0].adoptVolume(source, users[source]); err != nil {
-				return fmt.Errorf("%s: move a shared volume to its disk: %w", nodes[0].name, err)
-			}
+		spec.splitRoot()
+		if err := spec.copyRoot(n.dir + diskRoot); err != nil {
+			return fmt.Errorf("%s: %w", n.name, err)
 		}
 	}
 	return nil
-}
-
-// adoptVolume moves a shared volume to the disk of its only writer. The readers see the files behind that disk. A
-// socket would not connect the two views, so a volume in the usual places of sockets stays where it is.
-func (n *Node) adoptVolume(source string, mounts []*mountSpec) error {
-	forSockets := func(m *mountSpec) bool { return below(m.Target, "/run", "/var/run", "/tmp") }
-	if slices.ContainsFunc(mounts, forSockets) {
-		return nil
-	}
-	at := "/data/" + filepath.Base(source)
-	for _, m := range mounts {
-		m.Source = n.dir + at
-		if !m.ReadOnly {
-			m.Kind = MountVolume
-			m.From = at
-		}
-	}
-	return os.Rename(source, n.dir+at)
 }
 
 // below reports whether path is one of dirs, or inside one.
@@ -110,7 +76,7 @@ func (c *containerSpec) splitRoot() {
 		}
 		for _, path := range stay {
 			path = strings.TrimPrefix(path, root)
-			mounts = append(mounts, mountSpec{Mount{Target: path}, containerRoot + path})
+			mounts = append(mounts, mountSpec{Mount: Mount{Target: path}, From: containerRoot + path})
 		}
 	}
 	c.Mounts = append(mounts, c.Mounts...)

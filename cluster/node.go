@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -20,6 +21,8 @@ type Node struct {
 	all     []*Node // of all groups, n included
 	sandbox sandbox
 	ownCPUs int
+
+	instance Instance
 
 	membership atomic.Int32 // a [Membership]
 	mayExit    atomic.Bool  // see [Node.AllowExit]
@@ -73,7 +76,15 @@ func serving(all []*Node) []*Node {
 }
 
 // IP4 is the node's address on the switch.
-func (n *Node) IP4() netip.Addr { return IP4(n.index) }
+func (n *Node) IP4() netip.Addr { return cmp.Or(n.instance.IP4(), IP4(n.index)) }
+
+// Addrs returns all addresses of the node: [Node.IP4], [Node.IP6], and any further static ones.
+func (n *Node) Addrs() (all []netip.Addr) {
+	for _, p := range portPrefixes(n.index, n.instance) {
+		all = append(all, p.Addr())
+	}
+	return all
+}
 
 // IP6 is the node's address on the switch.
 func (n *Node) IP6() netip.Addr { return IP6(n.index) }

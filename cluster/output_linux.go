@@ -29,7 +29,37 @@ func newDrain(w io.Writer) (*drain, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &drain{in: in, out: out, to: w}
+	return drainPipe(out, in, w)
+}
+
+// outputDir has the named pipes of a container's output, and covers its /proc/1/fd. In Docker the service is process 1,
+// so programs, cron jobs and health checks log to /proc/1/fd/1.
+const outputDir = "/dev/.output"
+
+// logDrain returns the drain for the target's file descriptor fd.
+func (s *sandboxSpec) logDrain(fd string, w io.Writer) (*drain, error) {
+	if s.Container == nil {
+		return newDrain(w)
+	}
+	path := outputDir + "/" + fd
+	if err := errors.Join(os.MkdirAll(outputDir, 0o755), syscall.Mkfifo(path, 0o600)); err != nil {
+		return nil, err
+	}
+	out, err := os.OpenFile(path, os.O_RDWR, 0) // does not wait for a writer
+	if err != nil {
+		return nil, err
+	}
+	in, err := os.OpenFile(path, os.O_WRONLY, 0)
+	// Entrypoints chown /dev/stdout before they drop privileges.
+	if err := errors.Join(err, os.Chown(path, ContainerIDBase, ContainerIDBase)); err != nil {
+		closeAll(in, out)
+		return nil, err
+	}
+	return drainPipe(out, in, w)
+}
+
+func drainPipe(out, in *os.File, w io.Writer) (d *drain, err error) {
+	d = &drain{in: in, out: out, to: w}
 	d.raw, err = out.SyscallConn()
 	if err = errors.Join(err, in.Chmod(0o666)); err != nil {
 		closeAll(in, out)

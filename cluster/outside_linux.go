@@ -65,7 +65,7 @@ func (n *Node) writablePlaces() map[string]string {
 	places := map[string]string{layer[1:]: "/"}
 	for _, m := range c.Mounts {
 		if (m.Kind == MountShared || m.Kind == MountBind) && !m.ReadOnly && !m.onDisk() {
-			places[m.From[1:]] = resolveIn(c.Root, m.Target)
+			places[filepath.Join(m.From[1:], m.Subpath)] = resolveIn(c.Root, m.Target)
 		}
 	}
 	return places

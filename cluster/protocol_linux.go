@@ -82,6 +82,7 @@ type sandboxSpec struct {
 	Watch  bool           `json:"watch,omitempty"` // see Config.WatchFiles
 	Volume faultfs.Volume `json:"volume,omitzero"` // see Config.Resources
 	CPUs   []int          `json:"cpus"`            // see Node.CPUs
+	Files  int64          `json:"files,omitempty"` // see Config.Resources
 
 	Hostname  string         `json:"hostname"`
 	TmpBytes  int64          `json:"tmp_bytes"`

@@ -21,7 +21,7 @@ func (c *Cluster) sandboxSpec(n *Node, hosts string) sandboxSpec {
 		Keep: c.cfg.Keep, Hosts: extraHosts(f) + hosts, Show: f.Show, Image: f.Image, UID: n.sandbox.uid,
 		Hostname: cmp.Or(f.Hostname, n.name), Foreign: foreign, Container: n.sandbox.container,
 		TmpBytes: cmp.Or(f.TmpBytes, DefaultTmpBytes), ShmBytes: cmp.Or(f.ShmBytes, DefaultShmBytes),
-		Volume: n.volume(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles,
+		Volume: n.volume(), CPUs: n.sandbox.cpus, Watch: c.cfg.WatchFiles, Files: n.Resources().Files,
 	}
 	if foreign { // kvserver's runtime must not adapt to a fault's CPU quota
 		s.Cgroups = n.sandbox.group.Views()

@@ -236,5 +236,5 @@ func links(dev string) error {
 
 // hosts is /etc/hosts of every sandbox and of the client: all nodes by name.
 func hosts(nodes []*Node, client int) string {
-	return string(appendHost(HostsFile(nodes), client, ClientName))
+	return string(appendHost(HostsFile(nodes), IP4(client), IP6(client), ClientName))
 }

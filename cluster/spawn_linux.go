@@ -57,7 +57,11 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 	}
 	path := brownout
 	argv := launcherArgv
-	launched := l.Container != nil || o.Verb == verbExec || mayUseDisk(l)
+	ofNode := o.Verb == verbExec || o.Verb == verbStart
+	if ofNode {
+		l.Files = s.Files // a limit of init's own would also apply to slowfs
+	}
+	launched := l.Container != nil || l.Files > 0 || o.Verb == verbExec || mayUseDisk(l)
 	if launched {
 		r, w, err := os.Pipe()
 		if err != nil {
@@ -84,12 +88,15 @@ func (in *initProcess) start(o request, stdout, stderr uintptr) (pid int, notes 
 		defer debug.SetGCPercent(debug.SetGCPercent(-1))
 	}
 	var cpus []int
-	ofNode := o.Verb == verbExec || o.Verb == verbStart
 	if ofNode {
 		cpus = s.CPUs
 	}
 	proc.OnSpareThread(func() {
-		if err = shiftClocks(o.Offset); err == nil {
+		err = shiftClocks(o.Offset)
+		if err == nil && ofNode {
+			err = in.useCgroupNamespace(attr.Sys)
+		}
+		if err == nil {
 			pid, notes, err = spawn(path, argv, attr, joins, cpus, trap)
 		}
 	})

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
 	"net"
 	"net/netip"
 	"os"
@@ -82,6 +81,7 @@ type port struct {
 	conn   *link.Conn // in the tenant's namespace
 	eth0   int
 	joined bool
+	static Instance
 }
 
 // Names and indices inside the switch's own namespace.
@@ -142,21 +142,27 @@ func NewSwitch(ctx context.Context, cfg SwitchConfig) (s *Switch, err error) {
 // Plug connects a namespace, which must have no eth0 yet, to port index. On return, its loopback and eth0 are up with
 // both addresses, and it can reach every earlier port.
 func (s *Switch) Plug(ctx context.Context, index int, name string, tenant *os.File) (Port, error) {
-	p, err := s.plug(ctx, index, name, tenant)
-	if err != nil {
-		return Port{}, fmt.Errorf("plug %s into port %d: %w", name, index, err)
-	}
-	return p, nil
+	return s.plug(ctx, index, name, tenant, Instance{})
 }
 
-func (s *Switch) plug(ctx context.Context, index int, name string, tenant *os.File) (Port, error) {
+// plug is [Switch.Plug] for a port that may have static addresses.
+func (s *Switch) plug(
+	ctx context.Context, index int, name string, tenant *os.File, static Instance,
+) (_ Port, err error) {
+	defer func() {
+		if err != nil {
+			err = fmt.Errorf("plug %s into port %d: %w", name, index, err)
+		}
+	}()
 	if index < 0 || index >= MaxPorts {
 		return Port{}, fmt.Errorf("port is not in 0..%d", MaxPorts-1)
 	}
 	if err := context.Cause(ctx); err != nil {
 		return Port{}, err
 	}
-	p := &port{Port: Port{Index: index, Name: name, MAC: bpf.MAC(index), IP4: IP4(index), IP6: IP6(index)}}
+	p := &port{static: static, Port: Port{
+		Index: index, Name: name, MAC: bpf.MAC(index), IP4: cmp.Or(static.IP4(), IP4(index)), IP6: IP6(index),
+	}}
 	if err := s.take(p); err != nil {
 		return Port{}, err
 	}
@@ -264,29 +270,17 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 	steps := []func() error{
 		func() error { return p.conn.Up(loopback) },
 		func() error { return p.conn.NoLinkLocal(p.eth0) },
-		func() error { return p.conn.Address(p.eth0, netip.PrefixFrom(p.IP4, 24)) },
-		func() error {
-			ip := netip.PrefixFrom(p.IP6, 64)
-			err := p.conn.Address(p.eth0, ip)
-			if errors.Is(err, fs.ErrPermission) { // hosts that switch IPv6 off do so for new namespaces too
-				on := link.Setting{Path: "ipv6/conf/" + tenantDevice + "/disable_ipv6", Value: "0"}
-				if err := link.Sysctl(tenant, on); err != nil {
-					return err
-				}
-				err = p.conn.Address(p.eth0, ip)
-			}
-			return err
-		},
+		func() error { return s.addAddresses(p, tenant) },
 		func() error { return p.conn.Up(p.eth0) },
 		func() error { return s.conn.Running(ctx, firstPortIndex+p.Index) },
 		// The other end too: until the kernel has told itself that this link is
 		// ready, IPv6 has no route to the subnet and answers are lost.
 		func() error { return p.conn.Running(ctx, p.eth0) },
 	}
-	if s.ipv6 {
-		steps = append(steps, func() error { return p.conn.Local(ctx, p.IP6) })
-	} else {
-		steps = slices.Delete(steps, 3, 4)
+	for _, prefix := range s.prefixes(p) {
+		if prefix.Addr().Is6() {
+			steps = append(steps, func() error { return p.conn.Local(ctx, prefix.Addr()) })
+		}
 	}
 	steps = append(steps, func() (err error) {
 		p.Congestion, err = s.setCongestion(p, tenant)
@@ -298,14 +292,6 @@ func (s *Switch) createDevices(ctx context.Context, p *port, tenant *os.File) er
 		}
 	}
 	return nil
-}
-
-// addNeighbour makes q a permanent neighbour of p.
-func (s *Switch) addNeighbour(p, q *port) error {
-	if err := p.conn.Neighbour(p.eth0, q.IP4, q.MAC); err != nil || !s.ipv6 {
-		return err
-	}
-	return p.conn.Neighbour(p.eth0, q.IP6, q.MAC)
 }
 
 // Impair replaces the impairment from port src to port dst; the zero Impairment heals. The caller merges several faults

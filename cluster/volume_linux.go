@@ -86,19 +86,6 @@ func (n *Node) makeVolumes() (changed bool, err error) {
 	return changed, nil
 }
 
-// makeShared creates the container's shared volumes that no other node has created.
-func (c *containerSpec) makeShared() error {
-	for _, m := range c.Mounts {
-		if _, err := os.Lstat(m.Source); m.Kind != MountShared || err == nil {
-			continue
-		}
-		if err := errors.Join(os.MkdirAll(filepath.Dir(m.Source), 0o700), c.fill(m, m.Source)); err != nil {
-			return fmt.Errorf("create the shared volume at %s: %w", m.Target, err)
-		}
-	}
-	return nil
-}
-
 // fill creates the path to with a mount's first content: a copy of the host's files, or of the image's.
 func (c *containerSpec) fill(m mountSpec, to string) error {
 	from := filepath.Join(c.Root, resolveIn(c.Root, m.Target))
@@ -106,8 +93,9 @@ func (c *containerSpec) fill(m mountSpec, to string) error {
 	if m.Kind == MountBind {
 		from, _ = filepath.EvalSymlinks(m.Source) // "" if it is missing
 		cp.bounded = true
+		cp.omit = slices.DeleteFunc(slices.Clone(c.Omit), func(path string) bool { return path == from })
 	}
-	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || !st.IsDir()) {
+	if st, err := os.Lstat(from); err != nil || m.Kind != MountBind && (m.NoCopy || m.Subpath != "" || !st.IsDir()) {
 		return makeOwned(to, 0o755, ContainerIDBase+c.UID, ContainerIDBase+c.GID)
 	}
 	return cp.copy(from, to)

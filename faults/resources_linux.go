@@ -16,6 +16,7 @@ import (
 	"brownout/faults/internal/fault"
 	"brownout/faults/internal/memory"
 	"brownout/faults/internal/net"
+	"brownout/faults/internal/process"
 	"brownout/internal/run"
 )
 
@@ -55,6 +56,7 @@ func verifyResources(ctx context.Context, b *fault.Bench) (watch func(context.Co
 	for _, n := range b.Cluster.Boxes() {
 		if n.Running() { // a job has completed
 			alone = append(alone, check(n, slices.Concat(cpu.At(b).Resources(n), memory.At(b).Resources(n))...)...)
+			alone = append(alone, check(n, process.Resources(n)...)...)
 			lanes = append(lanes, check(n, disk.At(b).Resources(n)...))
 		}
 	}

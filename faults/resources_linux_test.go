@@ -21,7 +21,7 @@ func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 	c := upWith(t, 1, nil, func(cfg *cluster.Config) {
 		cfg.Disk = cluster.DiskPlain
 		cfg.Resources = plan.ResourceMap{plan.AllNodes: {
-			CPU: 20, MemoryBytes: 64 << 20, Latency: 10 * time.Millisecond, IOPS: 200, Bandwidth: 1 << 20,
+			CPU: 20, MemoryBytes: 64 << 20, Latency: 10 * time.Millisecond, IOPS: 200, Bandwidth: 1 << 20, Files: 200,
 		}}
 	})
 	n := c.Nodes()[0]
@@ -45,10 +45,10 @@ func TestResourcesAreVerifiedAfterARestart(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer nemesis.Close(t.Context())
-	if len(verdicts) != 6 {
-		t.Fatalf("%d verdicts, want 6", len(verdicts))
+	if len(verdicts) != 7 {
+		t.Fatalf("%d verdicts, want 7", len(verdicts))
 	}
-	for range 6 {
+	for range 7 {
 		e := <-verdicts
 		below := strings.Contains(e.Text, ", below the ") // a limit guarantees only an upper bound
 		if !tookEffect(e, e.Requested) && !below {

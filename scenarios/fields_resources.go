@@ -11,7 +11,7 @@ import (
 
 // resourcesSpec reads target.resources into m.
 func resourcesSpec(m *plan.ResourceMap) *spec {
-	sp := limitsSpec("CPU, memory and disk of each node from its start; faults add to them", m, plan.AllNodes)
+	sp := limitsSpec("CPU, memory, open files and disk of each node from its start; faults add to them", m, plan.AllNodes)
 	sp.fields = append(sp.fields, field{"overrides", false, &spec{
 		doc:  "resources of single nodes or groups, by name",
 		free: func(name string) *spec { return limitsSpec("resources of a node or a group", m, strings.ToLower(name)) },
@@ -59,6 +59,8 @@ func limitsSpec(doc string, m *plan.ResourceMap, name string) *spec {
 		doc: doc, absent: map[string]string{"requests": "nodes have no reservations, only limits; remove requests"},
 		fields: append(pod[:2:2],
 			field{"limits", false, &spec{doc: "cpu and memory, nested as in a Kubernetes pod", fields: pod}},
+			field{"files", false, integer("open file descriptors of each process, as ulimit -n or LimitNOFILE", "1024",
+				"%d files", 8, 1<<30, func(v int) { addResources(m, name, plan.Resources{Files: int64(v)}) })},
 			field{"disk", false, &spec{doc: "the node's volume", fields: []field{
 				{"latency", false, like("disk.delay", "add", "added to each fsync and each uncached read", "1ms",
 					func(v float64) plan.Resources { return plan.Resources{Latency: time.Duration(v)} })},

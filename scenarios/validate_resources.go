@@ -44,7 +44,7 @@ func (s *Scenario) resourceProblems() (out []problem) {
 		if !slices.Contains(names, name) {
 			out = append(out, unknownName("target.resources.overrides."+name, "node or group", name, names))
 		}
-		if r.CPU < 0 || min(r.MemoryBytes, int64(r.Latency), r.IOPS, r.Bandwidth) < 0 {
+		if r.CPU < 0 || min(r.MemoryBytes, int64(r.Latency), r.IOPS, r.Bandwidth, r.Files) < 0 {
 			out = append(out, problem{path: "target.resources", msg: "a resource of " + name + " is negative"})
 		}
 	}

@@ -1,5 +1,7 @@
 package plan
 
+import "net/netip"
+
 // A Container is a service of a compose file, resolved against its image. The [Program] has its command and
 // environment. Relative host paths are resolved against the scenario's directory.
 type Container struct {
@@ -28,6 +30,26 @@ type Container struct {
 	Restart     string `json:"restart,omitempty"` // "", on-failure or always
 	MaxRestarts int    `json:"max_restarts,omitempty"`
 	StopSignal  string `json:"stop_signal,omitempty"`
+
+	Instances []Instance `json:"instances,omitempty"` // one for each node of the service, or none
+	Ignored   []string   `json:"ignored,omitempty"`   // ignored keys that change what the service does
+}
+
+// An Instance holds what differs between the nodes of a service.
+type Instance struct {
+	Name string `json:"name,omitempty"` // a further name that resolves to this node
+	// Addresses exist only inside the testbed. Those of IPv4 replace the node's usual one; names resolve to the first.
+	Addresses []netip.Prefix `json:"addresses,omitempty"`
+}
+
+// IP4 returns the first IPv4 address, or the zero address.
+func (i Instance) IP4() netip.Addr {
+	for _, a := range i.Addresses {
+		if a.Addr().Is4() {
+			return a.Addr()
+		}
+	}
+	return netip.Addr{}
 }
 
 // A Mount is a volume, bind mount, tmpfs or file of a [Container].
@@ -41,6 +63,8 @@ type Mount struct {
 	Bytes    int64  `json:"bytes,omitempty"`   // size of a tmpfs
 	Content  string `json:"content,omitempty"` // of a file without Source
 	Mode     uint32 `json:"mode,omitempty"`    // of a file
+	Subpath  string `json:"subpath,omitempty"` // the part of Source that is mounted
+	Shared   bool   `json:"shared,omitempty"`  // all nodes with this bind mount's Source use one copy
 }
 
 // Values of [Mount.Kind].

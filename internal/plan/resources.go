@@ -12,6 +12,7 @@ type Resources struct {
 	Latency     time.Duration `json:"disk_latency_ns,omitempty"` // added to each fsync and each uncached read
 	IOPS        int64         `json:"disk_iops,omitempty"`
 	Bandwidth   int64         `json:"disk_bytes_per_s,omitempty"`
+	Files       int64         `json:"files,omitempty"` // open file descriptors of each process
 }
 
 // LimitsDisk reports whether r needs slowfs.
@@ -22,6 +23,7 @@ func (r Resources) Over(base Resources) Resources {
 	return Resources{
 		cmp.Or(r.CPU, base.CPU), cmp.Or(r.MemoryBytes, base.MemoryBytes),
 		cmp.Or(r.Latency, base.Latency), cmp.Or(r.IOPS, base.IOPS), cmp.Or(r.Bandwidth, base.Bandwidth),
+		cmp.Or(r.Files, base.Files),
 	}
 }
 

@@ -9,7 +9,7 @@ const ResourceNotSeen Reason = "resource_not_seen"
 
 // A Resource is a limit or a delay of the baseline, from target.resources or network.delays, with its verification.
 type Resource struct {
-	Name      string         `json:"name"`  // cpu, memory, disk.latency, disk.iops, disk.bandwidth, network.delay
+	Name      string         `json:"name"`  // cpu, memory, files, disk.latency, disk.iops, disk.bandwidth, network.delay
 	Nodes     []string       `json:"nodes"` // for links: "n1>n2"
 	Requested map[string]any `json:"requested"`
 	Measured  map[string]any `json:"measured"`

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net/netip"
 	"os"
 	"slices"
 	"time"
@@ -20,13 +21,15 @@ import (
 func openPlace(info Info, name string) (faults.Place, error) {
 	path := info.Client
 	index := 0
-	at := func(n NodeInfo) bool { return n.IP4 == cluster.IP4(index).String() } // each switch port has its own address
+	var ip4 netip.Addr
+	at := func(n NodeInfo) bool { return n.IP6 == cluster.IP6(index).String() } // the switch port decides this address
 	if name != cluster.ClientName {
 		n, err := info.node(name)
 		if err != nil {
 			return faults.Place{}, err
 		}
 		path = fmt.Sprintf("/proc/%d/ns/net", n.Init)
+		ip4, _ = netip.ParseAddr(n.IP4) // if invalid, the port's address applies
 		for index < bpf.MaxPorts && !at(n) {
 			index++
 		}
@@ -38,7 +41,7 @@ func openPlace(info Info, name string) (faults.Place, error) {
 	if err != nil {
 		return faults.Place{}, fmt.Errorf("enter %s: %w", name, err)
 	}
-	return faults.Place{Index: index, NetNS: ns}, nil
+	return faults.Place{Index: index, NetNS: ns, IP4: ip4}, nil
 }
 
 // pair opens two places.

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"syscall"
 
 	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
@@ -15,6 +16,8 @@ import (
 func exceedsHost(t plan.Target) error {
 	cpus := len(proc.AllowedCPUs())
 	memory, _ := proc.ReadMemInfo() // without it, the probe decides
+	var files syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) // the resource is valid
 	for _, name := range slices.Sorted(maps.Keys(t.Resources)) {
 		var field, why string
 		switch r := t.Resources[name]; {
@@ -25,6 +28,9 @@ func exceedsHost(t plan.Target) error {
 			field = "memory"
 			why = fmt.Sprintf("the limit is %d MiB, and the host has %d MiB", r.MemoryBytes>>20,
 				memory.Total>>20)
+		case uint64(r.Files) > files.Max:
+			field = "files"
+			why = fmt.Sprintf("the limit is %d open files, and the host allows %d (ulimit -Hn)", r.Files, files.Max)
 		default:
 			continue
 		}

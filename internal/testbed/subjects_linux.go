@@ -3,7 +3,6 @@ package testbed
 import (
 	"context"
 	"math/bits"
-	"net/netip"
 	"time"
 
 	"brownout/cluster"
@@ -23,7 +22,7 @@ func Subjects(c *cluster.Cluster) []observe.Subject {
 			Name: n.Name(), Group: groups[n.Name()], Cgroup: n.Group().Reader(), NetNS: n.NetNS(), Addr: n.IP4(),
 		}
 		if n.Serves() {
-			s.Peer = []netip.Addr{n.IP4(), n.IP6()}
+			s.Peer = n.Addrs()
 		}
 		if m, ok := n.Target().(cluster.Metered); ok {
 			s.Metrics = func(ctx context.Context) (map[string]float64, error) { return m.Metrics(ctx, n) }

@@ -108,7 +108,7 @@ func (x *flooding) sockets(ctx context.Context, l fault.Link, flows int, each fl
 	if err != nil {
 		return nil, err
 	}
-	ip, _ := addrOf(x.b, l.To)
+	ip := addrOf(x.b, l.To)
 	in, err := netns.ListenPacket(ctx, far, "udp4", netip.AddrPortFrom(ip, 0).String(), nil)
 	if err != nil {
 		return nil, err

@@ -57,7 +57,7 @@ func (b *Bench) flowsOf(links []fault.Link, d fault.Dose) (flows []portFlow, err
 				flows = append(flows, portFlow{dst, cluster.Flow{Src: to, Dst: from}})
 			}
 		}
-		peers := []netip.Addr{cluster.IP4(dst), cluster.IP6(dst)}
+		peers := b.addrs(l.To)
 		conns, err := connsIn(ns)
 		if err != nil {
 			return nil, fmt.Errorf("list connections of %s: %w", l.From, err)
@@ -68,8 +68,12 @@ func (b *Bench) flowsOf(links []fault.Link, d fault.Dose) (flows []portFlow, err
 			}
 		}
 		if d.String("new") == "drop" {
-			for i, mine := range []netip.Addr{cluster.IP4(src), cluster.IP6(src)} {
-				add(netip.AddrPortFrom(mine, 0), netip.AddrPortFrom(peers[i], 0))
+			for _, mine := range b.addrs(l.From) {
+				for _, peer := range peers {
+					if mine.Is4() == peer.Is4() {
+						add(netip.AddrPortFrom(mine, 0), netip.AddrPortFrom(peer, 0))
+					}
+				}
 			}
 		}
 	}

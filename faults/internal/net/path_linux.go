@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"time"
 
@@ -14,8 +15,9 @@ import (
 
 // A Place is an endpoint of links: a node or the client.
 type Place struct {
-	Index int      // port on the switch
-	NetNS *os.File // network namespace
+	Index int        // port on the switch
+	NetNS *os.File   // network namespace
+	IP4   netip.Addr // static address; zero for that of the port
 }
 
 // Places are a cluster's endpoints by name.

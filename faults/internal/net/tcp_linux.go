@@ -2,6 +2,7 @@ package net
 
 import (
 	"fmt"
+	"net/netip"
 	"slices"
 	"time"
 
@@ -22,14 +23,13 @@ type tcpWatch struct {
 
 type tcpLink struct {
 	from  string
-	peers [2]string // addresses of the other end
+	peers []netip.Addr // addresses of the other end
 }
 
 func watchTCP(at endpoints, links []fault.Link) *tcpWatch {
 	w := &tcpWatch{diag: map[string]*tcpdiag.Socket{}, base: map[uint64]tcpdiag.Conn{}}
 	for _, l := range links {
-		ip4, ip6 := addrOf(at, l.To)
-		w.links = append(w.links, tcpLink{l.From, [2]string{ip4.String(), ip6.String()}})
+		w.links = append(w.links, tcpLink{l.From, at.addrs(l.To)})
 		if w.diag[l.From] != nil {
 			continue
 		}
@@ -57,8 +57,8 @@ func (w *tcpWatch) byNode() map[string][]tcpdiag.Conn {
 	for from, s := range w.diag {
 		all, _ := s.Conns() // none is no evidence
 		for _, c := range all {
-			at := c.Remote.Addr().Unmap().String()
-			if slices.ContainsFunc(w.links, func(l tcpLink) bool { return l.from == from && (at == l.peers[0] || at == l.peers[1]) }) {
+			at := c.Remote.Addr().Unmap()
+			if slices.ContainsFunc(w.links, func(l tcpLink) bool { return l.from == from && slices.Contains(l.peers, at) }) {
 				out[from] = append(out[from], c)
 			}
 		}

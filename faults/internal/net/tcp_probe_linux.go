@@ -60,7 +60,7 @@ func newCanary(ctx context.Context, at endpoints, l fault.Link) (*canary, error)
 	if err != nil {
 		return nil, err
 	}
-	ip, _ := addrOf(at, l.To)
+	ip := addrOf(at, l.To)
 	ln, err := netns.ListenProbe(ctx, far, "tcp4", netip.AddrPortFrom(ip, 0).String())
 	if err != nil {
 		return nil, fmt.Errorf("listen at %s: %w", l.To, err)

@@ -1,6 +1,7 @@
 package net
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -71,6 +72,8 @@ func (p *datagram) delay() time.Duration { return p.arrived - p.wall }
 type endpoints interface {
 	// Endpoint returns the port on the switch and the namespace of a node or of the client.
 	Endpoint(name string) (index int, ns *os.File, err error)
+	// addrs returns an endpoint's addresses as [cluster.Node.Addrs] does; nil for an unknown name.
+	addrs(name string) []netip.Addr
 }
 
 // openProbes opens sockets at all ends of links, at the same time.
@@ -93,9 +96,9 @@ func openProbes(at endpoints, links []fault.Link) (_ *prober, err error) {
 	var g errgroup.Group
 	for i, name := range names {
 		g.Go(func() error {
-			index, ns, err := at.Endpoint(name)
+			_, ns, err := at.Endpoint(name)
 			if err == nil {
-				sockets[i], err = stamp.Open(ns, cluster.IP4(index), probeBuffer)
+				sockets[i], err = stamp.Open(ns, addrOf(at, name), probeBuffer)
 			}
 			if err == nil {
 				err = sockets[i].MarkProbe() // a link is measured even if the node at its end has no power
@@ -283,11 +286,23 @@ func beyond(ds []time.Duration, base time.Duration) []time.Duration {
 	return out
 }
 
-// addrOf is where a node or the client is on the network.
-func addrOf(at endpoints, name string) (ip4, ip6 netip.Addr) {
-	index, _, err := at.Endpoint(name)
-	if err != nil {
-		return netip.Addr{}, netip.Addr{} // nobody is there
+// addrOf returns the main IPv4 address of a node or the client; the zero address for an unknown name.
+func addrOf(at endpoints, name string) netip.Addr { return cmp.Or(at.addrs(name)...) }
+
+func (b *Bench) addrs(name string) []netip.Addr {
+	if n, ok := b.Cluster.Node(name); ok {
+		return n.Addrs()
 	}
-	return cluster.IP4(index), cluster.IP6(index)
+	if index, ok := b.Cluster.Index(name); ok {
+		return []netip.Addr{cluster.IP4(index), cluster.IP6(index)}
+	}
+	return nil
+}
+
+func (p Places) addrs(name string) []netip.Addr {
+	at, ok := p[name]
+	if !ok {
+		return nil
+	}
+	return []netip.Addr{cmp.Or(at.IP4, cluster.IP4(at.Index)), cluster.IP6(at.Index)}
 }

@@ -95,7 +95,7 @@ func planResources(b *printer, p *plan.Plan) {
 		}
 		lines = append(lines, name+": "+joined(", ", cpu, nonZero("memory ", r.MemoryBytes, quantity.Size),
 			nonZero("disk latency ", r.Latency, quantity.Duration), nonZero("IOPS ", r.IOPS, quantity.Count),
-			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate)))
+			nonZero("bandwidth ", r.Bandwidth, quantity.ByteRate), nonZero("open files ", r.Files, quantity.Count)))
 	}
 	if p.Target.Placement == plan.PlacementOff {
 		lines = append(lines, "CPU placement off")

@@ -250,16 +250,23 @@ func Places(n *cluster.Node) (all []Place) {
 func Planned(t plan.Target) (all []Place) {
 	var groups []cluster.Group
 	ports := map[string]int{}
+	instances := map[string][]plan.Instance{}
 	for _, g := range t.NodeGroups() {
 		count := min(g.Count, cluster.MaxNodes) // t may be invalid
 		groups = append(groups, cluster.Group{Name: g.Name, Count: count, Serves: g.Serves, Hostname: g.Hostname})
 		if p := t.Of(g).Program; p != nil {
 			ports[g.Name] = p.Port
+			if p.Container != nil {
+				instances[g.Name] = p.Container.Instances
+			}
 		}
 	}
 	for _, n := range cluster.NewNodes(".", groups) {
 		p := placeOf(n)
 		p.Port = ports[p.Group]
+		if k := slices.Index(n.Members(p.Group), n); k < len(instances[p.Group]) {
+			p.IP = cmp.Or(instances[p.Group][k].IP4(), p.IP)
+		}
 		all = append(all, p)
 	}
 	return all

@@ -1,0 +1,54 @@
+package cluster
+
+import (
+	"errors"
+	"io/fs"
+	"net/netip"
+	"os"
+	"slices"
+
+	"brownout/internal/sys/link"
+)
+
+// prefixes returns the addresses of a port that this host supports.
+func (s *Switch) prefixes(p *port) []netip.Prefix {
+	return slices.DeleteFunc(portPrefixes(p.Index, p.static), func(a netip.Prefix) bool {
+		return a.Addr().Is6() && !s.ipv6
+	})
+}
+
+func (s *Switch) addAddresses(p *port, tenant *os.File) error {
+	for _, ip := range s.prefixes(p) {
+		err := p.conn.Address(p.eth0, ip)
+		if ip.Addr().Is6() && errors.Is(err, fs.ErrPermission) { // a host can disable IPv6 for new namespaces
+			on := link.Setting{Path: "ipv6/conf/" + tenantDevice + "/disable_ipv6", Value: "0"}
+			if err := link.Sysctl(tenant, on); err != nil {
+				return err
+			}
+			err = p.conn.Address(p.eth0, ip)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addNeighbour lets p reach every address of q. An address outside p's subnets gets a route of its own: with a default
+// route, a connection to any other address would hang and not fail at once.
+func (s *Switch) addNeighbour(p, q *port) error {
+	own := s.prefixes(p)
+	for _, prefix := range s.prefixes(q) {
+		to := prefix.Addr()
+		if err := p.conn.Neighbour(p.eth0, to, q.MAC); err != nil {
+			return err
+		}
+		if slices.ContainsFunc(own, func(subnet netip.Prefix) bool { return subnet.Contains(to) }) {
+			continue
+		}
+		if err := p.conn.HostRoute(p.eth0, to, p.Congestion); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,52 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+)
+
+// On cgroup v2, a node's own cgroup is mounted at /sys/fs/cgroup. A JVM appends the path in /proc/self/cgroup to that
+// mount point, so the path must be "/". As in Docker, the node's processes therefore get a cgroup namespace.
+
+// needsCgroupNamespace is false for a node without a user: its processes are forked without CAP_SYS_ADMIN.
+func (s *sandboxSpec) needsCgroupNamespace() bool {
+	return len(s.Cgroups) > 0 && len(s.Cgroups[0].Controllers) == 0 && s.UID != 0
+}
+
+// newCgroupNamespace returns a namespace whose root is the node's cgroup. Only a member of that cgroup can create one,
+// so it starts a launcher there and kills it.
+func newCgroupNamespace() (*os.File, error) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		return nil, err
+	}
+	defer closeAll(r, w)
+	pid, err := syscall.ForkExec(brownout, launcherArgv, &syscall.ProcAttr{
+		Files: []uintptr{0, 1, 2, r.Fd()},
+		Sys:   &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWCGROUP, UseCgroupFD: true, CgroupFD: fdCgroup},
+	})
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		_ = syscall.Kill(pid, syscall.SIGKILL) // our own child
+		_, _ = syscall.Wait4(pid, nil, 0, nil) // if this is interrupted, reap collects it
+	}()
+	return os.Open(fmt.Sprintf("/proc/%d/ns/cgroup", pid))
+}
+
+// useCgroupNamespace gives the next child of this thread the node's view of its cgroup. A child that is cloned into
+// the cgroup creates a namespace itself: with nsdelegate, the kernel refuses that clone from inside one.
+func (in *initProcess) useCgroupNamespace(attr *syscall.SysProcAttr) error {
+	switch {
+	case in.cgroupNS == nil:
+		return nil
+	case attr.UseCgroupFD:
+		attr.Cloneflags |= unix.CLONE_NEWCGROUP
+		return nil
+	}
+	return os.NewSyscallError("setns", unix.Setns(int(in.cgroupNS.Fd()), unix.CLONE_NEWCGROUP))
+}

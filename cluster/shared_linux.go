@@ -1,0 +1,185 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"brownout/internal/sys/mount"
+)
+
+// This file implements the volumes and bind mounts that several nodes share, and mounts of their subdirectories.
+
+// sharedBindsDir, in the run directory, holds the shared copies of bind mounts until the cluster goes down.
+const sharedBindsDir = "bo-binds"
+
+// makeShared creates the container's shared mounts that no other node has created.
+func (c *containerSpec) makeShared() error {
+	for _, m := range c.Mounts {
+		if _, err := os.Lstat(m.Host); m.Host == "" || err == nil {
+			continue
+		}
+		if err := errors.Join(os.MkdirAll(filepath.Dir(m.Host), 0o700), c.fill(m, m.Host)); err != nil {
+			return fmt.Errorf("create the shared volume at %s: %w", m.Target, err)
+		}
+	}
+	return nil
+}
+
+// attachShared mounts the host's file or directory at a new path.
+func attachShared(host, at string) error {
+	tree, err := mount.Clone(host)
+	if err != nil {
+		return err
+	}
+	defer tree.Close()
+	return mount.Attach(tree, at)
+}
+
+// cloneMount returns the tree that a launcher mounts for m. A subpath is looked up at each start, because another
+// service may create it.
+func (c *containerSpec) cloneMount(m mountSpec) (*os.File, error) {
+	if m.Subpath == "" {
+		return mount.Clone(m.From)
+	}
+	part, err := openSubpath(m.From, m.Subpath, c.UID, c.GID)
+	if err != nil {
+		return nil, err
+	}
+	defer part.Close()
+	return mount.Clone(fmt.Sprintf("/proc/self/fd/%d", part.Fd()))
+}
+
+// openSubpath opens a path below top, and follows no link out of top. Missing directories are created for a user.
+func openSubpath(top, subpath string, uid, gid int) (*os.File, error) {
+	root, err := os.OpenRoot(top)
+	if err != nil {
+		return nil, err
+	}
+	defer root.Close()
+	var path string
+	for name := range strings.SplitSeq(subpath, "/") {
+		path = filepath.Join(path, name)
+		err := root.Mkdir(path, 0o755)
+		if err == nil {
+			err = root.Lchown(path, uid, gid)
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) {
+			return nil, err
+		}
+	}
+	return root.OpenFile(path, os.O_RDONLY|unix.O_NONBLOCK, 0)
+}
+
+// A sharedUse is one node's mount of something shared.
+type sharedUse struct {
+	*mountSpec
+	node *Node
+	path string // of the mounted file or directory on the host, without links
+}
+
+// sharedUses returns the shared mounts of all nodes, parents first. They are valid until a mount is added.
+func (c *Cluster) sharedUses() (uses []sharedUse) {
+	for _, n := range c.all {
+		spec := n.sandbox.container
+		if spec == nil {
+			continue
+		}
+		for i, m := range spec.Mounts {
+			if m.Host != "" {
+				uses = append(uses, sharedUse{&spec.Mounts[i], n, filepath.Join(m.Host, resolveIn(m.Host, m.Subpath))})
+			}
+		}
+	}
+	slices.SortStableFunc(uses, func(a, b sharedUse) int { return len(a.path) - len(b.path) })
+	return uses
+}
+
+// adoptShared moves each shared directory that has an owner to the owner's disk, where disk faults reach it. The other
+// nodes see the files behind that disk.
+func (c *Cluster) adoptShared() error {
+	before := c.sharedUses()
+	for _, u := range before {
+		u.owner = u.owns(before)
+	}
+	for {
+		uses := c.sharedUses()
+		i := slices.IndexFunc(uses, func(u sharedUse) bool { return u.owner })
+		if i < 0 {
+			return nil
+		}
+		if err := uses[i].adopt(uses); err != nil {
+			return fmt.Errorf("%s: move %s to its disk: %w", uses[i].node.name, uses[i].Target, err)
+		}
+	}
+}
+
+// owns reports whether u's node is the only one that writes to u's directory. Jobs do not count, nor do nodes that
+// mount a parent, such as the whole project. A socket would not connect the two views, so a directory in the usual
+// places of sockets has no owner.
+func (u sharedUse) owns(all []sharedUse) bool {
+	if u.ReadOnly || u.node.group.Job || !u.node.Serves() && u.Kind != MountBind && u.Subpath == "" {
+		return false
+	}
+	if st, err := os.Lstat(u.path); err == nil && !st.IsDir() {
+		return false
+	}
+	return !slices.ContainsFunc(all, func(o sharedUse) bool {
+		writes := !o.ReadOnly && o.node != u.node && !o.node.group.Job
+		return below(o.path, u.path) && (writes || below(o.Target, "/run", "/var/run", "/tmp"))
+	})
+}
+
+// adopt moves u's directory to its node's disk, and points all mounts that show it there.
+func (u sharedUse) adopt(all []sharedUse) error {
+	own := *u.mountSpec
+	at := "/data/" + filepath.Base(own.Host)
+	if own.Subpath != "" {
+		at += "-" + hashedName(own.Subpath)
+		spec := u.node.sandbox.container
+		dir, err := openSubpath(own.Host, own.Subpath, ContainerIDBase+spec.UID, ContainerIDBase+spec.GID)
+		if err != nil {
+			return err
+		}
+		dir.Close()
+	}
+	behind := u.node.dir + at
+	nested := map[*containerSpec][]Mount{}
+	for _, o := range all {
+		switch spec := o.node.sandbox.container; {
+		case below(o.path, u.path):
+			o.Subpath = strings.TrimPrefix(strings.TrimPrefix(o.path, u.path), "/")
+			o.Host = behind
+			o.owner = false
+			if o.node == u.node {
+				o.Host = ""
+				o.From = at
+				o.Source = filepath.Join(own.Source, own.Subpath) // refills a bind mount on a new disk
+			}
+		case below(u.path, o.path):
+			target := o.Target + strings.TrimPrefix(u.path, o.path)
+			hides := func(m mountSpec) bool { return len(m.Target) > len(o.Target) && below(target, m.Target) }
+			if !slices.ContainsFunc(spec.Mounts, hides) {
+				nested[spec] = append(nested[spec], Mount{Kind: o.Kind, Target: target, ReadOnly: o.ReadOnly})
+			}
+		}
+	}
+	for spec, mounts := range nested {
+		for _, m := range mounts {
+			from := fmt.Sprintf("%s/nested-%d", containerDir, len(spec.Mounts))
+			made := mountSpec{Mount: m, From: from, Host: behind}
+			if spec == u.node.sandbox.container {
+				made = mountSpec{Mount: m, From: at}
+			}
+			spec.Mounts = append(spec.Mounts, made)
+		}
+		spec.sortMounts()
+	}
+	return os.Rename(u.path, behind)
+}

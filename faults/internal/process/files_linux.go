@@ -1,0 +1,95 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"time"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+)
+
+// Resources returns the limit of open files that a node has without a fault.
+func Resources(n *cluster.Node) []fault.Resource {
+	limit := n.Resources().Files
+	if limit == 0 {
+		return nil
+	}
+	return []fault.Resource{{Name: "files", Dose: fault.Dose{"limit": limit}, Meter: func() (fault.Meter, error) {
+		return filesMeter{n, limit}, nil
+	}}}
+}
+
+// A filesMeter reads the limit that the kernel enforces on each process of a node. The limit belongs to a process, so
+// a probe that opened files would verify only its own.
+type filesMeter struct {
+	node  *cluster.Node
+	limit int64
+}
+
+func (filesMeter) Baseline(context.Context) (fault.Reading, error) { return fault.Reading{}, nil }
+
+func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+	limits := m.hardLimits()
+	// A node without a readiness probe may still be in its launcher, which sets the limit.
+	for range filesLooks {
+		if len(limits) > 0 && slices.Max(limits) <= m.limit || !fault.Sleep(ctx, filesPause) {
+			break
+		}
+		limits = m.hardLimits()
+	}
+	if len(limits) == 0 {
+		return fault.Reading{}, fault.Answer{}, errors.New("the node has no process")
+	}
+	highest := slices.Max(limits)
+	answer := fault.Yes
+	if highest > m.limit {
+		answer = fault.No
+	}
+	return answer(map[string]any{"files": highest, "processes": len(limits)},
+		"the kernel allows each of the node's processes at most %d open files (limit %d)", highest, m.limit)
+}
+
+const (
+	filesLooks = 20
+	filesPause = 50 * time.Millisecond
+)
+
+// Undone implements [fault.UndoDetector].
+func (m filesMeter) Undone(context.Context, fault.Dose) string {
+	limits := m.hardLimits()
+	if len(limits) == 0 || slices.Max(limits) <= m.limit {
+		return ""
+	}
+	return fmt.Sprintf("a process of %s may open %d files, not %d", m.node.Name(), slices.Max(limits), m.limit)
+}
+
+func (filesMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
+	return fault.Reading{}, fault.Answer{}, errors.ErrUnsupported
+}
+
+func (filesMeter) Close() error { return nil }
+
+// hardLimits returns the hard limit of each of the node's own processes. The load processes of faults share the node's
+// cgroup, but not its PID namespace. Any process may exit meanwhile, so errors only shorten the result.
+func (m filesMeter) hardLimits() (limits []int64) {
+	namespace := func(pid int) string {
+		name, _ := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
+		return name
+	}
+	line := regexp.MustCompile(`Max open files +\d+ +(\d+)`)
+	pids, _ := m.node.Pids()
+	for _, pid := range pids {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/limits", pid))
+		if found := line.FindSubmatch(text); found != nil && namespace(pid) == namespace(m.node.InitPid()) {
+			limit, _ := strconv.ParseInt(string(found[1]), 10, 64)
+			limits = append(limits, limit)
+		}
+	}
+	return limits
+}
