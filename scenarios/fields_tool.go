@@ -13,7 +13,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 	"brownout/internal/target/program"
-	"brownout/internal/workload/catalog"
 	"brownout/internal/workload/tool"
 )
 
@@ -86,7 +85,7 @@ func (w Workload) Source() plan.Source {
 // toolLoad is the plan's load for a load tool, which is a closed loop as far as brownout can know.
 func (w Workload) toolLoad() plan.Load {
 	return plan.Load{
-		Kind: catalog.Tool, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
+		Kind: plan.ToolKind, Tool: w.Tool, Closed: true, Timeout: w.Timeout,
 		Mix: []plan.Share{{Kind: string(history.ToolRequest), P: 1}},
 	}
 }
@@ -150,7 +149,7 @@ func (s *Scenario) checkProblems() (out []problem) {
 // toolProblems validates a load tool, and refuses what only the built-in clients support.
 func (s *Scenario) toolProblems() (out []problem) {
 	w := s.Workload
-	if w.Tool == nil && w.Kind == catalog.Tool {
+	if w.Tool == nil && w.Kind == plan.ToolKind {
 		return []problem{{path: "workload.kind", msg: "remove kind, and set workload.command"}}
 	} else if w.Tool == nil {
 		return nil

@@ -36,7 +36,7 @@ func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 		step      standing.Step // Raw and Reading are prefixes
 		remedy    string
 	}{
-		{"a client program", "seed=1", 0, standing.Step{Kind: "read", Raw: "try-", Reading: "ok"}, ""},
+		{"a client program", "seed=1", 0, standing.Step{Kind: "read", Raw: "v2", Reading: "ok"}, ""},
 		{"a raw answer", "seed=1", 0, standing.Step{Kind: "leader", Raw: "primary", Reading: "leader"}, ""},
 		{"a failed init", "target.init=/bin/false", 4, standing.Step{Kind: "init"}, "command of init"},
 	} {

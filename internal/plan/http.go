@@ -5,8 +5,7 @@ const HTTPKind = "http"
 
 // An HTTPLoad describes the requests of an HTTP load and their destination. Their weights are the load's mix.
 type HTTPLoad struct {
-	To       string        `json:"to,omitempty"`     // node group or compose service; "" for the serving nodes
-	Port     int           `json:"port,omitempty"`   // 0 for the port of those nodes
+	Port     int           `json:"port,omitempty"`   // 0 for the port of the nodes that [Load.Endpoints] selects
 	Scheme   string        `json:"scheme,omitempty"` // http or https; "" for https if the target has TLS
 	Requests []HTTPRequest `json:"requests"`
 }

@@ -2,6 +2,9 @@ package plan
 
 import "time"
 
+// ToolKind is the [Load.Kind] of a load tool.
+const ToolKind = "command"
+
 // A Tool is a load tool of the user's, which runs in place of the built-in load generator.
 type Tool struct {
 	Command []string          `json:"command"` // with placeholders
@@ -24,7 +27,9 @@ const (
 )
 
 // Expected reports whether the scenario says that the tool prints measurements.
-func (o Output) Expected() bool { return o.Format == OutputJSON || o.Regex != "" || len(o.Keys) > 0 }
+func (o Output) Expected() bool {
+	return o.Format != "" && o.Format != OutputIgnored || o.Regex != "" || len(o.Keys) > 0
+}
 
 // A Check is a command that runs after recovery. A non-zero exit code fails the run.
 type Check struct {

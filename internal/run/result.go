@@ -416,6 +416,7 @@ type Load struct {
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
 	Tool        *Tool     `json:"tool,omitempty"`   // set for workload.command
+	HTTP        bool      `json:"http,omitempty"`   // set for workload.kind: http
 	Output      []string  `json:"output,omitempty"` // last lines of a load tool that failed
 
 	Retries       int64 `json:"retries,omitempty"`        // retries sent

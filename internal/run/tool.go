@@ -49,6 +49,10 @@ type Tool struct {
 	Dropped  int64  `json:"dropped_packets,omitempty"`
 	// Multiplexed is set if the link carried HTTP/2, whose replies cannot be matched to requests.
 	Multiplexed bool `json:"multiplexed,omitempty"`
+	// LinkLatency is set if the history has the link's round trips beside the summaries, in the phase background.
+	// Percentiles come from them. LinkMean is set if the summaries had no mean latency, so that it does too.
+	LinkLatency bool `json:"link_latency,omitempty"`
+	LinkMean    bool `json:"link_mean,omitempty"`
 }
 
 // CheckData is the data of a [CheckRan] event.
@@ -61,4 +65,22 @@ type CheckData struct {
 }
 
 // PerRequest reports whether the history has the latency of each request, and not only the means of intervals.
-func (l Load) PerRequest() bool { return l.Tool == nil || l.Tool.Source != FromIntervals }
+func (l Load) PerRequest() bool {
+	return l.Tool == nil || l.Tool.Source != FromIntervals || l.Tool.LinkLatency
+}
+
+// Keyed reports whether the load's keys and values are known, so that its operations are reads and writes.
+func (l Load) Keyed() bool { return l.Tool == nil && !l.HTTP }
+
+// Origin describes where the measurements of a load tool come from. It is "" if brownout sent the load itself.
+func (l Load) Origin() string {
+	switch t := l.Tool; {
+	case t == nil:
+		return ""
+	case t.LinkMean:
+		return "the tool's summaries (rate, errors) and TCP round trips on the clients' link (latency)"
+	case t.LinkLatency:
+		return "the tool's summaries (rate, errors, mean) and TCP round trips on the clients' link (percentiles)"
+	}
+	return l.Tool.Source.String()
+}

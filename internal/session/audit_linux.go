@@ -81,10 +81,11 @@ func (w *lossWatch) notice(e run.Event) (workload.Notice, bool) {
 func (s *session) follow() {
 	s.heals = newHeals(s.Plan)
 	w := &lossWatch{replicated: s.audit.Replicated, led: s.hasLeader(), open: map[string]bool{}}
+	a, audits := s.load.(auditor)
 	s.follower.Store(new(func(e run.Event) {
 		s.heals.take(e)
-		if n, ok := w.notice(e); ok && s.clients != nil {
-			s.clients.Notify(n)
+		if n, ok := w.notice(e); ok && audits {
+			a.Notify(n)
 		}
 	}))
 }

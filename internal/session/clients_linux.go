@@ -1,48 +1,84 @@
 package session
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
 	"brownout/internal/run"
 	"brownout/internal/target/program"
+	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 // rolesEvery is how often client programs get the roles that the cluster last observed.
 const rolesEvery = 25 * time.Millisecond
 
-// startClients starts the load generator.
-func (s *session) startClients(ctx context.Context) (err error) {
-	s.clients, err = workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path(run.LoadLogFile), s.Short)
+// A generatedLoad is the [loadSource] of brownout's own clients.
+type generatedLoad struct {
+	*workload.Generator
+	s          *session
+	workload   catalog.Workload
+	programs   bool // the clients are processes of the user's
+	unanswered bool // some operations of the load did not succeed; set when Run returns
+}
+
+// newGeneratedLoad starts the load generator.
+func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
+	generator, err := workload.Start(ctx, s.Exe, s.cluster.ClientNetNS(), s.path(run.LoadLogFile), s.Short)
 	if err != nil {
-		return err
+		return nil, fmt.Errorf("start load generator: %w", err)
 	}
-	s.load = s.clients
+	entry := testbed.EntryOf(s.Plan, s.cluster)
+	g := &generatedLoad{Generator: generator, s: s, programs: entry.Protocol == program.Lines}
+	g.workload, _ = catalog.For(s.Plan.Load) // Prepare reports an unknown one
 	s.audit = auditSpec(s.Plan, s.manifest.Target.Guarantees, s.hasLeader())
-	s.clients.OnKeys(func(p workload.KeyProgress) {
+	g.OnKeys(func(p workload.KeyProgress) {
 		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
 	})
-	if entry, _ := testbed.Entry(s.cluster, s.Plan.Load.Endpoints); slices.Equal(entry, s.cluster.Nodes()) {
-		s.clients.AnswerRoles(testbed.LeaderOf(s.cluster))
+	if entry.Replicas {
+		g.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
-	s.clientPrograms = s.spec().Target == program.Lines
-	if s.clientPrograms || s.Plan.ChangesMembers() {
-		go s.sendRoles()
+	if g.programs || s.Plan.ChangesMembers() {
+		go g.sendRoles()
 	}
-	return nil
+	return g, nil
+}
+
+func (g *generatedLoad) Prepare(ctx context.Context) error {
+	if err := g.preload(ctx); err != nil {
+		return err
+	}
+	return g.calibrate(ctx)
+}
+
+func (g *generatedLoad) Run(ctx context.Context) (workload.Report, error) {
+	report, err := g.Generator.Run(ctx, g.s.spec())
+	g.unanswered = report.Fail+report.Unknown > 0
+	return report, err
+}
+
+func (g *generatedLoad) CPUTime() time.Duration {
+	sum := telemetry.CPUTime(g.PID())
+	if g.programs {
+		sum += g.ProgramsCPU()
+	}
+	return sum
 }
 
 // preload writes every key if the plan requests it, and waits until the replicas have caught up.
-func (s *session) preload(ctx context.Context) error {
+func (g *generatedLoad) preload(ctx context.Context) error {
+	s := g.s
 	if !s.Plan.Load.Preload {
 		return nil
 	}
 	s.note("preload    writing %d keys", s.Plan.Load.Keys)
 	began := time.Now()
-	if err := s.clients.Preload(ctx, s.spec()); err != nil {
+	if err := g.Preload(ctx, s.spec()); err != nil {
 		return err
 	}
 	s.note("preload    %d keys written in %v", s.Plan.Load.Keys, time.Since(began).Round(time.Millisecond))
@@ -52,18 +88,37 @@ func (s *session) preload(ctx context.Context) error {
 	return context.Cause(ctx)
 }
 
+// calibrate turns a load that is a share of the maximum into a rate.
+func (g *generatedLoad) calibrate(ctx context.Context) error {
+	s := g.s
+	l := s.Plan.Load
+	s.rate = l.Rate
+	if !l.NeedsMax() {
+		return testbed.Wrap("create clients", g.Dial(ctx, s.spec()))
+	}
+	s.note("calibrate  closed loop for %v", calibrateFor)
+	max, err := g.Calibrate(ctx, s.spec(), calibrateFor)
+	if err != nil {
+		return fmt.Errorf("calibrate load: %w", err)
+	}
+	s.max = max
+	s.rate = cmp.Or(l.Rate, max*l.OfMax)
+	return nil
+}
+
 // sendRoles tells the load generator of each change of a role or of the members, until the generator exits.
-func (s *session) sendRoles() {
+func (g *generatedLoad) sendRoles() {
+	s := g.s
 	tick := time.NewTicker(rolesEvery)
 	defer tick.Stop()
 	for sent := []workload.Node(nil); ; {
 		select {
-		case <-s.clients.Done():
+		case <-g.Done():
 			return
 		case <-tick.C:
 		}
 		if now := testbed.Nodes(s.cluster); !slices.Equal(now, sent) {
-			s.clients.SetNodes(now)
+			g.SetNodes(now)
 			sent = now
 		}
 	}

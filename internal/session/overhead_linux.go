@@ -63,8 +63,8 @@ func (m *overheadMeter) read() run.Overhead {
 	if pid := c.Switch().WirePID(); pid > 0 {
 		o.Parts.Wire = int64(telemetry.CPUTime(pid))
 	}
-	if m.s.clients != nil {
-		p := m.s.clients.Progress()
+	if m.s.load != nil {
+		p := m.s.load.Progress()
 		o.Parts.History = int64(p.HistoryCPU)
 		o.Parts.Checker = int64(p.CheckerCPU)
 	}

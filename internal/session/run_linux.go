@@ -28,7 +28,6 @@ import (
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
 	"brownout/internal/workload"
-	"brownout/internal/workload/tool"
 )
 
 // Options of one run.
@@ -145,13 +144,6 @@ func Run(ctx context.Context, o Options) (err error) {
 	return s.keep(ctx)
 }
 
-// A loadSource is the load generator or a load tool.
-type loadSource interface {
-	Progress() workload.Progress
-	EndAt(ctx context.Context, end time.Duration) error
-	Finish(ctx context.Context) error
-}
-
 // A session is one run in progress.
 type session struct {
 	Options
@@ -163,9 +155,7 @@ type session struct {
 	target   cluster.Target // of the first serving group: clients speak its protocol
 	cluster  *cluster.Cluster
 	nemesis  *faults.Nemesis
-	load     loadSource          // clients or tool
-	clients  *workload.Generator // nil with a load tool
-	tool     *tool.Load
+	load     loadSource
 	clock    clock.Clock
 	line     *clock.Line      // of the plan
 	lasted   *plan.Plan       // with the phases as long as they lasted, see holdWhenAsked
@@ -181,12 +171,10 @@ type session struct {
 	heals    *heals
 	follower atomic.Pointer[func(run.Event)] // see [session.follow]
 
-	stopAdmitting  func()                    // ends [session.admit]; may be nil
-	marks          map[string][]nodelog.Mark // by node: where its log stood when each fault was due
-	commands       *testbed.Commands         // the load tool and the checks
-	clientPrograms bool                      // the clients are processes of the user's
-	stepFailed     bool                      // a command of the scenario ended the start; the testbed did not fail
-	unanswered     bool                      // some operations of the load did not succeed
+	stopAdmitting func()                    // ends [session.admit]; may be nil
+	marks         map[string][]nodelog.Mark // by node: where its log stood when each fault was due
+	commands      *testbed.Commands         // the load tool and the checks
+	stepFailed    bool                      // a command of the scenario ended the start; the testbed did not fail
 }
 
 func (s *session) path(name string) string { return filepath.Join(s.Dir, name) }
@@ -275,10 +263,8 @@ func (s *session) setup(ctx context.Context) error {
 		return err
 	}
 	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond), led(s.cluster.Leaders()))
-	if s.Plan.Load.Tool == nil {
-		if err := s.startClients(ctx); err != nil {
-			return fmt.Errorf("start load generator: %w", err)
-		}
+	if s.load, err = s.openLoad(ctx); err != nil {
+		return err
 	}
 	if !s.NoStacks {
 		s.symbols = observe.Symbols(testbed.Subjects(s.cluster))
@@ -286,13 +272,7 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.measureNoise(ctx); err != nil {
 		return err
 	}
-	if s.Plan.Load.Tool != nil {
-		return s.startTool(ctx)
-	}
-	if err := s.preload(ctx); err != nil {
-		return err
-	}
-	return s.calibrate(ctx)
+	return s.load.Prepare(ctx)
 }
 
 // admit lets users enter the nodes until the record is closed. The run does not depend on it.
@@ -369,23 +349,6 @@ func (s *session) baseline() plan.Phase {
 	return plan.Phase{}
 }
 
-// calibrate turns a load that is a share of the maximum into a rate.
-func (s *session) calibrate(ctx context.Context) error {
-	l := s.Plan.Load
-	s.rate = l.Rate
-	if !l.NeedsMax() {
-		return testbed.Wrap("create clients", s.clients.Dial(ctx, s.spec()))
-	}
-	s.note("calibrate  closed loop for %v", calibrateFor)
-	max, err := s.clients.Calibrate(ctx, s.spec(), calibrateFor)
-	if err != nil {
-		return fmt.Errorf("calibrate load: %w", err)
-	}
-	s.max = max
-	s.rate = cmp.Or(l.Rate, max*l.OfMax)
-	return nil
-}
-
 // spec tells the load generator what to do.
 func (s *session) spec() workload.Spec {
 	sp := workload.Spec{
@@ -393,13 +356,11 @@ func (s *session) spec() workload.Spec {
 		Watch: s.Watch, Audit: s.audit, Nodes: testbed.Nodes(s.cluster),
 		Shards: testbed.Shards(s.target), Spool: s.path(run.SpoolFile), History: s.path(run.HistoryFile),
 	}
-	entry, routing := testbed.Entry(s.cluster, s.Plan.Load.Endpoints)
-	if s.Plan.ChangesMembers() && slices.Equal(entry, s.cluster.Nodes()) {
-		entry = entry[0].Replicas() // clients use those of sp.Nodes
-	}
-	sp.Endpoints = testbed.EndpointsOf(entry)
-	sp.Load.Endpoints = routing
-	sp.Target, sp.Options = testbed.Protocol(s.Plan.Target.Kind, entry[0].Target())
+	entry := testbed.EntryOf(s.Plan, s.cluster)
+	sp.Endpoints = entry.Endpoints
+	sp.Load.Endpoints = entry.Routing
+	sp.Target = entry.Protocol
+	sp.Options = entry.Options
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}
@@ -425,7 +386,7 @@ func (s *session) drive(ctx context.Context) error {
 	defer s.follower.Store(nil)
 	s.events.Emit(run.Event{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{
 		RatePerS: s.rate, MaxPerS: s.max, Clients: s.Plan.Load.Clients, ValueSize: s.Plan.Load.ValueSize,
-		Compression: s.Plan.Load.Compression, Audits: s.clients != nil, StaleReads: s.audit.Converge,
+		Compression: s.Plan.Load.Compression, Audits: s.Plan.Load.Source().Keyed, StaleReads: s.audit.Converge,
 		Zero: s.clock.Zero(), ZeroTime: s.clock.Time(0).UTC().Format(time.RFC3339Nano),
 	})})
 
@@ -506,15 +467,8 @@ func (s *session) runLoad(ctx context.Context) error {
 			}
 		}()
 	}
-	var rep workload.Report
-	var err error
-	if s.tool != nil {
-		rep, err = s.tool.Run(ctx, s.clock)
-	} else {
-		rep, err = s.clients.Run(ctx, s.spec())
-	}
+	rep, err := s.load.Run(ctx)
 	s.events.Emit(run.Event{Type: run.LoadEnded, Data: run.Pack(rep)})
-	s.unanswered = rep.Fail+rep.Unknown > 0
 	return err
 }
 
@@ -522,13 +476,14 @@ func (s *session) runLoad(ctx context.Context) error {
 // generator tells of. It does not wait for what is still in flight: by the end
 // of the load, the faults are long to be healed.
 func (s *session) awaitViolation(ctx context.Context) error {
-	if s.clients == nil {
+	a, ok := s.load.(auditor)
+	if !ok {
 		return nil
 	}
 	select {
 	case <-ctx.Done():
 		return nil
-	case v := <-s.clients.Violated():
+	case v := <-a.Violated():
 		s.events.Emit(run.Event{Type: run.Violated, Text: v.Text, Data: run.Pack(run.ViolatedData{
 			Op: v.Op, Returned: int64(v.Returned), Found: int64(v.Found),
 		})})

@@ -9,13 +9,10 @@ import (
 	"time"
 
 	"brownout/cluster"
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	systems "brownout/internal/target"
 	"brownout/internal/testbed"
-	"brownout/internal/workload"
-	"brownout/internal/workload/catalog"
 )
 
 // Bounds of the wait for a store to recover.
@@ -23,14 +20,14 @@ const (
 	recoverWithin = 15 * time.Second // at least; see [patience]
 	longestOutage = 2 * time.Minute  // that adds to it: TCP retransmits at least this often
 	catchUpRounds = 4                // times the patience, for replicas that still advance
-	probeKey      = "bo-probe-1"
 )
 
 // settle runs after the last heal: wait until the nodes agree, read every key
 // once more, and run the checks. It records a store that does not recover.
 func (s *session) settle(ctx context.Context) error {
-	if s.clients != nil {
-		if err := s.clients.HangUp(ctx, s.spec()); err != nil {
+	v, verifies := s.load.(verifier)
+	if verifies {
+		if err := v.hangUp(ctx); err != nil {
 			return fmt.Errorf("close the load's clients: %w", err)
 		}
 	}
@@ -59,7 +56,7 @@ func (s *session) settle(ctx context.Context) error {
 		}
 	}
 	failed := s.quiesce(ctx)
-	if failed != nil && failed.Stage == run.AtReady && s.readyWithoutActors(ctx) {
+	if failed != nil && failed.Stage == run.AtReady && verifies && s.readyWithoutActors(ctx, v) {
 		failed = s.quiesce(ctx)
 	}
 	record(failed)
@@ -71,8 +68,8 @@ func (s *session) settle(ctx context.Context) error {
 	}
 	settled := failed == nil && hangs == nil
 	s.compareReplicas(ctx, settled)
-	if s.clients != nil {
-		err = s.readBack(ctx, within, settled, record)
+	if verifies {
+		err = v.verify(ctx, within, settled, record)
 	}
 	if err == nil && healthy && settled {
 		s.runChecks(ctx)
@@ -82,51 +79,13 @@ func (s *session) settle(ctx context.Context) error {
 
 // readyWithoutActors closes the connections of watchers, lease holders and consumers, which may be all that the store
 // accepts. It reports whether the nodes are ready then.
-func (s *session) readyWithoutActors(ctx context.Context) bool {
-	w, _ := catalog.Named(s.Plan.Load.Kind)
-	if w.Actors == nil || s.clients.Release(ctx, s.spec(), readHasty) != nil {
+func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
+	if !v.releaseActors(ctx) {
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, boxWithin)
 	defer cancel()
 	return s.cluster.WaitReady(ctx) == nil
-}
-
-// readBack reads every written key, and records a settled store that serves no request.
-func (s *session) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
-	back, err := s.clients.ReadBack(ctx, s.spec(), nil, within)
-	if err == nil {
-		err = s.clients.Release(ctx, s.spec(), 0)
-	}
-	if err != nil && ctx.Err() == nil {
-		return fmt.Errorf("final reads: %w", err)
-	}
-	ended := s.clock.Now()
-	defer func() {
-		s.events.Emit(run.Event{T: int64(ended), Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
-			Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
-		})})
-	}()
-	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
-	// once can overload a correct store.
-	var failed *failure
-	switch w, _ := catalog.Named(s.Plan.Load.Kind); {
-	case !settled || ctx.Err() != nil:
-	case len(back.Missing) > 0:
-		failed, err = s.confirm(ctx, run.AtReads, w.Final(back.Missing[0]))
-		record(failed)
-		if failed == nil && err == nil { // the store serves one client, so that one reads the rest
-			rest, err := s.clients.ReadBack(ctx, s.spec(), back.Missing, within)
-			if err != nil {
-				return fmt.Errorf("final reads: %w", err)
-			}
-			back.Missing = rest.Missing
-		}
-	case s.unanswered && len(s.Plan.Faults)+len(s.Plan.Actions) > 0 && back.Keys > 0:
-		failed, err = s.confirm(ctx, run.AtWrites, w.Write(probeKey))
-		record(failed)
-	}
-	return err
 }
 
 // patience is how long a store gets to recover after the load has ended. Its own timeouts may need longer than
@@ -178,17 +137,6 @@ func (s *session) quiesce(ctx context.Context) *failure {
 		}
 	}
 	return nil
-}
-
-// confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
-func (s *session) confirm(ctx context.Context, stage run.Stage, req history.Request) (*failure, error) {
-	refusal, err := s.clients.Probe(ctx, s.spec(), workload.Probe{Request: req, Within: patience(s.Plan)})
-	if refusal == nil {
-		return nil, testbed.Wrap("probe the store", err)
-	}
-	f := &failure{run.FailureData{Stage: stage}}
-	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
-	return f, nil
 }
 
 func agreed(st []cluster.Status) bool {

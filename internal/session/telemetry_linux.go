@@ -41,17 +41,10 @@ func (s *session) testbedCPU() time.Duration {
 
 // loadCPU is the CPU time of the load generator and its client programs, or of the load tool.
 func (s *session) loadCPU() time.Duration {
-	if s.tool != nil {
-		return s.tool.CPUTime()
-	}
-	if s.clients == nil {
+	if s.load == nil {
 		return 0
 	}
-	sum := telemetry.CPUTime(s.clients.PID())
-	if s.clientPrograms {
-		sum += s.clients.ProgramsCPU()
-	}
-	return sum
+	return s.load.CPUTime()
 }
 
 // measureNoise records what the host does beside us, and how fast its disk is.

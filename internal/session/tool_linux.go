@@ -15,24 +15,47 @@ import (
 	"brownout/internal/seed"
 	"brownout/internal/target/program"
 	"brownout/internal/testbed"
+	"brownout/internal/workload"
 	"brownout/internal/workload/tool"
 )
 
-// startTool starts the load tool and waits until it works.
-func (s *session) startTool(ctx context.Context) error {
+// A toolLoad is the [loadSource] of a load tool.
+type toolLoad struct {
+	*tool.Load // nil until Prepare has started the tool
+	s          *session
+}
+
+// Prepare starts the load tool and waits until it works.
+func (t *toolLoad) Prepare(ctx context.Context) error {
+	s := t.s
 	o, err := s.commands.ToolOptions()
 	if err != nil {
 		return err
 	}
 	o.Emit = s.events.Emit
-	s.tool, err = tool.Start(ctx, o)
-	if s.tool != nil {
-		s.load = s.tool
-	}
+	t.Load, err = tool.Start(ctx, o)
 	if toolFailed(err) {
 		s.events.Emit(run.Event{Type: run.ToolFailed, Text: err.Error()})
 	}
 	return err
+}
+
+func (t *toolLoad) Run(ctx context.Context) (workload.Report, error) {
+	return t.Load.Run(ctx, t.s.clock)
+}
+
+func (t *toolLoad) CPUTime() time.Duration {
+	if t.Load == nil {
+		return 0
+	}
+	return t.Load.CPUTime()
+}
+
+func (t *toolLoad) Finish(ctx context.Context) error {
+	if t.Load == nil {
+		return nil
+	}
+	return t.Load.Finish(ctx)
 }
 
 func toolFailed(err error) bool {

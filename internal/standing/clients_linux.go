@@ -18,21 +18,22 @@ import (
 	"brownout/internal/target"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 )
 
 var errNoClient = errors.New("the scenario has no target.client")
 
 // clients creates clients of a cluster in this process, which is outside the clients' namespace.
 type clients struct {
-	dialer workload.Dialer
-	to     workload.Cluster
+	dialer   workload.Dialer
+	to       workload.Cluster
+	load     plan.Load // has the operations and keys to send
+	workload catalog.Workload
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
 func hasClient(p *plan.Plan, c *cluster.Cluster) bool {
-	entry, _ := testbed.Entry(c, p.Load.Endpoints)
-	protocol, _ := testbed.Protocol(p.Target.Kind, entry[0].Target())
-	return protocol != ""
+	return testbed.EntryOf(p, c).Protocol != ""
 }
 
 // openClients returns [errNoClient] for a target without a client protocol. dir is the cluster's directory.
@@ -40,19 +41,26 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	if !hasClient(p, c) {
 		return nil, errNoClient
 	}
-	entry, routing := testbed.Entry(c, p.Load.Endpoints)
-	if entry[0].Serves() && len(entry) == len(c.Nodes()) && routing != workload.ByClient {
-		routing = "leader"
+	entry := testbed.EntryOf(p, c)
+	if entry.Replicas && entry.Routing != workload.ByClient && p.Load.HTTP == nil {
+		entry.Routing = "leader"
 	}
-	protocol, options := testbed.Protocol(p.Target.Kind, entry[0].Target())
-	dialer, err := target.Dialer(protocol)
+	dialer, err := target.Dialer(entry.Protocol)
 	if err != nil {
 		return nil, err
 	}
-	cl := &clients{dialer: dialer}
+	cl := &clients{dialer: dialer, load: p.Load}
+	if !p.Load.Source().Adjustable { // the operations of a load tool are unknown
+		kv, _ := catalog.Named(catalog.Default)
+		cl.load = plan.Load{Keys: askKeys, Mix: kv.Mix}
+	}
+	if cl.workload, err = catalog.For(cl.load); err != nil {
+		return nil, err
+	}
 	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
 	cl.to = workload.Cluster{
-		Endpoints: testbed.EndpointsOf(entry), Shards: testbed.Shards(c.Target()), Prefer: routing, Options: options,
+		Endpoints: entry.Endpoints, Shards: testbed.Shards(c.Target()), Prefer: entry.Routing, Options: entry.Options,
+		Workload: cl.load.Kind, Settings: cl.load.Settings,
 		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, c.ClientNetNS(), network, addr)

@@ -2,7 +2,6 @@ package standing
 
 import (
 	"context"
-	"fmt"
 	"net/netip"
 	"strconv"
 	"sync"
@@ -14,17 +13,17 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
 	"brownout/internal/workload/tool"
 )
 
 // The requests by which a standing cluster's response times are known: nobody else's clients
 // report to us.
 const (
-	askEvery  = 25 * time.Millisecond // reads and writes in turn
+	askEvery  = 25 * time.Millisecond // the operations take turns
 	askers    = 8                     // clients, each with its share: one that waits holds up no other
 	askWithin = time.Second
-	askKeys   = 4
-	askKey    = "bo-probe-" // and a number
+	askKeys   = 4 // the first keys of the load
 )
 
 // A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
@@ -86,7 +85,7 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 	var asking sync.WaitGroup
 	began := w.clock.Now()
 	for i, c := range all {
-		asking.Go(func() { w.askAs(ctx, c, i, began, record) })
+		asking.Go(func() { w.askAs(ctx, clients, c, i, began, record) })
 	}
 	asking.Wait()
 	return nil
@@ -94,7 +93,10 @@ func (w *prober) run(ctx context.Context, record func(history.Op)) error {
 
 // askAs sends one client's share of the requests. They are due by the clock, however long the
 // others take, and response times count from then.
-func (w *prober) askAs(ctx context.Context, c workload.Client, client int, began time.Duration, emit func(history.Op)) {
+func (w *prober) askAs(
+	ctx context.Context, of *clients, c workload.Client, client int, began time.Duration, emit func(history.Op),
+) {
+	kinds := catalog.ProbeKinds(of.load)
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for n := client; ; n += askers {
@@ -109,11 +111,8 @@ func (w *prober) askAs(ctx context.Context, c workload.Client, client int, began
 			return
 		case <-timer.C:
 		}
-		req := history.Request{Kind: history.Get, Key: fmt.Sprint(askKey, 1+n/2%askKeys)}
-		if n%2 == 1 {
-			req.Kind = history.Put
-			req.Value = strconv.Itoa(n)
-		}
+		key := "k" + strconv.Itoa(n/len(kinds)%min(askKeys, of.load.Keys))
+		req := of.workload.Probe(n, kinds[n%len(kinds)], key)
 		bounded, cancel := context.WithTimeout(ctx, askWithin)
 		call := w.clock.Now()
 		rep := c.Do(bounded, req)

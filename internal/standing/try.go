@@ -20,7 +20,8 @@ const (
 	StepClient  = "client" // the client connected, or its program started
 	StepWrite   = "write"
 	StepRead    = "read"
-	StepLoad    = "load" // workload.command
+	StepRequest = "request" // of an HTTP load
+	StepLoad    = "load"    // workload.command
 )
 
 // A Step is one thing that "brownout try" did or saw.
@@ -73,9 +74,12 @@ func remedy(err error, steps []Step) string {
 			"If it starts slowly, raise target.start_timeout"
 	case failed(StepLoad, ""):
 		return "correct workload.command. To run it by hand: brownout up FILE, then brownout enter client"
+	case failed(StepRequest, ""):
+		return "correct the request in workload.requests, or add the response's code to its status. " +
+			"workload.endpoints and workload.port select the server"
 	case failed(StepClient, ""), failed(StepWrite, ""), failed(StepRead, ""):
-		return "target.client has to speak the protocol of target.port, and a get has to return the value of the " +
-			"last put. If the store needs a table or a user first, add a step to target.setup"
+		return "target.client has to speak the protocol of target.port, and a read has to return the value of the " +
+			"last write. If the store needs a table, a stream or a user first, add a step to target.setup"
 	}
 	return ""
 }

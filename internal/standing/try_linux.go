@@ -15,7 +15,9 @@ import (
 	"brownout/cluster"
 	"brownout/internal/clock"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/target/httpload"
 	"brownout/internal/target/program"
 	"brownout/internal/testbed"
 	"brownout/internal/workload"
@@ -25,8 +27,7 @@ import (
 const (
 	answersEvery = 20 * time.Millisecond // between looks at the probes' latest answers
 	sameReading  = 3                     // different raw answers that are shown while their reading stays the same
-	tryKey       = "bo-try"
-	tryWithin    = 10 * time.Second // for the write, and for the read: a store may be ready before it serves
+	tryWithin    = 10 * time.Second      // for each operation: a store may be ready before it serves
 	tryAgain     = 200 * time.Millisecond
 	tryLoad      = 2 * time.Second
 	logLines     = 10
@@ -43,8 +44,8 @@ type tryout struct {
 	repeats map[[2]string]int // by kind and node: steps with the latest reading
 }
 
-// Try starts a plan's cluster, sends it a write and a read or runs its load tool briefly, and stops it. It passes each
-// step to show as it happens. The result is complete even with an error.
+// Try starts a plan's cluster, sends each operation of its workload or runs its load tool briefly, and stops it. It
+// passes each step to show as it happens. The result is complete even with an error.
 func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	t := &tryout{StartOptions: o, began: time.Now(), show: show, repeats: map[[2]string]int{}}
 	cfg, err := testbed.Config(o.Plan)
@@ -68,10 +69,10 @@ func Try(ctx context.Context, o StartOptions, show func(Step)) (Tried, error) {
 	err = withCluster(ctx, o, cfg, func(c *cluster.Cluster) error {
 		settle()
 		t.showStatuses(ctx, c)
-		if o.Plan.Load.Tool != nil {
+		if !o.Plan.Load.Source().Adjustable {
 			return t.runTool(ctx, c)
 		}
-		return t.writeAndRead(ctx, c)
+		return t.sendOperations(ctx, c)
 	})
 	settle()
 	if err == nil {
@@ -168,7 +169,7 @@ func (t *tryout) showStatuses(ctx context.Context, c *cluster.Cluster) {
 	}
 }
 
-func (t *tryout) writeAndRead(ctx context.Context, c *cluster.Cluster) error {
+func (t *tryout) sendOperations(ctx context.Context, c *cluster.Cluster) error {
 	clients, err := openClients(t.Plan, c, t.Dir)
 	if errors.Is(err, errNoClient) {
 		t.add(Step{Kind: StepClient, Reading: "no write and no read: " + err.Error()}, nil)
@@ -182,23 +183,39 @@ func (t *tryout) writeAndRead(ctx context.Context, c *cluster.Cluster) error {
 		return err
 	}
 	defer client.Close()
-	value := "try-" + t.Short
-	put := history.Request{Kind: history.Put, Key: tryKey, Value: value}
-	if err := t.send(ctx, client, StepWrite, put, nil); err != nil {
-		return err
-	}
-	return t.send(ctx, client, StepRead, history.Request{Kind: history.Get, Key: tryKey}, &value)
+	clients.workload.Try(clients.load, func(req history.Request, want string) (rep history.Reply) {
+		if err == nil {
+			rep, err = t.send(ctx, client, req, want)
+		}
+		return rep
+	})
+	return err
 }
 
-// send repeats a request until it succeeds and, if want is not nil, returns that value.
-func (t *tryout) send(ctx context.Context, c workload.Client, kind string, req history.Request, want *string) error {
-	asked := strings.TrimSpace(fmt.Sprint(req.Kind, " ", req.Key, " ", req.Value))
+// stepOf describes a request.
+func (t *tryout) stepOf(req history.Request) Step {
+	if h := t.Plan.Load.HTTP; h != nil {
+		r := h.Requests[slices.IndexFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(req.Kind) })]
+		return Step{Kind: StepRequest, Asked: fmt.Sprintf("%s: %s %s", r.Name, r.Method, httpload.Expand(r.Path, req))}
+	}
+	words := strings.Fields(fmt.Sprintln(req.Kind, req.Key, req.Value, req.Data))
+	s := Step{Kind: StepWrite, Asked: strings.Join(words, " ")}
+	if req.Kind.IsRead() {
+		s.Kind = StepRead
+	}
+	return s
+}
+
+// send repeats a request until it succeeds with a reply that contains want.
+func (t *tryout) send(ctx context.Context, c workload.Client, req history.Request, want string) (history.Reply, error) {
 	for end := time.Now().Add(tryWithin); ; {
 		once, cancel := context.WithTimeout(ctx, max(t.Plan.Load.Timeout, askWithin))
 		began := time.Now()
 		rep := c.Do(once, req)
 		cancel()
-		s := Step{Kind: kind, Node: rep.Node, Asked: asked}
+		s := t.stepOf(req)
+		s.Node = rep.Node
+		s.Raw = string(rep.Data)
 		err := error(nil)
 		if rep.Found != nil {
 			s.Raw = *rep.Found
@@ -206,25 +223,32 @@ func (t *tryout) send(ctx context.Context, c workload.Client, kind string, req h
 		switch {
 		case rep.Outcome != history.OK:
 			err = fmt.Errorf("%s: %v", rep.Outcome, rep.Err)
-		case want != nil && rep.Found == nil:
-			err = fmt.Errorf("the key is absent, although the write of %q succeeded", *want)
-		case want != nil && *rep.Found != *want:
-			err = fmt.Errorf("the value is not the written %q", *want)
+		case want != "" && req.Kind == history.Get && rep.Found == nil:
+			err = fmt.Errorf("the key is absent, although the write of %q succeeded", want)
+		case want != "" && req.Kind == history.Get && s.Raw != want && !appended(s.Raw, want):
+			err = fmt.Errorf("the value is not the written %q", want)
+		case !strings.Contains(s.Raw, want):
+			err = fmt.Errorf("the reply lacks %s", want)
 		default:
 			s.Reading = fmt.Sprint("ok in ", time.Since(began).Round(10*time.Microsecond))
 		}
 		t.add(s, err)
 		if err == nil {
-			return nil
+			return rep, nil
 		} else if time.Now().After(end) {
-			return fmt.Errorf("the %s failed for %v: %w", kind, tryWithin, err)
+			return rep, fmt.Errorf("the %s failed for %v: %w", s.Kind, tryWithin, err)
 		}
 		select {
 		case <-ctx.Done():
-			return context.Cause(ctx)
+			return rep, context.Cause(ctx)
 		case <-time.After(tryAgain):
 		}
 	}
+}
+
+// appended reports whether a value ends with the element of an append.
+func appended(value, element string) bool {
+	return strings.HasPrefix(element, "+") && strings.HasSuffix(value, element)
 }
 
 // runTool runs workload.command as a run does, and shows what was measured.
@@ -260,7 +284,7 @@ func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 	}
 	s.Raw = output.String()
 	s.Reading = fmt.Sprintf("%d requests ok, %d failed, %d unknown in %v; source: %s",
-		counts.OK, counts.Fail, counts.Unknown, tryLoad, report.Source)
+		counts.OK, counts.Fail, counts.Unknown, tryLoad, run.Load{Tool: &report}.Origin())
 	t.add(s, nil)
 	return nil
 }

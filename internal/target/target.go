@@ -15,6 +15,7 @@ import (
 	"brownout/internal/run"
 	"brownout/internal/target/compose"
 	"brownout/internal/target/etcd"
+	"brownout/internal/target/httpload"
 	"brownout/internal/target/install"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/kv"
@@ -115,8 +116,14 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	return groups, nil
 }
 
+// httpDialer belongs to no row: the workload selects it.
+var httpDialer = httpload.NewDialer()
+
 // Dialer returns the dialer for a client protocol.
 func Dialer(protocol string) (workload.Dialer, error) {
+	if protocol == httpload.Protocol {
+		return httpDialer, nil
+	}
 	for _, d := range Defs {
 		if d.Dialer != nil && cmp.Or(d.Protocol, d.Name) == protocol {
 			return d.Dialer, nil

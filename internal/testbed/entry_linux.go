@@ -1,19 +1,53 @@
 package testbed
 
 import (
+	"maps"
+	"slices"
+
 	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/httpload"
+	"brownout/internal/workload"
 )
 
-// Entry returns the nodes that clients connect to for a value of workload.endpoints, and the routing among them. A
-// group's name stands for its nodes with the routing any, and an auxiliary node's name for that node. Clients speak
-// the protocol of the first node's target.
-func Entry(c *cluster.Cluster, endpoints string) (nodes []*cluster.Node, routing string) {
-	n, ok := c.Node(endpoints)
-	switch members := c.Boxes()[0].Members(endpoints); {
+// An Entry says where and how the clients of a load connect.
+type Entry struct {
+	Endpoints []workload.Endpoint
+	Replicas  bool   // the endpoints are those of all serving nodes, so the cluster's roles apply to them
+	Routing   string // see [workload.Cluster.Prefer]
+	Protocol  string // "" if brownout has no client for the nodes
+	Options   map[string]string
+}
+
+// EntryOf resolves workload.endpoints. A group's name stands for its nodes with the routing any, and an auxiliary
+// node's name for that node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first node.
+func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
+	e := Entry{Routing: p.Load.Endpoints}
+	nodes := c.Nodes()
+	n, ok := c.Node(e.Routing)
+	switch members := c.Boxes()[0].Members(e.Routing); {
 	case ok && !n.Serves():
-		return []*cluster.Node{n}, endpoints
+		nodes = []*cluster.Node{n}
 	case !ok && len(members) > 0:
-		return members, "any"
+		nodes = members
+		e.Routing = "any"
 	}
-	return c.Nodes(), endpoints
+	e.Replicas = slices.Equal(nodes, c.Nodes())
+	if e.Replicas && p.ChangesMembers() {
+		nodes = nodes[0].Replicas() // clients use those that [Nodes] lists
+	}
+	e.Endpoints = EndpointsOf(nodes)
+	e.Protocol, e.Options = Protocol(p.Target.Kind, nodes[0].Target())
+	if h := p.Load.HTTP; h != nil {
+		options := httpload.Options(*h)
+		maps.Copy(options, e.Options)
+		e.Protocol = httpload.Protocol
+		e.Options = options
+		for i, n := range nodes {
+			if h.Port != 0 {
+				e.Endpoints[i].Addr = n.Addr(h.Port)
+			}
+		}
+	}
+	return e
 }

@@ -10,19 +10,21 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/stats"
 )
 
 // ErrNoneSucceeded reports a calibration in which almost no operation succeeded.
 var ErrNoneSucceeded = errors.New("no operation succeeded for most of the time")
 
-// calibrate runs the load's mix as a closed loop on keys of its own for d and
+// calibrate runs the load's mix as a closed loop for d and
 // returns the operations a second that it sustains: the median over parts of
 // that time, the first tenth left out, when connections are made.
 func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) {
 	const parts = 10
 	spec := p.spec.Load
 	spec.Closed = true
+	spec.Entries = nil
 	s := NewStream(spec, p.spec.Seed+1)
 	var mu sync.Mutex
 	var done [parts]atomic.Int64
@@ -39,17 +41,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 				mu.Lock()
 				row := s.Next()
 				mu.Unlock()
-				kind := history.Kind(row.Kind)
-				req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
-				req.Data = history.Data(strings.ReplaceAll(row.Data, `"`+row.Key, `"`+req.Key))
-				if row.Value != "" {
-					// A token of its own: a store that deduplicates must not know the load's values already.
-					req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
-				}
-				if kind == history.CAS {
-					req.Expect = p.spec.padding().Pad(neverWritten)
-				}
-				rep := p.ask(c, call, req)
+				rep := p.ask(c, call, p.calibrationRequest(row))
 				if part := int64(parts * (p.clock.Now() - start) / d); rep.Outcome == history.OK && part < parts {
 					done[part].Add(1)
 				} else if rep.Err != nil {
@@ -76,4 +68,27 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 		err = fmt.Errorf("%w: %w", err, *why)
 	}
 	return 0, err
+}
+
+// calibrationIDs is the id after which those of an HTTP load's calibration begin. It fits a 32-bit column.
+const calibrationIDs = 1_000_000_000
+
+// calibrationRequest returns an operation that no history records. It avoids the keys whose values are checked.
+func (p *pool) calibrationRequest(row plan.Row) history.Request {
+	kind := history.Kind(row.Kind)
+	if !p.spec.Load.Source().Keyed {
+		req := p.workload.Stream(calibrationIDs+row.Op, kind, row.Key)
+		req.Value = p.spec.padding().Pad(req.Value)
+		return req
+	}
+	req := history.Request{Kind: kind, Key: "cal" + row.Key[1:]}
+	req.Data = history.Data(strings.ReplaceAll(row.Data, `"`+row.Key, `"`+req.Key))
+	if row.Value != "" {
+		// A token of its own: a store that deduplicates must not know the load's values already.
+		req.Value = p.spec.padding().OnWire(kind, "c"+row.Value)
+	}
+	if kind == history.CAS {
+		req.Expect = p.spec.padding().Pad(neverWritten)
+	}
+	return req
 }

@@ -76,7 +76,7 @@ func (s *seen) put(key string, value *string) {
 
 // newPool dials the clients of a load.
 func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*pool, error) {
-	w, err := catalog.Named(spec.Load.Kind)
+	w, err := catalog.For(spec.Load)
 	if err != nil {
 		return nil, err
 	}
@@ -374,7 +374,7 @@ func (l *load) take(ctx context.Context) (row plan.Row, ok bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.offered++
-	return l.stream.Next(), true
+	return l.stream.nextAt(l.clock.Now() - l.spec.Start), true
 }
 
 func (l *load) lateBy(it item, call time.Duration) {

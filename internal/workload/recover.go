@@ -25,12 +25,16 @@ func Recover(s Spec) error {
 	return convert(s, s.lost)
 }
 
+// unplanned reports whether the operations depend on the times of their calls, so that lost ones cannot be derived.
+// [Recover] then makes the outcome of each operation unknown that a lost one may have affected.
+func (s Spec) unplanned() bool { return s.Load.Closed && s.Load.Entries != nil }
+
 // lost yields the planned operations that may have been sent and are not known,
 // in order of their due times.
 func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[history.Op] {
 	return func(yield func(history.Op) bool) {
-		if s.Load.Tool != nil {
-			return // its requests are not planned
+		if !s.Load.Source().Keyed || s.unplanned() {
+			return
 		}
 		stream := NewStream(s.Load, s.Seed)
 		client := 1 << 30 // above all real ones
@@ -93,10 +97,14 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 		return fmt.Errorf("open spool: %w", err)
 	}
 	next := func() (history.Op, bool) { return history.Op{}, false }
+	certain := int64(math.MaxInt64) // replies up to this time keep their outcome
 	if missing != nil {
 		known, last, until, err := survey(in, st.Size())
 		if err != nil {
 			return err
+		}
+		if s.unplanned() { // a lost operation was called at most a timeout before the last flush
+			certain = int64(until - 2*(s.Load.Timeout+flushEvery))
 		}
 		var stop func()
 		next, stop = iter.Pull(missing(known, last, until))
@@ -124,6 +132,10 @@ func convert(s Spec, missing func(known spooled, last int64, until time.Duration
 		}
 		for ; more && extra.Call <= op.Call; extra, more = next() {
 			_ = w.Write(&extra)
+		}
+		if op.Return > certain && op.Outcome == history.OK && op.Phase != history.Preload {
+			op.Outcome = history.Unknown
+			op.Error = "lost: the load generator ended before it recorded the concurrent operations"
 		}
 		_ = w.Write(&op)
 	}

@@ -35,10 +35,10 @@ const MaxCompression = 100
 
 // Check validates the fields of a load that a [Stream] reads.
 func Check(l plan.Load) error {
-	if l.Tool != nil {
+	if !l.Source().Adjustable {
 		return nil
 	}
-	w, err := catalog.Named(l.Kind)
+	w, err := catalog.For(l)
 	if err != nil {
 		return fmt.Errorf("kind: %w", err)
 	}
@@ -115,9 +115,9 @@ func NewStream(l plan.Load, seedOf uint64) *Stream {
 		keys:     seed.Stream(seedOf, "keys"),
 		mix:      seed.Stream(seedOf, "mix"),
 	}
-	s.workload, _ = catalog.Named(l.Kind) // checked above
+	s.workload, _ = catalog.For(l) // checked above
 	s.weigh(l.Zipf)
-	if l.Entries != nil && !l.Closed && !l.NeedsMax() {
+	if l.Entries != nil && !l.NeedsMax() {
 		s.shaper = &shaper{schedule: l.Schedule(0), layers: seed.Stream(seedOf, "layers")}
 		for _, e := range l.Entries {
 			s.weigh(e.Zipf)
@@ -144,10 +144,10 @@ func (s *Stream) weigh(exponent float64) {
 // the start of the load if its rate is absolute, in mean gaps if the rate is a
 // share of the maximum, and 0 in a closed loop.
 func (s *Stream) Next() plan.Row {
-	s.op++
 	if s.shaper != nil {
 		return s.nextShaped()
 	}
+	s.op++
 	row := s.row(s.op, s.kind(s.load.Mix), "k"+strconv.Itoa(s.key(s.space)))
 	switch {
 	case s.load.Closed:
@@ -208,10 +208,10 @@ func (s *Stream) key(in keySpace) int {
 }
 
 // Describe returns the beginning of the stream of l and seed, and a digest of
-// its first [HashedOps] operations. It lists none if they depend on the calibration. It covers fewer if a
-// load with entries is so sparse or so layered that they take more than [describedSteps].
+// its first [HashedOps] operations. It lists none if they depend on the calibration or on the target's speed. It
+// covers fewer if a load with entries is so sparse or so layered that they take more than [describedSteps].
 func Describe(l plan.Load, seedOf uint64) plan.Ops {
-	if l.Tool != nil || l.Entries != nil && l.NeedsMax() {
+	if !l.Source().Adjustable || l.Entries != nil && (l.NeedsMax() || l.Closed) {
 		return plan.Ops{Unit: "ns", Rows: []plan.Row{}}
 	}
 	ops := plan.Ops{Unit: "ns", Rows: make([]plan.Row, 0, DescribedRows)}

@@ -49,9 +49,21 @@ func (s *shaper) next(arrivals *rand.Rand) time.Duration {
 	return s.dues[s.taken-1]
 }
 
+// nextAt is [Stream.Next] for a closed loop, whose entries apply by the time of the call. Times must not decrease.
+func (s *Stream) nextAt(now time.Duration) plan.Row {
+	for s.shaper != nil && s.shaper.slot.End <= now {
+		s.shaper.slot = s.shaper.schedule.Next()
+	}
+	return s.Next()
+}
+
 // nextShaped is [Stream.Next] for a load with entries.
 func (s *Stream) nextShaped() plan.Row {
-	due := s.shaper.next(s.arrivals)
+	var due time.Duration
+	if !s.load.Closed {
+		due = s.shaper.next(s.arrivals)
+	}
+	s.op++
 	mix := s.load.Mix
 	keys := s.space
 	size := s.load.ValueSize

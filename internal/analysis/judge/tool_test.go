@@ -10,13 +10,12 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
-	"brownout/internal/workload/catalog"
 )
 
 // toolStory is the healthy story with a load tool's requests.
 func toolStory(report run.Tool, expect ...string) *story {
 	st := healthy()
-	st.plan.Load = plan.Load{Kind: catalog.Tool, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}
+	st.plan.Load = plan.Load{Kind: plan.ToolKind, Closed: true, Tool: &plan.Tool{Command: []string{"bench"}}}
 	st.plan.Expect = nil
 	for _, text := range expect {
 		st.plan.Expect = append(st.plan.Expect, plan.Expectation{Text: text})

@@ -13,7 +13,7 @@ func lazy(expr string) func() *regexp.Regexp {
 
 var (
 	// hints are parts of every secret name. They keep most text away from the regular expressions.
-	hints = strings.Fields("pass pwd secret token key auth credential bearer")
+	hints = strings.Fields("pass pwd secret token key auth credential bearer cookie")
 	// attributes end the name of a fact about a secret, as in PASSWORD_FILE.
 	attributes = strings.Fields(`algorithm bits buffer bytes cfg conf config count dir disabled dist distribution enable
 		enabled encryption endpoint expiry field file format host ini interval js json len length limit local max
@@ -48,12 +48,12 @@ func classify(name string) (named, password bool) {
 	}
 	lower = strings.ToLower(camelCase().ReplaceAllString(name, "$1 $2"))
 	words := strings.FieldsFunc(lower, func(r rune) bool { return r < 'a' || r > 'z' })
-	if words[0] == "no" || slices.Contains(attributes, words[len(words)-1]) ||
+	if words[0] == "no" || slices.Contains(words, "idempotency") || slices.Contains(attributes, words[len(words)-1]) ||
 		strings.HasSuffix(strings.Join(words, " "), "initial cluster token") { // etcd's name for a cluster
 		return false, false
 	}
 	password = slices.ContainsFunc(words, passwordWord().MatchString)
-	return password || slices.ContainsFunc(words, keyWord().MatchString), password
+	return password || words[len(words)-1] == "cookie" || slices.ContainsFunc(words, keyWord().MatchString), password
 }
 
 // Is reports whether a value is secret under a name.

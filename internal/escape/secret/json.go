@@ -10,7 +10,7 @@ import (
 var (
 	// inputs are the fields of scenarios and plans whose text goes to a user's program.
 	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
-		config exec run node verify`)
+		config exec run node verify requests headers`)
 	// quotations are the other fields with free text.
 	quotations = strings.Fields("argv set a b description warnings text output error why first_error log reason requested")
 	// identifiers are never masked: the files of a run refer to each other by them.

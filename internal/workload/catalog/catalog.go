@@ -21,7 +21,7 @@ const Default = "kv"
 
 // Workloads has one row for each workload.
 var Workloads = []Workload{
-	keyValue, watch, leaseWorkload, streamWorkload,
+	keyValue, watch, leaseWorkload, streamWorkload, httpWorkload,
 }
 
 // A Workload is one row of [Workloads].
@@ -47,6 +47,8 @@ type Workload struct {
 	Final func(key string) history.Request
 	// Marker returns one try of the write that follows the final reads, and that the Actors wait for; it may be nil.
 	Marker func(l plan.Load, try int) history.Request
+	// Exchange sends the operations of [Workload.Try] that depend on each other; it may be nil.
+	Exchange func(l plan.Load, send Send)
 	// Online returns a checker that runs during the load; it may be nil.
 	Online func() OnlineChecker
 }
@@ -58,14 +60,22 @@ type OnlineChecker interface {
 
 // Named returns the workload called name; "" means [Default].
 func Named(name string) (Workload, error) {
-	if name == Tool {
-		return loadTool, nil
-	}
 	i := slices.IndexFunc(Workloads, func(w Workload) bool { return w.Name == cmp.Or(name, Default) })
 	if i < 0 {
 		return Workload{}, fmt.Errorf("unknown workload %q; want one of %s", name, strings.Join(Names(), ", "))
 	}
 	return Workloads[i], nil
+}
+
+// For returns the workload of a load that brownout generates, with the operations that the load itself defines.
+func For(l plan.Load) (Workload, error) {
+	w, err := Named(l.Kind)
+	if w.Name == plan.HTTPKind && l.HTTP != nil {
+		for _, r := range l.HTTP.Requests {
+			w.Ops = append(w.Ops, r.Name)
+		}
+	}
+	return w, err
 }
 
 // Names returns the names of all workloads.
@@ -110,7 +120,7 @@ func (w Workload) DefaultMix(supported []string) (mix []plan.Share) {
 	return mix
 }
 
-// Write returns a request of the workload's first writing operation, to probe whether a store accepts writes.
+// Write returns a request of the workload's first writing operation.
 // A workload that schedules only reads gets its first read.
 func (w Workload) Write(key string) history.Request {
 	i := slices.IndexFunc(w.Ops, func(op string) bool { return !history.Kind(op).IsRead() })

@@ -15,6 +15,7 @@ var keyValue = Workload{
 	Optional: []string{string(Range)},
 	Mix:      []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}},
 	Stream:   keyValueRequest,
+	Exchange: writeAndGet,
 	Final:    func(key string) history.Request { return history.Request{Kind: history.Get, Key: key} },
 	Online:   func() OnlineChecker { return checker.NewOnline() },
 }

@@ -42,8 +42,9 @@ var leaseWorkload = Workload{
 		},
 		{Name: "abandon", Form: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
 	},
-	Stream: func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
-	Actors: holders,
+	Stream:   func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
+	Exchange: acquireAndRelease,
+	Actors:   holders,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }

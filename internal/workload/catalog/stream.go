@@ -31,8 +31,9 @@ var streamWorkload = Workload{
 		Name: "consumers", Form: Count, Default: "4", Most: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
-	Stream: publishRequest,
-	Actors: consumers,
+	Stream:   publishRequest,
+	Exchange: publishAndConsume,
+	Actors:   consumers,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {

@@ -54,10 +54,11 @@ var watch = Workload{
 			Doc: "interval of each watcher's progress requests; 0s for none",
 		},
 	},
-	Actors: watchActors,
-	Stream: watchRequest,
-	Final:  keyValue.Final,
-	Marker: watchMarker,
+	Actors:   watchActors,
+	Stream:   watchRequest,
+	Final:    keyValue.Final,
+	Exchange: putAndWatch,
+	Marker:   watchMarker,
 }
 
 // setting returns the name of the setting that counts the watchers of a role.

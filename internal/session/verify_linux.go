@@ -1,0 +1,142 @@
+package session
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+	"brownout/internal/target/httpload"
+	"brownout/internal/testbed"
+	"brownout/internal/workload"
+	"brownout/internal/workload/catalog"
+)
+
+var (
+	_ verifier = (*generatedLoad)(nil)
+	_ auditor  = (*generatedLoad)(nil)
+)
+
+func (g *generatedLoad) hangUp(ctx context.Context) error { return g.HangUp(ctx, g.s.spec()) }
+
+func (g *generatedLoad) releaseActors(ctx context.Context) bool {
+	return g.workload.Actors != nil && g.Release(ctx, g.s.spec(), readHasty) == nil
+}
+
+func (g *generatedLoad) verify(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
+	switch {
+	case g.s.Plan.Load.Source().Keyed:
+		return g.readBack(ctx, within, settled, record)
+	case settled && g.disrupted():
+		return g.confirmRequests(ctx, record)
+	}
+	return nil
+}
+
+// disrupted reports whether operations failed in a run with faults or actions.
+func (g *generatedLoad) disrupted() bool {
+	return g.unanswered && len(g.s.Plan.Faults)+len(g.s.Plan.Actions) > 0
+}
+
+// readBack reads every written key, and records a settled store that serves no request.
+func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
+	s := g.s
+	back, err := g.ReadBack(ctx, s.spec(), nil, within)
+	if err == nil {
+		err = g.Release(ctx, s.spec(), 0)
+	}
+	if err != nil && ctx.Err() == nil {
+		return fmt.Errorf("final reads: %w", err)
+	}
+	ended := s.clock.Now()
+	defer func() {
+		s.events.Emit(run.Event{T: int64(ended), Type: run.FinalReads, Data: run.Pack(run.FinalReadsData{
+			Keys: int64(back.Keys), Unread: int64(len(back.Missing)), Took: int64(back.Took),
+		})})
+	}()
+	// Nodes may report that they are ready and serve nothing. One client alone confirms it, since many at
+	// once can overload a correct store.
+	var failed *failure
+	writes := slices.DeleteFunc(catalog.ProbeKinds(s.Plan.Load), history.Kind.IsRead)
+	switch {
+	case !settled || ctx.Err() != nil:
+	case len(back.Missing) > 0:
+		failed, err = g.confirm(ctx, s.spec(), run.AtReads, g.workload.Final(back.Missing[0]))
+		record(failed)
+		if failed == nil && err == nil { // the store serves one client, so that one reads the rest
+			rest, err := g.ReadBack(ctx, s.spec(), back.Missing, within)
+			if err != nil {
+				return fmt.Errorf("final reads: %w", err)
+			}
+			back.Missing = rest.Missing
+		}
+	case g.disrupted() && back.Keys > 0 && len(writes) > 0:
+		// No recorded read follows, so this write may use a key of the load.
+		failed, err = g.confirm(ctx, s.spec(), run.AtWrites, g.workload.Probe(0, writes[0], catalog.FirstKey))
+		record(failed)
+	}
+	return err
+}
+
+// confirmRequests probes each request of an HTTP load that has stopped working. One of them may need a backend that
+// the others do not.
+func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*failure)) error {
+	keys, err := stoppedWorking(run.FS(g.s.Dir))
+	if err != nil {
+		return fmt.Errorf("find the failing requests: %w", err)
+	}
+	spec := g.s.spec()
+	spec.Options[httpload.OptionProbe] = "true"
+	for i, name := range g.workload.Ops {
+		key, stopped := keys[name]
+		if !stopped {
+			continue
+		}
+		failed, err := g.confirm(ctx, spec, run.AtWrites, g.workload.Probe(i, history.Kind(name), key))
+		if failed != nil || err != nil {
+			record(failed)
+			return err
+		}
+	}
+	return nil
+}
+
+// stoppedWorking returns the operations that succeeded earlier in a run and whose last attempt did not, each with the
+// key of its last success.
+func stoppedWorking(dir fs.FS) (keys map[string]string, _ error) {
+	worked := map[history.Kind]string{}
+	keys = map[string]string{}
+	_, err := history.Scan(dir, func(op *history.Op) {
+		name := strings.Clone(string(op.Kind))
+		if op.Outcome == history.OK {
+			worked[history.Kind(name)] = strings.Clone(op.Key)
+			delete(keys, name)
+		} else if key, ok := worked[op.Kind]; ok {
+			keys[name] = key
+		}
+	}, run.SpoolFile)
+	if errors.Is(err, history.ErrTorn) { // the spool is flushed, but not closed yet
+		err = nil
+	}
+	return keys, err
+}
+
+// confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
+func (g *generatedLoad) confirm(
+	ctx context.Context, spec workload.Spec, stage run.Stage, req history.Request,
+) (*failure, error) {
+	s := g.s
+	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: patience(s.Plan)})
+	if refusal == nil {
+		return nil, testbed.Wrap("probe the store", err)
+	}
+	f := &failure{run.FailureData{Stage: stage}}
+	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
+	return f, nil
+}

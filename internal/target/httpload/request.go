@@ -1,0 +1,137 @@
+package httpload
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"net/http"
+	"net/url"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+)
+
+// Placeholders lists the placeholders of a request.
+const Placeholders = "{key}, {key.number}, {id} and {value}"
+
+func lazy(expr string) func() *regexp.Regexp {
+	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
+}
+
+var (
+	placeholder = lazy(`\{(?:(?:key|key\.number|id|value)|\{(?:key|key\.number|id|value)\})\}`)
+	braced      = lazy(`\{[\w.]*\}`)
+	token       = lazy("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
+	hostAndPort = lazy(`^[-\w.:\[\]]+$`)
+	control     = lazy(`[\x00-\x08\x0a-\x1f\x7f]`)
+	statusOrAny = lazy(`^[1-5](\d\d|xx)$`)
+)
+
+// Expand replaces the placeholders of a text for an operation. {{id}} is the text {id}, and other braces stay.
+func Expand(text string, op history.Request) string {
+	return placeholder().ReplaceAllStringFunc(text, func(name string) string {
+		switch name {
+		case "{key}":
+			return op.Key
+		case "{key.number}":
+			return strings.TrimPrefix(op.Key, "k")
+		case "{value}":
+			return op.Value
+		case "{id}":
+			return strconv.FormatInt(idOf(op), 10)
+		}
+		return name[1 : len(name)-1]
+	})
+}
+
+// idOf returns the number of an operation's first attempt. The value is v, the attempt's number, and padding.
+func idOf(op history.Request) int64 {
+	rest := strings.TrimPrefix(op.Value, "v")
+	padding := strings.TrimLeft(rest, "0123456789")
+	id, _ := strconv.ParseInt(strings.TrimSuffix(rest, padding), 10, 64)
+	return id % history.Again
+}
+
+// IsRead reports whether a request's method is defined to change nothing.
+func IsRead(r plan.HTTPRequest) bool {
+	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
+}
+
+func accepts(r plan.HTTPRequest, status int) bool {
+	code := strconv.Itoa(status)
+	return slices.Contains(r.Status, code) || slices.Contains(r.Status, code[:1]+"xx")
+}
+
+// newRequest returns the request of an operation. Its URL only fills the request line and the Host header.
+func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Request, error) {
+	body := Expand(r.Body, op)
+	req, err := http.NewRequest(r.Method, "http://"+host+Expand(r.Path, op), strings.NewReader(body))
+	if e, ok := errors.AsType[*url.Error](err); ok {
+		return nil, e.Err
+	} else if err != nil {
+		return nil, err
+	}
+	req.Header.Set("User-Agent", "brownout")
+	if strings.IndexAny(strings.TrimSpace(body), "{[") == 0 {
+		req.Header.Set("Content-Type", "application/json")
+	}
+	for name, value := range r.Headers {
+		req.Header.Set(name, Expand(value, op))
+	}
+	req.Host = req.Header.Get("Host")
+	req.Close = strings.EqualFold(req.Header.Get("Connection"), "close")
+	return req, nil
+}
+
+// Check validates a request, but not its name. Each Mistake's Setting is a field of the request.
+func Check(r plan.HTTPRequest) (out []kind.Mistake) {
+	bad := func(field, hint, format string, a ...any) {
+		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
+	}
+	sample := history.Request{Key: "k0", Value: "v1"}
+	if !token().MatchString(r.Method) || r.Method == http.MethodConnect {
+		bad("method", "write method: POST", "%q is not a supported method", r.Method)
+	}
+	_, err := newRequest(plan.HTTPRequest{Path: r.Path}, "node", sample)
+	switch unknown := braced().FindString(placeholder().ReplaceAllString(r.Path, "0")); {
+	case !strings.HasPrefix(r.Path, "/"):
+		bad("path", "write path: /items; workload.endpoints and workload.port select the server",
+			"the path does not start with /")
+	case strings.ContainsAny(r.Path, " #"):
+		bad("path", "write %20 for a space and %23 for #", "the path has a space or a #")
+	case unknown != "":
+		bad("path", "the placeholders are "+Placeholders, "unknown placeholder %s", unknown)
+	case err != nil:
+		bad("path", "percent-encode special characters, as in %25 for %", "%v", err)
+	}
+	seen := map[string]bool{}
+	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
+		field := "headers." + name
+		canonical := http.CanonicalHeaderKey(name)
+		switch {
+		case !token().MatchString(name):
+			bad(field, "use letters, digits and -", "invalid header name %q", name)
+		case seen[canonical]:
+			bad(field, "join the values with a comma", "header %s is set twice", canonical)
+		case canonical == "Content-Length" || canonical == "Transfer-Encoding":
+			bad(field, "remove it", "brownout derives %s from the body", canonical)
+		case control().MatchString(r.Headers[name]):
+			bad(field, "write the value on one line", "header %s has a line break or a control character", name)
+		case canonical == "Host" && !hostAndPort().MatchString(Expand(r.Headers[name], sample)):
+			bad(field, "write Host: shop.example", "header %s is not a host name with an optional port", name)
+		}
+		seen[canonical] = true
+	}
+	for _, status := range r.Status {
+		if !statusOrAny().MatchString(status) {
+			bad("status", "write status: [2xx, 404]", "%q is not a status code or a class of them", status)
+		}
+	}
+	return out
+}

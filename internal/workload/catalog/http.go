@@ -1,0 +1,18 @@
+package catalog
+
+import (
+	"strconv"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+// httpWorkload sends the requests of a scenario. [For] makes their names its operations, and the client makes each
+// HTTP request from an operation's kind, key and value.
+var httpWorkload = Workload{
+	Name: plan.HTTPKind,
+	Rate: 100,
+	Stream: func(id int64, kind history.Kind, key string) history.Request {
+		return history.Request{Kind: kind, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
+	},
+}

@@ -1,0 +1,97 @@
+package catalog
+
+import (
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/history/payload"
+	"brownout/internal/plan"
+)
+
+// probeID is the first id of the operations that no history records. A store that deduplicates has not seen their
+// values, and the id fits a 32-bit column.
+const probeID = 2_000_000_000
+
+// FirstKey is a key of every load.
+const FirstKey = "k0"
+
+// A Send repeats a request until it succeeds with a reply whose value or payload contains want. After it has given up
+// once, it sends nothing and returns the zero reply.
+type Send func(req history.Request, want string) history.Reply
+
+// Probe returns the nth request outside the history. Unlike one of Stream, a cas is ready to send.
+func (w Workload) Probe(n int, kind history.Kind, key string) history.Request {
+	req := w.Stream(probeID+int64(n), kind, key)
+	if kind == history.CAS {
+		req.Expect = "v0" // no operation writes it
+	}
+	return req
+}
+
+// ProbeKinds returns the operations that show whether a store serves a load: the load's first read and first write,
+// as far as it has them, or all requests of an HTTP load.
+func ProbeKinds(l plan.Load) (kinds []history.Kind) {
+	for _, name := range l.Kinds() {
+		kind := history.Kind(name)
+		alike := func(k history.Kind) bool { return k.IsRead() == kind.IsRead() }
+		if !l.Source().Keyed || !slices.ContainsFunc(kinds, alike) {
+			kinds = append(kinds, kind)
+		}
+	}
+	return kinds
+}
+
+// Try sends each operation of a load and of its actors once, and reads back what it writes.
+func (w Workload) Try(l plan.Load, send Send) {
+	var sent []history.Kind
+	noting := func(req history.Request, want string) history.Reply {
+		sent = append(sent, req.Kind)
+		return send(req, want)
+	}
+	if w.Exchange != nil {
+		w.Exchange(l, noting)
+	}
+	for _, name := range l.Kinds() {
+		if kind := history.Kind(name); !slices.Contains(sent, kind) {
+			noting(w.Probe(len(sent), kind, FirstKey), "")
+		}
+	}
+}
+
+func writeAndGet(l plan.Load, send Send) {
+	for _, kind := range []history.Kind{history.Put, history.Append} {
+		if slices.Contains(l.Kinds(), string(kind)) {
+			write := keyValueRequest(probeID, kind, FirstKey)
+			send(write, "")
+			send(history.Request{Kind: history.Get, Key: FirstKey}, write.Value)
+			return
+		}
+	}
+}
+
+func putAndWatch(_ plan.Load, send Send) {
+	current := answerOf(send(history.Request{Kind: Revision}, "")).Revision
+	from := Query{From: current + 1, Watcher: string(payload.Live)}
+	send(history.Request{Kind: Watch, Key: watchPrefix, Data: from.Data()}, "")
+	put := watchRequest(probeID, history.Put, FirstKey)
+	send(put, "")
+	send(history.Request{Kind: Poll, Key: watchPrefix, Data: Query{WaitMS: pollWait.Milliseconds()}.Data()}, put.Value)
+	send(history.Request{Kind: history.Get, Key: FirstKey}, put.Value)
+}
+
+func acquireAndRelease(l plan.Load, send Send) {
+	const holder = "h0-1"
+	lease := Encode(LeaseRequest{Holder: holder, TTLMS: Settings(l.Settings).Duration("ttl").Milliseconds()})
+	send(history.Request{Kind: Acquire, Key: FirstKey, Data: lease}, `"acquired":true`)
+	// The lease may expire at any time, so any reply to the rest is correct.
+	send(inspectRequest(FirstKey), "")
+	send(history.Request{Kind: Renew, Key: FirstKey, Data: lease}, "")
+	send(history.Request{Kind: Release, Key: FirstKey, Data: lease}, "")
+}
+
+func publishAndConsume(_ plan.Load, send Send) {
+	publish := publishRequest(probeID, Publish, FirstKey)
+	offset := payload.Raw(send(publish, "").Data).Field("offset").Number(0)
+	fetch := Fetch{From: offset, Max: batchMessages, WaitMS: fetchWait.Milliseconds()}
+	send(history.Request{Kind: Consume, Key: FirstKey, Data: Encode(fetch)}, publish.Value)
+}
