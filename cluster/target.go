@@ -3,8 +3,10 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"syscall"
+	"time"
 )
 
 // A Command is a program for a node's sandbox.
@@ -16,10 +18,11 @@ type Command struct {
 	// Init runs before Argv whenever the node's disk is empty, with the same Env and Files. What it writes is durable.
 	Init []string
 
-	Restart     RestartPolicy
-	MaxRestarts int            // limit of consecutive restarts by the policy; 0 is no limit
-	OneShot     bool           // exit code 0 is expected; see [Node.Completed]
-	StopSignal  syscall.Signal // of [Node.Terminate]; default SIGTERM
+	Restart      RestartPolicy
+	MaxRestarts  int            // limit of consecutive restarts by the policy; 0 is no limit
+	RestartDelay time.Duration  // fixed pause before a restart by the policy; 0 for a backoff
+	OneShot      bool           // exit code 0 is expected; see [Node.Completed]
+	StopSignal   syscall.Signal // of [Node.Terminate]; default SIGTERM
 }
 
 // A Status is the state that a node reports at one instant.
@@ -35,6 +38,8 @@ type Status struct {
 	Err    error // why the query failed
 	// RoleOnly is true if the node need not name its leader: one other node that claims to lead is enough.
 	RoleOnly bool
+	// Absent is true if the node holds no copy of the shard. It names the leader, and has no role and no index.
+	Absent bool
 
 	Group     string // name of its [Group]; set by the cluster
 	Auxiliary bool   // its group does not serve; see [Cluster.AllStatuses]
@@ -44,6 +49,7 @@ type Status struct {
 type ShardStatus struct {
 	Role, Leader  string
 	Term, Applied uint64
+	Absent        bool
 }
 
 // Shard returns the status of shard i, as if it were the node's only one.
@@ -54,6 +60,7 @@ func (s Status) Shard(i int) Status {
 		s.Leader = one.Leader
 		s.Term = one.Term
 		s.Applied = one.Applied
+		s.Absent = one.Absent
 	} else if i > 0 && s.Err == nil {
 		s = Status{Node: s.Node, Group: s.Group, Auxiliary: s.Auxiliary, Err: fmt.Errorf("it has no shard %d", i)}
 	}
@@ -132,6 +139,12 @@ type Furniture struct {
 type Pinger interface {
 	Server
 	Ping() Ping
+}
+
+// A Guarded target is a [Pinger] that answers only after a TLS handshake or a login.
+type Guarded interface {
+	// Admit prepares a new connection to n for pings. It closes conn on error.
+	Admit(ctx context.Context, n *Node, conn net.Conn) (net.Conn, error)
 }
 
 // A Ping is a request that every running node answers at once, whatever its role.

@@ -47,6 +47,7 @@ type Param struct {
 	Needs    string   // parameter that must be set with this one
 	Unless   string   // alternative parameter; if that is set, this one has no default
 	Worse    Worse    // direction in which a profile scales it; "" if none does
+	Never    bool     // a Duration that may be the word never, which is stored under its bare name
 	Doc      string
 }
 

@@ -21,7 +21,8 @@ const (
 		"; and the time until the node has a new process"
 	restartDoc = "downtime, from the exit of the node's last process to the restart; " +
 		"default: until the fault ends"
-	diskProbe = "on a small file in the node's data directory, from a separate process"
+	restartOrNeverDoc = restartDoc + ". never leaves the node down, and the run judges the others"
+	diskProbe         = "on a small file in the node's data directory, from a separate process"
 )
 
 var diskOps = slices.Concat(FileOps, []string{"all"})
@@ -246,7 +247,7 @@ var diskKinds = []Kind{
 			"and others must not (with ext4 they may, after background writeback)" +
 			silenceProbe,
 		Where: OnNodes, Instant: true, Params: []Param{
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
 			{Name: "names", Type: Word, Default: "ordered", Words: []string{"ordered", "synced"}, Doc: "which new, " +
 				"renamed and removed file names survive. ordered: those that ext4 and xfs keep. " +
 				"synced: only those that POSIX guarantees (provider: fuse only)"},

@@ -81,7 +81,7 @@ var processKinds = []Kind{
 		Mechanism: "SIGKILL; the node is then restarted with the same data",
 		Probe:     "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where:     OnNodes, Instant: true, Params: []Param{
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
 		},
 	},
 	{
@@ -92,7 +92,7 @@ var processKinds = []Kind{
 			"the signal until the node is ready again",
 		Probe: "the processes' pidfds, and the times until the node has a new process and listens again",
 		Where: OnNodes, Instant: true, Params: []Param{
-			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartDoc},
+			{Name: "restart", Type: Duration, Min: "1ms", Max: "10m", Doc: restartOrNeverDoc, Never: true},
 			{
 				Name: "grace", Type: Duration, Min: "10ms", Max: "10m",
 				Doc: "time from SIGTERM to SIGKILL; default: 10s",

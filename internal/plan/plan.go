@@ -63,6 +63,11 @@ type Target struct {
 
 	Resources ResourceMap `json:"resources,omitempty"` // limits that nodes have from their start
 	Placement string      `json:"placement,omitempty"` // [PlacementAuto], the default, or [PlacementOff]
+
+	Auth    *Auth    `json:"auth,omitempty"`
+	TLS     *TLS     `json:"tls,omitempty"`
+	Restart *Restart `json:"restart,omitempty"` // of the groups that have none, except jobs
+	Slots   Slots    `json:"slots,omitempty"`   // of a Redis Cluster that the scenario's commands form
 }
 
 // A Step is a command that runs once, when all nodes are ready.
@@ -81,7 +86,8 @@ type Group struct {
 	Serves   bool              `json:"serves"`             // clients, quorum selectors and replica checks count its nodes
 	Hostname string            `json:"hostname,omitempty"` // NAME, or NAME-1, NAME-2, ...; "" for n1, n2, ...
 
-	Metrics *Scrape `json:"metrics,omitempty"` // see [Target.ScrapeOf]
+	Metrics *Scrape  `json:"metrics,omitempty"` // see [Target.ScrapeOf]
+	Restart *Restart `json:"restart,omitempty"` // replaces the target's
 
 	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
 	After        []After       `json:"after,omitempty"`
@@ -195,8 +201,11 @@ func (q Question) Asked() bool {
 	return q.HTTP != "" || q.Command != nil || q.TCP != 0 || q.Log != "" || q.Node != ""
 }
 
-// Shards returns the number of Raft groups: the setting shards, or 1.
+// Shards returns the number of shards: that of Slots, the setting shards, or 1.
 func (t Target) Shards() int {
+	if len(t.Slots) > 0 {
+		return len(t.Slots)
+	}
 	n, err := strconv.Atoi(t.Config["shards"])
 	if err != nil || n < 1 {
 		return 1

@@ -13,6 +13,7 @@ const (
 	MemberJoined  = "member"
 	MemberLeaving = "leaving"
 	MemberRemoved = "removed"
+	MemberDown    = "down" // a fault with restart: never has ended
 )
 
 // RejectedKey is the entry of an event's Measured that holds the message with which the store refused an action or fix.

@@ -57,6 +57,9 @@ type ExitData struct {
 	Expected bool   `json:"expected"` // a fault or the testbed ended it
 	Code     int    `json:"code"`
 	Signal   string `json:"signal,omitempty"`
+	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit is expected
+	// while the cluster starts, and under a fault on the node.
+	Restarted bool `json:"restarted,omitempty"`
 }
 
 // Crashed reports whether the process ended itself: with an exit code, or by a signal such as SIGSEGV or SIGABRT.

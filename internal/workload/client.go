@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"brownout/internal/history"
+	"brownout/internal/sys/access"
 )
 
 // A Client talks to one target system. Only the client knows whether an error
@@ -77,6 +78,8 @@ type Cluster struct {
 	Options   map[string]string // target-specific client options; see cluster.Speaker
 	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
+	// Access has the login and TLS; nil for neither. Clients dial with Access.Dial(Connect).
+	Access *access.Access
 	// Start starts a client program in the clients' namespace, for a caller outside of it; nil for those in it.
 	Start func(*exec.Cmd) error
 	// LeaderOf asks a node for the leader where the clients' protocol cannot; nil where it can.

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/sys/access"
 )
 
 // A Spec tells the load generator what to do. Times count from the run's zero.
@@ -27,6 +28,7 @@ type Spec struct {
 	History   string            `json:"history"` // path of history.jsonl
 	Watch     bool              `json:"watch"`   // run the online checker and stop at the first violation
 	Audit     AuditSpec         `json:"audit,omitzero"`
+	Access    *access.Access    `json:"access,omitempty"`
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; likewise
@@ -39,7 +41,7 @@ func (s Spec) cluster(prefer string) Cluster {
 	}
 	return Cluster{
 		Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf,
-		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings,
+		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Access: s.Access,
 	}
 }
 

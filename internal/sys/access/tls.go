@@ -1,0 +1,254 @@
+package access
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+)
+
+// TLS holds PEM text. A server's certificate must chain to CA. Its name is checked only against ServerName, because no
+// real certificate has the addresses of a testbed.
+type TLS struct {
+	CA         []byte `json:"ca,omitempty"` // nil for the host's roots
+	Cert       []byte `json:"cert,omitempty"`
+	Key        []byte `json:"key,omitempty"`
+	ServerName string `json:"server_name,omitempty"`
+
+	parse sync.Once // sets the fields below
+	roots *x509.CertPool
+	pair  tls.Certificate
+	field string
+	err   error
+}
+
+// Check returns an error, and the field that has it, if the PEM text is unusable.
+func (t *TLS) Check() (field string, err error) {
+	t.parse.Do(func() { t.field, t.err = t.load() })
+	return t.field, t.err
+}
+
+func (t *TLS) load() (field string, err error) {
+	none := errors.New("the file has no PEM certificate")
+	if t.CA != nil {
+		t.roots = x509.NewCertPool()
+		if !t.roots.AppendCertsFromPEM(t.CA) {
+			return "ca", none
+		}
+	}
+	if t.Cert == nil {
+		return "", nil
+	}
+	if !x509.NewCertPool().AppendCertsFromPEM(t.Cert) {
+		return "cert", none
+	}
+	if t.pair, err = tls.X509KeyPair(t.Cert, t.Key); err != nil {
+		return "key", fmt.Errorf("want the unencrypted PEM key of cert: %w", err)
+	}
+	return "", nil
+}
+
+func (t *TLS) verify(addr string, chain []*x509.Certificate) error {
+	options := x509.VerifyOptions{Roots: t.roots, DNSName: t.ServerName, Intermediates: x509.NewCertPool()}
+	for _, c := range chain[1:] {
+		options.Intermediates.AddCert(c)
+	}
+	_, err := chain[0].Verify(options)
+	if err == nil {
+		return nil
+	}
+	remedy := "set target.tls.ca to the CA that signed it"
+	switch err.(type) {
+	case x509.HostnameError:
+		remedy = "correct target.tls.server_name"
+	case x509.CertificateInvalidError:
+		remedy = "give the node a valid server certificate from target.tls.ca"
+	}
+	return &RefusedError{fmt.Sprintf("the certificate of %s does not verify (%v)", addr, err), remedy}
+}
+
+func orDefault(dial DialFunc) DialFunc {
+	if dial == nil {
+		return new(net.Dialer).DialContext
+	}
+	return dial
+}
+
+// Dial returns a function that connects with base, and then calls [Access.Secure].
+func (a *Access) Dial(base DialFunc, alpn ...string) DialFunc {
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		raw, err := orDefault(base)(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		return a.Secure(ctx, raw, alpn...)
+	}
+}
+
+// DialAny is [Access.Dial] for an HTTP port that may lack TLS although the store has it, as an exporter's does.
+func (a *Access) DialAny(base DialFunc) DialFunc {
+	base = orDefault(base)
+	if !a.HasTLS() {
+		return base
+	}
+	return func(ctx context.Context, network, addr string) (net.Conn, error) {
+		raw, err := base(ctx, network, addr)
+		if _, plain := a.plain.Load(addr); plain || err != nil {
+			return raw, err
+		}
+		conn, err := a.handshake(ctx, raw, nil)
+		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+			a.plain.Store(addr, true)
+			return base(ctx, network, addr)
+		}
+		return conn, err
+	}
+}
+
+// Secure starts TLS on raw, or returns raw if there is no TLS. It closes raw on error. In TLS 1.3, a server refuses
+// the client's certificate after the handshake, so the first read or write may return the [RefusedError].
+func (a *Access) Secure(ctx context.Context, raw net.Conn, alpn ...string) (net.Conn, error) {
+	if !a.HasTLS() {
+		return raw, nil
+	}
+	conn, err := a.handshake(ctx, raw, alpn)
+	if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
+		return nil, TLSUnsupported(raw.RemoteAddr().String())
+	}
+	return conn, err
+}
+
+func (a *Access) handshake(ctx context.Context, raw net.Conn, alpn []string) (net.Conn, error) {
+	t := a.TLS
+	if _, err := t.Check(); err != nil {
+		return nil, errors.Join(err, raw.Close())
+	}
+	c := &secured{of: t}
+	c.Conn = tls.Client(raw, &tls.Config{
+		ServerName: t.ServerName, NextProtos: alpn,
+		InsecureSkipVerify: true, // VerifyConnection replaces the default check, which insists on a name
+		VerifyConnection: func(s tls.ConnectionState) error {
+			return t.verify(raw.RemoteAddr().String(), s.PeerCertificates)
+		},
+		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
+			c.requested = true
+			return &t.pair, nil
+		},
+	})
+	if err := c.HandshakeContext(ctx); err != nil {
+		_ = raw.Close() // the handshake's error is the cause
+		return nil, c.classify(err)
+	}
+	return c, nil
+}
+
+// A secured is a TLS connection that turns the server's alerts about the handshake into refusals.
+type secured struct {
+	*tls.Conn
+	of        *TLS
+	requested bool        // the server asked for a certificate; constant after the handshake
+	admitted  atomic.Bool // it has sent data, so a later alert is no refusal
+	refusal   atomic.Pointer[RefusedError]
+}
+
+func (c *secured) Read(p []byte) (int, error) {
+	n, err := c.Conn.Read(p)
+	if n > 0 {
+		c.admitted.Store(true)
+	}
+	return n, c.classify(err)
+}
+
+func (c *secured) Write(p []byte) (int, error) {
+	n, err := c.Conn.Write(p)
+	if err != nil && !c.admitted.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
+		// The server has closed the connection, and its alert may be unread.
+		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
+		if _, alert := c.Read(make([]byte, 1)); Refused(alert) {
+			return n, alert
+		}
+	}
+	return n, err
+}
+
+// Close sends no close_notify, which would block on a connection that a fault has filled.
+func (c *secured) Close() error { return c.NetConn().Close() }
+
+func (c *secured) classify(err error) error {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "remote error" || c.admitted.Load() {
+		return err
+	}
+	alert := op.Err.Error()
+	addr := c.RemoteAddr().String()
+	var e RefusedError
+	switch {
+	case strings.Contains(alert, "record"), strings.Contains(alert, "internal error"): // a fault can cause these
+		return err
+	case !c.requested:
+		e = RefusedError{addr + " refused the TLS handshake", "check target.tls; the node must support TLS 1.2 or 1.3"}
+	case c.of.Cert == nil:
+		e = RefusedError{addr + " requires a client certificate", "add target.tls.cert and target.tls.key"}
+	default:
+		e = RefusedError{addr + " refused the client certificate", "correct target.tls.cert and target.tls.key"}
+	}
+	e.What += " (" + alert + ")"
+	c.refusal.Store(&e)
+	return &e
+}
+
+// RefusalOn returns the refusal that a read of conn has met, or nil. It serves libraries that flatten errors to text.
+func RefusalOn(conn net.Conn) error {
+	if c, ok := conn.(*secured); ok && c.refusal.Load() != nil {
+		return c.refusal.Load()
+	}
+	return nil
+}
+
+// Socket returns the connection below TLS, or conn itself.
+func Socket(conn net.Conn) net.Conn {
+	if c, ok := conn.(*secured); ok {
+		return c.NetConn()
+	}
+	return conn
+}
+
+// TLSRequired returns the error for a server that speaks only TLS to a client without it.
+func TLSRequired(addr string) error {
+	return &RefusedError{addr + " requires TLS", "add target.tls with ca, and with cert and key for mutual TLS"}
+}
+
+// TLSUnsupported returns the error for a server without TLS and a client with it.
+func TLSUnsupported(addr string) error {
+	return &RefusedError{addr + " does not speak TLS", "remove target.tls, or set port to the node's TLS port"}
+}
+
+// detectWithin bounds [Access.MissingTLS]. A server without TLS may never answer a handshake.
+const detectWithin = 200 * time.Millisecond
+
+// MissingTLS returns [TLSRequired] if a has no TLS and the server at addr presents a certificate, and otherwise nil.
+// Call it after the server has dropped a request, which is all that a client without TLS sees.
+func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) error {
+	if a.HasTLS() {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, detectWithin)
+	defer cancel()
+	raw, err := orDefault(base)(ctx, "tcp", addr)
+	if err != nil {
+		return nil
+	}
+	defer raw.Close()
+	err = tls.Client(raw, &tls.Config{ServerName: "brownout", RootCAs: x509.NewCertPool()}).HandshakeContext(ctx)
+	if _, presented := errors.AsType[*tls.CertificateVerificationError](err); presented {
+		return TLSRequired(addr)
+	}
+	return nil
+}
