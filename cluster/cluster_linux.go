@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -21,6 +22,8 @@ import (
 
 // A Cluster is a set of running nodes, from [Up] to [Cluster.Down].
 type Cluster struct {
+	restartHooks atomic.Pointer[RestartHooks]
+
 	cfg    Config
 	owner  undo.Owner
 	nodes  []*Node       // the serving ones, members or not

@@ -10,6 +10,7 @@ import (
 
 	"brownout/internal/plan"
 	"brownout/internal/selector"
+	"brownout/internal/sys/access"
 )
 
 // A Group is a set of nodes that run the same program. Its name is a selector; see [Select].
@@ -30,6 +31,9 @@ type Group struct {
 	After        []After       // groups to wait for, in place of the order of [Config.Groups]
 	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]
 	StartTimeout time.Duration // optional timeout from a node's start to its readiness; extends [Config.Ready]
+
+	Restart *plan.Restart  // replaces the restart policy of the target's [Command]; optional
+	Access  *access.Access // login and TLS for connections to its nodes; optional
 }
 
 // An After delays a group's start until all nodes of another group are started, or by default ready.

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"sync/atomic"
+
+	"brownout/internal/sys/access"
 )
 
 // ClientName is the name of the load generator's switch port.
@@ -45,6 +47,9 @@ func (n *Node) GroupName() string { return n.group.Name }
 
 // Target returns the program on the node. Optional interfaces, such as [Pinger], are asserted on it.
 func (n *Node) Target() Target { return n.group.Target }
+
+// Access returns the login and TLS for connections to the node. It may be nil, which its methods accept.
+func (n *Node) Access() *access.Access { return n.group.Access }
 
 // Serves reports whether the node is a replica of the store; see [Group].
 func (n *Node) Serves() bool { return n.group.Serves }

@@ -28,6 +28,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 	expect := t.expect || n.mayExit.Load()
 	oomsBefore := t.ooms
 	b.mu.Unlock()
+	faulted := b.c.faulted(n)
 	n.checkOOM()
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {
@@ -49,7 +50,7 @@ func (n *Node) targetEnded(e exit, cause string) {
 	}
 	if !b.c.goingDown() {
 		// Services that start together crash until those that they need are up.
-		n.emitExit(t, cause, expect || t.completed() || again && !b.up.Load())
+		n.emitExit(t, cause, expect || t.completed() || again && (faulted || !b.up.Load()), again)
 	}
 	if again && n.restart(t, wait) {
 		return
@@ -62,8 +63,8 @@ func (n *Node) targetEnded(e exit, cause string) {
 	close(t.done)
 }
 
-func (n *Node) emitExit(t *process, text string, expected bool) {
-	d := run.ExitData{Expected: expected, Code: t.exit.Code}
+func (n *Node) emitExit(t *process, text string, expected, restarted bool) {
+	d := run.ExitData{Expected: expected, Code: t.exit.Code, Restarted: restarted}
 	if t.exit.Signal != 0 {
 		d.Signal = signalName(t.exit.Signal)
 	}
@@ -117,7 +118,7 @@ const startGrace = 5 * time.Second
 // (see [Node.WaitReady]). It fails if the target is already running.
 func (n *Node) Start(ctx context.Context) error {
 	b := &n.sandbox
-	t := &process{cmd: n.Target().Command(n), done: make(chan struct{}), ending: make(chan struct{})}
+	t := &process{cmd: n.command(), done: make(chan struct{}), ending: make(chan struct{})}
 	n.checkOOM() // earlier kills are not this process's
 	b.oom.start.Do(func() { go n.watchOOM() })
 	t.ooms, _ = b.group.OOMKills()

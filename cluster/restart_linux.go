@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"time"
@@ -15,6 +16,33 @@ const (
 	stableAfter  = 10 * time.Second
 )
 
+// RestartHooks connect the restart policies with whatever injects faults.
+type RestartHooks struct {
+	// Faulted reports whether a fault acts on a node. An exit that the node's policy restarts is then expected.
+	Faulted func(node string) bool
+	// Restarted is called after a policy has started a node again.
+	Restarted func(ctx context.Context, node string)
+}
+
+// SetRestartHooks replaces the hooks. Both functions must be set.
+func (c *Cluster) SetRestartHooks(h RestartHooks) { c.restartHooks.Store(&h) }
+
+func (c *Cluster) faulted(n *Node) bool {
+	h := c.restartHooks.Load()
+	return h != nil && h.Faulted(n.name)
+}
+
+// command returns the target's command for a start of n, with its group's restart policy.
+func (n *Node) command() Command {
+	cmd := n.Target().Command(n)
+	if r := n.group.Restart; r != nil {
+		cmd.Restart = RestartPolicy(r.Policy)
+		cmd.RestartDelay = r.Delay
+		cmd.MaxRestarts = r.Max
+	}
+	return cmd
+}
+
 // backoff returns the time until the policy restarts a process that exited by itself after running for uptime. ok is
 // false if it does not.
 func (t *process) backoff(e exit, uptime time.Duration) (wait time.Duration, ok bool) {
@@ -27,7 +55,7 @@ func (t *process) backoff(e exit, uptime time.Duration) (wait time.Duration, ok 
 		c.MaxRestarts > 0 && t.restarts >= c.MaxRestarts:
 		return 0, false
 	}
-	wait = min(firstBackoff<<min(t.restarts, 10), maxBackoff)
+	wait = cmp.Or(t.cmd.RestartDelay, min(firstBackoff<<min(t.restarts, 10), maxBackoff))
 	t.restarts++
 	return wait, true
 }
@@ -46,19 +74,47 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	}
 	ooms, _ := b.group.OOMKills()
 	logs := n.logSizes()
+	cmd := n.Target().Command(n)
 	b.mu.Lock()
+	t.cmd.Argv = cmd.Argv // the other fields are read without the lock
+	t.cmd.Env = cmd.Env
+	t.cmd.Files = cmd.Files
 	t.exited = false
 	t.ooms = ooms
 	t.logs = logs
 	b.starts++
+	life := b.starts
 	b.mu.Unlock()
 	if err := n.execute(context.Background(), t); err != nil { // it returns when init is gone
 		if !b.c.goingDown() {
 			n.emit(run.Event{Type: run.TestbedFailed, Text: fmt.Sprintf("restart %s: %v", n.name, err)})
 		}
 		n.abandon(t)
+	} else if b.up.Load() {
+		go n.announceRestart(life)
 	}
 	return true
+}
+
+// announceRestart emits [run.NodeReady] if a life that the policy began gets ready. It ends with that life.
+func (n *Node) announceRestart(life int) {
+	c := n.sandbox.c
+	if h := c.restartHooks.Load(); h != nil {
+		ctx, cancel := context.WithTimeout(context.Background(), startGrace)
+		h.Restarted(ctx, n.name)
+		cancel()
+	}
+	tick := time.NewTicker(watchPoll)
+	defer tick.Stop()
+	for ; n.Lives() == life && n.Running() && !c.goingDown(); <-tick.C {
+		ctx, cancel := context.WithTimeout(context.Background(), statusWithin)
+		st := n.answer(ctx, n.Target().Status)
+		cancel()
+		if st.Ready && !c.goingDown() {
+			n.emit(run.Event{Type: run.NodeReady})
+			return
+		}
+	}
 }
 
 // markUp ends the cluster's startup, during which an exit that a [RestartPolicy] restarts is expected.

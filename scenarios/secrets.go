@@ -17,7 +17,8 @@ func eachField(n *yamldoc.Node, path, name string, before []string, visit func(*
 		if !isInput(path) {
 			name = "" // a field of brownout's own, such as key
 		}
-		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text})
+		login := secret.IsLogin(strings.Split(path, "."))
+		visit(n, path, secret.Field{Name: name, Before: before, Text: n.Text, Secret: login})
 	}
 	var earlier []string
 	for _, item := range n.Items {
@@ -77,6 +78,7 @@ func maskOverrides(set []string) (masked []string) {
 	for _, text := range set {
 		path, value, _ := strings.Cut(text, "=")
 		f := secret.Field{Name: path[strings.LastIndexByte(path, '.')+1:], Text: value}
+		f.Secret = secret.IsLogin(strings.Split(path, "."))
 		if isInput(path) || f.Name != "key" && secret.Named(f.Name) {
 			s.Learn(f)
 		}

@@ -46,6 +46,7 @@ type Result struct {
 	Downstream    *Downstream   `json:"downstream,omitempty"` // if the target writes through to a cache
 	ClientErrors  []ClientError `json:"client_errors,omitempty"`
 	LeaderChanges int           `json:"leader_changes"`
+	Restarts      int           `json:"restarts,omitempty"` // by a restart policy, from the start of the load on
 	Cleanup       Cleanup       `json:"cleanup"`
 	Interrupted   bool          `json:"interrupted,omitempty"` // a fact, not a verdict
 	Stopped       *Stopped      `json:"stopped,omitempty"`     // set if a violation ended the run early

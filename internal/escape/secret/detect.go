@@ -172,6 +172,7 @@ type Field struct {
 	Name   string   // its key in a mapping
 	Before []string // the earlier items of its list, which may be a command
 	Text   string
+	Secret bool // all of Text is secret, whatever it looks like
 }
 
 // declared returns the places of the secrets that the field declares.
@@ -187,7 +188,7 @@ func (f Field) declared() []Span {
 		context = program[max(0, len(program)-32):] + " " + last[max(0, len(last)-32):] + " "
 	}
 	var spans []Span
-	if Is(name, f.Text) {
+	if f.Secret && f.Text != "" || Is(name, f.Text) {
 		spans = append(spans, Span{name, 0, len(strings.TrimRight(f.Text, "\r\n"))})
 	}
 	for _, s := range detect(context + f.Text) {

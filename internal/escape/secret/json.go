@@ -10,7 +10,7 @@ import (
 var (
 	// inputs are the fields of scenarios and plans whose text goes to a user's program.
 	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
-		config exec run node verify requests headers`)
+		auth config exec run node verify requests headers`)
 	// quotations are the other fields with free text.
 	quotations = strings.Fields("argv set a b description warnings text output error why first_error log reason requested")
 	// identifiers are never masked: the files of a run refer to each other by them.
@@ -19,6 +19,12 @@ var (
 
 // IsInput reports whether the field at a path of a scenario or plan may declare secrets.
 func IsInput(path []string) bool { return hasAny(path, inputs) }
+
+// IsLogin reports whether a path is that of the password or the token in target.auth.
+func IsLogin(path []string) bool {
+	n := len(path)
+	return n >= 2 && path[n-2] == "auth" && (path[n-1] == "password" || path[n-1] == "token")
+}
 
 // IsFree reports whether the field at a path is free text.
 func IsFree(path []string) bool { return hasAny(path, inputs) || hasAny(path, quotations) }
@@ -88,7 +94,8 @@ func rewrite(doc []byte, with func(path []string, f Field) string) []byte {
 				before = nil
 				continue
 			}
-			if masked := with(path, Field{path[len(path)-1], before, text}); masked != text {
+			field := Field{Name: path[len(path)-1], Before: before, Text: text, Secret: IsLogin(path)}
+			if masked := with(path, field); masked != text {
 				out.Write(doc[done:start])
 				_ = enc.Encode(masked) // a string always encodes
 				out.Truncate(out.Len() - 1)
