@@ -2,6 +2,7 @@
 package nearest
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -18,17 +19,82 @@ var synonyms = map[string]string{
 	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
 }
 
+// families maps other tools' names of a resource to the first part of a fault's name.
+var families = map[string]string{
+	"io": "disk", "fs": "disk", "file": "disk", "storage": "disk", "network": "net", "link": "net", "packet": "net",
+	"tcp": "net", "mem": "memory", "ram": "memory", "time": "clock",
+	"proc": "process", "node": "process", "pod": "process", "container": "process",
+}
+
+// effects maps the second part of other tools' faults to ours. Each family has at most one of them.
+var effects = map[string][]string{
+	"stress": {"contend", "pressure"}, "hog": {"contend", "pressure"}, "load": {"contend", "pressure"},
+	"burn": {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
+	"stop": {"pause"}, "suspend": {"pause"}, "hang": {"pause"}, "stall": {"hang", "pause"}, "freeze": {"hang"},
+	"fill": {"full"}, "fault": {"error"}, "fail": {"error", "kill"}, "failure": {"error", "kill", "loss"},
+	"split": {"partition"}, "isolate": {"partition"}, "blackhole": {"partition"}, "down": {"partition", "kill"},
+	"jitter": {"delay"}, "lag": {"delay"}, "drift": {"skew"}, "jump": {"offset"}, "shift": {"offset"},
+	"reboot": {"restart"}, "terminate": {"term"},
+}
+
+func parts(word string) []string {
+	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
+}
+
 // meant returns the candidates that word or its synonym names, in whole or after the dot: kill names process.kill.
 func meant(word string, candidates []string) (out []string) {
-	family, name, dotted := strings.Cut(word, ".")
+	names := []string{word, synonyms[word]}
+	if p := parts(word); len(p) == 2 {
+		for _, effect := range append([]string{p[1], synonyms[p[1]]}, effects[p[1]]...) {
+			names = append(names, cmp.Or(families[p[0]], p[0])+"."+effect)
+		}
+	}
 	for _, c := range candidates {
 		_, short, _ := strings.Cut(c, ".")
-		names := func(s string) bool { return s != "" && (s == c || s == short) }
-		if names(word) || names(synonyms[word]) || dotted && c == family+"."+synonyms[name] {
+		if slices.ContainsFunc(names, func(s string) bool { return s != "" && (s == c || s == short) }) {
 			out = append(out, c)
 		}
 	}
 	return out
+}
+
+// sameSense reports whether each half of a dotted name is a misspelling of the candidate's. Without this, a long
+// common half would make cpu.delay a misspelling of net.delay.
+func sameSense(word, candidate string) bool {
+	family, name, dotted := strings.Cut(word, ".")
+	theirFamily, theirName, both := strings.Cut(candidate, ".")
+	near := func(a, b string) bool { return strings.HasPrefix(a, b) || distance(a, b) <= max(1, len(b)/3) }
+	return !dotted || !both || near(family, theirFamily) && near(name, theirName)
+}
+
+// Words returns all candidates that word stands for, or else the one of [Word], if any.
+func Words(word string, candidates []string) []string {
+	if all := slices.Compact(meant(word, candidates)); all != nil {
+		return all
+	}
+	if w := Word(word, candidates); w != "" {
+		return []string{w}
+	}
+	return nil
+}
+
+// Names is [Words] for names of several words. It prefers up to three names that have all words of name, such as
+// slow-leader-disk for slow-disk.
+func Names(name string, candidates []string) (out []string) {
+	words := parts(name)
+	for _, c := range candidates {
+		lacks := func(w string) bool { return !slices.Contains(parts(c), w) }
+		if len(words) > 0 && !slices.ContainsFunc(words, lacks) {
+			out = append(out, c)
+		}
+	}
+	if out == nil {
+		return Words(name, candidates)
+	}
+	slices.SortStableFunc(out, func(a, b string) int {
+		return cmp.Or(len(parts(a))-len(parts(b)), strings.Index(a, words[0])-strings.Index(b, words[0]))
+	})
+	return out[:min(len(out), 3)]
 }
 
 // Word returns the candidate that word stands for, or else the one that differs least from it, or "" if none is
@@ -45,7 +111,7 @@ func Word(word string, candidates []string) string {
 			continue
 		}
 		d := distance(word, c)
-		if d < least && d <= max(1, min(len(word), len(c))/3+len(c)/8) {
+		if d < least && d <= max(1, min(len(word), len(c))/3+len(c)/8) && sameSense(word, c) {
 			best = c
 			least = d
 		}
@@ -54,14 +120,14 @@ func Word(word string, candidates []string) string {
 }
 
 // Hint returns `did you mean "WORD"?`, or "" if no candidate is near. It names all candidates that word stands for.
-func Hint(word string, candidates []string) string {
-	if all := slices.Compact(meant(word, candidates)); all != nil {
-		return `did you mean "` + strings.Join(all, `" or "`) + `"?`
+func Hint(word string, candidates []string) string { return Question(Words(word, candidates)) }
+
+// Question returns `did you mean "A" or "B"?`, or "" without words.
+func Question(words []string) string {
+	if len(words) == 0 {
+		return ""
 	}
-	if w := Word(word, candidates); w != "" {
-		return `did you mean "` + w + `"?`
-	}
-	return ""
+	return `did you mean "` + strings.Join(words, `" or "`) + `"?`
 }
 
 // distance is the restricted Damerau-Levenshtein distance of two byte strings.

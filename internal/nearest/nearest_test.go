@@ -24,6 +24,18 @@ func TestWord(t *testing.T) {
 	}
 }
 
+func TestAHintKeepsTheExperiment(t *testing.T) {
+	faults := []string{"net.delay", "disk.delay", "cpu.steal", "cpu.contend", "process.kill", "process.pause"}
+	for word, want := range map[string]string{
+		"io.delay": "disk.delay", "cpu.stress": "cpu.contend", "process.stop": "process.pause",
+		"network-latency": "net.delay", "pod_kill": "process.kill", "cpu.delay": "", "process.nice": "",
+	} {
+		if got := Word(word, faults); got != want {
+			t.Errorf("Word(%q) = %q, want %q", word, got, want)
+		}
+	}
+}
+
 func TestDistance(t *testing.T) {
 	for _, tt := range []struct {
 		a, b string
