@@ -17,6 +17,7 @@ import (
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/seccomp"
 	"brownout/internal/undo"
 )
 
@@ -67,6 +68,11 @@ func Up(ctx context.Context, cfg Config) (_ *Cluster, err error) {
 	}
 	if err := privileged(); err != nil {
 		return nil, err
+	}
+	if len(cfg.Trap) > 0 {
+		if err := seccomp.Probe(); err != nil {
+			return nil, err
+		}
 	}
 	disk := DiskPlain
 	if cfg.Disk != DiskPlain {

@@ -64,7 +64,7 @@ func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
 	return r, nil
 }
 
-// Probe checks that the kernel supports seccomp user notification.
+// Probe checks that the kernel supports seccomp user notification, and that this process can have a listener.
 func Probe() error {
 	action := uint32(retUserNotif)
 	no := func(why string) error {
@@ -76,11 +76,31 @@ func Probe() error {
 	_, err := seccomp(getActionAvail, 0, unsafe.Pointer(&action))
 	switch {
 	case err == nil:
-		return nil
+		onThreadOfItsOwn(func() { err = probeListener() })
+		return err
 	case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EINVAL), errors.Is(err, unix.EPERM):
 		return no(err.Error())
 	}
 	return fmt.Errorf("probe seccomp: %w", err)
+}
+
+// probeListener installs a filter that traps nothing. The kernel allows one listener among all filters of a thread.
+func probeListener() error {
+	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
+		return fmt.Errorf("set no_new_privs: %w", err)
+	}
+	l, err := Install(nil)
+	if err == nil {
+		return l.Close()
+	}
+	why := err.Error()
+	if errors.Is(err, unix.EBUSY) {
+		why = "the container runtime already intercepts system calls, and the kernel allows only one listener"
+	}
+	return &unsupported.Error{
+		What: "seccomp user notification", Why: why,
+		Cure: "use provider: fuse with target.disk: slowfs, or run outside this container",
+	}
 }
 
 // Install puts a filter for system calls on this OS thread and whatever it

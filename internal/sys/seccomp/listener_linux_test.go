@@ -5,6 +5,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 	"time"
@@ -13,6 +14,14 @@ import (
 
 	"brownout/internal/dev/needs"
 )
+
+func TestProbeFindsAnotherListener(t *testing.T) {
+	var err error
+	trapped(t, nil, func(*Listener, Call) {}, func() { err = probeListener() })
+	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "only one listener") {
+		t.Errorf("below a filter with a listener: %v", err)
+	}
+}
 
 // trapped runs f on a thread that has a filter, and hands its calls to decide.
 func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
