@@ -182,6 +182,8 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 			"or make the files of its log smaller (for kvserver, target.config.segment_bytes: 1MiB)"
 	case kind == "disk.corrupt" && ops == 0:
 		return "the node read nothing from its disk, perhaps because it keeps all data in memory; add a process.restart during the fault, which makes it read"
+	case ops == 0 && op == faultfs.Fsync:
+		return "the target performed no fsync during the fault; it needs writes, and a setting that syncs each of them"
 	case ops == 0 && len(did) > 0 && op != faultfs.All:
 		return fmt.Sprintf("the target performed no %s during the fault, only other operations (op: %s); it opens, "+
 			"reads and renames files when it starts (process.restart)", named(op), strings.Join(did, ", "))

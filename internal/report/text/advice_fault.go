@@ -2,6 +2,7 @@ package text
 
 import (
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -17,7 +18,7 @@ func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
 		case run.FaultNotFired:
-			return f.Trigger != nil && f.Trigger.At == 0
+			return neverTriggered(f) || remedyIn(f.Why) != "" && strings.Contains(r.Why, f.Why)
 		case run.FaultNotSeen:
 			return f.Bit == run.BitNo
 		case run.FaultUnmeasured:
@@ -32,6 +33,9 @@ func faultAdvice(r run.Result) string {
 	}
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
 	if r.Reason == run.FaultNotFired {
+		if !neverTriggered(f) {
+			return fmt.Sprintf("change %s: %s", f.ID, remedyIn(f.Why))
+		}
 		return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
 			"the event, or raise when.within", f.ID)
 	}
@@ -39,7 +43,7 @@ func faultAdvice(r run.Result) string {
 	case run.TooShort:
 		return longer(f)
 	case run.NotCalled:
-		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f))
+		return fmt.Sprintf("the store did nothing that %s affects, at any intensity; %s", f.ID, provoke(f, r.Target))
 	case run.NotReached:
 		return fmt.Sprintf("the store stays below the limit of %s; %s", f.ID, tighten(f))
 	case run.OutsideDisk:
@@ -68,6 +72,18 @@ func faultAdvice(r run.Result) string {
 			calibrate)
 	case off < 0:
 		return fmt.Sprintf("%s was weaker than requested, so this host did not inject all of it; %s", f.ID, calibrate)
+	}
+	return ""
+}
+
+func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
+
+var remedyClause = regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
+
+// remedyIn returns the remedy that a provider gave when it refused a fault, or "".
+func remedyIn(why string) string {
+	if m := remedyClause.FindStringSubmatch(why); m != nil {
+		return m[1]
 	}
 	return ""
 }
@@ -103,7 +119,12 @@ func longer(f run.Fault) string {
 }
 
 // provoke says how to make the store do what a fault affects.
-func provoke(f run.Fault) string {
+func provoke(f run.Fault, t run.Target) string {
+	for _, setting := range []string{"sync_interval", "appendfsync"} { // NATS and Redis sync on a timer by default
+		if now := t.Config[setting]; now != "" && now != "always" && f.Requested["op"] == "fsync" {
+			return "set target.config." + setting + ": always"
+		}
+	}
 	if strings.HasPrefix(f.Kind, "disk.") {
 		return "see the verdict for how to trigger it"
 	}
