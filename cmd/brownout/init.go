@@ -19,6 +19,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/target"
 	"brownout/internal/target/compose"
 	"brownout/internal/target/program"
@@ -85,7 +86,7 @@ func initScenario(file string, opt initOptions) error {
 	if err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Dir(file), 0o755); err != nil {
+	if err := owner.MkdirAll(filepath.Dir(file), 0o755); err != nil {
 		return err
 	}
 	header := "# yaml-language-server: $schema=./" + schemaFile + "\n"
@@ -214,7 +215,7 @@ func create(name string, content []byte, force bool) error {
 	if force {
 		mode = os.O_TRUNC
 	}
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|mode, 0o644)
+	f, err := owner.OpenFile(name, os.O_WRONLY|os.O_CREATE|mode, 0o644)
 	if errors.Is(err, fs.ErrExist) {
 		return fmt.Errorf("%s: %w; choose another name, or overwrite it with --force", name, fs.ErrExist)
 	}

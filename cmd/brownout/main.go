@@ -83,7 +83,7 @@ func interruptible() (context.Context, func()) {
 				continue // shell and kernel may each send one, and nobody sits there to mean it
 			}
 			fmt.Fprintln(stderr, "brownout: aborted")
-			os.Exit(exitInterrupted)
+			runner.Abort()
 		}
 	}()
 	return ctx, func() { signal.Stop(ch); close(ch); cancel(nil) }

@@ -17,6 +17,7 @@ import (
 	"brownout/internal/campaign/suite"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/escape"
+	"brownout/internal/run/owner"
 )
 
 type mergeOptions struct {
@@ -137,7 +138,7 @@ func gather[T any](
 ) (shard.Set[T], error) {
 	set, err := shard.Gather(dirs, read)
 	if err == nil {
-		err = os.MkdirAll(out, 0o755)
+		err = owner.MkdirAll(out, 0o755)
 	}
 	if err != nil {
 		return set, &usageError{err}

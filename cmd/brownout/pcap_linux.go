@@ -8,6 +8,7 @@ import (
 	"os"
 
 	"brownout/internal/escape"
+	"brownout/internal/run/owner"
 	"brownout/internal/standing"
 )
 
@@ -18,7 +19,7 @@ func pcap(ctx context.Context, pair string, opt pcapOptions) (err error) {
 	}
 	out := escape.Raw(stdout)
 	if opt.file != "-" {
-		f, err := os.Create(opt.file)
+		f, err := owner.OpenFile(opt.file, os.O_RDWR|os.O_TRUNC, 0o666)
 		if err != nil {
 			return &usageError{err}
 		}

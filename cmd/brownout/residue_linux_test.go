@@ -42,7 +42,7 @@ func ours(name string) bool {
 // supervisor is alive: somebody else's, on a host that several use. What a dead
 // supervisor left counts, whoever's it was.
 func another(text string) bool {
-	for _, m := range owner.FindAllStringSubmatch(text, -1) {
+	for _, m := range ownerName.FindAllStringSubmatch(text, -1) {
 		if _, err := os.Stat("/proc/" + m[1]); err == nil {
 			return true
 		}
@@ -50,7 +50,7 @@ func another(text string) bool {
 	return false
 }
 
-var owner = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
+var ownerName = regexp.MustCompile(`bo-[a-z0-9]+-([0-9]+)-[0-9]+`)
 
 // hostFootprint looks for itself: it uses nothing of the code under test.
 func hostFootprint(t *testing.T) footprint {

@@ -17,6 +17,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/runner"
 	"brownout/internal/target"
 	"brownout/scenarios"
@@ -158,7 +159,7 @@ type searchReport interface {
 
 // execute locks the output directory, searches, and prints the report. search also returns its number of runs.
 func (s *search) execute(ctx context.Context, o *output, search func() (searchReport, int, error)) error {
-	if err := cmp.Or(os.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
+	if err := cmp.Or(owner.MkdirAll(s.Dir, 0o755), s.checkDir()); err != nil {
 		return &usageError{err}
 	}
 	lock, err := shard.Lock(s.Dir)

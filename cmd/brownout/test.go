@@ -20,6 +20,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/runner"
 	"brownout/internal/seed"
 	"brownout/scenarios"
@@ -129,7 +130,7 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	}
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
 		if folder != "" {
-			if err := os.MkdirAll(folder, 0o755); err != nil {
+			if err := owner.MkdirAll(folder, 0o755); err != nil {
 				return &usageError{fmt.Errorf("create the report directory: %w", err)}
 			}
 		}
@@ -376,7 +377,7 @@ func (t *tester) reports(done []text.Outcome) error {
 // writeFile opens a file, which it makes if it is not there, and has it written. before is
 // how many bytes it holds.
 func writeFile(name string, how int, write func(w io.Writer, before int64) error) error {
-	f, err := os.OpenFile(name, os.O_WRONLY|os.O_CREATE|how, 0o644)
+	f, err := owner.OpenFile(name, os.O_WRONLY|os.O_CREATE|how, 0o644)
 	if err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/runner"
 	"brownout/internal/standing"
 	"brownout/scenarios"
@@ -40,6 +41,9 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 			printStep(o.out, s)
 		}
 	})
+	if err := owner.Release(dir); err != nil {
+		fmt.Fprintln(o.talk, "brownout: warning:", err)
+	}
 	if o.json {
 		if err := o.print(tried); err != nil {
 			return err

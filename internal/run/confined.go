@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/run/owner"
 )
 
 // FS returns the files of a run's or campaign's directory, which may come from anybody. It opens only regular files
@@ -95,7 +96,7 @@ func Members(dir string) []string {
 // Create creates a file in place of whatever has its name. It never writes through a link.
 func Create(path string) (*os.File, error) {
 	_ = syscall.Unlink(path) // if the name stays, the next call fails
-	return os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
+	return owner.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_EXCL, 0o644)
 }
 
 // WriteFile replaces a file atomically, and never writes through a link. It masks the secrets in a JSON file.

@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"brownout/internal/run/owner"
 )
 
 // StoreDir is the default directory for runs, relative to the working directory.
@@ -28,7 +30,7 @@ func NewID(now time.Time, scenario, suffix string) string {
 // replaces the link atomically: a reader sees the old run or the new one.
 func MarkLatest(store, id string) error {
 	tmp := filepath.Join(store, "."+latestLink+"-"+id)
-	if err := os.Symlink(id, tmp); err != nil {
+	if err := owner.Symlink(id, tmp); err != nil {
 		return err
 	}
 	return os.Rename(tmp, filepath.Join(store, latestLink))
@@ -47,7 +49,7 @@ func Register(store, dir, id string) error {
 	if dir == filepath.Join(store, id) {
 		return nil
 	}
-	if err := os.MkdirAll(store, 0o755); err != nil {
+	if err := owner.MkdirAll(store, 0o755); err != nil {
 		return err
 	}
 	forget(store)
@@ -55,7 +57,7 @@ func Register(store, dir, id string) error {
 	if err != nil {
 		to = dir
 	}
-	return os.Symlink(to, filepath.Join(store, id))
+	return owner.Symlink(to, filepath.Join(store, id))
 }
 
 // forget removes a store's links to runs that are gone.

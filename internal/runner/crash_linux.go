@@ -15,6 +15,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/sys/crash"
 	"brownout/internal/undo"
 )
@@ -87,8 +88,10 @@ func crashedMain(args []string) int {
 			continue
 		}
 		a := &attempt{Options: Options{Dir: r[0], ID: r[1], Store: r[2], Warn: warn}}
+		warn(owner.Adopt(a.Dir))
 		warn(undo.UnwindFile(filepath.Join(a.Dir, run.CleanupFile), undo.Revert))
 		warn(a.recordCrash(stack))
+		warn(owner.Release(a.Dir))
 		fmt.Fprintf(stderr, "brownout: %s has the result, and the stack in %s\n", a.Dir, run.CrashFile)
 		runs = append(runs, a)
 	}

@@ -35,6 +35,8 @@ func Helper(argv []string) (code int, ok bool) {
 	switch argv[1] {
 	case crashedHelper:
 		return crashedMain(args), true
+	case abortedHelper:
+		return abortedMain(args), true
 	case "_init":
 		return cluster.InitMain(args), true
 	case "_reaper":

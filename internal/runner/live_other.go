@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"runtime"
 )
 
@@ -13,6 +14,9 @@ import (
 var ErrNeedsLinux = fmt.Errorf("needs Linux, this is %s; check, show and ls work here: %w", runtime.GOOS, errors.ErrUnsupported)
 
 func (a *attempt) live(context.Context) error { return ErrNeedsLinux }
+
+// Abort ends this process at once.
+func Abort() { os.Exit(ExitInterrupted) }
 
 // NeedRoot always returns [ErrNeedsLinux].
 func NeedRoot(string) error { return ErrNeedsLinux }

@@ -20,6 +20,7 @@ import (
 	"brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/seed"
 	"brownout/internal/session"
 	"brownout/internal/standing"
@@ -85,6 +86,9 @@ func Run(ctx context.Context, o Options) text.Outcome {
 	defer a.reserve.Release()
 	done := a.guard()
 	out := a.outcome(ctx, a.live(ctx))
+	if err := owner.Release(o.Dir); err != nil {
+		a.warn(err)
+	}
 	done() // not deferred: a panic must find the run unfinished
 	return out
 }

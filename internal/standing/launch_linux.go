@@ -26,6 +26,7 @@ import (
 	"brownout/internal/observe"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/telemetry"
 	"brownout/internal/testbed"
 	"brownout/internal/undo"
@@ -147,6 +148,10 @@ func ServeMain(args []string) int {
 }
 
 func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, ready *os.File) (err error) {
+	if err := owner.Adopt(dir); err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, owner.Release(dir)) }()
 	p := new(plan.Plan)
 	if err := json.NewDecoder(os.Stdin).Decode(p); err != nil {
 		return fmt.Errorf("read the plan: %w", err)

@@ -11,14 +11,16 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
+	"brownout/internal/run/owner"
 )
 
 // MakeDir creates a run directory and verifies that it is writable. It refuses a directory that is not empty.
+// Call [owner.Release] once its nodes have stopped.
 func MakeDir(dir string, t plan.Target) (err error) {
 	entries, err := os.ReadDir(dir)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		if err := os.MkdirAll(dir, 0o755); err != nil {
+		if err := owner.MkdirAll(dir, 0o755); err != nil {
 			return &DirError{dir, fmt.Errorf("create: %w", err)}
 		}
 		defer func() {
@@ -32,6 +34,9 @@ func MakeDir(dir string, t plan.Target) (err error) {
 		return &DirError{dir, errors.New("the directory is not empty, and runs never overwrite data; choose another")}
 	}
 	if err := probeSpace(dir, t); err != nil {
+		return &DirError{dir, err}
+	}
+	if err := owner.Adopt(dir); err != nil {
 		return &DirError{dir, err}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // Names of the reports in a comparison's directory.
@@ -56,7 +57,7 @@ func (r *Report) HTML(w io.Writer, dir string) error {
 // WriteFiles writes [PageFile] and [JUnitFile] into dir, which it creates if necessary.
 func (r *Report) WriteFiles(dir string) error {
 	var page, junit bytes.Buffer
-	if err := errors.Join(r.HTML(&page, dir), r.JUnit(&junit), os.MkdirAll(dir, 0o755)); err != nil {
+	if err := errors.Join(r.HTML(&page, dir), r.JUnit(&junit), owner.MkdirAll(dir, 0o755)); err != nil {
 		return err
 	}
 	if err := run.WriteFile(filepath.Join(dir, PageFile), page.Bytes()); err != nil {

@@ -9,6 +9,7 @@ import (
 	"syscall"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // LockFile is the file that [Lock] creates.
@@ -19,7 +20,7 @@ func Lock(dir string) (*os.File, error) {
 	if err := run.Inside(dir, LockFile); err != nil {
 		return nil, err
 	}
-	f, err := os.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
+	f, err := owner.OpenFile(filepath.Join(dir, LockFile), os.O_CREATE|os.O_RDWR|syscall.O_NOFOLLOW, 0o644)
 	if err != nil {
 		return nil, err
 	}

@@ -15,6 +15,7 @@ import (
 
 	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/scenarios"
 )
 
@@ -55,7 +56,7 @@ func Open(dir string, want State, source []byte) (*Store, error) {
 	if err := run.Inside(dir, RunsDir); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
+	if err := owner.MkdirAll(filepath.Join(dir, RunsDir), 0o755); err != nil {
 		return nil, err
 	}
 	lock, err := shard.Lock(dir)
@@ -154,7 +155,7 @@ func (s *Store) Run(ctx context.Context, d *Design, make Runner, version string)
 		for i := range trials {
 			trials[i].Host = machine()
 		}
-		if err := errors.Join(os.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
+		if err := errors.Join(owner.MkdirAll(dir, 0o755), writeJSON(filepath.Join(dir, TrialsFile), trials)); err != nil {
 			return done, err
 		}
 	}

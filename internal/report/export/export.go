@@ -9,11 +9,11 @@ import (
 	"fmt"
 	"io/fs"
 	"iter"
-	"os"
 	"reflect"
 	"slices"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // A Format is an export file format.
@@ -58,7 +58,7 @@ func Write(folder string, format Format, runs iter.Seq2[Run, error]) ([]Table, e
 	if err := format.Check(); err != nil {
 		return nil, err
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := owner.MkdirAll(folder, 0o755); err != nil {
 		return nil, err
 	}
 	if single[format] != nil {

@@ -3,11 +3,11 @@ package export
 import (
 	"errors"
 	"fmt"
-	"os"
 	"reflect"
 	"slices"
 
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // A Column is an extra column of the runs table.
@@ -27,7 +27,7 @@ func MarkedRuns(folder string, format Format, more []Column, runs []Marked) (Tab
 	if format != Parquet && format != CSV {
 		return Table{}, fmt.Errorf("format %q: want %s or %s", format, Parquet, CSV)
 	}
-	if err := os.MkdirAll(folder, 0o755); err != nil {
+	if err := owner.MkdirAll(folder, 0o755); err != nil {
 		return Table{}, err
 	}
 	own := reflect.TypeFor[runRow]()

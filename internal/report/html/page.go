@@ -20,6 +20,7 @@ import (
 
 	"brownout/internal/escape"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // File is the page's name in a run's directory.
@@ -53,6 +54,7 @@ func Write(dir, path string) error {
 		return err
 	}
 	defer os.Remove(f.Name()) // fails once it has its name
+	owner.Give(f)
 	_, err = f.Write(b)
 	if chmod := f.Chmod(0o644); err == nil {
 		err = chmod

@@ -17,6 +17,7 @@ import (
 	"brownout/internal/escape"
 	hist "brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // maxPictures is how many conflicts are drawn.
@@ -33,7 +34,7 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 		return nil
 	}
 	say := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	for i, v := range c.Violations[:min(len(c.Violations), maxPictures)] {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"html/template"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/report/plot"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // Names in a sweep's directory.
@@ -42,7 +42,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	if err := run.Inside(dir, FiguresDir); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
+	if err := owner.MkdirAll(filepath.Join(dir, FiguresDir), 0o755); err != nil {
 		return err
 	}
 	var drawn [][2]template.HTML

@@ -1,0 +1,8 @@
+//go:build !unix
+
+package owner
+
+import "io/fs"
+
+// inodeOf is never reached: no process is root on this system.
+func inodeOf(fs.FileInfo) inode { return inode{} }

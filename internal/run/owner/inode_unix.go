@@ -1,0 +1,13 @@
+//go:build unix
+
+package owner
+
+import (
+	"io/fs"
+	"syscall"
+)
+
+func inodeOf(info fs.FileInfo) inode {
+	st := info.Sys().(*syscall.Stat_t)
+	return inode{device: uint64(st.Dev), number: st.Ino, links: uint64(st.Nlink)}
+}

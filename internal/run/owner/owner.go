@@ -1,0 +1,67 @@
+// Package owner gives a command's output to the user who ran it with sudo. Without sudo it changes no owner.
+//
+// A file or directory changes its owner when it is created, so what existed before keeps its own. A directory in which
+// nodes write is adopted while it is empty, and released with all its contents after the nodes have stopped.
+package owner
+
+import (
+	"io/fs"
+	"math"
+	"os"
+	"strconv"
+)
+
+type user struct{ uid, gid int }
+
+// invoker returns the user who ran sudo, if this process is root on that user's behalf.
+func invoker() (user, bool) {
+	uid, badUID := strconv.ParseUint(os.Getenv("SUDO_UID"), 10, 32)
+	gid, badGID := strconv.ParseUint(os.Getenv("SUDO_GID"), 10, 32)
+	valid := badUID == nil && badGID == nil && uid != 0 && max(uid, gid) < math.MaxUint32
+	return user{int(uid), int(gid)}, valid && os.Geteuid() == 0
+}
+
+// Give hands over a file that the caller has just created. A file system without owners is no error.
+func Give(f *os.File) {
+	if u, ok := invoker(); ok {
+		_ = f.Chown(u.uid, u.gid)
+	}
+}
+
+func giveName(path string) {
+	if u, ok := invoker(); ok {
+		_ = os.Lchown(path, u.uid, u.gid) // see Give
+	}
+}
+
+// OpenFile is [os.OpenFile] with O_CREATE. It hands the file over only if it is new.
+func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
+	f, err := os.OpenFile(path, flag|os.O_CREATE|os.O_EXCL, perm)
+	if err != nil {
+		return os.OpenFile(path, flag|os.O_CREATE, perm)
+	}
+	Give(f)
+	return f, nil
+}
+
+// Symlink is [os.Symlink], and hands over the link.
+func Symlink(to, path string) error {
+	err := os.Symlink(to, path)
+	if err == nil {
+		giveName(path)
+	}
+	return err
+}
+
+// MkdirAll is [os.MkdirAll], and hands over each directory that it creates.
+func MkdirAll(dir string, perm fs.FileMode) error {
+	for end := 1; end <= len(dir); end++ {
+		if end < len(dir) && !os.IsPathSeparator(dir[end]) {
+			continue
+		}
+		if os.Mkdir(dir[:end], perm) == nil {
+			giveName(dir[:end])
+		}
+	}
+	return os.MkdirAll(dir, perm) // reports what failed above
+}

@@ -1,0 +1,138 @@
+package owner
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"sync"
+	"syscall"
+)
+
+// adopted maps absolute paths to their *os.Root. The open directory is what gets released, even if its path has come
+// to name another one. Whoever deletes an entry closes it.
+var adopted sync.Map
+
+// Adopt declares that everything in dir is this command's output.
+func Adopt(dir string) error {
+	if _, ok := invoker(); !ok {
+		return nil
+	}
+	path, err := filepath.Abs(dir)
+	if err != nil {
+		return err
+	}
+	root, err := os.OpenRoot(dir)
+	if err != nil {
+		return err
+	}
+	if earlier, ok := adopted.Swap(path, root); ok {
+		return earlier.(*os.Root).Close()
+	}
+	return nil
+}
+
+// Pending returns the directories that are adopted and not released.
+func Pending() (dirs []string) {
+	for dir := range adopted.Range {
+		dirs = append(dirs, dir.(string))
+	}
+	return dirs
+}
+
+// Release hands over the contents of dir, if it was adopted. Call it after the nodes have stopped. It clears setuid
+// and setgid bits, and lets the user read and delete everything. It follows no link, and skips devices, other file
+// systems, and files that also have a name outside dir.
+func Release(dir string) error {
+	path, _ := filepath.Abs(dir) // if that fails, so did Adopt
+	held, ok := adopted.LoadAndDelete(path)
+	if !ok {
+		return nil
+	}
+	root := held.(*os.Root)
+	defer root.Close()
+	u, _ := invoker()
+	top, err := root.Stat(".")
+	if err == nil {
+		w := walk{user: u, device: inodeOf(top).device, names: map[inode]uint64{}}
+		err = w.contents(root)
+	}
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("give %s to user %d: %w; use sudo to read or delete it", dir, u.uid, err)
+	}
+	return nil
+}
+
+type inode struct{ device, number, links uint64 }
+
+// A walk hands over one tree.
+type walk struct {
+	user
+	device uint64
+	names  map[inode]uint64 // how many names of a file with hard links were seen
+}
+
+// contents continues after an error, and returns the first.
+func (w *walk) contents(dir *os.Root) error {
+	entries, first := fs.ReadDir(dir.FS(), ".")
+	for _, e := range entries {
+		if err := w.entry(dir, e.Name()); !errors.Is(err, fs.ErrNotExist) {
+			first = cmp.Or(first, err)
+		}
+	}
+	return first
+}
+
+func (w *walk) entry(dir *os.Root, name string) error {
+	st, err := dir.Lstat(name)
+	if err != nil {
+		return err
+	}
+	in := inodeOf(st)
+	if st.IsDir() {
+		if in.device != w.device {
+			return nil
+		}
+		sub, err := dir.OpenRoot(name)
+		if err != nil {
+			return err
+		}
+		defer sub.Close()
+		if err := w.give(sub, ".", st, 0o700); err != nil {
+			return err
+		}
+		return w.contents(sub)
+	}
+	if in.links > 1 {
+		w.names[in]++
+		if w.names[in] < in.links {
+			return nil
+		}
+	}
+	switch {
+	case st.Mode().IsRegular():
+		return w.give(dir, name, st, 0o400)
+	case st.Mode()&fs.ModeDevice != 0: // its owner could open the device
+		return nil
+	}
+	return dir.Lchown(name, w.uid, w.gid)
+}
+
+// give hands over the file that st describes, with at least the permissions in access.
+func (w *walk) give(dir *os.Root, name string, st fs.FileInfo, access fs.FileMode) error {
+	f, err := dir.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return err
+	}
+	defer f.Close()
+	opened, err := f.Stat()
+	if err != nil || !os.SameFile(opened, st) {
+		return cmp.Or(err, fmt.Errorf("%s was replaced meanwhile", f.Name()))
+	}
+	if err := f.Chmod(st.Mode()&(fs.ModePerm|fs.ModeSticky) | access); err != nil {
+		return err
+	}
+	return f.Chown(w.uid, w.gid)
+}
