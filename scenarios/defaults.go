@@ -26,6 +26,7 @@ func (s Scenario) withDefaults() Scenario {
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
 	s.Target = s.Target.withGroups()
 	s.Timeline = s.Timeline.withRestarts()
+	s = s.withHTTPDefaults()
 	w := &s.Workload
 	row, _ := catalog.Named(w.Kind) // validated later
 	w.Keys.Count = cmp.Or(w.Keys.Count, row.Keys, 100)

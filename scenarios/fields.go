@@ -96,6 +96,7 @@ func integer(doc, example, format string, least, most int64, set func(int)) *spe
 func scenarioSpec(s *Scenario) *spec {
 	return &spec{
 		doc: "A brownout scenario: which faults to inject, when, and what must hold.", absent: sweepFields(),
+		begin: s.Workload.presetKind,
 		fields: []field{
 			{"version", true, versionSpec()},
 			{"name", true, text("scenario name, used in run directories and reports", "slow-leader-disk", &s.Name)},
@@ -111,7 +112,7 @@ func scenarioSpec(s *Scenario) *spec {
 			{"target", false, targetSpec(&s.Target)},
 			{"network", false, networkSpec(&s.Network)},
 			{"workload", false, workloadSpec(&s.Workload)},
-			{"timeline", true, timelineSpec(&s.Timeline)},
+			{"timeline", true, timelineSpec(&s.Timeline, &s.Workload)},
 			{"expect", false, &spec{
 				doc:  "assertions about the run; linearizability and durability are always checked",
 				most: maxExpect, item: func(int) *spec {
@@ -199,7 +200,7 @@ func workloadSpec(w *Workload) *spec {
 		"retries": "write workload.retries",
 		"backoff": "write workload.backoff",
 	}
-	mix := mixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix)
+	mix := mixSpec("share of each operation, 100% in total (default for kv: half get, half put)", &w.Mix, w)
 	elsewhere := map[string]string{
 		"jitter":       "write workload.load.jitter",
 		"retry_budget": "write workload.load.retry_budget",
@@ -234,23 +235,31 @@ func workloadSpec(w *Workload) *spec {
 			"%d retries", 0, maxRetries, func(v int) { w.Retries = v })},
 		{"backoff", false, parsed("delay before the first retry; doubles with each retry (default 20ms)", "20ms",
 			durationPattern, &w.Backoff, quantity.ParseDuration)},
-	}, slices.Concat(kindFields(w), toolFields(w))...)}
+	}, slices.Concat(kindFields(w), httpFields(w), toolFields(w))...)}
 }
 
-func mixSpec(doc string, mix *[]plan.Share) *spec {
-	sp := &spec{anyCase: true, doc: doc}
-	for _, k := range catalog.Ops() {
-		share := parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
+func mixSpec(doc string, mix *[]plan.Share, w *Workload) *spec {
+	share := func(k string) *spec {
+		return parsed("share of "+k, "50%", percentPattern, new(float64), func(t string) (float64, error) {
 			p, err := quantity.ParsePercent(t)
 			if e, ok := errors.AsType[*quantity.UnitError](err); ok && strings.Contains(e.Number, ".") {
 				e.Choices = e.Choices[:1] // in a mix, 0.5 is a fraction
 			}
 			if err == nil {
-				*mix = append(*mix, plan.Share{Kind: k, P: p / 100})
+				*mix = append(*mix, plan.Share{Kind: strings.ToLower(k), P: p / 100})
 			}
 			return p, err
 		})
-		sp.fields = append(sp.fields, field{k, false, share})
+	}
+	sp := &spec{anyCase: true, doc: doc, or: []*spec{{doc: "http: shares by request name", free: share}}}
+	for _, k := range catalog.Ops() {
+		sp.fields = append(sp.fields, field{k, false, share(k)})
+	}
+	sp.begin = func(*yamldoc.Node) {
+		if w.Kind == plan.HTTPKind {
+			sp.fields = nil
+			sp.free = share
+		}
 	}
 	return sp
 }
@@ -355,7 +364,7 @@ func yesNo(doc string, set func(bool)) *spec {
 	}}}
 }
 
-func timelineSpec(t *Timeline) *spec {
+func timelineSpec(t *Timeline, w *Workload) *spec {
 	return &spec{doc: "phases, faults and fixes of the run; at counts from the end of the baseline", fields: []field{
 		{"warmup", false, duration("length of the warm-up phase, which is excluded from comparisons", "2s", &t.Warmup)},
 		{"baseline", false, duration("length of the fault-free phase that the fault phase is compared with", "6s",
@@ -364,7 +373,7 @@ func timelineSpec(t *Timeline) *spec {
 			t.Faults = append(t.Faults, Fault{})
 			return faultSpec(&t.Faults[len(t.Faults)-1])
 		}}},
-		{"load", false, loadEntriesSpec(&t.Load)},
+		{"load", false, loadEntriesSpec(&t.Load, w)},
 		{"actions", false, actionsSpec(t)},
 		{"fixes", false, &spec{
 			doc: "mitigations to apply while faults are active", most: maxFixes,

@@ -30,10 +30,12 @@ func toolFields(w *Workload) []field {
 		return w.Tool
 	}
 	output := &spec{
-		doc: "measurements in the load tool's output (default: JSON lines if it prints any, else the clients' link)",
+		doc: "measurements in the load tool's output, or the tool's name " +
+			"(default: JSON lines if it prints any, else the clients' link)",
 		leaf: &leaf{
-			example: plan.OutputJSON, words: []string{plan.OutputJSON, plan.OutputIgnored},
-			set: func(v string) error { t().Output.Format = v; return nil },
+			example: plan.OutputJSON,
+			words:   append([]string{plan.OutputJSON, plan.OutputIgnored}, slices.Sorted(maps.Keys(plan.OutputPresets))...),
+			set:     func(v string) error { t().Output.Format = v; return nil },
 		},
 		fields: []field{
 			{"regex", false, &spec{

@@ -40,7 +40,7 @@ func TestMistakesWithLoadTools(t *testing.T) {
 		tool + "expect: ['p99(put) in run < 1s']":        "no kinds",
 		tool + "  load: {rate: 9/s}":                     "built-in clients",
 		tool + "  output: {regex: '('}":                  "missing closing",
-		tool + "  output: {regex: '(?P<rate>.*)'}":       "no latency",
+		tool + "  output: {regex: '(?P<node>.*)'}":       "no latency",
 		tool + "  output: {json: {latncy_ms: a}}":        "latency_ms",
 		tool + "checks: [{command: x, on: n7}]":          "n7",
 		tool + "checks: [{command: x, on: leader}]":      "leader",

@@ -14,7 +14,6 @@ import (
 	"brownout/internal/analysis/expect"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
-	"brownout/internal/workload/catalog"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -46,7 +45,7 @@ type LoadEntry struct {
 
 func loadID(i int) string { return "l" + strconv.Itoa(i+1) }
 
-func loadEntriesSpec(entries *[]LoadEntry) *spec {
+func loadEntriesSpec(entries *[]LoadEntry, w *Workload) *spec {
 	return &spec{doc: "load changes, such as bursts and ramps", most: maxLoadEntries, item: func(int) *spec {
 		*entries = append(*entries, LoadEntry{})
 		e := &(*entries)[len(*entries)-1]
@@ -73,7 +72,7 @@ func loadEntriesSpec(entries *[]LoadEntry) *spec {
 				{"for", true, duration("duration of the change", "3s", &e.For)},
 				{"name", false, lowered(text("name for expectations, as in during burst", "burst", &e.Name))},
 				{"rate", false, rate},
-				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix)},
+				{"mix", false, mixSpec("share of each operation, 100% in total", &e.Mix, w)},
 				{"value", false, valueSpec("size of a written value", &e.Value)},
 				{"keys", false, keys},
 				{"profile", false, profile},
@@ -110,7 +109,7 @@ func (e LoadEntry) change(ops []string) plan.LoadChange {
 
 // loadEntries returns the plan's load entries in the file's order.
 func (s *Scenario) loadEntries(zero time.Duration) (out []plan.LoadEntry) {
-	row, _ := catalog.Named(s.Workload.Kind) // validated
+	row, _ := s.Workload.row() // validated
 	for i, e := range s.Timeline.Load {
 		out = append(out, plan.LoadEntry{
 			ID: loadID(i), Name: e.Name, Start: zero + e.At, End: zero + e.At + e.For,
@@ -154,11 +153,8 @@ func (s *Scenario) loadProblems() (out []problem) {
 		return nil
 	case len(entries) > maxLoadEntries:
 		return whole(fmt.Sprintf("%d entries; at most %d", len(entries), maxLoadEntries), "")
-	case s.Workload.Tool != nil:
+	case !s.Workload.Source().Adjustable:
 		return whole("timeline.load cannot change the load of workload.command", "use the tool's own options")
-	case s.Workload.Load.Closed:
-		return whole("timeline.load needs an open loop, but workload.load is closed",
-			"write workload.load: {rate: 500/s}, or {rate: 50% of max}")
 	}
 	for i, e := range entries {
 		path := fmt.Sprintf("timeline.load[%d]", i)
@@ -189,6 +185,9 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	rates := []bool{e.Factor != 0, e.Rate != 0, e.OfMax != 0, e.Idle}
 	rates = slices.DeleteFunc(rates, func(set bool) bool { return !set })
 	switch rate := cmp.Or(e.Rate, e.Factor*cmp.Or(w.Load.Rate, 1)); {
+	case len(rates) > 0 && !w.Source().Scheduled:
+		add("rate", "write workload.load: {rate: 500/s}, or change only mix, keys or value",
+			"a rate in timeline.load needs an open loop, but workload.load is closed")
 	case len(rates) > 1:
 		add("rate", "", "the entry has more than one rate")
 	case !(rate >= 0 && rate <= maxRate):
@@ -198,7 +197,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	case len(rates) == 0 && e.Mix == nil && e.Value == 0 && e.Keys == Keys{}:
 		add("", "add rate, mix, value or keys, as in rate: 10x", "the entry changes nothing")
 	}
-	if kind, err := catalog.Named(w.Kind); err == nil && e.Mix != nil {
+	if kind, err := w.row(); err == nil && e.Mix != nil {
 		out = append(out, mixProblems("mix", e.Mix, kind.Ops)...)
 	}
 	mix := e.Mix
@@ -208,6 +207,8 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	switch {
 	case e.Value < 0 || e.Value > maxValue:
 		add("value", "", "value size %dB is out of range (1B to %s)", e.Value, quantity.Size(maxValue))
+	case e.Value > 0 && w.Kind == plan.HTTPKind:
+		add("value", "add a request with a larger body, and select it with mix", "the size of {value} is constant")
 	case e.Value > 0 && w.Kind != "":
 		add("value", "remove value", "the values of the %s workload have no size", w.Kind)
 	case e.Value > 0 && ordered(mix, []string{"put", "cas"}) == nil:

@@ -156,7 +156,7 @@ func hasDefault(k plan.Kind, p plan.Param, given plan.Params) bool {
 // so that reordering a file's fields changes no operation.
 func (s *Scenario) load() plan.Load {
 	w := s.Workload
-	if w.Tool != nil {
+	if !w.Source().Adjustable {
 		return w.toolLoad()
 	}
 	l := plan.Load{
@@ -166,7 +166,8 @@ func (s *Scenario) load() plan.Load {
 		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
 	l.Zipf, l.Hot = w.Keys.parameters()
-	row, _ := catalog.Named(w.Kind) // validated
+	l.HTTP = w.httpLoad()
+	row, _ := catalog.For(l) // validated
 	l.Mix = ordered(w.Mix, row.Ops)
 	l.Settings = row.WithDefaults(w.Settings)
 	return l

@@ -82,6 +82,7 @@ type Workload struct {
 	Settings map[string]string `json:",omitempty"` // of the kind, such as watchers, in the syntax of a scenario file
 
 	Tool *plan.Tool `json:",omitempty"` // load tool; of the other fields, only Timeout applies to it
+	HTTP *HTTP      `json:",omitempty"` // for Kind http
 }
 
 // Keys describes the key space.

@@ -132,7 +132,7 @@ func registerSecrets(p *plan.Plan, names []string) {
 	}
 	actions := p.Actions[:min(len(p.Actions), maxActions)] // the rest are repetitions
 	// Plain data always encodes.
-	doc, _ := json.Marshal([]any{p.Target, p.Load.Tool, p.Checks, p.Fixes, actions})
+	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
 	s.LearnJSON(doc)
 	s.Public(p.Scenario)
 	for _, g := range p.Target.Groups {

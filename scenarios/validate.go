@@ -13,7 +13,6 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/selector"
-	"brownout/internal/workload/catalog"
 )
 
 // A problem is a mistake in what a scenario means, at a path of it.
@@ -99,7 +98,13 @@ func (w *Workload) problems() (out []problem) {
 	if w.Value < 1 || w.Value > maxValue {
 		add("value", "value size %dB is out of range (1B to %s)", w.Value, quantity.Size(maxValue))
 	}
-	kind, err := catalog.Named(w.Kind)
+	if bad := w.httpProblems(); bad != nil { // the mix follows from the requests
+		return append(out, bad...)
+	}
+	kind, err := w.row()
+	if w.Kind == plan.ToolKind {
+		return out // see toolProblems
+	}
 	if err != nil {
 		return append(out, problemAt("workload.kind", err))
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/target"
 	"brownout/internal/target/program"
 	"brownout/internal/workload/catalog"
@@ -55,11 +56,14 @@ func (s *Scenario) kindProblems() (out []problem) {
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
 		out = append(out, settingProblems(row, name, w.Settings[name])...)
 	}
-	if !s.needsClient() {
+	if s.ClusterOnly || !w.Source().Adjustable {
 		return out
 	}
 	if w.Keys.Preload && !slices.Contains(row.Ops, string(history.Put)) {
 		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
+	}
+	if w.Kind == plan.HTTPKind {
+		return append(out, s.httpExpectProblems()...) // httpEntryProblems checks the target
 	}
 	k, known := target.Named(s.Target.protocol())
 	if !known || k.Name == program.Kind.Name { // a client program receives every operation

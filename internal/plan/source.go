@@ -1,17 +1,12 @@
 package plan
 
-import (
-	"slices"
-	"strings"
-)
-
 // A Source lists the properties of a load that other features depend on. Validators, the judge and the reports ask
 // for a property, not for the program that sends the load.
 //
 //	                  Scheduled  Keyed  Adjustable  PerRequest
 //	built-in clients  open loop  yes    yes         yes
 //	HTTP load         open loop  no     yes         yes
-//	load tool         no         no     no          unless it prints only summaries
+//	load tool         no         no     no          yes, in its output or on the link
 type Source struct {
 	Scheduled  bool // operations have due times, so the load has a rate
 	Keyed      bool // the history has keys and values, so consistency and durability can be checked
@@ -22,14 +17,7 @@ type Source struct {
 // Source returns the properties of the load.
 func (l Load) Source() Source {
 	if l.Tool != nil {
-		return Source{PerRequest: !l.Tool.Output.summarizes()}
+		return Source{PerRequest: true}
 	}
 	return Source{Scheduled: !l.Closed, Keyed: l.Kind != HTTPKind, Adjustable: true, PerRequest: true}
-}
-
-// summarizes reports whether each line of the output covers an interval.
-func (o Output) summarizes() bool {
-	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {
-		return o.Keys[name] != "" || strings.Contains(o.Regex, "<"+name+">")
-	})
 }

@@ -1,6 +1,10 @@
 package plan
 
-import "time"
+import (
+	"slices"
+	"strings"
+	"time"
+)
 
 // ToolKind is the [Load.Kind] of a load tool.
 const ToolKind = "command"
@@ -14,7 +18,7 @@ type Tool struct {
 
 // Output describes the measurements in a tool's output. The zero value accepts JSON lines with the standard keys.
 type Output struct {
-	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored], a tool's name or ""
+	Format string            `json:"format,omitempty"` // [OutputJSON], [OutputIgnored], a key of [OutputPresets] or ""
 	Regex  string            `json:"regex,omitempty"`  // its named groups are the measurements
 	Keys   map[string]string `json:"json,omitempty"`   // path in a JSON line, by measurement
 	Where  map[string]string `json:"where,omitempty"`  // value that a JSON line must have, by path
@@ -29,6 +33,47 @@ const (
 // Expected reports whether the scenario says that the tool prints measurements.
 func (o Output) Expected() bool {
 	return o.Format != "" && o.Format != OutputIgnored || o.Regex != "" || len(o.Keys) > 0
+}
+
+// An OutputPreset describes the output of a well-known tool.
+type OutputPreset struct {
+	Output
+	Needs string // the option that makes the tool print it
+}
+
+// OutputPresets are the tools that [Output.Format] can name.
+var OutputPresets = map[string]OutputPreset{
+	"pgbench": {Needs: "-P 1", Output: Output{
+		Regex: `progress: (?P<elapsed_s>[\d.]+) s, (?P<rate>[\d.]+) tps, lat (?P<latency_ms>\S+) ms stddev [^,]+` +
+			`(?:, (?P<errors>\d+) failed)?(?:.*, (?P<skipped>\d+) skipped)?`,
+	}},
+	// Its only latency is a percentile.
+	"sysbench": {Needs: "--report-interval=1", Output: Output{
+		Regex: `\[ *(?P<elapsed_s>[\d.]+)s \] thds: \d+ [te]ps: (?P<rate>[\d.]+)(?:.* err/s:? (?P<error_rate>[\d.]+))?`,
+	}},
+	"k6": {Needs: "--out json=-", Output: Output{
+		Where: map[string]string{"type": "Point", "metric": "http_req_duration"},
+		Keys: map[string]string{
+			"latency_ms": "data.value", "end": "data.time", "status": "data.tags.status",
+			"ok": "data.tags.expected_response", "error": "data.tags.error",
+		},
+	}},
+}
+
+// Resolved returns the description that a tool's name stands for, or else o itself.
+func (o Output) Resolved() Output {
+	if preset, ok := OutputPresets[o.Format]; ok {
+		return preset.Output
+	}
+	return o
+}
+
+// Summaries reports whether each line of the output covers an interval.
+func (o Output) Summaries() bool {
+	o = o.Resolved()
+	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {
+		return o.Keys[name] != "" || strings.Contains(o.Regex, "<"+name+">")
+	})
 }
 
 // A Check is a command that runs after recovery. A non-zero exit code fails the run.

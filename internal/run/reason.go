@@ -44,6 +44,7 @@ const (
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
 	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
 	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
+	RequestFailing  Reason = "request_failing"     // a request of an HTTP load never succeeded, or not at the end
 	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
 	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
@@ -58,5 +59,6 @@ func Reasons() []Reason {
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
+		RequestFailing,
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io/fs"
+	"os"
 	"slices"
 	"strings"
 	"time"
@@ -87,14 +87,14 @@ func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, sett
 // confirmRequests probes each request of an HTTP load that has stopped working. One of them may need a backend that
 // the others do not.
 func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*failure)) error {
-	keys, err := stoppedWorking(run.FS(g.s.Dir))
+	keys, err := stoppedWorking(g.s.path(run.SpoolFile))
 	if err != nil {
 		return fmt.Errorf("find the failing requests: %w", err)
 	}
 	spec := g.s.spec()
 	spec.Options[httpload.OptionProbe] = "true"
 	for i, name := range g.workload.Ops {
-		key, stopped := keys[name]
+		key, stopped := keys[history.Kind(name)]
 		if !stopped {
 			continue
 		}
@@ -109,22 +109,31 @@ func (g *generatedLoad) confirmRequests(ctx context.Context, record func(*failur
 
 // stoppedWorking returns the operations that succeeded earlier in a run and whose last attempt did not, each with the
 // key of its last success.
-func stoppedWorking(dir fs.FS) (keys map[string]string, _ error) {
-	worked := map[history.Kind]string{}
-	keys = map[string]string{}
-	_, err := history.Scan(dir, func(op *history.Op) {
-		name := strings.Clone(string(op.Kind))
-		if op.Outcome == history.OK {
-			worked[history.Kind(name)] = strings.Clone(op.Key)
-			delete(keys, name)
-		} else if key, ok := worked[op.Kind]; ok {
-			keys[name] = key
-		}
-	}, run.SpoolFile)
-	if errors.Is(err, history.ErrTorn) { // the spool is flushed, but not closed yet
-		err = nil
+func stoppedWorking(spool string) (map[history.Kind]string, error) {
+	f, err := os.Open(spool)
+	if err != nil {
+		return nil, err
 	}
-	return keys, err
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	worked := map[history.Kind]string{}
+	stopped := map[history.Kind]string{}
+	for op, err := range history.ReadSpool(f, info.Size()) {
+		switch {
+		case errors.Is(err, history.ErrTorn): // the spool is flushed, but not closed yet
+		case err != nil:
+			return nil, err
+		case op.Outcome == history.OK:
+			worked[op.Kind] = op.Key
+			delete(stopped, op.Kind)
+		case worked[op.Kind] != "":
+			stopped[op.Kind] = worked[op.Kind]
+		}
+	}
+	return stopped, nil
 }
 
 // confirm sends one request with one client, again and again, and returns a failure if it never succeeds.
@@ -137,6 +146,7 @@ func (g *generatedLoad) confirm(
 		return nil, testbed.Wrap("probe the store", err)
 	}
 	f := &failure{run.FailureData{Stage: stage}}
-	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, refusal.Error))
+	why := strings.TrimPrefix(refusal.Error, string(req.Kind)+": ")
+	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, why))
 	return f, nil
 }

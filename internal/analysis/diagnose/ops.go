@@ -18,7 +18,7 @@ type op struct {
 const (
 	isWrite = 1 << iota
 	isOK
-	isRequest         // of a load tool
+	isRequest         // of a load tool or an HTTP load
 	isMean            // of a load tool's interval
 	queueShift = iota // of the part of the latency before the call, in 255ths
 	flagBits   = queueShift + 8
@@ -36,7 +36,8 @@ func (p *opPacker) pack(o *history.Op) op {
 		if len(p.kinds) >= 16 {
 			*p = opPacker{}
 		}
-		flags := isWrite*btoi(!o.Kind.IsRead()) | isRequest*btoi(o.Kind == history.ToolRequest) |
+		request := o.Kind.Row().Kind == "" && o.Kind != history.IntervalMean
+		flags := isWrite*btoi(!o.Kind.IsRead()) | isRequest*btoi(request) |
 			isMean*btoi(o.Kind == history.IntervalMean)
 		i = len(p.kinds)
 		p.kinds = append(p.kinds, o.Kind)

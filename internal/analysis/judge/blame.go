@@ -152,6 +152,9 @@ func (rec *record) workedBefore(stage run.Stage, faults []run.Fault) bool {
 	case run.AtReads:
 		return rec.history.readOK
 	case run.AtWrites:
+		if !rec.plan.Load.Source().Keyed { // the run probes only a request that has succeeded
+			return true
+		}
 		last := lastFault(faults, nil)
 		later := func(o *history.Op) bool { return acknowledged(o) && o.Call > last.End }
 		return last != nil && rec.find(always, acknowledged) != nil && rec.find(span{last.End, always.end}, later) == nil

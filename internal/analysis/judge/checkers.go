@@ -37,7 +37,7 @@ func (rec *record) workloadName() string { return cmp.Or(rec.plan.Load.Kind, "kv
 
 // openChecker sets the checker of the plan's workload.
 func (rec *record) openChecker() error {
-	if rec.plan.Load.Tool != nil {
+	if !rec.plan.Load.Source().Keyed {
 		rec.checker = unchecked{}
 		return nil
 	}
@@ -52,13 +52,16 @@ func (rec *record) openChecker() error {
 
 // hasKind reports whether the plan's workload has operations of a kind.
 func (rec *record) hasKind(kind history.Kind) bool {
-	if rec.plan.Load.Tool != nil {
+	if !rec.plan.Load.Source().Adjustable {
 		return kind == history.ToolRequest || kind == history.IntervalMean
+	}
+	if h := rec.plan.Load.HTTP; h != nil {
+		return slices.ContainsFunc(h.Requests, func(r plan.HTTPRequest) bool { return r.Name == string(kind) })
 	}
 	return kind.In(rec.workloadName())
 }
 
-// unchecked is the checker of a load tool, whose keys and values are unknown.
+// unchecked is the checker of a load whose keys and values are unknown.
 type unchecked struct{}
 
 func (unchecked) Add(*history.Op) {}

@@ -38,8 +38,10 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 	kv, ok := rec.checker.(keyValue)
 	if !ok {
 		why := fmt.Sprintf("workload %s has its own checks", rec.workloadName())
-		if rec.plan.Load.Tool != nil {
+		if source := rec.plan.Load.Source(); !source.Adjustable {
 			why = "the keys and values of a load tool are unknown"
+		} else if !source.Keyed {
+			why = "an HTTP load checks status codes, not data"
 		}
 		res.Checks = checks
 		res.Consistency = run.Consistency{

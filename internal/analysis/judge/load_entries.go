@@ -3,6 +3,7 @@ package judge
 import (
 	"cmp"
 	"fmt"
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -84,25 +85,47 @@ func (t *entryTally) request(load plan.Load) {
 		cut := min(to, t.start+((from-t.start)/1e9+1)*1e9)
 		t.seconds[t.second(from)].requested += slot.Rate * float64(cut-from) / 1e9
 		t.seconds[t.second(to-1)].requested += slot.Rate * float64(to-cut) / 1e9
-		mixLeft := slot.Rate * float64(to-from) / 1e9
-		keysLeft := mixLeft
-		for _, l := range slices.Backward(slot.Layers) {
-			for _, m := range l.Mix {
-				t.requested[m.Kind] += mixLeft * l.Severity * m.P
-			}
-			if l.Mix != nil {
-				mixLeft *= 1 - l.Severity
-			}
-			if l.Dist != "" {
-				t.requested[hotShare] += keysLeft * l.Severity * l.Hot
-				keysLeft *= 1 - l.Severity
-			}
-		}
-		for _, m := range load.Mix {
-			t.requested[m.Kind] += mixLeft * m.P
-		}
-		t.requested[hotShare] += keysLeft * load.Hot
+		t.requestShares(load, slot, slot.Rate*float64(to-from)/1e9)
 	}
+}
+
+// requestClosed is request for a closed loop. It has no rate, so each slot requests as many operations as it had.
+func (t *entryTally) requestClosed(load plan.Load, ops iter.Seq[*history.Op]) {
+	schedule := load.Schedule(time.Duration(t.start))
+	slot := schedule.Next()
+	for o := range ops {
+		i := t.second(o.Due)
+		if i < 0 || o.ID >= history.Again {
+			continue
+		}
+		for int64(slot.End) <= o.Due {
+			slot = schedule.Next()
+		}
+		t.seconds[i].requested++
+		t.requestShares(load, slot, 1)
+	}
+}
+
+// requestShares divides some operations of a slot among the kinds and the hot key.
+func (t *entryTally) requestShares(load plan.Load, slot plan.Slot, ops float64) {
+	mixLeft := ops
+	keysLeft := mixLeft
+	for _, l := range slices.Backward(slot.Layers) {
+		for _, m := range l.Mix {
+			t.requested[m.Kind] += mixLeft * l.Severity * m.P
+		}
+		if l.Mix != nil {
+			mixLeft *= 1 - l.Severity
+		}
+		if l.Dist != "" {
+			t.requested[hotShare] += keysLeft * l.Severity * l.Hot
+			keysLeft *= 1 - l.Severity
+		}
+	}
+	for _, m := range load.Mix {
+		t.requested[m.Kind] += mixLeft * m.P
+	}
+	t.requested[hotShare] += keysLeft * load.Hot
 }
 
 // add counts the first attempt of an operation. stalls are those of the load generator, in order: an operation that
@@ -134,7 +157,11 @@ func (t *entryTally) add(o *history.Op, stalls []run.Still) {
 func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntry) {
 	t := entryTally{start: e.Start, end: e.End, requested: map[string]float64{}, found: map[string]float64{}}
 	t.seconds = make([]struct{ requested, offered, sent float64 }, max(1, (e.End-e.Start)/1e9))
-	t.request(load)
+	if load.Source().Scheduled {
+		t.request(load)
+	} else {
+		t.requestClosed(load, rec.during(e.Start, e.End))
+	}
 	var stalls []run.Still
 	if rec.bed.load != nil {
 		stalls = rec.bed.load.Still
@@ -183,6 +210,12 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		e.Why = miss
 	case t.due == 0 && !p.Idle:
 		e.Why = "no operation was due during the entry; use a longer entry or a higher rate"
+	case load.Closed:
+		e.Verified = run.BitYes
+		e.Why = fmt.Sprintf("%.0f operations in a closed loop", t.due)
+		for _, s := range e.Shares {
+			e.Why += fmt.Sprintf(", %s %.1f %%", s.Name, 100*s.Offered)
+		}
 	default:
 		e.Verified = run.BitYes
 		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", offeredWords(e.LoadRates), 100*e.Deviation)

@@ -34,8 +34,11 @@ const (
 // and should have answered: that is a hang. Shards are looked at one by one, for
 // one may hang while the others go on.
 func (rec *record) progress(faults []run.Fault) run.Progress {
-	if rec.plan.Load.Tool != nil {
+	switch source := rec.plan.Load.Source(); {
+	case !source.Adjustable:
 		return rec.toolProgress(faults)
+	case !source.Keyed:
+		return rec.httpProgress(faults)
 	}
 	worst := run.Progress{Verdict: run.NotChecked, Why: "no write was attempted"}
 	severity := []string{progressOK, stalled, unknown, hang}

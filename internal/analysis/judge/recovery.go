@@ -29,7 +29,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	r := recovery.Run{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		Closed: load.Closed || load.Tool != nil, Clients: load.Clients, Queue: storeQueue(rec.fsys, after),
+		Closed: !load.Source().Scheduled, Clients: load.Clients, Queue: storeQueue(rec.fsys, after),
 		Busy: rec.busyAfterLoad(),
 	}
 	var beforeFix *run.Recovery

@@ -9,6 +9,7 @@ import (
 	"brownout/checker"
 	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -168,6 +169,7 @@ func (rec *record) firstFault() int64 {
 func (j *judgement) assessTool() {
 	rec := j.rec
 	res := j.res
+	res.Load.HTTP = rec.plan.Load.HTTP != nil
 	planned := rec.plan.Load.Tool
 	if planned == nil {
 		return
@@ -212,8 +214,12 @@ func (j *judgement) assessTool() {
 			"take latency from its output (workload.output)")
 	}
 	if planned.Output.Expected() && t.Source == run.FromLink && rec.plan.Load.Turns == nil && rec.bed.tool != nil {
+		needs := ""
+		if preset, ok := plan.OutputPresets[planned.Output.Format]; ok {
+			needs = "; " + planned.Output.Format + " needs " + preset.Needs
+		}
 		warn("no line of the load tool's output matched workload.output during the timeline (see %s); "+
-			"latency and throughput come from the clients' link", run.LoadLogFile)
+			"latency and throughput come from the clients' link%s", run.LoadLogFile, needs)
 	}
 }
 
@@ -274,12 +280,16 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	return p
 }
 
-// notResumed says that a load tool's requests did not succeed at the end, which the tool or the store may cause.
+// notResumed says that the requests of a load without keys did not succeed at the end. The load or the store may be the
+// cause.
 func (j *judgement) notResumed() finding {
-	if p := j.res.Progress; j.rec.plan.Load.Tool != nil && p.Verdict == stalled {
-		return finding{run.ToolBroken, p.Why}
+	switch source := j.rec.plan.Load.Source(); {
+	case source.Keyed || j.res.Progress.Verdict != stalled:
+		return finding{}
+	case source.Adjustable:
+		return finding{run.RequestFailing, j.res.Progress.Why}
 	}
-	return finding{}
+	return finding{run.ToolBroken, j.res.Progress.Why}
 }
 
 // stalledBy reports whether a load tool worked until just before a fault and then reported nothing. Its requests in

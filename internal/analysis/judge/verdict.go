@@ -102,7 +102,7 @@ func (j *judgement) decide() {
 	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {
 		res.Warnings = append(res.Warnings, res.Host.Why)
 	}
-	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Tool == nil {
+	if refused := j.rec.refusedWrites(); refused != "" && j.rec.plan.Load.Source().Keyed {
 		res.Warnings = append(res.Warnings, oneLine(refused))
 	}
 	for _, e := range j.rec.events {
@@ -326,6 +326,9 @@ func (j *judgement) passed() string {
 	}
 	if n := len(j.commands); n > 0 {
 		why += fmt.Sprintf(", %d of %[1]d checks passed", n)
+	}
+	if j.res.Load.HTTP {
+		why += ", consistency not checked"
 	}
 	return why
 }

@@ -42,6 +42,8 @@ var advice = map[run.Reason]string{
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +
 		"/; if the store or the tool needs longer to recover, lengthen timeline.recovery",
+	run.RequestFailing: "brownout try sends each request once: check its path and status, workload.endpoints and " +
+		"workload.port; if the application needs longer to recover, lengthen timeline.recovery",
 	run.ClientBroken: "correct the client program (target.client); its standard error is in " + run.LoadLogFile,
 	run.CheckNotRun:  "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +

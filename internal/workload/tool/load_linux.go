@@ -70,7 +70,7 @@ type Load struct {
 	origin time.Time
 	parser *parser // nil if the output is ignored
 	log    *boundedLog
-	socket *capture.Socket // nil once the output is the source
+	socket *capture.Socket // nil once the output times each request
 	link   *link
 	cancel context.CancelFunc
 	works  chan struct{} // closed when the tool works
@@ -198,7 +198,7 @@ func (l *Load) over(now time.Duration) bool {
 }
 
 func (l *Load) readLink() error {
-	if l.source != run.FromLink {
+	if l.source == run.FromRequests {
 		l.closeLink()
 		return nil
 	}
@@ -366,14 +366,8 @@ func (l *Load) Run(ctx context.Context, c clock.Clock) (workload.Report, error) 
 	<-l.done
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	tool := l.report
-	tool.Source, tool.Interval, tool.Multiplexed = l.source, int64(l.interval()), l.link.multiplexed
-	if l.source != run.FromLink {
-		tool.Packets = 0
-		tool.Dropped = 0
-		tool.Multiplexed = false
-	}
-	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(tool)})
+	l.report.Multiplexed = l.link.multiplexed
+	l.Emit(run.Event{Type: run.ToolReport, Data: run.Pack(l.describe(l.report))})
 	r := l.counts
 	r.Offered = r.Sent
 	r.Still = append([]run.Still{}, l.gaps...)

@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"brownout/internal/history"
@@ -24,7 +25,7 @@ import (
 func Measurements() []string {
 	return []string{
 		"latency", "latency_ns", "latency_us", "latency_ms", "latency_s", "error", "ok", "status", "start", "end",
-		"node", "rate", "count", "errors", "elapsed_s",
+		"node", "rate", "count", "errors", "error_rate", "skipped", "elapsed_s",
 	}
 }
 
@@ -50,6 +51,9 @@ type parser struct {
 	keys  map[string]string // JSON path by measurement
 	where map[string]string // required value by JSON path
 
+	trustsOK   bool // ok overrides the status, which the tool has judged itself
+	countsOnly bool // its summaries have no latency
+
 	since   time.Duration // arrival of the previous summary, or start of the tool
 	elapsed float64       // elapsed_s of the previous summary
 	number  int           // of the previous summary; its requests have it as their client
@@ -63,7 +67,9 @@ func CheckOutput(o plan.Output) error {
 }
 
 func newParser(o plan.Output) (*parser, error) {
-	p := &parser{keys: map[string]string{}, where: o.Where}
+	_, preset := plan.OutputPresets[o.Format]
+	o = o.Resolved()
+	p := &parser{keys: map[string]string{}, where: o.Where, trustsOK: preset}
 	for _, name := range Measurements() {
 		p.keys[name] = name
 	}
@@ -90,12 +96,24 @@ func newParser(o plan.Output) (*parser, error) {
 				cmp.Or(nearest.Hint(name, all), "want one of "+strings.Join(all, ", ")))
 		}
 	}
-	if !slices.ContainsFunc(names, func(n string) bool { return strings.HasPrefix(n, "latency") }) {
+	p.countsOnly = !slices.ContainsFunc(names, isLatency)
+	if p.countsOnly && !o.Summaries() {
 		return nil, errors.New(`no latency: name it with its unit, as in (?P<latency_ms>[0-9.]+), or remove output ` +
 			"to measure on the clients' link")
 	}
 	return p, nil
 }
+
+func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
+
+// notMean matches the end of the label of a latency that is no mean, as in "lat (ms,95%): " and "stats.p99_ms".
+var notMean = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
+		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
+})
+
+// labelField holds the text before a line's latency, or its JSON path.
+const labelField = "label"
 
 // restart prepares for the output of a new process.
 func (p *parser) restart(at time.Duration) {
@@ -108,9 +126,14 @@ func (p *parser) restart(at time.Duration) {
 func (p *parser) fields(line []byte) map[string]string {
 	out := map[string]string{}
 	if p.regex != nil {
-		for i, text := range p.regex.FindSubmatch(line) {
-			if len(text) > 0 {
-				out[p.regex.SubexpNames()[i]] = string(text)
+		at := p.regex.FindSubmatchIndex(line)
+		for i, name := range p.regex.SubexpNames() {
+			if at == nil || at[2*i] == at[2*i+1] {
+				continue
+			}
+			out[name] = string(line[at[2*i]:at[2*i+1]])
+			if isLatency(name) {
+				out[labelField] = string(line[:at[2*i]])
 			}
 		}
 		return out
@@ -128,6 +151,9 @@ func (p *parser) fields(line []byte) map[string]string {
 	for name, path := range p.keys {
 		if v := valueAt(object, path); v != nil {
 			out[name] = fmt.Sprint(v)
+			if isLatency(name) {
+				out[labelField] = path
+			}
 		}
 	}
 	return out
@@ -192,6 +218,8 @@ func failure(f map[string]string) string {
 	switch {
 	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
 		return strings.ToValidUTF8(fmt.Sprintf("%.200s", f["error"]), "")
+	case f["ok"] == "false" && status >= 300:
+		return "status " + f["status"]
 	case f["ok"] == "false" || f["ok"] == "0":
 		return "the tool reported a failure"
 	case err == nil && (status == 0 || errorStatus(status)):
@@ -204,9 +232,12 @@ func failure(f map[string]string) string {
 // of a summary's interval, and 0 for any other line.
 func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(request)) time.Duration {
 	f := p.fields(line)
-	latency, timed := latencyOf(f)
 	if f["rate"] != "" || f["count"] != "" {
-		return p.summary(f, at, latency, timed, emit)
+		return p.summary(f, at, emit)
+	}
+	latency, timed := latencyOf(f)
+	if p.trustsOK && f["ok"] == "true" {
+		delete(f, "status")
 	}
 	r := request{done: at, outcome: history.OK, err: failure(f), node: strings.ToValidUTF8(f["node"], "")}
 	if !timed && (r.err == "" || f["ok"] == "" && p.regex == nil) { // a JSON log line may have an error, too
@@ -227,7 +258,12 @@ func (p *parser) parse(line []byte, at time.Duration, now time.Time, emit func(r
 }
 
 // summary spreads the requests of an interval evenly over it, each with the mean latency.
-func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool, emit func(request)) time.Duration {
+func (p *parser) summary(f map[string]string, at time.Duration, emit func(request)) time.Duration {
+	mean, timed := latencyOf(f)
+	untimed := p.countsOnly || notMean().MatchString(f[labelField])
+	if untimed {
+		mean = 0
+	}
 	length := at - p.since
 	elapsed, clocked := number(f["elapsed_s"])
 	if clocked && elapsed > p.elapsed && elapsed-p.elapsed < longestLatency.Seconds() {
@@ -238,8 +274,13 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 		count = rate * length.Seconds()
 		ok = true
 	}
-	failed, _ := number(f["errors"])
-	if !ok || !timed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
+	var failed float64
+	for name, times := range map[string]float64{"errors": 1, "skipped": 1, "error_rate": length.Seconds()} {
+		if n, ok := number(f[name]); ok {
+			failed += n * times
+		}
+	}
+	if !ok || !timed && !untimed && count > 0 || count+failed > highestRate*max(min(length, at-p.since).Seconds(), 1) {
 		return 0
 	}
 	whole, fraction := math.Modf(count + p.carry)
@@ -249,6 +290,7 @@ func (p *parser) summary(f map[string]string, at, mean time.Duration, timed bool
 	p.number++
 	spread := func(n float64, r request) {
 		r.client = p.number
+		r.untimed = untimed
 		for i := 0.5; i < n; i++ {
 			r.done = at - length + time.Duration(i/n*float64(length))
 			r.due = r.done - mean

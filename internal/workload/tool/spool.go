@@ -6,6 +6,7 @@ import (
 	"os"
 	"slices"
 	"sort"
+	"time"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/history"
@@ -48,6 +49,9 @@ func (s *spool) add(r request) {
 	if r.mean {
 		op.Kind = history.IntervalMean
 	}
+	if r.beside {
+		op.Phase = history.Background
+	}
 	i := sort.Search(len(s.logs), func(i int) bool { return s.logs[i].last > op.Call }) - 1
 	if i < 0 && len(s.logs) < mostLogs {
 		s.logs = slices.Insert(s.logs, 0, spoolLog{Log: s.rec.Log()})
@@ -57,6 +61,27 @@ func (s *spool) add(r request) {
 	op.Call = log.last
 	op.Return = max(int64(r.done), log.last)
 	log.Add(&op)
+}
+
+// copyBeside adds the requests of s to another spool, as round trips beside its summaries.
+func (s *spool) copyBeside(to *spool) error {
+	if err := s.rec.End(); err != nil {
+		return err
+	}
+	info, err := s.file.Stat()
+	if err != nil {
+		return err
+	}
+	for op, err := range history.ReadSpool(s.file, info.Size()) {
+		if err != nil {
+			return err
+		}
+		to.add(request{
+			due: time.Duration(op.Due), call: time.Duration(op.Call), done: time.Duration(op.Return),
+			outcome: op.Outcome, err: op.Error, node: op.Node, client: op.Client, beside: true,
+		})
+	}
+	return nil
 }
 
 func (s *spool) close() error { return errors.Join(s.rec.End(), s.file.Sync(), s.file.Close()) }

@@ -1,0 +1,85 @@
+package judge
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A requestTally describes the attempts of one request of an HTTP load, in the order of their calls.
+type requestTally struct {
+	ok, failed int
+	lastOK     int64 // call of the last success
+	// streak counts the failures since that success that overlap no fault. longest is the longest streak
+	// before the first fault.
+	streak, longest int
+	from, to        int64 // of the streak
+	lastError       string
+}
+
+// stopped reports whether the request has failed up to the end of the load, for longer than a restart explains, and
+// more often in a row than chance does.
+func (t *requestTally) stopped() bool {
+	return t.streak >= hangTried && t.streak > t.longest && t.to-t.from >= int64(resumeWithin)/2
+}
+
+// httpProgress reports a request that never succeeded, or not at the end. Each counts by itself, since a static page
+// says nothing about a checkout. It never finds a hang: the probe after the run decides whether the application recovers.
+func (rec *record) httpProgress(faults []run.Fault) run.Progress {
+	tallies := rec.tallyRequests(rec.quiet(faults))
+	anyOK := rec.find(always, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil
+	for _, name := range rec.plan.Load.Kinds() {
+		t := tallies[history.Kind(name)]
+		p := run.Progress{Verdict: stalled, Start: t.lastOK, End: rec.end()}
+		switch {
+		case t.ok == 0 && (t.streak >= hangTried || t.failed > 0 && !anyOK):
+			p.Why = fmt.Sprintf("request %s never succeeded in %d attempts (%s)", name, t.failed, t.lastError)
+		case t.stopped():
+			p.Why = fmt.Sprintf("request %s did not succeed from %s to the end, and failed %d times with no fault active (%s)",
+				name, quantity.At(t.lastOK), t.streak, t.lastError)
+		default:
+			continue
+		}
+		return p
+	}
+	if !anyOK {
+		return run.Progress{Verdict: stalled, End: rec.end(), Why: "no request was sent"}
+	}
+	return run.Progress{Verdict: progressOK}
+}
+
+func (rec *record) tallyRequests(quiet []span) map[history.Kind]*requestTally {
+	tallies := map[history.Kind]*requestTally{}
+	for _, name := range rec.plan.Load.Kinds() {
+		tallies[history.Kind(name)] = &requestTally{}
+	}
+	first := rec.firstFault()
+	for o := range rec.byCall() {
+		t := tallies[o.Kind]
+		if t == nil || unsent(o) {
+			continue
+		}
+		if o.Outcome == history.OK {
+			t.ok++
+			t.lastOK = o.Call
+			if o.Call < first {
+				t.longest = max(t.longest, t.streak)
+			}
+			t.streak = 0
+			t.from = 0
+			continue
+		}
+		t.failed++
+		t.lastError = strings.TrimPrefix(o.Error, string(o.Kind)+": ")
+		if until := min(o.Return+1, rec.end()); until > o.Call && within(quiet, o.Call, until) == until-o.Call {
+			t.streak++
+			t.from = cmp.Or(t.from, o.Call)
+			t.to = o.Call
+		}
+	}
+	return tallies
+}

@@ -1,0 +1,281 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"net/http"
+	"slices"
+	"strconv"
+	"strings"
+	"unicode"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/internal/target/httpload"
+	"brownout/internal/workload/catalog"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// Bounds of workload.requests.
+const (
+	maxRequests = 50
+	maxWeight   = 1e9
+)
+
+// HTTP describes the load of a [Workload] of kind http.
+type HTTP struct {
+	Port     int               // default: the client port of the nodes that Workload.Endpoints selects
+	Scheme   string            // http or https; default: https if the target has TLS
+	Headers  map[string]string // of every request
+	Requests []Request         // default: GET /
+}
+
+// A Request is one operation of an HTTP load. Its path, header values and body may hold the placeholders {key},
+// {key.number}, {id} and {value}.
+type Request struct {
+	Name    string   // for metrics, as in p99(checkout); default: from the method and the path
+	Weight  *float64 // relative frequency; default 1
+	Method  string   // default GET, or POST with a body
+	Path    string
+	Headers map[string]string
+	Body    string
+	Status  []string // accepted codes and classes; default 2xx and 3xx
+}
+
+// httpFields describe an HTTP load.
+func httpFields(w *Workload) []field {
+	h := func() *HTTP {
+		if w.HTTP == nil {
+			w.HTTP = &HTTP{}
+		}
+		return w.HTTP
+	}
+	requests := &spec{
+		doc: "http: the requests to send (default: GET /)", most: maxRequests,
+		item: func(int) *spec {
+			h().Requests = append(h().Requests, Request{})
+			return requestSpec(&h().Requests[len(h().Requests)-1])
+		},
+	}
+	scheme := &spec{
+		doc: "http: protocol of the requests (default: https if target.tls is set)",
+		leaf: &leaf{
+			example: "http", words: []string{"http", "https"},
+			set: func(v string) error { h().Scheme = v; return nil },
+		},
+	}
+	return []field{
+		{"requests", false, requests},
+		{"headers", false, namedTexts("http: headers of every request", func() *map[string]string { return &h().Headers })},
+		{"port", false, integer("http: port of the server (default: the client port of workload.endpoints)", "8080",
+			"port %d", 1, 65535, func(v int) { h().Port = v })},
+		{"scheme", false, scheme},
+	}
+}
+
+func requestSpec(r *Request) *spec {
+	weight := parsed("relative frequency; 0 for a request that only a mix selects (default 1)", "3", "", &r.Weight,
+		func(t string) (*float64, error) {
+			v, err := strconv.ParseFloat(strings.TrimSuffix(t, "%"), 64)
+			if err != nil {
+				return nil, &hinted{fmt.Sprintf("%q is not a number", t), "write weight: 3"}
+			}
+			return &v, nil
+		})
+	const accepted = "the accepted statuses are in status: write status: [200, 404]"
+	return &spec{
+		doc: "a request; its path, headers and body may use " + httpload.Placeholders,
+		absent: map[string]string{
+			"url":    "write path: /items; workload.endpoints and workload.port select the server",
+			"json":   `write the JSON as text: body: '{"id": {id}}'`,
+			"accept": accepted, "expect": accepted, "statuses": accepted,
+		},
+		fields: []field{
+			{"name", false, text("operation name, as in p99(checkout) (default: from the method and the path)",
+				"checkout", &r.Name)},
+			{"weight", false, weight},
+			{"method", false, text("HTTP method (default GET, or POST with a body)", "POST", &r.Method)},
+			{"path", true, text("path and query", "/items", &r.Path)},
+			{"headers", false, namedTexts("headers, beside workload.headers", func() *map[string]string { return &r.Headers })},
+			{"body", false, parsed("body; one that starts with { or [ is sent as application/json", "text", "", &r.Body,
+				func(t string) (string, error) { return t, nil })},
+			{"status", false, oneOrMore("status codes and classes that count as success (default: 2xx and 3xx)", "2xx",
+				func() *[]string { return &r.Status })},
+		},
+	}
+}
+
+// presetKind runs before a file is decoded. Requests imply the kind http, which decides the names in every mix.
+func (w *Workload) presetKind(root *yamldoc.Node) {
+	if root.Find("workload.requests") != nil && root.Find("workload.command") == nil {
+		w.Kind = plan.HTTPKind
+	}
+}
+
+// row returns the workload's row of the catalog, with its operations.
+func (w *Workload) row() (catalog.Workload, error) {
+	return catalog.For(plan.Load{Kind: w.Kind, HTTP: w.httpLoad()})
+}
+
+// requests returns those of an HTTP load.
+func (w *Workload) requests() []Request {
+	if w.HTTP == nil || len(w.HTTP.Requests) == 0 {
+		return []Request{{Path: "/"}}
+	}
+	return w.HTTP.Requests
+}
+
+// httpLoad returns the plan's HTTP load with its defaults, or nil for another kind.
+func (w *Workload) httpLoad() *plan.HTTPLoad {
+	if w.Kind != plan.HTTPKind {
+		return nil
+	}
+	h := cmp.Or(w.HTTP, &HTTP{})
+	load := &plan.HTTPLoad{Port: h.Port, Scheme: h.Scheme}
+	for _, r := range w.requests() {
+		load.Requests = append(load.Requests, r.planned(h.Headers))
+	}
+	return load
+}
+
+// planned returns the request with its defaults and with the shared headers that it does not set itself.
+func (r Request) planned(shared map[string]string) plan.HTTPRequest {
+	p := plan.HTTPRequest{Method: http.MethodGet, Path: r.Path, Body: r.Body, Headers: map[string]string{}}
+	if r.Body != "" {
+		p.Method = http.MethodPost
+	}
+	p.Method = strings.ToUpper(cmp.Or(r.Method, p.Method))
+	p.Name = strings.ToLower(cmp.Or(r.Name, requestName(p.Method, p.Path)))
+	maps.Copy(p.Headers, shared)
+	for own := range r.Headers {
+		maps.DeleteFunc(p.Headers, func(name, _ string) bool { return strings.EqualFold(name, own) })
+	}
+	maps.Copy(p.Headers, r.Headers)
+	for _, status := range r.Status {
+		p.Status = append(p.Status, strings.ToLower(status))
+	}
+	if p.Status == nil {
+		p.Status = []string{"2xx", "3xx"}
+	}
+	return p
+}
+
+// requestName returns get_items_key for GET /items/{key}?page=1.
+func requestName(method, path string) string {
+	path, _, _ = strings.Cut(path, "?")
+	words := strings.FieldsFunc(path, func(r rune) bool {
+		return r > unicode.MaxASCII || !unicode.IsLetter(r) && !unicode.IsDigit(r)
+	})
+	return fmt.Sprintf("%.32s", method+"_"+cmp.Or(strings.Join(words, "_"), "root"))
+}
+
+func (r Request) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
+
+// withHTTPDefaults derives the mix of an HTTP load from the weights, and spreads its clients over nodes without a leader.
+func (s Scenario) withHTTPDefaults() Scenario {
+	w := &s.Workload
+	if w.Kind != plan.HTTPKind {
+		return s
+	}
+	if !slices.ContainsFunc(s.Target.programs(), func(p *plan.Program) bool { return p.Leader.Asked() }) {
+		w.Endpoints = cmp.Or(w.Endpoints, "any")
+	}
+	if len(w.Mix) > 0 {
+		return s
+	}
+	var sum float64
+	for _, r := range w.requests() {
+		sum += r.weight()
+	}
+	for _, r := range w.requests() {
+		w.Mix = append(w.Mix, plan.Share{Kind: r.planned(nil).Name, P: r.weight() / cmp.Or(sum, 1)})
+	}
+	return s
+}
+
+// httpProblems validates the requests of an HTTP load.
+func (w *Workload) httpProblems() (out []problem) {
+	if w.Kind != plan.HTTPKind {
+		if w.HTTP == nil {
+			return nil
+		}
+		return []problem{{
+			path: "workload", msg: "requests, headers, port and scheme apply only to an HTTP load",
+			hint: "remove them, or write workload.kind: http without workload.command", needs: []string{"workload.kind"},
+		}}
+	}
+	h := cmp.Or(w.HTTP, &HTTP{})
+	out = problemsOf("workload.", httpload.Check(Request{Path: "/"}.planned(h.Headers)))
+	var names []string
+	var sum float64
+	for i, r := range w.requests() {
+		path := fmt.Sprintf("workload.requests[%d].", i)
+		add := func(field, hint, format string, a ...any) {
+			out = append(out, problem{path: path + field, msg: fmt.Sprintf(format, a...), hint: hint})
+		}
+		p := r.planned(nil)
+		out = append(out, problemsOf(path, httpload.Check(p))...)
+		switch {
+		case !validEntryName().MatchString(p.Name):
+			add("name", "write name: checkout", "invalid name %q; use a letter and at most 31 of a-z, 0-9, _ and -", p.Name)
+		case reservedOperation(history.Kind(p.Name)):
+			add("name", "write name: http_"+p.Name, "%s has a meaning of its own in metrics", p.Name)
+		case slices.Contains(names, p.Name):
+			add("name", "give each request its own name", "two requests are called %s", p.Name)
+		}
+		if !(r.weight() >= 0 && r.weight() <= maxWeight) {
+			add("weight", "write weight: 3", "weight %v is out of range (0 to %.0f)", r.weight(), maxWeight)
+		}
+		names = append(names, p.Name)
+		sum += r.weight()
+	}
+	if sum == 0 && out == nil {
+		return []problem{{path: "workload.requests", msg: "every weight is 0", hint: "give a request weight: 1"}}
+	}
+	return out
+}
+
+// httpExpectProblems refuses the expectations that need keys and values.
+func (s *Scenario) httpExpectProblems() (out []problem) {
+	for i, e := range s.Expect {
+		sentence, err := expect.Parse(e.Text)
+		if err == nil && (sentence.Check == expect.Linearizable || sentence.Check == expect.Durable) {
+			out = append(out, problem{
+				path: fmt.Sprintf("expect[%d]", i),
+				msg:  "consistency and durability are not checked with an HTTP load: it checks status codes, not data",
+				hint: "verify the data with checks: [{command: …}], or use target.client",
+			})
+		}
+	}
+	return out
+}
+
+// reservedOperation reports whether metrics do not count an operation of this name as an ordinary request.
+func reservedOperation(name history.Kind) bool {
+	special := []history.Kind{"all", history.CAS, history.ToolRequest, history.IntervalMean}
+	return slices.Contains(special, name) || name.Row().Background
+}
+
+// httpEntryProblems validates the server of an HTTP load: the nodes of workload.endpoints, which run of.
+func (s *Scenario) httpEntryProblems(of plan.Target) []problem {
+	load := s.Workload.httpLoad()
+	p := problem{path: "workload.endpoints", needs: []string{"target"}}
+	switch {
+	case of.Program == nil && of.Kind != plan.ExecKind:
+		p.path = "workload.kind"
+		p.msg = of.Kind + " does not support the workload http"
+		p.hint = "it runs on exec and compose; or add the application to target.groups and name it in workload.endpoints"
+	case s.Workload.Endpoints == selector.Client:
+		p.msg = "endpoints: client needs a client program"
+		p.hint = "use leader, any, nearest, a node or a group"
+	case load.Port == 0 && of.Program != nil && of.Program.Port == 0 && !slices.Contains(routings, s.Workload.Endpoints):
+		p.msg = s.Workload.Endpoints + " has no client port"
+		p.hint = "write workload.port: 8080"
+	default:
+		return nil
+	}
+	return []problem{p}
+}
