@@ -15,6 +15,7 @@ import (
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/sys/access"
 	"brownout/internal/sys/netns"
 	"brownout/internal/telemetry"
 	"brownout/internal/telemetry/cost"
@@ -51,9 +52,15 @@ func (s *session) scrapers() (all []*scraper) {
 			continue
 		}
 		c := *s.Plan.Target.ScrapeOf(groups[i])
-		dial := func(ctx context.Context) (net.Conn, error) { return dialOwn(ctx, n, c.Port) }
+		dial := n.Access().DialAny(func(ctx context.Context, _, _ string) (net.Conn, error) {
+			return dialOwn(ctx, n, c.Port)
+		})
+		endpoint := scrape.NewEndpoint("http://"+n.Addr(c.Port)+c.Path, func(ctx context.Context) (net.Conn, error) {
+			return dial(ctx, "tcp", n.Addr(c.Port))
+		})
+		endpoint.Access = n.Access()
 		all = append(all, &scraper{
-			s: s, node: n, config: c, endpoint: scrape.NewEndpoint("http://"+n.Addr(c.Port)+c.Path, dial),
+			s: s, node: n, config: c, endpoint: endpoint,
 			recorder: scrape.Recorder{Keep: c.Keep, Required: required},
 		})
 	}
@@ -107,6 +114,8 @@ func (c *scraper) read(ctx context.Context) (values map[string]float64, err erro
 // problem describes why the node's series are missing or incomplete, or returns "".
 func (c *scraper) problem() string {
 	switch {
+	case !c.succeeded && access.Refused(c.failure):
+		return fmt.Sprintf("every scrape of %s failed: %v", c.config.Endpoint(), c.failure)
 	case !c.succeeded && c.failure != nil:
 		return fmt.Sprintf("every scrape of %s failed (%v); check the port and the path of metrics",
 			c.config.Endpoint(), c.failure)

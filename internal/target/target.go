@@ -95,6 +95,10 @@ func New(t plan.Target, dir string) (cluster.Target, error) {
 
 // Groups returns the node groups of a plan's target, each with its own [cluster.Target].
 func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
+	login, err := Access(t, dir)
+	if err != nil {
+		return nil, err
+	}
 	for _, g := range t.NodeGroups() {
 		spec := t.Of(g)
 		spec.Setup = stepsOn(t, g)
@@ -108,7 +112,11 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 		if err != nil {
 			return nil, err
 		}
+		if !g.Job {
+			g.Restart = cmp.Or(g.Restart, t.Restart)
+		}
 		groups = append(groups, cluster.Group{
+			Access: login, Restart: g.Restart,
 			Name: g.Name, Count: g.Count, Target: made, Serves: g.Serves, Hostname: g.Hostname,
 			After: g.After, Job: g.Job, StartTimeout: g.StartTimeout,
 		})

@@ -43,6 +43,9 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 		dial, cancel := context.WithTimeout(ctx, DialWithin)
 		conn, err := c.DialNode(dial, addr)
 		cancel()
+		if g, ok := target.(cluster.Guarded); ok && err == nil && n.Access() != nil {
+			conn, err = g.Admit(ctx, n, conn)
+		}
 		if err == nil {
 			pingOn(ctx, conn, ask, m)
 			conn.Close()

@@ -48,6 +48,12 @@ type Spreader interface {
 	Spreads(req history.Request) bool
 }
 
+// A Sharder is a [Caller] whose store has several shards.
+type Sharder interface {
+	// ShardOf returns a key's shard, which is below shards.
+	ShardOf(key string, shards int) int
+}
+
 // An Extender is a [Caller] that implements operations beyond key-value.
 type Extender interface {
 	// Supports reports whether Call can send this operation.

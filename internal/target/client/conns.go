@@ -45,6 +45,13 @@ type Conn struct {
 	unread  []byte // of the answer, which it has received
 }
 
+// Use sets the underlying connection. A handshake may replace it, to start TLS, while nothing is buffered.
+func (c *Conn) Use(conn net.Conn) {
+	c.Conn = conn
+	c.socket = newSocket(conn)
+	c.fd = descriptor(conn)
+}
+
 // A connReader reads a connection, beginning with what the event loop has received.
 type connReader struct{ *Conn }
 
@@ -217,7 +224,8 @@ func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (
 	if err != nil {
 		return nil, err
 	}
-	conn := &Conn{Conn: raw, socket: newSocket(raw), fd: descriptor(raw)}
+	conn := new(Conn)
+	conn.Use(raw)
 	conn.In = bufio.NewReader(connReader{conn})
 	if cs.Greet != nil {
 		defer context.AfterFunc(ctx, func() { _ = raw.SetDeadline(time.Unix(1, 0)) })()

@@ -23,8 +23,6 @@ type Dialer struct {
 	// Redirects reports whether followers serve no operation and name the leader instead; nil
 	// for a target whose followers do serve.
 	Redirects func(to workload.Cluster) bool
-	// Shard returns the shard of a key; nil if there is only one.
-	Shard func(key string, shards int) int
 
 	// Most limits the clients of the final reads; 0 for no limit.
 	Most int
@@ -49,9 +47,6 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 		shardOf: func(string) int { return 0 }, redirects: d.Redirects != nil && d.Redirects(to),
 		recheck: to.LeaderOf != nil, roster: roster{nodes: to.Nodes, place: -1},
 	}
-	if d.Shard != nil && shards > 1 {
-		c.shardOf = func(key string) int { return d.Shard(key, shards) }
-	}
 	switch to.Prefer {
 	case "leader", "":
 		c.sticky = true
@@ -73,6 +68,9 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	var err error
 	if c.call, err = d.New(to); err != nil {
 		return nil, err
+	}
+	if s, ok := c.call.(Sharder); ok && shards > 1 {
+		c.shardOf = func(key string) int { return s.ShardOf(key, shards) }
 	}
 	c.opener, _ = c.call.(Opener)
 	c.direct.c = c

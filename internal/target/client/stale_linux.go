@@ -6,13 +6,14 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"brownout/internal/sys/access"
 	"brownout/internal/sys/epoll"
 )
 
 // stale says whether an idle connection was closed by the other side, or has
 // bytes that nobody asked for. It does not wait.
 func stale(conn net.Conn) bool {
-	sc, ok := conn.(syscall.Conn)
+	sc, ok := access.Socket(conn).(syscall.Conn)
 	if !ok {
 		return false
 	}
@@ -29,7 +30,7 @@ func stale(conn net.Conn) bool {
 // Retransmitting reports whether the peer has not acknowledged data sent to it. The kernel of a slow or paused process
 // still acknowledges; a powered-off or partitioned host does not.
 func Retransmitting(conn net.Conn) bool {
-	sc, ok := conn.(syscall.Conn)
+	sc, ok := access.Socket(conn).(syscall.Conn)
 	if !ok {
 		return true
 	}

@@ -16,6 +16,7 @@ import (
 	"google.golang.org/grpc/status"
 
 	"brownout/internal/history"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 	"brownout/internal/target/kind"
 	"brownout/internal/workload"
@@ -29,7 +30,7 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
-		c := &caller{connect: to.Connect, stale: stale, conns: map[string]*conn{}}
+		c := &caller{connect: to.Connect, access: to.Access, stale: stale, conns: map[string]*conn{}}
 		c.locks.election = kind.Duration(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchWindows
@@ -40,7 +41,8 @@ func NewDialer() *client.Dialer {
 
 // A caller sends operations to etcd's nodes.
 type caller struct {
-	connect connect
+	connect access.DialFunc
+	access  *access.Access
 	stale   bool // reads are answered by any node from what it has
 	conns   map[string]*conn
 	term    uint64 // the highest in an answer
@@ -89,7 +91,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	if conn == nil || !conn.handshaking() {
 		c.drop(addr)
 		var err error
-		if conn, err = newConn(addr, c.connect, time.Second, c.options...); err != nil {
+		if conn, err = newConn(addr, c.access, c.connect, time.Second, c.options...); err != nil {
 			return err
 		}
 		c.conns[addr] = conn

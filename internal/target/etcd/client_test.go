@@ -209,7 +209,7 @@ func TestClientsFollowTheLeader(t *testing.T) {
 	}
 	leader := func() (name string, st *pb.StatusResponse, on *conn) {
 		for _, m := range members {
-			on, err := newConn(m.Addr, nil, time.Second)
+			on, err := newConn(m.Addr, nil, nil, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}

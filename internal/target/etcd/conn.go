@@ -1,6 +1,7 @@
 package etcd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -13,6 +14,8 @@ import (
 	"google.golang.org/grpc/backoff"
 	"google.golang.org/grpc/connectivity"
 	"google.golang.org/grpc/credentials/insecure"
+
+	"brownout/internal/sys/access"
 )
 
 // A conn is a connection to one node.
@@ -24,15 +27,14 @@ type conn struct {
 	timedOut bool                     // the latest request did
 }
 
-type connect func(ctx context.Context, network, addr string) (net.Conn, error)
-
 // newConn makes a connection without connecting it yet. gRPC connects again after a pause when
 // it breaks, but sends no request twice that a node may have seen. within bounds each attempt to
 // connect: etcd listens before it serves, and never answers a client that connects in between.
-func newConn(addr string, by connect, within time.Duration, more ...grpc.DialOption) (*conn, error) {
-	if by == nil {
-		by = new(net.Dialer).DialContext
-	}
+func newConn(
+	addr string, a *access.Access, by access.DialFunc, within time.Duration, more ...grpc.DialOption,
+) (*conn, error) {
+	by = a.Dial(by, "h2")
+	l := loginFor(a, addr)
 	c := &conn{}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
 		conn, err := by(ctx, "tcp", addr)
@@ -40,12 +42,13 @@ func newConn(addr string, by connect, within time.Duration, more ...grpc.DialOpt
 			c.refused.Store(&err)
 		} else {
 			c.socket.Store(&conn)
+			c.refused.Store(nil)
 		}
 		return conn, err
 	}
 	cc, err := grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(dial),
+		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.unary), grpc.WithStreamInterceptor(l.stream),
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 100 * time.Millisecond},
@@ -57,6 +60,17 @@ func newConn(addr string, by connect, within time.Duration, more ...grpc.DialOpt
 	}
 	c.ClientConn, c.KVClient = cc, pb.NewKVClient(cc)
 	return c, nil
+}
+
+// refusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
+func (c *conn) refusal() error {
+	if err := c.refused.Load(); err != nil && access.Refused(*err) {
+		return *err
+	}
+	if socket := c.socket.Load(); socket != nil {
+		return access.RefusalOn(*socket)
+	}
+	return nil
 }
 
 // handshaking reports whether the node has accepted the TCP connection and not yet greeted.
@@ -75,7 +89,7 @@ func (c *conn) ready(ctx context.Context) error {
 			if err := c.refused.Load(); err != nil {
 				return *err
 			}
-			return errors.New("the node does not speak gRPC yet")
+			return cmp.Or(c.refusal(), errors.New("the node does not speak gRPC yet"))
 		case connectivity.Idle, connectivity.Connecting:
 			if !c.WaitForStateChange(ctx, s) {
 				return fmt.Errorf("connect: %w", context.Cause(ctx))

@@ -1,12 +1,14 @@
 package etcd
 
 import (
+	"errors"
 	"strings"
 
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
 
+	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 )
 
@@ -43,6 +45,13 @@ var refusals = []refusal{
 // meaning is what an error of a request that was sent means for its operation, and whether the
 // node did not answer at all.
 func meaning(err error, read bool) (result client.Result, broken bool) {
+	if access.Refused(err) {
+		return client.Refused, false
+	}
+	if e, ok := errors.AsType[loginError](err); ok {
+		_, broken = meaning(e.error, true)
+		return client.Never, broken
+	}
 	st, _ := status.FromError(err)
 	for _, r := range refusals {
 		if strings.HasPrefix(st.Message(), r.text) {

@@ -20,6 +20,7 @@ var Kind = kind.Kind{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
 	Fixed:     []string{optionReads},
+	Logins:    []string{kind.Password, kind.UserPassword},
 	Workloads: []string{"watch", "lease"}, Operations: []string{"range", "txn", "compact"},
 }
 

@@ -96,7 +96,9 @@ func (s *scraper) of(n *cluster.Node) *scrapedNode {
 		s.nodes = map[string]*scrapedNode{}
 	}
 	if s.nodes[n.Name()] == nil {
-		dial := func(ctx context.Context) (net.Conn, error) { return inside.Dial(ctx, n, n.Addr(clientPort)) }
+		dial := func(ctx context.Context) (net.Conn, error) {
+			return n.Access().Dial(inside.Dialer(n))(ctx, "tcp", n.Addr(clientPort))
+		}
 		s.nodes[n.Name()] = &scrapedNode{Endpoint: scrape.NewEndpoint(url(n.IP4(), clientPort)+"/metrics", dial)}
 	}
 	return s.nodes[n.Name()]

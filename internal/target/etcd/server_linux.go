@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
@@ -37,6 +38,10 @@ type Server struct {
 	port    int // where it serves clients
 	metrics scraper
 	http    inside.HTTP
+
+	answered    atomic.Bool // a node has reported its status
+	enabling    sync.Mutex  // held in enableAuth
+	authEnabled atomic.Bool
 
 	mu        sync.Mutex
 	conns     map[string]*conn  // by node
@@ -122,6 +127,10 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	if cluster.HasIP6() {
 		listen += "," + url(n.IP6(), clientPort)
 	}
+	if n.Access().HasTLS() {
+		clients = strings.ReplaceAll(clients, "http:", "https:")
+		listen = strings.ReplaceAll(listen, "http:", "https:")
+	}
 	argv := []string{
 		path, "--name=" + n.Name(), "--data-dir=" + data,
 		"--listen-peer-urls=" + url(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + url(n.IP4(), peerPort),
@@ -129,7 +138,10 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
 		"--strict-reconfig-check=false", // which has a member that lost its data wait until the others were connected for 5 s
 	}
-	return cluster.Command{Argv: append(argv, flags(config)...), Env: t.GoEnv(n)}
+	return cluster.Command{
+		Argv: slices.Concat(argv, accessFlags(n.Access()), flags(config)), Env: t.GoEnv(n),
+		Files: kind.WithTLSFiles(n, map[string][]byte{}),
+	}
 }
 
 // flags returns the arguments for settings.
@@ -152,6 +164,9 @@ func milliseconds(config map[string]string, name string) string {
 // Status implements [cluster.Target]. etcd responds only after its cluster has had a leader.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st, leader, err := t.ask(ctx, n)
+	if err == nil && leader != "" {
+		err = t.enableAuth(ctx, n)
+	}
 	if err != nil {
 		return cluster.Status{}, err
 	}
@@ -179,8 +194,9 @@ func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusRespons
 		return nil, "", err
 	}
 	if st, err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{}); err != nil {
-		return nil, "", plain(err)
+		return nil, "", t.explain(ctx, n, c, err)
 	}
+	t.answered.Store(true)
 	if st.GetLeader() == 0 {
 		return st, "", nil
 	}
@@ -222,9 +238,11 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	if c := t.conns[n.Name()]; c != nil {
 		return c, nil
 	}
-	c, err := newConn(n.Addr(t.port), func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return inside.Dial(ctx, n, addr)
-	}, handshake, grpc.WithIdleTimeout(idle))
+	within := handshake
+	if n.Access().HasTLS() {
+		within = inside.Within
+	}
+	c, err := newConn(n.Addr(t.port), n.Access(), inside.Dialer(n), within, grpc.WithIdleTimeout(idle))
 	if err == nil {
 		t.conns[n.Name()] = c
 	}

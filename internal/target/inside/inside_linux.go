@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/sys/access"
 	"brownout/internal/sys/netns"
 )
 
@@ -20,6 +21,11 @@ const Within = 500 * time.Millisecond
 // Dial opens a connection to an address in the node's own namespace.
 func Dial(ctx context.Context, n *cluster.Node, addr string) (net.Conn, error) {
 	return netns.Dial(ctx, n.NetNS(), "tcp", addr)
+}
+
+// Dialer returns [Dial] for one node.
+func Dialer(n *cluster.Node) access.DialFunc {
+	return func(ctx context.Context, _, addr string) (net.Conn, error) { return Dial(ctx, n, addr) }
 }
 
 // HTTP is a client with keep-alive connections to each node. The zero value is ready for concurrent use.
@@ -42,7 +48,7 @@ func (e *StatusError) Error() string {
 // longest answer that is read.
 const longest = 16 << 20
 
-// Get returns the response body for url, whose host must be an address.
+// Get returns the response body for url, whose host must be an address. It uses the node's login and TLS.
 func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
@@ -50,6 +56,7 @@ func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, er
 	if err != nil {
 		return nil, err
 	}
+	n.Access().Authorize(req)
 	resp, err := h.client(n).Do(req)
 	if err != nil {
 		return nil, err
@@ -73,7 +80,7 @@ func (h *HTTP) client(n *cluster.Node) *http.Client {
 		c = &http.Client{Transport: &http.Transport{
 			MaxIdleConnsPerHost: 4,
 			IdleConnTimeout:     30 * time.Second,
-			DialContext:         func(ctx context.Context, _, addr string) (net.Conn, error) { return Dial(ctx, n, addr) },
+			DialContext:         n.Access().DialAny(Dialer(n)),
 		}}
 		if h.clients == nil {
 			h.clients = map[string]*http.Client{}

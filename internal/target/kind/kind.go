@@ -38,11 +38,21 @@ type Kind struct {
 	// Fixed lists the settings that a restart cannot change; nil if a restart cannot change any setting.
 	Fixed []string
 
+	// Logins lists the forms of target.auth that brownout can configure its nodes for. With none, it has no TLS either.
+	Logins []string
+
 	// Guarantees returns the documented guarantees for full settings; nil if the scenario must declare them.
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
 	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting affects that.
 	Failover func(config map[string]string) time.Duration
 }
+
+// Forms of target.auth.
+const (
+	Password     = "password"
+	UserPassword = "user and password"
+	Token        = "token"
+)
 
 // A Constructor returns the target for a plan. Relative paths in the plan are resolved against dir.
 type Constructor func(t plan.Target, dir string) (cluster.Target, error)

@@ -24,7 +24,6 @@ func NewDialer() *client.Dialer {
 			return &caller{Conns: client.Conns{Connect: to.Connect}, local: to.Options[optionReads] == readsLocal}, nil
 		},
 		Redirects: func(to workload.Cluster) bool { return to.Options[optionReads] != readsLocal },
-		Shard:     func(key string, shards int) int { return slots.ShardOf(key, shards) },
 	}
 }
 
@@ -127,3 +126,6 @@ func errorOf(r resp.Reply) client.Result {
 	}
 	return client.Maybe // UNKNOWN, and words that we do not know
 }
+
+// ShardOf implements [client.Sharder].
+func (*caller) ShardOf(key string, shards int) int { return slots.ShardOf(key, shards) }

@@ -1,13 +1,11 @@
 package nats
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -15,7 +13,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/quantity"
-	"brownout/internal/target/client"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/inside"
 )
 
@@ -46,15 +44,10 @@ func request(ctx context.Context, n *cluster.Node, system bool, subject string, 
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := newConn(fmt.Sprint(operator, operators.Add(1)))
+	c := newConn(fmt.Sprint(operator, operators.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
-	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
 	if system {
-		c.Greet = func(to *client.Conn) error { // the reader of answers skips the server's greeting
-			login := fmt.Sprintf(`{"user":%q,"pass":%[1]q,`, operator)
-			_, err := io.WriteString(to, strings.Replace(hello, "{", login, 1)+"SUB "+c.inbox+"* 1\r\n")
-			return err
-		}
+		c.login = access.Login{User: operator, Password: operator}
 	}
 	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, subject, "", body)
 	if err != nil {
@@ -136,15 +129,16 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 // Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
 // backup does, and discards it.
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
-	conn, err := inside.Dial(ctx, n, n.Addr(clientPort))
-	if err != nil {
+	c := newConn(fmt.Sprint(operator, operators.Add(1)), n.Access(), inside.Dialer(n))
+	defer c.Close()
+	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*requestWithin)); err != nil {
 		return err
 	}
-	defer conn.Close()
-	inbox := fmt.Sprint("_INBOX.", operator, operators.Add(1))
-	out := appendMessage([]byte(hello+"SUB "+inbox+".* 1\r\nSUB "+snapshotted+" 2\r\n"), apiSnapshot, inbox+".answer", "",
+	conn := c.To(n.Addr(clientPort))
+	inbox := strings.TrimSuffix(c.inbox, ".")
+	out := appendMessage([]byte("SUB "+snapshotted+" 2\r\n"), apiSnapshot, inbox+".answer", "",
 		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
-	for in := bufio.NewReader(conn); ctx.Err() == nil; out = nil {
+	for in := conn.In; ctx.Err() == nil; out = nil {
 		_ = conn.SetDeadline(time.Now().Add(2 * requestWithin)) // a closed connection fails below
 		if _, err := conn.Write(out); err != nil {
 			return err

@@ -56,8 +56,8 @@ type caller struct {
 }
 
 func newCaller(to workload.Cluster) *caller {
-	c := &caller{conn: newConn("c" + strconv.FormatInt(clients.Add(1), 10)), nodes: to.Endpoints}
-	c.Connect = to.Connect
+	inbox := "c" + strconv.FormatInt(clients.Add(1), 10)
+	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints}
 	c.direct = to.Options[setReads] == fromAny && !to.Final
 	return c
 }

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 )
 
@@ -21,9 +22,11 @@ import (
 // requests again by itself, and who did that could not say what came of one.
 type conn struct {
 	client.Conns
-	inbox string // of this client alone
-	asked int
-	out   []byte
+	access *access.Access
+	login  access.Login // that of access, except for the system account
+	inbox  string       // of this client alone
+	asked  int
+	out    []byte
 }
 
 // A message is an answer.
@@ -43,35 +46,12 @@ const maxMessage = 64 << 20
 
 var errProtocol = errors.New("not the NATS protocol")
 
-func newConn(inbox string) *conn {
-	c := &conn{inbox: "_INBOX." + inbox + "."}
+func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
+	c := &conn{inbox: "_INBOX." + inbox + ".", access: a, login: a.Login()}
+	c.Connect = connect
 	c.Greet = c.greet
 	c.Unasked = answerPings
 	return c
-}
-
-// hello names what a client can do: without headers, a server would not say that nobody answers.
-const hello = `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"protocol":0,"name":"brownout","lang":"go","version":"1"}` + "\r\n"
-
-// greet begins a new connection.
-func (c *conn) greet(to *client.Conn) error {
-	if line, err := to.In.ReadString('\n'); err != nil {
-		return fmt.Errorf("read greeting: %w", err)
-	} else if !strings.HasPrefix(line, "INFO ") {
-		return fmt.Errorf("%w: %.40q", errProtocol, line)
-	}
-	if _, err := io.WriteString(to, hello+"SUB "+c.inbox+"* 1\r\nPING\r\n"); err != nil {
-		return err
-	}
-	for {
-		line, err := to.In.ReadString('\n')
-		if err != nil || strings.HasPrefix(line, "PONG") {
-			return err
-		}
-		if strings.HasPrefix(line, "-ERR") {
-			return errors.New(strings.TrimSpace(line))
-		}
-	}
 }
 
 // answerPings reads what a server sends unasked, so that an idle client keeps its connection.
@@ -147,7 +127,7 @@ func readNext(in *bufio.Reader) (message, error) {
 		case len(f) == 0:
 			return message{}, fmt.Errorf("%w: an empty line", errProtocol)
 		case f[0] == "-ERR":
-			return message{}, errors.New(strings.TrimSpace(string(line)))
+			return message{}, serverError("the server", strings.TrimSpace(string(line)))
 		case f[0] != "MSG" && f[0] != "HMSG": // PING, which may wait for the next connection; INFO
 			continue
 		}

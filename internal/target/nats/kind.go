@@ -16,6 +16,7 @@ import (
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
+	Logins:  []string{kind.UserPassword, kind.Token},
 	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: refuses,
 	Workloads: []string{"watch", catalog.Stream},
 	Fixed:     []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",

@@ -72,7 +72,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	return cluster.Command{
 		Argv:  []string{path, "--config", "/" + configFile},
 		Env:   t.GoEnv(n),
-		Files: map[string][]byte{configFile: t.configuration(n, config)},
+		Files: kind.WithTLSFiles(n, map[string][]byte{configFile: t.configuration(n, config)}),
 	}
 }
 
@@ -101,6 +101,6 @@ func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte
 	if t.system {
 		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", operator)
 	}
-	line("%s", config[setConf])
+	line("%s%s", accessLines(n.Access(), config[setConf]), config[setConf])
 	return b.Bytes()
 }

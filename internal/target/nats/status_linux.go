@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"net"
 	"strings"
 	"sync"
 	"time"
@@ -47,7 +46,11 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 
 // group queries a server for the bucket's Raft group.
 func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
-	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+account)
+	owner, err := t.accountOf(ctx, n)
+	if err != nil {
+		return group{}, err
+	}
+	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
 	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
 		return group{}, errNoBucket // as NATS 2.10 reports it
 	} else if err != nil {
@@ -64,9 +67,11 @@ func bucketGroup(body []byte) (group, error) {
 	if err := json.Unmarshal(body, &accounts); err != nil {
 		return group{}, fmt.Errorf("query Raft state: %w", err)
 	}
-	for name, g := range accounts[account] {
-		if strings.HasPrefix(name, "S-") {
-			return g, nil
+	for _, groups := range accounts {
+		for name, g := range groups {
+			if strings.HasPrefix(name, "S-") {
+				return g, nil
+			}
 		}
 	}
 	return group{}, errNoBucket
@@ -112,9 +117,8 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := newConn("make")
+	c := newConn("make", n.Access(), inside.Dialer(n))
 	defer c.Close()
-	c.Connect = func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
 	answer, _, err := c.request(ctx, n.Addr(clientPort), deadline, apiCreate, "", m.streamConfig(len(n.Peers())))
 	if err != nil {
 		return fmt.Errorf("create the bucket: %w", err)

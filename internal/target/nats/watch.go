@@ -96,8 +96,8 @@ func (c *caller) lastSequence(at place) (catalog.Answer, error) {
 func (c *caller) openWatch(at place, from int64) error {
 	c.closeWatch()
 	name := "w" + strconv.FormatInt(clients.Add(1), 10)
-	w := &watch{conn: newConn(name), from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
-	w.conn.Connect = c.Connect
+	w := &watch{from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
+	w.conn = newConn(name, c.access, c.Connect)
 	subject := "_INBOX." + name // a consumer delivers only to a subscription without wildcards
 	err := w.conn.Open(at.ctx, at.addr, at.deadline)
 	if err == nil {

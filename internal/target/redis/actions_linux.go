@@ -52,6 +52,9 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 			return err
 		}
 	}
+	if t.Shards() > 1 {
+		return t.failOver(ctx, to, shard)
+	}
 	ip := to.IP4().String()
 	port := strconv.Itoa(serverPort)
 	epoch := leader.Status(ctx).Term + 1

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/target/client"
 	"brownout/internal/target/resp"
 	"brownout/internal/workload"
@@ -37,6 +38,7 @@ func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 
 // A caller sends operations to servers.
 type caller struct {
+	to        workload.Cluster
 	conns     client.Conns
 	sentinels client.Conns
 	out       []byte
@@ -49,11 +51,15 @@ type caller struct {
 
 	anywhere bool   // the client does not look for the primary: endpoints is not leader
 	primary  string // as a node said last, until it is used or found wrong
+
+	layout plan.Slots     // of a Redis Cluster; see [OptionSlots]
+	moved  map[int]string // addresses by slot
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
-	c := &caller{port: to.Options[optSentinel]}
-	c.conns.Connect, c.sentinels.Connect = to.Connect, to.Connect
+	c := &caller{to: to, port: to.Options[optSentinel], layout: slotsOf(to), moved: map[int]string{}}
+	c.conns = newConns(to.Access, to.Connect)
+	c.sentinels.Connect = to.Access.Dial(to.Connect)
 	leader := to.Prefer == "" || to.Prefer == "leader"
 	c.anywhere = !leader
 	for _, e := range to.Endpoints {
@@ -82,7 +88,9 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 }
 
 // Spreads implements [client.Spreader].
-func (c *caller) Spreads(req history.Request) bool { return c.spread && req.Kind == history.Get }
+func (c *caller) Spreads(req history.Request) bool {
+	return c.spread && req.Kind == history.Get || c.movedTo(req.Key) != ""
+}
 
 // Encode implements [client.Simple].
 func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
@@ -105,6 +113,8 @@ func (*caller) Decode(req history.Request, in *bufio.Reader) (history.Reply, err
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	switch {
+	case c.layout != nil:
+		return c.callCluster(ctx, addr, deadline, req)
 	case c.Spreads(req):
 		return c.read(ctx, addr, deadline, req)
 	case c.atReplica(addr, req):
@@ -138,10 +148,22 @@ func (c *caller) read(ctx context.Context, primary string, deadline time.Time, r
 
 // send sends one operation to one server.
 func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	c.out = encode(c.out[:0], req)
-	waits := c.wait != "" && !req.Kind.IsRead()
+	return c.exchange(ctx, addr, deadline, req, false)
+}
+
+// exchange is send, with asking for the target of an ASK.
+func (c *caller) exchange(
+	ctx context.Context, addr string, deadline time.Time, req history.Request, asking bool,
+) client.Attempt {
 	var r, acks resp.Reply
 	replies := []*resp.Reply{&r}
+	c.out = c.out[:0]
+	if asking {
+		replies = []*resp.Reply{new(resp.Reply), &r}
+		c.out = resp.AppendCommand(c.out, "ASKING")
+	}
+	c.out = encode(c.out, req)
+	waits := c.wait != "" && !req.Kind.IsRead()
 	if waits {
 		replies = append(replies, &acks)
 		c.out = resp.AppendCommand(c.out, "WAIT", c.wait, strconv.FormatInt(max(1, c.waitTime.Milliseconds()), 10))
@@ -236,6 +258,9 @@ func (c *caller) whoLeads(ctx context.Context, addr string, deadline time.Time) 
 // Leaders implements [client.Asker]. A server leads if both it and the sentinel beside it say
 // so: a former primary takes writes until it is told that it was replaced.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	if c.layout != nil {
+		return c.clusterLeaders(ctx, addr, deadline)
+	}
 	primary, err := c.askRole(ctx, addr, deadline)
 	if c.port != "" && (primary == addr || errors.Is(err, client.ErrNoRoles)) {
 		primary, err = c.askSentinel(ctx, addr, deadline)

@@ -1,8 +1,9 @@
-// Package redis runs Redis or Valkey with a Sentinel on each node, and implements a client for the Redis protocol.
+// Package redis runs Redis or Valkey with Sentinels or as a cluster, and implements a client for the Redis protocol.
 package redis
 
 import (
 	"fmt"
+	"regexp"
 	"time"
 
 	"brownout/internal/plan"
@@ -13,25 +14,27 @@ import (
 // Kind is Redis: one primary with asynchronous replicas.
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
-	Doc:      "Redis 7 or later: a primary with replicas, and Sentinel for failover",
+	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
-	Actions: actions, Fixed: fixed, Workloads: workloads,
+	Actions: actions, Fixed: fixed, Workloads: workloads, Logins: logins, Refuses: refuses,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
 var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
-	Doc:      "Valkey 8 or later: a primary with replicas, and Sentinel for failover",
+	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
 	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
-	Actions: actions, Fixed: fixed, Workloads: workloads,
+	Actions: actions, Fixed: fixed, Workloads: workloads, Logins: logins, Refuses: refuses,
 }
 
 var workloads = []string{catalog.Lease, catalog.Stream}
 
+var logins = []string{kind.Password, kind.UserPassword, kind.Token}
+
 var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
 
-// fixed are the settings of the clients, and one that Sentinel stores.
-var fixed = []string{setWait, setWaitTime, setReads, setFailover}
+// fixed are the settings of the clients, and those that Sentinel and the cluster store.
+var fixed = []string{setWait, setWaitTime, setReads, setFailover, setShards}
 
 // Durable are the settings that make writes wait for fsync.
 var Durable = map[string]string{setFsync: "always"}
@@ -47,7 +50,10 @@ const (
 	setFailover   = "failover_timeout"
 	setReads      = "reads"
 	setConf       = "conf"
+	setShards     = "shards"
 )
+
+const defaultFailover = "5s"
 
 // Where reads go to.
 const (
@@ -80,16 +86,22 @@ var settings = []kind.Setting{
 	{
 		Name: setDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s",
 		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
-			"default is 30s)",
+			"default is 30s); with shards, cluster-node-timeout",
 	},
 	{
-		Name: setFailover, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour), Default: "5s",
+		Name: setFailover, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour),
+		Default: defaultFailover,
 		Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own " +
 			"default is 3m)",
 	},
 	{
 		Name: setReads, Form: kind.Word, Words: []string{fromPrimary, fromReplica}, Default: fromPrimary,
 		Doc: "where clients with endpoints: leader send reads; replica reads may be stale",
+	},
+	{
+		Name: setShards, Least: 1, Most: 25,
+		Doc: "primaries of a Redis Cluster, which replaces Sentinel if this is above 1. The other nodes are their " +
+			"replicas; a failover needs at least 3 primaries",
 	},
 	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
@@ -105,5 +117,33 @@ func check(config map[string]string) (out []kind.Mistake) {
 		out = append(out,
 			kind.Mistake{Setting: setReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[setReplicaLag])})
 	}
+	return append(out, checkCluster(config)...)
+}
+
+func clustered(config map[string]string) bool { return plan.Target{Config: config}.Shards() > 1 }
+
+func checkCluster(config map[string]string) (out []kind.Mistake) {
+	bad := func(setting, msg, hint string) {
+		out = append(out, kind.Mistake{Setting: setting, Msg: msg, Hint: hint})
+	}
+	switch {
+	case !clustered(config):
+		if regexp.MustCompile(`(?im)^\s*cluster-enabled\s+"?yes`).MatchString(config[setConf]) {
+			bad(setConf, "cluster-enabled needs the setting shards",
+				"add shards: 3 to config; brownout show redis-cluster-failover prints an example")
+		}
+	case config[setReads] == fromReplica:
+		bad(setReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
+	case config[setFailover] != "" && config[setFailover] != defaultFailover:
+		bad(setFailover, "a Redis Cluster has no Sentinel", "remove it; down_after sets cluster-node-timeout")
+	}
 	return out
+}
+
+// refuses implements [kind.Kind.Refuses].
+func refuses(action string, config map[string]string, _ int) (msg, hint string) {
+	if clustered(config) && (action == plan.MemberAdd || action == plan.MemberRemove) {
+		return "brownout does not change the members of a Redis Cluster", "run redis-cli --cluster in an exec action"
+	}
+	return "", ""
 }

@@ -57,7 +57,7 @@ func outcome(text string) (result client.Result, to string) {
 	if !ok {
 		return client.Maybe, ""
 	}
-	if f[0] == "MOVED" && len(f) == 3 { // MOVED slot host:port
+	if (f[0] == "MOVED" || f[0] == "ASK") && len(f) == 3 { // MOVED slot host:port
 		to = f[2]
 	}
 	return result, to

@@ -14,6 +14,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/kind"
 )
 
@@ -24,9 +25,10 @@ const (
 )
 
 // Server runs a server and a Sentinel on each node. The first node is the initial primary.
+// With shards, the servers form a Redis Cluster, and there are no Sentinels.
 type Server struct {
 	kind.Installed
-	asked  asker
+	asked  Probe
 	joinAt atomic.Pointer[cluster.Node] // the primary that a new member replicates
 }
 
@@ -37,7 +39,12 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 		return nil, err
 	}
 	path, version, err := f.find()
-	return &Server{Installed: kind.Installed{Path: path, Version: version, Config: f.kind.WithDefaults(p.Config)}}, err
+	t := &Server{Installed: kind.Installed{Path: path, Version: version, Config: f.kind.WithDefaults(p.Config)}}
+	t.asked.sentinels = true
+	if p.Shards() > 1 {
+		t.asked.layout = p.ShardSlots()
+	}
+	return t, err
 }
 
 // ClientPort implements [cluster.Server].
@@ -45,10 +52,15 @@ func (t *Server) ClientPort() int { return serverPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
-	return Protocol, map[string]string{
-		optSentinel: strconv.Itoa(sentinelPort), optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime],
-		optReads: t.Config[setReads],
+	options = map[string]string{
+		optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime], optReads: t.Config[setReads],
 	}
+	if t.Shards() > 1 {
+		options[OptionSlots] = t.asked.Slots().String()
+	} else {
+		options[optSentinel] = strconv.Itoa(sentinelPort)
+	}
+	return Protocol, options
 }
 
 // Ping implements [cluster.Pinger]. An error reply, such as LOADING, counts as alive.
@@ -68,23 +80,23 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	if !n.Founder() {
 		primary = cmp.Or(t.joinAt.Load(), primary)
 	}
-	return cluster.Command{
-		Argv: []string{"/bin/sh", "/run/start.sh", path},
-		Files: map[string][]byte{
-			"run/start.sh":            start,
-			"run/settings.conf":       settingsFile(config),
-			"run/first/server.conf":   firstServer(n, primary),
-			"run/first/sentinel.conf": t.firstSentinel(n, primary),
-		},
+	files := map[string][]byte{"run/start.sh": start, "run/settings.conf": t.settingsFile(n.Access(), config)}
+	if t.Shards() > 1 {
+		primary = n
+		files["run/first/nodes.conf"] = firstNodes(n, t.asked.Slots())
+	} else {
+		files["run/first/sentinel.conf"] = t.firstSentinel(n, primary)
 	}
+	files["run/first/server.conf"] = firstServer(n, primary)
+	return cluster.Command{Argv: []string{"/bin/sh", "/run/start.sh", path}, Files: kind.WithTLSFiles(n, files)}
 }
 
 // settingsFile are the server's settings, which it reads at each start after the file that it
 // writes itself.
-func settingsFile(config map[string]string) []byte {
+func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
-	line("port", serverPort)
+	line(listenLines(a, serverPort))
 	line("bind * -::*")
 	line("protected-mode no")
 	line("dir /data")
@@ -94,6 +106,13 @@ func settingsFile(config map[string]string) []byte {
 	line("repl-diskless-sync-delay 0") // a replica need not wait for others to come
 	line("min-replicas-to-write", config[setReplicas])
 	line("min-replicas-max-lag", int(kind.Duration(config, setReplicaLag)/time.Second))
+	if t.Shards() > 1 {
+		line("cluster-enabled yes")
+		line("cluster-node-timeout", kind.Duration(config, setDownAfter).Milliseconds())
+	}
+	if a.HasLogin() {
+		line(loginLines(a.Auth, config[setConf]))
+	}
 	line(config[setConf])
 	return b.Bytes()
 }
@@ -118,7 +137,7 @@ func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	peers := n.Peers()
-	line("port", sentinelPort)
+	line(listenLines(n.Access(), sentinelPort))
 	line("bind * -::*")
 	line("protected-mode no")
 	line("dir /tmp")
@@ -126,6 +145,10 @@ func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	line("sentinel monitor", groupName, primary.IP4(), serverPort, len(peers)/2+1)
 	line("sentinel failover-timeout", groupName, t.duration(setFailover).Milliseconds())
 	line("sentinel parallel-syncs", groupName, len(peers))
+	if l := n.Access().Login(); n.Access().HasLogin() {
+		line("sentinel auth-user", groupName, quote(cmp.Or(l.User, "default")))
+		line("sentinel auth-pass", groupName, quote(cmp.Or(l.Password, l.Token)))
+	}
 	for _, p := range peers {
 		if p != primary {
 			line("sentinel known-replica", groupName, p.IP4(), serverPort)

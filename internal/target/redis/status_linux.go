@@ -4,66 +4,19 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
-	"sync"
 
 	"brownout/cluster"
-	"brownout/internal/target/client"
-	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
 	"brownout/internal/target/resp"
 )
 
-// An asker asks the programs on nodes from within, on connections that are kept. Its zero
-// value is ready for use, by several goroutines.
-type asker struct {
-	mu   sync.Mutex
-	idle map[string][]*client.Conns // by node
-}
-
-// ask sends commands to a port of a node at once and returns the answers.
-func (a *asker) ask(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, inside.Within)
-	defer cancel()
-	deadline, _ := ctx.Deadline()
-	conns := a.take(n)
-	defer a.give(n, conns)
-	var question []byte
-	answers := make([]resp.Reply, len(commands))
-	into := []*resp.Reply{}
-	for i, c := range commands {
-		question = resp.AppendCommand(question, c...)
-		into = append(into, &answers[i])
-	}
-	_, err := conns.Ask(ctx, n.Addr(port), deadline, question, resp.Into(into...))
-	if err != nil && answers[0].Kind == '-' { // the server said why it closes the connection
-		err = errors.New(answers[0].Text)
-	}
-	return answers, err
-}
-
-func (a *asker) take(n *cluster.Node) *client.Conns {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if free := a.idle[n.Name()]; len(free) > 0 {
-		a.idle[n.Name()] = free[:len(free)-1]
-		return free[len(free)-1]
-	}
-	return &client.Conns{Connect: func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }}
-}
-
-func (a *asker) give(n *cluster.Node, c *client.Conns) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	if a.idle == nil {
-		a.idle = map[string][]*client.Conns{}
-	}
-	a.idle[n.Name()] = append(a.idle[n.Name()], c)
-}
-
 // Status implements [cluster.Target].
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+	if t.Shards() > 1 {
+		st, _, err := t.asked.ClusterStatus(ctx, n, serverPort)
+		return st, err
+	}
 	server, err := t.asked.ask(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
 	if err != nil {
 		return cluster.Status{}, err

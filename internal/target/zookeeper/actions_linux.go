@@ -5,15 +5,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"strconv"
 	"strings"
 	"time"
 
 	"brownout/cluster"
 	"brownout/internal/quantity"
-	"brownout/internal/target/client"
 	"brownout/internal/target/inside"
+	"brownout/internal/workload"
 )
 
 const (
@@ -27,7 +26,6 @@ const (
 const (
 	codeBadArguments code = -8
 	codeNoQuorum     code = -13
-	codeNoAuth       code = -102
 	codeDisabled     code = -123
 )
 
@@ -50,10 +48,7 @@ func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)
 	ctx, cancel := context.WithTimeout(ctx, reconfigWithin)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := &caller{}
-	c.conns = client.Conns{Greet: c.greet, Connect: func(ctx context.Context, _, addr string) (net.Conn, error) {
-		return inside.Dial(ctx, n, addr)
-	}}
+	c := withSession(workload.Cluster{Access: n.Access(), Connect: inside.Dialer(n)}, 0)
 	defer c.Close()
 	f := c.begin(kind)
 	body(&f)

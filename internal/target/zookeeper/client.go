@@ -32,7 +32,7 @@ func NewDialer() *client.Dialer {
 // withSession returns a caller that requests sessions with a timeout.
 func withSession(to workload.Cluster, timeout time.Duration) *caller {
 	c := &caller{to: to, local: to.Options[optionReads] == readsLocal, timeout: timeout}
-	c.conns = client.Conns{Connect: to.Connect, Greet: c.greet}
+	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.greet}
 	return c
 }
 
@@ -104,7 +104,7 @@ func (c *caller) greet(conn *client.Conn) error {
 	c.session.id = id
 	c.session.password = *password
 	c.session.timeout = time.Duration(lives) * time.Millisecond
-	return nil
+	return logIn(c.to.Access, conn)
 }
 
 // Leaders implements [client.Asker]. A follower does not name its leader.

@@ -36,7 +36,8 @@ func find(home string) (program, error) {
 		return p, err
 	}
 	dir := packageJars
-	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar"
+	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar:" +
+		packageJars + "/netty-codec.jar:" + packageJars + "/netty-transport-native-unix-common.jar" // for TLS
 	if home != "" {
 		if !shown(home) {
 			return p, missing("nodes cannot access "+home, "move it under /opt")

@@ -18,6 +18,7 @@ import (
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
+	Logins:  []string{kind.UserPassword},
 	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
 

@@ -72,7 +72,11 @@ func (t *Target) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{optionReads: value(t.config, "reads"), optionTick: value(t.config, optionTick)}
+	options = map[string]string{optionReads: value(t.config, "reads"), optionTick: value(t.config, optionTick)}
+	if t.config["zoo_cfg"]+t.config["jvm"] != "" {
+		options[optionCustom] = "true"
+	}
+	return Kind.Name, options
 }
 
 // Program implements [cluster.Installed].
@@ -134,9 +138,9 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	argv = append(argv, t.options(config, n.Lives()+1)...)
 	argv = append(argv, "Garbage", adminFile, fmt.Sprint(garbage(config)), value(config, "garbage_kept"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", file)
-	return cluster.Command{Argv: argv, Files: map[string][]byte{
+	return cluster.Command{Argv: argv, Files: withKeyStore(n, map[string][]byte{
 		configFile: t.zooConfig(config, n.Peers()), classFile: garbageClass, logFile: []byte(logConfig),
-	}}
+	})}
 }
 
 // options are those of the Java virtual machine.
@@ -201,14 +205,13 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 	if t.reconfigurable {
 		b.WriteString("reconfigEnabled=true\nstandaloneEnabled=false\nskipACL=yes\n")
 	}
-	b.WriteString(config["zoo_cfg"] + "\n")
+	b.WriteString(accessLines(peers[0].Access()) + config["zoo_cfg"] + "\n")
 	return []byte(b.String())
 }
 
 // ask asks a node for the answer to srvr or mntr.
 func ask(ctx context.Context, n *cluster.Node, word string) (string, error) {
-	dial := func(ctx context.Context, _, addr string) (net.Conn, error) { return inside.Dial(ctx, n, addr) }
-	return askWord(ctx, dial, net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
+	return askWord(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
 }
 
 // Status implements [cluster.Target].

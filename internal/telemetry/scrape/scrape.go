@@ -18,6 +18,7 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
+	"brownout/internal/sys/access"
 )
 
 // maxBytes bounds one response.
@@ -25,6 +26,8 @@ const maxBytes = 16 << 20
 
 // An Endpoint is one URL of one node. Only one goroutine may use it.
 type Endpoint struct {
+	Access *access.Access // whose login it sends; may be nil
+
 	url    string
 	client http.Client
 	body   bytes.Buffer
@@ -46,6 +49,7 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 		return nil, err
 	}
 	req.Header.Set("Accept", "text/plain;version=0.0.4,*/*;q=0.1")
+	e.Access.Authorize(req)
 	resp, err := e.client.Do(req)
 	if wrapped, ok := errors.AsType[*url.Error](err); ok {
 		return nil, wrapped.Err
@@ -56,6 +60,8 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 	e.body.Reset()
 	n, err := e.body.ReadFrom(io.LimitReader(resp.Body, maxBytes+1))
 	switch {
+	case resp.StatusCode == http.StatusUnauthorized:
+		return nil, e.Access.LoginRefused(req.Host, "HTTP status "+resp.Status)
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("HTTP status %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
 	case n > maxBytes:

@@ -1,0 +1,59 @@
+package target
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+
+	"brownout/internal/plan"
+	"brownout/internal/sys/access"
+	"brownout/internal/target/kind"
+)
+
+// maxPEM bounds a file of target.tls.
+const maxPEM = 1 << 20
+
+// Access reads the files of a target's TLS, relative to dir. It returns nil for a target with neither auth nor tls.
+func Access(t plan.Target, dir string) (*access.Access, error) {
+	if t.Auth == nil && t.TLS == nil {
+		return nil, nil
+	}
+	a := new(access.Access)
+	if t.Auth != nil {
+		a.Auth = access.Login(*t.Auth)
+	}
+	if t.TLS == nil {
+		return a, nil
+	}
+	a.TLS = &access.TLS{ServerName: t.TLS.ServerName}
+	for _, f := range []struct {
+		field, path string
+		text        *[]byte
+	}{{"ca", t.TLS.CA, &a.TLS.CA}, {"cert", t.TLS.Cert, &a.TLS.Cert}, {"key", t.TLS.Key, &a.TLS.Key}} {
+		var err error
+		if *f.text, err = readPEM(dir, f.path); err != nil {
+			return nil, &kind.FieldError{Field: "tls." + f.field, Err: err}
+		}
+	}
+	if field, err := a.TLS.Check(); err != nil {
+		return nil, &kind.FieldError{Field: "tls." + field, Err: err}
+	}
+	return a, nil
+}
+
+func readPEM(dir, path string) ([]byte, error) {
+	if path == "" {
+		return nil, nil
+	}
+	if !filepath.IsAbs(path) {
+		path = filepath.Join(dir, path)
+	}
+	switch st, err := os.Stat(path); {
+	case errors.Is(err, os.ErrNotExist):
+		return nil, fmt.Errorf("%s: no such file; paths are relative to the scenario's directory", path)
+	case err == nil && (!st.Mode().IsRegular() || st.Size() > maxPEM):
+		return nil, fmt.Errorf("%s is not a PEM file of at most 1 MiB", path)
+	}
+	return os.ReadFile(path)
+}

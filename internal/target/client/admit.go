@@ -1,0 +1,36 @@
+package client
+
+import (
+	"context"
+
+	"brownout/internal/sys/access"
+	"brownout/internal/workload"
+)
+
+// An Admitter is a [Caller] whose server refuses a client only at its first request.
+type Admitter interface {
+	// Admit sends a request that changes nothing. key is one of the workload's, and ctx has a deadline.
+	Admit(ctx context.Context, addr, key string) error
+}
+
+// CheckAccess connects to a node as the load does, and returns an [access.RefusedError] or nil. Any other failure is
+// left for the operations to report. ctx must have a deadline.
+func (d *Dialer) CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error {
+	call, err := d.New(to)
+	if err != nil {
+		return nil
+	}
+	defer call.Close()
+	switch c := call.(type) {
+	case Admitter:
+		err = c.Admit(ctx, addr, key)
+	case Opener:
+		if deadline, _ := ctx.Deadline(); to.Access != nil {
+			err = c.Open(ctx, addr, deadline)
+		}
+	}
+	if !access.Refused(err) {
+		return nil
+	}
+	return err
+}

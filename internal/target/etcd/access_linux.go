@@ -1,0 +1,80 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+
+	"brownout/cluster"
+	"brownout/internal/sys/access"
+	"brownout/internal/target/inside"
+	"brownout/internal/target/kind"
+)
+
+// accessFlags returns the arguments for a login and for TLS on the client port.
+func accessFlags(a *access.Access) (flags []string) {
+	if a.HasLogin() {
+		flags = append(flags, "--bcrypt-cost=4") // at the default cost, a probe's login can time out on a busy host
+	}
+	if a.HasTLS() {
+		flags = append(flags, "--trusted-ca-file="+kind.CAFile, "--cert-file="+kind.CertFile, "--key-file="+kind.KeyFile)
+	}
+	return flags
+}
+
+// enableAuth makes brownout's own etcd require the login, once. The user is an administrator.
+func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
+	l := n.Access().Login()
+	if t.Path == "" || l.Password == "" || t.authEnabled.Load() {
+		return nil
+	}
+	if !t.enabling.TryLock() {
+		return errors.New("authentication is being enabled")
+	}
+	defer t.enabling.Unlock()
+	c, err := t.conn(n)
+	if err != nil {
+		return err
+	}
+	api := pb.NewAuthClient(c.ClientConn)
+	done := func(_ any, failed error) { // an earlier attempt may have timed out halfway
+		if !is(failed, rpctypes.ErrGRPCUserAlreadyExist, rpctypes.ErrGRPCRoleAlreadyExist) {
+			err = cmp.Or(err, failed)
+		}
+	}
+	done(api.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: root}))
+	for _, user := range slices.Compact([]string{root, userOf(l)}) {
+		done(api.UserAdd(ctx, &pb.AuthUserAddRequest{Name: user, Password: l.Password}))
+		done(api.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: root}))
+	}
+	if err == nil {
+		done(api.AuthEnable(ctx, &pb.AuthEnableRequest{}))
+	}
+	if err != nil {
+		return fmt.Errorf("enable authentication: %w", plain(err))
+	}
+	t.authEnabled.Store(true)
+	return nil
+}
+
+// explain returns the refusal behind a failed query, or else its error.
+func (t *Server) explain(ctx context.Context, n *cluster.Node, c *conn, err error) error {
+	if refused := c.refusal(); refused != nil {
+		return refused
+	}
+	if t.Path == "" && !t.answered.Load() && c.socket.Load() != nil && !access.Refused(err) {
+		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(t.port)), plain(err))
+	}
+	return plain(err)
+}
+
+// Admit implements [cluster.Guarded].
+func (*Server) Admit(ctx context.Context, n *cluster.Node, conn net.Conn) (net.Conn, error) {
+	return n.Access().Secure(ctx, conn)
+}

@@ -1,0 +1,164 @@
+package etcd
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/metadata"
+	"google.golang.org/grpc/status"
+
+	"brownout/internal/sys/access"
+)
+
+// A login adds an auth token to the requests for one node. All connections to the node share it, because a token costs
+// etcd a bcrypt hash and a Raft entry.
+type login struct {
+	loginKey
+	renewing chan struct{}          // holds a value while one goroutine gets a token
+	token    atomic.Pointer[string] // nil before the first login; "" while etcd has auth disabled
+}
+
+type loginKey struct {
+	access *access.Access
+	addr   string
+}
+
+var logins sync.Map // by loginKey
+
+func loginFor(a *access.Access, addr string) *login {
+	key := loginKey{a, addr}
+	l := &login{loginKey: key, renewing: make(chan struct{}, 1)}
+	if given := a.Login(); given.Password == "" {
+		l.token.Store(&given.Token)
+		return l
+	}
+	shared, _ := logins.LoadOrStore(key, l)
+	return shared.(*login)
+}
+
+// A loginError is a login that got no decision, so the request that needed it was not applied.
+type loginError struct{ error }
+
+func (e loginError) Unwrap() error { return e.error }
+
+// is reports whether err is one of etcd's errors. Some calls return them without the prefix "etcdserver".
+func is(err error, known ...error) bool {
+	return err != nil && slices.ContainsFunc(known, func(k error) bool {
+		return strings.HasSuffix(status.Convert(err).Message(), strings.TrimPrefix(rpctypes.ErrorDesc(k), "etcdserver"))
+	})
+}
+
+// needsToken reports whether etcd has rejected a request for its token, without applying it.
+func needsToken(err error) bool {
+	return is(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision)
+}
+
+// denied reports whether the user, who may be the name in the client's certificate, lacks a permission.
+func denied(err error) bool {
+	return is(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserNotFound) ||
+		err != nil && strings.HasSuffix(err.Error(), "auth: user not found")
+}
+
+// renew replaces the token stale, unless another goroutine has done so.
+func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) error {
+	if l.token.Load() != stale {
+		return nil
+	}
+	select {
+	case l.renewing <- struct{}{}:
+		defer func() { <-l.renewing }()
+	case <-ctx.Done():
+		return loginError{status.FromContextError(ctx.Err()).Err()}
+	}
+	if l.token.Load() != stale {
+		return nil
+	}
+	given := l.access.Login()
+	r, err := pb.NewAuthClient(cc).Authenticate(ctx, &pb.AuthenticateRequest{Name: userOf(given), Password: given.Password})
+	switch {
+	case is(err, rpctypes.ErrGRPCAuthFailed):
+		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
+	case err != nil && !is(err, rpctypes.ErrGRPCAuthNotEnabled): // a setup step may enable it later
+		return loginError{err}
+	}
+	l.token.Store(new(r.GetToken()))
+	return nil
+}
+
+// root is etcd's administrator, and its role.
+const root = "root"
+
+func userOf(l access.Login) string { return cmp.Or(l.User, root) }
+
+func withToken(ctx context.Context, token *string) context.Context {
+	if token == nil || *token == "" {
+		return ctx
+	}
+	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, *token)
+}
+
+// unary sends a request. If etcd rejects the token, as it does after a restart, it logs in and sends it again.
+func (l *login) unary(
+	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
+	options ...grpc.CallOption,
+) error {
+	if strings.HasSuffix(method, "/Authenticate") {
+		return invoke(ctx, method, req, reply, cc, options...)
+	}
+	token := l.token.Load()
+	err := invoke(withToken(ctx, token), method, req, reply, cc, options...)
+	anonymous := token == nil || *token == ""
+	if l.access.Login().Password != "" && (needsToken(err) || anonymous && denied(err)) {
+		if err := l.renew(ctx, cc, token); err != nil {
+			return err
+		}
+		token = l.token.Load()
+		err = invoke(withToken(ctx, token), method, req, reply, cc, options...)
+		if needsToken(err) || *token == "" && denied(err) { // the node has restarted again, or auth was just enabled
+			return loginError{err}
+		}
+	}
+	switch {
+	case needsToken(err):
+		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
+	case denied(err):
+		return access.Forbidden(l.addr, path.Base(method)+": "+status.Convert(err).Message())
+	}
+	return err
+}
+
+// stream opens a stream. etcd checks a stream's token only at each message, so a local read first renews a stale one.
+func (l *login) stream(
+	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
+	options ...grpc.CallOption,
+) (grpc.ClientStream, error) {
+	if l.access.Login().Password != "" {
+		if err := touch(ctx, cc, "k0"); errors.As(err, new(loginError)) {
+			return nil, err
+		}
+	}
+	return open(withToken(ctx, l.token.Load()), desc, cc, method, options...)
+}
+
+func touch(ctx context.Context, cc *grpc.ClientConn, key string) error {
+	_, err := pb.NewKVClient(cc).Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true, CountOnly: true})
+	return err
+}
+
+// Admit implements [client.Admitter].
+func (c *caller) Admit(ctx context.Context, addr, key string) error {
+	deadline, _ := ctx.Deadline()
+	if err := c.Open(ctx, addr, deadline); err != nil {
+		return cmp.Or(c.access.MissingTLS(ctx, c.connect, addr), err)
+	}
+	return touch(ctx, c.conns[addr].ClientConn, key)
+}

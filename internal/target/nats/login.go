@@ -1,0 +1,80 @@
+package nats
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+
+	"brownout/internal/sys/access"
+	"brownout/internal/target/client"
+)
+
+// hello returns the CONNECT line. Without headers, a server would not report that nobody answers.
+func hello(l access.Login) string {
+	fields := map[string]any{
+		"verbose": false, "pedantic": false, "headers": true, "no_responders": true, "protocol": 0,
+		"name": "brownout", "lang": "go", "version": "1",
+	}
+	for name, value := range map[string]string{"user": l.User, "pass": l.Password, "auth_token": l.Token} {
+		if value != "" {
+			fields[name] = value
+		}
+	}
+	b, _ := json.Marshal(fields) // plain values always encode
+	return "CONNECT " + string(b) + "\r\n"
+}
+
+// greet begins a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the inbox.
+func (c *conn) greet(to *client.Conn) error {
+	line, err := to.In.ReadString('\n')
+	if err != nil {
+		return fmt.Errorf("read greeting: %w", err)
+	}
+	text, ok := strings.CutPrefix(line, "INFO ")
+	var info struct {
+		Required  bool `json:"tls_required"`
+		Available bool `json:"tls_available"`
+	}
+	addr := to.RemoteAddr().String()
+	switch {
+	case !ok || json.Unmarshal([]byte(text), &info) != nil:
+		return fmt.Errorf("%w: %.40q", errProtocol, line)
+	case info.Required && !c.access.HasTLS():
+		return access.TLSRequired(addr)
+	case !c.access.HasTLS():
+	case !info.Required && !info.Available:
+		return access.TLSUnsupported(addr)
+	default:
+		secured, err := c.access.Secure(context.Background(), to.Conn) // the connection has a deadline
+		if err != nil {
+			return err
+		}
+		to.Use(secured)
+	}
+	if _, err := io.WriteString(to, hello(c.login)+"SUB "+c.inbox+"* 1\r\nPING\r\n"); err != nil {
+		return err
+	}
+	for {
+		line, err := to.In.ReadString('\n')
+		line = strings.TrimSpace(line)
+		switch {
+		case err != nil || line == "PONG":
+			return err
+		case strings.HasPrefix(line, "-ERR 'Authorization Violation"):
+			return c.access.LoginRefused(addr, line)
+		case strings.HasPrefix(line, "-ERR"):
+			return serverError(addr, line)
+		}
+	}
+}
+
+// serverError returns the error of an -ERR line.
+func serverError(from, line string) error {
+	if strings.HasPrefix(line, "-ERR 'Permissions Violation") {
+		return access.Forbidden(from, line)
+	}
+	return errors.New(line)
+}

@@ -1,0 +1,109 @@
+package redis
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"net"
+	"strings"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/target/client"
+	"brownout/internal/target/resp"
+	"brownout/internal/workload"
+	"brownout/kvserver/slots"
+)
+
+// OptionSlots tells clients the [plan.Slots] of a Redis Cluster. Their slot map has two levels: package client knows
+// the primary of each shard, and the caller the single slots that a MOVED has placed elsewhere.
+const OptionSlots = "slots"
+
+// slotsOf returns nil for servers that are no cluster.
+func slotsOf(to workload.Cluster) (s plan.Slots) {
+	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s) // it is absent, or from Slots.String
+	return s
+}
+
+// ShardOf implements [client.Sharder].
+func (c *caller) ShardOf(key string, _ int) int { return c.layout.Shard(slots.Of(key)) }
+
+// movedTo returns the node to which a key's slot has moved, or "".
+func (c *caller) movedTo(key string) string {
+	if len(c.moved) == 0 {
+		return ""
+	}
+	return c.moved[slots.Of(key)]
+}
+
+// callCluster sends an operation to the owner of its slot, and follows ASK.
+func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
+	slot := slots.Of(req.Key)
+	if to := c.moved[slot]; to != "" {
+		addr = to
+	}
+	a := c.send(ctx, addr, deadline, req)
+	a.From = addr
+	a.To = c.endpoint(a.To, addr)
+	switch {
+	case a.Result == client.Answered:
+	case a.To == "":
+		delete(c.moved, slot)
+	case a.Result == client.Moved:
+		c.moved[slot] = a.To
+	default: // ASK: only this key has migrated so far
+		to := a.To
+		a = c.exchange(ctx, to, deadline, req, true)
+		a.From = to
+		a.Broken = false // the slot's owner has answered
+		if a.Result == client.Moved {
+			a.Result = client.Never
+		}
+	}
+	return a
+}
+
+// endpoint returns the endpoint that a redirect from a node names, or "". It may have a host name, or no host.
+func (c *caller) endpoint(named, from string) string {
+	host, _, err := net.SplitHostPort(named)
+	if err == nil && host == "" {
+		return from
+	}
+	name, _, _ := strings.Cut(host, ".")
+	for _, e := range c.to.Endpoints {
+		if e.Addr == named || e.Node == name {
+			return e.Addr
+		}
+	}
+	return ""
+}
+
+// clusterLeaders asks a node for the primary of each shard.
+func (c *caller) clusterLeaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
+	var r resp.Reply
+	_, err := c.conns.Ask(ctx, addr, deadline, resp.AppendCommand(nil, "CLUSTER", "NODES"), resp.Into(&r))
+	if err != nil {
+		return nil, err
+	}
+	if r.Kind == '-' {
+		return nil, errors.New(r.Text)
+	}
+	view, err := parseTopology(r.Text)
+	if err != nil {
+		return nil, err
+	}
+	leaders := make([]string, len(c.layout))
+	for shard := range leaders {
+		owner := view.owner(c.layout, shard)
+		for _, e := range c.to.Endpoints {
+			if owner != nil && !owner.failed && strings.HasPrefix(e.Addr, owner.host+":") {
+				leaders[shard] = e.Addr
+			}
+		}
+		if owner == view.self {
+			leaders[shard] = addr
+		}
+	}
+	return leaders, nil
+}

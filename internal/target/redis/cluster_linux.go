@@ -1,0 +1,131 @@
+package redis
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/resp"
+)
+
+// busPort is the port of the cluster's gossip.
+const busPort = serverPort + 10000
+
+// firstNodes is the cluster configuration that a node finds at its very first start, so that no command has to form
+// the cluster. The first nodes are the primaries, and the others replicate them in turn.
+func firstNodes(n *cluster.Node, layout plan.Slots) []byte {
+	var b bytes.Buffer
+	all := n.Replicas()
+	for i, p := range all {
+		shard := i % len(layout)
+		fmt.Fprintf(&b, "%s %s@%d ", sentinelID(p), p.Addr(serverPort), busPort)
+		if p == n {
+			b.WriteString("myself,")
+		}
+		if first, last := layout.Range(shard); i == shard {
+			fmt.Fprintf(&b, "master - 0 0 %d connected %d-%d\n", shard+1, first, last)
+		} else {
+			fmt.Fprintf(&b, "slave %s 0 0 %d connected\n", sentinelID(all[shard]), shard+1)
+		}
+	}
+	fmt.Fprintf(&b, "vars currentEpoch %d lastVoteEpoch 0\n", len(layout))
+	return b.Bytes()
+}
+
+// Shards implements [cluster.Sharded].
+func (t *Server) Shards() int { return max(len(t.asked.Slots()), 1) }
+
+// failOver moves a shard with CLUSTER FAILOVER, which pauses the primary's clients until the replica has all writes.
+func (t *Server) failOver(ctx context.Context, to *cluster.Node, shard int) error {
+	if to.Status(ctx).Shard(shard).Absent {
+		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
+	}
+	if _, err := t.tell(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
+		return err
+	}
+	tick := time.NewTicker(20 * time.Millisecond)
+	defer tick.Stop()
+	for ctx.Err() == nil && to.Status(ctx).Shard(shard).Role != cluster.RoleLeader { // a second request would reset it
+		<-tick.C
+	}
+	return context.Cause(ctx)
+}
+
+// Slots returns the cluster's slot ranges as they were when every slot first had an owner; nil until then.
+func (a *Probe) Slots() plan.Slots {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.layout
+}
+
+// ClusterStatus queries a node of a Redis Cluster. It also returns the reply to CLUSTER NODES.
+func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (cluster.Status, string, error) {
+	r, err := a.ask(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
+	nodes := r[0].Text
+	if i := slices.IndexFunc(r, func(r resp.Reply) bool { return r.Kind == '-' }); i >= 0 {
+		err = cmp.Or(err, errors.New(r[i].Text))
+	}
+	if err != nil {
+		return cluster.Status{}, nodes, err
+	}
+	view, err := parseTopology(nodes)
+	if err != nil {
+		return cluster.Status{}, nodes, err
+	}
+	a.mu.Lock()
+	if a.layout == nil {
+		a.layout = view.layout()
+	}
+	layout := a.layout
+	a.mu.Unlock()
+	if layout == nil {
+		return cluster.Status{}, nodes, errors.New("some slots of the Redis Cluster have no owner " +
+			"(target.setup can run redis-cli --cluster create)")
+	}
+	st := view.status(n, layout, r[2])
+	st.Ready = st.Ready && strings.Contains(r[1].Text, "cluster_state:ok")
+	return st, nodes, nil
+}
+
+// status returns n's part in each shard. role is its reply to ROLE.
+func (t topology) status(n *cluster.Node, layout plan.Slots, role resp.Reply) cluster.Status {
+	st := cluster.Status{Node: n.Name(), Ready: true}
+	var offset int64
+	if l := role.List; len(l) >= 5 {
+		offset = l[4].N
+		st.Ready = l[3].Text == "connected"
+	} else if len(l) >= 2 {
+		offset = l[1].N
+	}
+	for shard := range layout {
+		one := cluster.ShardStatus{Applied: uint64(max(offset, 0))}
+		owner := cmp.Or(t.owner(layout, shard), &member{id: "none", failed: true})
+		one.Term = owner.epoch
+		if !owner.failed {
+			one.Leader = nodeAt(n.Replicas(), owner.host)
+		}
+		switch {
+		case owner == t.self:
+			one.Role = cluster.RoleLeader
+			one.Leader = n.Name()
+		case owner.id == t.self.primary:
+			one.Role = cluster.RoleFollower
+		default:
+			one.Absent = true
+			one.Applied = 0
+		}
+		st.Shards = append(st.Shards, one)
+	}
+	first := st.Shard(0)
+	if len(layout) > 1 {
+		first.Shards = st.Shards
+	}
+	return first
+}

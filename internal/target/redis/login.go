@@ -1,0 +1,101 @@
+package redis
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"os"
+	"strings"
+	"syscall"
+	"time"
+
+	"brownout/internal/sys/access"
+	"brownout/internal/target/client"
+	"brownout/internal/target/resp"
+)
+
+// newConns returns connections that start TLS and log in as a says.
+func newConns(a *access.Access, base access.DialFunc) client.Conns {
+	if a == nil {
+		return client.Conns{Connect: base}
+	}
+	return client.Conns{Connect: a.Dial(base), Greet: func(conn *client.Conn) error { return logIn(a, conn) }}
+}
+
+// logIn sends AUTH. Without a login it sends PING, whose reply shows that the server has accepted the certificate.
+func logIn(a *access.Access, conn *client.Conn) error {
+	command := []string{"PING"}
+	if l := a.Login(); l.User != "" {
+		command = []string{"AUTH", l.User, l.Password}
+	} else if a.HasLogin() {
+		command = []string{"AUTH", cmp.Or(l.Password, l.Token)}
+	}
+	if _, err := conn.Write(resp.AppendCommand(nil, command...)); err != nil {
+		return err
+	}
+	r, err := resp.Read(conn.In)
+	if err != nil || r.Kind != '-' || !a.HasLogin() {
+		return err
+	}
+	addr := conn.RemoteAddr().String()
+	text := strings.ToLower(r.Text)
+	switch { // these two answers are not quoted: they may repeat the password
+	case unknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text, "no password is"):
+		return &access.RefusedError{What: addr + " has no password", Remedy: "remove target.auth, or add its user"}
+	case strings.HasPrefix(text, "err wrong number"):
+		return &access.RefusedError{What: addr + " has no users", Remedy: "remove target.auth.user"}
+	}
+	return cmp.Or(refusal(a, addr, r), errors.New(r.Text))
+}
+
+// refusal returns an [access.RefusedError] if a reply is one, and otherwise nil.
+func refusal(a *access.Access, addr string, r resp.Reply) error {
+	word, _, _ := strings.Cut(r.Text, " ")
+	switch {
+	case r.Kind != '-':
+	case word == "NOPERM":
+		return access.Forbidden(addr, r.Text)
+	case word == "NOAUTH", word == "WRONGPASS", strings.Contains(r.Text, "invalid password"):
+		return a.LoginRefused(addr, strings.TrimSuffix(r.Text, "."))
+	}
+	return nil
+}
+
+// plainWithin bounds the PING that finds a server without TLS.
+const plainWithin = 150 * time.Millisecond
+
+// explain replaces the error of a request without a reply by a refusal, if only one side uses TLS. A server without
+// TLS waits for the end of a handshake's first line, and a server with TLS drops a request.
+func explain(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
+	switch {
+	case access.Refused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
+		return err
+	case !a.HasTLS():
+		return cmp.Or(a.MissingTLS(ctx, base, addr), err)
+	}
+	plain := client.Conns{Connect: base}
+	defer plain.Close()
+	var r resp.Reply
+	_, failed := plain.Ask(ctx, addr, time.Now().Add(plainWithin), resp.AppendCommand(nil, "PING"), resp.Into(&r))
+	if failed == nil && (r.Text == "PONG" || refusal(a, addr, r) != nil) {
+		return access.TLSUnsupported(addr)
+	}
+	return err
+}
+
+// Admit implements [client.Admitter]. With a login it reads a key, which also checks the user's permissions.
+func (c *caller) Admit(ctx context.Context, addr, key string) error {
+	request := resp.AppendCommand(nil, "PING")
+	if c.to.Access.HasLogin() && c.to.Workload == "" && key != "" {
+		request = resp.AppendCommand(nil, "GET", key)
+	}
+	deadline, _ := ctx.Deadline()
+	var r resp.Reply
+	if _, err := c.conns.Ask(ctx, addr, deadline, request, resp.Into(&r)); err != nil {
+		return explain(ctx, c.to.Access, c.to.Connect, addr, err)
+	}
+	if strings.Contains(r.Text, "'ping'") { // a permission that no workload needs
+		return nil
+	}
+	return refusal(c.to.Access, addr, r)
+}

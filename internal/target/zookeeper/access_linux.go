@@ -1,0 +1,38 @@
+package zookeeper
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/pem"
+
+	"brownout/cluster"
+	"brownout/internal/sys/access"
+	"brownout/internal/target/kind"
+)
+
+const keyStoreFile = "run/tls/keystore.pem"
+
+// accessLines are the lines of zoo.cfg for a login and for TLS. The client port also stays open without TLS, for the
+// four-letter words: each needs a new connection, and so many handshakes would load the node.
+func accessLines(a *access.Access) (lines string) {
+	if a.HasLogin() {
+		lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n"
+	}
+	if a.HasTLS() {
+		lines += "serverCnxnFactory=org.apache.zookeeper.server.NettyServerCnxnFactory\n" +
+			"authProvider.x509=org.apache.zookeeper.server.auth.X509AuthenticationProvider\n" +
+			"client.portUnification=true\nssl.hostnameVerification=false\n" +
+			"ssl.keyStore.location=/" + keyStoreFile + "\nssl.trustStore.location=" + kind.CAFile + "\n"
+	}
+	return lines
+}
+
+// withKeyStore adds the files for TLS. ZooKeeper reads a key only as PKCS #8, in one file with its certificate.
+func withKeyStore(n *cluster.Node, files map[string][]byte) map[string][]byte {
+	if a := n.Access(); a.HasTLS() {
+		pair, _ := tls.X509KeyPair(a.TLS.Cert, a.TLS.Key)      // checked when the files were read
+		key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // it takes all keys that package tls does
+		files[keyStoreFile] = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), a.TLS.Cert...)
+	}
+	return kind.WithTLSFiles(n, files)
+}
