@@ -49,7 +49,7 @@ type Cluster struct {
 
 	mu      sync.Mutex
 	broken  error  // the testbed's own failure while it came up
-	leaders []lead // by shard
+	leaders []lead // by replica group
 	mech    map[string]string
 }
 
@@ -308,7 +308,6 @@ func (c *Cluster) Statuses(ctx context.Context) []Status {
 		wg.Go(func() {
 			lives := n.Lives()
 			sts[i] = n.status(ctx)
-			sts[i].Group = n.GroupName()
 			if sts[i].Ready && lives == n.Lives() {
 				n.sandbox.setStarting(false)
 			}

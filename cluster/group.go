@@ -24,9 +24,12 @@ type Group struct {
 	// Hostname names the group's only node; several are called NAME-1, NAME-2, ... Without it, nodes are numbered
 	// across all groups: n1, n2, ...
 	Hostname string
-	// Spares are further sandboxes, for members that are added later. They are numbered after all other nodes, so the
-	// group must have no Hostname.
+	// Spares are further sandboxes, for members that are added later. Their names continue those of the other nodes.
 	Spares int
+
+	// Set names the replica set of a serving group. Each set has its own members, leaders, quorum and data.
+	Set     string
+	Leaders Leadership // of its set; default one for each shard
 
 	After        []After       // groups to wait for, in place of the order of [Config.Groups]
 	Job          bool          // its nodes are ready when they have exited with code 0; see [Command.OneShot]
@@ -85,18 +88,16 @@ func validateGroups(groups []Group) (errs []error) {
 				errs = append(errs, fmt.Errorf("after: %q is no other group (group %s)", after.Group, g.Name))
 			}
 		}
-		if g.Spares != 0 && (g.Spares < 0 || g.Count+g.Spares > MaxNodes || g.Hostname != "" || !g.Serves) {
+		if g.Spares != 0 && (g.Spares < 0 || g.Count+g.Spares > MaxNodes || !g.Serves) {
 			errs = append(errs, fmt.Errorf("spares: the group %s cannot have %d", g.Name, g.Spares))
 		}
 		if g.Target == nil {
 			errs = append(errs, fmt.Errorf("target: missing (group %s)", g.Name))
 		}
 	}
-	for i, g := range groups {
-		for k := range min(g.Count, MaxNodes) {
-			if name := g.nodeName(k); g.Hostname != "" && owner[name] != 0 && owner[name] != i+1 {
-				errs = append(errs, fmt.Errorf("groups: name %q is used twice", name))
-			}
+	for _, n := range planned(groups).Layout() {
+		if owner[n.Name] != 0 && owner[n.Name] != owner[n.Group] {
+			errs = append(errs, fmt.Errorf("groups: name %q is used twice", n.Name))
 		}
 	}
 	if !slices.ContainsFunc(groups, func(g Group) bool { return g.Serves }) {
@@ -108,12 +109,12 @@ func validateGroups(groups []Group) (errs []error) {
 	return errs
 }
 
-// nodeName returns the name of node k, from 0, of a group that has a Hostname.
-func (g Group) nodeName(k int) string {
-	if g.Count == 1 {
-		return g.Hostname
+// planned returns a target with the groups' names and sizes.
+func planned(groups []Group) (t plan.Target) {
+	for _, g := range groups {
+		t.Groups = append(t.Groups, plan.Group{Name: g.Name, Count: g.Count, Hostname: g.Hostname})
 	}
-	return fmt.Sprintf("%s-%d", g.Hostname, k+1)
+	return t
 }
 
 // numbered returns the number of nodes that are called n1, n2, ... It is also the client's switch port.
@@ -128,30 +129,29 @@ func numbered(groups []Group) (n int) {
 
 // NewNodes returns the nodes of groups, in order, with names, addresses and paths but without sandboxes.
 func NewNodes(dir string, groups []Group) (all []*Node) {
-	number := 0
-	port := numbered(groups)
-	for _, g := range groups {
-		for k := range g.Count {
-			n := &Node{name: NodeName(number), index: number, group: g, instance: instanceOf(g.Target, k)}
-			if g.Hostname == "" {
-				number++
-			} else {
-				port++
-				n.name = g.nodeName(k)
-				n.index = port
-			}
-			n.dir = filepath.Join(dir, "nodes", n.name)
-			all = append(all, n)
+	t := planned(groups)
+	layout := t.Layout()
+	for i, g := range groups {
+		for range g.Spares {
+			layout = append(layout, t.Groups[i].Spare(layout))
 		}
 	}
-	for _, g := range groups {
-		for range g.Spares {
-			n := &Node{name: NodeName(number), index: number, group: g, dir: filepath.Join(dir, "nodes", NodeName(number))}
+	port := numbered(groups)
+	for _, at := range layout {
+		g := groups[slices.IndexFunc(groups, func(g Group) bool { return g.Name == at.Group })]
+		n := &Node{name: at.Name, group: g, dir: filepath.Join(dir, "nodes", at.Name)}
+		n.instance = instanceOf(g.Target, slices.Index(layout.InGroup(g.Name), at))
+		if number, ok := selector.Number(at.Name); ok {
+			n.index = number - 1
+		} else {
+			port++
+			n.index = port
+		}
+		if at.Spare {
 			n.added.Store(true)
 			n.SetMembership(Spare)
-			all = append(all, n)
-			number = number + 1
 		}
+		all = append(all, n)
 	}
 	for _, n := range all {
 		n.all = all

@@ -38,8 +38,11 @@ func (n *Node) Founder() bool { return !n.added.Load() }
 // program refuses. Such an exit is recorded as expected, and no [RestartPolicy] applies to it.
 func (n *Node) AllowExit(allow bool) { n.mayExit.Store(allow) }
 
-// Replicas returns all nodes that are, were or may become members, in order. Unlike [Node.Peers] it never changes.
-func (n *Node) Replicas() []*Node { return serving(n.all) }
+// Replicas returns all nodes that are, were or may become members of n's replica set, in order; for an auxiliary node,
+// those of all sets. Unlike [Node.Peers] it never changes.
+func (n *Node) Replicas() []*Node {
+	return slices.DeleteFunc(serving(n.all), func(o *Node) bool { return n.Serves() && o.Set() != n.Set() })
+}
 
 func members(all []*Node) []*Node {
 	return slices.DeleteFunc(slices.Clone(all), func(n *Node) bool { return !n.IsMember() })

@@ -25,6 +25,11 @@ func (n *Node) ChangeMembership(m Membership) {
 // Status queries the node for at most 500 ms, whether or not it is a member.
 func (n *Node) Status(ctx context.Context) Status { return n.status(ctx) }
 
+// PeerStatuses returns those of [Cluster.Statuses] that belong to n's replica set.
+func (n *Node) PeerStatuses(ctx context.Context) []Status {
+	return InSet(n.sandbox.c.Statuses(ctx), n.Set())
+}
+
 // RunsWith returns an error unless a process of the node has all these arguments on its command line.
 func (n *Node) RunsWith(args ...string) error {
 	pids, err := n.Pids()
@@ -94,7 +99,7 @@ func (c *Cluster) Reconcile(ctx context.Context) (unknown []string) {
 func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var best *Node
 	var most uint64
-	for _, s := range Shard(n.sandbox.c.Statuses(ctx), shard) {
+	for _, s := range Shard(n.PeerStatuses(ctx), shard) {
 		if s.Node != n.name && s.Ready && (best == nil || s.Applied > most) {
 			best, _ = n.sandbox.c.Node(s.Node)
 			most = s.Applied

@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"net/netip"
 	"slices"
-	"strconv"
 	"sync/atomic"
 
+	"brownout/internal/plan"
 	"brownout/internal/sys/access"
 )
 
@@ -29,10 +29,11 @@ type Node struct {
 	membership atomic.Int32 // a [Membership]
 	mayExit    atomic.Bool  // see [Node.AllowExit]
 	added      atomic.Bool  // see [Node.Founder]
+	awaited    atomic.Bool  // a wait for its readiness reports progress
 }
 
 // NodeName returns the name of node i, counted from 0: n1, n2, ...
-func NodeName(i int) string { return "n" + strconv.Itoa(i+1) }
+func NodeName(i int) string { return plan.NodeName(i) }
 
 // NewNode returns one of so many replicas without a sandbox, for tests of targets; see [NewNodes].
 func NewNode(dir string, index, nodes int) *Node {
@@ -44,6 +45,9 @@ func (n *Node) OwnCPUs() int { return n.ownCPUs }
 
 // GroupName returns the name of the node's [Group].
 func (n *Node) GroupName() string { return n.group.Name }
+
+// Set returns the name of the node's replica set; see [Group.Set].
+func (n *Node) Set() string { return n.group.Set }
 
 // Target returns the program on the node. Optional interfaces, such as [Pinger], are asserted on it.
 func (n *Node) Target() Target { return n.group.Target }
@@ -65,12 +69,12 @@ func (n *Node) Name() string { return n.name }
 // Index is the node's switch port: 0 for n1. The client follows the numbered nodes, then those with a hostname.
 func (n *Node) Index() int { return n.index }
 
-// Peers returns the store's current members in order, or for an auxiliary node its group. n is included.
+// Peers returns the current members of n's replica set in order, or for an auxiliary node its group. n is included.
 func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)
 	}
-	return slices.DeleteFunc(slices.Clone(n.all), func(o *Node) bool { return o != n && !o.IsMember() })
+	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.IsMember() })
 }
 
 // Rank is the node's position in [Node.Peers].

@@ -5,60 +5,18 @@ import (
 	"slices"
 )
 
-// leaderOf returns the node that claims leadership in the highest term. Without such a claim it returns the leader
-// that the nodes of that term report, unless that node denies it. A partitioned or paused leader that has not yet
-// learned of its replacement loses by its lower term.
-func leaderOf(st []Status) (node string, term uint64) {
-	claimed := false
-	for _, s := range st {
-		if s.Err != nil {
-			continue
-		}
-		claims := s.Role == RoleLeader
-		switch {
-		case claims && (!claimed || s.Term > term):
-			node = s.Node
-			term = s.Term
-			claimed = true
-		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !denies(st, s.Leader, s.Term):
-			node = s.Leader
-			term = s.Term
-		}
-	}
-	return node, term
-}
-
-// denies says whether a node that others believe to lead in a term says itself
-// that it does not: it stepped down, and they have not noticed.
-func denies(st []Status, node string, term uint64) bool {
-	for _, s := range st {
-		if s.Node == node {
-			return s.Err == nil && s.Role != "" && s.Role != RoleLeader && s.Term >= term
-		}
-	}
-	return false
-}
-
-// agreed says whether all nodes are ready and name one leader of each shard, or have no such notion.
+// agreed reports whether all nodes are ready and each replica group has its leaders.
 func agreed(st []Status) bool {
-	for shard := range Shards(st) {
-		all := Shard(st, shard)
-		naming := slices.DeleteFunc(slices.Clone(all), func(s Status) bool { return s.RoleOnly })
-		for _, s := range all {
-			switch {
-			case s.Err != nil || !s.Ready:
-				return false
-			case !s.RoleOnly && (s.Leader != naming[0].Leader || s.Role != "" && s.Leader == ""):
-				return false
-			case s.RoleOnly && s.Role != "" && !slices.ContainsFunc(all, leads):
-				return false
-			}
-		}
-	}
-	return true
+	_, found := Disagreement(st)
+	return !found
 }
 
-func leads(s Status) bool { return s.Role == RoleLeader }
+// A MismatchError is the answer of a node that does not match its probe. The probe may be what is wrong.
+type MismatchError struct {
+	Text string // the probe's field and expression, and the nearest line of the answer
+}
+
+func (e *MismatchError) Error() string { return e.Text }
 
 // A Prober is a target whose readiness can be checked apart from its role, which may depend on a setup step. Its
 // [Target.Status] may reuse a passed check.
@@ -80,6 +38,10 @@ type NotReadyError struct {
 	Err  error
 
 	Auxiliary bool // Node is not a replica of the store; see [Group]
+	Unmatched bool // the nodes answer, but not as their probe expects; see [MismatchError]
+
+	// Group is the replica group that agrees on no leader, if Node is "".
+	Group *ReplicaGroup
 }
 
 func (e *NotReadyError) Error() string { return e.Err.Error() }

@@ -40,6 +40,8 @@ func (c *Cluster) WaitReady(ctx context.Context) error {
 // waitAgreed waits until the serving nodes are ready and agree on a leader. It calls onReady once for each.
 func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status, error) {
 	began := time.Now()
+	wait := StartWait(c.emit, "the nodes to be ready")
+	defer wait.End()
 	ready := map[string]bool{}
 	var last []Status // before ctx ended, after which no node seems to answer
 	for {
@@ -59,6 +61,7 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 		if agreed(st) {
 			return st, nil
 		}
+		wait.For(awaited(st))
 		for _, s := range st {
 			if n, _ := c.Node(s.Node); errors.Is(s.Err, ErrNotRunning) {
 				return nil, n.notReady(n.exitError())
@@ -79,29 +82,32 @@ func pollAfter(began time.Time) time.Duration {
 	return min(max(time.Since(began)/50, readyPoll), watchPoll)
 }
 
+// awaited describes what nodes that have not agreed are waited for.
+func awaited(st []Status) string {
+	if i := slices.IndexFunc(st, unready); i >= 0 {
+		return strings.Join(nodesOf(st, unready), ", ") + " to be ready: " + whyNotReady(st[i])
+	}
+	g, _ := Disagreement(st)
+	return "the nodes to agree on a leader" + g.In() + ": " + g.Views()
+}
+
+func unready(s Status) bool { return s.Err != nil || !s.Ready }
+
 // explainNotReady says what keeps the cluster from being ready.
 func (c *Cluster) explainNotReady(ctx context.Context, st []Status) error {
-	var views []string
-	for _, s := range st {
-		if n, _ := c.Node(s.Node); s.Err != nil || !s.Ready {
-			return n.notReady(n.notReadyCause(ctx, s))
-		}
+	if i := slices.IndexFunc(st, unready); i >= 0 {
+		n, _ := c.Node(st[i].Node)
+		return n.timedOut(ctx, st[i])
 	}
-	shards := Shards(st)
-	for shard := range shards {
-		for _, s := range Shard(st, shard) {
-			view := fmt.Sprintf("%s follows %s in term %d", s.Node, cmp.Or(s.Leader, "no leader"), s.Term)
-			if s.RoleOnly {
-				view = s.Node + " does not report that it leads"
-			}
-			if shards > 1 {
-				view += fmt.Sprintf(" of shard %d", shard)
-			}
-			views = append(views, view)
-		}
+	g, _ := Disagreement(st)
+	e := &NotReadyError{Group: &g}
+	what := "the nodes do not agree on a leader"
+	if g.Leaders() == nil && slices.ContainsFunc(g.Statuses, func(s Status) bool { return s.Unmatched != "" }) {
+		e.Unmatched = true
+		what = "the leader probe found no leader"
 	}
-	err := fmt.Errorf("the nodes do not agree on a leader: %w: %s", context.Cause(ctx), strings.Join(views, ", "))
-	return &NotReadyError{Err: err}
+	e.Err = fmt.Errorf("%s%s: %w: %s", what, g.In(), context.Cause(ctx), g.Views())
+	return e
 }
 
 // watchPoll is the time between two questions to a node about its role, and watchAfter
@@ -136,7 +142,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 	}
 	last := make([]Status, len(c.nodes))
 	for i, n := range c.nodes {
-		last[i] = Status{Node: n.name, Err: ErrNotRunning}
+		last[i] = n.placed(Status{Node: n.name, Err: ErrNotRunning})
 	}
 	heard := 0
 	for {
@@ -148,7 +154,7 @@ func (c *Cluster) Watch(ctx context.Context) error {
 				return nil // the poll was cut short
 			}
 			i := slices.IndexFunc(c.nodes, func(n *Node) bool { return n.name == st.Node })
-			last[i] = st
+			last[i] = c.nodes[i].placed(st)
 			heard++
 			if heard >= len(c.nodes) { // not before everybody had a chance to speak
 				c.recordLeaders(last)
@@ -161,17 +167,6 @@ func (c *Cluster) Watch(ctx context.Context) error {
 // there are at most 90 polls a second.
 func (c *Cluster) WatchInterval() time.Duration {
 	return watchPoll * time.Duration(max((len(c.nodes)+8)/9, 1))
-}
-
-// Watched returns the statuses, by shard, from which [Cluster.Leaders] was last derived. Do not modify them.
-func (c *Cluster) Watched() [][]Status {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	shards := make([][]Status, len(c.leaders))
-	for i, l := range c.leaders {
-		shards[i] = l.statuses
-	}
-	return shards
 }
 
 // pollStatus reports the node's status at an interval until ctx ends, also if the target ignores its timeout.
@@ -199,48 +194,6 @@ func (n *Node) pollStatus(ctx context.Context, every time.Duration, report func(
 	}
 }
 
-// A lead is the leader of a shard ("" for none) and its term.
-type lead struct {
-	node     string
-	term     uint64
-	statuses []Status
-}
-
-// saw records who leads and tells of changes.
-func (c *Cluster) recordLeaders(st []Status) {
-	c.mu.Lock()
-	shards := max(Shards(st), len(c.leaders)) // all nodes may be down
-	c.leaders = append(c.leaders, make([]lead, shards-len(c.leaders))...)
-	c.mu.Unlock()
-	for shard := range shards {
-		statuses := Shard(st, shard)
-		node, term := leaderOf(statuses)
-		c.mu.Lock()
-		was := c.leaders[shard]
-		c.leaders[shard] = lead{node, term, statuses}
-		c.mu.Unlock()
-		if node == was.node && (node == "" || term == was.term) {
-			continue
-		}
-		d := run.LeaderData{Term: term}
-		if shards > 1 {
-			d.Shard = &shard
-		}
-		c.emit(run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(d)})
-	}
-}
-
-// Leaders returns each shard's leader ("" for none) as last seen by [Cluster.WaitReady] or [Cluster.Watch].
-func (c *Cluster) Leaders() []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	names := make([]string, max(1, len(c.leaders)))
-	for i, l := range c.leaders {
-		names[i] = l.node
-	}
-	return names
-}
-
 // readyPoll is the time between two questions to a target that is not ready.
 const readyPoll = 3 * time.Millisecond
 
@@ -260,6 +213,13 @@ func (n *Node) WaitReady(ctx context.Context) error {
 
 // waitFor polls ask until the node is ready.
 func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) error {
+	emit := func(run.Event) {}
+	if n.awaited.CompareAndSwap(false, true) { // of several that wait for a node, the first reports it
+		defer n.awaited.Store(false)
+		emit = n.sandbox.c.emit
+	}
+	wait := StartWait(emit, n.name+" to be ready")
+	defer wait.End()
 	var last Status // before ctx ended
 	for began := time.Now(); ; {
 		running := n.Running()
@@ -275,13 +235,17 @@ func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) er
 		case cannotRun(st.Err):
 			return st.Err
 		}
+		wait.For(awaited([]Status{st}))
 		select {
 		case <-ctx.Done():
-			return n.notReady(n.notReadyCause(ctx, last))
+			return n.timedOut(ctx, last)
 		case <-time.After(pollAfter(began)):
 		}
 	}
 }
+
+// Starting reports whether the node runs, but has not been seen ready since its last start.
+func (n *Node) Starting() bool { return n.Running() && n.sandbox.wasStarting(time.Now()) }
 
 // LogStart returns the offsets in stderr.log and stdout.log at which the output of the running process begins.
 func (n *Node) LogStart() (stderr, stdout int64) {
@@ -293,7 +257,15 @@ func (n *Node) LogStart() (stderr, stdout int64) {
 	return 0, 0
 }
 
-func (n *Node) notReady(err error) error { return &NotReadyError{n.name, err, !n.Serves()} }
+func (n *Node) notReady(err error) error {
+	return &NotReadyError{Node: n.name, Err: err, Auxiliary: !n.Serves()}
+}
+
+// timedOut returns the error of a node that had a status when the wait for it ended.
+func (n *Node) timedOut(ctx context.Context, st Status) error {
+	_, unmatched := errors.AsType[*MismatchError](st.Err)
+	return &NotReadyError{Node: n.name, Err: n.notReadyCause(ctx, st), Auxiliary: !n.Serves(), Unmatched: unmatched}
+}
 
 // exitError says that a target ended before it was ready.
 func (n *Node) exitError() error {
@@ -309,18 +281,23 @@ func (n *Node) exitError() error {
 	return fmt.Errorf("%s exited before it was ready: %s%s", n.name, cause, n.quoteLog())
 }
 
-func (n *Node) notReadyCause(ctx context.Context, st Status) error {
+func whyNotReady(st Status) string {
 	why := "it reports not ready"
 	if st.Err != nil {
 		why = st.Err.Error()
 	}
-	cause := context.Cause(ctx)
 	if e, ok := errors.AsType[*StepError](st.Err); ok { // a verdict quotes only the first line
 		short := *e
 		lines := strings.Split(strings.TrimSpace(e.Result.Tail), "\n")
 		short.Result.Tail = fmt.Sprintf("%.300s", strings.Join(lines[max(len(lines)-3, 0):], " | "))
 		why = strings.ReplaceAll(short.Error(), "\n", " ")
 	}
+	return why
+}
+
+func (n *Node) notReadyCause(ctx context.Context, st Status) error {
+	why := whyNotReady(st)
+	cause := context.Cause(ctx)
 	if cause != nil && why == cause.Error() {
 		return fmt.Errorf("%s is not ready: %w%s", n.name, cause, n.quoteLog())
 	}
@@ -341,7 +318,20 @@ const statusWithin = 500 * time.Millisecond
 var errNoAnswer = errors.New("no response")
 
 // status queries the target.
-func (n *Node) status(ctx context.Context) Status { return n.query(ctx, n.Target().Status) }
+func (n *Node) status(ctx context.Context) Status { return n.placed(n.query(ctx, n.Target().Status)) }
+
+// placed returns a status with the node's group and replica set.
+func (n *Node) placed(st Status) Status {
+	st.Group = n.group.Name
+	st.Set = n.group.Set
+	st.Leaders = n.group.Leaders
+	if st.Leaders == NoLeader {
+		st.Role = ""
+		st.Leader = ""
+		st.RoleOnly = true
+	}
+	return st
+}
 
 // readiness is like status, but does not depend on the node's role if the target can tell the two apart.
 func (n *Node) readiness(ctx context.Context) Status {

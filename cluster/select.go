@@ -15,9 +15,10 @@ const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, follo
 // Select resolves a selector against the nodes' current statuses. It returns distinct names in the statuses' order.
 //
 //	n3 | n1,n2        these nodes, whatever their role
-//	proxy             all nodes of the [Group] with this name
+//	proxy             all nodes of the [Group] or replica set with this name
 //	all               every serving node
-//	leader            the leader in the highest term; an error if there is none
+//	leader            the leader in the highest term, or a random one of many; an error if there is none
+//	leaders           every leader of every replica set and shard
 //	follower          a random follower; also "one follower"
 //	followers         every node that reports being a follower
 //	all but leader    every serving node but the leader, unresponsive ones included
@@ -25,7 +26,8 @@ const SelectorWords = "n1 (or n1,n2), all, leader, follower, one follower, follo
 //	majority          a smallest random quorum
 //	client            the load generator's network endpoint, which is not a node
 //
-// A role refers to shard 0 and all serving groups, unless it is qualified: "leader of shard 2", "follower of standby".
+// Roles and quorums refer to shard 0 of the first replica set, unless a shard, a set or a group qualifies them:
+// "leader of shard 2", "minority of east", "follower of standby".
 // Comma-separated terms are united. The same rng state and statuses give the same nodes.
 func Select(words string, st []Status, rng *rand.Rand) ([]string, error) {
 	return SelectParsed(selector.Parse(words), st, rng)
@@ -64,35 +66,48 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 	if w.Of != "" && w.Shard >= 0 && w.Kind != selector.Role {
 		return nil, fmt.Errorf("%s cannot take a shard; only roles can, as in leader of shard 1", w.Name)
 	}
-	named := nodesOf(st, func(s Status) bool { return s.Node == w.Text || s.Group == w.Text })
-	if named != nil && w.Text != "" {
-		return named, nil
+	nodes := layoutOf(st)
+	if named := nodes.Named(w.Text); named != nil {
+		return named.Names(), nil
 	}
-	st = slices.DeleteFunc(Shard(st, max(w.Shard, 0)), func(s Status) bool { return s.Auxiliary })
-	leader, _ := leaderOf(st)
-	everyone := nodesOf(st, func(Status) bool { return true })
+	everyone := nodes.Replicas().Names()
+	scope := nodes.Scope(w).Names()
 	name := w.Name
-	if w.Shard < 0 { // of a group, or of a key, whose shard the plan resolves
-		st = slices.DeleteFunc(st, func(s Status) bool { return s.Group != w.Of })
-		if len(st) == 0 || w.Kind != selector.Role {
-			name = ""
-		} else if name == selector.Leader && nodesOf(st, func(s Status) bool { return s.Node == leader }) == nil {
-			leader = ""
+	if w.Of != "" && (scope == nil || w.Kind == selector.Unknown || w.Key != "") { // the plan resolves keys
+		name = ""
+	}
+	shard := max(w.Shard, 0)
+	leading := map[string]bool{}
+	for _, g := range ReplicaGroups(st) {
+		if g.Shard == shard || name == selector.Leaders && !strings.HasPrefix(w.Of, "shard ") {
+			for _, node := range g.Leaders() {
+				leading[node] = true
+			}
 		}
 	}
-	others := nodesOf(st, func(s Status) bool { return s.Node != leader })
-	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && s.Node != leader })
+	st = slices.DeleteFunc(Shard(st, shard), func(s Status) bool { return !slices.Contains(scope, s.Node) })
+	leaders := nodesOf(st, func(s Status) bool { return leading[s.Node] })
+	followers := nodesOf(st, func(s Status) bool { return s.Err == nil && s.Role == RoleFollower && !leading[s.Node] })
 	switch name {
 	case selector.All:
 		return everyone, nil
-	case selector.Leader, selector.AllButLeader:
-		if leader == "" {
+	case selector.Leader, selector.Leaders:
+		if leaders == nil {
 			return nil, fmt.Errorf("no leader: %s", seen(st))
 		}
-		if name == selector.Leader {
-			return []string{leader}, nil
+		if name == selector.Leaders || len(leaders) == 1 { // a single leader takes no random number
+			return leaders, nil
 		}
-		return others, nil
+		if rng == nil {
+			return leaders[:1], nil
+		}
+		return draw(leaders, 1, rng), nil
+	case selector.AllButLeader:
+		led := func(n selector.Member) bool { return leading[n.Name] }
+		if len(st) == 0 || nodes.InSet(st[0].Set).Where(led) == nil {
+			return nil, fmt.Errorf("no leader: %s", seen(st))
+		}
+		return nodesOf(st, func(s Status) bool { return !leading[s.Node] }), nil
 	case selector.Follower, selector.OneFollower, selector.Followers:
 		if len(followers) == 0 {
 			return nil, fmt.Errorf("no follower: %s", seen(st))
@@ -102,9 +117,9 @@ func selectWord(w selector.Word, st []Status, rng *rand.Rand) ([]string, error) 
 		}
 		return draw(followers, 1, rng), nil
 	case selector.Minority:
-		return draw(everyone, (len(everyone)-1)/2, rng), nil
+		return draw(scope, (len(scope)-1)/2, rng), nil
 	case selector.Majority:
-		return draw(everyone, len(everyone)/2+1, rng), nil
+		return draw(scope, min(len(scope)/2+1, len(scope)), rng), nil
 	case selector.Client, selector.Cache:
 		return []string{name}, nil
 	}
@@ -145,6 +160,8 @@ func seen(st []Status) string {
 		switch {
 		case s.Err != nil:
 			words[i] = fmt.Sprintf("%s did not respond (%v)", s.Node, s.Err)
+		case s.Unmatched != "":
+			words[i] = "on " + s.Node + " " + s.Unmatched
 		case s.Role == "":
 			words[i] = s.Node + " has no role"
 		default:

@@ -87,7 +87,8 @@ func (c *Cluster) stepNodes(ctx context.Context, on string, rng *rand.Rand) ([]s
 		return []string{c.nodes[0].name}, nil
 	}
 	s := selector.Parse(on)
-	if slices.ContainsFunc(s.Words, func(w selector.Word) bool { return w.Kind == selector.Role }) {
+	isRole := func(w selector.Word) bool { return w.Kind == selector.Role && len(c.all[0].Members(w.Text)) == 0 }
+	if slices.ContainsFunc(s.Words, isRole) {
 		st, err := c.waitAgreed(ctx, func(*Node) {})
 		if err != nil {
 			return nil, err
@@ -102,9 +103,12 @@ const stepRetry = 500 * time.Millisecond
 
 func (n *Node) runStep(ctx context.Context, step Step) error {
 	began := time.Now()
+	wait := StartWait(n.sandbox.c.emit, step.Name+" on "+n.name)
+	defer wait.End()
 	argv := step.Argv(n)
 	err := n.Step(ctx, step.Name, argv...)
 	for err != nil && step.Retry && !cannotRun(err) {
+		wait.For("a step to succeed: " + whyNotReady(Status{Err: err}))
 		select {
 		case <-ctx.Done():
 			return fmt.Errorf("%w: %w", context.Cause(ctx), err)

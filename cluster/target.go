@@ -38,11 +38,15 @@ type Status struct {
 	Err    error // why the query failed
 	// RoleOnly is true if the node need not name its leader: one other node that claims to lead is enough.
 	RoleOnly bool
+	// Unmatched describes an answer to the leader probe that was not understood. The node counts as a follower.
+	Unmatched string
 	// Absent is true if the node holds no copy of the shard. It names the leader, and has no role and no index.
 	Absent bool
 
-	Group     string // name of its [Group]; set by the cluster
-	Auxiliary bool   // its group does not serve; see [Cluster.AllStatuses]
+	Group     string     // name of its [Group]; set by the cluster
+	Set       string     // see [Group.Set]; set by the cluster
+	Leaders   Leadership // see [Group.Leaders]; set by the cluster
+	Auxiliary bool       // its group does not serve; see [Cluster.AllStatuses]
 }
 
 // A ShardStatus is a node's state in one Raft group; see [Status].
@@ -62,7 +66,8 @@ func (s Status) Shard(i int) Status {
 		s.Applied = one.Applied
 		s.Absent = one.Absent
 	} else if i > 0 && s.Err == nil {
-		s = Status{Node: s.Node, Group: s.Group, Auxiliary: s.Auxiliary, Err: fmt.Errorf("it has no shard %d", i)}
+		s = Status{Node: s.Node, Group: s.Group, Set: s.Set, Leaders: s.Leaders, Auxiliary: s.Auxiliary}
+		s.Err = fmt.Errorf("it has no shard %d", i)
 	}
 	s.Shards = nil
 	return s

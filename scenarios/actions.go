@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/cluster"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
@@ -121,27 +120,33 @@ func (t *Timeline) operations() (all []*Fix) {
 	return all
 }
 
-// newNodes names the node of each member.add that brings a new one. They are numbered in the order of time.
-func (s *Scenario) newNodes() map[*Fix]string {
-	in := s.Target.extent()
-	names := map[*Fix]string{}
-	if in.Nodes == in.Unnumbered {
-		return nil
-	}
+// layout returns the target's nodes with those that the timeline adds, and the name of each member.add's new node.
+func (s *Scenario) layout() (nodes plan.Layout, added map[*Fix]string) {
+	t := s.Target.planned()
+	nodes = t.Layout()
+	added = map[*Fix]string{}
 	for _, f := range s.Timeline.operations() {
-		next := cluster.NodeName(in.Nodes + in.Auxiliary - in.Unnumbered + len(names))
-		if f.Kind == plan.MemberAdd && cmp.Or(f.On, next) == next {
-			names[f] = next
+		if f.Kind != plan.MemberAdd || len(added) > maxNodes {
+			continue
+		}
+		if n, ok := t.NewMember(nodes, f.On); ok {
+			nodes = append(nodes, n)
+			added[f] = n.Name
 		}
 	}
-	return names
+	return nodes, added
 }
 
-// extent returns the cluster that the timeline's selectors are validated against, with the nodes that it adds.
+// newNodes names the node of each member.add that brings a new one.
+func (s *Scenario) newNodes() map[*Fix]string {
+	_, added := s.layout()
+	return added
+}
+
+// extent returns the cluster that the timeline's selectors are validated against.
 func (s *Scenario) extent() selector.Cluster {
-	in := s.Target.extent()
-	in.Spares = len(s.newNodes())
-	return in
+	nodes, _ := s.layout()
+	return selector.Cluster{Nodes: nodes, Shards: s.Target.planned().Shards()}
 }
 
 // actionProblems returns what is wrong with timeline.actions and target.actions.
@@ -204,10 +209,6 @@ func (s *Scenario) validateAction(f *Fix, k plan.FixKind) (out []problem) {
 			}
 		}
 	}
-	if w := roleIn(on); w != "" && t.leaderless() {
-		bad("on", "select nodes by name, such as on: n1, or set target.leader",
-			"%s: brownout cannot determine this program's leader", w)
-	}
 	if k.Name == plan.Exec && (f.Commands == nil || len(f.Commands.Run) == 0) {
 		bad("command", "write command: COMMAND", "exec has no command")
 	}
@@ -219,7 +220,14 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 	bad := func(name, hint, format string, a ...any) []problem {
 		return []problem{{path: name, msg: fmt.Sprintf(format, a...), hint: hint, needs: inExtent}}
 	}
-	members, fresh, in := s.Target.Nodes, s.newNodes(), s.extent()
+	fresh := s.newNodes()
+	in := s.extent()
+	setOf := func(f *Fix) string {
+		nodes := in.Nodes.Candidates(selector.Parse(cmp.Or(f.On, fresh[f], selector.Leader)))
+		return append(nodes, plan.Node{})[0].Set
+	}
+	peers := in.Nodes.InSet(setOf(f))
+	members := len(peers.Replicas())
 	maybeRemoved := false
 	later := map[string]bool{}
 	all := s.Timeline.operations()
@@ -227,6 +235,7 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		switch from := selector.Parse(cmp.Or(o.On, selector.Follower)); {
 		case i >= slices.Index(all, f):
 			later[fresh[o]] = o != f
+		case setOf(o) != setOf(f):
 		case o.Kind == plan.MemberAdd:
 			members++
 		case o.Kind == plan.MemberRemove:
@@ -243,25 +252,24 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		}
 	}
 	isNode := func(name string) bool {
-		_, numbered := selector.Number(name)
-		return numbered && in.CheckNode(name) == nil ||
-			slices.ContainsFunc(program.Planned(s.Target.planned()), func(p program.Place) bool { return p.Name == name })
+		_, ok := in.Nodes.Find(name)
+		return ok
 	}
 	switch f.Kind {
 	case plan.LeaderMove:
-		_, numbered := selector.Number(to)
+		other := peers.Where(func(n plan.Node) bool { return n.Name != cmp.Or(f.On, peers.Example(0)) }).Example(0)
 		switch {
-		case s.Target.leaderless():
+		case !in.Nodes.HasLeader():
 			return bad("", "set target.leader", "brownout cannot determine this program's leader")
 		case members == 1:
 			return bad("", "increase target.nodes", "a single node cannot transfer leadership")
 		case to == "":
-		case numbered && !isNode(to):
-			return bad("to", "", "%v", in.CheckNode(to))
-		case !isNode(to) && f.On == "n2":
-			return bad("to", "write to: n1", "%q is not a node name", to)
+		case in.CheckNode(to) != nil:
+			return bad("to", "write to: "+other, "%v", in.CheckNode(to))
 		case !isNode(to):
-			return bad("to", "write to: n2", "%q is not a node name", to)
+			return bad("to", "write to: "+other, "%q is not a node name", to)
+		case peers.Named(to) == nil:
+			return bad("to", "write to: "+other, "%s is not in the leader's replica set", to)
 		case to == f.On:
 			return bad("to", "", "%s is both the source and the destination", to)
 		}
@@ -271,12 +279,11 @@ func (s *Scenario) validateMembers(f *Fix, on string) []problem {
 		}
 	case plan.MemberAdd:
 		const hint = "name a node that an earlier member.remove removes"
+		counted := in.Nodes.Where(func(n plan.Node) bool { return n.Serves || !n.Shorthand }) // not the cache
 		switch {
-		case fresh[f] != "" && in.Nodes+in.Auxiliary+in.Spares > maxNodes:
+		case (fresh[f] != "" || on == "") && len(counted) > maxNodes:
 			return bad("", hint, "a cluster has at most %d nodes, removed ones included", maxNodes)
 		case fresh[f] != "":
-		case on == "":
-			return bad("", hint, "the nodes of this target have names, so member.add cannot create one")
 		case !isNode(on):
 			return bad("on", "omit it for a new node, or "+hint, "%q is neither a node nor the next new one", on)
 		case !maybeRemoved:

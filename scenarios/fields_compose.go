@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"brownout/internal/plan"
-	"brownout/internal/selector"
 	"brownout/internal/target/compose"
 	"brownout/internal/target/program"
 	"brownout/scenarios/internal/yamldoc"
@@ -195,9 +194,8 @@ func (s *Scenario) validateCompose() (out []problem) {
 		if !(&plan.Plan{Faults: []plan.Fault{{Kind: f.Kind}}}).HurtsDisks() {
 			continue
 		}
-		for _, g := range s.Target.Groups {
-			if !isService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) ||
-				!maySelect(f.On, g, s.Target.Groups) {
+		for _, g := range t.selectable(f.On) {
+			if !isService(g) || !g.Program.Container.ReadOnly || compose.HasDisk(g.Program.Container) {
 				continue
 			}
 			service := g.Program.Container.Service
@@ -211,17 +209,4 @@ func (s *Scenario) validateCompose() (out []problem) {
 		}
 	}
 	return out
-}
-
-// maySelect reports whether a selector can resolve to a node of g, one of all groups.
-func maySelect(on string, g plan.Group, all []plan.Group) bool {
-	names := func(g plan.Group, word string) bool {
-		rest, ok := strings.CutPrefix(word, g.Name)
-		return ok && (rest == "" || g.Count > 1 && strings.Trim(rest, "-0123456789") == "")
-	}
-	return slices.ContainsFunc(selector.Parse(on).Words, func(w selector.Word) bool {
-		word := cmp.Or(w.Of, w.Name)
-		return names(g, word) ||
-			g.Serves && !slices.ContainsFunc(all, func(o plan.Group) bool { return names(o, word) })
-	})
 }

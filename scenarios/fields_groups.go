@@ -42,6 +42,7 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 			{"after", false, afterSpec},
 			{"replica", false, yesNo("false keeps its nodes out of quorum selectors and replica checks (default true)",
 				func(v bool) { g.Serves = v })},
+			{"set", false, setSpec(&g.Set)},
 			{"start_timeout", false, timeoutSpec("timeout from a node's start to its readiness, added to the target's",
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},

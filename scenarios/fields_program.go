@@ -38,6 +38,7 @@ func programFields(t *Target) []field {
 			func() *map[string]string { return &p().Files })},
 		{"ready", false, readySpec(func() *plan.Question { return &p().Ready })},
 		{"leader", false, leaderSpec(func() *plan.Question { return &p().Leader })},
+		{"leaders", false, leadersSpec(p)},
 		{"guarantees", false, guaranteesSpec(p)},
 		{"show", false, listOfTexts("exec: additional host files and directories to mount read-only", "./certificates",
 			func() *[]string { return &p().Show })},
@@ -129,9 +130,10 @@ func readySpec(at func() *plan.Question) *spec {
 }
 
 func leaderSpec(at func() *plan.Question) *spec {
-	sp := questionSpec("exec: a fixed primary (a node, or a group of one), or a query that returns leader, true or "+
+	sp := questionSpec("exec: the fixed primaries (nodes or groups), or a query that returns leader, true or "+
 		"primary on the leader, or the leader's name or address", at)
 	sp.leaf = textAt("", "n1", func() *string { return &at().Node }).leaf
+	sp.leaf.separators = []string{","}
 	return sp
 }
 

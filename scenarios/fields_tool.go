@@ -138,11 +138,6 @@ func (s *Scenario) checkProblems() (out []problem) {
 		}
 		if err := selector.Parse(c.On).Check(s.Target.extent()); err != nil {
 			out = append(out, problemAt(path+".on", err, inExtent...))
-		} else if role := roleIn(c.On); role != "" && s.Target.leaderless() {
-			out = append(out, problem{
-				path: path + ".on", msg: role + ": brownout cannot determine this program's leader",
-				hint: "select nodes by name, such as n1, or set target.leader",
-			})
 		}
 	}
 	return out

@@ -554,7 +554,7 @@ func TestMessagesAreBounded(t *testing.T) {
 	}
 	for _, tt := range []struct{ old, new, want string }{
 		{"name: small", "name: " + strings.Repeat("x", 900_000), "at most 64 of a-z"},
-		{"on: leader", "on: " + strings.Repeat("ü", 400_000), "want n1, n2"},
+		{"on: leader", "on: " + strings.Repeat("ü", 400_000), "want n1 to n3"},
 		{"  warmup", "  " + strings.Repeat("x", 900_000), "valid fields:"},
 		{"add: 20ms", "trace: '@" + noise + "'", "is not a duration"},
 	} {

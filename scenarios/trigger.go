@@ -68,9 +68,6 @@ func (s *Scenario) triggerProblems() (out []problem) {
 		}
 		if err := selector.Parse(t.On).Check(s.extent()); err != nil {
 			out = append(out, problemAt(at+".on", err, inExtent...))
-		} else if w := roleIn(t.On); w != "" && s.Target.leaderless() {
-			bad("on", "select nodes by name, such as n1, or set target.leader",
-				"%s: brownout cannot determine this program's leader", w)
 		}
 		events := slices.DeleteFunc([]string{t.Op + t.File, t.Log, t.Function}, func(s string) bool { return s == "" })
 		_, badLog := regexp.Compile(t.Log)

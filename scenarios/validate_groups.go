@@ -3,7 +3,6 @@ package scenarios
 import (
 	"cmp"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 
@@ -48,7 +47,7 @@ func (t *Target) validateGroups() (out []problem) {
 		}
 		for _, after := range g.After {
 			if t.groupIndex(after.Group) < 0 {
-				names := t.extent().Groups
+				names := slices.Sorted(slices.Values(planned.Layout().Groups()))
 				bad("after", cmp.Or(nearest.Hint(after.Group, names), "groups: "+strings.Join(names, ", ")),
 					"there is no group %q", after.Group)
 			}
@@ -65,6 +64,9 @@ func (t *Target) validateGroups() (out []problem) {
 		out = append(out, problem{
 			path: "target.groups", msg: "no group is a replica", hint: "remove one replica: false",
 		})
+	}
+	if out == nil {
+		out = t.validateSets()
 	}
 	out = slices.Concat(out, t.validateSetup(places), validateTimes("target.start_timeout", t.StartTimeout, longestRun))
 	seen := map[string]bool{} // groups inherit the same mistakes
@@ -123,11 +125,6 @@ func (t *Target) validateSetup(places []program.Place) (out []problem) {
 		on := selector.Parse(step.On)
 		if err := on.Check(t.extent()); step.On != "" && err != nil {
 			out = append(out, problemAt(path+".on", err, inExtent...))
-		} else if w := roleIn(step.On); w != "" && t.leaderless() {
-			out = append(out, problem{
-				path: path + ".on", msg: w + ": brownout cannot determine this program's leader",
-				hint: "select a node or a group, or set target.leader", needs: []string{"target.leader"},
-			})
 		}
 	}
 	return out
@@ -183,10 +180,11 @@ func (s *Scenario) validateEntry() []problem {
 	if slices.Contains(routings, endpoints) {
 		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
 	} else if err := in.CheckNode(endpoints); err != nil {
-		return at("", "%v", err)
+		return []problem{problemAt("workload.endpoints", err, inExtent...)}
 	} else if entry < 0 || len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n") {
-		known := slices.Concat(routings[:3], in.Groups, in.Names)
-		return at(nearest.Hint(endpoints, known), "%q is not one of %s, n1", endpoints, strings.Join(known, ", "))
+		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
+		known := slices.Concat(routings[:3], slices.Compact(names))
+		return at(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
 	}
 	if entry < 0 {
 		return nil // there are no replicas
@@ -212,29 +210,7 @@ func (s *Scenario) validateEntry() []problem {
 }
 
 // extent returns the cluster that selectors are validated against.
-func (t Target) extent() selector.Cluster {
-	in := selector.Cluster{Nodes: t.Nodes, Shards: plan.Target{Config: t.Config}.Shards(), Cache: t.Downstream != nil}
-	if len(t.Groups) == 0 {
-		return in
-	}
-	groups := map[string]bool{}
-	for _, p := range program.Planned(plan.Target{Groups: t.Groups}) {
-		groups[p.Group] = true
-		switch _, numbered := selector.Number(p.Name); {
-		case numbered && p.Auxiliary:
-			in.Auxiliary++
-		case !numbered && !p.Auxiliary:
-			in.Unnumbered++
-			fallthrough
-		case !numbered:
-			if p.Name != p.Group {
-				in.Names = append(in.Names, p.Name)
-			}
-		}
-	}
-	in.Groups = slices.Sorted(maps.Keys(groups))
-	return in
-}
+func (t Target) extent() selector.Cluster { return t.planned().Cluster() }
 
 // inExtent are the fields that decide a target's extent.
-var inExtent = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
+var inExtent = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream", "target.leader"}

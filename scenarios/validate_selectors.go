@@ -19,7 +19,7 @@ func (f *Fault) validateWhere(k plan.Kind, in selector.Cluster) (out []problem) 
 		if f.On == "" {
 			out = append(out, problem{
 				path: join(k.Name, "on"), msg: k.Name + " requires on",
-				remedies: []remedy{{"on: leader", "on: n1"}},
+				remedies: []remedy{{"on: leader", "on: " + in.Nodes.Example(0)}},
 			})
 		} else {
 			at("on", selector.Parse(f.On).Check(in))
@@ -83,8 +83,10 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		return out
 	}
 	if f.From+f.To == "" {
+		first := in.Nodes.Example(0)
+		pair := "from: " + first + ", to: " + in.Nodes.Example(1)
 		remedies := []remedy{
-			{"from: leader, to: followers", "from: n1, to: n2", "from: client, to: n1"}, {"from: every pair"},
+			{"from: leader, to: followers", pair, "from: client, to: " + first}, {"from: every pair"},
 		}
 		if k.Where == plan.Cut {
 			remedies = []remedy{{`split: "minority | majority"`}, remedies[0]}
@@ -109,7 +111,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 			out = append(out, problem{path: side.name, msg: "client cannot be combined with nodes in from or to"})
 		}
 	}
-	from, to := senders.Sole(in.Nodes), receivers.Sole(in.Nodes)
+	from, to := senders.Sole(in.Replicas()), receivers.Sole(in.Replicas())
 	switch {
 	case f.Plane == "client" && (f.From == "" || from.Name == selector.Client) && (f.To == "" || to.Name == selector.Client):
 		path := "to"
@@ -127,7 +129,7 @@ func (f *Fault) validateLinks(k plan.Kind, in selector.Cluster) (out []problem) 
 		out = append(out, problem{path: "to", msg: fmt.Sprintf("there is no link from %s to itself", from.Name)})
 	}
 	beside := func(w selector.Word) bool { return w.Name == selector.Client || w.Name == selector.Cache }
-	if in.Nodes == 1 && len(in.Groups) < 2 && !beside(from) && !beside(to) &&
+	if in.Replicas() == 1 && len(in.Nodes.Groups()) < 2 && !beside(from) && !beside(to) &&
 		(f.Plane == "" || f.Plane == "peer") && out == nil {
 		out = append(out, problem{
 			path: "", msg: "a single node has no peer links",
@@ -176,9 +178,9 @@ func (f *Fault) validatePartition(isolate, bridge string, in selector.Cluster) (
 	case withClient:
 		groups = 0
 	}
-	if out == nil && len(in.Groups) < 2 && in.Nodes-selector.Parse(words).Least(in.Nodes) < groups {
+	if out == nil && len(in.Nodes.Groups()) < 2 && in.Replicas()-selector.Parse(words).Least(in.Replicas()) < groups {
 		out = append(out, problem{path: shape, msg: fmt.Sprintf("%s: %s of %d nodes does not leave two groups",
-			shape, words, in.Nodes), hint: "increase target.nodes", needs: []string{"target.nodes"}})
+			shape, words, in.Replicas()), hint: "increase target.nodes", needs: []string{"target.nodes"}})
 	}
 	if f.Split != "" {
 		if err := selector.ParseSplit(f.Split).Check(in); err != nil {

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"brownout/internal/selector"
 )
 
 // Schema is the version of plan.json.
@@ -87,6 +89,7 @@ type Group struct {
 	Hostname string            `json:"hostname,omitempty"` // NAME, or NAME-1, NAME-2, ...; "" for n1, n2, ...
 
 	Metrics *Scrape  `json:"metrics,omitempty"` // see [Target.ScrapeOf]
+	Set     string   `json:"set,omitempty"`     // its replica set, if the scenario declares one; see [Target.Layout]
 	Restart *Restart `json:"restart,omitempty"` // replaces the target's
 
 	Kind         string        `json:"kind,omitempty"` // replaces the target's kind and settings; not if it serves
@@ -171,6 +174,8 @@ type Program struct {
 	Show    []string          `json:"show,omitempty"`  // extra host files and directories to mount
 	Image   string            `json:"image,omitempty"` // root directory of an unpacked container image
 
+	Leaders selector.Leadership `json:"leaders,omitempty"` // of its replica set; "" for what Leader implies
+
 	// Guarantees are those that the scenario declares: consistency, durability.
 	Guarantees map[string]string `json:"guarantees,omitempty"`
 
@@ -190,7 +195,7 @@ type Question struct {
 	Match   string   `json:"match,omitempty"` // regular expression for the response; its first group is the answer
 	TCP     int      `json:"tcp,omitempty"`   // readiness: a port that accepts connections
 	Log     string   `json:"log,omitempty"`   // readiness: regular expression for a line of the process's output
-	Node    string   `json:"node,omitempty"`  // leader: the fixed primary, a node or a group of one
+	Node    string   `json:"node,omitempty"`  // leader: the fixed primaries, nodes or groups
 
 	Timeout  time.Duration `json:"timeout_ns,omitempty"`  // of one run of Command; 0 for the default
 	Interval time.Duration `json:"interval_ns,omitempty"` // between two runs; 0 adapts to how long one takes

@@ -7,6 +7,8 @@ type FailureData struct {
 	Nodes []FailedNode `json:"nodes,omitempty"`
 	// Advancing means that every replica that was behind still applied entries when the wait ended.
 	Advancing bool `json:"advancing,omitempty"`
+	// Contested is since when the nodes have claimed one leadership, if that is known; see [Rivals].
+	Contested int64 `json:"contested_ns,omitempty"`
 
 	// What else could explain it, each as a share of the wait.
 

@@ -49,7 +49,8 @@ type CacheData struct {
 // LeaderData is the data of a [LeaderChanged] event.
 type LeaderData struct {
 	Term  uint64 `json:"term"`
-	Shard *int   `json:"shard,omitempty"` // set if there are several shards
+	Shard *int   `json:"shard,omitempty"` // set if there are several; those of further replica sets count on
+	Set   string `json:"set,omitempty"`   // "east" or "shard 1 of east", if there are several replica sets
 }
 
 // ExitData is the data of a [NodeExited] event.

@@ -12,20 +12,19 @@ import (
 
 // A Cluster describes the cluster that selectors are validated against.
 type Cluster struct {
-	Nodes, Shards int      // numbers of serving nodes and of shards
-	Auxiliary     int      // numbered nodes that do not serve
-	Spares        int      // numbered nodes that the timeline adds
-	Groups        []string // names of node groups
-	Names         []string // nodes that have a name in place of a number
-	Unnumbered    int      // serving nodes among them
-	Cache         bool     // shorthand for a group called cache
+	Nodes  Layout
+	Shards int
 }
+
+// Replicas returns the number of replicas that the cluster starts with.
+func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
 
 var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
-// ValidGroup reports whether name can name a node group: it must not be a node's name or another selector.
+// ValidGroup reports whether name can name a node group: it must not be a node's name or another selector. A
+// group called cache or leaders takes the place of that term.
 func ValidGroup(name string) bool {
-	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache)
+	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
 }
 
 // An Error describes an invalid selector. All errors of this package have this type.
@@ -48,10 +47,7 @@ var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButL
 
 // Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
 func (s Selector) Check(in Cluster, also ...string) error {
-	known := slices.Concat(everywhere, also, in.Groups, in.Names)
-	if in.Cache {
-		known = append(known, Cache)
-	}
+	known := slices.Concat(everywhere, also)
 	seen := map[string]bool{}
 	for _, w := range s.Words {
 		switch {
@@ -73,33 +69,67 @@ func (s Selector) Check(in Cluster, also ...string) error {
 
 func (w Word) check(in Cluster, known []string) error {
 	switch {
+	case in.Nodes.Named(w.Text) != nil:
+		return nil
 	case w.Kind == Node:
 		return in.CheckNode(w.Name)
-	case slices.Contains(in.Groups, w.Text) || slices.Contains(in.Names, w.Text):
-		return nil
-	case w.Text == Cache && !in.Cache:
+	case w.Text == Cache:
 		return wrong("there is no cache in this cluster").hint("add one with target.downstream")
-	case w.Kind == Unknown || !slices.Contains(known, w.Name):
-		hint := nearest.Hint(strings.ToLower(w.Text), append(known, "n1", "n2", "n3"))
-		if hint == "" {
-			hint = "want n1, n2, ... or one of " + strings.Join(known, ", ")
-		}
-		return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint}
+	case w.Kind == Unknown || w.Name != Leaders && !slices.Contains(known, w.Name):
+		return in.unknown(w, known)
 	}
 	if number, ok := strings.CutPrefix(w.Of, "shard "); ok {
 		if err := in.CheckShard(number); err != nil {
 			return err
 		}
-	} else if w.Of != "" && w.Key == "" && !slices.Contains(in.Groups, w.Of) {
-		if len(in.Groups) > 0 {
-			return wrong("%q is not a shard, key or group", w.Of).hint("groups: %s", strings.Join(in.Groups, ", "))
-		}
-		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
 	}
-	if in.Nodes+in.Spares < needs(w.Name) {
-		return wrong("%s matches no node in a cluster of %s", w.Name, count(in.Nodes, "node"))
+	scope := in.Nodes.Scope(w)
+	switch qualifiers := in.Nodes.Replicas().labels(); {
+	case w.Kind == Fixed:
+		scope = in.Nodes.Where(func(n Member) bool { return n.Serves || !n.Job && !n.Shorthand })
+	case w.ofNodes() && scope == nil && qualifiers == nil:
+		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
+	case w.ofNodes() && scope == nil:
+		return wrong("%q is not a shard, key or group of replicas", w.Of).
+			hint("groups: %s", strings.Join(qualifiers, ", "))
+	case w.Kind == Role && scope != nil && !scope.HasLeader():
+		return wrong("%s: brownout cannot determine this program's leader", w.Text).
+			hint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
+	case w.Kind == Role && w.ofNodes(): // the leader of a group's nodes may be in another group
+		scope = in.Nodes.InSet(scope[0].Set)
+	}
+	if len(scope) < needs(w.Name) {
+		among := "cluster"
+		if len(scope) < in.Replicas() {
+			among = "replica set or group"
+		}
+		return wrong("%s matches no node in a %s of %s", w.Name, among, count(len(scope.Replicas()), "node"))
 	}
 	return nil
+}
+
+// unknown returns the error for a word that is no selector. Its hint offers only what this cluster accepts.
+func (in Cluster) unknown(w Word, known []string) error {
+	terms := slices.DeleteFunc(slices.Clone(known), func(term string) bool {
+		return parseWord(term).check(in, known) != nil
+	})
+	names := in.Nodes.Names()
+	for _, label := range in.Nodes.labels() {
+		if !slices.Contains(names, label) {
+			terms = append(terms, label)
+		}
+	}
+	hint := nearest.Hint(strings.ToLower(w.Text), slices.Concat(terms, names))
+	if hint == "" {
+		hint = fmt.Sprintf("want %s or one of %s", in.Nodes.Hint(), strings.Join(terms, ", "))
+	}
+	return &Error{fmt.Sprintf("unknown selector %q", w.Text), hint}
+}
+
+// labels returns the names of the declared groups and of the replica sets, sorted.
+func (l Layout) labels() []string {
+	all := slices.DeleteFunc(append(l.Groups(), l.Sets()...), func(name string) bool { return name == "" })
+	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 
 // needs is how many nodes a cluster must have for a word to mean any.
@@ -115,14 +145,14 @@ func needs(name string) int {
 
 // CheckNode returns an error if name has the form n9 and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
-	last := in.Nodes + in.Auxiliary + in.Spares - in.Unnumbered
-	if i, ok := Number(name); ok && (i < 1 || i > last) {
-		if last == 0 {
-			return wrong("there is no %s: the nodes have names", name).hint("use %s", strings.Join(in.Names, ", "))
-		}
-		return wrong("there is no %s: the cluster has %s", name, count(last, "node")).hint("n1 to n%d", last)
+	if _, numbered := Number(name); !numbered || in.Nodes.Named(name) != nil {
+		return nil
 	}
-	return nil
+	numbered := in.Nodes.Where(Member.numbered)
+	if numbered == nil {
+		return wrong("there is no %s: the nodes have names", name).hint("use %s", in.Nodes.Hint())
+	}
+	return wrong("there is no %s: the cluster has %s", name, count(len(numbered), "node")).hint("%s", numbered.Hint())
 }
 
 // CheckShard returns an error if the cluster has no shard with this number.
@@ -141,10 +171,14 @@ func (in Cluster) CheckShard(number string) error {
 func (s Split) Check(in Cluster) error {
 	last := len(s.Groups) - 1
 	if last < 1 {
-		return wrong("split %q has one group", s.Text).hint("separate two or more groups with |, as in n1 | n2,n3")
+		return wrong("split %q has one group", s.Text).
+			hint("separate two or more groups with |, as in %s | others", in.Nodes.Example(0))
 	}
-	if s.Groups[last].Is(Others) && least(Split{Groups: s.Groups[:last]}.Words(), in.Nodes) >= in.Nodes {
-		return wrong("split %q leaves no node for others in a cluster of %s", s.Text, count(in.Nodes, "node"))
+	replicas := in.Replicas()
+	taken := least(Split{Groups: s.Groups[:last]}.Words(), len(in.Nodes.Scope(Word{}).Replicas()))
+	sidecars := in.Nodes.Where(func(n Member) bool { return !n.Serves && !n.Job && !n.Shorthand })
+	if s.Groups[last].Is(Others) && taken >= replicas+len(sidecars) {
+		return wrong("split %q leaves no node for others in a cluster of %s", s.Text, count(replicas, "node"))
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {

@@ -11,6 +11,7 @@ import (
 // Selector terms other than the names of nodes and groups.
 const (
 	Leader       = "leader"
+	Leaders      = "leaders"  // of every replica set and shard
 	Follower     = "follower" // a random follower
 	OneFollower  = "one follower"
 	Followers    = "followers"
@@ -37,7 +38,7 @@ const (
 )
 
 var kinds = map[string]Kind{
-	Leader: Role, Follower: Role, OneFollower: Role, Followers: Role, AllButLeader: Role,
+	Leader: Role, Leaders: Role, Follower: Role, OneFollower: Role, Followers: Role, AllButLeader: Role,
 	Minority: Drawn, Majority: Drawn,
 	All: Fixed, Client: Fixed, Cache: Fixed, EveryPair: Fixed, Others: Fixed,
 }
@@ -47,7 +48,7 @@ type Word struct {
 	Text  string // with single spaces: "leader of shard 1"
 	Kind  Kind
 	Name  string // the part before "of": "leader", "n3"
-	Of    string // the part after "of": "shard 1", "key k7", a group's name, or ""
+	Of    string // the part after "of": "shard 1", "key k7", a replica set, a group, or ""
 	Shard int    // 1 for "shard 1"; 0 if Of is empty; -1 if Of is not a shard
 	Key   string // k7 of "key k7"
 }
@@ -92,7 +93,7 @@ func parseWord(text string) Word {
 	if w.Of == "" {
 		return w
 	}
-	if w.Kind != Role { // nothing else is of a shard
+	if w.Kind != Role && (w.Kind != Drawn || !w.ofNodes()) { // only roles are of a shard
 		w.Kind = Unknown
 	}
 	w.Shard = -1
@@ -105,6 +106,11 @@ func parseWord(text string) Word {
 		w.Key = key
 	}
 	return w
+}
+
+// ofNodes reports whether the word is qualified by a replica set or a group.
+func (w Word) ofNodes() bool {
+	return w.Of != "" && !strings.HasPrefix(w.Of, "shard ") && !strings.HasPrefix(w.Of, "key ")
 }
 
 // Number returns 3 for n3; ok is false if name does not have that form.
@@ -170,7 +176,7 @@ func (s Selector) Sole(nodes int) Word {
 		return w
 	case w.Kind == Role && w.Name == Leader:
 		return parseWord(Leader + " of " + of)
-	case w.Kind == Role && nodes == 2:
+	case w.Kind == Role && w.Name != Leaders && nodes == 2:
 		return parseWord(Follower + " of " + of)
 	}
 	return Word{}
@@ -198,6 +204,9 @@ func least(words []Word, nodes int) int {
 			n = (nodes - 1) / 2
 		case Client, Cache, Others:
 			n = 0
+		}
+		if w.ofNodes() {
+			n = 1
 		}
 		if w.Kind == Node {
 			named[w.Name] = true

@@ -1,6 +1,7 @@
 package selector
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -42,8 +43,19 @@ func TestNumber(t *testing.T) {
 	}
 }
 
+func numbered(nodes, shards int, more ...Member) Cluster {
+	var l Layout
+	for i := range nodes {
+		l = append(l, Member{Name: fmt.Sprint("n", i+1), Group: "store", Serves: true, Shorthand: true})
+	}
+	return Cluster{Nodes: append(l, more...), Shards: shards}
+}
+
 func TestCheck(t *testing.T) {
-	three := Cluster{Nodes: 3, Shards: 2}
+	three := numbered(3, 2)
+	named := numbered(0, 1, Member{Name: "web", Group: "web"},
+		Member{Name: "db", Group: "db", Serves: true, Leaders: NoLeader})
+	sets := numbered(3, 1, Member{Name: "n4", Group: "far", Set: "west", Serves: true})
 	for _, tt := range []struct {
 		in   string
 		c    Cluster
@@ -51,31 +63,38 @@ func TestCheck(t *testing.T) {
 	}{
 		{"n1, leader of shard 1", three, ""},
 		{"leader of key k7", three, ""},
-		{"cache", Cluster{Nodes: 1, Shards: 1, Cache: true}, ""},
-		{"pool, n4, leader of store", Cluster{Nodes: 3, Auxiliary: 1, Groups: []string{"store", "pool"}}, ""},
+		{"cache", numbered(1, 1, Member{Name: Cache, Group: Cache}), ""},
+		{"pool, n4, leader of store", numbered(3, 1, Member{Name: "n4", Group: "pool"}), ""},
 		{"cache", three, "there is no cache in this cluster — add one with target.downstream"},
 		{"n4", three, "there is no n4: the cluster has 3 nodes — n1 to n3"},
 		{"leeder", three, `unknown selector "leeder" — did you mean "leader"?`},
-		{"client", three, `unknown selector "client" — want n1, n2, ... or one of leader, follower, followers, one follower, all, all but leader, minority, majority`},
+		{"client", three, `unknown selector "client" — want n1 to n3 or one of leader, follower, followers, one follower, all, all but leader, minority, majority`},
 		{"n1,", three, `"n1," names no node between its commas — `},
 		{"n1, n1", three, `"n1, n1" names n1 twice — `},
 		{"all, n1", three, `"all, n1": all includes every node already — `},
 		{"leader of shard 2", three, "there is no shard 2: the cluster has 2 shards — shard 0 to shard 1"},
 		{
 			"leader of shard 1",
-			Cluster{Nodes: 3, Shards: 1},
+			numbered(3, 1),
 			"there is no shard 1: the cluster has 1 shard — add shards with target.config.shards",
 		},
 		{"leader of kings", three, `"kings" is neither a shard nor a key — write leader of shard 0, or leader of key k7`},
-		{"minority", Cluster{Nodes: 2}, "minority matches no node in a cluster of 2 nodes — "},
-		{"followers", Cluster{Nodes: 1}, "followers matches no node in a cluster of 1 node — "},
+		{"minority", numbered(2, 1), "minority matches no node in a cluster of 2 nodes — "},
+		{"followers", numbered(1, 1), "followers matches no node in a cluster of 1 node — "},
+		{"n1", named, "there is no n1: the nodes have names — use web, db"},
+		{"zzzz", named, `unknown selector "zzzz" — want web, db or one of all, majority`},
+		{"leader", named, "leader: brownout cannot determine this program's leader — select nodes by name, such as db, or set target.leader"},
+		{"leader of web", named, `"web" is not a shard, key or group of replicas — groups: db`},
+		{"db | others", named, ""},
+		{"leaders, west, majority of west, leader of far", sets, ""},
+		{"follower of west", sets, "follower matches no node in a replica set or group of 1 node — "},
 
 		{"minority | majority", three, ""},
 		{"n1,client | others", three, ""},
 		{"n1 | ", three, `split "n1 | ": group 2 is empty — `},
 		{"n1 | n2, n1", three, `split "n1 | n2, n1": n1 is in group 1 and in group 2 — `},
 		{"n1 | all", three, `split "n1 | all": all leaves no node for another group — `},
-		{"others | n1", three, `unknown selector "others" — want n1, n2, ... or one of leader, follower, followers, one follower, all, all but leader, minority, majority, client`},
+		{"others | n1", three, `unknown selector "others" — want n1 to n3 or one of leader, follower, followers, one follower, all, all but leader, minority, majority, client`},
 		{"leader, followers | others", three, `split "leader, followers | others" leaves no node for others in a cluster of 3 nodes — `},
 	} {
 		err := Parse(tt.in).Check(tt.c)
@@ -151,7 +170,7 @@ func FuzzSelector(f *testing.F) {
 		f.Add(s, 3, 2)
 	}
 	f.Fuzz(func(t *testing.T, text string, nodes, shards int) {
-		in := Cluster{Nodes: nodes, Shards: shards}
+		in := numbered(min(nodes, 25), shards)
 		s := ParseSplit(text)
 		var groups []string
 		for _, g := range s.Groups {
@@ -169,7 +188,7 @@ func FuzzSelector(f *testing.F) {
 		}
 		placed := ParseSplit(InShards(text, func(string) int { return shards - 1 }))
 		for i, w := range placed.Words() {
-			if w.Kind == Unknown || w.Key != "" || w.Name != s.Words()[i].Name {
+			if w.Kind == Unknown && w.Text != "store" || w.Key != "" || w.Name != s.Words()[i].Name {
 				t.Fatalf("%q became %q with %+v", text, placed.Text, w)
 			}
 		}

@@ -20,6 +20,7 @@ const holdAhead = 100 * time.Millisecond
 
 // prepareActions gives the cluster's configuration the spare nodes and the programs that actions and fixes need.
 func (s *session) prepareActions() error {
+	systems.AddSpares(s.config.Groups, s.Plan)
 	all := s.Plan.Operations()
 	slices.SortStableFunc(all, func(a, b plan.Fix) int { return cmp.Compare(a.At, b.At) })
 	var errs []error
@@ -27,7 +28,7 @@ func (s *session) prepareActions() error {
 		if f.ID != plan.EntryID(f.ID) { // a repetition
 			continue
 		}
-		if err := systems.PrepareAction(s.config.Groups, s.Plan.Target, f); err != nil {
+		if err := systems.PrepareAction(s.config.Groups, s.Plan, f); err != nil {
 			errs = append(errs, &faults.Refusal{Fault: f.ID, Err: fmt.Errorf("%s: %w", f.Kind, err)})
 		}
 	}

@@ -1,36 +1,28 @@
 package target
 
 import (
-	"slices"
-
 	"brownout/cluster"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
-	"brownout/internal/target/program"
 )
 
-// PrepareAction makes the groups ready for one of a plan's actions or fixes, before their sandboxes are built. It adds
-// the spare node and mounts the programs that the action needs.
-func PrepareAction(groups []cluster.Group, t plan.Target, f plan.Fix) error {
-	number, _ := selector.Number(f.On)
-	if f.Kind == plan.MemberAdd && !slices.ContainsFunc(cluster.NewNodes("", groups), func(n *cluster.Node) bool {
-		return number == 0 || n.Name() == f.On
-	}) {
-		for i, g := range slices.Backward(groups) {
-			if g.Serves && g.Hostname == "" {
-				groups[i].Spares++
-				break
-			}
-		}
+// AddSpares gives the groups the sandboxes of the members that a plan adds.
+func AddSpares(groups []cluster.Group, p *plan.Plan) {
+	spares := p.Layout().Where(func(n plan.Node) bool { return n.Spare })
+	for i, g := range groups {
+		groups[i].Spares = len(spares.InGroup(g.Name))
 	}
+}
+
+// PrepareAction mounts the programs that one of a plan's actions or fixes needs, before the sandboxes are built.
+func PrepareAction(groups []cluster.Group, p *plan.Plan, f plan.Fix) error {
 	on := f.On
-	known := program.Planned(t)
-	if f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove ||
-		number > 0 && !slices.ContainsFunc(known, func(p program.Place) bool { return p.Name == on }) {
+	if f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove {
 		on = selector.All
 	}
-	for i, g := range t.NodeGroups() {
-		if !selects(on, g, known) {
+	nodes := p.Layout()
+	for i, g := range p.Target.NodeGroups() {
+		if !selects(on, g, nodes) {
 			continue
 		}
 		if err := prepare(groups[i].Target, f); err != nil {

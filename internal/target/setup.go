@@ -1,6 +1,7 @@
 package target
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -24,9 +25,9 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 // stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
 func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 	steps := slices.Clone(t.Setup)
-	places := program.Planned(t)
+	nodes := t.Layout()
 	for i, s := range steps {
-		if !selects(s.On, g, places) {
+		if !selects(s.On, g, nodes) {
 			steps[i].Command = nil
 		}
 	}
@@ -34,14 +35,6 @@ func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 }
 
 // selects reports whether a selector can pick a node of g. The empty selector picks the first replica.
-func selects(on string, g plan.Group, places []program.Place) bool {
-	first := slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
-	return slices.ContainsFunc(selector.Parse(on).Words, func(w selector.Word) bool {
-		switch w.Kind {
-		case selector.Role, selector.Drawn, selector.Fixed:
-			return g.Serves || w.Text == g.Name
-		}
-		return w.Text == g.Name || w.Text == "" && first >= 0 && places[first].Group == g.Name ||
-			slices.ContainsFunc(places, func(p program.Place) bool { return p.Name == w.Text && p.Group == g.Name })
-	})
+func selects(on string, g plan.Group, nodes plan.Layout) bool {
+	return nodes.Candidates(selector.Parse(cmp.Or(on, nodes.Example(0)))).InGroup(g.Name) != nil
 }

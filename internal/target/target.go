@@ -99,6 +99,10 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	if err != nil {
 		return nil, err
 	}
+	layout := map[string]plan.Node{} // by group
+	for _, n := range t.Layout() {
+		layout[n.Group] = n
+	}
 	for _, g := range t.NodeGroups() {
 		spec := t.Of(g)
 		spec.Setup = stepsOn(t, g)
@@ -118,6 +122,7 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 		groups = append(groups, cluster.Group{
 			Access: login, Restart: g.Restart,
 			Name: g.Name, Count: g.Count, Target: made, Serves: g.Serves, Hostname: g.Hostname,
+			Set: layout[g.Name].Set, Leaders: layout[g.Name].Leaders,
 			After: g.After, Job: g.Job, StartTimeout: g.StartTimeout,
 		})
 	}

@@ -9,13 +9,17 @@ import (
 	"brownout/internal/run"
 )
 
-// StepFailure returns the event for an error of the scenario's own commands: a step, a probe that cannot run, or a
-// non-replica that is not ready. ok is false for any other error.
+// StepFailure returns the event for an error of the scenario's own commands: a step, a probe that cannot run or does
+// not match, or a non-replica that is not ready. ok is false for any other error.
 func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 	if e, ok := errors.AsType[*cluster.StepError](err); ok {
 		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step, Text: e.Error()}, true
 	}
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
+	if ok && e.Unmatched {
+		text, _, _ := strings.Cut(e.Error(), "; the end of its log:")
+		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "probe", Text: run.ProbeUnmatched + text}, true
+	}
 	if !ok || !e.Auxiliary || t.Downstream != nil && e.Node == cluster.CacheName {
 		return run.Event{}, false
 	}

@@ -9,6 +9,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/selector"
 )
 
 // leads are the words by which a node reports that it leads.
@@ -33,6 +34,22 @@ func roleOf(answer string, me int, nodes []Place) (role, leader string) {
 		return cluster.RoleFollower, nodes[at].Name
 	}
 	return cluster.RoleFollower, ""
+}
+
+// fixedRole returns the role of nodes[me] if the scenario names the primaries.
+func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
+	for _, w := range selector.Parse(primaries).Words {
+		for _, n := range scope(w.Text, nodes) {
+			if n.Name == nodes[me].Name {
+				return cluster.RoleLeader, n.Name
+			}
+			if leader == "" && n.Set == nodes[me].Set {
+				role = cluster.RoleFollower
+				leader = n.Name
+			}
+		}
+	}
+	return role, leader
 }
 
 // extract returns the part of a response that a probe's field and match select. An expression without a group gives

@@ -23,7 +23,8 @@ type Place struct {
 	Number    int // from 1
 	IP        netip.Addr
 	Group     string
-	Port      int // for clients; 0 if it has none
+	Set       string // its replica set
+	Port      int    // for clients; 0 if it has none
 	Auxiliary bool
 	Absent    bool // a replica that is not yet or no longer a member; only its own name refers to it
 	Aliases   []string
@@ -47,7 +48,7 @@ var inFormat = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 // Expand replaces the placeholders of a text for nodes[me], or for a command outside the nodes if me is -1.
 //
 //	{name} n2   {number} 2   {ip} 10.77.0.2   {data} /data
-//	{peers <name>=http://<ip>:2380}    all replicas, or for another node its group, with commas between them
+//	{peers <name>=http://<ip>:2380}    its replica set, or for another node its group, with commas between them
 //	{others <ip>:7000}                 the same without this node
 //	{lines server.<number>=<ip>:2888}  the same as peers, a line each
 //	{primary.ip}, {standby.peers <ip>} of a group, a node or all (the replicas); a single value is the first node's
@@ -87,7 +88,11 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 
 // scope returns the nodes that the prefix of a placeholder names.
 func scope(name string, nodes []Place) []Place {
+	isGroup := slices.ContainsFunc(nodes, func(n Place) bool { return n.Group == name })
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
+		if !isGroup && name != "" && n.Set == name {
+			return n.Absent
+		}
 		return n.Name != name && (n.Absent || n.Group != name && (name != selector.All || n.Auxiliary))
 	})
 }
@@ -120,6 +125,9 @@ func value(whole, format string, me int, nodes []Place) (string, error) {
 		}
 	}
 	among := scope(prefix, nodes)
+	if !dotted && me >= 0 {
+		among = slices.DeleteFunc(among, func(n Place) bool { return n.Set != nodes[me].Set })
+	}
 	listed := slices.Contains(formats, word)
 	unknown := func(name string, known []string) error {
 		hint := cmp.Or(nearest.Hint(name, known), "want one of "+strings.Join(known, ", "))
@@ -233,6 +241,7 @@ func Split(text string) ([]string, error) {
 func Places(n *cluster.Node) (all []Place) {
 	for _, o := range n.All() {
 		p := placeOf(o)
+		p.Set = o.Set()
 		p.Absent = o != n && o.Serves() && !o.IsMember()
 		if s, ok := o.Target().(cluster.Server); ok {
 			p.Port = s.ClientPort()
@@ -261,8 +270,12 @@ func Planned(t plan.Target) (all []Place) {
 			}
 		}
 	}
+	layout := t.Layout()
 	for _, n := range cluster.NewNodes(".", groups) {
 		p := placeOf(n)
+		if at, ok := layout.Find(p.Name); ok {
+			p.Set = at.Set
+		}
 		p.Port = ports[p.Group]
 		if k := slices.Index(n.Members(p.Group), n); k < len(instances[p.Group]) {
 			p.IP = cmp.Or(instances[p.Group][k].IP4(), p.IP)

@@ -87,10 +87,13 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 // matches returns an error if a response lacks q's field or does not match its expression.
 func matches(response []byte, q plan.Question) error {
 	_, ok, err := extract(response, q)
-	if err == nil && !ok {
-		return fmt.Errorf("the ready probe's response %.200q does not match %s", response, q.Match)
+	switch {
+	case err != nil:
+		return &cluster.MismatchError{Text: "target.ready.field: " + err.Error()}
+	case !ok:
+		return &cluster.MismatchError{Text: unmatched(readyProbe, q, response)}
 	}
-	return err
+	return nil
 }
 
 // get sends q's HTTP request.
@@ -118,6 +121,7 @@ func (t *Target) logged(n *cluster.Node, expr string) ([]byte, error) {
 type logScan struct {
 	offsets [2]int64
 	found   []byte
+	nearest string // of the lines that did not match
 }
 
 // scanBytes bounds one read of a log, and so the length of a line.
@@ -149,6 +153,10 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 				s.offsets[i] += int64(len(line))
 			}
 		}
+		s.nearest = nearestLine(s.nearest+"\n"+string(text), expr)
+	}
+	if s.nearest != "" {
+		return nil, fmt.Errorf("no line of its output matches ready.log %s (the nearest is %.200q)", expr, s.nearest)
 	}
 	return nil, fmt.Errorf("no line of its output matches ready.log %s", expr)
 }

@@ -30,18 +30,12 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	me := slices.Index(n.All(), n)
 	var response []byte
 	switch {
-	case !n.Serves():
+	case !n.Serves() || t.p.Leaders == cluster.NoLeader:
 		return st, nil
 	case q.Node != "":
 		a.Asked = "fixed by the scenario"
 		response = []byte(q.Node)
-		if primary := scope(q.Node, places); len(primary) > 0 {
-			st.Role = cluster.RoleFollower
-			st.Leader = primary[0].Name
-		}
-		if st.Leader == n.Name() {
-			st.Role = cluster.RoleLeader
-		}
+		st.Role, st.Leader = fixedRole(q.Node, me, places)
 	case q.HTTP != "":
 		a.Asked, response, a.Err = t.get(ctx, n, q)
 	case q.Command != nil:
@@ -73,6 +67,11 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		text, _, a.Err = extract(response, q)
 		st.Role, st.Leader = roleOf(text, me, places)
 		st.RoleOnly = st.Leader == ""
+		if a.Err != nil {
+			a.Err = &cluster.MismatchError{Text: "target.leader.field: " + a.Err.Error()}
+		} else if st.RoleOnly {
+			st.Unmatched = unreadRole(q, response)
+		}
 	}
 	a.Raw = string(response)
 	a.Reading = reading(st)

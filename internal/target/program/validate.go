@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"brownout/internal/plan"
+	"brownout/internal/selector"
 	"brownout/internal/target/kind"
 )
 
@@ -74,13 +75,14 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 		}
 		words(field+".command", q.Command...)
 	}
-	if name := p.Leader.Node; name != "" {
+	for _, w := range selector.Parse(p.Leader.Node).Words {
+		name := w.Text
 		switch named := scope(name, nodes); {
+		case p.Leader.Node == "":
 		case len(named) == 0:
-			hint := "name a node, as in leader: " + nodes[0].Name + ", or query the nodes: leader: {command: ...}"
+			first := append(scope(selector.All, nodes), nodes[0])[0]
+			hint := "name a node, as in leader: " + first.Name + ", or query the nodes: leader: {command: ...}"
 			bad("leader", hint, "%q is neither a node nor a group", name)
-		case len(named) > 1:
-			bad("leader", "write leader: "+named[0].Name, "%s has %d nodes; a fixed primary is one", name, len(named))
 		case named[0].Auxiliary:
 			bad("leader", "to send clients there, write workload.endpoints: "+name, "%s is not a replica", name)
 		}

@@ -1,0 +1,188 @@
+package cluster
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// Leadership is the number of leaders that a replica set has in each shard.
+type Leadership = selector.Leadership
+
+// Values of [Leadership]. The zero value means [OneLeader].
+const (
+	NoLeader    = selector.NoLeader
+	OneLeader   = selector.OneLeader
+	ManyLeaders = selector.ManyLeaders
+)
+
+// A ReplicaGroup holds the statuses of the nodes that replicate the same data: one shard of one replica set. Leaders,
+// terms and log positions are comparable only within it.
+type ReplicaGroup struct {
+	Set      string
+	Shard    int
+	Name     string // "shard 1", "east" or "shard 1 of east"; "" if the cluster has no other
+	Statuses []Status
+}
+
+// ReplicaGroups splits the replicas' statuses by set, and each set by shard.
+func ReplicaGroups(st []Status) []ReplicaGroup { return replicaGroups(st, nil) }
+
+// replicaGroups gives each set at least the number of shards in known: nodes that are down report none.
+func replicaGroups(st []Status, known map[string]int) (all []ReplicaGroup) {
+	sets := layoutOf(st).Sets()
+	for _, set := range sets {
+		own := InSet(st, set)
+		shards := max(Shards(own), known[set])
+		for shard := range shards {
+			var name []string
+			if shards > 1 {
+				name = append(name, fmt.Sprint("shard ", shard))
+			}
+			if len(sets) > 1 {
+				name = append(name, set)
+			}
+			all = append(all, ReplicaGroup{set, shard, strings.Join(name, " of "), Shard(own, shard)})
+		}
+	}
+	return all
+}
+
+// InSet returns the statuses of one replica set.
+func InSet(st []Status, set string) []Status {
+	return slices.DeleteFunc(slices.Clone(st), func(s Status) bool { return s.Auxiliary || s.Set != set })
+}
+
+func layoutOf(st []Status) (nodes selector.Layout) {
+	for _, s := range st {
+		nodes = append(nodes, selector.Member{Name: s.Node, Group: s.Group, Set: s.Set, Serves: !s.Auxiliary})
+	}
+	return nodes
+}
+
+// In returns " in " and the group's name, or "" if it has none.
+func (g ReplicaGroup) In() string {
+	if g.Name == "" {
+		return ""
+	}
+	return " in " + g.Name
+}
+
+// Copies returns the statuses without those of the nodes that hold no copy of the shard.
+func (g ReplicaGroup) Copies() []Status {
+	return slices.DeleteFunc(slices.Clone(g.Statuses), func(s Status) bool { return s.Absent })
+}
+
+func (g ReplicaGroup) many() bool {
+	return slices.ContainsFunc(g.Statuses, func(s Status) bool { return s.Leaders == ManyLeaders })
+}
+
+// Leaders returns the group's leader, or with [ManyLeaders] every node that claims to lead.
+func (g ReplicaGroup) Leaders() []string {
+	if g.many() {
+		return nodesOf(g.Statuses, leads)
+	}
+	if node, _ := leaderOf(g.Statuses); node != "" {
+		return []string{node}
+	}
+	return nil
+}
+
+// Rivals returns the nodes that claim the group's one leadership, if there are several.
+func (g ReplicaGroup) Rivals() []string {
+	if claims := nodesOf(g.Statuses, leads); len(claims) > 1 && !g.many() {
+		return claims
+	}
+	return nil
+}
+
+// Agreed reports whether the nodes are ready and the group has the leaders that it should. Nodes without roles agree.
+func (g ReplicaGroup) Agreed() bool {
+	named := map[string]bool{}
+	for _, s := range g.Statuses {
+		switch {
+		case s.Err != nil || !s.Ready:
+			return false
+		case s.RoleOnly || g.many():
+			if s.Role != "" && !slices.ContainsFunc(g.Statuses, leads) {
+				return false
+			}
+		case s.Role != "" && s.Leader == "":
+			return false
+		default:
+			named[s.Leader] = true
+		}
+	}
+	return len(named) <= 1 && g.Rivals() == nil
+}
+
+// Views describes what the nodes report about their leader.
+func (g ReplicaGroup) Views() string {
+	if rivals := g.Rivals(); rivals != nil {
+		return run.RivalClaims(rivals)
+	}
+	var views []string
+	for _, s := range g.Statuses {
+		view := s.Node + " follows " + cmp.Or(s.Leader, "no node")
+		switch {
+		case s.Unmatched != "":
+			view = "on " + s.Node + " " + s.Unmatched
+		case s.RoleOnly:
+			view = s.Node + " does not report that it leads"
+		case s.Term > 0:
+			view += fmt.Sprint(" in term ", s.Term)
+		}
+		views = append(views, view)
+	}
+	return strings.Join(views, ", ")
+}
+
+// Disagreement returns the first group that has not [ReplicaGroup.Agreed].
+func Disagreement(st []Status) (_ ReplicaGroup, found bool) {
+	for _, g := range ReplicaGroups(st) {
+		if !g.Agreed() {
+			return g, true
+		}
+	}
+	return ReplicaGroup{}, false
+}
+
+func leads(s Status) bool { return s.Err == nil && s.Role == RoleLeader }
+
+// leaderOf returns the node that claims leadership in the highest term. Without such a claim it returns the leader
+// that the nodes of that term report, unless that node denies it. A partitioned or paused leader that has not yet
+// learned of its replacement loses by its lower term.
+func leaderOf(st []Status) (node string, term uint64) {
+	claimed := false
+	for _, s := range st {
+		if s.Err != nil {
+			continue
+		}
+		claims := s.Role == RoleLeader
+		switch {
+		case claims && (!claimed || s.Term > term):
+			node = s.Node
+			term = s.Term
+			claimed = true
+		case !claims && !claimed && s.Leader != "" && (node == "" || s.Term > term) && !denies(st, s.Leader, s.Term):
+			node = s.Leader
+			term = s.Term
+		}
+	}
+	return node, term
+}
+
+// denies says whether a node that others believe to lead in a term says itself
+// that it does not: it stepped down, and they have not noticed.
+func denies(st []Status, node string, term uint64) bool {
+	for _, s := range st {
+		if s.Node == node {
+			return s.Err == nil && s.Role != "" && s.Role != RoleLeader && s.Term >= term
+		}
+	}
+	return false
+}

@@ -1,0 +1,125 @@
+package cluster
+
+import (
+	"cmp"
+	"slices"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// rivalsAfter is how long several claims to one leadership must last to be noted. It is above the age of a cached
+// answer to a leader probe, which can overlap with the next leader's claim.
+const rivalsAfter = 4 * time.Second
+
+// A lead is the last observed state of a replica group.
+type lead struct {
+	ReplicaGroup
+	node string // the leader, "" for none; of many, the same one for as long as it leads
+	term uint64
+
+	contested time.Time // since when it has had rivals without a break; zero if it has none
+	noted     bool      // these rivals were reported
+}
+
+// next returns the state after another observation.
+func (was lead) next(g ReplicaGroup, at time.Time) lead {
+	now := lead{ReplicaGroup: g}
+	now.node, now.term = leaderOf(g.Statuses)
+	if g.many() && slices.Contains(g.Leaders(), was.node) {
+		now.node = was.node
+	}
+	if g.Rivals() != nil {
+		now.contested = cmp.Or(was.contested, at)
+		now.noted = at.Sub(now.contested) > rivalsAfter
+	}
+	return now
+}
+
+// recordLeaders stores the leaders, and emits an event for each change.
+func (c *Cluster) recordLeaders(st []Status) {
+	var events []run.Event
+	c.mu.Lock()
+	shards := map[string]int{}
+	for _, l := range c.leaders {
+		shards[l.Set]++
+	}
+	groups := replicaGroups(st, shards)
+	for _, g := range groups {
+		i := c.leadIndex(g.Set, g.Shard)
+		if i < 0 { // entries are only appended, so an index keeps its meaning in the events
+			i = len(c.leaders)
+			c.leaders = append(c.leaders, lead{})
+		}
+		was := c.leaders[i]
+		now := was.next(g, time.Now())
+		c.leaders[i] = now
+		if now.noted && !was.noted {
+			events = append(events, run.Event{Type: run.Note, Text: "leader     " + g.Views() + g.In()})
+		}
+		if slices.Equal(now.Leaders(), was.Leaders()) && (now.node == "" || now.term == was.term) {
+			continue
+		}
+		d := run.LeaderData{Term: now.term}
+		if len(groups) > 1 {
+			d.Shard = &i
+		}
+		if g.Set != "" {
+			d.Set = g.Name
+		}
+		e := run.Event{Type: run.LeaderChanged, Node: now.node, Data: run.Pack(d)}
+		if g.many() {
+			e.Nodes = g.Leaders()
+		}
+		events = append(events, e)
+	}
+	c.mu.Unlock()
+	for _, e := range events {
+		c.emit(e)
+	}
+}
+
+// leadIndex returns the position of a replica group in c.leaders, or -1. The caller holds c.mu.
+func (c *Cluster) leadIndex(set string, shard int) int {
+	return slices.IndexFunc(c.leaders, func(l lead) bool { return l.Set == set && l.Shard == shard })
+}
+
+func (c *Cluster) leadOf(set string, shard int) lead {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if i := c.leadIndex(set, shard); i >= 0 {
+		return c.leaders[i]
+	}
+	return lead{}
+}
+
+// Leaders returns each shard's leader ("" for none) as last seen by [Cluster.WaitReady] or [Cluster.Watch]. The shards
+// of further replica sets follow those of the first. Of many leaders it returns one; see [Cluster.LeadersOf].
+func (c *Cluster) Leaders() []string {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	names := make([]string, max(1, len(c.leaders)))
+	for i, l := range c.leaders {
+		names[i] = l.node
+	}
+	return names
+}
+
+// LeadersOf returns all leaders of a shard of a replica set, as last seen.
+func (c *Cluster) LeadersOf(set string, shard int) []string { return c.leadOf(set, shard).Leaders() }
+
+// ContestedSince returns since when [Cluster.Watch] has seen several nodes claim one leadership, or the zero time.
+func (c *Cluster) ContestedSince(set string, shard int) time.Time {
+	return c.leadOf(set, shard).contested
+}
+
+// Watched returns the statuses from which each of [Cluster.Leaders] was last derived. Do not modify them.
+func (c *Cluster) Watched() [][]Status {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	shards := make([][]Status, len(c.leaders))
+	for i, l := range c.leaders {
+		shards[i] = l.Statuses
+	}
+	return shards
+}

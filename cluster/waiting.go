@@ -1,0 +1,53 @@
+package cluster
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"brownout/internal/run"
+)
+
+// A wait is reported after waitQuiet, and then every waitRepeat.
+const (
+	waitQuiet  = 3 * time.Second
+	waitRepeat = 15 * time.Second
+)
+
+// A Wait reports what brownout is waiting for, once that takes more than 3 s.
+type Wait struct {
+	what     atomic.Pointer[string]
+	ended    chan struct{}
+	reporter sync.WaitGroup
+}
+
+// StartWait begins a wait for something, such as "n1 to be ready". The caller must end it.
+func StartWait(emit func(run.Event), what string) *Wait {
+	w := &Wait{ended: make(chan struct{})}
+	w.For(what)
+	began := time.Now()
+	w.reporter.Go(func() {
+		for pause := waitQuiet; ; pause = waitRepeat {
+			select {
+			case <-w.ended:
+				return
+			case <-time.After(pause):
+			}
+			line, _, _ := strings.Cut(*w.what.Load(), "\n")
+			text := fmt.Sprintf("waiting    %v for %.400s", time.Since(began).Round(time.Second), line)
+			emit(run.Event{Type: run.Note, Text: text})
+		}
+	})
+	return w
+}
+
+// For replaces what the wait is for.
+func (w *Wait) For(what string) { w.what.Store(&what) }
+
+// End ends the wait. No event is emitted after it returns.
+func (w *Wait) End() {
+	close(w.ended)
+	w.reporter.Wait()
+}

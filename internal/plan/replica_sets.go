@@ -1,0 +1,92 @@
+package plan
+
+import (
+	"cmp"
+	"slices"
+
+	"brownout/internal/selector"
+)
+
+// roleProtocols are the client protocols in which brownout can ask a node for its role.
+var roleProtocols = []string{"redis", "etcd"}
+
+// assignSets gives each replica its replica set and that set's number of leaders.
+func (t Target) assignSets(nodes Layout) {
+	groups := slices.DeleteFunc(t.NodeGroups(), func(g Group) bool { return !g.Serves })
+	sets := t.setsOf(groups, nodes)
+	order := []selector.Leadership{selector.NoLeader, selector.OneLeader, selector.ManyLeaders}
+	most := map[string]int{} // by set: one group that reports roles is enough
+	for _, g := range groups {
+		set := sets[g.Name]
+		most[set] = max(most[set], slices.Index(order, t.leadership(g, nodes)))
+	}
+	for i, n := range nodes {
+		if n.Serves {
+			nodes[i].Set = sets[n.Group]
+			nodes[i].Leaders = order[most[sets[n.Group]]]
+		}
+	}
+}
+
+// setsOf returns the replica set of each group, or nothing if all form one set without a name. A group that declares
+// no set is in that of its fixed primary. The remaining groups form one set. A set that is not declared has the name of
+// its primary's group, or of its first group.
+func (t Target) setsOf(groups []Group, nodes Layout) map[string]string {
+	sets := map[string]string{}
+	primaries := map[string]string{} // the group of the fixed primary, by group
+	var leading []string
+	for _, g := range groups {
+		if g.Set != "" {
+			sets[g.Name] = g.Set
+		}
+		if fixed := t.FixedLeaders(g, nodes); fixed != nil {
+			primaries[g.Name] = fixed[0].Group
+			leading = append(leading, fixed[0].Group)
+		}
+	}
+	if len(sets) == 0 && len(slices.Compact(leading)) < 2 {
+		return nil
+	}
+	rest := ""
+	for _, g := range groups {
+		switch primary := primaries[g.Name]; {
+		case g.Set != "":
+		case primary != "":
+			sets[g.Name] = cmp.Or(sets[primary], primary)
+		case slices.Contains(leading, g.Name):
+			sets[g.Name] = g.Name
+		default:
+			rest = cmp.Or(rest, g.Name)
+			sets[g.Name] = rest
+		}
+	}
+	return sets
+}
+
+// FixedLeaders returns the nodes that a group's program names as its primaries.
+func (t Target) FixedLeaders(g Group, nodes Layout) Layout {
+	p := cmp.Or(g.Program, t.Program)
+	if p == nil || p.Leader.Node == "" {
+		return nil
+	}
+	words := selector.Parse(p.Leader.Node).Words
+	return nodes.Where(func(n Node) bool {
+		return slices.ContainsFunc(words, func(w selector.Word) bool {
+			return w.Text == n.Name || w.Text == n.Group || w.Text == selector.All && n.Serves
+		})
+	})
+}
+
+// leadership returns the number of leaders that a group of replicas declares, or that its program implies.
+func (t Target) leadership(g Group, nodes Layout) selector.Leadership {
+	p := cmp.Or(g.Program, t.Program)
+	switch {
+	case p == nil:
+		return selector.OneLeader
+	case !p.Leader.Asked() && (len(p.Client) != 1 || !slices.Contains(roleProtocols, p.Client[0])):
+		return selector.NoLeader
+	case len(t.FixedLeaders(g, nodes)) > 1:
+		return selector.ManyLeaders
+	}
+	return cmp.Or(p.Leaders, selector.OneLeader)
+}

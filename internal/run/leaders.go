@@ -1,0 +1,43 @@
+package run
+
+import (
+	"fmt"
+	"strings"
+)
+
+// ClaimsLeadership is the [FailedNode.State] of each of several nodes that claim one leadership.
+const ClaimsLeadership = "claims to be the leader"
+
+// RivalClaims describes two or more nodes that claim one leadership.
+func RivalClaims(nodes []string) string {
+	last := len(nodes) - 1
+	each := "all"
+	if len(nodes) == 2 {
+		each = "both"
+	}
+	return fmt.Sprintf("%s and %s %s claim to be the leader", strings.Join(nodes[:last], ", "), nodes[last], each)
+}
+
+// Rivals returns the nodes that claim one leadership; nil if the store failed in another way.
+func Rivals(failed []FailedNode) (nodes []string) {
+	for _, n := range failed {
+		if n.State == ClaimsLeadership {
+			nodes = append(nodes, n.Node)
+		}
+	}
+	if len(nodes) < 2 {
+		return nil
+	}
+	return nodes
+}
+
+// Of returns " of shard 1" or " of east", or "" in a cluster with one replica set and one shard.
+func (d LeaderData) Of() string {
+	switch {
+	case d.Set != "":
+		return " of " + d.Set
+	case d.Shard != nil:
+		return fmt.Sprintf(" of shard %d", *d.Shard)
+	}
+	return ""
+}

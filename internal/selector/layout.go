@@ -1,0 +1,158 @@
+package selector
+
+import (
+	"slices"
+	"strings"
+)
+
+// Leadership is the number of leaders that a replica set has in each shard.
+type Leadership string
+
+// Values of [Leadership]. The zero value means [OneLeader].
+const (
+	NoLeader    Leadership = "none" // the nodes have no roles, or brownout cannot query them
+	OneLeader   Leadership = "one"
+	ManyLeaders Leadership = "many"
+)
+
+// A Member is a node that a cluster will have.
+type Member struct {
+	Name      string
+	Group     string
+	Set       string     // its replica set; "" if it is no replica, or the only set has no name
+	Leaders   Leadership // of its replica set
+	Serves    bool       // it is a replica of the store
+	Job       bool       // it has exited before the load starts
+	Spare     bool       // a member.add starts it
+	Shorthand bool       // its group comes from target.nodes or target.downstream, not from the scenario's groups
+}
+
+// A Layout lists a cluster's nodes in start order, spares last. Package plan makes it.
+type Layout []Member
+
+// Where returns the nodes that keep accepts.
+func (l Layout) Where(keep func(Member) bool) (kept Layout) {
+	for _, n := range l {
+		if keep(n) {
+			kept = append(kept, n)
+		}
+	}
+	return kept
+}
+
+// Replicas returns the replicas that the cluster starts with.
+func (l Layout) Replicas() Layout {
+	return l.Where(func(n Member) bool { return n.Serves && !n.Spare })
+}
+
+// InGroup returns the nodes of a group.
+func (l Layout) InGroup(name string) Layout {
+	return l.Where(func(n Member) bool { return n.Group == name })
+}
+
+// InSet returns the nodes of a replica set.
+func (l Layout) InSet(name string) Layout {
+	return l.Where(func(n Member) bool { return n.Serves && n.Set == name })
+}
+
+// Find returns the node called name.
+func (l Layout) Find(name string) (Member, bool) {
+	i := slices.IndexFunc(l, func(n Member) bool { return n.Name == name })
+	if i < 0 {
+		return Member{}, false
+	}
+	return l[i], true
+}
+
+// Names returns the nodes' names.
+func (l Layout) Names() []string { return l.distinct(func(n Member) string { return n.Name }) }
+
+// Groups returns the names of the groups that the scenario declares.
+func (l Layout) Groups() []string {
+	return l.Where(func(n Member) bool { return !n.Shorthand }).distinct(func(n Member) string { return n.Group })
+}
+
+// Sets returns the names of the replica sets.
+func (l Layout) Sets() []string {
+	return l.Replicas().distinct(func(n Member) string { return n.Set })
+}
+
+func (l Layout) distinct(of func(Member) string) (names []string) {
+	for _, n := range l {
+		if !slices.Contains(names, of(n)) {
+			names = append(names, of(n))
+		}
+	}
+	return names
+}
+
+// Example returns a node's name for a hint: that of replica i, from 0, or of another node if there are fewer.
+func (l Layout) Example(i int) string {
+	running := append(l.Replicas(), l.Where(func(n Member) bool { return !n.Serves && !n.Job })...)
+	if len(running) == 0 {
+		return "NODE"
+	}
+	return running[min(i, len(running)-1)].Name
+}
+
+// Hint lists the nodes for a message, as in "n1 to n3, cache".
+func (l Layout) Hint() string {
+	names := l.Where(Member.numbered).Names()
+	if len(names) > 1 {
+		names = []string{names[0] + " to " + names[len(names)-1]}
+	}
+	named := l.Where(func(n Member) bool { return !n.numbered() && !n.Job })
+	return strings.Join(append(names, named.Names()...), ", ")
+}
+
+func (n Member) numbered() bool {
+	_, ok := Number(n.Name)
+	return ok
+}
+
+// Named returns the node or the group called name, or else the replica set.
+func (l Layout) Named(name string) Layout {
+	if name == "" {
+		return nil
+	}
+	if named := l.Where(func(n Member) bool { return n.Name == name || n.Group == name }); named != nil {
+		return named
+	}
+	return l.InSet(name)
+}
+
+// Scope returns the replicas among which a role or a quorum is resolved: those of the replica set or the group after
+// "of", and by default those of the first set. [Leaders] spans all sets.
+func (l Layout) Scope(w Word) Layout {
+	replicas := l.Where(func(n Member) bool { return n.Serves })
+	switch {
+	case w.ofNodes() && replicas.InSet(w.Of) != nil:
+		return replicas.InSet(w.Of)
+	case w.ofNodes():
+		return replicas.InGroup(w.Of)
+	case w.Name == Leaders || replicas == nil:
+		return replicas
+	}
+	return replicas.InSet(replicas[0].Set)
+}
+
+// Candidates returns the nodes that a selector can pick at some time. Only names select nodes that are no replicas.
+func (l Layout) Candidates(s Selector) Layout {
+	var all Layout
+	for _, w := range s.Words {
+		switch named := l.Named(w.Text); {
+		case named != nil:
+			all = append(all, named...)
+		case w.Text == All:
+			all = append(all, l.Where(func(n Member) bool { return n.Serves })...)
+		case w.Kind == Role || w.Kind == Drawn:
+			all = append(all, l.Scope(w)...)
+		}
+	}
+	return l.Where(func(n Member) bool { return slices.Contains(all, n) })
+}
+
+// HasLeader reports whether one of the nodes can be found to lead.
+func (l Layout) HasLeader() bool {
+	return slices.ContainsFunc(l, func(n Member) bool { return n.Serves && n.Leaders != NoLeader })
+}

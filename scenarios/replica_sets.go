@@ -1,0 +1,90 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+)
+
+// setSpec is the name of a group's or a service's replica set.
+func setSpec(v *string) *spec {
+	return text("its replica set; each set has its own leader, quorum and data, and its name is a selector "+
+		"(default: one set for each fixed primary)", "east", v)
+}
+
+// leadersSpec is the number of leaders of a program's replica set.
+func leadersSpec(p func() *plan.Program) *spec {
+	var value string
+	sp := text("exec: number of leaders in a replica set (default: one, or as many as leader names)", "many", &value,
+		string(selector.NoLeader), string(selector.OneLeader), string(selector.ManyLeaders))
+	parse := sp.leaf.set
+	sp.leaf.set = func(t string) error {
+		err := parse(t)
+		p().Leaders = selector.Leadership(value)
+		return err
+	}
+	return sp
+}
+
+// validateSets checks the replica sets and their leaders.
+func (t *Target) validateSets() (out []problem) {
+	planned := t.planned()
+	nodes := planned.Layout()
+	primaries := map[string][]string{} // by set
+	for _, g := range planned.NodeGroups() {
+		own := nodes.InGroup(g.Name)
+		if own == nil {
+			continue
+		}
+		bad := func(field, hint, format string, a ...any) {
+			out = append(out, problem{path: t.pathOf(g, field), msg: fmt.Sprintf(format, a...), hint: hint})
+		}
+		set := own[0].Set
+		outside := func(n plan.Node) bool { return n.Set != set }
+		switch {
+		case g.Set == "":
+		case !g.Serves:
+			bad("set", "remove set, or write replica: true", "%s is not a replica, so it is in no replica set", g.Name)
+		case !selector.ValidGroup(set) || slices.Contains(routings, set) || nodes.Named(set).Where(outside) != nil:
+			bad("set", "use a-z, 0-9, _ and -, and no selector or name of other nodes",
+				"%q cannot name a replica set", set)
+		}
+		p := planned.Of(g).Program
+		if p == nil || !g.Serves {
+			continue
+		}
+		fixed := planned.FixedLeaders(g, nodes).Replicas()
+		if primaries[set] == nil {
+			primaries[set] = fixed.Names()
+		}
+		switch {
+		case p.Leaders == selector.NoLeader && p.Leader.Asked():
+			bad("leaders", "remove one of them", "leaders is none, but leader is set")
+		case p.Leaders == selector.OneLeader && len(fixed) > 1:
+			bad("leaders", "write leaders: many", "leaders is one, but leader names %d nodes", len(fixed))
+		case p.Leaders != "" && p.Leaders != selector.NoLeader && own[0].Leaders == selector.NoLeader:
+			bad("leaders", "set target.leader", "brownout cannot determine this program's leaders")
+		case fixed == nil:
+		case fixed.InSet(set) == nil:
+			bad("leader", "write leader: "+nodes.InSet(set).Example(0), "%s is not in the replica set %s",
+				p.Leader.Node, set)
+		case own[0].Leaders == selector.OneLeader && !slices.Equal(primaries[set], fixed.Names()):
+			bad("leader", "write leaders: many, or give the groups different sets",
+				"%s and %s are both the leader of one replica set", primaries[set][0], fixed[0].Name)
+		}
+	}
+	return out
+}
+
+// pathOf returns the path of a group's field in the scenario.
+func (t *Target) pathOf(g plan.Group, field string) string {
+	switch {
+	case len(t.Groups) == 0, field == "leaders" && t.Program != nil && t.Program.Leaders != "":
+		return "target." + field
+	case isService(g):
+		return "target.services." + g.Program.Container.Service + "." + field
+	}
+	return "target.groups." + g.Name + "." + field
+}
