@@ -12,10 +12,11 @@ const (
 	Joining            // its addition was requested and is not yet verified
 	Leaving            // its removal was requested and is not yet verified
 	Removed            // keeps its data, and its process if that does not exit
+	Down               // left down by a fault; the store still lists it. An auxiliary node can be down, too
 )
 
 func (m Membership) String() string {
-	return [...]string{"member", "spare", "joining", "leaving", "removed"}[m]
+	return [...]string{"member", "spare", "joining", "leaving", "removed", "down"}[m]
 }
 
 // Membership returns the node's current relation to the store.
@@ -29,6 +30,9 @@ func (n *Node) IsMember() bool {
 	m := n.Membership()
 	return n.Serves() && (m == Member || m == Leaving)
 }
+
+// configured reports whether the store's configuration has the node.
+func (n *Node) configured() bool { return n.IsMember() || n.Serves() && n.Membership() == Down }
 
 // Founder reports whether the node's data descend from the store's first start. Any other node must not bootstrap a
 // cluster: it is a spare, or was wiped to be added again.

@@ -100,7 +100,7 @@ func (n *Node) Successor(ctx context.Context, shard int) (*Node, error) {
 	var best *Node
 	var most uint64
 	for _, s := range Shard(n.PeerStatuses(ctx), shard) {
-		if s.Node != n.name && s.Ready && (best == nil || s.Applied > most) {
+		if s.Node != n.name && s.Ready && !s.Absent && (best == nil || s.Applied > most) {
 			best, _ = n.sandbox.c.Node(s.Node)
 			most = s.Applied
 		}

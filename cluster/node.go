@@ -74,7 +74,7 @@ func (n *Node) Peers() []*Node {
 	if !n.Serves() {
 		return n.Members(n.group.Name)
 	}
-	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.IsMember() })
+	return slices.DeleteFunc(n.Replicas(), func(o *Node) bool { return o != n && !o.configured() })
 }
 
 // Rank is the node's position in [Node.Peers].

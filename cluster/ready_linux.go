@@ -337,7 +337,7 @@ func (n *Node) placed(st Status) Status {
 func (n *Node) readiness(ctx context.Context) Status {
 	p, probes := n.Target().(Prober)
 	switch {
-	case n.Completed():
+	case n.Completed(), n.Membership() == Down:
 		return Status{Node: n.name, Ready: true}
 	case n.group.Job:
 		return Status{Node: n.name, Err: errors.New("the job has not completed")}

@@ -12,6 +12,7 @@ import (
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
+	"brownout/internal/sys/access"
 )
 
 // startInTurn starts n once its group's dependencies hold. started has a channel for each node that its start closes.
@@ -126,10 +127,10 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	return nil
 }
 
-// cannotRun reports whether err is of a command that is missing or not executable, which no retry changes.
+// cannotRun reports whether no retry changes err: a command is missing or not executable, or a login was refused.
 func cannotRun(err error) bool {
 	e, ok := errors.AsType[*StepError](err)
-	return ok && (e.Result.Code == 126 || e.Result.Code == 127)
+	return ok && (e.Result.Code == 126 || e.Result.Code == 127) || access.Refused(err)
 }
 
 // blameStep returns the error of a failed init without the [NotReadyError] around it: the target has not run yet.
