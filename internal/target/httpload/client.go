@@ -18,6 +18,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 	"brownout/internal/workload"
 )
@@ -50,6 +51,8 @@ type caller struct {
 	requests map[history.Kind]plan.HTTPRequest
 	hosts    map[string]string // the default Host header, by address
 	probe    bool
+	access   *access.Access
+	base     access.DialFunc // connects without TLS
 	out      bytes.Buffer
 	in       bufio.Reader
 }
@@ -60,7 +63,9 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 		return nil, fmt.Errorf("read the HTTP requests: %w", err)
 	}
 	c := &caller{
-		Conns:    client.Conns{Connect: to.Connect},
+		Conns:    client.Conns{Connect: connector(load, to)},
+		access:   to.Access,
+		base:     to.Connect,
 		requests: map[history.Kind]plan.HTTPRequest{},
 		hosts:    map[string]string{},
 		probe:    to.Options[OptionProbe] != "",
@@ -84,13 +89,25 @@ func (c *caller) Supports(kind history.Kind) bool {
 // Call implements [client.Caller]. It returns when the whole body of the response has arrived.
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, op history.Request) client.Attempt {
 	planned := c.requests[op.Kind]
+	status, failed := c.send(ctx, addr, deadline, planned, op)
+	if failed.Err != nil {
+		return failed
+	}
+	return c.classify(planned, status)
+}
+
+// send returns the status of the response, or else the attempt that got none.
+func (c *caller) send(
+	ctx context.Context, addr string, deadline time.Time, planned plan.HTTPRequest, op history.Request,
+) (status int, failed client.Attempt) {
 	req, err := newRequest(planned, c.hosts[addr], op)
 	if err != nil {
-		return client.Attempt{Result: client.Refused, Err: err}
+		return 0, client.Attempt{Result: client.Refused, Err: err}
 	}
+	c.access.Authorize(req)
 	c.out.Reset()
 	if err := req.Write(&c.out); err != nil {
-		return client.Attempt{Result: client.Refused, Err: err}
+		return 0, client.Attempt{Result: client.Refused, Err: err}
 	}
 	var resp *http.Response
 	sent, err := c.Ask(ctx, addr, deadline, c.out.Bytes(), func(in *bufio.Reader) (err error) {
@@ -98,12 +115,12 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, op h
 		return err
 	})
 	if err != nil {
-		return client.NoReply(sent, err)
+		return 0, client.NoReply(sent, err)
 	}
 	if req.Close || resp.Close || resp.StatusCode == http.StatusSwitchingProtocols || c.in.Buffered() > 0 {
 		c.Drop(addr)
 	}
-	return c.classify(planned, resp.StatusCode)
+	return resp.StatusCode, client.Attempt{}
 }
 
 // readResponse skips interim responses, such as 103 Early Hints, and discards the body of the final one.
@@ -131,7 +148,7 @@ func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
 	}
 	a := client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status))}
 	// After any other status, such as a proxy's 504, the application may have done the work.
-	if IsRead(r) || status/100 == 4 {
+	if isRead(r) || status/100 == 4 {
 		a.Result = client.Refused
 	}
 	return a

@@ -58,8 +58,8 @@ func idOf(op history.Request) int64 {
 	return id % history.Again
 }
 
-// IsRead reports whether a request's method is defined to change nothing.
-func IsRead(r plan.HTTPRequest) bool {
+// isRead reports whether a request's method is defined to change nothing.
+func isRead(r plan.HTTPRequest) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
 }
 

@@ -1,0 +1,75 @@
+package httpload
+
+import (
+	"context"
+	"maps"
+	"net/http"
+	"slices"
+
+	"brownout/internal/escape/secret"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/sys/access"
+	"brownout/internal/workload"
+)
+
+// connector returns the function that opens a load's connections. target.tls describes the client port of the replicas.
+// Any other server, such as an application in front of them, may lack TLS unless the load names its scheme.
+func connector(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
+	isReplica := func(n workload.Node) bool { return n.Replica && n.Addr == to.Endpoints[0].Addr }
+	switch {
+	case load.Scheme == "http":
+		return to.Connect
+	case load.Scheme == "https", to.Nodes == nil, slices.ContainsFunc(to.Nodes(), isReplica):
+		return to.Access.Dial(to.Connect)
+	}
+	return to.Access.DialAny(to.Connect)
+}
+
+// Admit returns an [access.RefusedError] if the server refuses the login or the TLS settings of a request. It sends a
+// request that may change something only after the server has refused a HEAD of its path.
+//
+// Only Admit takes a 401 for a refusal. During the load, a fault of the application's user store can cause one.
+func (c *caller) Admit(ctx context.Context, addr, key string) error {
+	deadline, _ := ctx.Deadline()
+	op := history.Request{Key: key, Value: "v0"}
+	for _, name := range slices.Sorted(maps.Keys(c.requests)) {
+		r := c.requests[name]
+		harmless := r
+		if !isRead(r) {
+			harmless.Method = http.MethodHead
+			harmless.Body = ""
+		}
+		status, failed := c.send(ctx, addr, deadline, harmless, op)
+		if status == http.StatusUnauthorized && !isRead(r) {
+			status, failed = c.send(ctx, addr, deadline, r, op)
+		}
+		switch {
+		case access.Refused(failed.Err):
+			return failed.Err
+		case failed.Err != nil:
+			return c.access.MissingTLS(ctx, c.base, addr)
+		case status == http.StatusBadRequest:
+			if err := c.access.MissingTLS(ctx, c.base, addr); err != nil {
+				return err
+			}
+		case status == http.StatusUnauthorized && !accepts(r, status):
+			return c.loginRefused(addr, r)
+		}
+	}
+	return nil
+}
+
+// loginRefused names the field that holds the credentials of a request.
+func (c *caller) loginRefused(addr string, r plan.HTTPRequest) error {
+	answer := "HTTP 401 to the request " + r.Name
+	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
+		if secret.Named(name) {
+			return &access.RefusedError{
+				What:   addr + " refused the login (" + answer + ")",
+				Remedy: "correct the header " + name + " in workload.requests or workload.headers",
+			}
+		}
+	}
+	return c.access.LoginRefused(addr, answer)
+}
