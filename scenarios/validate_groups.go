@@ -163,9 +163,6 @@ func (t *Target) programs() (all []*plan.Program) {
 	return all
 }
 
-// needsClient reports whether brownout generates the load itself.
-func (s *Scenario) needsClient() bool { return !s.ClusterOnly && s.Workload.Tool == nil }
-
 // validateEntry checks that clients can reach the nodes that workload.endpoints names.
 func (s *Scenario) validateEntry() []problem {
 	t := &s.Target
@@ -194,13 +191,16 @@ func (s *Scenario) validateEntry() []problem {
 	p := cmp.Or(of.Program, &plan.Program{})
 	builtIn := of.Program == nil && of.Kind != plan.ExecKind
 	switch {
+	case s.Workload.Kind == plan.HTTPKind:
+		return s.httpEntryProblems(of)
 	case !builtIn && places[entry].Auxiliary && p.Port == 0:
 		return at("set its port", "%s has no client port", endpoints)
-	case !s.needsClient():
+	case s.ClusterOnly || !s.Workload.Source().Adjustable:
 	case !builtIn && len(p.Client) == 0:
 		return []problem{{
 			path: "target.client", msg: "target " + of.Kind + " has no client protocol",
-			hint: "write client: redis, or the command of a client program; or run a load tool with workload.command",
+			hint: "write client: redis, or the command of a client program; " +
+				"or send requests with workload.kind: http, or run a load tool with workload.command",
 		}}
 	case endpoints == selector.Client &&
 		(builtIn || len(p.Client) == 1 && slices.Contains(program.Protocols, p.Client[0])):

@@ -274,6 +274,10 @@ func (s *Scenario) httpEntryProblems(of plan.Target) []problem {
 	case load.Port == 0 && of.Program != nil && of.Program.Port == 0 && !slices.Contains(routings, s.Workload.Endpoints):
 		p.msg = s.Workload.Endpoints + " has no client port"
 		p.hint = "write workload.port: 8080"
+	case load.Scheme == "https" && s.Target.planned().TLS == nil:
+		p.path = "workload.scheme"
+		p.msg = "https needs target.tls"
+		p.hint = "write target.tls: {ca: ./ca.pem}"
 	default:
 		return nil
 	}
