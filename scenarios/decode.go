@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -30,6 +29,8 @@ type spec struct {
 	free   func(key string) *spec // of a mapping whose keys are the user's
 	or     []*spec                // other forms, where it is not known yet which one is meant: for the schema
 	unless string                 // of a required field: another field that makes it optional
+
+	instead map[string][]correction // of a mapping: what to try for a word of absent
 
 	unchecked bool // the schema accepts any value
 	anyCase   bool // of a mapping: its fields may be in any letter case
@@ -90,14 +91,6 @@ func (s *spec) expected() string {
 	return "fields: " + strings.Join(s.names(), ", ")
 }
 
-// wanted suggests how to write a field that is missing.
-func (s *spec) wanted(name string) string {
-	if s.leaf != nil {
-		return "write " + name + ": " + s.leaf.example
-	}
-	return name + " has " + s.expected()
-}
-
 // A mark is where a path's node stands.
 type mark struct {
 	at    yamldoc.Position
@@ -109,13 +102,15 @@ type decoder struct {
 	marks  map[string]mark
 	failed []string // paths that could not be decoded; what depends on them is not judged
 	errs   []*Error
-	above  []level // the mappings around what is being decoded
+	offers map[string]offer // by the path of their error
+	above  []level          // the mappings around what is being decoded
 }
 
 // A level is a mapping and its path.
 type level struct {
 	spec *spec
 	path string
+	node *yamldoc.Node // nil unless it is being decoded
 }
 
 // fail records a mistake at a place.
@@ -245,7 +240,7 @@ type hinted struct{ msg, hint string }
 func (h *hinted) Error() string { return h.msg }
 
 func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
-	d.above = append(d.above, level{s, path})
+	d.above = append(d.above, level{s, path, n})
 	defer func() { d.above = d.above[:len(d.above)-1] }()
 	for _, e := range n.Keys {
 		if in := s.within(n, e.Key); in != "" {
@@ -292,7 +287,7 @@ func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 		_, optional := seen[f.spec.unless]
 		if _, ok := seen[f.name]; f.required && !f.spec.checked && !ok && !optional &&
 			!slices.Contains(d.failed, join(path, f.name)) {
-			d.fail(join(path, f.name), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), f.spec.wanted(f.name))
+			d.missing(n, f, path)
 		}
 	}
 	if len(s.oneOf) > 0 && !slices.ContainsFunc(s.oneOf, func(o string) bool { _, ok := seen[o]; return ok }) && !d.bad(path) {
@@ -319,73 +314,6 @@ func (s *spec) within(n *yamldoc.Node, key string) string {
 		}
 	}
 	return ""
-}
-
-// unknown records a key of n that is no field.
-func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
-	msg := fmt.Sprintf("unknown field %q", e.Key)
-	hint := ""
-	if why, ok := s.absent[e.Key]; ok {
-		msg = why
-	} else if in := s.within(n, e.Key); in != "" {
-		hint = fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, in, s.field(in).spec.field(e.Key).spec.sample(e.Value))
-	} else {
-		// The very word in another place is more likely meant than one that is like it here.
-		hint = cmp.Or(d.around(e.Key), nearest.Hint(strings.ToLower(e.Key), s.names()), d.elsewhere(e.Key),
-			"valid fields: "+strings.Join(s.names(), ", "))
-	}
-	d.fail(join(path, e.Key), e.At, len([]rune(e.Key)), msg, hint)
-	if meant := nearest.Word(strings.ToLower(e.Key), s.names()); meant != "" {
-		d.failed = append(d.failed, join(path, meant)) // it is there, misspelt
-	}
-}
-
-// sample is a value as the file has it, or one that could be there.
-func (s *spec) sample(n *yamldoc.Node) string {
-	if n.Kind == yamldoc.Scalar && n.Raw != "" {
-		return n.Raw
-	}
-	if s.leaf != nil {
-		return s.leaf.example
-	}
-	return "{...}"
-}
-
-// around says that a field of this name belongs into a mapping around the one that is
-// being decoded; empty if none has it.
-func (d *decoder) around(name string) string {
-	here := d.above[len(d.above)-1]
-	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
-		if l.spec.field(name) != nil {
-			d.failed = append(d.failed, join(l.path, name)) // it is there, a level too low
-			return fmt.Sprintf("%s is a field of %s, at the same level as %s",
-				name, last(l.path), next(l.path, here.path))
-		}
-	}
-	return ""
-}
-
-// elsewhere says in which one place of the whole scenario a field of this name may be
-// written; empty if there is none, or more.
-func (d *decoder) elsewhere(name string) string {
-	if under(d.above[len(d.above)-1].path, "timeline.faults") || under(d.above[len(d.above)-1].path, "timeline.fixes") {
-		return "" // what a fault has is said in full: who guesses its words does not mean the rest of the scenario
-	}
-	if all := d.above[0].spec.find(name, ""); len(all) == 1 {
-		return "did you mean " + all[0] + "?"
-	}
-	return ""
-}
-
-// find returns the paths of all fields of this name but those in lists.
-func (s *spec) find(name, path string) (paths []string) {
-	for _, f := range s.fields {
-		if f.name == name {
-			paths = append(paths, join(path, name))
-		}
-		paths = append(paths, f.spec.find(name, join(path, f.name))...)
-	}
-	return paths
 }
 
 // next is the first name on the way from top down to path.

@@ -1,6 +1,7 @@
 package scenarios
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -8,7 +9,6 @@ import (
 	"strings"
 	"sync"
 
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -27,9 +27,13 @@ func (doc *document) apply(set []string) (errs Errors) {
 	for _, text := range set {
 		if err := doc.override(text); err != nil {
 			e := &Error{File: "--set " + text, Msg: err.Error()}
-			if h, ok := err.(*hinted); ok {
+			if h, ok := errors.AsType[*hinted](err); ok {
 				e.Msg = h.msg
 				e.Hint = h.hint
+			}
+			if u, ok := err.(*unknownPath); ok {
+				_, value, _ := strings.Cut(text, "=")
+				e.Hint = doc.pathHint(u, value)
 			}
 			errs = append(errs, e)
 		}
@@ -211,47 +215,6 @@ func index(rest, done string) (int, string, error) {
 		return 0, "", &hinted{fmt.Sprintf("%s is a list", done), fmt.Sprintf("add an index, such as %s[0]", done)}
 	}
 	return i, after, nil
-}
-
-// unknownPath says which part of a path does not exist, and what was meant:
-// a neighbour, or a field of that name elsewhere.
-func (doc *document) unknownPath(sp *spec, rest, done string) error {
-	name := rest
-	if i := strings.IndexAny(rest, ".["); i > 0 {
-		name = rest[:i]
-	}
-	where := "a scenario"
-	if done != "" {
-		where = done
-	}
-	hint := ""
-	if n := doc.root.Find(done); n != nil {
-		if in := sp.within(n, name); in != "" {
-			return &hinted{fmt.Sprintf("%s has no field %q", where, name), fmt.Sprintf("did you mean %q?", join(join(done, in), rest))}
-		}
-	}
-	for _, p := range paths(scenarioSpec(new(Scenario)), "") {
-		if strings.HasSuffix(p, "."+name) {
-			hint = fmt.Sprintf("did you mean %q?", p+rest[len(name):])
-			break
-		}
-	}
-	if hint == "" {
-		hint = nearest.Hint(name, sp.names())
-	}
-	if hint == "" {
-		hint = "valid fields: " + strings.Join(sp.names(), ", ")
-	}
-	return &hinted{fmt.Sprintf("%s has no field %q", where, name), hint}
-}
-
-// paths lists all fields that are not inside lists.
-func paths(sp *spec, at string) (out []string) {
-	for _, f := range sp.fields {
-		p := join(at, f.name)
-		out = append(append(out, p), paths(f.spec, p)...)
-	}
-	return out
 }
 
 // asYAML writes a value so that it fits anywhere, also between braces.

@@ -1,7 +1,6 @@
 package scenarios
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
@@ -13,7 +12,6 @@ import (
 	"strings"
 
 	"brownout/internal/escape/secret"
-	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/scenarios/internal/yamldoc"
 )
@@ -61,9 +59,8 @@ func readScenario(arg string) (src []byte, name string, err error) {
 		return src, "builtin:" + arg, nil
 	}
 	src, err = readFile(arg)
-	if errors.Is(err, os.ErrNotExist) && arg == filepath.Base(arg) && filepath.Ext(arg) == "" {
-		hint := cmp.Or(nearest.Hint(arg, names()), "brownout list shows the built-in scenarios")
-		return nil, "", &Error{File: arg, Msg: "no such file or built-in scenario", Hint: hint}
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, "", notFound(arg)
 	}
 	if e, ok := errors.AsType[*Error](err); ok {
 		return nil, "", Errors{e}
@@ -83,7 +80,7 @@ func readFile(name string) ([]byte, error) {
 	defer f.Close()
 	st, err := f.Stat()
 	if err == nil && st.IsDir() {
-		return nil, fmt.Errorf("%s is a directory", name)
+		return nil, fmt.Errorf("%s is a directory; run the scenarios in it with: brownout test %[1]s", name)
 	}
 	b, err := io.ReadAll(io.LimitReader(f, yamldoc.MaxBytes+1))
 	if err == nil && len(b) > yamldoc.MaxBytes {
@@ -259,11 +256,24 @@ func (doc *document) besideIt() {
 	}
 }
 
-// scenario decodes and checks the tree.
+// scenario decodes and checks the tree, and verifies the hints of its errors.
 func (doc *document) scenario() (*Scenario, Errors) {
-	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	doc.besideIt()
 	d := &decoder{marks: map[string]mark{}}
+	s, errs := doc.check(d)
+	return s, verifyHints(doc.root, errs, d.offers, doc.errorsWith)
+}
+
+// errorsWith returns the errors that the document has with another tree.
+func (doc *document) errorsWith(root *yamldoc.Node) Errors {
+	changed := *doc
+	changed.root = root
+	_, errs := changed.check(&decoder{marks: map[string]mark{}})
+	return errs
+}
+
+func (doc *document) check(d *decoder) (*Scenario, Errors) {
+	s := &Scenario{ClusterOnly: doc.clusterOnly}
 	d.decode(doc.root, scenarioSpec(s), "")
 	if errs := doc.loadCompose(&s.Target, d); errs != nil {
 		return s, errs

@@ -387,7 +387,7 @@ func (s *Sweep) override(set []string) (errs Errors) {
 	for _, f := range s.Factors {
 		if _, err := s.base.locate(foldPath(f.Path)); err != nil {
 			e := &Error{Path: f.Path, Line: f.at.Line, Col: f.at.Col, Width: utf8.RuneCountInString(f.Path), Msg: err.Error()}
-			if h, ok := err.(*hinted); ok {
+			if h, ok := errors.AsType[*hinted](err); ok {
 				e.Msg = h.msg
 				e.Hint = h.hint
 			}

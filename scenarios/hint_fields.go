@@ -1,0 +1,214 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/nearest"
+	"brownout/internal/target/compose"
+	"brownout/internal/target/program"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+const unknownField = "unknown field"
+
+// otherNames maps a field of other tools, or of other faults, to those that may be meant. The value decides.
+var otherNames = map[string][]string{
+	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
+	"source": {"from"}, "src": {"from"}, "destination": {"to"}, "dst": {"to"},
+	"delay": {"add"}, "latency": {"add"}, "by": {"add"}, "duration": {"length", "for", "baseline"}, "start": {"at"},
+	"rate": {"limit", "percent"}, "bandwidth": {"limit"}, "max": {"limit"}, "size": {"limit", "value"},
+	"limit": {"percent"}, "loss": {"percent"}, "probability": {"percent"}, "percentage": {"percent"},
+	"operation": {"op"}, "type": {"kind"}, "replicas": {"nodes"}, "count": {"nodes"}, "environment": {"env"},
+	"cmd": {"command"}, "settings": {"config"}, "options": {"config"}, "value_size": {"value"},
+	"vus": {"clients"}, "threads": {"clients"}, "concurrency": {"clients"}, "connections": {"clients"},
+	"rps": {"rate"}, "qps": {"rate"}, "distribution": {"dist"}, "cooldown": {"recovery"},
+	"thresholds": {"expect"}, "assert": {"expect"}, "assertions": {"expect"}, "expectations": {"expect"},
+}
+
+// unknown records a key of n that is no field, with the ways to correct it.
+func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string) {
+	from := location{path, e.Key}
+	key := strings.ToLower(e.Key)
+	why, known := s.absent[e.Key]
+	d.fail(from.path(), e.At, len([]rune(e.Key)), cmp.Or(why, fmt.Sprintf("%s %q", unknownField, e.Key)), "")
+	words := nearest.Words(key, s.names())
+	if words != nil {
+		d.failed = append(d.failed, join(path, words[0])) // it is there, misspelt
+	}
+	if known {
+		d.offer("", s.instead[e.Key]...)
+		return
+	}
+	if len(d.errs) > maxErrors {
+		return
+	}
+	all := slices.Concat(s.beside(n, e, from), d.around(from))
+	for _, w := range words {
+		c := correction{hint: nearest.Question([]string{w}), from: from, to: location{path, w}}
+		if s.field(w).spec.fits(e.Value) || n.Entry(w) == nil && d.places(key) == nil {
+			c.name = w
+		}
+		all = append(all, c)
+	}
+	all = append(all, d.elsewhere(e, from, key)...)
+	for _, name := range otherNames[key] {
+		if s.field(name) != nil {
+			c := correction{from: from, to: location{path, name}}
+			c.hint = fmt.Sprintf("write %s: %s instead", name, sample(e.Value))
+			if n.Entry(name) == nil {
+				c.name = name
+			}
+			all = slices.Insert(all, 0, c)
+		}
+		all = append(all, d.elsewhere(e, from, name)...)
+	}
+	d.offer("valid fields: "+strings.Join(s.names(), ", "), all...)
+}
+
+// fits reports whether a value has a shape that s accepts.
+func (s *spec) fits(n *yamldoc.Node) bool {
+	switch n.Kind {
+	case yamldoc.Mapping:
+		return s.fields != nil || s.free != nil
+	case yamldoc.List:
+		return s.item != nil || s.leaf != nil && s.leaf.separators != nil
+	}
+	return s.leaf != nil
+}
+
+// sample is a value as the file has it, or its shape.
+func sample(n *yamldoc.Node) string {
+	switch n.Kind {
+	case yamldoc.List:
+		return "[...]"
+	case yamldoc.Mapping:
+		return "{...}"
+	}
+	return cmp.Or(n.Raw, "...")
+}
+
+// beside moves an entry of n into the mappings next to it that have such a field.
+func (s *spec) beside(n *yamldoc.Node, e yamldoc.Entry, from location) (out []correction) {
+	for _, f := range s.fields {
+		inner := f.spec.field(e.Key)
+		if inner == nil || n.Entry(f.name) == nil || !inner.spec.fits(e.Value) {
+			continue
+		}
+		to := location{join(from.parent, f.name), e.Key}
+		hint := fmt.Sprintf("%s is a field of %s: write %[2]s: {%[1]s: %[3]s, ...}", e.Key, f.name, sample(e.Value))
+		out = append(out, correction{hint: hint, name: to.path(), from: from, to: to})
+	}
+	return out
+}
+
+// around moves an entry into the mappings around its own that have such a field.
+func (d *decoder) around(from location) (out []correction) {
+	for _, l := range slices.Backward(d.above[:len(d.above)-1]) {
+		if l.spec.field(from.key) == nil {
+			continue
+		}
+		c := correction{from: from, to: location{l.path, from.key}}
+		c.hint = fmt.Sprintf("%s is a field of %s, at the same level as %s",
+			from.key, last(l.path), next(l.path, from.parent))
+		if l.node.Entry(from.key) == nil {
+			d.failed = append(d.failed, c.to.path()) // it is there, a level too low
+			c.name = from.key + " in " + last(l.path)
+			out = append(out, c)
+		}
+	}
+	return out
+}
+
+// elsewhere moves an entry to the other fields called name.
+func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
+	for _, l := range d.places(name) {
+		if l.path == from.parent {
+			continue
+		}
+		c := correction{from: from, to: location{l.path, name}}
+		c.hint = "did you mean " + c.to.path() + "?"
+		if l.spec.field(name).spec.fits(e.Value) && under(l.path, from.parent) {
+			c.name = c.to.path()
+		}
+		out = append(out, c)
+	}
+	return out
+}
+
+// mostPlaces bounds how many fields of one name are tried.
+const mostPlaces = 6
+
+// places returns the mappings that have a field called name, the nearest first. A field of a list's item, such as a
+// fault, stays in that item.
+func (d *decoder) places(name string) (out []level) {
+	for _, l := range slices.Backward(d.above) {
+		for _, found := range l.spec.having(name, l.path) {
+			if !slices.ContainsFunc(out, func(o level) bool { return o.path == found.path }) {
+				out = append(out, found)
+			}
+		}
+		if strings.HasSuffix(l.path, "]") {
+			break
+		}
+	}
+	return out[:min(len(out), mostPlaces)]
+}
+
+// having returns the mappings at and below s that have a field called name, breadth first. It enters no list and no
+// kind of fault.
+func (s *spec) having(name, path string) (out []level) {
+	for queue := []level{{spec: s, path: path}}; len(queue) > 0; queue = queue[1:] {
+		l := queue[0]
+		if l.spec.field(name) != nil {
+			out = append(out, l)
+		}
+		for _, f := range l.spec.fields {
+			if !slices.Contains(l.spec.oneOf, f.name) {
+				queue = append(queue, level{spec: f.spec, path: join(l.path, f.name)})
+			}
+		}
+	}
+	return out
+}
+
+// missing records a required field that n lacks.
+func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
+	to := location{path, f.name}
+	d.fail(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), "")
+	if f.spec.leaf == nil {
+		d.offer(f.name + " has " + f.spec.expected())
+		return
+	}
+	words := f.name + ": " + f.spec.leaf.example
+	d.offer("", correction{hint: "write " + words, name: words, to: to, value: scalar(f.spec.leaf.example)})
+}
+
+// refuseProgram takes the fields that describe a user's program out of the spec of a built-in target. If they were
+// read, the target would be validated as a program that lacks the others.
+func refuseProgram(sp *spec, n *yamldoc.Node, kind string) {
+	if kind == program.Kind.Name || kind == compose.Kind.Name {
+		return
+	}
+	sp.absent = map[string]string{}
+	sp.instead = map[string][]correction{}
+	for _, f := range programFields(new(Target)) {
+		e := n.Entry(f.name)
+		if e == nil || e.Value.Kind == yamldoc.Mapping && len(e.Value.Keys) == 0 {
+			continue
+		}
+		sp.fields = slices.DeleteFunc(sp.fields, func(o field) bool { return o.name == f.name })
+		sp.absent[f.name] = fmt.Sprintf("the target %s is started by brownout; %s is for kind: exec", kind, f.name)
+		exec := correction{hint: "write kind: exec", name: "kind: exec", value: scalar(program.Kind.Name)}
+		exec.to.parent = "target.kind"
+		if n.Entry("command") != nil || n.Entry("kind") == nil {
+			sp.instead[f.name] = []correction{exec}
+		}
+		if n.Entry("command") == nil || n.Entry("kind") != nil {
+			remove := correction{hint: "remove " + f.name, name: "to remove it", from: location{"target", f.name}}
+			sp.instead[f.name] = append(sp.instead[f.name], remove)
+		}
+	}
+}

@@ -1,0 +1,37 @@
+package scenarios
+
+import (
+	"cmp"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"brownout/internal/nearest"
+)
+
+// notFound is the error for a name that is neither a file nor a built-in scenario. It suggests a similar file, or else
+// similar built-in scenarios.
+func notFound(arg string) *Error {
+	dir, base := filepath.Split(arg)
+	stem := strings.TrimSuffix(base, filepath.Ext(base))
+	entries, _ := os.ReadDir(cmp.Or(dir, ".")) // without them, there is no similar file
+	files := map[string]string{}
+	var stems []string
+	for _, e := range entries {
+		if ext := filepath.Ext(e.Name()); (ext == ".yaml" || ext == ".yml") && e.Name() != base && !e.IsDir() {
+			name := strings.TrimSuffix(e.Name(), ext)
+			stems = append(stems, name)
+			files[name] = dir + e.Name()
+		}
+	}
+	e := &Error{File: arg, Msg: "no such file or built-in scenario", Err: os.ErrNotExist}
+	similar := nearest.Names(stem, names())
+	if _, ok := Get(stem); ok {
+		similar = []string{stem}
+	}
+	e.Hint = cmp.Or(nearest.Question(similar), "brownout list shows the built-in scenarios; brownout init writes a file")
+	if file := cmp.Or(files[stem], files[nearest.Word(stem, stems)]); file != "" {
+		e.Hint = "did you mean " + file + "?"
+	}
+	return e
+}

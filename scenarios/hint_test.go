@@ -1,0 +1,169 @@
+package scenarios
+
+import (
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/scenarios/internal/yamldoc"
+)
+
+func errorsIn(src string, set ...string) Errors {
+	_, _, err := parse([]byte(src), "x.yaml", set)
+	errs, _ := errors.AsType[Errors](err)
+	return errs
+}
+
+func TestOneMistakeHasOneErrorAndItsHint(t *testing.T) {
+	const timeline = "timeline: {baseline: 2s}\n"
+	fault := func(f string) string { return "timeline: {faults: [{at: 0s, for: 3s, " + f + "}]}\n" }
+	slow := fault("disk.delay: {on: leader, add: 5ms}")
+	for _, tt := range []struct{ text, set, want string }{
+		{timeline + `target: {kind: etcd, version: "3.5"}`, "", "did you mean target.config.version?"},
+		{timeline + "load: {rate: 100/s}", "", "did you mean workload.load?"},
+		{timeline + "workload: {value: 1KiB}\nload: {rate: 100/s}", "", "write workload: {load: {...}, ...}"},
+		{timeline + "load: [{at: 0s, for: 1s, rate: 2x}]", "", "write timeline: {load: [...], ...}"},
+		{"baseline: 2s", "", "did you mean timeline.baseline?"},
+		{timeline + "baseline: 3s", "", "set already; merge the two, or remove one"},
+		{timeline + "replicas: 5", "", "did you mean target.nodes?"},
+		{timeline + "workload: {value: 4096}", "", "write 4096B"},
+		{slow + "target: {kind: redis, port: 6379}", "", "remove port"},
+		{slow + "target: {command: /bin/store, port: 6379, client: redis}", "", "write kind: exec"},
+		{fault("io.delay: {on: leader, add: 5ms}"), "", `did you mean "disk.delay"?`},
+		{fault("latency: {on: leader, add: 5ms}"), "", `did you mean "disk.delay"?`},
+		{fault("net.delay: {on: leader, add: 5ms}"), "", "write from: leader instead"},
+		{fault("disk.delay: {on: leader, latency: 5ms}"), "", "write add: 5ms instead"},
+		{"timeline: {baseline: 2s, recovry: 2}", "", "the closest is recovery, but then: 2 has no unit"},
+		{timeline, "timeout=2s", `did you mean "workload.timeout"?`},
+		{timeline, "load.rate=5/s", `did you mean "workload.load.rate"?`},
+	} {
+		errs := errorsIn("version: 1\nname: x\n"+tt.text, strings.Fields(tt.set)...)
+		if len(errs) != 1 || !strings.HasSuffix(errs[0].Msg+errs[0].Hint, tt.want) {
+			t.Errorf("%s %s: want one error that ends with %q, got:\n%v", tt.text, tt.set, tt.want, errs)
+		}
+	}
+}
+
+// A slip is a scenario with one generated mistake, which is at a key of the mapping at parent.
+type slip struct {
+	root        *yamldoc.Node
+	parent, key string
+}
+
+// moved returns the scenario with the entry under another name or parent, or with another value if text is set.
+// Without a key, the entry is removed.
+func (s slip) moved(parent, key, text string) slip {
+	root := s.root.Clone()
+	n := root.Find(s.parent)
+	value := scalar(text)
+	if text == "" {
+		value = n.Entry(s.key).Value
+	}
+	n.Keys = slices.DeleteFunc(n.Keys, func(e yamldoc.Entry) bool { return e.Key == s.key })
+	if key == "" {
+		return slip{root, s.parent, s.key}
+	}
+	to := ensure(root, parent)
+	to.Keys = append(to.Keys, yamldoc.Entry{Key: key, Value: value})
+	return slip{root, parent, key}
+}
+
+// slips misspells, misplaces and omits each field below path, and misspells each value or drops its unit. It skips the
+// fields in seen.
+func slips(root *yamldoc.Node, path string, above []string, seen map[string]bool) (out []slip) {
+	n := root.Find(path)
+	for i := range n.Items {
+		out = append(out, slips(root, fmt.Sprintf("%s[%d]", path, i), above, seen)...)
+	}
+	for _, e := range n.Keys {
+		out = append(out, slips(root, join(path, e.Key), append(slices.Clip(above), path), seen)...)
+		id := strings.TrimRight(last(path), "[]0123456789") + " " + e.Key
+		if seen[id] {
+			continue
+		}
+		seen[id] = true
+		s := slip{root, path, e.Key}
+		out = append(out, s.moved(path, e.Key+"x", ""), s.moved(path, "", ""))
+		places := slices.Clone(above[max(0, len(above)-2):])
+		for _, other := range n.Keys {
+			if other.Key != e.Key && other.Value.Kind == yamldoc.Mapping {
+				places = append(places, join(path, other.Key))
+			}
+		}
+		for _, p := range places {
+			if root.Find(p).Entry(e.Key) == nil {
+				out = append(out, s.moved(p, e.Key, ""))
+			}
+		}
+		if number := regexp.MustCompile(`^[0-9.]+`).FindString(e.Value.Text); number != "" {
+			out = append(out, s.moved(path, e.Key, number), s.moved(path, e.Key, "4096"))
+		} else if e.Value.Text != "" {
+			out = append(out, s.moved(path, e.Key, e.Value.Text+"x"))
+		}
+	}
+	return out
+}
+
+// followed returns the scenarios that a user writes after reading e, one for each alternative. It reads only the text.
+func (s slip) followed(e *Error) (out []slip) {
+	var m []string
+	says := func(pattern string) bool {
+		m = regexp.MustCompile(pattern).FindStringSubmatch(strings.TrimSuffix(e.Msg+" — "+e.Hint, " — "))
+		return m != nil
+	}
+	switch {
+	case says(`^unknown field .* — did you mean "(.*)"\?$`), says(` — write (\w+): .* instead$`):
+		out = append(out, s.moved(s.parent, m[1], ""))
+	case says(`^unknown field .* — did you mean (?:(.*)\.)?(\w+)\?$`):
+		out = append(out, s.moved(m[1], m[2], ""))
+	case says(`is a field of (\S+): write`):
+		out = append(out, s.moved(join(s.parent, m[1]), s.key, ""))
+	case says(`at the same level as (\S+)$`):
+		out = append(out, s.moved(strings.TrimSuffix(s.parent[:strings.LastIndex(s.parent, m[1])], "."), s.key, ""))
+	case says(` — remove ` + s.key + `$`):
+		out = append(out, s.moved("", "", ""))
+	case says(` — write ` + s.key + `: ([^,]+)$`), says(`has no unit; write (.*)$`):
+		for _, value := range alternatives.Split(m[1], -1) {
+			out = append(out, s.moved(s.parent, s.key, value))
+		}
+	case says(`"(.*?)".* — did you mean "([^"]*)"\?$`):
+		out = append(out, s.moved(s.parent, s.key, strings.Replace(s.root.Find(e.Path).Text, m[1], m[2], 1)))
+	}
+	return out
+}
+
+func TestFollowingAHintCausesNoNewError(t *testing.T) {
+	seen := map[string]bool{}
+	mistakes := 0
+	applied := 0
+	for _, name := range names() {
+		src, _ := Get(name)
+		doc, errs := open(src, "builtin:"+name)
+		if errs != nil {
+			t.Fatal(errs)
+		}
+		for _, s := range slips(doc.root, "", nil, seen) {
+			before := errorsIn(s.root.Block(""))
+			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == join(s.parent, s.key) })
+			if i < 0 {
+				continue
+			}
+			mistakes++
+			for _, next := range s.followed(before[i]) {
+				applied++
+				for _, e := range errorsIn(next.root.Block("")) {
+					if !slices.ContainsFunc(before, func(b *Error) bool { return b != before[i] && b.Msg == e.Msg }) {
+						t.Errorf("%s: following\n%v\ngives\n%v", name, before[i], e)
+					}
+				}
+			}
+		}
+	}
+	t.Logf("applied %d hints for %d mistakes", applied, mistakes)
+	if applied < 500 {
+		t.Errorf("only %d hints were applied", applied)
+	}
+}
