@@ -52,9 +52,14 @@ runs:
         INCONCLUSIVE: ${{ inputs.inconclusive }}
       run: |
         code=0
-        sudo -E env "PATH=$PATH" brownout test $SCENARIOS $ARGS --out "$OUT" || code=$?
+        # Even sudo -E drops PATH, PYTHONPATH, LD_* and more, and sudo logs its arguments. So pass a private file.
+        saved=$(mktemp)
+        (unset "${!SUDO_@}"; env -0) >"$saved"
+        restore='while IFS= read -rd "" v; do export "$v" 2>/dev/null; done <"$0"; rm -f "$0"; exec "$@"'
+        sudo bash -c "$restore" "$saved" brownout test $SCENARIOS $ARGS --out "$OUT" || code=$?
+        rm -f "$saved"
         echo "exit-code=$code" >>"$GITHUB_OUTPUT"
-        # Only root can read the nodes' data, and the upload does not run as root.
+        # brownout gives its output to this user, unless it was killed.
         [ ! -d "$OUT" ] || sudo chown -R "$(id -u)" "$OUT"
         if [ "$code" = 4 ] && [ "$INCONCLUSIVE" = warn ]; then
           echo "::warning::brownout was inconclusive, which is not a pass"

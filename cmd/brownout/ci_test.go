@@ -18,9 +18,10 @@ import (
 // report into the directory in its last argument, and exits with the code in the file "code".
 var fakeTools = map[string]string{
 	"brownout": `echo "$@" >>calls; [ "$1" = test ] || exit 0
+printf %s "$PYTHONPATH,$LD_LIBRARY_PATH" >environment
 for last; do :; done
 mkdir -p "$last" && echo '<testsuites/>' >"$last/junit.xml"; exit "$(cat code)"`,
-	"sudo": `[ "$1" != -E ] || shift; exec "$@"`,
+	"sudo": `[ "$1" != -E ] || shift; unset PYTHONPATH LD_LIBRARY_PATH; exec "$@"`,
 	"make": "", "git": "", "install": "",
 }
 
@@ -109,7 +110,7 @@ func TestGitHubAction(t *testing.T) {
 		r, with, got := newFakeRunner(t, tt.code), maps.Clone(example), 0
 		with["inconclusive"] = tt.inconclusive
 		for _, s := range action.Runs.Steps {
-			var env []string
+			env := []string{"PYTHONPATH=my lib\n$x", "LD_LIBRARY_PATH=/opt/lib"}
 			for name, value := range s.Env {
 				in := input.FindStringSubmatch(value)[1]
 				env = append(env, name+"="+cmp.Or(with[in], action.Inputs[in].Default))
@@ -117,6 +118,9 @@ func TestGitHubAction(t *testing.T) {
 			if s.Run != "" && got == 0 {
 				got = r.run(s.Run, env...)
 			}
+		}
+		if env := r.read("environment"); env != "my lib\n$x,/opt/lib" {
+			t.Errorf("of the variables that sudo drops, brownout got %q", env)
 		}
 		if outputs := r.read("outputs"); got != tt.want || outputs != fmt.Sprintf("exit-code=%d\n", tt.code) {
 			t.Errorf("%+v: the job exits %d with outputs %q", tt, got, outputs)
