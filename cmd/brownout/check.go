@@ -9,6 +9,7 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 	"time"
 
@@ -119,7 +120,10 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 			return cause
 		}
 		if err != nil {
-			fmt.Fprintln(o.talk, "brownout:", err)
+			fmt.Fprintln(o.talk, "brownout:", plainly(err))
+			if !strings.Contains(err.Error(), " brownout ") && i == len(sources)-1 {
+				fmt.Fprintln(o.talk, "See: brownout check --help")
+			}
 			one = checkResult{code: exitUsage}
 		}
 		one.name = src.Path
@@ -238,9 +242,13 @@ func checkOne(ctx context.Context, o *output, arg string, opt checkOptions) (che
 			return checkResult{}, err
 		}
 		defer f.Close()
-		return checkHistory(ctx, o, f, arg, opt)
+		one, err := checkHistory(ctx, o, f, arg, opt)
+		if err != nil && isYAML(arg) {
+			err = fmt.Errorf("%s: this is a scenario; validate it with: %s", arg, typed("run", arg, "--dry-run"))
+		}
+		return one, err
 	}
-	dir, err := run.Find(run.StoreDir, arg)
+	dir, err := findRun(arg)
 	if st, missing := os.Stat(arg); err != nil && missing == nil && st.IsDir() {
 		err = fmt.Errorf("%w; it also contains no Jepsen test (history.edn, jepsen.log) and no etcd report "+
 			"(client-N/operations.json)", err)

@@ -15,6 +15,7 @@ import (
 	"brownout/internal/campaign/compare"
 	"brownout/internal/campaign/pairs"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 	"brownout/internal/runner"
 	"brownout/scenarios"
 )
@@ -187,7 +188,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 		return nil, "", err
 	}
 	dir = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return nil, "", &usageError{err}
 	}
 	defer func() {

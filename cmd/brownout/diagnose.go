@@ -12,7 +12,6 @@ import (
 	"github.com/spf13/cobra"
 
 	"brownout/internal/analysis/diagnose"
-	"brownout/internal/run"
 	"brownout/internal/runner"
 )
 
@@ -97,7 +96,7 @@ the observation early and prints the diagnosis.`,
 			if err != nil {
 				return err
 			}
-			dir, err := run.Find(run.StoreDir, append(args, "latest")[0])
+			dir, err := findRun(append(args, "latest")[0])
 			if err != nil {
 				return &usageError{err}
 			}

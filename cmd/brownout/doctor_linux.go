@@ -94,6 +94,10 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	} else if threads.Close() == nil {
 		fmt.Fprintln(o.out, "Scheduler and system call tracepoints are available.")
 	}
+	if available == 0 && os.Geteuid() != 0 {
+		fmt.Fprintln(o.out, "Only root can test which faults this host has: run sudo brownout doctor")
+		return &silent{exitUnsupported}
+	}
 	fmt.Fprintf(o.out, "%d of %d faults available (✓ or ~).\n", available, len(rows))
 	if available == 0 {
 		return &silent{exitUnsupported}

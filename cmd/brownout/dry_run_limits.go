@@ -54,13 +54,20 @@ func (b *dryRunBudget) exceeded(cpu time.Duration, memory, allocated uint64, pri
 
 // limitDryRun ends the process if cmd is the dry run of a file and exceeds its budget. There is nothing to clean up.
 func limitDryRun(cmd *cobra.Command, files []string) {
-	dry, _ := cmd.Flags().GetBool("dry-run") // false without that flag
-	if !dry || len(files) == 0 || os.Getenv(unlimitedEnv) != "" {
+	dry, _ := cmd.Flags().GetBool("dry-run")           // false without that flag
+	if dry && len(files) > 0 && cmd.Name() != "test" { // test first counts the files that its patterns match
+		watchDryRun(files, len(files))
+	}
+}
+
+// watchDryRun enforces the budget of n files, which the user named as files.
+func watchDryRun(files []string, n int) {
+	if os.Getenv(unlimitedEnv) != "" {
 		return
 	}
 	debug.SetMemoryLimit(dryRunMemory * 3 / 4) // garbage does not count
 	go func() {
-		budget := dryRunBudget{files: len(files)}
+		budget := dryRunBudget{files: n}
 		samples := []metrics.Sample{
 			{Name: "/memory/classes/total:bytes"},
 			{Name: "/memory/classes/heap/released:bytes"},

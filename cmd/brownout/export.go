@@ -103,7 +103,7 @@ func runsNamed(words []string) (dirs []string, err error) {
 		if err != nil {
 			return nil, err
 		}
-		dir, err := run.Find(run.StoreDir, word)
+		dir, err := findRun(word)
 		if err == nil {
 			dirs = append(dirs, dir)
 			continue

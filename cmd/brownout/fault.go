@@ -16,12 +16,12 @@ func faultCommand() *cobra.Command {
 		},
 	}
 	ls := &cobra.Command{
-		Use: "ls", Short: "List the active faults", Args: usageArgs(cobra.NoArgs),
+		Use: "ls", Aliases: []string{"list"}, Short: "List the active faults", Args: usageArgs(cobra.NoArgs),
 		RunE: func(cmd *cobra.Command, _ []string) error { return faultList(cmd.Context(), name, format) },
 	}
 	ls.Flags().StringVarP(&format, "output", "o", "text", "output format: text or json")
 	rm := &cobra.Command{
-		Use: "rm ID", Short: "Heal a fault", Args: usageArgs(cobra.ExactArgs(1)),
+		Use: "rm ID", Aliases: []string{"remove"}, Short: "Heal a fault", Args: usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error { return faultRemove(cmd.Context(), name, args[0]) },
 	}
 	for _, sub := range []*cobra.Command{add, ls, rm} {

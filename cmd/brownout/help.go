@@ -1,15 +1,20 @@
 package main
 
 import (
+	"cmp"
 	_ "embed"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
 )
 
-// exitCodesHelp ends the top-level help and manual page.
+// exitCodesHelp ends "help all" and the top-level manual page.
 const exitCodesHelp = `Exit codes:
   0    pass          every fault was verified and every expectation was met
   1    fail          an expectation was missed, or the store failed
@@ -17,12 +22,21 @@ const exitCodesHelp = `Exit codes:
   3    violation     of consistency or durability
   4    inconclusive  the run proves nothing, e.g. a fault had no effect
   5    unsupported   this host cannot run it; see brownout doctor
-  130  interrupted
+  130  interrupted`
 
-First steps:
+const firstSteps = `First steps:
   sudo brownout demo                  run a guided example
   brownout init                       write scenario.yaml
-  sudo brownout run scenario.yaml     run it`
+  sudo brownout run scenario.yaml     run it
+  brownout report --open              open its report in a browser`
+
+const moreHelp = `More help:
+  brownout help COMMAND               flags and examples of a command
+  brownout help all                   all commands, and the exit codes
+  brownout help faults                all faults; for one: help disk.delay`
+
+// mainCommands are those that the top-level help lists.
+var mainCommands = []string{"init", "run", "test", "list", "show", "report", "diagnose", "compare", "hunt", "doctor"}
 
 // addCommands adds all commands to root, grouped by purpose, and sets the layout of the help.
 func addCommands(root *cobra.Command) {
@@ -47,4 +61,71 @@ func addCommands(root *cobra.Command) {
 	width := terminalWidth(os.Stdout) // 0 in a pipe, which disables wrapping
 	usage := strings.ReplaceAll(root.UsageTemplate(), ".FlagUsages", fmt.Sprint(".FlagUsagesWrapped ", width))
 	root.SetUsageTemplate(usage + "{{if not .HasParent}}\n" + exitCodesHelp + "\n{{end}}")
+	full := root.HelpFunc()
+	root.SetHelpFunc(func(cmd *cobra.Command, args []string) {
+		if cmd.HasParent() {
+			full(cmd, args)
+			return
+		}
+		shortHelp(root)
+	})
+	root.SetHelpCommand(helpCommand())
+	root.InitDefaultHelpCmd()
+}
+
+// shortHelp prints the top-level help, which fits on one screen.
+func shortHelp(root *cobra.Command) {
+	fmt.Fprintf(stdout, "%s\n\n%s\n\nCommands:\n", root.Short, firstSteps)
+	for _, cmd := range root.Commands() {
+		if slices.Contains(mainCommands, cmd.Name()) {
+			helpRow(stdout, 12, "  "+cmd.Name(), cmd.Short)
+		}
+	}
+	fmt.Fprintf(stdout, "\n%s\n", moreHelp)
+}
+
+func helpCommand() *cobra.Command {
+	return &cobra.Command{
+		Use:     "help [COMMAND | FAULT | all | faults]",
+		Short:   "Describe a command or a fault, or list all of them",
+		Example: "  brownout help run\n  brownout help all\n  brownout help faults\n  brownout help disk.delay",
+		ValidArgsFunction: func(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
+			return helpTopics(cmd.Root()), cobra.ShellCompDirectiveNoFileComp
+		},
+		RunE: func(cmd *cobra.Command, args []string) error { return showHelp(cmd.Root(), args) },
+	}
+}
+
+func helpTopics(root *cobra.Command) []string {
+	topics := append(commandNames(root), "all", "faults")
+	for _, k := range plan.Kinds {
+		topics = append(topics, k.Name)
+	}
+	return topics
+}
+
+func showHelp(root *cobra.Command, args []string) error {
+	if len(args) == 0 {
+		return root.Help()
+	}
+	topic := strings.ToLower(args[len(args)-1])
+	if faultHelp(stdout, topic) {
+		return nil
+	}
+	if cmd, _, err := root.Find(args); err == nil {
+		cmd.InitDefaultHelpFlag()
+		return cmd.Help()
+	}
+	if topic == "all" {
+		root.InitDefaultHelpFlag()
+		root.InitDefaultVersionFlag()
+		fmt.Fprint(stdout, root.UsageString())
+		return nil
+	}
+	next := "all"
+	if strings.Contains(topic, ".") {
+		next = "faults"
+	}
+	next = cmp.Or(nearest.Word(topic, helpTopics(root)), next)
+	return tryNext(fmt.Sprintf("unknown help topic %q", strings.Join(args, " ")), typed("help", next))
 }

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"io"
+	"os"
 	"slices"
 	"strings"
 
@@ -14,27 +16,48 @@ import (
 	"brownout/scenarios"
 )
 
+// starters are the scenarios that list shows on a terminal. They need no other program.
+var starters = []string{
+	"quickstart", "slow-leader-disk", "slow-follower-disk", "kill-leader", "pause-leader", "partition-leader",
+	"net-delay-leader", "net-loss-leader", "cpu-quota-leader", "memory-limit-leader", "power-loss-all", "retry-storm",
+}
+
 func listCommand() *cobra.Command {
-	var bugs bool
+	var bugs, everything bool
+	var tags []string
 	cmd := &cobra.Command{
 		Use:   "list [NAME]",
 		Short: "List the built-in scenarios, or print one",
 		Example: `  brownout list
+  brownout list --tag disk
   brownout list quickstart           # print its YAML
   brownout init --from quickstart    # copy it to scenario.yaml`,
 		Args: usageArgs(cobra.MaximumNArgs(1)),
 	}
 	cmd.Flags().BoolVar(&bugs, "bugs", false, "list the scenarios that find bugs planted in kvserver")
+	cmd.Flags().BoolVarP(&everything, "all", "a", false, "list all scenarios on a terminal too, not only the starters")
+	cmd.Flags().StringSliceVar(&tags, "tag", nil, "`tags` that a scenario must have, such as disk or etcd")
 	return withOutput(cmd, "", func(_ context.Context, o *output, args []string) error {
 		if len(args) == 1 {
+			if args[0] == "faults" && !o.json && faultHelp(o.out, args[0]) {
+				return nil
+			}
 			return printBuiltin(o, args[0])
 		}
 		all := append(scenarios.List(), scenarios.ListLessons()...)
 		if bugs {
 			all = scenarios.ListBugs()
 		}
+		all, err := tagged(all, tags)
+		if err != nil {
+			return err
+		}
 		if o.json {
 			return o.print(all)
+		}
+		if isTerminal(os.Stdout) && !everything && !bugs && tags == nil {
+			printStarters(o.out, all)
+			return nil
 		}
 		const nameWidth = 29
 		for _, s := range all {
@@ -46,6 +69,34 @@ func listCommand() *cobra.Command {
 		}
 		return nil
 	})
+}
+
+// tagged returns the scenarios that have all tags.
+func tagged(all []scenarios.Entry, tags []string) ([]scenarios.Entry, error) {
+	for _, tag := range tags {
+		var known []string
+		for _, s := range all {
+			known = append(known, s.Tags...)
+		}
+		if !slices.Contains(known, tag) {
+			slices.Sort(known)
+			known = slices.Compact(known)
+			problem := fmt.Sprintf("--tag %q matches nothing; want one of %s", tag, strings.Join(known, ", "))
+			return nil, tryNext(problem, typed("list", "--tag", cmp.Or(nearest.Word(tag, known), "disk")))
+		}
+		all = slices.DeleteFunc(all, func(s scenarios.Entry) bool { return !slices.Contains(s.Tags, tag) })
+	}
+	return all, nil
+}
+
+func printStarters(w io.Writer, all []scenarios.Entry) {
+	for _, s := range all {
+		if slices.Contains(starters, s.Name) {
+			helpRow(w, 21, s.Name, s.Summary)
+		}
+	}
+	fmt.Fprintf(w, "\n%d more: brownout list --all, or --tag disk. To run one: sudo brownout run NAME\n",
+		len(all)-len(starters))
 }
 
 // printBuiltin prints the YAML of a built-in scenario.
@@ -70,6 +121,6 @@ func builtinSource(name string) ([]byte, error) {
 	for _, s := range slices.Concat(scenarios.List(), scenarios.ListLessons(), scenarios.ListBugs()) {
 		names = append(names, s.Name)
 	}
-	hint := cmp.Or(nearest.Hint(name, names), "brownout list shows their names")
+	hint := cmp.Or(nearest.Question(nearest.Names(name, names)), "brownout list shows their names")
 	return nil, fmt.Errorf("no built-in scenario %q: %s", name, hint)
 }

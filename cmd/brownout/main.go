@@ -41,8 +41,11 @@ func start(args []string) int {
 	defer stop()
 	cobra.EnableCommandSorting = false // help lists commands in the order of use
 	root := rootCommand()
-	root.SetArgs(goFlags(root, args))
-	err := root.ExecuteContext(ctx)
+	args = goFlags(root, args)
+	root.SetArgs(args)
+	root.SetFlagErrorFunc(func(cmd *cobra.Command, err error) error { return flagError(cmd, args, err) })
+	cmd, err := root.ExecuteContextC(ctx)
+	err = withNextStep(cmd, args, err)
 	if err == nil && !errors.Is(stdoutFile.err, syscall.EPIPE) {
 		err = stdoutFile.err
 	}
@@ -120,7 +123,6 @@ func rootCommand() *cobra.Command {
 			group.RunE = func(cmd *cobra.Command, _ []string) error { return cmd.Help() }
 		}
 	}
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return &usageError{err} })
 	return root
 }
 
@@ -177,14 +179,4 @@ func worstCode(codes ...int) int {
 		}
 	}
 	return 0
-}
-
-// usageArgs makes a wrong number of arguments a usage error.
-func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
-	return func(cmd *cobra.Command, args []string) error {
-		if err := check(cmd, args); err != nil {
-			return &usageError{fmt.Errorf("%s: %w (see %s --help)", cmd.CommandPath(), err, cmd.CommandPath())}
-		}
-		return nil
-	}
 }

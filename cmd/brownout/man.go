@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/cobra/doc"
@@ -19,7 +20,7 @@ func manCommand() *cobra.Command {
 		RunE: func(cmd *cobra.Command, args []string) error {
 			root := cmd.Root()
 			root.DisableAutoGenTag = true // the same version gives the same pages
-			root.Long = root.Short + ".\n\n```\n" + exitCodesHelp + "\n```"
+			root.Long = root.Short + ".\n\n```\n" + firstSteps + "\n\n" + exitCodesHelp + "\n```"
 			head := &doc.GenManHeader{Section: "1", Source: "brownout " + version}
 			if dir != "" {
 				if len(args) > 0 {
@@ -30,9 +31,12 @@ func manCommand() *cobra.Command {
 				}
 				return doc.GenManTree(root, head, dir)
 			}
+			if len(args) == 1 && faultHelp(stdout, args[0]) {
+				return nil
+			}
 			page, rest, err := root.Find(args)
 			if err != nil || len(rest) > 0 {
-				return &usageError{fmt.Errorf("man: no command %q (see brownout --help)", args)}
+				return tryNext(fmt.Sprintf("man: no command %q", strings.Join(args, " ")), typed("help", "all"))
 			}
 			return doc.GenMan(page, head, stdout)
 		},

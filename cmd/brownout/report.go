@@ -4,16 +4,20 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"os"
 	"path/filepath"
+	"strings"
+	"syscall"
 
 	"github.com/spf13/cobra"
 
 	htmlpage "brownout/internal/report/html"
-	"brownout/internal/run"
 )
 
 func reportCommand() *cobra.Command {
 	var out string
+	var open bool
 	cmd := &cobra.Command{
 		Use:   "report [RUN…]",
 		Short: "Regenerate a run's HTML report and print its path",
@@ -22,7 +26,7 @@ run already has a ` + htmlpage.File + `. This command also works on runs of olde
 versions, on interrupted runs and on run directories with a damaged file.
 
 The report is one self-contained file: you can mail it or keep it in CI.`,
-		Example: `  brownout report latest
+		Example: `  brownout report --open
   brownout report latest~1 --out /tmp/yesterday.html`,
 		Args: usageArgs(cobra.ArbitraryArgs),
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -37,19 +41,48 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 				return &usageError{errors.New("--out is empty: want a file name")}
 			}
 			for _, word := range args {
-				dir, err := run.Find(run.StoreDir, word)
+				dir, err := findRun(word)
 				if err != nil {
 					return &usageError{err}
 				}
-				path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
-				if err := htmlpage.Write(dir, path); err != nil {
+				path, err := writeReport(dir, out)
+				if err != nil {
 					return &usageError{err}
 				}
 				fmt.Fprintln(stdout, path)
+				if !open {
+					continue
+				}
+				if err := openInBrowser(path); err != nil {
+					return tryNext("--open: "+err.Error(), serveLine(dir))
+				}
 			}
 			return nil
 		},
 	}
 	cmd.Flags().StringVar(&out, "out", "", "output file, for one run (default: in the run directory)")
+	cmd.Flags().BoolVar(&open, "open", false, "open the report in a browser ($BROWSER, or the desktop's default)")
 	return cmd
+}
+
+// writeReport renders the report of a run, to out if that is set, and returns its path. If the run is read-only, it
+// returns the existing report.
+func writeReport(dir, out string) (string, error) {
+	path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
+	if st, err := os.Stat(out); err == nil && st.IsDir() {
+		return "", tryNext("--out "+out+" is a directory", typed("report", dir, "--out", filepath.Join(out, htmlpage.File)))
+	}
+	err := htmlpage.Write(dir, path)
+	e, ok := errors.AsType[*fs.PathError](err)
+	if !ok || !strings.HasPrefix(filepath.Base(e.Path), "."+htmlpage.File) { // not about its temporary file
+		return path, err
+	}
+	problem := fmt.Sprintf("cannot write to %s: %v", filepath.Dir(path), e.Err)
+	elsewhere := typed("report", dir, "--out", htmlpage.File)
+	readOnly := errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EROFS)
+	if out != "" || !readOnly || !isFile(path) {
+		return "", tryNext(problem, elsewhere)
+	}
+	fmt.Fprintf(stderr, "brownout: %s; this is the existing report. For a new one: %s\n", problem, elsewhere)
+	return path, nil
 }

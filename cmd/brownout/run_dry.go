@@ -16,6 +16,9 @@ import (
 
 // dryRun prints plans: as text on a terminal or if the format was set to text, otherwise as JSON.
 func dryRun(o *output, all []loaded, formatSet bool) error {
+	if !formatSet && !isTerminal(os.Stdout) {
+		fmt.Fprintln(o.talk, "brownout: printing the plan as JSON; for a summary, add -o text")
+	}
 	for i, l := range all {
 		encoded := plan.Encode(l.plan)
 		masked := secret.MaskJSON(encoded)

@@ -19,18 +19,20 @@ func showCommand() *cobra.Command {
 		Use:   "show [RUN]",
 		Short: "Print the stored result of a run",
 		Long: `Print the stored result of a run. RUN is "latest" (the default), "latest~1", a
-run id or a prefix of one, or a run directory. If RUN is the name of a built-in
-scenario and of no run, show prints that scenario.`,
+run id or a prefix of one, a run directory, or a scenario file for its latest
+run. If RUN names a built-in scenario and no run, show prints that scenario.`,
 		Example: "  brownout show\n  brownout show latest~1 --details\n  brownout show latest -o json",
 		Args:    usageArgs(cobra.MaximumNArgs(1)),
 	}
 	detailsFlag(cmd, &details)
 	return withOutput(cmd, "(the full result)", func(_ context.Context, o *output, args []string) error {
 		name := append(args, "latest")[0]
-		dir, err := run.Find(run.StoreDir, name)
+		_, err := run.Find(run.StoreDir, name)
 		if _, builtin := scenarios.Get(name); err != nil && builtin {
 			return printBuiltin(o, name)
-		} else if err != nil {
+		}
+		dir, err := findRun(name)
+		if err != nil {
 			return &usageError{err}
 		}
 		res, err := run.ReadResult(run.FS(dir))

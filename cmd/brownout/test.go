@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -23,6 +24,7 @@ import (
 	"brownout/internal/run/owner"
 	"brownout/internal/runner"
 	"brownout/internal/seed"
+	"brownout/internal/target"
 	"brownout/scenarios"
 )
 
@@ -53,7 +55,8 @@ may have one dash.
 Each run prints one line: ok, FAIL (an expectation was missed), VIOLATION (of
 consistency or durability) or ??? (inconclusive or not run). The exit code is
 that of the worst run.`,
-		Example: `  sudo brownout test ./... -run 'leader$' -count 3 -failfast
+		Example: `  brownout test --dry-run
+  sudo brownout test ./... -run 'leader$' -count 3 -failfast
   sudo brownout test 'net-*' -shuffle on -junit junit.xml
   sudo brownout test ./... --shard 2/4 --out shard-2`,
 		Args: usageArgs(cobra.ArbitraryArgs),
@@ -79,6 +82,7 @@ that of the worst run.`,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json (each run's result)")
 	f.StringVar(&opt.out, "out", "", "directory for the runs and the combined reports (default: runs)")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate every scenario of the suite and exit (no root)")
 	shardFlag(cmd, &opt.shard)
 	overrideFlags(cmd, &opt.runOptions)
 	return cmd
@@ -128,6 +132,9 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 		opt.out = cmp.Or(opt.out, part.Dir(run.StoreDir))
 		fmt.Fprintf(o.talk, "shard %s: %d of %d runs, output in %s\n", part, len(all), total, opt.out)
 	}
+	if opt.dryRun {
+		return opt.listValid(o, all)
+	}
 	for _, folder := range []string{opt.out, filepath.Dir(opt.junit)} { // now, and not when the runs are done
 		if folder != "" {
 			if err := owner.MkdirAll(folder, 0o755); err != nil {
@@ -169,6 +176,30 @@ func testScenarios(ctx context.Context, patterns []string, opt testOptions) erro
 	return t.conclude(done, missing, time.Since(began))
 }
 
+// listValid ends a dry run: it prints a line for each scenario, or with -o json its plan.
+func (opt testOptions) listValid(o *output, all []loaded) error {
+	if _, err := seedOfOrder(opt.shuffle); err != nil && opt.shuffle != "off" {
+		return err
+	}
+	var distinct []loaded
+	for _, l := range all {
+		if !slices.ContainsFunc(distinct, func(d loaded) bool { return d.plan == l.plan }) {
+			distinct = append(distinct, l)
+		}
+	}
+	if o.json {
+		return dryRun(o, distinct, true)
+	}
+	for _, l := range distinct {
+		fmt.Fprintf(o.out, "valid  %s  %s\n", l.plan.Scenario, escape.Line(l.plan.File))
+		if err := target.Installed(l.plan.Target.Kind); err != nil {
+			warnOnce([]string{err.Error()})
+		}
+	}
+	fmt.Fprintf(o.talk, "%d valid; nothing was run\n", len(distinct))
+	return nil
+}
+
 // identityOf identifies a suite by its scenarios, in their order before -shuffle.
 func identityOf(all []loaded, part shard.Shard) shard.Identity {
 	var inputs []any
@@ -207,6 +238,9 @@ func (opt testOptions) choose(patterns []string) ([]loaded, error) {
 	found, err := suite.Match(patterns)
 	if err != nil {
 		return nil, &usageError{err}
+	}
+	if opt.dryRun {
+		watchDryRun(patterns, len(found))
 	}
 	var chosen []string
 	var errs []error

@@ -11,7 +11,6 @@ import (
 
 	"brownout/internal/analysis/trace"
 	"brownout/internal/report/otlp"
-	"brownout/internal/run"
 	"brownout/internal/runner"
 )
 
@@ -79,7 +78,7 @@ func traceRun(ctx context.Context, word string, opt traceOptions) error {
 	if err != nil {
 		return err
 	}
-	dir, err := run.Find(run.StoreDir, word)
+	dir, err := findRun(word)
 	if err != nil {
 		return &usageError{err}
 	}

@@ -5,6 +5,7 @@ import (
 	"os"
 
 	"brownout/faults"
+	"brownout/internal/report/text"
 	"brownout/internal/session"
 	"brownout/internal/standing"
 	"brownout/internal/testbed"
@@ -20,7 +21,8 @@ func NeedRoot(what string) error {
 		return nil
 	}
 	return &faults.Unsupported{
-		What: what, Why: "not running as root, which namespaces, cgroups and links require", Cure: "sudo brownout ...",
+		What: what, Why: "not running as root, which namespaces, cgroups and links require",
+		Cure: "sudo " + text.ShellWords(os.Args...),
 	}
 }
 

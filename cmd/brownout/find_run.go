@@ -1,0 +1,53 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+	"brownout/scenarios"
+)
+
+// findRun is [run.Find] in ./runs. It also takes a scenario, for the latest run of that name.
+func findRun(word string) (string, error) {
+	dir, err := run.Find(run.StoreDir, word)
+	if err == nil && !isFile(dir) {
+		return dir, nil
+	}
+	ids, unreadable := run.List(run.StoreDir)
+	_, builtin := scenarios.Get(word)
+	switch parent := filepath.Dir(word); {
+	case isFile(word) && run.Is(run.FS(parent)):
+		return "", tryNext(word+" is a file; want a run's directory", typed("show", parent))
+	case builtin || isYAML(word) && isRegular(word):
+		return latestRunOf(word, ids)
+	case isFile(word):
+		return "", tryNext(word+" is a file; want a run", typed("ls"))
+	case len(ids) == 0 && unreadable == nil && strings.HasPrefix(word, "latest"):
+		return "", tryNext("no runs in ./"+run.StoreDir+" yet", "sudo "+typed("run", someScenario()))
+	}
+	return "", err
+}
+
+func latestRunOf(scenario string, ids []string) (string, error) {
+	sc, _, err := scenarios.Load(scenario, nil)
+	if err != nil {
+		return "", tryNext(scenario+" is neither a run nor a valid scenario; want a run", typed("ls"))
+	}
+	for _, id := range slices.Backward(ids) {
+		m, err := run.ReadManifest(run.FS(filepath.Join(run.StoreDir, id)))
+		if err == nil && m.Scenario == sc.Name {
+			fmt.Fprintf(stderr, "brownout: using %s, the latest run of %s\n", id, sc.Name)
+			return run.Find(run.StoreDir, id)
+		}
+	}
+	return "", tryNext(scenario+" is a scenario that has not run here; want a run", "sudo "+typed("run", scenario))
+}
+
+func isRegular(name string) bool {
+	st, err := os.Stat(name)
+	return err == nil && st.Mode().IsRegular()
+}

@@ -1,0 +1,104 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/scenarios"
+)
+
+// faultHelp prints the help of a topic that is "faults", a family such as disk, or a fault. It reports whether the
+// topic is one of those.
+func faultHelp(w io.Writer, topic string) bool {
+	if k, ok := plan.KindNamed(topic); ok {
+		describeFault(w, k)
+		return true
+	}
+	first := ""
+	for _, k := range plan.Kinds {
+		if topic == "faults" || strings.HasPrefix(k.Name, topic+".") {
+			helpRow(w, 19, k.Name, k.Doc)
+			first = cmp.Or(first, k.Name)
+		}
+	}
+	if first != "" {
+		fmt.Fprintf(w, "\nParameters and an example: brownout help %s\n", first)
+	}
+	return first != ""
+}
+
+// helpRow prints a name and, from column indent on, its wrapped description.
+func helpRow(w io.Writer, indent int, name, description string) {
+	width := min(cmp.Or(terminalWidth(os.Stdout), 80), 100)
+	line := fmt.Sprintf("%-*s%s", indent, name+" ", strings.ReplaceAll(description, "`", ""))
+	fmt.Fprintln(w, text.Wrap(line, width, indent))
+}
+
+func describeFault(w io.Writer, k plan.Kind) {
+	const indent = 16
+	row := func(name, description string) {
+		if description != "" {
+			helpRow(w, indent, name, description)
+		}
+	}
+	helpRow(w, 0, k.Name+":", k.Doc)
+	if name, entry := faultExample(k.Name); entry != "" {
+		fmt.Fprintf(w, "\nExample for timeline.faults (brownout list %s):\n  %s\n", name, entry)
+	}
+	fmt.Fprintln(w, "\nParameters:")
+	if k.Where == plan.OnNodes {
+		row("  on", "nodes, such as leader, one follower, majority, all or n1 (required)")
+	} else {
+		row("  from, to", "senders and receivers, such as leader, followers, n1 or client; from: every pair is all links")
+		row("  plane", "affected traffic (peer, client, both; default peer)")
+	}
+	if k.Where == plan.Cut {
+		row("  split", `groups that cannot reach each other, such as "n1 | n2,n3"; instead of from and to`)
+	}
+	for _, p := range k.Params {
+		row("  "+p.Name, p.Doc+" ("+paramFacts(p)+")")
+	}
+	row("  follow", "role: move the fault when the role moves")
+	row("  provider", strings.Join(k.Providers, ", ")+" (default: the first that works on this host)")
+	fmt.Fprintln(w)
+	row("Exactly one of", strings.Join(k.OneOf, ", "))
+	row("One or more of", strings.Join(k.AnyOf, ", "))
+	row("Verified by", k.Probe)
+	row("Effective if", k.Met)
+}
+
+// paramFacts returns a parameter's type or values, its range and its default.
+func paramFacts(p plan.Param) string {
+	facts := []string{cmp.Or(strings.Join(p.Words, ", "), string(p.Type))}
+	if p.Max != "" {
+		facts = append(facts, cmp.Or(p.Min, "up")+" to "+p.Max)
+	}
+	if p.Required {
+		facts = append(facts, "required")
+	}
+	if p.Default != "" {
+		facts = append(facts, "default "+p.Default)
+	}
+	return strings.Join(facts, "; ")
+}
+
+// faultExample returns the shortest one-line entry with a kind of fault in the built-in scenarios, if any.
+func faultExample(kind string) (scenario, entry string) {
+	for _, s := range scenarios.List() {
+		source, _ := scenarios.Get(s.Name)
+		for line := range strings.Lines(string(source)) {
+			line = strings.TrimSpace(line)
+			whole := strings.HasPrefix(line, "- {") && strings.HasSuffix(line, "}")
+			if whole && strings.Contains(line, " "+kind+":") && (entry == "" || len(line) < len(entry)) {
+				scenario = s.Name
+				entry = line
+			}
+		}
+	}
+	return scenario, entry
+}

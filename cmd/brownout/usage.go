@@ -1,0 +1,186 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/spf13/cobra"
+
+	"brownout/internal/campaign/suite"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/report/text"
+	"brownout/scenarios"
+)
+
+// tryNext returns a usage error that ends with the command to type next.
+func tryNext(problem, command string) error {
+	if !strings.HasSuffix(problem, "?") {
+		problem += "."
+	}
+	return &usageError{fmt.Errorf("%s Try: %s", problem, command)}
+}
+
+// typed returns a brownout command with its arguments quoted for a shell.
+func typed(args ...string) string { return text.ShellWords(append([]string{"brownout"}, args...)...) }
+
+// A reworded error has another message, and the exit code of its cause.
+type reworded struct {
+	msg   string
+	cause error
+}
+
+func (r *reworded) Error() string { return r.msg }
+func (r *reworded) Unwrap() error { return r.cause }
+
+// withNextStep makes the error of a command line name the next command, unless it does already.
+func withNextStep(cmd *cobra.Command, args []string, err error) error {
+	if err == nil {
+		return nil
+	}
+	if !cmd.HasParent() && len(args) > 0 && strings.HasPrefix(err.Error(), "unknown command") {
+		return unknownCommand(cmd, args)
+	}
+	msg := plainly(err)
+	mistake, inScenario := errors.AsType[*scenarios.Error](err)
+	switch {
+	case errors.Is(err, errors.ErrUnsupported), namesCommand(cmd.Root(), msg):
+	case inScenario && mistake.Line > 0:
+		msg += "\nCorrect the file, then repeat: " + typed(args...)
+	default:
+		msg += "\nSee: " + cmd.CommandPath() + " --help"
+	}
+	return &reworded{msg, err}
+}
+
+func namesCommand(root *cobra.Command, msg string) bool {
+	names := append(commandNames(root), "--help")
+	return regexp.MustCompile(`brownout (` + strings.Join(names, "|") + `)\b`).MatchString(msg)
+}
+
+func commandNames(parent *cobra.Command) (names []string) {
+	for _, cmd := range parent.Commands() {
+		names = append(names, cmd.Name())
+	}
+	return names
+}
+
+// plainly returns an error's message without the name of the system call that failed.
+func plainly(err error) string {
+	e, ok := errors.AsType[*fs.PathError](err)
+	if !ok {
+		return err.Error()
+	}
+	why := e.Err.Error()
+	switch {
+	case errors.Is(e, fs.ErrPermission) && os.Geteuid() != 0:
+		why += " for this user; use sudo, or another path"
+	case errors.Is(e, syscall.ENOTDIR):
+		why = "a part of this path is a file, not a directory"
+	}
+	return strings.Replace(err.Error(), e.Error(), e.Path+": "+why, 1)
+}
+
+// otherCommands maps the commands of other tools to ours. FILE stands for a scenario.
+var otherCommands = map[string]string{
+	"validate": "run FILE --dry-run", "lint": "run FILE --dry-run", "verify": "run FILE --dry-run",
+	"plan": "run FILE --dry-run", "inspect": "run FILE --dry-run", "dry-run": "run FILE --dry-run",
+	"apply": "run FILE", "execute": "run FILE", "bench": "run FILE",
+	"new": "init", "create": "init", "generate": "init", "scaffold": "init",
+	"start": "up", "stop": "down", "destroy": "down", "kill": "down", "teardown": "down",
+	"status": "ls", "ps": "ls", "runs": "ls", "history": "ls", "result": "show", "results": "show", "logs": "show",
+	"open": "report --open", "view": "report --open", "show-report": "report --open", "ui": "serve",
+	"dashboard": "serve", "scenarios": "list", "examples": "list", "faults": "help faults", "docs": "help all",
+	"exec": "enter n1", "shell": "enter n1", "ssh": "enter n1", "inject": "fault add --help", "heal": "fault ls",
+	"diff": "compare latest~1 latest", "fuzz": "hunt", "cleanup": "clean", "prune": "clean",
+	"install": "target build --list", "build": "target build --list", "targets": "target build --list",
+	"fault delete": "fault rm --help", "fault heal": "fault rm --help",
+	"fault inject": "fault add --help", "target list": "target build --list", "target ls": "target build --list",
+	"target install": "target build --list",
+}
+
+// unknownCommand is the error for args, whose first word is no command below parent.
+func unknownCommand(parent *cobra.Command, args []string) error {
+	word := args[0]
+	path := strings.Fields(parent.CommandPath())[1:]
+	_, builtin := scenarios.Get(word)
+	_, fault := plan.KindNamed(word)
+	other := strings.Fields(otherCommands[strings.Join(append(slices.Clip(path), word), " ")])
+	similar := nearest.Word(strings.ToLower(word), commandNames(parent))
+	next := parent.CommandPath() + " --help"
+	switch {
+	case len(other) > 0:
+		if i := slices.Index(other, "FILE"); i >= 0 {
+			other[i] = someScenario()
+			if len(args) > 1 && !strings.HasPrefix(args[1], "-") {
+				other[i] = args[1]
+			}
+		}
+		next = typed(other...)
+	case fault && len(args) > 1:
+		next = typed(append([]string{"fault", "add"}, args...)...)
+	case fault:
+		next = typed("help", word)
+	case builtin || isYAML(word):
+		next = typed(append([]string{"run"}, args...)...)
+	case similar != "":
+		next = typed(slices.Concat(path, []string{similar}, args[1:])...)
+	}
+	return tryNext(fmt.Sprintf("unknown command %q", word), next)
+}
+
+func isYAML(name string) bool { return filepath.Ext(name) == ".yaml" || filepath.Ext(name) == ".yml" }
+
+// someScenario names a scenario in the working directory, or else a built-in one.
+func someScenario() string {
+	files, _ := suite.Match([]string{"."}) // an error means that there is none
+	if slices.Contains(files, "scenario.yaml") {
+		return "scenario.yaml"
+	}
+	return append(files, "quickstart")[0]
+}
+
+// usageArgs makes a wrong number of arguments a usage error with an example.
+func usageArgs(check cobra.PositionalArgs) cobra.PositionalArgs {
+	return func(cmd *cobra.Command, args []string) error {
+		if check(cmd, args) == nil {
+			return nil
+		}
+		if cmd.HasSubCommands() {
+			return unknownCommand(cmd, args)
+		}
+		path := strings.Fields(cmd.CommandPath())[1:]
+		for n := len(args) - 1; n >= 0; n-- {
+			if check(cmd, args[:n]) != nil {
+				continue
+			}
+			kept := slices.Concat(path, args[:n])
+			if n == 0 && cmd.Flag("cluster") != nil {
+				kept = append(kept, "--cluster", args[0])
+			}
+			return tryNext(fmt.Sprintf("unexpected argument %q", args[n]), typed(kept...))
+		}
+		switch cmd.Name() {
+		case "run", "try", "whatif":
+			return tryNext("which scenario?", typed(cmd.Name(), someScenario()))
+		case "rm":
+			return tryNext("which fault? It needs the ID from the list of active faults", typed("fault", "ls"))
+		}
+		_, wanted, _ := strings.Cut(cmd.Use, " ")
+		return tryNext(strings.Join(path, " ")+" needs "+wanted, example(cmd))
+	}
+}
+
+// example returns the first example of a command, or else the way to its help.
+func example(cmd *cobra.Command) string {
+	line := regexp.MustCompile(`(sudo )?` + cmd.CommandPath() + ` [^#\n]*`).FindString(cmd.Example)
+	return cmp.Or(strings.TrimSpace(line), cmd.CommandPath()+" --help")
+}

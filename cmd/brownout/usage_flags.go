@@ -1,0 +1,129 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
+
+	"brownout/internal/nearest"
+)
+
+// fieldFlags maps the flags of load tools to a field of the scenario, with a value and the unit of a bare number.
+var fieldFlags = []struct{ flags, path, example, unit string }{
+	{"rate rps qps tps", "workload.load.rate", "100/s", "/s"},
+	{"clients vus users concurrency connections threads", "workload.load.clients", "16", ""},
+	{"duration time baseline", "timeline.baseline", "30s", "s"},
+	{"warmup", "timeline.warmup", "5s", "s"},
+	{"recovery", "timeline.recovery", "10s", "s"},
+	{"timeout", "workload.timeout", "2s", "s"},
+	{"keys", "workload.keys.count", "1000", ""},
+	{"workload", "workload.kind", "kv", ""},
+	{"nodes replicas", "target.nodes", "5", ""},
+	{"seed", "seed", "42", ""},
+}
+
+// otherFlags maps the flags of other tools, and of our other commands, to those that may be meant.
+var otherFlags = map[string][]string{
+	"verbose": {"details", "v"}, "v": {"details"}, "debug": {"details", "v"}, "quiet": {"plain"}, "q": {"plain"},
+	"format": {"output"}, "reporter": {"output"}, "dir": {"out"}, "output-dir": {"out"}, "output": {"out"},
+	"count": {"repeat"}, "iterations": {"repeat", "count"}, "repeat": {"count"}, "grep": {"run"}, "filter": {"run"},
+	"duration": {"for", "budget"}, "time": {"for", "budget"}, "check": {"dry-run"}, "validate": {"dry-run"},
+	"bail": {"failfast"}, "retries": {"retry-inconclusive"}, "replicas": {"nodes"},
+}
+
+// flagValues describes the values of each type of flag.
+var flagValues = map[string]string{
+	"int": "a whole number", "int64": "a whole number", "uint64": "a whole number from 0", "float64": "a number",
+	"intSlice": "whole numbers", "duration": "a duration with a unit, such as 30s", "bool": "true or false",
+}
+
+// flagError rewords an error of the flag parser. args is the whole command line.
+func flagError(cmd *cobra.Command, args []string, err error) error {
+	help := cmd.CommandPath() + " --help"
+	if e, ok := errors.AsType[*pflag.ValueRequiredError](err); ok {
+		_, usage := pflag.UnquoteUsage(e.GetFlag())
+		return tryNext(fmt.Sprintf("--%s needs a value: %s", e.GetFlag().Name, usage), help)
+	}
+	if e, ok := errors.AsType[*pflag.InvalidValueError](err); ok {
+		why := fmt.Sprint(e.Unwrap())
+		if want := flagValues[e.GetFlag().Value.Type()]; want != "" {
+			why = "want " + want
+		}
+		return tryNext(fmt.Sprintf("--%s %q: %s", e.GetFlag().Name, e.GetValue(), why), help)
+	}
+	e, ok := errors.AsType[*pflag.NotExistError](err)
+	if !ok {
+		return tryNext(err.Error(), help)
+	}
+	at := slices.IndexFunc(args, func(arg string) bool {
+		if short := e.GetSpecifiedShortnames(); short != "" {
+			return strings.HasPrefix(arg, "-") && !strings.HasPrefix(arg, "--") && strings.HasSuffix(arg, short)
+		}
+		return strings.HasPrefix(arg+"=", "--"+e.GetSpecifiedName()+"=")
+	})
+	if at < 0 {
+		return tryNext(err.Error(), help)
+	}
+	flag, _, _ := strings.Cut(args[at], "=")
+	if rest := correctFlag(cmd, args[at], args[at+1:]); rest != nil {
+		help = typed(slices.Concat(args[:at], rest)...)
+	}
+	return tryNext("unknown flag: "+flag, help)
+}
+
+// correctFlag returns what to type in place of an unknown flag and the arguments after it, or nil.
+func correctFlag(cmd *cobra.Command, arg string, after []string) []string {
+	name, value, attached := strings.Cut(strings.TrimLeft(arg, "-"), "=")
+	renamed := func(flag string) []string {
+		if attached {
+			flag += "=" + value
+		}
+		return append([]string{"--" + flag}, after...)
+	}
+	for _, other := range append([]string{name}, otherFlags[name]...) {
+		if cmd.Flag(other) != nil {
+			return renamed(other)
+		}
+	}
+	if f := cmd.Flag("output"); name == "json" && f != nil && strings.Contains(f.Usage, "json") {
+		return append([]string{"-o", "json"}, after...)
+	}
+	rest := after
+	if !attached && len(after) > 0 && !strings.HasPrefix(after[0], "-") {
+		value = after[0]
+		rest = after[1:]
+	}
+	if isYAML(value) && slices.Contains([]string{"f", "c", "file", "config", "scenario"}, name) {
+		return append([]string{value}, rest...)
+	}
+	if set := asOverride(name, value); set != "" && cmd.Flag("set") != nil {
+		return append([]string{"--set", set}, rest...)
+	}
+	var names []string
+	cmd.Flags().VisitAll(func(f *pflag.Flag) { names = append(names, f.Name) })
+	if similar := nearest.Names(name, names); similar != nil {
+		return renamed(similar[0])
+	}
+	return nil
+}
+
+// asOverride returns the value of --set that does what a load tool's flag does, or "".
+func asOverride(flag, value string) string {
+	for _, f := range fieldFlags {
+		if !slices.Contains(strings.Fields(f.flags), flag) {
+			continue
+		}
+		if _, err := strconv.ParseFloat(value, 64); err == nil {
+			value += f.unit
+		} else if value == "" {
+			value = f.example
+		}
+		return f.path + "=" + value
+	}
+	return ""
+}
