@@ -52,7 +52,9 @@ func NewNemesis(ctx context.Context, bed Bed) (*Nemesis, error) {
 		*trigger.Triggers
 		disk.Reach
 	}{b, trigger.New(bed.Cluster), disk.Reach{Bench: b}}
-	return nemesis.New(ctx, at, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch), nil
+	n := nemesis.New(ctx, at, bed.Clock, bed.Seed, bed.Emit, cpu.At(b).WatchDemand, watch)
+	bed.Cluster.SetRestartHooks(cluster.RestartHooks{Faulted: n.Faulted, Restarted: b.HasStarted})
+	return n, nil
 }
 
 // ProbePath measures the links between two endpoints, in both directions.

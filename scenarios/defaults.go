@@ -24,7 +24,7 @@ func (s Scenario) withDefaults() Scenario {
 	s = s.withRegions()
 	s.Target.Kind = cmp.Or(s.Target.Kind, target.Default)
 	s.Target.Nodes = cmp.Or(s.Target.Nodes, 3)
-	s.Target = s.Target.withGroups()
+	s.Target = s.Target.withGroups().withSlots()
 	s.Timeline = s.Timeline.withRestarts()
 	s = s.withHTTPDefaults()
 	w := &s.Workload

@@ -82,7 +82,7 @@ func ParseFaultFor(kind string, words []string, t plan.Target) (plan.Fault, erro
 	if err != nil {
 		return plan.Fault{}, byHand(kind, err)
 	}
-	f := s.Timeline.Faults[0].resolve(0, t.Shards())
+	f := s.Timeline.Faults[0].resolve(0, t.ShardSlots())
 	f.Line = 0
 	if length == "" {
 		f.End = 0
@@ -101,7 +101,7 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	d.decode(doc.root, scenarioSpec(s), "")
 	s.Target = Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
-		Groups: t.Groups,
+		Groups: t.Groups, Slots: t.Slots,
 	}
 	full := s.withDefaults()
 	for _, p := range full.problems() {

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -240,7 +241,14 @@ func paramSpec(k plan.Kind, p plan.Param, params *plan.Params) *spec {
 	sp.leaf.integer = p.Type == plan.Text || p.Type == plan.Count || p.Type == plan.CPUs || p.Type == plan.Limit
 	sp.leaf.least = 0
 	sp.leaf.most = 1 << 53
+	if p.Never {
+		sp.leaf.pattern += "|^" + plan.RestartNever + "$"
+	}
 	sp.leaf.set = func(t string) error {
+		if p.Never && strings.EqualFold(t, plan.RestartNever) {
+			(*params)[p.Name] = plan.RestartNever
+			return nil
+		}
 		if spread {
 			s, err := quantity.ParseSpread(t)
 			if err != nil {

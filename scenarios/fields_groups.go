@@ -47,11 +47,14 @@ func groupSpec(g *plan.Group, of *Target) *spec {
 				&g.StartTimeout)},
 			{"kind", false, targetKindSpec(&g.Kind)},
 			{"config", false, config},
+			{"restart", false, restartSpec("restart policy that replaces the target's", &g.Restart)},
 			{"resources", false, limitsSpec("resources that replace the target's", &of.Resources, plan.AllNodes)},
 			{"metrics", false, metricsSpec("Prometheus endpoint of its nodes (default for replicas: the target's)",
 				&g.Metrics)},
 		}, programFields(of)...),
 		absent: map[string]string{
+			"auth":       "all groups have the same login; set target.auth",
+			"tls":        "all groups have the same TLS; set target.tls",
 			"disk":       "all groups have the same kind of disk; set target.disk",
 			"downstream": "the cache belongs to the whole cluster; set target.downstream",
 			"setup":      "setup runs once for the whole cluster; write target.setup: [{on: GROUP, command: ...}]",
@@ -177,5 +180,6 @@ func (t Target) planned() plan.Target {
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Metrics: t.Metrics, Groups: t.Groups, Setup: t.Setup, StartTimeout: t.StartTimeout,
 		Resources: t.Resources, Placement: t.Placement,
+		Auth: t.Auth, TLS: t.TLS, Restart: t.Restart, Slots: t.Slots,
 	}
 }

@@ -67,7 +67,7 @@ func parseEndpoint(text string) (port int, path string, err error) {
 	hint := "write the node's own port and path, as in \"" + endpointExample + "\""
 	rest := strings.TrimPrefix(text, "http://")
 	if strings.HasPrefix(rest, "https://") {
-		return 0, "", &hinted{"metrics are scraped without TLS", hint}
+		return 0, "", &hinted{"an endpoint has no scheme: target.tls turns TLS on", hint}
 	}
 	address, path, hasPath := strings.Cut(rest, "/")
 	path = "/" + path

@@ -14,7 +14,7 @@ func TestMetricsEndpoints(t *testing.T) {
 		"{ip}:2379/":                        "2379 /",
 		"/metrics":                          "is not a port",
 		":70000/metrics":                    "is not a port",
-		"https://:9100/metrics":             "without TLS",
+		"https://:9100/metrics":             "target.tls turns TLS on",
 		"http://prometheus.invalid:9090/me": "at its own address",
 	} {
 		port, path, err := parseEndpoint(text)

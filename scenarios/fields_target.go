@@ -41,6 +41,11 @@ func targetSpec(t *Target) *spec {
 	sp.fields = append(sp.fields, programFields(t)...)
 	sp.fields = append(sp.fields,
 		field{"metrics", false, metricsSpec("Prometheus endpoint to scrape on each replica", &t.Metrics)},
+		field{"auth", false, authSpec(&t.Auth)},
+		field{"tls", false, tlsSpec(&t.TLS)},
+		field{"restart", false, restartSpec("restart policy for a node that exits by itself (default: never, or the "+
+			"compose file's). An exit without a fault on the node still fails the run", &t.Restart)},
+		field{"shards", false, shardsSpec(&t.Slots)},
 		field{"groups", false, groupsSpec()},
 		field{"actions", false, targetActionsSpec(t)},
 		field{"setup", false, setupSpec(&t.Setup)},

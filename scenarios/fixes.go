@@ -16,7 +16,6 @@ import (
 	"brownout/internal/selector"
 	"brownout/internal/target"
 	"brownout/internal/target/kind"
-	"brownout/kvserver/slots"
 	"brownout/scenarios/internal/yamldoc"
 )
 
@@ -289,8 +288,7 @@ func (s *Scenario) faultTimes() string {
 // resolveFix counts a fix's time from the run's zero and writes its limit as its fault has it.
 func (s *Scenario) resolveFix(f *Fix, baselineEnd time.Duration) plan.Fix {
 	k, _ := plan.FixNamed(f.Kind) // problems has seen to it
-	shards := plan.Target{Config: s.Target.Config}.Shards()
-	on := selector.InShards(cmp.Or(f.On, k.On, s.newNodes()[f]), func(key string) int { return slots.ShardOf(key, shards) })
+	on := inShards(cmp.Or(f.On, k.On, s.newNodes()[f]), s.Target.planned().ShardSlots())
 	r := plan.Fix{
 		Kind: f.Kind, At: baselineEnd + f.At, For: f.For, On: on, Fault: f.Fault, Params: plan.Params{},
 		Config: maps.Clone(f.Config), Commands: cmp.Or(f.Commands, s.Target.Actions[f.Kind]), Line: f.Line,

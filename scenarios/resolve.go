@@ -54,9 +54,9 @@ func resolve(s *Scenario, seed uint64, version string, describe func(plan.Load, 
 	zero := full.Timeline.Warmup + full.Timeline.Baseline
 	end := zero + full.Timeline.Faulty()
 	for i, f := range full.Timeline.Faults {
-		r := f.resolve(zero, p.Target.Shards())
+		r := f.resolve(zero, p.Target.ShardSlots())
 		r.ID = faultID(i)
-		r.When = full.Timeline.resolveTrigger(f, p.Target.Shards())
+		r.When = full.Timeline.resolveTrigger(f, p.Target.ShardSlots())
 		p.Faults = append(p.Faults, r)
 	}
 	p.Actions = full.resolveActions(zero)
@@ -98,7 +98,7 @@ func phases(ends ...time.Duration) []plan.Phase {
 // resolve counts a fault's time from the run's zero and fills in what its kind
 // defaults to. Selectors stay words: who has a role is known when it fires. Only
 // which shard a key is on is known already.
-func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
+func (f Fault) resolve(baselineEnd time.Duration, shards plan.Slots) plan.Fault {
 	k, _ := plan.KindNamed(f.Kind) // problems has seen to it
 	placed := func(words string) string { return inShards(words, shards) }
 	r := plan.Fault{
@@ -109,6 +109,8 @@ func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 	for _, p := range k.Params {
 		if v, ok := f.Params[p.Key()]; ok {
 			r.Params[p.Key()] = v
+		} else if p.Never && f.Params.StaysDown() {
+			r.Params[p.Name] = plan.RestartNever
 		} else if hasDefault(k, p, f.Params) {
 			v, err := parseParam(p, p.Default)
 			if err != nil {
@@ -126,8 +128,8 @@ func (f Fault) resolve(baselineEnd time.Duration, shards int) plan.Fault {
 }
 
 // inShards replaces the keys in a selector by their shards.
-func inShards(words string, shards int) string {
-	return selector.InShards(words, func(key string) int { return slots.ShardOf(key, shards) })
+func inShards(words string, shards plan.Slots) string {
+	return selector.InShards(words, func(key string) int { return shards.Shard(slots.Of(key)) })
 }
 
 // withDuty returns a copy of a profile with its default.

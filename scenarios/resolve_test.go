@@ -198,7 +198,7 @@ func TestDefaultsSayNothingThatIsNotSo(t *testing.T) {
 		{"net.rate", plan.Params{"limit_bits_per_s": int64(1e7), "queue_time_ns": int64(3e8)}, "queue_bytes", nil},
 	} {
 		f := Fault{Kind: tt.kind, For: time.Second, From: "leader", Params: tt.given}
-		if got := f.resolve(0, 1).Params[tt.name]; got != tt.want {
+		if got := f.resolve(0, nil).Params[tt.name]; got != tt.want {
 			t.Errorf("%s %v: %s = %v, want %v", tt.kind, tt.given, tt.name, got, tt.want)
 		}
 	}

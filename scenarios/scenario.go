@@ -57,6 +57,11 @@ type Target struct {
 	Placement string           `json:",omitempty"` // auto (default): each node has CPUs of its own; or off
 
 	Actions map[string]*plan.Commands `json:",omitempty"` // commands that perform actions, by kind
+
+	Auth    *plan.Auth    `json:",omitempty"` // login of brownout's clients and probes
+	TLS     *plan.TLS     `json:",omitempty"` // their TLS files
+	Restart *plan.Restart `json:",omitempty"` // policy for nodes that exit by themselves; default: none
+	Slots   plan.Slots    `json:",omitempty"` // first slot of each shard of a Redis Cluster; default: from its commands
 }
 
 // What the nodes' data lie on.

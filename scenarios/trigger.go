@@ -120,7 +120,9 @@ func (t Timeline) withRestarts() Timeline {
 	t.Faults = slices.Clone(t.Faults)
 	for i, f := range t.Faults {
 		k, _ := plan.KindNamed(f.Kind)
-		if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
+		if f.Params.StaysDown() {
+			t.Faults[i].For = cmp.Or(f.For, staysDownFor)
+		} else if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
 			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultRestart)}
 			maps.Copy(t.Faults[i].Params, f.Params)
 		}
@@ -137,7 +139,7 @@ func (t Timeline) margin() time.Duration {
 }
 
 // resolveTrigger returns the trigger of a fault with its defaults; nil if it has none.
-func (t Timeline) resolveTrigger(f Fault, shards int) *plan.Trigger {
+func (t Timeline) resolveTrigger(f Fault, shards plan.Slots) *plan.Trigger {
 	if f.When == nil {
 		return nil
 	}

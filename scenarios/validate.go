@@ -51,6 +51,7 @@ func (s *Scenario) validate() (out []problem) {
 	}
 	out = append(out, s.Target.problems()...)
 	out = append(out, s.abilities()...)
+	out = append(out, s.validateStaysDown()...)
 	out = append(out, s.validatePlain()...)
 	out = append(out, s.validateCompose()...)
 	out = append(out, networkProblems(s.Network)...)

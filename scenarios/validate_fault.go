@@ -53,6 +53,9 @@ func (f *Fault) validateParams(k plan.Kind) (out []problem) {
 	known := map[string]bool{}
 	for _, p := range k.Params {
 		known[p.Key()] = true
+		if p.Never && f.Params.StaysDown() && !f.Params.Has(p.Key()) {
+			known[p.Name] = true
+		}
 		path := join(k.Name, p.Name)
 		v, ok := f.Params[p.Key()]
 		switch {

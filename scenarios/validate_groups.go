@@ -163,6 +163,12 @@ func (t *Target) programs() (all []*plan.Program) {
 	return all
 }
 
+// hasClient reports whether the replicas have a client protocol.
+func (t *Target) hasClient() bool {
+	all := t.programs()
+	return len(all) == 0 || len(all[0].Client) > 0
+}
+
 // validateEntry checks that clients can reach the nodes that workload.endpoints names.
 func (s *Scenario) validateEntry() []problem {
 	t := &s.Target
@@ -196,6 +202,13 @@ func (s *Scenario) validateEntry() []problem {
 	case !builtIn && places[entry].Auxiliary && p.Port == 0:
 		return at("set its port", "%s has no client port", endpoints)
 	case s.ClusterOnly || !s.Workload.Source().Adjustable:
+	case !builtIn && len(p.Client) == 0 && t.hasClient() && endpoints != selector.Client: // a proxy uses that one
+	case !builtIn && len(p.Client) == 0 && places[entry].Auxiliary && p.Container == nil:
+		name := places[entry].Group
+		return []problem{{
+			path: "target.groups." + name, msg: "the group " + name + " has no client protocol",
+			hint: "write client: redis, or the command of a client program; or run a load tool with workload.command",
+		}}
 	case !builtIn && len(p.Client) == 0:
 		return []problem{{
 			path: "target.client", msg: "target " + of.Kind + " has no client protocol",

@@ -32,6 +32,7 @@ func (t *Target) problems() (out []problem) {
 	out = append(out, validateConfig(k, t.Config)...)
 	out = append(out, t.validateProgram()...)
 	out = append(out, t.validateGroups()...)
+	out = slices.Concat(out, t.validateAccess(k), t.validateRestarts(), t.validateShards(k))
 	if t.Downstream != nil && k.Cache == nil {
 		return append(out, problem{path: "target.downstream", msg: k.Name + " cannot write through to a cache", needs: []string{"target.kind"}})
 	}

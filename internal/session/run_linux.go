@@ -138,6 +138,9 @@ func Run(ctx context.Context, o Options) (err error) {
 	} else if err != nil {
 		return err
 	}
+	if err := s.recheckAccess(ctx); err != nil {
+		return err
+	}
 	if err := s.settle(ctx); err != nil || s.Keep == nil {
 		return err
 	}
@@ -257,6 +260,12 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.start(ctx, cfg); err != nil {
 		return fmt.Errorf("start cluster: %w", err)
 	}
+	if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
+		return err
+	}
+	if err := s.recordSlots(); err != nil {
+		return err
+	}
 	s.commands = &testbed.Commands{Plan: s.Plan, Cluster: s.cluster, Exe: s.Exe, Run: s.Short, Dir: s.Dir}
 	s.admit(ctx)
 	if err := s.arm(ctx); err != nil {
@@ -361,6 +370,7 @@ func (s *session) spec() workload.Spec {
 	sp.Load.Endpoints = entry.Routing
 	sp.Target = entry.Protocol
 	sp.Options = entry.Options
+	sp.Access = entry.Access
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}
@@ -420,6 +430,7 @@ func (s *session) drive(ctx context.Context) error {
 	g.Go(func() error { return testbed.Wrap("telemetry", s.sample(live)) })
 	g.Go(func() error { return testbed.Wrap("stacks", s.sampleStacks(live)) })
 	g.Go(func() error { return testbed.Wrap("watch roles", s.cluster.Watch(live)) })
+	g.Go(func() error { return s.watchAccess(live) })
 	g.Go(func() error { return s.watchNodes(live) })
 	g.Go(func() error { return testbed.Wrap("phases", s.announce(live)) })
 	g.Go(func() error { return s.awaitViolation(live) })

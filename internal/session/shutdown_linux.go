@@ -23,7 +23,9 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
 		}
 	}
-	if !s.stepFailed {
+	if e, refused := testbed.Refusal(cause); refused && !s.stepFailed {
+		s.events.Emit(e)
+	} else if !s.stepFailed {
 		failed(cause) // before what follows from it
 	}
 	var errs []error

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"sync"
 
 	"golang.org/x/sys/unix"
 
@@ -29,6 +30,7 @@ type clients struct {
 	to       workload.Cluster
 	load     plan.Load // has the operations and keys to send
 	workload catalog.Workload
+	refusal  func() error // of the login or a certificate, checked once
 }
 
 // hasClient reports whether brownout can send requests to a plan's cluster.
@@ -50,6 +52,7 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 		return nil, err
 	}
 	cl := &clients{dialer: dialer, load: p.Load}
+	cl.refusal = sync.OnceValue(func() error { return testbed.CheckAccess(context.Background(), p, c) })
 	if !p.Load.Source().Adjustable { // the operations of a load tool are unknown
 		kv, _ := catalog.Named(catalog.Default)
 		cl.load = plan.Load{Keys: askKeys, Mix: kv.Mix}
@@ -60,7 +63,7 @@ func openClients(p *plan.Plan, c *cluster.Cluster, dir string) (*clients, error)
 	info := Info{Client: clientNetNS(c), Hosts: filepath.Join(dir, hostsFile)}
 	cl.to = workload.Cluster{
 		Endpoints: entry.Endpoints, Shards: testbed.Shards(c.Target()), Prefer: entry.Routing, Options: entry.Options,
-		Workload: cl.load.Kind, Settings: cl.load.Settings,
+		Workload: cl.load.Kind, Settings: cl.load.Settings, Access: entry.Access,
 		LeaderOf: testbed.LeaderOf(c), Nodes: func() []workload.Node { return testbed.Nodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
@@ -100,6 +103,9 @@ func startClient(info Info, cmd *exec.Cmd) error {
 
 // dial returns a client that is ready for its first request.
 func (c *clients) dial(ctx context.Context) (workload.Client, error) {
+	if err := c.refusal(); err != nil {
+		return nil, err
+	}
 	client, err := c.dialer.Dial(ctx, c.to)
 	if w, ok := client.(workload.Warmer); ok && err == nil {
 		if err := w.Warm(ctx); err != nil {

@@ -6,7 +6,9 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/sys/access"
 	"brownout/internal/target/httpload"
+	"brownout/internal/target/redis"
 	"brownout/internal/workload"
 )
 
@@ -17,6 +19,7 @@ type Entry struct {
 	Routing   string // see [workload.Cluster.Prefer]
 	Protocol  string // "" if brownout has no client for the nodes
 	Options   map[string]string
+	Access    *access.Access
 }
 
 // EntryOf resolves workload.endpoints. A group's name stands for its nodes with the routing any, and an auxiliary
@@ -38,6 +41,11 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	}
 	e.Endpoints = EndpointsOf(nodes)
 	e.Protocol, e.Options = Protocol(p.Target.Kind, nodes[0].Target())
+	e.Access = nodes[0].Access()
+	if e.Protocol == "" && p.Load.HTTP == nil { // a proxy speaks the protocol of the replicas
+		e.Protocol, e.Options = Protocol(p.Target.Kind, c.Target())
+		e.Options = redis.BehindProxy(e.Options)
+	}
 	if h := p.Load.HTTP; h != nil {
 		options := httpload.Options(*h)
 		maps.Copy(options, e.Options)

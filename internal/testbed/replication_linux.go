@@ -40,6 +40,7 @@ type replication []shardLog
 type shardLog struct {
 	applied map[string]uint64 // last known, by node
 	epochs  map[uint64]uint64 // highest counter of each epoch; see position
+	absent  map[string]bool   // nodes that held no copy when they last answered
 }
 
 // update takes the statuses and the leader of each shard, and returns the metrics by node.
@@ -47,7 +48,7 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 	values := map[string]map[string]float64{}
 	for i, statuses := range shards {
 		if i == len(*r) {
-			*r = append(*r, shardLog{map[string]uint64{}, map[uint64]uint64{}})
+			*r = append(*r, shardLog{map[string]uint64{}, map[uint64]uint64{}, map[string]bool{}})
 		}
 		log := (*r)[i]
 		head := 0.0
@@ -70,6 +71,9 @@ func (r *replication) update(shards [][]cluster.Status, leaders []string) map[st
 			if values[s.Node] == nil {
 				values[s.Node] = map[string]float64{}
 			}
+			if log.absent[s.Node] {
+				continue
+			}
 			v := values[s.Node]
 			v[run.ReplicationLeader] += head
 			v[run.ReplicationLag] += max(head-log.position(s.Node), 0)
@@ -87,6 +91,9 @@ func reports(s cluster.Status) bool { return s.Err == nil && s.Applied > 0 }
 const epochShift = 32
 
 func (l shardLog) record(s cluster.Status) {
+	if s.Err == nil {
+		l.absent[s.Node] = s.Absent
+	}
 	if !reports(s) {
 		return
 	}

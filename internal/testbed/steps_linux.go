@@ -12,6 +12,9 @@ import (
 // StepFailure returns the event for an error of the scenario's own commands: a step, a probe that cannot run or does
 // not match, or a non-replica that is not ready. ok is false for any other error.
 func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
+	if e, ok := Refusal(err); ok {
+		return e, true
+	}
 	if e, ok := errors.AsType[*cluster.StepError](err); ok {
 		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step, Text: e.Error()}, true
 	}

@@ -181,6 +181,9 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 			return nil, fault.Abort(ctx, err, dead)
 		}
 	}
+	if d.StaysDown() {
+		return process.At(f.b.Bench).StayDown(ctx, site.Nodes, dead)
+	}
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
@@ -588,6 +591,9 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 // Healed: the nodes serve again, what they had synced is still there, and their
 // disks take and keep writes.
 func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	if m.StaysDown {
+		return m.StillDown()
+	}
 	reading, _, err := m.look()
 	if err != nil {
 		return reading, fault.Answer{}, err

@@ -78,7 +78,7 @@ func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 		for shard := range cluster.Shards(others) {
 			for _, o := range cluster.Shard(others, shard) {
 				if own := st.Shard(shard); n.Serves() && o.Role == cluster.RoleLeader && own.Applied < o.Applied &&
-					own.Role != cluster.RoleLeader {
+					own.Role != cluster.RoleLeader && !own.Absent {
 					return fmt.Errorf("applied index %d, %s had %d", own.Applied, o.Node, o.Applied)
 				}
 			}

@@ -84,7 +84,7 @@ func addMember(ctx context.Context, b *fault.Bench, nodes []*cluster.Node, f pla
 	b.Cluster.Reconcile(ctx)
 	was := n.Membership()
 	switch was {
-	case cluster.Member:
+	case cluster.Member, cluster.Down:
 		return nil, fmt.Errorf("%s is a member already", n.Name())
 	case cluster.Joining, cluster.Leaving: // the store may rely on its data
 		return nil, fmt.Errorf("the outcome of an earlier change of %s is unknown, so its data are kept", n.Name())

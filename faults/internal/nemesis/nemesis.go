@@ -61,6 +61,7 @@ type Nemesis struct {
 	wg   sync.WaitGroup // of their goroutines, and of the watchdog
 
 	operating sync.Mutex // held during an action, so that actions and fixes take turns
+	healedAt  sync.Map   // by node: the time.Time of its latest heal
 
 	mu     sync.Mutex
 	emits  sync.Mutex

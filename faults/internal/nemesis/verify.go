@@ -192,9 +192,26 @@ func (n *Nemesis) active(l *faultRun, site fault.Site, on bool) {
 	l.site = site
 	if on {
 		l.state.Nodes = site.Names()
+	} else {
+		for _, node := range site.Names() {
+			n.healedAt.Store(node, time.Now())
+		}
 	}
 	close(n.change)
 	n.change = make(chan struct{})
+}
+
+// exitGrace is how long after a heal a process may still exit because of the fault.
+const exitGrace = time.Second
+
+// Faulted reports whether a fault acts on a node, or has just been healed there.
+func (n *Nemesis) Faulted(node string) bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	if at, ok := n.healedAt.Load(node); ok && time.Since(at.(time.Time)) < exitGrace {
+		return true
+	}
+	return slices.ContainsFunc(n.lives, func(l *faultRun) bool { return l.active && slices.Contains(l.state.Nodes, node) })
 }
 
 // disturbing returns the other faults in force that a meter of l at site would see.

@@ -25,6 +25,9 @@ const (
 type Downs struct {
 	b       *fault.Bench
 	ledgers sync.Map // by node
+
+	mu     sync.Mutex
+	doomed []*cluster.Node // by faults with restart: never
 }
 
 // Inject takes nodes down with the signal that value returns. It returns when the last of
@@ -60,6 +63,9 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 		return err
 	}
 	if len(asked) == 0 {
+		if n.Membership() == cluster.Down {
+			return nil
+		}
 		if m := n.Membership(); n.Running() || m == cluster.Spare || m == cluster.Removed {
 			return n.PowerOn() // after a kill that failed, or for a node that need not run
 		}

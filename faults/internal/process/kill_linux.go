@@ -33,13 +33,16 @@ func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	restart := d.Duration("restart")
 	all, err := injectEach(ctx, site.Nodes, func(node string) (fault.Injection, error) {
 		dead, err := f.takeDown(ctx, node, d)
-		if err != nil {
-			return nil, err
+		if err != nil || d.StaysDown() {
+			return dead, err
 		}
 		return f.b.comeBack(ctx, []string{node}, dead, time.Now(), restart), nil
 	})
 	if err != nil {
 		return nil, err
+	}
+	if d.StaysDown() {
+		return f.b.StayDown(ctx, site.Nodes, all)
 	}
 	return withRestart(all, restart), nil
 }

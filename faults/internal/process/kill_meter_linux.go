@@ -19,11 +19,12 @@ import (
 
 // A KillMeter verifies that the nodes' processes exited and that new ones replaced them.
 type KillMeter struct {
-	B       *Bench
-	names   []string
-	restart time.Duration
-	grace   time.Duration // after SIGTERM; 0 for other signals
-	silent  bool          // the nodes must not reply while they are down
+	B         *Bench
+	StaysDown bool // the fault has restart: never
+	names     []string
+	restart   time.Duration
+	grace     time.Duration // after SIGTERM; 0 for other signals
+	silent    bool          // the nodes must not reply while they are down
 
 	liveness.Monitors
 	old    []*proc.Pidfd // of the processes before the kill
@@ -36,7 +37,7 @@ type KillMeter struct {
 }
 
 func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart")}
+	m := &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart"), StaysDown: d.StaysDown()}
 	m.Signal = liveness.Port
 	return m, nil
 }
@@ -239,6 +240,9 @@ func (m *KillMeter) lastOf(i int) time.Time {
 }
 
 func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+	if m.StaysDown {
+		return m.StillDown()
+	}
 	reading, answer, err := m.Alive(ctx, 25*liveness.Interval)
 	var why []string
 	for i, n := range m.Nodes {

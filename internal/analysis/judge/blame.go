@@ -135,7 +135,7 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 		return finding{}, cmp.Or(crash, finding{run.ClientBroken, why})
 	}
 	failed = j.describeFailure(f)
-	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive())
+	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive(), j.rec.leftDown())
 	if f.Advancing {
 		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
 	}

@@ -10,7 +10,6 @@ import (
 	"brownout/checker"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/kvserver/slots"
 )
 
 // check runs the checks of the plan's workload.
@@ -162,7 +161,7 @@ func (rec *record) readMode() func(*history.Op) string {
 		return func(*history.Op) string { return by("any node") }
 	}
 	return func(o *history.Op) string {
-		leaderTerms := all[slots.ShardOf(o.Key, len(all))]
+		leaderTerms := all[shardOf(&rec.plan.Target, o.Key)]
 		n, _ := slices.BinarySearchFunc(leaderTerms, o.Return+1,
 			func(r leaderTerm, t int64) int { return cmp.Compare(r.from, t) })
 		if n > 0 && leaderTerms[n-1].node == o.Node {

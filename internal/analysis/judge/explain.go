@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/kvserver/slots"
 )
 
 // explain tells what went on around a conflict: the faults that were in force
@@ -38,7 +37,7 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 	}
 	shard := 0
 	if len(c.Core) > 0 {
-		shard = slots.ShardOf(c.Core[0].Key, rec.plan.Target.Shards())
+		shard = shardOf(&rec.plan.Target, c.Core[0].Key)
 	}
 	out.Context = append(out.Context, rec.leadersIn(shard, from, to)...)
 	if rec.splitBrain(c, shard, byID) {

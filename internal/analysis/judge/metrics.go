@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/kvserver/slots"
 )
 
 // numbersOf gives the sentences of expect what they ask for, always computed
@@ -43,14 +42,13 @@ func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFire
 
 // of returns whether an operation is one of ops.
 func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
-	shards := rec.plan.Target.Shards()
 	shard, err := strconv.Atoi(ops.Shard)
 	return func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any
 			return true
 		}
 		kind := ops.Kind == allKinds || ops.Kind == string(history.ToolRequest) || ops.Kind == string(o.Kind)
-		return kind && (err != nil || slots.ShardOf(o.Key, shards) == shard)
+		return kind && (err != nil || shardOf(&rec.plan.Target, o.Key) == shard)
 	}
 }
 

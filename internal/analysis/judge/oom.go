@@ -29,6 +29,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 		}
 		switch {
 		case active("memory.oom", "memory.pressure", "memory.stall") >= 0:
+		case d.Limit > 0 && j.rec.restartedAfter(e):
 		case d.Limit == 0:
 			outside = cmp.Or(outside, finding{run.NodeEnded, fmt.Sprintf("a process of %s was OOM-killed %s because "+
 				"the host, or a cgroup around brownout, ran out of memory", e.Node, when)})
@@ -45,7 +46,7 @@ func (j *judgement) oomKills() (declared, outside finding) {
 			}
 			declared = cmp.Or(declared, finding{run.MemoryExceeded, fmt.Sprintf(
 				"%s exceeded its memory limit of %.5g MiB (%s) %s and %s OOM-killed",
-				e.Node, float64(d.Limit)/(1<<20), source, when, victim)})
+				e.Node, float64(d.Limit)/(1<<20), source, when, victim) + j.restartHint(e)})
 		}
 	}
 	return declared, outside

@@ -4,12 +4,13 @@ import (
 	"cmp"
 	"math"
 	"slices"
+	"strconv"
 	"strings"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
-	"brownout/kvserver/slots"
 )
 
 // phases returns the run's phases as they began, each until the next, and the
@@ -170,6 +171,14 @@ const allKinds = "all"
 func Numbers(
 	ops *history.Table, d Deadline, ofShards int, start, end int64,
 ) (kinds map[string]run.Ops, shards []run.Ops) {
+	return numbersIn(ops, d, &plan.Target{Config: map[string]string{"shards": strconv.Itoa(ofShards)}}, start, end)
+}
+
+// numbersIn is [Numbers] for the shards of a target.
+func numbersIn(
+	ops *history.Table, d Deadline, target *plan.Target, start, end int64,
+) (kinds map[string]run.Ops, shards []run.Ops) {
+	ofShards := target.Shards()
 	tallies := map[string]*tally{allKinds: {}}
 	all := tallies[allKinds]
 	byShard := make([]tally, ofShards)
@@ -182,7 +191,7 @@ func Numbers(
 		if tallies[string(o.Kind)] == nil {
 			tallies[string(o.Kind)] = &tally{}
 		}
-		into := []*tally{tallies[string(o.Kind)], all, &byShard[slots.ShardOf(o.Key, ofShards)]}
+		into := []*tally{tallies[string(o.Kind)], all, &byShard[shardOf(target, o.Key)]}
 		for _, t := range into[:min(ofShards+1, len(into))] { // one shard has no numbers of its own
 			if due {
 				t.add(o, d)

@@ -10,7 +10,6 @@ import (
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
-	"brownout/kvserver/slots"
 )
 
 // A cluster that is whole needs some time for an election, and clients need
@@ -83,7 +82,7 @@ func attempted(o *history.Op) bool {
 // findWrite returns the first matching write to a shard that had not ended before the load did.
 func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.Op {
 	return rec.find(span{rec.end(), always.end}, func(o *history.Op) bool {
-		return match(o) && slots.ShardOf(o.Key, rec.plan.Target.Shards()) == shard
+		return match(o) && shardOf(&rec.plan.Target, o.Key) == shard
 	})
 }
 
@@ -219,7 +218,7 @@ func (rec *record) silences(period span) []silence {
 	acks := make([][]int64, len(out))
 	for part := range rec.parts(period) {
 		for o := range rec.during(part.start, part.end) {
-			shard := slots.ShardOf(o.Key, len(out))
+			shard := shardOf(&rec.plan.Target, o.Key)
 			if part.has(o.Return) && acknowledged(o) {
 				acks[shard] = append(acks[shard], o.Return)
 			}

@@ -110,6 +110,7 @@ func (j *judgement) decide() {
 			res.Warnings = append(res.Warnings, oneLine(e.Text))
 		}
 	}
+	j.rec.countRestarts(res)
 	if verdict == run.Violation {
 		res.Guarantee = j.breach()
 	}
@@ -208,7 +209,7 @@ func (j *judgement) crashed() finding {
 	if err != nil || !d.Crashed() || tampered {
 		return finding{}
 	}
-	return finding{run.NodeEnded, ended(*e)}
+	return finding{run.NodeEnded, ended(*e) + j.restartHint(*e)}
 }
 
 // ended says how a node's program ended that was not asked to.

@@ -242,7 +242,7 @@ func Places(n *cluster.Node) (all []Place) {
 	for _, o := range n.All() {
 		p := placeOf(o)
 		p.Set = o.Set()
-		p.Absent = o != n && o.Serves() && !o.IsMember()
+		p.Absent = o != n && o.Serves() && !o.IsMember() && o.Membership() != cluster.Down
 		if s, ok := o.Target().(cluster.Server); ok {
 			p.Port = s.ClientPort()
 		}

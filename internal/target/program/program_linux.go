@@ -19,6 +19,7 @@ import (
 	"brownout/internal/target/etcd"
 	"brownout/internal/target/inside"
 	"brownout/internal/target/kind"
+	"brownout/internal/target/redis"
 )
 
 // A Target runs the program that a scenario describes.
@@ -28,6 +29,7 @@ type Target struct {
 	show   []string
 	client string       // protocol
 	etcd   *etcd.Server // answers where clients speak etcd's
+	redis  redis.Probe
 	http   inside.HTTP
 	ports  ports
 
@@ -131,6 +133,9 @@ func (t *Target) clients(dir string) error {
 func (t *Target) Protocol() (string, map[string]string) {
 	if t.client == "" {
 		return "", nil
+	}
+	if s := t.Slots(); s != nil {
+		return t.client, map[string]string{redis.OptionSlots: s.String()}
 	}
 	if t.client != Lines {
 		return t.client, map[string]string{client.OptionForeign: "true"}

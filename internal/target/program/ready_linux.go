@@ -2,6 +2,7 @@ package program
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -38,7 +39,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 			conn.Close()
 		}
 	}
-	if t.p.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) {
+	if t.p.Port != 0 && q.TCP == 0 && (n.Serves() || !q.Asked()) && (fresh || !t.probedOverTLS(n)) {
 		connect("client port", t.p.Port)
 	}
 	var response []byte
@@ -50,7 +51,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 		a.Asked = "search the log for " + q.Log
 		response, a.Err = t.logged(n, q.Log)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.get(ctx, n, q)
+		a.Asked, response, a.Err = t.get(ctx, n, q, q.Match == "")
 		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
 			a.Reading = fmt.Sprintf("ready (status %d is below 500)", e.Code)
 			a.Err = nil
@@ -96,8 +97,10 @@ func matches(response []byte, q plan.Question) error {
 	return nil
 }
 
-// get sends q's HTTP request.
-func (t *Target) get(ctx context.Context, n *cluster.Node, q plan.Question) (asked string, body []byte, err error) {
+// get sends q's HTTP request. For lenient, see [httpRefusal].
+func (t *Target) get(
+	ctx context.Context, n *cluster.Node, q plan.Question, lenient bool,
+) (asked string, body []byte, err error) {
 	port, path, err := address(q.HTTP)
 	if err != nil {
 		return "", nil, err
@@ -107,7 +110,7 @@ func (t *Target) get(ctx context.Context, n *cluster.Node, q plan.Question) (ask
 	if e, ok := errors.AsType[*inside.StatusError](err); ok {
 		body = []byte(e.Text)
 	}
-	return "GET " + url, body, err
+	return "GET " + url, body, cmp.Or(httpRefusal(ctx, n, n.Addr(port), lenient, err), err)
 }
 
 // logged returns the first line of the running process's output that matches expr.

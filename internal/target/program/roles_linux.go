@@ -1,9 +1,9 @@
 package program
 
 import (
-	"bufio"
 	"context"
 	"errors"
+	"fmt"
 	"net/http"
 	"slices"
 	"strings"
@@ -11,7 +11,6 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/target/inside"
-	"brownout/internal/target/resp"
 )
 
 // standbyCodes are the HTTP statuses with which endpoints for load balancers report a follower.
@@ -37,7 +36,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		response = []byte(q.Node)
 		st.Role, st.Leader = fixedRole(q.Node, me, places)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.get(ctx, n, q)
+		a.Asked, response, a.Err = t.get(ctx, n, q, false)
 	case q.Command != nil:
 		s := t.polls.run(ctx, n, leaderProbe, q, func(s sample) time.Duration { return t.leaderInterval(n, s) },
 			func(sample) bool { return true })
@@ -49,11 +48,7 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		st, a.Err = t.etcd.Status(ctx, n)
 		response = []byte(st.Leader)
 	case t.client == "redis":
-		a.Asked = "ROLE"
-		response = t.redisRole(ctx, n)
-		if response != nil {
-			st.Role, st.Leader = roleOf(string(response), me, places)
-		}
+		st, response = t.redisStatus(ctx, n, &a)
 	default:
 		st.RoleOnly = true
 		return st, nil
@@ -81,13 +76,18 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	if a.Err != nil {
 		return cluster.Status{}, a.Err
 	}
-	if st.Role != "" {
+	if st.Role != "" || st.Absent {
 		t.hasRoles.Store(true)
 	}
 	return st, nil
 }
 
 func reading(st cluster.Status) string {
+	for i, s := range st.Shards {
+		if !s.Absent {
+			return fmt.Sprintf("%s in shard %d", reading(st.Shard(i)), i)
+		}
+	}
 	switch {
 	case st.Role == "":
 		return "no role"
@@ -115,8 +115,8 @@ func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
 	return waiting.after(s.took)
 }
 
-// HasRoles reports whether a node has ever reported a role.
-func (t *Target) HasRoles() bool { return t.hasRoles.Load() }
+// HasRoles reports whether a node has ever reported a role. The clients of a Redis Cluster ask for roles themselves.
+func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil }
 
 // LeaderOf returns the node that n names as the leader, "" for none.
 func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) {
@@ -125,27 +125,4 @@ func (t *Target) LeaderOf(ctx context.Context, n *cluster.Node) (string, error) 
 		return n.Name(), err
 	}
 	return st.Leader, err
-}
-
-// redisRole returns "master" or the master's address, from the ROLE command; nil if the server has no roles.
-func (t *Target) redisRole(ctx context.Context, n *cluster.Node) []byte {
-	conn, err := inside.Dial(ctx, n, n.Addr(t.p.Port))
-	if err != nil {
-		return nil
-	}
-	defer conn.Close()
-	if end, ok := ctx.Deadline(); ok {
-		_ = conn.SetDeadline(end) // a closed connection fails below
-	}
-	if _, err := conn.Write(resp.AppendCommand(nil, "ROLE")); err != nil {
-		return nil
-	}
-	r, err := resp.Read(bufio.NewReader(conn))
-	if err != nil || r.Kind != '*' || len(r.List) < 2 {
-		return nil
-	}
-	if r.List[0].Text == "master" {
-		return []byte("master")
-	}
-	return []byte(r.List[1].Text)
 }

@@ -132,7 +132,7 @@ func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, res
 		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
 	}
 	for _, p := range members {
-		if _, failed := t.tell(ctx, p, sentinelPort, commands...); failed != nil {
+		if _, failed := t.tell(ctx, p, sentinelPort, commands...); failed != nil && p.Membership() != cluster.Down {
 			return failed
 		}
 	}

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"strconv"
@@ -29,6 +30,15 @@ const (
 	optWaitTime = setWaitTime
 	optReads    = setReads
 )
+
+// BehindProxy returns any target's client options for an endpoint that forwards only operations.
+func BehindProxy(options map[string]string) map[string]string {
+	out := map[string]string{client.OptionForeign: "true"}
+	maps.Copy(out, options)
+	delete(out, optSentinel)
+	delete(out, OptionSlots)
+	return out
+}
 
 // groupName is what sentinels call the servers that they watch.
 const groupName = "brownout"

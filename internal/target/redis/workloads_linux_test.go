@@ -1,6 +1,7 @@
-package redis
+package redis_test
 
 import (
+	"context"
 	"net"
 	"os/exec"
 	"testing"
@@ -9,6 +10,7 @@ import (
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/target/program"
+	"brownout/internal/target/redis"
 	"brownout/internal/target/targettest"
 	"brownout/internal/workload"
 )
@@ -16,7 +18,8 @@ import (
 // TestLeasesAndStreams runs the built-in client and the manual's client program, each against a server on loopback.
 func TestLeasesAndStreams(t *testing.T) {
 	needs.Host(t, needs.Program("redis-server"), needs.Program("python3"))
-	for name, dialer := range map[string]workload.Dialer{"built-in": NewDialer(), "example": program.NewDialer()} {
+	dialers := map[string]workload.Dialer{"built-in": redis.NewDialer(), "example": program.NewDialer()}
+	for name, dialer := range dialers {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			free, err := net.Listen("tcp", "127.0.0.1:0")
@@ -42,7 +45,9 @@ func TestLeasesAndStreams(t *testing.T) {
 				}
 				defer clients[i].Close()
 			}
-			if rep := do(t, clients[0], 20*time.Second, get); rep.Outcome != history.OK {
+			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
+			defer cancel()
+			if rep := clients[0].Do(ctx, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK {
 				t.Fatalf("the server did not start: %v", rep.Err)
 			}
 			targettest.Leases(t, clients[0], clients[1])

@@ -1,0 +1,58 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/faults/internal/fault"
+)
+
+// A stayingDown is a fault with restart: never.
+type stayingDown struct {
+	fault.Injection // keeps the nodes down until it is healed
+	nodes           []*cluster.Node
+}
+
+// StayDown returns the injection of nodes that dead keeps down, and that its end does not start again.
+func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
+	nodes, err := b.Nodes(names)
+	b.Downs.mu.Lock()
+	doomed := slices.Concat(b.Downs.doomed, nodes)
+	survives := func(n *cluster.Node) bool { return !slices.Contains(doomed, n) }
+	if slices.ContainsFunc(b.Cluster.Nodes(), survives) {
+		b.Downs.doomed = doomed
+	} else {
+		err = errors.New("restart: never would leave no replica to judge")
+	}
+	b.Downs.mu.Unlock()
+	if err != nil {
+		return nil, fault.Abort(ctx, err, dead)
+	}
+	return stayingDown{dead, nodes}, nil
+}
+
+// Set changes nothing: a node is down or it is not.
+func (stayingDown) Set(context.Context, fault.Dose) error { return nil }
+
+// Heal takes the nodes out of the run. One that an action has removed or added meanwhile keeps that state.
+func (s stayingDown) Heal(ctx context.Context) error {
+	for _, n := range s.nodes {
+		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {
+			n.ChangeMembership(cluster.Down)
+		}
+	}
+	return s.Injection.Heal(ctx)
+}
+
+// StillDown verifies the end of a fault with restart: never: no node has a process.
+func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
+	for _, n := range m.Nodes {
+		if pids, err := n.Pids(); err != nil || len(pids) > 0 && n.Membership() == cluster.Down {
+			return fault.Reading{}, fault.Answer{Why: n.Name() + " runs again"}, err
+		}
+	}
+	return fault.Yes(map[string]any{"n": len(m.Nodes)}, "left down, as requested: %s", strings.Join(m.names, ", "))
+}

@@ -1,0 +1,83 @@
+package judge
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// restarted reports whether an event is an exit during the load that a restart policy answered.
+func restarted(e run.Event) bool {
+	if e.Type != run.NodeExited || e.T <= 0 {
+		return false
+	}
+	d, err := run.Unpack[run.ExitData](e)
+	return err == nil && d.Restarted
+}
+
+// countRestarts adds the restarts by a policy to the result, with a warning for each node.
+func (rec *record) countRestarts(res *run.Result) {
+	counts := map[string]int{}
+	for _, e := range rec.events {
+		if restarted(e) {
+			counts[e.Node]++
+			res.Restarts++
+		}
+	}
+	for _, node := range slices.Sorted(maps.Keys(counts)) {
+		times := "once"
+		if counts[node] > 1 {
+			times = fmt.Sprintf("%d times", counts[node])
+		}
+		res.Warnings = append(res.Warnings, node+" exited "+times+", and its restart policy started it again")
+	}
+}
+
+// restartedAfter reports whether the exit that follows an OOM kill was an expected one that a policy answered.
+func (rec *record) restartedAfter(kill run.Event) bool {
+	return slices.ContainsFunc(rec.events, func(e run.Event) bool {
+		return e.Node == kill.Node && e.T >= kill.T && e.T-kill.T < burst && restarted(e) && !unexpected(e)
+	})
+}
+
+// restartHint mentions target.restart if a node without a policy ended under a disk or memory fault.
+func (j *judgement) restartHint(e run.Event) string {
+	t := j.rec.plan.Target
+	i := slices.IndexFunc(j.res.Faults, func(f run.Fault) bool {
+		family, _, _ := strings.Cut(f.Kind, ".")
+		return (family == "disk" || family == "memory") && f.Kind != plan.DiskDamage &&
+			slices.Contains(f.Nodes, e.Node) && f.Start-slack <= e.T && e.T <= f.End+burst
+	})
+	if i < 0 || t.Restart != nil || restarted(e) {
+		return ""
+	}
+	return fmt.Sprintf("; if a supervisor would restart it under %s, write target.restart: on-failure",
+		j.res.Faults[i].Kind)
+}
+
+// leftDown excuses a store that did not recover if restart: never may have cost it a quorum or a whole shard.
+func (rec *record) leftDown() finding {
+	t := rec.plan.Target
+	var down []string
+	for _, e := range rec.events {
+		if e.Type == run.MemberChanged && e.Kind == run.MemberDown && !slices.Contains(down, e.Node) {
+			down = append(down, e.Node)
+		}
+	}
+	tolerated := (t.Nodes - 1) / 2
+	switch {
+	case t.Shards() > 1 && t.Kind != "kvserver": // each node has one shard, and only primaries vote
+		tolerated = min(t.Nodes/t.Shards()-1, (t.Shards()-1)/2)
+	case t.Program != nil || len(t.Groups) > 0: // nothing says that it fails over by itself
+		tolerated = 0
+	}
+	if len(down) <= max(tolerated, 0) {
+		return finding{}
+	}
+	return finding{run.TooLittle, fmt.Sprintf("restart: never left %s down, which the other nodes may depend on",
+		strings.Join(down, ", "))}
+}

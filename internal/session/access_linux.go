@@ -1,0 +1,39 @@
+package session
+
+import (
+	"context"
+	"time"
+
+	"brownout/internal/testbed"
+)
+
+// watchAccess checks the login each second in which operations have failed, and returns a refusal. A password that
+// changes, or a certificate that expires, would otherwise look like an outage of the store.
+func (s *session) watchAccess(ctx context.Context) error {
+	if s.Plan.Target.Auth == nil && s.Plan.Target.TLS == nil {
+		return nil
+	}
+	tick := time.NewTicker(time.Second)
+	defer tick.Stop()
+	for seen := s.load.Progress().Failed; ; {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-tick.C:
+		}
+		if failed := s.load.Progress().Failed; failed != seen {
+			seen = failed
+			if err := testbed.CheckAccess(ctx, s.Plan, s.cluster); err != nil {
+				return err
+			}
+		}
+	}
+}
+
+// recheckAccess returns the refusal that the new connections of the final reads would meet.
+func (s *session) recheckAccess(ctx context.Context) error {
+	if s.Plan.Target.Auth == nil && s.Plan.Target.TLS == nil {
+		return nil
+	}
+	return testbed.CheckAccess(ctx, s.Plan, s.cluster)
+}

@@ -1,0 +1,35 @@
+package session
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/testbed"
+)
+
+// recordSlots stores the slot ranges of a Redis Cluster in the run's plan, if the scenario did not predict them. It
+// fails if selectors or expectations were resolved with the wrong ones.
+func (s *session) recordSlots() error {
+	t, ok := s.target.(interface{ Slots() plan.Slots })
+	p := *s.Plan
+	if !ok || slices.Equal(t.Slots(), p.Target.Slots) || len(t.Slots()) <= 1 && p.Target.Shards() == 1 {
+		return nil
+	}
+	p.Target.Slots = t.Slots()
+	fewer := p.Target.Shards() < s.Plan.Target.Shards()
+	if !bytes.Contains(s.Source, []byte(" of key ")) && !(fewer && bytes.Contains(s.Source, []byte(" of shard "))) {
+		return testbed.WriteFile(s.path(run.PlanFile), plan.Encode(&p))
+	}
+	err := fmt.Errorf("the Redis Cluster has other slot ranges than the scenario's selectors assume; "+
+		"write target.shards: %v", t.Slots())
+	if t.Slots() == nil {
+		err = errors.New("the scenario selects shards, but the nodes are no Redis Cluster; add --cluster-enabled yes")
+	}
+	s.events.Emit(run.Event{Type: run.StepFailed, Kind: "shards", Text: err.Error()})
+	s.stepFailed = true
+	return err
+}

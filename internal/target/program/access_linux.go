@@ -1,0 +1,36 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"net/http"
+	"os"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/sys/access"
+	"brownout/internal/target/inside"
+)
+
+// probedOverTLS reports whether the leader probe connects to n's client port with TLS. A connection without a
+// handshake then shows nothing more, and the node would log each as an error.
+func (t *Target) probedOverTLS(n *cluster.Node) bool {
+	return n.Access().HasTLS() && n.Serves() && !t.p.Leader.Asked() && slices.Contains(Protocols, t.client) &&
+		t.hasRoles.Load()
+}
+
+// httpRefusal returns the refusal behind the error of an HTTP probe, or nil. Any status below 500 satisfies a lenient
+// probe, unless it rejects the scenario's own login.
+func httpRefusal(ctx context.Context, n *cluster.Node, addr string, lenient bool, err error) error {
+	a := n.Access()
+	e, answered := errors.AsType[*inside.StatusError](err)
+	switch {
+	case answered && e.Code == http.StatusUnauthorized && (!lenient || a.HasLogin() && n.Serves()):
+		return a.LoginRefused(addr, "HTTP status 401 for "+e.URL)
+	case answered && e.Code == http.StatusForbidden && !lenient:
+		return access.Forbidden(addr, "HTTP status 403 for "+e.URL)
+	case answered && (lenient || e.Code != http.StatusBadRequest), err == nil, os.IsTimeout(err), n.Lives() > 1:
+		return nil
+	}
+	return a.MissingTLS(ctx, inside.Dialer(n), addr)
+}

@@ -1,0 +1,35 @@
+package program
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/sys/access"
+)
+
+// Slots returns the slot ranges that the nodes reported at their start; nil unless they are a Redis Cluster.
+func (t *Target) Slots() plan.Slots { return t.redis.Slots() }
+
+// Shards implements [cluster.Sharded].
+func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
+
+// redisStatus asks a server for its role, or for its part in a Redis Cluster. It sets a's question and error.
+func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
+	a.Asked = "ROLE"
+	st = cluster.Status{Node: n.Name(), Ready: true}
+	text, clustered, err := t.redis.Role(ctx, n, t.p.Port)
+	switch {
+	case clustered:
+		a.Asked = "CLUSTER NODES"
+		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.p.Port)
+	case text != "":
+		st.Role, st.Leader = roleOf(text, slices.Index(n.All(), n), Places(n))
+	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF): // a proxy may hang up on ROLE
+		a.Err = err
+	}
+	return st, []byte(text)
+}

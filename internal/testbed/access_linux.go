@@ -1,0 +1,63 @@
+package testbed
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"net"
+	"sync"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/sys/access"
+	"brownout/internal/sys/netns"
+	systems "brownout/internal/target"
+	"brownout/internal/target/program"
+	"brownout/internal/workload"
+)
+
+// admitWithin bounds [CheckAccess].
+const admitWithin = 2 * time.Second
+
+// CheckAccess connects to each endpoint as the plan's clients do. It returns the first refusal of a login or a
+// certificate, and no other error.
+func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
+	entry := EntryOf(p, c)
+	dialer, _ := systems.Dialer(entry.Protocol) // nil without a client
+	checker, ok := dialer.(interface {
+		CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error
+	})
+	if !ok || !p.Load.Source().Adjustable || entry.Protocol == program.Lines { // the user's programs log in themselves
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, admitWithin)
+	defer cancel()
+	to := workload.Cluster{
+		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,
+		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
+			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
+		},
+	}
+	var key string
+	if len(p.Ops.Rows) > 0 {
+		key = p.Ops.Rows[0].Key
+	}
+	errs := make([]error, len(entry.Endpoints))
+	var wg sync.WaitGroup
+	for i, e := range entry.Endpoints {
+		wg.Go(func() { errs[i] = checker.CheckAccess(ctx, to, e.Addr, key) })
+	}
+	wg.Wait()
+	return cmp.Or(errs...)
+}
+
+// Refusal returns the event for a refused login or certificate. ok is false for any other error.
+func Refusal(err error) (_ run.Event, ok bool) {
+	e, ok := errors.AsType[*access.RefusedError](err)
+	if !ok {
+		return run.Event{}, false
+	}
+	return run.Event{Type: run.StepFailed, Kind: "login", Text: e.Error()}, true
+}

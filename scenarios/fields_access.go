@@ -1,0 +1,89 @@
+package scenarios
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+func authSpec(v **plan.Auth) *spec {
+	a := new(plan.Auth)
+	return &spec{
+		doc:   "login of brownout's clients, probes, scrapes and actions; a built-in target's nodes then require it",
+		begin: func(*yamldoc.Node) { *v = a },
+		fields: []field{
+			{"user", false, textAt("user name (default: Redis's default, etcd's root)", "app",
+				func() *string { return &a.User })},
+			{"password", false, textAt("password, which is masked in all output", "example",
+				func() *string { return &a.Password })},
+			{"token", false, textAt("token in place of user and password; HTTP sends it as Bearer", "example",
+				func() *string { return &a.Token })},
+		},
+		absent: map[string]string{"username": "write user", "pass": "write password"},
+	}
+}
+
+func tlsSpec(v **plan.TLS) *spec {
+	t := new(plan.TLS)
+	return &spec{
+		doc:   "TLS of brownout's clients, probes, scrapes and actions; a built-in target's nodes use the same files",
+		begin: func(*yamldoc.Node) { *v = t },
+		fields: []field{
+			{"ca", false, textAt("PEM file of the CA that signed the nodes' certificates (default: the host's CAs)",
+				"./certs/ca.crt", func() *string { return &t.CA })},
+			{"cert", false, textAt("PEM file of the client certificate", "./certs/client.crt",
+				func() *string { return &t.Cert })},
+			{"key", false, textAt("PEM file of its unencrypted key", "./certs/client.key",
+				func() *string { return &t.Key })},
+			{"server_name", false, textAt("name that the nodes' certificates must have (default: any name)",
+				"db.example.com", func() *string { return &t.ServerName })},
+		},
+	}
+}
+
+// validateAccess checks auth and tls, and that the nodes of a built-in target can be configured for them.
+func (t *Target) validateAccess(k kind.Kind) (out []problem) {
+	bad := func(field, msg, hint string) {
+		out = append(out, problem{path: "target." + field, msg: msg, hint: hint, needs: []string{"target"}})
+	}
+	// A program of the user's may have anything, also as a proxy in front of a built-in target.
+	lacks := k.Logins == nil && t.programs() == nil &&
+		!slices.ContainsFunc(t.Groups, func(g plan.Group) bool { return g.Program != nil })
+	switch a := t.Auth; {
+	case a == nil:
+	case lacks:
+		bad("auth", k.Name+" has no logins", "remove auth")
+	case a.Token != "" && a.User+a.Password != "":
+		bad("auth", "auth has both a token and a user or password", "remove one of them")
+	case a.Token+a.Password == "":
+		bad("auth", "auth has neither a password nor a token", "add one of them, or remove auth")
+	case k.Logins != nil && !slices.Contains(k.Logins, loginForm(a)):
+		bad("auth", fmt.Sprintf("%s has no login by a %s alone", k.Name, loginForm(a)), "write user and password")
+	}
+	switch c := t.TLS; {
+	case c == nil:
+	case lacks:
+		bad("tls", k.Name+" has no TLS", "remove tls")
+	case strings.Contains(c.CA+c.Cert+c.Key, "-----BEGIN"):
+		bad("tls", "ca, cert and key are paths, not PEM text", "write the text to a file, and name that")
+	case (c.Cert == "") != (c.Key == ""):
+		bad("tls", "a client certificate needs both cert and key", "add the other, or remove it")
+	case k.Logins != nil && (c.CA == "" || c.Cert == ""):
+		bad("tls", "the nodes of "+k.Name+" need a certificate", "write ca, cert and key; nodes and clients share them")
+	}
+	return out
+}
+
+func loginForm(a *plan.Auth) string {
+	switch {
+	case a.Token != "":
+		return kind.Token
+	case a.User != "":
+		return kind.UserPassword
+	}
+	return kind.Password
+}

@@ -1,0 +1,86 @@
+package scenarios
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/selector"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+var restartPolicies = []string{plan.RestartOnFailure, plan.RestartAlways, plan.RestartNever}
+
+// otherPolicies are the spellings of Docker, systemd and Kubernetes.
+var otherPolicies = map[string]string{
+	"no": plan.RestartNever, "unless-stopped": plan.RestartAlways, "onfailure": plan.RestartOnFailure,
+}
+
+// restartSpec reads a restart policy, alone or with its options.
+func restartSpec(doc string, v **plan.Restart) *spec {
+	r := &plan.Restart{Policy: plan.RestartOnFailure}
+	policy := &leaf{
+		example: plan.RestartOnFailure, words: restartPolicies,
+		respell: func(t string) string { return cmp.Or(otherPolicies[strings.ToLower(t)], strings.ToLower(t)) },
+		set: func(t string) error {
+			r.Policy = t
+			*v = r
+			return nil
+		},
+	}
+	delay := timeoutSpec("pause before each restart (default: from 100ms, doubled each time)", &r.Delay)
+	delay.leaf.example = "1s"
+	return &spec{doc: doc, leaf: policy, begin: func(*yamldoc.Node) { *v = r }, fields: []field{
+		{"policy", false, &spec{doc: "on-failure (default) ignores exit code 0, and always does not", leaf: policy}},
+		{"delay", false, delay},
+		{"max", false, integer("limit of restarts in a row, until a process has run for 10s (default: none)", "5",
+			"%d restarts", 1, 1_000_000, func(n int) { r.Max = n })},
+	}}
+}
+
+// validateRestarts checks what a file's decoder has checked already, for literals.
+func (t *Target) validateRestarts() (out []problem) {
+	check := func(path string, r *plan.Restart) {
+		if r != nil && (!slices.Contains(restartPolicies, r.Policy) || r.Delay < 0 || r.Max < 0) {
+			out = append(out, problem{
+				path: path, msg: "invalid restart policy", hint: "write restart: {policy: on-failure, delay: 1s}",
+			})
+		}
+	}
+	check("target.restart", t.Restart)
+	for _, g := range t.Groups {
+		check("target.groups."+g.Name+".restart", g.Restart)
+	}
+	return out
+}
+
+// staysDownFor is the length of a fault with restart: never and without for. Its period covers a usual failover.
+const staysDownFor = 5 * time.Second
+
+// validateStaysDown refuses a fault with restart: never that leaves no replica, or whose node a later fault names.
+func (s *Scenario) validateStaysDown() (out []problem) {
+	for i, f := range s.Timeline.Faults {
+		if !f.Params.StaysDown() {
+			continue
+		}
+		bad := func(msg string) {
+			out = append(out, problem{
+				path: fmt.Sprintf("timeline.faults[%d].%s.restart", i, f.Kind), msg: msg,
+				hint: "select another node, or write a downtime, as in restart: 3s", needs: []string{"target"},
+			})
+		}
+		serves := slices.ContainsFunc(s.Target.selectable(f.On), func(g plan.Group) bool { return g.Serves })
+		_, named := selector.Number(f.On)
+		later := slices.IndexFunc(s.Timeline.Faults, func(o Fault) bool { return named && o.On == f.On && o.At > f.At })
+		switch {
+		case f.On == selector.All || serves && s.Target.Nodes == 1:
+			bad("restart: never would leave no replica to judge")
+		case later >= 0:
+			bad(fmt.Sprintf("%s stays down, but the later fault %s selects it", f.On, faultID(later)))
+		}
+	}
+	return out
+}

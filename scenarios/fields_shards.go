@@ -1,0 +1,78 @@
+package scenarios
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+	"brownout/internal/target/kind"
+	"brownout/internal/target/redis"
+	"brownout/kvserver/slots"
+	"brownout/scenarios/internal/yamldoc"
+)
+
+// shardsSpec reads the slot ranges of a Redis Cluster, as their number or as their first slots.
+func shardsSpec(v *plan.Slots) *spec {
+	sp := integer("client: redis: number of a Redis Cluster's slot ranges, or the first slot of each (default: "+
+		"from redis-cli --cluster create in a command). Only selectors and metrics of a shard need it", "3",
+		"%d shards", 1, slots.MaxShards, func(n int) { *v = redis.CreatedSlots(n) })
+	sp.most = slots.MaxShards
+	sp.begin = func(*yamldoc.Node) { *v = nil }
+	sp.item = func(int) *spec {
+		return integer("first slot of a shard", "0", "slot %d", 0, plan.SlotCount-1, func(n int) { *v = append(*v, n) })
+	}
+	return sp
+}
+
+// probesCluster reports whether the replicas are the user's programs, and brownout asks them for roles as Redis.
+func (t *Target) probesCluster() bool {
+	all := t.programs()
+	return len(all) > 0 && t.protocol() == redis.Protocol && !all[0].Leader.Asked() &&
+		all[0].Leaders != cluster.NoLeader
+}
+
+// withSlots returns t with the slot ranges that its commands give to a Redis Cluster, unless it declares them.
+func (t Target) withSlots() Target {
+	if t.Slots != nil || !t.probesCluster() {
+		return t
+	}
+	var words []string
+	for _, step := range t.Setup {
+		words = append(words, step.Command...)
+	}
+	planned := t.planned()
+	for _, g := range planned.NodeGroups() {
+		if p := planned.Of(g).Program; p != nil {
+			words = append(words, p.Command...)
+			for _, name := range slices.Sorted(maps.Keys(p.Files)) {
+				words = append(words, p.Files[name])
+			}
+		}
+	}
+	t.Slots = redis.SlotsIn(strings.Join(words, " "), t.Nodes)
+	return t
+}
+
+func (t *Target) validateShards(k kind.Kind) []problem {
+	bad := func(field, msg, hint string) []problem {
+		return []problem{{path: "target." + field, msg: msg, hint: hint, needs: []string{"target"}}}
+	}
+	_, setting := k.Setting("shards")
+	shards := t.planned().Shards()
+	switch {
+	case len(t.Slots) == 0 && shards > t.Nodes && (k.Name == redis.Kind.Name || k.Name == redis.ValkeyKind.Name):
+		return bad("config.shards", fmt.Sprintf("%d shards need a primary each, and there are %d nodes", shards, t.Nodes),
+			fmt.Sprintf("write nodes: %d", min(2*shards, maxNodes)))
+	case len(t.Slots) == 0:
+	case setting:
+		return bad("shards", "shards is a setting of "+k.Name, fmt.Sprintf("write config: {shards: %d}", shards))
+	case !t.probesCluster():
+		return bad("shards", "shards describes a Redis Cluster, with client: redis and without leader", "remove shards")
+	case t.Slots[0] != 0 || !slices.IsSorted(t.Slots) || len(slices.Compact(slices.Clone(t.Slots))) < shards:
+		return bad("shards", "the first slots must ascend from 0", "write shards: [0, 5461, 10923]")
+	}
+	return nil
+}
