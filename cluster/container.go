@@ -117,6 +117,9 @@ func (n *Node) furniture() (f Furniture, ok bool) {
 
 // hostNames returns the names that resolve to the node.
 func (n *Node) hostNames() []string {
+	if n.spare() { // its service's names must not resolve to a node that does not run yet
+		return []string{n.name}
+	}
 	f, _ := n.furniture()
 	var names []string
 	for _, name := range append([]string{n.name, f.Hostname, n.instance.Name}, f.Aliases...) {

@@ -66,6 +66,8 @@ func serviceSpec(store func(ServiceOverride)) *spec {
 		{"nodes", false, integer("number of its nodes; 0 leaves the service out", "3", "%d nodes", 0, maxNodes,
 			func(v int) { o.Nodes = &v })},
 		{"port", false, integer("its client port", "7000", "port %d", 1, 65535, func(v int) { o.Port = v })},
+		{"set", false, setSpec(&o.Set)},
+		{"leader", false, text("its fixed primary (default: the target's leader)", "db", &o.Leader)},
 		{"ready", false, readySpec(func() *plan.Question { return &o.Ready })},
 		{"metrics", false, metricsSpec("its Prometheus endpoint (default for replicas: the target's)", &o.Metrics)},
 		{"data", false, oneOrMore("directories that become volumes on the node's disk", "/var/lib/db",
@@ -189,6 +191,11 @@ func (s *Scenario) validateCompose() (out []problem) {
 	check("target.", t.Program.Ready, t.Program.Leader)
 	for _, name := range slices.Sorted(maps.Keys(t.Compose.Services)) {
 		check("target.services."+name+".", t.Compose.Services[name].Ready, plan.Question{})
+	}
+	for _, g := range t.Groups {
+		if isService(g) && g.Program.Leader.Node != t.Program.Leader.Node {
+			check(t.pathOf(g, ""), plan.Question{}, g.Program.Leader)
+		}
 	}
 	for i, f := range s.Timeline.Faults {
 		if !(&plan.Plan{Faults: []plan.Fault{{Kind: f.Kind}}}).HurtsDisks() {

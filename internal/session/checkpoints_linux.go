@@ -55,7 +55,7 @@ func (s *session) awaitBack(ctx context.Context, within time.Duration) (last []c
 	tick := time.NewTicker(checkEvery)
 	defer tick.Stop()
 	first := s.cluster.Statuses(ctx)
-	for last = first; !wentOn(first, last); {
+	for last = first; !wentOn(first, last, s.Plan.Load.Source().Keyed); {
 		<-tick.C
 		now := s.cluster.Statuses(ctx)
 		if ctx.Err() != nil {
@@ -66,12 +66,16 @@ func (s *session) awaitBack(ctx context.Context, within time.Duration) (last []c
 	return last, true
 }
 
-// wentOn reports whether all nodes are ready now, and have applied more than any had before. Of a
-// target that tells no index, being ready is enough.
-func wentOn(before, now []cluster.Status) bool {
-	var most uint64
+// wentOn reports whether all nodes are ready now, and have applied as much as any of their replica set had before, or
+// more if the load is known to write. Of a target that reports no index, being ready is enough.
+func wentOn(before, now []cluster.Status, writes bool) bool {
+	most := map[string]uint64{} // by set
 	for _, st := range before {
-		most = max(most, st.Applied)
+		most[st.Set] = max(most[st.Set], st.Applied)
 	}
-	return !slices.ContainsFunc(now, func(st cluster.Status) bool { return !st.Ready || most > 0 && st.Applied <= most })
+	writes = writes && len(most) == 1 // the load may not reach every set
+	return !slices.ContainsFunc(now, func(st cluster.Status) bool {
+		behind := st.Applied < most[st.Set] || writes && st.Applied > 0 && st.Applied == most[st.Set]
+		return !st.Ready || behind && !st.Absent
+	})
 }

@@ -44,11 +44,14 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 		return err
 	}
 	defer measured(nil)
-	if s.cluster, err = cluster.Up(ctx, cfg); byStore(err) && ctx.Err() == nil {
-		e, _ := errors.AsType[*cluster.NotReadyError](err)
+	s.cluster, err = cluster.Up(ctx, cfg)
+	// A probe that has never matched may be wrong itself. After the load, it is known to work.
+	if e, _ := errors.AsType[*cluster.NotReadyError](err); byStore(err) && !e.Unmatched && ctx.Err() == nil {
 		f := &failure{run.FailureData{Stage: run.AtStart}}
 		if e.Node != "" {
 			f.add(e.Node, strings.TrimPrefix(e.Error(), e.Node+" "))
+		} else if e.Group != nil && e.Group.Rivals() != nil {
+			f.addDisagreement(*e.Group)
 		} else {
 			f.add(s.firstNode(), "runs, but "+e.Error())
 		}
@@ -63,8 +66,7 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 
 // firstNode returns the first serving node, to which a failure of the store as a whole is attributed.
 func (s *session) firstNode() string {
-	nodes := cluster.NewNodes("", s.config.Groups)
-	return nodes[slices.IndexFunc(nodes, (*cluster.Node).Serves)].Name()
+	return s.Plan.Target.Layout().Replicas()[0].Name
 }
 
 // markLogs notes where the nodes' logs stand just before each fault, until ctx ends.
@@ -116,28 +118,24 @@ func notReady(st []cluster.Status) *failure {
 	if f.Nodes != nil {
 		return f
 	}
-	for shard := range cluster.Shards(st) {
-		all := cluster.Shard(st, shard)
-		var views []string
-		for _, s := range all {
-			views = append(views, s.Node+" follows "+cmp.Or(s.Leader, "no node"))
-		}
-		apart := func(s cluster.Status) bool { return s.Leader != all[0].Leader || s.Role != "" && s.Leader == "" }
-		if slices.ContainsFunc(all, apart) {
-			for _, s := range all {
-				f.add(s.Node, "agrees on no leader with the others"+ofShard(shard, st)+": "+strings.Join(views, ", "))
-			}
-			return f
-		}
+	g, found := cluster.Disagreement(st)
+	if !found {
+		return nil
 	}
-	return nil
+	f.addDisagreement(g)
+	return f
 }
 
-func ofShard(shard int, st []cluster.Status) string {
-	if cluster.Shards(st) == 1 {
-		return ""
+// addDisagreement adds the nodes that claim one leadership, or else all of a group that has no common leader.
+func (f *failure) addDisagreement(g cluster.ReplicaGroup) {
+	rivals := g.Rivals()
+	for _, s := range g.Statuses {
+		if rivals == nil {
+			f.add(s.Node, "agrees on no leader with the others"+g.In()+": "+g.Views())
+		} else if slices.Contains(rivals, s.Node) {
+			f.add(s.Node, run.ClaimsLeadership)
+		}
 	}
-	return fmt.Sprintf(" in shard %d", shard)
 }
 
 // A catchUp remembers when the applied index of each replica last changed.
@@ -157,14 +155,17 @@ type lastChange struct {
 // the longest time for which one of them has not advanced. Some replica must differ or not answer.
 func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFor time.Duration) {
 	f = &failure{run.FailureData{Stage: run.AtCatchUp}}
-	for shard := range cluster.Shards(st) {
-		all := cluster.Shard(st, shard)
+	for _, g := range cluster.ReplicaGroups(st) {
+		all := g.Copies()
+		if len(all) == 0 {
+			continue
+		}
 		ahead := slices.MaxFunc(all, func(a, b cluster.Status) int { return cmp.Compare(a.Applied, b.Applied) })
 		if i := slices.IndexFunc(all, func(s cluster.Status) bool { return s.Role == cluster.RoleLeader }); i >= 0 {
 			ahead = all[i]
 		}
 		for _, s := range all {
-			id := replicaID{s.Node, shard}
+			id := replicaID{s.Node, g.Shard}
 			same := s.Err == nil && s.Applied == ahead.Applied
 			if was, seen := c[id]; !seen || same || s.Err == nil && s.Applied != was.applied {
 				c[id] = lastChange{s.Applied, now}
@@ -176,7 +177,7 @@ func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFo
 				f.add(s.Node, "is not ready: "+s.Err.Error())
 			default:
 				f.add(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
-					ofShard(shard, st), s.Applied, ahead.Node, ahead.Applied))
+					g.In(), s.Applied, ahead.Node, ahead.Applied))
 			}
 			stuckFor = max(stuckFor, now.Sub(c[id].at))
 		}

@@ -33,6 +33,11 @@ func TestNodesThatAreNotReady(t *testing.T) {
 		"":                  {follows("n1", "n1"), follows("n2", "n1")},
 		"n2 is not ready":   {follows("n1", "n1"), {Node: "n2"}},
 		"n2 is not running": {follows("n1", "n1"), {Node: "n2", Err: cluster.ErrNotRunning}},
+		"n2 claims to be the leader": {
+			follows("n1", "n2"),
+			{Node: "n2", Ready: true, Role: cluster.RoleLeader, Leader: "n2"},
+			{Node: "n3", Ready: true, Role: cluster.RoleLeader, Leader: "n3"},
+		},
 		"n1 agrees on no leader with the others: n1 follows n1, n2 follows n2": {
 			follows("n1", "n1"),
 			follows("n2", "n2"),
@@ -66,7 +71,7 @@ func TestAReplicaThatAdvancesIsNotStuck(t *testing.T) {
 }
 
 func TestPatienceFollowsTimeoutsAndOutages(t *testing.T) {
-	etcd := plan.Target{Kind: "etcd"}
+	etcd := plan.Target{Kind: "etcd", StartTimeout: time.Hour}
 	for want, p := range map[time.Duration]plan.Plan{
 		recoverWithin:    {Target: etcd, Faults: []plan.Fault{{Kind: "disk.delay", End: time.Hour}}},
 		40 * time.Second: {Target: plan.Target{Kind: "etcd", Config: map[string]string{"election": "10s"}}},

@@ -29,14 +29,22 @@ func (s *session) compareUnderLoad(ctx context.Context) (differ bool) {
 	if len(nodes) == 0 {
 		return false
 	}
-	m := matchReplicas(ctx, nodes)
-	if m.equal() {
+	equal := true
+	for _, set := range s.Plan.Target.Layout().Sets() {
+		peers := slices.DeleteFunc(slices.Clone(nodes), func(n *cluster.Node) bool { return n.Set() != set })
+		m := matchReplicas(ctx, peers)
+		for _, d := range m.differ {
+			s.events.Emit(stateEvent(peers[d.node].Name(), d.Digest, d.shard, len(m.groups)))
+		}
+		if m.differ != nil {
+			return true
+		}
+		equal = equal && m.equal()
+	}
+	if equal {
 		s.events.Emit(run.Event{Type: run.ReplicasEqual})
 	}
-	for _, d := range m.differ {
-		s.events.Emit(stateEvent(nodes[d.node].Name(), d.Digest, d.shard, len(m.groups)))
-	}
-	return m.differ != nil
+	return false
 }
 
 // matchReplicas asks all nodes at once for their digests, until it is known whether they are equal.
@@ -158,7 +166,7 @@ func (s *session) compareReplicas(ctx context.Context, settled bool) {
 // they all are at one index of their log.
 func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Event, same bool) {
 	same = true
-	var first []cluster.Digest
+	firstOf := map[string][]cluster.Digest{} // by set
 	for _, n := range nodes {
 		shards, err := digests(ctx, n)
 		if err != nil {
@@ -166,9 +174,10 @@ func replicaStates(ctx context.Context, nodes []*cluster.Node) (states []run.Eve
 			same = false
 			continue
 		}
-		if first == nil {
-			first = shards
+		if firstOf[n.Set()] == nil {
+			firstOf[n.Set()] = shards
 		}
+		first := firstOf[n.Set()]
 		for i, one := range shards {
 			states = append(states, stateEvent(n.Name(), one, i, len(shards)))
 			same = same && len(shards) == len(first) && one.Applied == first[i].Applied

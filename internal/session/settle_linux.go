@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -91,7 +92,7 @@ func (s *session) readyWithoutActors(ctx context.Context, v verifier) bool {
 // patience is how long a store gets to recover after the load has ended. Its own timeouts may need longer than
 // usual, and so may its retries, which back off for as long as an outage lasted.
 func patience(p *plan.Plan) time.Duration {
-	wait := max(recoverWithin, p.Target.StartTimeout)
+	wait := recoverWithin
 	if k, ok := systems.Named(p.Target.Kind); ok && k.Failover != nil {
 		wait = max(wait, k.Failover(k.WithDefaults(p.Target.Config)))
 	}
@@ -103,14 +104,58 @@ func patience(p *plan.Plan) time.Duration {
 	return wait
 }
 
+// waitReady waits until the nodes are ready and agree on their leaders. The target's start timeout extends the wait
+// only while a node is starting.
+func (s *session) waitReady(ctx context.Context, wait time.Duration) error {
+	began := time.Now()
+	for limit := wait; ; limit = min(limit+wait, s.Plan.Target.StartTimeout) {
+		ready, cancel := context.WithDeadlineCause(ctx, began.Add(limit), fmt.Errorf("timeout after %v", limit))
+		err := s.cluster.WaitReady(ready)
+		expired := ready.Err() != nil
+		cancel()
+		if !expired || ctx.Err() != nil || limit >= s.Plan.Target.StartTimeout || !s.starting(err) {
+			return err
+		}
+	}
+}
+
+// starting reports whether an unfinished start can explain why the nodes are not ready.
+func (s *session) starting(err error) bool {
+	e, ok := errors.AsType[*cluster.NotReadyError](err)
+	if ok && e.Group != nil { // a node may pass its ready probe before it has a role
+		return e.Group.Rivals() == nil && s.restarted()
+	}
+	return ok && slices.ContainsFunc(s.cluster.Boxes(), (*cluster.Node).Starting)
+}
+
+func (s *session) restarted() bool {
+	return slices.ContainsFunc(s.cluster.Boxes(), func(n *cluster.Node) bool { return n.Lives() > 1 })
+}
+
+// servingPatience is the time for ready nodes to catch up and serve. One that was restarted may still load its data.
+func (s *session) servingPatience() time.Duration {
+	if s.restarted() {
+		return max(patience(s.Plan), s.Plan.Target.StartTimeout)
+	}
+	return patience(s.Plan)
+}
+
+// contestedSince returns the time of the run from which nodes have claimed one leadership; 0 if it is unknown.
+func (s *session) contestedSince(st []cluster.Status) int64 {
+	g, found := cluster.Disagreement(st)
+	since := s.cluster.ContestedSince(g.Set, g.Shard)
+	if !found || since.IsZero() {
+		return 0
+	}
+	return int64(since.Sub(s.clock.Time(0)))
+}
+
 // quiesce waits until every node is ready and has applied as much as the
 // others, so that the final reads see what a client would see for good.
 func (s *session) quiesce(ctx context.Context) *failure {
-	wait := patience(s.Plan)
+	wait := s.servingPatience()
 	began := time.Now()
-	ready, cancel := context.WithTimeoutCause(ctx, wait, fmt.Errorf("timeout after %v", wait))
-	defer cancel()
-	if err := s.cluster.WaitReady(ready); err != nil && !byStore(err) {
+	if err := s.waitReady(ctx, patience(s.Plan)); err != nil && !byStore(err) {
 		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
 		} else if ctx.Err() == nil {
@@ -118,12 +163,16 @@ func (s *session) quiesce(ctx context.Context) *failure {
 		}
 		return nil
 	} else if err != nil {
-		if f := notReady(s.cluster.Statuses(ctx)); f != nil {
+		st := s.cluster.Statuses(ctx)
+		if f := notReady(st); f != nil {
+			f.Contested = s.contestedSince(st)
 			return f
 		}
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
+	waiting := cluster.StartWait(s.events.Emit, "the replicas to catch up")
+	defer waiting.End()
 	progress := catchUp{}
 	for ; ctx.Err() == nil; <-tick.C {
 		st := s.cluster.Statuses(ctx)
@@ -131,6 +180,7 @@ func (s *session) quiesce(ctx context.Context) *failure {
 			return nil
 		}
 		f, stuckFor := progress.behind(st, time.Now())
+		waiting.For("the replicas to catch up; applied: " + applied(st))
 		f.Advancing = stuckFor < wait
 		if !f.Advancing || time.Since(began) > catchUpRounds*wait {
 			return f
@@ -140,8 +190,8 @@ func (s *session) quiesce(ctx context.Context) *failure {
 }
 
 func agreed(st []cluster.Status) bool {
-	for shard := range cluster.Shards(st) {
-		all := cluster.Shard(st, shard)
+	for _, g := range cluster.ReplicaGroups(st) {
+		all := g.Copies()
 		for _, s := range all {
 			if s.Err != nil || s.Applied != all[0].Applied {
 				return false
@@ -169,15 +219,29 @@ func applied(st []cluster.Status) string {
 	return strings.Join(words, ", ")
 }
 
-// led says who leads, shard by shard.
-func led(leaders []string) string {
-	if len(leaders) == 1 && leaders[0] == "" {
-		return "no leader"
+// led names the leaders of each replica set, shard by shard.
+func (s *session) led() string {
+	var sets []string
+	for _, set := range s.Plan.Target.Layout().Sets() {
+		var shards []string
+		for shard := range testbed.Shards(s.target) {
+			shards = append(shards, strings.Join(s.cluster.LeadersOf(set, shard), " and "))
+		}
+		text := "leader " + shards[0]
+		switch leaders := s.cluster.LeadersOf(set, 0); {
+		case len(shards) > 1:
+			text = "shard leaders " + strings.Join(shards, ", ")
+		case len(leaders) > 1:
+			text = "leaders " + strings.Join(leaders, ", ")
+		case leaders == nil:
+			text = "no leader"
+		}
+		if set != "" {
+			text += " in " + set
+		}
+		sets = append(sets, text)
 	}
-	if len(leaders) == 1 {
-		return "leader " + leaders[0]
-	}
-	return "shard leaders " + strings.Join(leaders, ", ")
+	return strings.Join(sets, "; ")
 }
 
 // checkBoxes asks the init of every node for a sign of life. One that hangs

@@ -69,6 +69,7 @@ func (s *session) runChecks(ctx context.Context) {
 		record := func(node string, exec func(context.Context) (int, string, error)) {
 			limited, cancel := context.WithTimeoutCause(ctx, c.Timeout, fmt.Errorf("timeout after %v", c.Timeout))
 			defer cancel()
+			defer cluster.StartWait(s.events.Emit, "the check "+c.Name).End()
 			began := time.Now()
 			code, tail, err := exec(limited)
 			d := run.CheckData{Index: i, Code: code, Output: tail, Took: int64(time.Since(began))}

@@ -142,7 +142,7 @@ func Nodes(c *cluster.Cluster) (all []workload.Node) {
 		node := workload.Node{
 			Name: n.Name(), Group: n.GroupName(), Addr: cluster.ClientAddr(n.Target(), n), Replica: n.Serves(),
 		}
-		if slices.Contains(leaders, n.Name()) {
+		if slices.Contains(leaders, n.Name()) || slices.Contains(c.LeadersOf(n.Set(), 0), n.Name()) {
 			node.Role = "leader"
 		} else if n.Serves() && leaders[0] != "" {
 			node.Role = "follower"

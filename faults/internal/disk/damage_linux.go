@@ -113,7 +113,7 @@ func (d *damaged) Heal(ctx context.Context) error {
 		return err
 	}
 	for _, n := range d.nodes {
-		if !n.Running() && n.IsMember() && len(d.b.Cluster.Nodes())-1 > len(n.Replicas())/2 {
+		if !n.Running() && n.IsMember() && len(n.Peers())-1 > len(n.Replicas())/2 {
 			n.SetMembership(cluster.Removed)
 			if d.b.Played {
 				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refused(n)})

@@ -86,7 +86,7 @@ func handOver(
 	ctx context.Context, b *fault.Bench, t cluster.Transferring, from, to *cluster.Node, shards []int,
 ) (leaders []*cluster.Node, err error) {
 	err = until(ctx, "transfer the leadership from "+from.Name(), func() (err error) {
-		st := b.Statuses(ctx)
+		st := from.PeerStatuses(ctx)
 		leaders = nil
 		for _, shard := range shards {
 			leader, none := leaderOf(b, st, shard)

@@ -293,10 +293,9 @@ func roleShards(f plan.Fault) (shards []int) {
 func seats(f plan.Fault, site fault.Site, st []cluster.Status) (out []roleHolder) {
 	for _, shard := range roleShards(f) {
 		all := cluster.Shard(st, shard)
-		term := topTerm(all)
 		for _, s := range all {
 			if s.Role != "" && site.Touches(s.Node) {
-				out = append(out, roleHolder{s.Node, s.Role, shard, term})
+				out = append(out, roleHolder{s.Node, s.Role, shard, topTerm(rivalsOf(s.Node, all))})
 			}
 		}
 	}
@@ -312,7 +311,7 @@ func moved(was []roleHolder, st []cluster.Status) string {
 	for _, w := range was {
 		lead := ""
 		term := w.term
-		for _, s := range cluster.Shard(st, w.shard) {
+		for _, s := range rivalsOf(w.node, cluster.Shard(st, w.shard)) {
 			if s.Err == nil && s.Role == "leader" && (s.Term > term || lead == "" && s.Term == term) {
 				lead = s.Node
 				term = s.Term
@@ -332,6 +331,18 @@ func moved(was []roleHolder, st []cluster.Status) string {
 		}
 	}
 	return strings.Join(words, "; ")
+}
+
+// rivalsOf returns the statuses of a node and of those that compete with it for one leadership.
+func rivalsOf(node string, st []cluster.Status) []cluster.Status {
+	i := slices.IndexFunc(st, func(s cluster.Status) bool { return s.Node == node })
+	switch {
+	case i < 0:
+		return st
+	case st[i].Leaders == cluster.ManyLeaders:
+		return st[i : i+1]
+	}
+	return cluster.InSet(st, st[i].Set)
 }
 
 // topTerm is the latest term that any node knows.

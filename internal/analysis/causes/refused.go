@@ -29,7 +29,7 @@ var (
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
 		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
 	// wrapping is what clients put before the store's message.
-	wrapping = pattern(`^((no answer from )?n\d+: |rpc error: code = \w+ desc = )+`)
+	wrapping = pattern(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
 )
 
 // A refusals classifies errors, and remembers the last one: most repeat.
@@ -168,6 +168,9 @@ func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
 		s.Node = node
 	}
 	message, _ := r.messages.top()
+	for node := range r.nodes {
+		message = strings.TrimPrefix(message, node+": ")
+	}
 	message, _, _ = strings.Cut(wrapping().ReplaceAllString(message, ""), "\n")
 	s.Onset = max(r.From, q.From)
 	s.End = min(r.To, q.To)

@@ -144,7 +144,7 @@ func newEventRow(e run.Event) eventRow {
 			kind.label = "no leader"
 		}
 		if d, err := run.Unpack[run.LeaderData](e); err == nil && d.Shard != nil {
-			detail = fmt.Sprintf("shard %d, term %d", *d.Shard, d.Term)
+			detail = fmt.Sprintf("%s, term %d", strings.TrimPrefix(d.Of(), " of "), d.Term)
 		} else if err == nil && d.Term > 0 {
 			detail = fmt.Sprintf("term %d", d.Term)
 		}

@@ -92,9 +92,7 @@ func (r *record) nodes() (names []string) {
 		}
 	}
 	if len(names) == 0 {
-		for i := range min(r.result.Target.Nodes, maxDrawn) {
-			names = append(names, fmt.Sprint("n", i+1))
-		}
+		names = plan.Target{Nodes: min(r.result.Target.Nodes, maxDrawn)}.Layout().Names()
 	}
 	slices.SortFunc(names, naturally)
 	return slices.Compact(names)

@@ -64,6 +64,13 @@ func Next(r run.Result) string {
 		return "inspect the conflicting operations in " + where +
 			"; node logs are in " + run.NodesDir + "/. Reproduce with: " + again
 	case run.Fail:
+		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NeverReady {
+			return "check the store's replication settings and target.leader. If several leaders are intended, " +
+				"write target.leaders: many, or give each replica set's groups a set"
+		}
+		if run.Rivals(r.FailedNodes) != nil && r.Reason == run.NotRecovered {
+			return "demote or fence the former leader, or keep it down with restart: never. Reproduce with: " + again
+		}
 		switch r.Reason {
 		case run.NodeEnded:
 			return fmt.Sprintf("see %s for why the process exited. Reproduce with: %s", failedLog(r), again)
@@ -77,6 +84,10 @@ func Next(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + again
 	case run.Inconclusive:
+		if r.Reason == run.SetupFailed && strings.HasPrefix(r.Why, run.ProbeUnmatched) {
+			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
+				"node logs in " + run.NodesDir + "/"
+		}
 		if c := r.Host.Cause; c != nil && c.Metric == run.OuterQuota &&
 			(r.Reason == run.HostBusy || r.Reason == run.TestbedLate || r.Reason == run.Unsteady) {
 			return "raise the CPU quota of the job or container, or limit it with a cpuset instead"

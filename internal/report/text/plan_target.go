@@ -11,15 +11,11 @@ import (
 
 // planGroups prints each node group with its probes, and the start timeout.
 func planGroups(b *printer, t plan.Target) {
-	number := 0
+	layout := t.Layout()
 	for _, g := range t.Groups {
 		nodes := counted(g.Count, "node")
 		if g.Hostname == "" {
-			nodes = fmt.Sprintf("n%d", number+1)
-			if g.Count > 1 {
-				nodes += fmt.Sprintf(" to n%d", number+g.Count)
-			}
-			number += g.Count
+			nodes = layout.InGroup(g.Name).Hint()
 		}
 		var after []string
 		for _, a := range g.After {
@@ -28,11 +24,16 @@ func planGroups(b *printer, t plan.Target) {
 		role := ""
 		if !g.Serves {
 			role = "not a replica"
+		} else if own := layout.InGroup(g.Name); own != nil {
+			role = labelled("replica set ", own[0].Set)
 		}
 		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
 			labelled("after ", strings.Join(after, " and ")),
 			nonZero("start timeout ", g.StartTimeout, quantity.Duration),
 			settings(g.Config), programFacts(t.Of(g).Program, g.Serves), scrapeFacts(t.ScrapeOf(g))))
+	}
+	if sets := layout.Sets(); len(sets) > 1 {
+		b.field("", "roles, quorums and the built-in clients default to the replica set %s", sets[0])
 	}
 	if len(t.Groups) == 0 && t.Program != nil {
 		b.field("", "%s", programFacts(t.Program, true))
@@ -51,7 +52,7 @@ func programFacts(p *plan.Program, replica bool) string {
 	}
 	leader := ""
 	if replica {
-		leader = labelled("leader: ", probeText(p.Leader))
+		leader = joined("; ", labelled("leader: ", probeText(p.Leader)), labelled("leaders: ", string(p.Leaders)))
 	}
 	return joined("; ", nonZero("port ", int64(p.Port), func(v int64) string { return fmt.Sprint(v) }),
 		labelled("ready: ", probeText(p.Ready)), leader,

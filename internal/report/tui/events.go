@@ -59,9 +59,9 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, e.Text)
 	case run.LeaderChanged:
 		d := dataOf[run.LeaderData](e)
-		of := ""
-		if d.Shard != nil {
-			of = fmt.Sprintf(" of shard %d", *d.Shard)
+		of := d.Of()
+		if len(e.Nodes) > 1 {
+			return "leaders    " + nodes + of
 		}
 		if e.Node == "" {
 			return "leader     none" + of

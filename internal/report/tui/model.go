@@ -1,7 +1,6 @@
 package tui
 
 import (
-	"fmt"
 	"math"
 	"slices"
 	"strings"
@@ -91,19 +90,9 @@ func New(p *plan.Plan, label string) *Model {
 	for _, f := range p.Faults {
 		m.faults = append(m.faults, &fault{Fault: f, nodes: selectorOf(f), requested: Dose(f.Params)})
 	}
-	numbered := 0
-	for _, g := range p.Target.NodeGroups() {
-		for i := range g.Count {
-			name := g.Hostname
-			if name == "" {
-				numbered++
-				name = fmt.Sprintf("n%d", numbered)
-			} else if g.Count > 1 {
-				name += fmt.Sprintf("-%d", i+1)
-			}
-			if g.Serves || len(p.Target.Groups) > 0 {
-				m.nodes = append(m.nodes, newNode(name))
-			}
+	for _, n := range p.Target.Layout() {
+		if n.Serves || len(p.Target.Groups) > 0 {
+			m.nodes = append(m.nodes, newNode(n.Name))
 		}
 	}
 	return m

@@ -37,6 +37,8 @@ type Override struct {
 	Nodes   *int  // 0 leaves the service out
 	Port    int
 	Ready   plan.Question
+	Set     string       `json:",omitempty"` // its replica set
+	Leader  string       `json:",omitempty"` // its fixed primaries, in place of the target's leader
 	Data    []string     // directories that become volumes
 	Metrics *plan.Scrape `json:",omitempty"`
 }
@@ -160,16 +162,18 @@ func (p *project) groups() (groups []plan.Group) {
 			if p.shared.Ready.Asked() {
 				program.Ready = p.shared.Ready
 			}
-			if _, ok := p.Services[program.Leader.Node]; ok {
-				program.Leader.Node = groupName(program.Leader.Node)
+			if o.Leader != "" {
+				program.Leader = plan.Question{Node: o.Leader}
 			}
+			program.Leader.Node = p.groupNames(program.Leader.Node)
+			program.Leaders = p.shared.Leaders
 		}
 		if o.Ready.Asked() {
 			program.Ready = o.Ready
 		}
 		g := plan.Group{
 			Name: s.group, Hostname: s.group, Count: s.count, Serves: s.replica, Job: s.job, Program: program,
-			Metrics: o.Metrics,
+			Metrics: o.Metrics, Set: o.Set,
 		}
 		for _, other := range p.services {
 			if d, ok := s.DependsOn[other.Name]; ok {
@@ -180,6 +184,18 @@ func (p *project) groups() (groups []plan.Group) {
 	}
 	p.readdress(groups)
 	return groups
+}
+
+// groupNames replaces the services in a list with commas by their groups.
+func (p *project) groupNames(list string) string {
+	names := strings.Split(list, ",")
+	for i, name := range names {
+		name = strings.TrimSpace(name)
+		if _, ok := p.Services[name]; ok {
+			names[i] = groupName(name)
+		}
+	}
+	return strings.Join(names, ",")
 }
 
 // until maps the conditions of depends_on.
