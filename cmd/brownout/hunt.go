@@ -75,7 +75,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	}
 	if file == scenarios.Hunted {
 		h.Vary = s.base.Target.Kind
-		if !slices.ContainsFunc(opt.set, choosesWorkload) {
+		if s.Like.Load.Keyed && !slices.ContainsFunc(opt.set, choosesWorkload) {
 			def, _ := target.Lookup(h.Vary)
 			h.Workloads = def.Kind.Workloads
 		}
@@ -88,7 +88,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 		h.Generator.UseTriggers()
 	}
 	h.Generator.NoStrictNames = opt.noStrictNames
-	if len(h.Generator.Cells()) == 0 {
+	if h.Generator.Empty() {
 		return fmt.Errorf("this host supports no fault for this target; run brownout doctor to see what "+
 			"is missing: %w", errors.ErrUnsupported)
 	}

@@ -10,12 +10,14 @@ import (
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 	"brownout/internal/runner"
@@ -97,24 +99,29 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 	if err != nil {
 		return nil, &usageError{err}
 	}
-	if base.Target.Compose != nil || base.Workload.Tool != nil {
-		return nil, &usageError{fmt.Errorf("%s: %s supports neither kind: compose nor workload.command; "+
-			"use kind: exec with a client, or write the faults into a scenario", file, command)}
+	p, err := scenarios.Resolve(base, base.Seed, version)
+	if err != nil {
+		return nil, &usageError{err}
 	}
 	s := &search{base: base, source: source, able: func(string) bool { return true }, Lab: hunt.Lab{
 		Options: opt.Options, Command: command, Testbed: huntTestbed{o, file, opt.set}, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
-		Like: hunt.Case{
-			Nodes: base.Target.Nodes, Rate: int(base.Workload.Load.Rate),
-			OwnChecks: base.Workload.Kind != "",
-			Recover:   cmp.Or(opt.recover, hunt.DefaultRecover(base.Target.Kind)),
-		},
+		Like:     hunt.CaseOf(p, opt.recover), NotChecked: hunt.NotChecked(p), Files: filesOf(base),
 		Log: func(after time.Duration, line string) {
 			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
 		},
 	}}
-	if p := base.Target.Program; p != nil {
-		s.Like.StaleReads = p.Guarantees["consistency"] == "stale_reads"
+	if c := base.Target.Compose; c != nil { // a search must not resume on other services
+		for _, name := range c.Files {
+			if !filepath.IsAbs(name) {
+				name = filepath.Join(s.From, name)
+			}
+			services, _ := os.ReadFile(name) // the scenario has just read it
+			s.Campaign.Hash = shard.Hash(s.Campaign.Hash + string(services))
+		}
+	}
+	if err := s.check(nil); err != nil {
+		return nil, &usageError{fmt.Errorf("%s replaces the timeline, which this scenario depends on: %w", command, err)}
 	}
 	if opt.seedSet {
 		s.Campaign.Seed = &opt.seed
@@ -131,12 +138,39 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 }
 
 // valid reports whether the target accepts a timeline.
-func (s *search) valid(entries []hunt.Fault) bool {
+func (s *search) valid(entries []hunt.Fault) bool { return s.check(entries) == nil }
+
+func (s *search) check(entries []hunt.Fault) error {
 	c := s.Like
 	c.Before = time.Second
 	c.Faults = entries
 	_, err := s.Testbed.Source(c)
-	return err == nil
+	return err
+}
+
+// filesOf returns the words of a scenario that may be paths relative to its directory.
+func filesOf(s *scenarios.Scenario) (files []string) {
+	var texts []string
+	if c := s.Target.Compose; c != nil {
+		texts = slices.Concat(c.Files, c.Images)
+	}
+	for _, g := range append([]plan.Group{{Program: s.Target.Program}}, s.Target.Groups...) {
+		if p := g.Program; p != nil {
+			texts = slices.Concat(texts, p.Show, []string{p.Image})
+		}
+	}
+	if t := s.Workload.Tool; t != nil {
+		texts = append(texts, t.Command...)
+	}
+	for _, c := range s.Checks {
+		if c.On == "" {
+			texts = append(texts, c.Command...)
+		}
+	}
+	files = strings.FieldsFunc(strings.Join(texts, " "), func(r rune) bool {
+		return strings.ContainsRune(" \n\"'=<;()", r)
+	})
+	return slices.DeleteFunc(files, func(name string) bool { return filepath.IsAbs(name) || name == "." })
 }
 
 // can reports whether the host and the target support a fault.

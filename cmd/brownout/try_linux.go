@@ -35,7 +35,7 @@ func try(ctx context.Context, o *output, file string, opt upOptions) (err error)
 		return err
 	}
 	keeping.Store(true)
-	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self}
+	so := standing.StartOptions{Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Progress: o.talk}
 	tried, err := standing.Try(ctx, so, func(s standing.Step) {
 		if !o.json {
 			printStep(o.out, s)

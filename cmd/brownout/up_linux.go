@@ -38,6 +38,7 @@ func up(ctx context.Context, file string, opt upOptions) error {
 	}
 	so := standing.StartOptions{
 		Plan: p, Dir: dir, Short: runner.ShortID(id), Exe: self, Wait: opt.wait, Blind: !opt.measure,
+		Progress: o.talk,
 	}
 	if opt.foreground {
 		return notUp(standing.ServeForeground(ctx, so, func() { _ = describeUp(ctx, o, so.Short) }), dir)

@@ -271,7 +271,8 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.arm(ctx); err != nil {
 		return err
 	}
-	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond), led(s.cluster.Leaders()))
+	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond),
+		s.led())
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return err
 	}

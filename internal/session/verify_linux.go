@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/cluster"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/target/httpload"
@@ -47,7 +48,9 @@ func (g *generatedLoad) disrupted() bool {
 // readBack reads every written key, and records a settled store that serves no request.
 func (g *generatedLoad) readBack(ctx context.Context, within time.Duration, settled bool, record func(*failure)) error {
 	s := g.s
+	wait := cluster.StartWait(s.events.Emit, "the final reads")
 	back, err := g.ReadBack(ctx, s.spec(), nil, within)
+	wait.End()
 	if err == nil {
 		err = g.Release(ctx, s.spec(), 0)
 	}
@@ -141,7 +144,8 @@ func (g *generatedLoad) confirm(
 	ctx context.Context, spec workload.Spec, stage run.Stage, req history.Request,
 ) (*failure, error) {
 	s := g.s
-	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: patience(s.Plan)})
+	defer cluster.StartWait(s.events.Emit, fmt.Sprintf("the store to serve one %s", req.Kind)).End()
+	refusal, err := g.Probe(ctx, spec, workload.Probe{Request: req, Within: s.servingPatience()})
 	if refusal == nil {
 		return nil, testbed.Wrap("probe the store", err)
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"os/signal"
@@ -40,6 +41,8 @@ type StartOptions struct {
 	Exe   string
 	Wait  time.Duration // for the nodes to become ready; 0 for the target's start_timeout
 	Blind bool          // no telemetry or probe requests, and so no [Remote.Diagnose]
+
+	Progress io.Writer // gets a line for each long wait during the start; may be nil
 }
 
 // StartServer starts a long-running cluster in the background and returns when it is ready or has failed.
@@ -80,8 +83,8 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	}
 	stop := context.AfterFunc(ctx, func() { _ = cmd.Process.Signal(syscall.SIGTERM) })
 	defer stop()
-	var rep reply
-	if err := json.NewDecoder(bufio.NewReader(report)).Decode(&rep); err != nil {
+	rep, err := o.awaitStart(report)
+	if err != nil {
 		_ = cmd.Wait()
 		log := filepath.Join(o.Dir, "up.log")
 		err := fmt.Errorf("start cluster: the server exited before the cluster was ready; see %s", log)
@@ -97,8 +100,22 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 	return nil, errors.New(rep.Error)
 }
 
+// awaitStart returns the server's report of its start, and prints the progress before it.
+func (o StartOptions) awaitStart(report io.Reader) (reply, error) {
+	replies := json.NewDecoder(bufio.NewReader(report))
+	for {
+		var rep reply
+		if err := replies.Decode(&rep); err != nil || rep.Note == "" {
+			return rep, err
+		}
+		if o.Progress != nil {
+			fmt.Fprintln(o.Progress, rep.Note)
+		}
+	}
+}
+
 // serverCommand prepares the process that holds a standing cluster. It reads
-// its plan from stdin, because plan.json lacks the secrets, and reports once on the returned pipe.
+// its plan from stdin, because plan.json lacks the secrets, and reports on the returned pipe.
 func serverCommand(o StartOptions) (*exec.Cmd, *os.File, error) {
 	if err := testbed.MakeDir(o.Dir, o.Plan.Target); err != nil {
 		return nil, nil, err
@@ -168,7 +185,12 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 	events.Groups = testbed.Groups(cluster.NewNodes(dir, cfg.Groups))
 	c := clock.At(clock.Raw())
 	events.Start(c)
-	cfg.Emit = events.Emit
+	cfg.Emit = func(e run.Event) {
+		events.Emit(e)
+		if e.Type == run.Note {
+			_ = json.NewEncoder(ready).Encode(reply{Note: e.Text}) // the pipe is closed once the cluster is up
+		}
+	}
 	o := StartOptions{Plan: p, Dir: dir, Short: id, Exe: "/proc/self/exe", Wait: wait, Blind: blind}
 	return withCluster(ctx, o, cfg, func(cl *cluster.Cluster) error { return hold(ctx, o, cl, c, events.Emit, ready) })
 }
@@ -177,6 +199,14 @@ func serve(ctx context.Context, dir, id string, wait time.Duration, blind bool, 
 func withCluster(
 	ctx context.Context, o StartOptions, cfg cluster.Config, use func(*cluster.Cluster) error,
 ) (err error) {
+	if emit := cfg.Emit; emit != nil && o.Progress != nil {
+		cfg.Emit = func(e run.Event) {
+			emit(e)
+			if e.Type == run.Note {
+				fmt.Fprintln(o.Progress, e.Text)
+			}
+		}
+	}
 	journal, err := undo.Create(filepath.Join(o.Dir, run.CleanupFile), undo.Revert)
 	if err != nil {
 		return err

@@ -33,6 +33,7 @@ type reply struct {
 	Faults      []FaultState `json:"faults,omitempty"`
 	ID          string       `json:"id,omitempty"`
 	Now         *Now         `json:"now,omitempty"`
+	Note        string       `json:"note,omitempty"` // progress of the start; more replies follow
 }
 
 // Now is the live diagnosis of a running cluster. Times count from the cluster's start.

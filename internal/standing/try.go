@@ -61,9 +61,13 @@ func remedy(err error, steps []Step) string {
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"
-	case notReady && node.Node == "":
+	case notReady && node.Group != nil && node.Group.Rivals() != nil:
+		return "check the store's replication settings and target.leader. If several leaders are intended, " +
+			"write target.leaders: many, or give each replica set's groups a set"
+	case notReady && node.Group != nil:
 		return "one node's leader answer has to be a word such as leader, primary or true, or all answers have to " +
-			"name the same node. For a fixed primary, write leader: n1; for a store without one, remove leader"
+			"name the same node. For a fixed primary, write leader: " + node.Group.Statuses[0].Node +
+			"; for a store without one, remove leader"
 	case notReady && failed(StepNode, node.Node):
 		return "correct the node's command as its log suggests. The program has to stay in the foreground, " +
 			"runs as an unprivileged user, and can write to {data} and /tmp"

@@ -18,7 +18,7 @@ func TestTheRemedyNamesWhatFailed(t *testing.T) {
 		want  string
 	}{
 		{&cluster.StepError{Step: "setup[1]"}, nil, "setup[1]"},
-		{&cluster.NotReadyError{Err: failed}, nil, "leader: n1"},
+		{&cluster.NotReadyError{Err: failed, Group: &cluster.ReplicaGroup{Statuses: []cluster.Status{{Node: "n1"}}}}, nil, "leader: n1"},
 		{n1, []Step{bad(StepReady, "n1"), bad(StepNode, "n1")}, "foreground"},
 		{n1, []Step{bad(StepReady, "n1"), bad(StepNode, "n2")}, "target.ready"},
 		{n1, []Step{bad(StepReady, "n1"), {Kind: StepReady, Node: "n1"}, bad(StepLeader, "n1")}, "target.leader"},

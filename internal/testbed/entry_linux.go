@@ -26,8 +26,20 @@ type Entry struct {
 // node's name for that node. Clients speak HTTP for an HTTP load, and otherwise the protocol of the first node.
 func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	e := Entry{Routing: p.Load.Endpoints}
-	nodes := c.Nodes()
 	n, ok := c.Node(e.Routing)
+	replicas := c.Nodes()
+	if sets := p.Target.Layout().Sets(); len(sets) > 1 && e.Routing != cluster.ClientName {
+		set := sets[0]
+		if ok && n.Serves() {
+			set = n.Set()
+		}
+		// Another replica set has other data: a read from there would look like a lost write.
+		replicas = slices.DeleteFunc(replicas, func(o *cluster.Node) bool { return o.Set() != set })
+		if len(replicas) == 0 { // all are down
+			replicas = slices.DeleteFunc(slices.Clone(c.Boxes()), func(o *cluster.Node) bool { return o.Set() != set })
+		}
+	}
+	nodes := replicas
 	switch members := c.Boxes()[0].Members(e.Routing); {
 	case ok && !n.Serves():
 		nodes = []*cluster.Node{n}
@@ -35,7 +47,7 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 		nodes = members
 		e.Routing = "any"
 	}
-	e.Replicas = slices.Equal(nodes, c.Nodes())
+	e.Replicas = slices.Equal(nodes, replicas)
 	if e.Replicas && p.ChangesMembers() {
 		nodes = nodes[0].Replicas() // clients use those that [Nodes] lists
 	}

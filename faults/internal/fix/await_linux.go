@@ -69,7 +69,7 @@ func eachNode(
 
 // caughtUp waits until n has applied all that the other members have applied now.
 func caughtUp(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
-	others := b.Cluster.Statuses(ctx)
+	others := cluster.InSet(b.Cluster.Statuses(ctx), n.Set())
 	return until(ctx, "wait for it to catch up", func() error {
 		st := n.Status(ctx)
 		if st.Err != nil {

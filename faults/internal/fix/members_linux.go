@@ -28,7 +28,7 @@ func reconfigurer(b *fault.Bench, n *cluster.Node, f plan.Fix) cluster.Reconfigu
 // coordinator returns the node that a membership change is sent to: the leader, or in a store without roles a running
 // member other than subject.
 func coordinator(ctx context.Context, b *fault.Bench, subject *cluster.Node) (*cluster.Node, error) {
-	st := b.Cluster.Statuses(ctx)
+	st := subject.PeerStatuses(ctx)
 	if slices.ContainsFunc(st, func(s cluster.Status) bool { return s.Role != "" }) {
 		return leaderOf(b, st, 0)
 	}

@@ -122,7 +122,7 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 			r.Span = Span{op.Call, op.Return}
 		}
 		r.Span = Span{min(r.From, op.Call), max(r.To, op.Return)}
-		r.messages.add(op.Error)
+		r.messages.add(strings.TrimPrefix(op.Error, op.Node+": "))
 		r.nodes.add(op.Node)
 		if !op.Kind.KeyValue() {
 			r.what = "requests"
@@ -168,9 +168,6 @@ func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
 		s.Node = node
 	}
 	message, _ := r.messages.top()
-	for node := range r.nodes {
-		message = strings.TrimPrefix(message, node+": ")
-	}
 	message, _, _ = strings.Cut(wrapping().ReplaceAllString(message, ""), "\n")
 	s.Onset = max(r.From, q.From)
 	s.End = min(r.To, q.To)

@@ -178,6 +178,13 @@ func (j *judgement) describeFailure(f *run.FailureData) finding {
 	if len(f.Nodes) == 0 {
 		return out
 	}
+	if rivals := run.Rivals(f.Nodes); rivals != nil {
+		claims := run.RivalClaims(rivals)
+		if f.Contested > 0 {
+			claims += ", since " + quantity.At(f.Contested)
+		}
+		return finding{out.kind, claims + "; " + out.why}
+	}
 	first := f.Nodes[0]
 	out.why += ": " + first.Node + " " + first.State
 	if len(f.Nodes) > 1 {

@@ -41,6 +41,7 @@ func (o Options) checker() checker.Options {
 type record struct {
 	manifest run.Manifest
 	plan     plan.Plan
+	nodes    plan.Layout   // the plan's
 	expected []expectation // the plan's
 	history  recorded
 	checker  checker.Checker // of the workload
@@ -107,6 +108,7 @@ func (rec *record) read() (err error) {
 	if err = run.ReadJSON(fsys, run.PlanFile, &rec.plan); err != nil {
 		return missing(err)
 	}
+	rec.nodes = rec.plan.Layout()
 	if rec.plan.Schema != plan.Schema {
 		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}

@@ -287,12 +287,16 @@ func (rec *record) replicas() run.Replicas {
 		}
 		out.States = append(out.States, run.Replica{Node: r.node, Shard: or0(r.Shard), Applied: int64(r.Applied), SHA256: r.SHA256})
 	}
+	sets := map[string]string{} // by node
+	for _, n := range rec.nodes {
+		sets[n.Name] = n.Set
+	}
 	compared := 0
 	wanted := 0
 	for i, a := range out.States {
 		peers := 0 // before it, of its shard
 		for _, b := range out.States[:i] {
-			if a.Shard != b.Shard {
+			if a.Shard != b.Shard || sets[a.Node] != sets[b.Node] {
 				continue
 			}
 			peers++

@@ -73,40 +73,43 @@ func (rec *record) series(s expect.Series, spans []expect.Span) expect.Reading {
 	return scan.reading()
 }
 
-// selects reports whether a selector has a node at a time. A role is the one at that time, in shard 0.
+// selects reports whether a selector has a node at a time. A role is the one at that time.
 func (rec *record) selects(nodes selector.Selector, of run.Series, t int64) bool {
 	return slices.ContainsFunc(nodes.Words, func(w selector.Word) bool {
-		switch w.Text {
-		case "", selector.All:
+		if w.Text == "" || w.Text == selector.All {
 			return of.Node != selector.Client
-		case selector.Leader:
-			return rec.leaderAt(t) == of.Node
-		case selector.Follower, selector.Followers, selector.AllButLeader:
-			return rec.leaderAt(t) != of.Node && rec.serves(of)
 		}
-		return w.Text == of.Node || w.Text == of.Group
+		if w.Text == of.Node || w.Text == of.Group {
+			return true
+		}
+		n, _ := rec.nodes.Find(of.Node)
+		switch w.Text {
+		case selector.Leader:
+			return rec.leads(of.Node, 0, t)
+		case selector.Leaders:
+			for shard := range rec.bed.shards {
+				if rec.leads(of.Node, shard, t) {
+					return true
+				}
+			}
+		case selector.Follower, selector.Followers, selector.AllButLeader:
+			first := slices.IndexFunc(rec.nodes, func(n plan.Node) bool { return n.Serves })
+			return n.Serves && n.Set == rec.nodes[first].Set && !rec.leads(of.Node, 0, t)
+		}
+		return w.Text == n.Set
 	})
 }
 
-func (rec *record) leaderAt(t int64) string {
+// leads reports whether a node was a leader of a shard at a time.
+func (rec *record) leads(node string, shard int, t int64) bool {
 	all := rec.bed.leaders
 	after, _ := slices.BinarySearchFunc(all, t+1, func(l leader, t int64) int { return cmp.Compare(l.at, t) })
 	for _, l := range slices.Backward(all[:after]) {
-		if l.shard == 0 {
-			return l.node
+		if l.shard == shard {
+			return l.node == node || slices.Contains(l.many, node)
 		}
 	}
-	return ""
-}
-
-func (rec *record) serves(of run.Series) bool {
-	if of.Group == "" {
-		_, numbered := selector.Number(of.Node)
-		return numbered
-	}
-	return slices.ContainsFunc(rec.plan.Target.NodeGroups(), func(g plan.Group) bool {
-		return g.Name == of.Group && g.Serves
-	})
+	return false
 }
 
 // counts reports whether something counts that was observed between two times and belongs to the period at another.

@@ -20,6 +20,7 @@ type testbed struct {
 	stood    []nodeStood
 	final    *run.FinalReadsData
 	leaders  []leader   // in the order of time
+	shards   int        // of all replica sets that have had a leader
 	ended    *run.Event // the first part of the testbed, or node, that ended unasked
 
 	tool   *run.Tool // nil until a load tool has ended
@@ -35,6 +36,7 @@ type leader struct {
 	node  string
 	shard int
 	term  uint64
+	many  []string // all leaders, if the replica set has several
 }
 
 // A replica is the state of one shard on a node.
@@ -95,7 +97,8 @@ func testbedOf(events []run.Event) (t testbed, err error) {
 		case run.LeaderChanged:
 			var d *run.LeaderData
 			if d, err = unpack[run.LeaderData](e); err == nil {
-				t.leaders = append(t.leaders, leader{e.T, e.Node, or0(d.Shard), d.Term})
+				t.leaders = append(t.leaders, leader{e.T, e.Node, or0(d.Shard), d.Term, e.Nodes})
+				t.shards = max(t.shards, or0(d.Shard)+1)
 			}
 		case run.TestbedFailed:
 			if e.Kind != run.Unsettled {

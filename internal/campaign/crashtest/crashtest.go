@@ -45,10 +45,11 @@ const (
 // UseVariants selects the faults for which can accepts an example. It reports whether a crashtest is possible.
 func (t *Tester) UseVariants(can func(hunt.Fault) bool, strictNames bool) bool {
 	t.strictNames = strictNames
+	replicas := t.Like.Nodes.Replicas().Names()
 	t.variants = slices.DeleteFunc(slices.Clone(variants), func(v variant) bool {
-		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: []string{"n1"}, Calls: 1, Wait: minWait}
+		k := &Kind{Key: Key{Load, "write", "log", plan.NoOp}, Nodes: replicas[:1], Calls: 1, Wait: minWait}
 		f := point{k, v}.slot(t.Seed).entries[0]
-		return v.alone && t.Like.Nodes == 1 || !strictNames && f.Strict() || !can(f)
+		return v.alone && len(replicas) == 1 || !strictNames && f.Strict() || !can(f)
 	})
 	return len(t.variants) > 0 && can(powerLoss)
 }
@@ -60,6 +61,7 @@ func (t *Tester) Run(ctx context.Context) (Report, error) {
 	t.Report.Campaign = t.Campaign
 	t.Report.Seed = t.Seed
 	t.Report.Resume()
+	t.Report.NotChecked = t.NotChecked
 	err := t.search(ctx)
 	if err != nil {
 		t.Report.Stopped = err.Error()
@@ -190,6 +192,11 @@ func (t *Tester) learn(r hunt.Round, o hunt.Played, causes []cause) error {
 		return fmt.Errorf("%s: %w", r.Dir, err)
 	}
 	for _, seen := range sightings(ops, o.Events, causes, func(k Key) bool { return t.Report.kind(k) != nil }) {
+		n, planned := t.Like.Nodes.Find(seen.Nodes[0]) // any other node is a new member
+		seen.NonReplica = planned && !n.Serves
+		if n.Job || seen.NonReplica && seen.Phase == Start { // only the replicas repeat their first start
+			continue
+		}
 		if seen.Phase != Start || t.Report.FirstStart == "" {
 			t.addPoints(t.Report.add(seen))
 		}
@@ -202,7 +209,7 @@ func (t *Tester) addPoints(k *Kind) {
 	for _, v := range t.variants {
 		p := point{k, v}
 		reachable := k.Phase != Start || k.Setup != nil && v.atStart != nil && v.atStart(k.Key)
-		if reachable && v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) {
+		if reachable && (!v.alone || !k.NonReplica) && v.suits(k.Key) && t.Campaign.Shard.Has(p.number()) {
 			p.add(Count{})
 		}
 	}

@@ -17,6 +17,7 @@ import (
 
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/campaign/shard"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -105,7 +106,7 @@ func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.S
 		Options: hunt.Options{Dir: dir, For: limit, Shrink: time.Hour, Tries: 3, Jobs: max(m.jobs, 1)},
 		Command: "crashtest", Brief: true,
 		Campaign: shard.Identity{Name: "model", Shard: part}, Testbed: m,
-		Like: hunt.Case{Nodes: 1, Recover: hunt.MinRecover},
+		Like: hunt.CaseOf(&plan.Plan{Target: plan.Target{Nodes: 1}}, 0),
 		Log:  func(time.Duration, string) {},
 	}}
 	c.UseVariants(func(hunt.Fault) bool { return true }, true)

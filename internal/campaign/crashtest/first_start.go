@@ -24,11 +24,11 @@ const (
 )
 
 // wipe returns the faults that make nodes start on empty disks.
-func wipe(nodes int) (faults []hunt.Fault) {
-	for i := range nodes {
+func wipe(nodes plan.Layout) (faults []hunt.Fault) {
+	for _, n := range nodes {
 		faults = append(faults, hunt.Fault{
 			Kind: "process.restart", For: wipeTime + 2*downtime,
-			Params: fmt.Sprintf("on: n%d, data: lost, down: {for}", i+1),
+			Params: fmt.Sprintf("on: %s, data: lost, down: {for}", n.Name),
 		})
 	}
 	return faults
@@ -55,7 +55,11 @@ func (t *Tester) firstCrash() slot {
 
 // control repeats the first start without a crash, and gives the kinds of that start their points if the store passes.
 func (t *Tester) control(ctx context.Context) error {
-	setup := wipe(t.Like.Nodes)
+	if !t.Like.Load.Scheduled {
+		t.Report.FirstStart = "not repeatable: this load has no rate, so it cannot pause while the disks are emptied"
+		return nil
+	}
+	setup := wipe(t.Like.Nodes.Replicas())
 	b := newBatch(t.Like, []slot{{entries: setup}}, 2*t.Report.Settle)
 	b.After += checkTime
 	if _, err := t.Testbed.Source(b.Case); err != nil {

@@ -48,6 +48,8 @@ type Kind struct {
 	Wait    time.Duration    `json:"wait_ns"`         // time limit of its triggers
 	Setup   []hunt.Fault     `json:"setup,omitempty"` // the crash or the actions that cause it
 	Points  map[string]Count `json:"points"`          // by variant; only those of this shard
+
+	NonReplica bool `json:"non_replica,omitempty"` // no replica performs it, so its faults hit Nodes
 }
 
 // A Count holds the results of one crash point.

@@ -7,6 +7,7 @@ import (
 	"path"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"brownout/internal/campaign/hunt"
@@ -84,8 +85,12 @@ func (v variant) fault(k Key, on string) hunt.Fault {
 	return f
 }
 
-// powerLoss cuts the power of all nodes, with the default model.
-var powerLoss = hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: all, restart: {for}"}
+// powerLoss cuts the power of all replicas, with the default model.
+var powerLoss = powerLossOn("all")
+
+func powerLossOn(nodes string) hunt.Fault {
+	return hunt.Fault{Kind: "power.loss", For: downtime, Params: "on: " + nodes + ", restart: {for}"}
+}
 
 // A point is a variant at a kind of file operation.
 type point struct {
@@ -125,7 +130,11 @@ func (p point) open() bool {
 func (p point) slot(campaign uint64) slot {
 	k, c := p.kind, p.count()
 	r := seed.Stream(campaign, fmt.Sprint("crashtest ", p, c.attempts()))
-	on := "all"
+	everyone := "all"
+	if k.NonReplica {
+		everyone = strconv.Quote(strings.Join(k.Nodes, ","))
+	}
+	on := everyone
 	if p.alone || c.Passed%2 == 1 && !p.crashes() {
 		on = k.Nodes[r.IntN(len(k.Nodes))]
 	}
@@ -153,7 +162,7 @@ func (p point) slot(campaign uint64) slot {
 	entries = append(entries, f)
 	if p.variant.kind == "disk.error" {
 		// A store may exit or refuse writes after a failed call. What it has acknowledged must survive all the same.
-		restart := powerLoss
+		restart := powerLossOn(everyone)
 		restart.At = hunt.Span(entries)
 		entries = append(entries, restart)
 	}

@@ -96,6 +96,9 @@ func (t *Tester) takeRecording(ctx context.Context, b batch, r hunt.Round, o hun
 // recoveryTime returns the time from the nodes' last restart until all were ready and one of them led.
 func recoveryTime(events []run.Event) (longest time.Duration) {
 	for _, lives := range livesOf(events) {
+		if len(lives) == 1 { // a sidecar or a job, which was not restarted
+			continue
+		}
 		l := lives[len(lives)-1]
 		leads := func(e run.Event) bool { return e.Type == run.LeaderChanged && e.Node != "" && e.T > l.start }
 		if i := slices.IndexFunc(events, leads); i >= 0 {

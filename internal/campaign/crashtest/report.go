@@ -178,6 +178,13 @@ func (r *Report) add(seen Kind) *Kind {
 		k = new(seen)
 		k.Points, r.Kinds = map[string]Count{}, append(r.Kinds, k)
 	}
+	switch { // of a kind that replicas and other nodes share, the replicas are tested
+	case seen.NonReplica && !k.NonReplica:
+		return k
+	case k.NonReplica && !seen.NonReplica:
+		seen.Points = k.Points
+		*k = seen
+	}
 	k.Nodes = slices.Compact(slices.Sorted(slices.Values(slices.Concat(k.Nodes, seen.Nodes))))
 	return k
 }

@@ -21,7 +21,7 @@ func (t *Tester) wave(must bool) (batches []batch) {
 	points := slices.DeleteFunc(queue(t.Report.Kinds, t.variants), func(p point) bool {
 		return t.For == 0 && p.count().tried() > 0
 	})
-	for range max(1, min(t.Jobs, nodesPerCPU*runtime.NumCPU()/t.Like.Nodes)) {
+	for range max(1, min(t.Jobs, nodesPerCPU*runtime.NumCPU()/len(t.Like.Nodes))) {
 		own := slices.Clone(points)
 		// A store that fails in its first start wastes the rest of that run, so one run of a wave takes the risk.
 		if others := slices.DeleteFunc(slices.Clone(points), point.inFirstStart); batches != nil && len(others) > 0 {

@@ -59,7 +59,7 @@ func (o operation) entries(r sampler, node string, at time.Duration) (out []Faul
 // accepts a timeline. Actions have a random stream of their own, so a seed gives the same faults with and without them.
 func (d *Generator) UseActions(valid func([]Fault) bool) {
 	d.operations = slices.DeleteFunc(slices.Clone(operations), func(o operation) bool {
-		return !valid(o.entries(sampler{}, "n1", 0))
+		return !valid(o.entries(sampler{}, d.replicas[0], 0))
 	})
 }
 
@@ -70,7 +70,7 @@ func (d *Generator) withAction(r sampler, p Plan) Plan {
 	}
 	o := d.operations[r.IntN(len(d.operations))]
 	at := time.Duration(r.Int64N(int64(p.length()))).Truncate(10 * time.Millisecond)
-	p.Faults = append(slices.Clone(p.Faults), o.entries(r, r.node(d.Nodes), at)...)
+	p.Faults = append(slices.Clone(p.Faults), o.entries(r, r.node(d.replicas), at)...)
 	p.Survivable = p.Survivable && !o.downs
 	return p
 }

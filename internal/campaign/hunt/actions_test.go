@@ -10,7 +10,7 @@ import (
 
 func TestActionsLeaveTheFaultsOfASeedAlone(t *testing.T) {
 	can := func(Fault) bool { return true }
-	plain, acting := NewGenerator(7, 3, can), NewGenerator(7, 3, can)
+	plain, acting := NewGenerator(7, Numbered(3), can), NewGenerator(7, Numbered(3), can)
 	acting.UseActions(func(all []Fault) bool { return all[0].Kind != plan.StoreDefragment })
 	kinds := map[string]int{}
 	for run := range 20 {
@@ -31,7 +31,7 @@ func TestActionsLeaveTheFaultsOfASeedAlone(t *testing.T) {
 }
 
 func TestShrinkingKeepsOnlyTheActionThatMatters(t *testing.T) {
-	c := Case{Nodes: 3, Faults: []Fault{
+	c := Case{Nodes: Numbered(3), Faults: []Fault{
 		{For: longest, Kind: "process.kill", Params: "on: n1, restart: {for}"},
 		{At: shortest, For: shortest, Kind: plan.StoreCompact, Params: "on: n2"},
 		{At: longest, For: shortest, Kind: plan.LeaderMove, Params: "on: leader"},

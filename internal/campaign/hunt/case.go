@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/target"
@@ -18,17 +19,36 @@ type Setting []string
 
 // A Case holds the parts of a run that shrinking can reduce. The scenario supplies the rest.
 type Case struct {
-	Settings  []Setting
-	Workload  string // workload.kind; "" keeps the scenario's
-	OwnChecks bool   // whether the scenario's workload is not key-value
-	Nodes     int
-	Rate      int           // operations per second; 0 keeps the scenario's rate
-	Faults    []Fault       // and actions
-	Before    time.Duration // load before the first fault
-	After     time.Duration // load after the last one
-	Recover   time.Duration // recovery timeout after a plan; at least [MinRecover]
+	Settings []Setting
+	Workload string // workload.kind; "" keeps the scenario's
+	Nodes    plan.Layout
+	Load     plan.Source   // of the scenario
+	Expect   []string      // [Linearizable] and [Durable], if the scenario's workload has them; other checks always run
+	Rate     int           // operations per second; 0 keeps the scenario's rate
+	Faults   []Fault       // and actions
+	Before   time.Duration // load before the first fault
+	After    time.Duration // load after the last one
+	Recover  time.Duration // recovery timeout after a plan; at least [MinRecover]
+}
 
-	StaleReads bool `json:",omitempty"` // the scenario declares them, so only durability is expected
+// The expectations of a key-value workload.
+const (
+	Linearizable = "linearizable"
+	Durable      = "no acknowledged write is lost"
+)
+
+// Numbered returns the nodes of a target without groups: n1 to nN.
+func Numbered(nodes int) plan.Layout { return plan.Target{Nodes: nodes}.Layout() }
+
+// resizable reports whether target.nodes decides the number of replicas.
+func (c Case) resizable() bool { return c.Nodes.Groups() == nil }
+
+// expected returns the expectations of the case's run.
+func (c Case) expected() []string {
+	if c.Workload != "" {
+		return nil
+	}
+	return c.Expect
 }
 
 const (
@@ -118,29 +138,26 @@ func (c Case) Set(own []string) []string {
 	for _, s := range c.Settings {
 		out = append(out, s...)
 	}
-	expect := "expect=[linearizable, no acknowledged write is lost]"
-	if c.OwnChecks || c.Workload != "" {
-		expect = "expect=[]" // a workload's checks always run
-	} else if c.StaleReads {
-		expect = "expect=[no acknowledged write is lost]"
-	}
 	if c.Workload != "" {
 		out = append(out, "workload.kind="+c.Workload, "workload.mix={}")
 	}
-	out = append(append(out, own...), fmt.Sprintf("target.nodes=%d", c.Nodes))
+	out = append(out, own...)
+	if c.resizable() {
+		out = append(out, fmt.Sprintf("target.nodes=%d", len(c.Nodes.Replicas())))
+	}
 	if c.Rate > 0 {
 		out = append(out, fmt.Sprintf("workload.load.rate=%d/s", c.Rate))
 	}
-	if c.wiping() {
+	if c.wiping() && c.Load.Keyed {
 		out = append(out, "workload.keys.preload=false")
 	}
-	return append(out, "timeline="+c.timeline(), expect)
+	return append(out, "timeline="+c.timeline(), "expect=["+strings.Join(c.expected(), ", ")+"]")
 }
 
 // wiping reports whether the case begins by emptying the disks. No write may be acknowledged before that.
 func (c Case) wiping() bool { return len(c.Faults) > 0 && c.Faults[0].Wipes() }
 
-// wipedInTime reports whether all nodes had exited before the load began.
+// wipedInTime reports whether all replicas had exited before the load began.
 func (c Case) wipedInTime(events []run.Event) bool {
 	exited := map[string]bool{}
 	for _, e := range events {
@@ -148,7 +165,7 @@ func (c Case) wipedInTime(events []run.Event) bool {
 			exited[e.Node] = true
 		}
 	}
-	return len(exited) >= c.Nodes
+	return !slices.ContainsFunc(c.Nodes.Replicas(), func(n plan.Node) bool { return !exited[n.Name] })
 }
 
 func (c Case) timeline() string {

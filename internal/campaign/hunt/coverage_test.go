@@ -20,7 +20,7 @@ func TestTally(t *testing.T) {
 		{Cell: Cell{"net", leader, "start"}, Faults: []Fault{{For: time.Second}, {At: time.Second}}, Main: 1},
 		{Cell: Cell{"net", leader, "calm"}, Faults: []Fault{{For: time.Second}}},
 	}
-	s := NewSession(Case{Nodes: 3}, plans)
+	s := NewSession(Case{Nodes: Numbered(3)}, plans)
 	var events strings.Builder
 	for _, e := range []run.Event{
 		{Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{ZeroTime: zero.Format(time.RFC3339Nano)})},

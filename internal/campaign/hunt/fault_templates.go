@@ -181,8 +181,8 @@ func (d sampler) fill(params, who string) string {
 	})
 }
 
-// node draws the name of one of so many.
-func (d sampler) node(of int) string { return fmt.Sprint("n", 1+d.IntN(of)) }
+// node draws one of some nodes.
+func (d sampler) node(of []string) string { return of[d.IntN(len(of))] }
 
 // between draws a whole number, or a time, from the words for the lowest and the highest.
 func (d sampler) between(low, high string) string {

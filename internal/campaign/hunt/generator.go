@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/seed"
 	"brownout/internal/target"
 )
@@ -22,6 +23,9 @@ type Cell struct {
 	Role   string `json:"role"`
 	Moment string `json:"moment"`
 }
+
+// blackout is the cell of the power losses that end a run.
+var blackout = Cell{"power", all, moments[0].name}
 
 // Coverage counts the plans of each cell.
 type Coverage map[Cell]int
@@ -40,14 +44,15 @@ func (p Plan) length() time.Duration { return Span(p.Faults) }
 
 // A Generator generates random plans for a target.
 type Generator struct {
-	Seed  uint64
-	Nodes int
+	Seed uint64
 
 	// NoStrictNames gives every power loss the default model, without changing other random choices.
 	NoStrictNames bool
 	// FileOps are the frequent file operations of the runs so far; see [Generator.UseTriggers].
 	FileOps []FileOp
 
+	replicas   []string // of the first replica set, to which roles refer
+	others     []otherGroup
 	templates  []template
 	roles      []string // the last one is all
 	moments    []moment
@@ -57,14 +62,15 @@ type Generator struct {
 }
 
 // NewGenerator returns a generator of the faults, roles and moments for which can accepts an example.
-func NewGenerator(seed uint64, nodes int, can func(Fault) bool) *Generator {
-	d := &Generator{Seed: seed, Nodes: nodes, roles: []string{named, all}, can: can}
+func NewGenerator(seed uint64, nodes plan.Layout, can func(Fault) bool) *Generator {
+	replicas := nodes.InSet(nodes.Sets()[0]).Names()
+	d := &Generator{Seed: seed, replicas: replicas, roles: []string{named, all}, can: can}
 	r := sampler{rand.New(rand.NewPCG(seed, 0))}
 	able := func(kind, params, who string) bool {
 		return can(Fault{For: longest, Kind: kind, Params: r.fill(params, who)})
 	}
 	for _, w := range templates {
-		if (nodes > 1 || w.family != "net") && able(w.kind, w.params, "n1") {
+		if (len(replicas) > 1 || w.family != "net") && able(w.kind, w.params, replicas[0]) {
 			d.templates = append(d.templates, w)
 		}
 	}
@@ -72,22 +78,31 @@ func NewGenerator(seed uint64, nodes int, can func(Fault) bool) *Generator {
 		d.roles = []string{leader, follower, all}
 	}
 	for _, m := range moments {
-		if m.kind == "" || able(m.kind, m.params, "n1") {
+		if m.kind == "" || able(m.kind, m.params, replicas[0]) {
 			d.moments = append(d.moments, m)
 		}
 	}
+	d.others = otherGroups(nodes, able)
 	return d
 }
 
 // Cells returns all cells that the generator can produce.
-func (d *Generator) Cells() (out []Cell) {
-	var families []string
-	for _, w := range d.templates {
+func (d *Generator) Cells() []Cell { return append(d.replicaCells(), d.otherCells()...) }
+
+// Empty reports whether no fault is possible on the replicas.
+func (d *Generator) Empty() bool { return len(d.templates) == 0 }
+
+func familiesOf(templates []template) (families []string) {
+	for _, w := range templates {
 		if !slices.Contains(families, w.family) {
 			families = append(families, w.family)
 		}
 	}
-	for _, f := range families {
+	return families
+}
+
+func (d *Generator) replicaCells() (out []Cell) {
+	for _, f := range familiesOf(d.templates) {
 		for _, role := range d.roles {
 			for _, m := range d.moments {
 				out = append(out, Cell{f, role, m.name})
@@ -99,10 +114,10 @@ func (d *Generator) Cells() (out []Cell) {
 
 // Draw returns the plans of a run, deterministic in seed, run and coverage. It prefers rarely covered cells and skips
 // moments that are out of reach. The last two plans cut the power of all nodes: acknowledged writes must survive the
-// first, and a faulty recovery often shows only in the second.
+// first, and a faulty recovery often shows only in the second. Plans for other groups come in addition.
 func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) []Plan {
 	r := sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d", run))}
-	cells := slices.DeleteFunc(d.Cells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
+	cells := slices.DeleteFunc(d.replicaCells(), func(c Cell) bool { return slices.Contains(outOfReach, c.Moment) })
 	weights := make([]float64, len(cells))
 	for i, c := range cells {
 		weights[i] = weight(played[c])
@@ -129,9 +144,10 @@ func (d *Generator) Draw(run, plans int, played Coverage, outOfReach ...string) 
 				For: r.time(shortest, time.Second), Kind: "power.loss",
 				Params: "on: all, " + strictNames + ", restart: " + lengthPlaceholder,
 			}
-			out[i] = Plan{Cell: Cell{"power", all, moments[0].name}, Faults: []Fault{f}}
+			out[i] = Plan{Cell: blackout, Faults: []Fault{f}}
 		}
 	}
+	out = d.withOthers(sampler{seed.Stream(d.Seed, fmt.Sprintf("hunt %d groups", run))}, out, played)
 	if d.NoStrictNames {
 		for i := range out {
 			out[i].Faults = withDefaultNames(out[i].Faults)
@@ -180,12 +196,12 @@ const (
 )
 
 func (d *Generator) plan(r sampler, c Cell) Plan {
-	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && d.Nodes > 2}
+	p := Plan{Cell: c, Survivable: c.Role != all && r.IntN(3) > 0 && len(d.replicas) > 2}
 	m := momentNamed(c.Moment)
 	who := c.Role
 	at := time.Duration(0)
 	if m.kind != "" {
-		victim := r.node(d.Nodes)
+		victim := r.node(d.replicas)
 		setup := Fault{For: r.time(m.least, m.most), Kind: m.kind, Params: r.fill(m.params, victim)}
 		p.Faults = append(p.Faults, setup)
 		if m.same && (c.Role == follower || c.Role == named) {
@@ -194,24 +210,26 @@ func (d *Generator) plan(r sampler, c Cell) Plan {
 		switch {
 		case m.after:
 			at = setup.For + r.time(10*time.Millisecond, 800*time.Millisecond)
-		case p.Survivable && d.Nodes < 5: // the two may hurt different nodes, and one is a minority
+		case p.Survivable && len(d.replicas) < 5: // the two may hurt different nodes, and one is a minority
 			at = setup.For
 		default:
 			at = r.time(100*time.Millisecond, setup.For)
 		}
 	}
 	p.Main = len(p.Faults)
-	p.Faults = append(p.Faults, d.fault(r, c.Family, who, at))
+	p.Faults = append(p.Faults, d.fault(r, d.templates, c.Family, who, at))
 	if !p.Survivable && r.IntN(2) == 0 {
 		other := d.templates[r.IntN(len(d.templates))]
-		p.Faults = append(p.Faults, d.fault(r, other.family, d.roles[r.IntN(len(d.roles)-1)], r.time(100*time.Millisecond, 2*time.Second)))
+		who = d.roles[r.IntN(len(d.roles)-1)]
+		at = r.time(100*time.Millisecond, 2*time.Second)
+		p.Faults = append(p.Faults, d.fault(r, d.templates, other.family, who, at))
 	}
 	return p
 }
 
-func (d *Generator) fault(r sampler, family, who string, at time.Duration) Fault {
+func (d *Generator) fault(r sampler, among []template, family, who string, at time.Duration) Fault {
 	var of []template
-	for _, w := range d.templates {
+	for _, w := range among {
 		if w.family == family {
 			of = append(of, w)
 		}
@@ -221,7 +239,7 @@ func (d *Generator) fault(r sampler, family, who string, at time.Duration) Fault
 	case who == follower:
 		who = "one follower"
 	case who == named:
-		who = r.node(d.Nodes)
+		who = r.node(d.replicas)
 	case who == all && family == "net":
 		who = "every pair"
 	}

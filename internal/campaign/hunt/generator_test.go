@@ -15,9 +15,9 @@ func anything(Fault) bool { return true }
 
 // TestSameSeedSamePlans: and another seed, run or coverage gives others.
 func TestSameSeedSamePlans(t *testing.T) {
-	d := NewGenerator(7, 3, anything)
+	d := NewGenerator(7, Numbered(3), anything)
 	first := d.Draw(2, 10, Coverage{})
-	if diff := cmp.Diff(first, NewGenerator(7, 3, anything).Draw(2, 10, Coverage{})); diff != "" {
+	if diff := cmp.Diff(first, NewGenerator(7, Numbered(3), anything).Draw(2, 10, Coverage{})); diff != "" {
 		t.Errorf("the same seed gave other plans:\n%s", diff)
 	}
 	played := Coverage{}
@@ -25,7 +25,7 @@ func TestSameSeedSamePlans(t *testing.T) {
 		played[c] = 9
 	}
 	for name, other := range map[string][]Plan{
-		"seed": NewGenerator(8, 3, anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
+		"seed": NewGenerator(8, Numbered(3), anything).Draw(2, 10, Coverage{}), "run": d.Draw(3, 10, Coverage{}),
 		"coverage": d.Draw(2, 10, played),
 	} {
 		if cmp.Equal(first, other) {
@@ -40,7 +40,7 @@ func TestSameSeedSamePlans(t *testing.T) {
 // TestEveryPlanIsAScenario draws until nearly all combinations were played, and reads some of the runs.
 func TestEveryPlanIsAScenario(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
-		d := NewGenerator(uint64(nodes), nodes, anything)
+		d := NewGenerator(uint64(nodes), Numbered(nodes), anything)
 		played, survivable := Coverage{}, 0
 		for n := range 30 {
 			settings, outOfReach := Variant("kvserver", n)
@@ -60,7 +60,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 			if n%5 > 0 { // reading takes longer than drawing
 				continue
 			}
-			s := NewSession(Case{Settings: settings, Nodes: nodes, Rate: 300}, plans)
+			s := NewSession(Case{Settings: settings, Nodes: Numbered(nodes), Rate: 300}, plans)
 			sc, _, err := scenarios.Load(scenarios.Hunted, s.Set(nil))
 			if err != nil {
 				t.Fatalf("run %d: %v", n, err)
@@ -81,7 +81,7 @@ func TestEveryPlanIsAScenario(t *testing.T) {
 // TestValuesThatDoNotGoTogetherAreDrawnAgain: a fault that a scenario refuses would end the hunt.
 func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 	long := func(f Fault) bool { return f.For >= time.Second }
-	for _, p := range NewGenerator(1, 3, long).Draw(0, 200, Coverage{})[:198] {
+	for _, p := range NewGenerator(1, Numbered(3), long).Draw(0, 200, Coverage{})[:198] {
 		if f := p.Faults[p.Main]; !long(f) {
 			t.Errorf("drew %v", f)
 		}
@@ -89,7 +89,7 @@ func TestValuesThatDoNotGoTogetherAreDrawnAgain(t *testing.T) {
 }
 
 func TestAClusterEndsWithTwoPowerLosses(t *testing.T) {
-	for _, p := range NewGenerator(1, 3, anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
+	for _, p := range NewGenerator(1, Numbered(3), anything).Draw(0, plansPerRun, Coverage{})[plansPerRun-2:] {
 		if len(p.Faults) != 1 || !strings.Contains(p.Faults[0].String(), "power.loss: {on: all,") {
 			t.Errorf("one of the last two plans is %v", p.Faults)
 		}
@@ -105,12 +105,14 @@ func TestPlansFitTheTarget(t *testing.T) {
 		"no leader": {3, []string{"target={kind: exec, command: ./store, port: 7000, client: ./client}"}},
 	} {
 		load := func(c Case) error { _, _, err := scenarios.Load(scenarios.Hunted, c.Set(tt.set)); return err }
-		d := NewGenerator(1, tt.nodes,
-			func(f Fault) bool { return load(Case{Nodes: tt.nodes, Before: before, Faults: []Fault{f}}) == nil })
+		d := NewGenerator(1, Numbered(tt.nodes),
+			func(f Fault) bool {
+				return load(Case{Nodes: Numbered(tt.nodes), Before: before, Faults: []Fault{f}}) == nil
+			})
 		if len(d.Cells()) < 30 {
 			t.Fatalf("%s: only %d combinations", name, len(d.Cells()))
 		}
-		if err := load(NewSession(Case{Nodes: tt.nodes}, d.Draw(0, 30, Coverage{})).Case); err != nil {
+		if err := load(NewSession(Case{Nodes: Numbered(tt.nodes)}, d.Draw(0, 30, Coverage{})).Case); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
 	}
@@ -136,7 +138,7 @@ func hurt(p Plan, nodes int) (most int) {
 }
 
 func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
-	d := NewGenerator(1, 3, func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
+	d := NewGenerator(1, Numbered(3), func(f Fault) bool { return strings.HasPrefix(f.Kind, "net.") })
 	for _, p := range d.Draw(0, 50, Coverage{}) {
 		if p.Cell.Family != "net" {
 			t.Fatalf("drew %v", p)
@@ -145,8 +147,8 @@ func TestFaultsAreLeftOutThatCannotBe(t *testing.T) {
 }
 
 func TestSuspects(t *testing.T) {
-	plans := NewGenerator(1, 3, anything).Draw(0, 4, Coverage{})
-	s := NewSession(Case{Nodes: 3}, plans)
+	plans := NewGenerator(1, Numbered(3), anything).Draw(0, 4, Coverage{})
+	s := NewSession(Case{Nodes: Numbered(3)}, plans)
 	restarts := len(slices.DeleteFunc(slices.Clone(s.Faults), func(f Fault) bool { return !f.restarts() })) // the last plan is one
 	count := func(plans []Plan) (n int) {
 		for _, p := range plans {

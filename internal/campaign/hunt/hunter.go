@@ -3,8 +3,10 @@ package hunt
 import (
 	"context"
 	"os"
+	"slices"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
@@ -36,10 +38,20 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	plans := h.Generator.Draw(number, plansPerRun, played, outOfReach...)
 	s := NewSession(like, plans)
 	for len(plans) > 1 && s.Length() > left {
-		plans = plans[:len(plans)-1]
+		last := len(plans) - 1
+		if plans[last].Cell == blackout && like.keepsBlackout() {
+			last--
+		}
+		plans = slices.Delete(plans, last, last+1)
 		s = NewSession(like, plans)
 	}
 	return s
+}
+
+// keepsBlackout reports whether a run that is cut to the time limit still ends with a power loss, without which it
+// may not test durability at all. With built-in clients on n1 to nN it does not: seeds keep their plans there.
+func (c Case) keepsBlackout() bool {
+	return !c.Load.Keyed || c.Nodes.Example(0) != plan.NodeName(0)
 }
 
 // Run injects plans until the time limit or a violation. The report is valid even after an error.
@@ -49,6 +61,7 @@ func (h *Hunter) Run(ctx context.Context) (Report, error) {
 	h.Report.Campaign = h.Campaign
 	h.Report.Seed = h.Generator.Seed
 	h.Report.Resume()
+	h.Report.NotChecked = h.NotChecked
 	h.Generator.FileOps = h.Report.FileOps
 	err := h.search(ctx)
 	if err != nil {
@@ -105,6 +118,7 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 		return err
 	}
 	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers has none
+		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool { return !slices.Contains(h.Generator.replicas, op.Node) })
 		h.Report.FileOps = withFrequent(h.Report.FileOps, ops)
 		h.Generator.FileOps = h.Report.FileOps
 	}

@@ -122,8 +122,8 @@ func TestHunter(t *testing.T) {
 }
 
 func hunterOn(bed Testbed, dir string) *Hunter {
-	return &Hunter{Generator: NewGenerator(1, 3, anything), Lab: Lab{
+	return &Hunter{Generator: NewGenerator(1, Numbered(3), anything), Lab: Lab{
 		Options: Options{Dir: dir, For: 10 * time.Minute, Shrink: 10 * time.Minute, Tries: 3, Jobs: 2},
-		Command: "hunt", Testbed: bed, Like: Case{Nodes: 3}, Log: func(time.Duration, string) {},
+		Command: "hunt", Testbed: bed, Like: Case{Load: clients, Expect: keyValue, Nodes: Numbered(3)}, Log: func(time.Duration, string) {},
 	}}
 }

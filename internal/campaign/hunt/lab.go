@@ -50,10 +50,13 @@ type Lab struct {
 	Command  string // name of the search in scenario files
 	Campaign shard.Identity
 	Testbed  Testbed
-	Like     Case   // node count, rate and recovery timeout of all runs
+	Like     Case   // nodes, load, rate and recovery timeout of all runs
 	From     string // the scenario's directory, the base of its relative paths
 	Brief    bool   // whether a reproduction with a few entries is small enough, and prefixes are not measured
 	Log      func(after time.Duration, line string)
+
+	Files      []string // relative paths in the scenario that may not begin with ./
+	NotChecked string   // see [Findings.NotChecked]
 
 	began  time.Time
 	before time.Duration // search time of earlier invocations
@@ -150,7 +153,7 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 		return "", err
 	}
 	path := filepath.Join(l.Dir, name+".yaml")
-	if err := run.WriteFile(path, c.File(moved(source, l.From, l.Dir), comment)); err != nil {
+	if err := run.WriteFile(path, c.File(moved(source, l.From, l.Dir, l.Files...), comment)); err != nil {
 		return "", err
 	}
 	return path, nil

@@ -75,16 +75,11 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	// This is more than a plan and the time to come back from it. No write for so long is no hang to
 	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
 	longestStall := 2*longest + c.quiet()
-	consistent := res.Consistency.Verdict == "ok" || c.StaleReads && res.Consistency.Verdict == run.NotChecked
-	safe := consistent && res.Durability.Verdict == "ok"
-	if c.OwnChecks || c.Workload != "" {
-		safe = len(res.Checks) > 0 &&
-			!slices.ContainsFunc(res.Checks, func(c run.Check) bool {
-				return c.Verdict != run.Pass && c.Verdict != run.NotChecked
-			})
-	}
+	safe := c.safe(res)
+	// A check command may fail because the testbed did.
+	disturbed := slices.Contains([]run.Reason{run.TestbedBroken, run.WasInterrupted, run.DiskFull}, res.Reason)
 	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool {
-		return c.Verdict == run.Violation || c.Verdict == run.Fail
+		return c.Verdict == run.Violation || c.Verdict == run.Fail && !disturbed
 	})
 	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
 	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
@@ -131,6 +126,12 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	case res.Reason == run.NotRecovered:
 		o.Broken = Liveness
 		o.Kind = "node stays behind"
+		if run.Rivals(res.FailedNodes) != nil {
+			o.Kind = "several leaders"
+		}
+	case !c.Load.Adjustable && res.Progress.Verdict == "stalled": // the user's tool may be what is stuck
+		o.Kept = safe && stall-heldDown(events, res.Progress) <= longestStall
+	case res.Reason == run.ToolBroken:
 	case res.Progress.Verdict == "stalled" && stall-heldDown(events, res.Progress) > longestStall:
 		o.Stuck = true
 		o.At = res.Progress.Start
@@ -151,6 +152,28 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 			"other processes used %.0f %% of the host's CPU time, which may be the cause: %s", 100*taken, o.Why)}
 	}
 	return o
+}
+
+// safe reports whether a run has the evidence that its load can give, and every check was decided without a violation.
+func (c Case) safe(res run.Result) bool {
+	passed := false
+	for _, check := range res.Checks {
+		if check.Verdict != run.Pass && check.Verdict != run.NotChecked {
+			return false
+		}
+		passed = passed || check.Verdict == run.Pass
+	}
+	switch expected := c.expected(); {
+	case expected != nil:
+		waived := !slices.Contains(expected, Linearizable) && res.Consistency.Verdict == run.NotChecked
+		return (res.Consistency.Verdict == "ok" || waived) && res.Durability.Verdict == "ok"
+	case c.Load.Keyed:
+		return passed
+	}
+	// Without a history to check, the run must have served requests and reached its end.
+	unfinished := []run.Reason{run.WasInterrupted, run.SetupFailed, run.DiskFull, run.RequestFailing}
+	served := slices.ContainsFunc(res.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
+	return served && !slices.Contains(unfinished, res.Reason)
 }
 
 // rejudged removes the reason from a result, such as a hang shorter than the time to recover. A result has only one

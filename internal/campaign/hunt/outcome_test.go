@@ -77,7 +77,7 @@ func TestOutcome(t *testing.T) {
 		{"the same, excused by the judge", sound, []run.Event{unsettled, end}, Outcome{At: atEnd}},
 		{"a store that never started", run.Result{Verdict: run.Fail, Reason: run.NeverReady}, nil, Outcome{At: atEnd}},
 	} {
-		got := Case{}.OutcomeOf(tt.res, tt.events)
+		got := Case{Load: clients, Expect: keyValue}.OutcomeOf(tt.res, tt.events)
 		if got.Kind, got.Why = "", ""; got != tt.want {
 			t.Errorf("%s: %+v, want %+v", tt.name, got, tt.want)
 		}
@@ -86,7 +86,7 @@ func TestOutcome(t *testing.T) {
 
 // TestTimeToRecover: a hang counts only if it is longer than the store's time to recover, and a shorter one hides nothing.
 func TestTimeToRecover(t *testing.T) {
-	c := Case{Recover: 15 * time.Second}
+	c := Case{Load: clients, Expect: keyValue, Recover: 15 * time.Second}
 	for _, tt := range []struct {
 		name    string
 		silence int64

@@ -33,9 +33,9 @@ func TestAFindingIsRepeatedWithTheDefaultModel(t *testing.T) {
 						}
 						return sound, nil, nil
 					})
-					h := Hunter{Generator: NewGenerator(1, 3, anything), Lab: Lab{
+					h := Hunter{Generator: NewGenerator(1, Numbered(3), anything), Lab: Lab{
 						Options: Options{Dir: t.TempDir(), For: 10 * time.Minute, Shrink: shrink, Tries: 3, Jobs: 2},
-						Testbed: bed, Like: Case{Nodes: 3},
+						Testbed: bed, Like: Case{Load: clients, Expect: keyValue, Nodes: Numbered(3)},
 						Log: func(time.Duration, string) {},
 					}}
 					h.Generator.NoStrictNames = tt.noStrict

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"regexp"
 	"slices"
+	"strings"
 
 	"brownout/internal/run"
 )
@@ -24,7 +25,8 @@ func (s Session) AsPlayed(events []run.Event, until int64) Session {
 	return s
 }
 
-var nodeName = regexp.MustCompile(`\bn\d+\b`)
+// nodeParam matches a parameter that may name a node.
+var nodeParam = regexp.MustCompile(`\b(on|from|to): [\w-]+`)
 
 // last returns the case of the last n plans. A new cluster is likely to have the same first leader as
 // this one had. So that node swaps names with the one that led when these plans began, and a fault that
@@ -35,11 +37,19 @@ func (s Session) last(n int) Case {
 	if from >= len(s.leaders) {
 		return c
 	}
+	first, _ := s.Nodes.Find(s.leaders[0])
+	later, _ := s.Nodes.Find(s.leaders[from])
+	if first.Set != later.Set {
+		return c
+	}
 	swap := map[string]string{s.leaders[0]: s.leaders[from], s.leaders[from]: s.leaders[0]}
-	swapped := func(name string) string { return cmp.Or(swap[name], name) }
+	swapped := func(param string) string {
+		key, name, _ := strings.Cut(param, ": ")
+		return key + ": " + cmp.Or(swap[name], name)
+	}
 	for i, f := range c.Faults {
-		c.Faults[i].Params = nodeName.ReplaceAllStringFunc(f.Params, swapped)
-		c.Faults[i].When = nodeName.ReplaceAllStringFunc(f.When, swapped)
+		c.Faults[i].Params = nodeParam.ReplaceAllStringFunc(f.Params, swapped)
+		c.Faults[i].When = nodeParam.ReplaceAllStringFunc(f.When, swapped)
 	}
 	return c
 }

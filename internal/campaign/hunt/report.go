@@ -47,13 +47,15 @@ type Findings struct {
 	Stuck    []Stuck    `json:"stuck"`
 	Unjudged []Unjudged `json:"unjudged"`
 	Stopped  string     `json:"stopped,omitempty"` // why the search ended early, or which shards are missing
+
+	NotChecked string `json:"not_checked,omitempty"` // what the search could not have found
 }
 
 // Resume prepares the findings for a search that starts or continues. Empty lists are [] in JSON.
 func (f *Findings) Resume() {
 	*f = Findings{
 		Found: append([]Finding{}, f.Found...), Stuck: append([]Stuck{}, f.Stuck...),
-		Unjudged: append([]Unjudged{}, f.Unjudged...),
+		Unjudged: append([]Unjudged{}, f.Unjudged...), NotChecked: f.NotChecked,
 	}
 }
 
@@ -207,6 +209,9 @@ func (r Report) WriteText(w io.Writer) {
 
 // Print prints the findings. unit names what [Finding.Plans] counts.
 func (f Findings) Print(line Printer, unit string) {
+	if f.NotChecked != "" {
+		line("Scope", "%s", f.NotChecked)
+	}
 	if f.Stopped != "" {
 		line("Incomplete", "%s", f.Stopped)
 	}

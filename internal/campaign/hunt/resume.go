@@ -165,6 +165,7 @@ func MergeFindings(parts []Findings, missing []string, dir string) (all Findings
 		all.Found = append(all.Found, p.Found...)
 		all.Stuck = append(all.Stuck, p.Stuck...)
 		all.Unjudged = append(all.Unjudged, p.Unjudged...)
+		all.NotChecked = cmp.Or(all.NotChecked, p.NotChecked)
 		if p.Stopped != "" {
 			stopped = append(stopped, p.Stopped)
 		}

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 
 	"brownout/internal/quantity"
@@ -38,25 +39,35 @@ func (c Case) File(source []byte, comment string) []byte {
 // blockTimeline matches the timeline of a flattened source.
 var blockTimeline = regexp.MustCompile(`(?m)^timeline:.*\n(?: .*\n)*`)
 
-// relativePath is one that begins with ./ or ../, and the character before it.
-var relativePath = regexp.MustCompile(`[\s"'\[,]\.\.?/[^\s"',\]}]+`)
+// word matches what may be a path: a word, or the part of one after =. It includes what precedes the word.
+var word = regexp.MustCompile(`([\s{](?:file|images?|rootfs|show): \[?["']?|[\s"'\[,=<])([^\s"',\[\]{}=<;)]+)`)
 
-// moved returns a scenario for another folder: its paths of files that exist lead to the same ones.
-func moved(source []byte, from, to string) []byte {
+// moved returns a scenario for another directory, in which relative paths lead to the same files. A path begins with ./
+// or ../ or is among files, and it exists.
+func moved(source []byte, from, to string, files ...string) []byte {
 	from, errFrom := filepath.Abs(from)
 	to, errTo := filepath.Abs(to)
 	if errFrom != nil || errTo != nil {
 		return source
 	}
-	return relativePath.ReplaceAllFunc(source, func(word []byte) []byte {
-		path := filepath.Join(from, string(word[1:]))
+	return word.ReplaceAllFunc(source, func(match []byte) []byte {
+		parts := word.FindStringSubmatch(string(match))
+		lead := parts[1]
+		name := parts[2]
+		dotted := strings.HasPrefix(name, "../") || strings.HasPrefix(name, "./") && lead != "="
+		// A plain word such as redis is a path only as the value of a field for paths.
+		listed := slices.Contains(files, name) && (len(lead) > 1 || strings.ContainsAny(name, "./"))
+		if !dotted && !listed {
+			return match
+		}
+		path := filepath.Join(from, name)
 		rel, err := filepath.Rel(to, path)
 		if _, missing := os.Stat(path); err != nil || missing != nil {
-			return word
+			return match
 		}
 		if !strings.HasPrefix(rel, "../") {
 			rel = "./" + rel
 		}
-		return append([]byte{word[0]}, rel...)
+		return []byte(lead + rel)
 	})
 }

@@ -153,8 +153,8 @@ func Shrink(c Case, still Fails) ([]Case, error) {
 		less.Settings = slices.Delete(slices.Clone(c.Settings), i, i+1)
 		try(less)
 	}
-	for less := c; c.Nodes > 3; {
-		less.Nodes = c.Nodes - 2
+	for less := c; c.resizable() && len(c.Nodes.Replicas()) > 3; {
+		less.Nodes = Numbered(len(c.Nodes.Replicas()) - 2)
 		if !try(less) {
 			break
 		}

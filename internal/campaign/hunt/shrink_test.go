@@ -28,8 +28,8 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 		right, tries := 0, 0
 		for n := range 100 {
 			r := seed.Stream(uint64(n), "flaky")
-			s := NewSession(Case{Nodes: 5, Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
-				NewGenerator(uint64(n), 5, anything).Draw(0, 6, Coverage{}))
+			s := NewSession(Case{Nodes: Numbered(5), Rate: 400, Settings: []Setting{{"a=1"}, {"b=2"}, {"c=3"}}},
+				NewGenerator(uint64(n), Numbered(5), anything).Draw(0, 6, Coverage{}))
 			one, two := 2, len(s.Faults)-2
 			s.Faults[one] = Fault{At: s.Faults[one].At, For: 2 * time.Second, Kind: "one"}
 			s.Faults[two] = Fault{At: s.Faults[two].At, For: 2 * time.Second, Kind: "two"}
@@ -47,7 +47,7 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 				t.Fatal(err)
 			}
 			c := all[len(all)-1]
-			if len(c.Faults) == 2 && (tt.rate < 1 || len(c.Settings) == 1 && c.Nodes == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50) {
+			if len(c.Faults) == 2 && (tt.rate < 1 || len(c.Settings) == 1 && len(c.Nodes) == 3 && c.Faults[0].For <= time.Second && c.Rate <= 50) {
 				right++
 			}
 		}
@@ -60,7 +60,7 @@ func TestShrinkFindsWhatMatters(t *testing.T) {
 
 // TestShrinkKeepsWhatItHas when trying ends before it is done.
 func TestShrinkKeepsWhatItHas(t *testing.T) {
-	s := NewSession(Case{Nodes: 3}, NewGenerator(1, 3, anything).Draw(0, 6, Coverage{}))
+	s := NewSession(Case{Nodes: Numbered(3)}, NewGenerator(1, Numbered(3), anything).Draw(0, 6, Coverage{}))
 	left, over := 4, errors.New("time is over")
 	all, err := Shrink(s.Case, func(Case) (bool, error) {
 		if left--; left < 0 {
@@ -96,7 +96,7 @@ func TestConfirmGoesBack(t *testing.T) {
 }
 
 func TestReproduce(t *testing.T) {
-	cases := []Case{{Nodes: 1}, {Nodes: 2}, {Nodes: 3}}
+	cases := []Case{{Nodes: Numbered(1)}, {Nodes: Numbered(2)}, {Nodes: Numbered(3)}}
 	for _, tt := range []struct {
 		name string
 		from int // nodes with which it fails every second time
@@ -107,9 +107,9 @@ func TestReproduce(t *testing.T) {
 		{"none fails", 9, 3, Rate{N: 4 * rounds}},
 	} {
 		n := 0
-		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return c.Nodes >= tt.from && n%2 == 0, nil })
-		if err != nil || c.Nodes != tt.want || r != tt.rate {
-			t.Errorf("%s: %d nodes, %v, %v; want %d, %v", tt.name, c.Nodes, r, err, tt.want, tt.rate)
+		c, r, err := Reproduce(cases, 4, func(c Case) (bool, error) { n++; return len(c.Nodes) >= tt.from && n%2 == 0, nil })
+		if err != nil || len(c.Nodes) != tt.want || r != tt.rate {
+			t.Errorf("%s: %d nodes, %v, %v; want %d, %v", tt.name, len(c.Nodes), r, err, tt.want, tt.rate)
 		}
 	}
 }
@@ -117,7 +117,7 @@ func TestReproduce(t *testing.T) {
 // TestFileIsTheScenario: what is written for people is what was played.
 func TestFileIsTheScenario(t *testing.T) {
 	settings, _ := Variant("kvserver", 0)
-	s := NewSession(Case{Nodes: 3, Rate: 300, Settings: settings}, NewGenerator(3, 3, anything).Draw(0, 2, Coverage{}))
+	s := NewSession(Case{Nodes: Numbered(3), Rate: 300, Settings: settings}, NewGenerator(3, Numbered(3), anything).Draw(0, 2, Coverage{}))
 	want, source, err := scenarios.Load(scenarios.Hunted, append(s.Set(nil), "name=found-1"))
 	if err != nil {
 		t.Fatal(err)

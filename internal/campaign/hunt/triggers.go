@@ -37,9 +37,10 @@ const (
 // UseTriggers makes the generator inject about a third of its main faults at a file operation, and limit some disk
 // faults to one file or to a share of the calls. These have a random stream of their own, as actions do.
 func (d *Generator) UseTriggers() {
+	on := "on: " + d.replicas[0]
 	d.triggers = d.can(Fault{
-		For: shortest, Kind: "process.pause", Params: "on: n1, length: {for}",
-		When: "on: n1, op: fsync", Wait: triggerWait,
+		For: shortest, Kind: "process.pause", Params: on + ", length: {for}",
+		When: on + ", op: fsync", Wait: triggerWait,
 	})
 }
 

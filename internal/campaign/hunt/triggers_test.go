@@ -13,7 +13,7 @@ import (
 
 // TestTriggersChangeOnlyTheMainFault, and shrinking can undo them.
 func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
-	plain, with := NewGenerator(1, 3, anything), NewGenerator(1, 3, anything)
+	plain, with := NewGenerator(1, Numbered(3), anything), NewGenerator(1, Numbered(3), anything)
 	with.UseTriggers()
 	with.FileOps = withFrequent(nil, []run.FileOp{
 		{Op: "rename", File: "*.snap", Count: 50},
@@ -42,7 +42,7 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 			t.Fatalf("no fault has %s", want)
 		}
 		if _, _, err := scenarios.Load(scenarios.Hunted,
-			Case{Nodes: 3, Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
+			Case{Nodes: Numbered(3), Before: before, Faults: drawn[i : i+1]}.Set(nil)); err != nil {
 			t.Error(err)
 		}
 	}
@@ -71,7 +71,7 @@ func TestAnExitUnderDiskErrorIsNoCrash(t *testing.T) {
 		}, Uptime},
 		{"no recovery", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), notBack}, Liveness},
 	} {
-		if o := (Case{Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want ||
+		if o := (Case{Load: clients, Expect: keyValue, Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want ||
 			o.Kept != (tt.want == "") {
 			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)
 		}
@@ -91,7 +91,7 @@ func TestOutcomeOfAnotherWorkload(t *testing.T) {
 			Verdict:    verdict,
 			Violations: []run.Conflict{{Label: "reordered", At: 7}},
 		}}}
-		if got := (Case{Workload: "watch"}).OutcomeOf(res, nil); got != want {
+		if got := (Case{Load: clients, Expect: keyValue, Workload: "watch"}).OutcomeOf(res, nil); got != want {
 			t.Errorf("%s: %+v, want %+v", verdict, got, want)
 		}
 	}

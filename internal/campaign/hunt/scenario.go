@@ -1,0 +1,40 @@
+package hunt
+
+import (
+	"cmp"
+	"time"
+
+	"brownout/internal/plan"
+)
+
+// CaseOf returns what all runs of a search take from the plan of its scenario. recovery is 0 for the target's default.
+func CaseOf(p *plan.Plan, recovery time.Duration) Case {
+	c := Case{
+		Nodes:   p.Target.Layout(),
+		Load:    p.Load.Source(),
+		Recover: cmp.Or(recovery, DefaultRecover(p.Target.Kind)),
+	}
+	if c.Load.Scheduled {
+		c.Rate = int(p.Load.Rate)
+	}
+	switch program := p.Target.Program; {
+	case !c.Load.Keyed || p.Load.Kind != "":
+	case program != nil && program.Guarantees["consistency"] == "stale_reads":
+		c.Expect = []string{Durable}
+	default:
+		c.Expect = []string{Linearizable, Durable}
+	}
+	return c
+}
+
+// NotChecked describes what a search with a plan's load cannot find; "" if the load has a history to check.
+func NotChecked(p *plan.Plan) string {
+	const text = "consistency was not checked, because this load records no keys or values; "
+	switch {
+	case p.Load.Source().Keyed:
+		return ""
+	case len(p.Checks) == 0:
+		return text + "findings are crashes and failed recoveries. Add checks to verify the data"
+	}
+	return text + "findings are failed checks, crashes and failed recoveries"
+}

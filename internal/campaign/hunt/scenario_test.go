@@ -1,0 +1,112 @@
+package hunt
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+var (
+	clients  = plan.Load{}.Source()
+	keyValue = []string{Linearizable, Durable}
+	services = plan.Target{Groups: []plan.Group{
+		{Name: "proxy", Hostname: "proxy", Count: 1},
+		{Name: "migrate", Hostname: "migrate", Count: 1, Job: true},
+		{Name: "db", Hostname: "db", Count: 3, Serves: true},
+	}}
+)
+
+func TestOtherGroupsGetPlansInAdditionToThoseOfTheReplicas(t *testing.T) {
+	numbers := strings.NewReplacer("db-", "n")
+	var replicas []Plan
+	others := 0
+	for _, p := range NewGenerator(1, services.Layout(), anything).Draw(0, plansPerRun, Coverage{}) {
+		if p.Cell.Role == "group proxy" && strings.Contains(p.Faults[0].Params, ": proxy") && !p.Survivable {
+			others++
+			continue
+		}
+		for i, f := range p.Faults {
+			p.Faults[i].Params = numbers.Replace(f.Params)
+		}
+		replicas = append(replicas, p)
+	}
+	want := NewGenerator(1, Numbered(3), anything).Draw(0, plansPerRun, Coverage{})
+	if diff := cmp.Diff(want, replicas); diff != "" || others == 0 {
+		t.Errorf("%d plans for the proxy; those of the replicas:\n%s", others, diff)
+	}
+}
+
+func TestAShortHuntOfServicesEndsWithAPowerLoss(t *testing.T) {
+	h := Hunter{Generator: NewGenerator(1, services.Layout(), anything)}
+	h.Like = CaseOf(&plan.Plan{Target: services}, 0)
+	s := h.session(0, 40*time.Second, Coverage{})
+	if len(s.Plans) < 2 || s.Plans[len(s.Plans)-1].Cell != blackout || s.Length() > 40*time.Second {
+		t.Errorf("%v: %v", s.Length(), s.Faults)
+	}
+}
+
+func TestACaseSetsOnlyWhatTheScenarioHas(t *testing.T) {
+	for want, p := range map[string]plan.Plan{
+		"target.nodes=3 workload.load.rate=50/s expect=[linearizable, no acknowledged write is lost]": {
+			Target: plan.Target{Nodes: 3}, Load: plan.Load{Rate: 50},
+		},
+		"workload.load.rate=50/s expect=[]": {Target: services, Load: plan.Load{Kind: plan.HTTPKind, Rate: 50}},
+		"expect=[]":                         {Target: services, Load: plan.Load{Tool: &plan.Tool{}, Rate: 50}},
+	} {
+		set := slices.DeleteFunc(CaseOf(&p, 0).Set(nil), func(s string) bool { return strings.HasPrefix(s, "timeline=") })
+		if got := strings.Join(set, " "); got != want {
+			t.Errorf("%s, want %s", got, want)
+		}
+	}
+}
+
+func TestOutcomeUnderALoadTool(t *testing.T) {
+	served := []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}
+	check := func(v run.Verdict) []run.Check { return []run.Check{{Name: "sum", Verdict: v}} }
+	for name, tt := range map[string]struct {
+		res    run.Result
+		kept   bool
+		broken Property
+	}{
+		"no check":          {res: run.Result{Phases: served}, kept: true},
+		"a check passed":    {res: run.Result{Phases: served, Checks: check(run.Pass)}, kept: true},
+		"a check failed":    {res: run.Result{Phases: served, Checks: check(run.Fail)}, broken: Safety},
+		"no recovery":       {res: run.Result{Phases: served, Reason: run.NotRecovered}, broken: Liveness},
+		"no request":        {res: run.Result{Checks: check(run.Pass)}},
+		"a check timed out": {res: run.Result{Phases: served, Checks: check(run.Inconclusive)}},
+		"a broken testbed":  {res: run.Result{Phases: served, Checks: check(run.Fail), Reason: run.TestbedBroken}},
+		"a broken tool":     {res: run.Result{Phases: served, Reason: run.ToolBroken}},
+		"a stuck tool": {res: run.Result{
+			Phases: served, Reason: run.ToolBroken, Progress: run.Progress{Verdict: "stalled", End: 60 * second},
+		}},
+	} {
+		o := CaseOf(&plan.Plan{Load: plan.Load{Tool: &plan.Tool{}}}, 0).OutcomeOf(tt.res, nil)
+		if o.Kept != tt.kept || o.Broken != tt.broken || o.Stuck {
+			t.Errorf("%s: %+v", name, o)
+		}
+	}
+}
+
+func TestAFindingKeepsPathsWithoutADot(t *testing.T) {
+	dir := t.TempDir()
+	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
+	for _, name := range files {
+		if err := os.WriteFile(filepath.Join(dir, name), nil, 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "target: {file: ../compose.yaml, images: [../redis, db=../db.tar], client: redis}\n" +
+		"workload: {command: pgbench -f ../load.sql -l out.log}\n"
+	source := strings.ReplaceAll(want, "../", "")
+	if got := moved([]byte(source), dir, filepath.Join(dir, "out"), append(files, "out.log")...); string(got) != want {
+		t.Errorf("got %swant %s", got, want)
+	}
+}
