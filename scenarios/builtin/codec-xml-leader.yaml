@@ -4,7 +4,7 @@
 # padding per command, like a service with oversized schemas. Every node parses each entry
 # before applying it. A single client barely notices; under load the CPU is the bottleneck
 # and batching no longer helps. Compare --set target.config.codec=json;
-# docs/measurements/codecs.md has all codecs.
+# kvserver/MEASUREMENTS.md has all codecs.
 version: 1
 name: codec-xml-leader
 target: {kind: kvserver, nodes: 3, config: {log: wal, codec: binary}}

@@ -3,7 +3,7 @@
 # With a warm cache the store serves 600 reads a second. Behind the cache it loads only 200. After
 # the restart, misses queue for longer than their timeout, so they fail without filling the cache,
 # and the next reads of the same keys miss again. No client retries.
-# cold-cache-fixed ends the failure; docs/guides/metastability.md explains both.
+# cold-cache-fixed ends the failure; docs/write/expectations.md explains both.
 version: 1
 name: cold-cache
 target: {kind: kvserver, nodes: 1, config: {cache_miss: 5ms, cache_timeout: 200ms}}

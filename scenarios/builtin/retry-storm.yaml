@@ -3,7 +3,7 @@
 # The store commits about 350 writes a second and is offered 180. A 2 s stall queues more writes
 # than it can commit within the clients' timeout. From then on each write times out and is sent
 # four times, and the store spends all its time on writes that nobody waits for.
-# retry-storm-fixed ends the failure; docs/guides/metastability.md explains both.
+# retry-storm-fixed ends the failure; docs/write/expectations.md explains both.
 version: 1
 name: retry-storm
 target:
