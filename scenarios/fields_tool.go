@@ -186,14 +186,11 @@ func (s *Scenario) toolProblems() (out []problem) {
 	for i, e := range s.Expect {
 		sentence, err := expect.Parse(e.Text)
 		p := problem{path: fmt.Sprintf("expect[%d]", i)}
-		switch op := sentence.Metric.Op; {
+		switch {
 		case err != nil:
 		case sentence.Check == expect.Linearizable || sentence.Check == expect.Durable:
 			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
 			p.hint = "verify the data with checks: [{command: …}], or use target.client"
-		case op != "" && op != "all" && op != string(history.ToolRequest) || sentence.Metric.Shard != "":
-			p.msg = "the requests of workload.command have no kinds or shards"
-			p.hint = "write " + sentence.Metric.Name + " alone"
 		}
 		if p.msg != "" {
 			out = append(out, p)

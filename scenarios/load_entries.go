@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/scenarios/internal/yamldoc"
@@ -178,7 +178,7 @@ func (e LoadEntry) problems(w *Workload) (out []problem) {
 	if e.For >= 0 && e.For < shortestTurn {
 		add("for", "write for: 1s", "for %s is too short to be verified", quantity.Duration(e.For))
 	}
-	if e.Name != "" && (!validEntryName().MatchString(e.Name) || expect.Reserved(e.Name)) {
+	if e.Name != "" && (!validEntryName().MatchString(e.Name) || metric.Reserved(e.Name)) {
 		add("name", "write name: burst",
 			"invalid name %q; use a word of a-z, 0-9, _ and - that is not a phase or an id", e.Name)
 	}

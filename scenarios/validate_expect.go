@@ -10,16 +10,47 @@ import (
 	"unicode/utf8"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/nearest"
-	"brownout/internal/run"
 	"brownout/internal/selector"
 	"brownout/internal/workload/catalog"
 )
 
+// MetricScope returns what the runs of a scenario can measure. Unlike a plan, the scenario need not be valid.
+func MetricScope(s *Scenario) metric.Scope {
+	t := s.Timeline
+	load := s.load()
+	load.Entries = s.loadEntries(0)
+	scope := metric.Scope{
+		Repeats: t.Repeat != nil,
+		Ops:     metric.Operations(load),
+		Load:    load.Source(),
+		Cluster: s.extent(),
+		Scrapes: s.Target.planned().Scrapes(),
+	}
+	scope.Leaderless = !scope.Cluster.Nodes.HasLeader()
+	for _, e := range t.entries() {
+		scope.Entries = append(scope.Entries, metric.Entry{ID: e.id, Kind: e.kind, Name: e.name})
+	}
+	phase := func(name string, exists bool) {
+		if exists {
+			scope.Phases = append(scope.Phases, name)
+		}
+	}
+	phase("warmup", t.Warmup != 0)
+	phase("baseline", t.Baseline != 0)
+	phase("fault", scope.Entries != nil)
+	phase("fixed", len(t.Fixes) > 0)
+	phase("recovery", t.Recovery != 0)
+	return scope
+}
+
 // validateSentence says what is wrong with one sentence of expect in this scenario.
 func (s *Scenario) validateSentence(path, text string) []problem {
-	sentence, err := expect.Parse(text)
-	if e, ok := err.(*expect.Error); ok {
+	scope := MetricScope(s)
+	scope.Leaderless = false // scenarios with such an expectation have always run
+	sentence, err := expect.Parse(text, scope.Ops...)
+	if e, ok := err.(*metric.Error); ok {
 		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}
 	}
 	var out []problem
@@ -33,61 +64,47 @@ func (s *Scenario) validateSentence(path, text string) []problem {
 		at = utf8.RuneCountInString(text[:at])
 		out = append(out, problem{path: path, msg: msg, hint: hint, start: at, width: width, needs: needs})
 	}
-	if f := sentence.Fault(); f != "" && !s.Timeline.has(f) {
-		within(f, fmt.Sprintf("there is no %s in this timeline", f), s.Timeline.entriesHint(f), entryPaths...)
-	} else if sentence.NeedsFault() && f == "" && len(s.Timeline.entries()) == 0 && sentence.Period.Name == "" &&
-		(sentence.Check != expect.Telemetry || sentence.Series.Stat == expect.CatchUp) {
+	if sentence.NeedsFault() && scope.Entries == nil && sentence.Period.Name == "" && !sentence.IsSeries() &&
+		!sentence.FromHeal() {
 		within("", "this expectation applies to the fault phase, but the timeline has no fault",
 			s.Timeline.periodsHint(), entryPaths...)
 	}
 	s.validateCheckName(sentence, within)
-	if sentence.Check == expect.Telemetry {
-		s.validateSeries(sentence.Series, within)
+	for _, p := range sentence.Condition.Check(scope) {
+		within(p.Word, p.Msg, p.Hint, p.Fields...)
 	}
-	if why := settled(sentence); why != "" && err == nil {
-		within("", why, "")
-	}
-	if sentence.NeedsBaseline() && s.Timeline.Baseline == 0 {
-		within("", "this expectation compares with the baseline, but timeline.baseline is 0s", "", "timeline.baseline")
-	}
-	if sentence.Period.Name == "fixed" && len(s.Timeline.Fixes) == 0 {
-		within("fixed", "the timeline has no fixes", "", "timeline.fixes")
-	}
-	if sentence.Reference() == "fault" && len(s.Timeline.entries()) == 0 {
-		within("", "this expectation compares with the fault phase, but the timeline has no fault", "",
-			entryPaths...)
-	}
-	if sentence.Period.Name == "recovery" && s.Timeline.Recovery == 0 {
-		within("recovery", "timeline.recovery is 0s", "", "timeline.recovery")
-	}
-	if sentence.Period.Name == "warmup" && s.Timeline.Warmup == 0 {
-		within("warmup", "timeline.warmup is 0s", "", "timeline.warmup")
-	}
-	if (sentence.Metric.Name == "time_to_recover" || sentence.Check == expect.Recovery) && s.Timeline.Recovery == 0 {
+	if sentence.Check == expect.Recovery && s.Timeline.Recovery == 0 {
 		within("", "timeline.recovery is 0s, so recovery cannot be measured", "", "timeline.recovery")
 	}
-	if op := sentence.Metric.Op; op != "" && op != "all" && s.Workload.Tool == nil && !s.measures(op) {
-		within("("+op, fmt.Sprintf("the workload has no %s", op), "", "workload.mix", "timeline.load")
-	}
-	if shard := sentence.Metric.Shard; shard != "" {
-		if err := s.Target.extent().CheckShard(shard); err != nil {
-			p := problemAt("", err)
-			within("shard "+shard, p.msg, p.hint, "target.config.shards")
-		}
-	}
-	if err := s.Target.extent().CheckNode(sentence.At); err != nil {
-		within(sentence.At, err.Error(), "", "target.nodes")
+	if msg, hint := locationProblem(sentence.At, scope.Cluster); msg != "" {
+		within(sentence.At, msg, hint, inExtent...)
 	}
 	return out
+}
+
+// locationProblem says why a diagnosis cannot name a location; "" if it can.
+func locationProblem(at string, in selector.Cluster) (msg, hint string) {
+	known := append(in.Nodes.Names(), selector.Leader, selector.Follower)
+	if at == "" || slices.ContainsFunc(known, func(name string) bool { return strings.EqualFold(name, at) }) {
+		return "", ""
+	}
+	if err := in.CheckNode(at); err != nil {
+		p := problemAt("", err)
+		return p.msg, p.hint
+	}
+	if group := in.Nodes.InGroup(at); group != nil {
+		return at + " is a group, and a diagnosis names one node", "write " + metric.OneOf(group.Names())
+	}
+	return fmt.Sprintf("unknown location %q", at), cmp.Or(nearest.Hint(at, known), "write "+metric.OneOf(known))
 }
 
 // validateCheckName reports a check that this scenario does not have.
 func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word, msg, hint string, needs ...string)) {
 	workload := cmp.Or(s.Workload.Kind, catalog.Default)
 	names, known := expect.ChecksOf[workload]
-	if s.Workload.Tool != nil {
+	if !s.Workload.Source().Keyed {
 		names = nil
-		known = sentence.Check == expect.Named // the others are among the problems of the tool
+		known = sentence.Check == expect.Named // the others are among the problems of the load
 	}
 	for _, c := range s.checks() {
 		names = append(slices.Clip(names), strings.ToLower(c.Name))
@@ -98,32 +115,6 @@ func (s *Scenario) validateCheckName(sentence expect.Sentence, within func(word,
 			hint += ", or name one of: " + strings.Join(names, ", ")
 		}
 		within(name, fmt.Sprintf("this scenario has no check %q", name), hint, "workload.kind", "checks")
-	}
-}
-
-// validateSeries reports a series or nodes that this scenario's telemetry cannot have.
-func (s *Scenario) validateSeries(series expect.Series, within func(word, msg, hint string, needs ...string)) {
-	if series.Source == run.PrometheusSource && !s.Target.planned().Scrapes() {
-		name, _, _ := strings.Cut(strings.ToLower(series.Text), "{")
-		within(name, fmt.Sprintf("unknown series %q", name), cmp.Or(nearest.Hint(name, expect.SeriesNames()),
-			"for a Prometheus series, set target.metrics"), "target")
-	}
-	if series.Stat == expect.CatchUp && s.Timeline.Recovery == 0 && s.Timeline.Repeat == nil {
-		within("", "timeline.recovery is 0s, so catching up cannot be measured", "", "timeline.recovery")
-	}
-	if series.Nodes == "" || series.Nodes == "host" {
-		return
-	}
-	nodes := selector.Parse(series.Nodes)
-	if err := nodes.Check(s.extent(), selector.Client); err != nil {
-		p := problemAt("", err)
-		within(series.Nodes, p.msg, p.hint, inExtent...)
-		return
-	}
-	for _, w := range nodes.Words {
-		if w.Kind == selector.Drawn || w.Name == selector.OneFollower || w.Of != "" {
-			within(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
-		}
 	}
 }
 
@@ -145,55 +136,6 @@ func (t Timeline) periodsHint() string {
 		periods = append(periods, "in recovery")
 	}
 	return "write " + strings.TrimPrefix(strings.Join(periods, ", ")+" or in run", " or ")
-}
-
-// settled says why a comparison has one outcome, whatever is measured; "" if it has not.
-func settled(s expect.Sentence) string {
-	l := s.Limit
-	if s.Check != expect.Compare {
-		return ""
-	}
-	none := l.Value == 0 && l.Time == 0 && l.Ratio.Value == 0
-	switch {
-	case l.Form == expect.Ratio && l.Of == "" && s.Period == expect.Period{Place: expect.InPhase, Name: "baseline"}:
-		return "this expectation compares the baseline with itself"
-	case l.Of == "fault" && s.Period == expect.Period{}:
-		return "this expectation compares the fault phase with itself"
-	case none && s.Cmp == "<":
-		return "always false: no value is less than " + l.String()
-	case none && s.Cmp == ">=":
-		return "always true: every value is " + l.String() + " or more"
-	case l.Form == expect.Percent && (l.Value > 100 || l.Value == 100 && s.Cmp == ">"):
-		return "a share cannot exceed 100%"
-	case l.Form == expect.Percent && l.Value == 100 && s.Cmp == "<=":
-		return "always true: every share is 100% or less"
-	}
-	return ""
-}
-
-// has reports whether an entry has this id, kind or name.
-func (t Timeline) has(word string) bool {
-	return slices.ContainsFunc(t.entries(), func(e timelineEntry) bool {
-		return word == e.id || word == e.kind || word == e.name
-	})
-}
-
-// entriesHint suggests a period in place of a word that the timeline does not have.
-func (t Timeline) entriesHint(word string) string {
-	var listed, names []string
-	for _, e := range t.entries() {
-		listed = append(listed, e.id+" "+cmp.Or(e.name, e.kind))
-		if e.name != "" {
-			names = append(names, e.name)
-		}
-	}
-	if hint := nearest.Hint(word, append(names, expect.Phases()...)); hint != "" && !expect.Reserved(word) {
-		return hint
-	}
-	if listed == nil {
-		return "the timeline has no faults"
-	}
-	return "the timeline has " + strings.Join(listed, ", ")
 }
 
 func (s *Scenario) faultHint() string {

@@ -126,9 +126,3 @@ func (t *Target) protocol() string {
 	}
 	return t.Kind
 }
-
-// measures reports whether the workload has latencies of an operation.
-func (s *Scenario) measures(op string) bool {
-	row, _ := catalog.Named(s.Workload.Kind)
-	return s.sends(op) || slices.Contains(row.Background, op)
-}

@@ -26,7 +26,7 @@ type compareOptions struct {
 	nodes               int
 	seed                uint64
 	limit               time.Duration
-	github              bool
+	github, dryRun      bool
 }
 
 func compareCommand() *cobra.Command {
@@ -68,8 +68,15 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 			if err := checkCompareOut(opt.out, args); err != nil {
 				return &usageError{err}
 			}
+			if opt.dryRun && (len(args) == 2 || len(args) == 1 && isComparison(args[0])) {
+				return &usageError{errors.New("--dry-run needs a scenario; comparing stored results starts nothing")}
+			}
 			switch len(args) {
 			case 0:
+				if cmd.Flags().NFlag() == 0 {
+					return &usageError{errors.New(nothingDiffers + "; name the change with --b PATH=VALUE, as in: " +
+						"sudo brownout compare --b target.config.log=bolt")}
+				}
 				args = []string{scenarios.Steady}
 			case 2:
 				return compareRuns(cmd.Context(), o, args, opt)
@@ -88,7 +95,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	f.StringArrayVar(&opt.A, "a", nil, "override for target a: PATH=VALUE, as for run --set; repeatable")
 	f.StringArrayVar(&opt.B, "b", nil, "override for target b: PATH=VALUE; repeatable")
 	f.StringArrayVar(&opt.Gates, "gate", nil,
-		"limit on the change from a to b, such as 'p50(put) during f1 < +10%'; repeatable")
+		"limit on the change from a to b, such as 'p50(put) < +10%' or 'max(memory) < +50MiB'; repeatable")
 	f.DurationVar(&opt.limit, "for", 3*time.Minute, "time limit; the comparison ends early once it is conclusive")
 	f.IntVar(&opt.Pairs, "pairs", 0, "maximum number of pairs of runs, instead of --for")
 	f.StringVar(&opt.Within, "within", "10%", "largest change that counts as no difference, for metrics without a gate")
@@ -99,6 +106,7 @@ Exit code: 1 if a gate failed, 3 if a run found a violation, 4 if the result is 
 	f.IntVar(&opt.nodes, "nodes", 0, "number of nodes; overrides target.nodes")
 	f.Uint64Var(&opt.seed, "seed", 0, "seed of the first pair; each later pair adds 1")
 	f.StringVar(&opt.out, "out", "", "directory for the runs, compare.html and junit.xml (default: below runs)")
+	f.BoolVarP(&opt.dryRun, "dry-run", "n", false, "validate and print the comparison without starting anything")
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")
 	f.StringVarP(&opt.output, "output", "o", "text", "output format: text or json")
@@ -124,9 +132,32 @@ func isComparison(dir string) bool {
 	return err == nil
 }
 
+const nothingDiffers = "nothing differs between a and b"
+
 func compareTargets(ctx context.Context, o *output, scenario string, opt compareOptions) error {
-	e, dir, err := opt.compare(ctx, o.talk, scenario)
-	if e == nil || len(e.Pairs) == 0 {
+	if opt.limit <= 0 {
+		return &usageError{errors.New("--for must be above 0")}
+	}
+	e, err := opt.Experiment(scenario)
+	if err != nil {
+		return &usageError{err}
+	}
+	outline, err := opt.Outline(e, scenario)
+	if err != nil {
+		return &usageError{err}
+	}
+	if len(outline.Differs) == 0 {
+		fmt.Fprintf(o.talk, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
+			nothingDiffers)
+	}
+	if opt.dryRun && o.json {
+		return o.print(outline)
+	}
+	if opt.dryRun {
+		return outline.Text(o.out)
+	}
+	dir, err := opt.compare(ctx, o.talk, e, scenario)
+	if len(e.Pairs) == 0 {
 		return err
 	}
 	fmt.Fprintln(o.talk)
@@ -175,21 +206,15 @@ func (opt compareOptions) show(o *output, doc any, r *compare.Report, dir string
 }
 
 // compare runs pairs until the result is conclusive or the time is up. It stores the experiment even after an error.
-func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario string) (e *compare.Experiment,
-	dir string, err error,
-) {
-	if opt.limit <= 0 {
-		return nil, "", &usageError{errors.New("--for must be above 0")}
-	}
-	if e, err = opt.Experiment(scenario); err != nil {
-		return nil, "", &usageError{err}
-	}
+func (opt compareOptions) compare(
+	ctx context.Context, talk io.Writer, e *compare.Experiment, scenario string,
+) (dir string, err error) {
 	if err := runner.NeedRoot("compare"); err != nil {
-		return nil, "", err
+		return "", err
 	}
 	dir = cmp.Or(opt.out, filepath.Join(run.StoreDir, runner.NewID("compare-"+e.Scenario)))
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
-		return nil, "", &usageError{err}
+		return "", &usageError{err}
 	}
 	defer func() {
 		if len(e.Pairs) > 0 {
@@ -201,7 +226,7 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 	for done := false; !done; {
 		p, err := opt.Run(ctx, talk, e, scenario, dir)
 		if err != nil {
-			return e, dir, err
+			return dir, err
 		}
 		e.Pairs = append(e.Pairs, p)
 		took := time.Since(began)
@@ -211,11 +236,11 @@ func (opt compareOptions) compare(ctx context.Context, talk io.Writer, scenario 
 		fmt.Fprintf(talk, "%7.1fs  pair %d of at most %d  %s\n",
 			took.Seconds(), len(e.Pairs), e.Looks[len(e.Looks)-1].Pairs, e.Latest())
 		if err := e.Write(dir); err != nil {
-			return e, dir, err
+			return dir, err
 		}
 		violated := p.A.Verdict == run.Violation || p.B.Verdict == run.Violation
 		nothing := len(e.Pairs) == 1 && e.Latest() == "" // the next would end alike
 		done = e.Look() || violated || nothing || opt.Pairs == 0 && took > opt.limit
 	}
-	return e, dir, nil
+	return dir, nil
 }

@@ -45,7 +45,7 @@ Exit code: 3 if the run found a violation, 4 if no resource has a share clearly 
 	}
 	f := cmd.Flags()
 	f.StringVar(&opt.Metric, "metric", "",
-		"percentile, mean or throughput (default: p50 of the most frequent write; closed loop: throughput)")
+		"a latency or throughput, as in expect (default: p50 of the most frequent write; closed loop: throughput)")
 	f.StringVar(&opt.During, "during", "",
 		"id or kind of the fault to examine, or baseline (default: the longest fault)")
 	f.DurationVar(&opt.Length, "for", whatif.DefaultLength, "total length of the slices; there are at least 4 rounds")

@@ -26,14 +26,13 @@ func checkNames() (names []string) {
 
 // named = a workload's check | "check" name. The name of a command may have several words.
 func (p *parser) named() (Sentence, error) {
-	name := p.take().text
+	name := p.Take().Text
 	if name == "check" {
-		first := p.peek()
-		if first.text == "" {
-			return Sentence{}, p.wrong(first, "the name of a check")
+		first := p.Peek()
+		if first.Text == "" {
+			return Sentence{}, p.Wrong(first, "the name of a check")
 		}
-		p.next = len(p.words)
-		name = strings.ToLower(string([]rune(p.text)[first.start:p.words[p.next-1].end]))
+		name = strings.ToLower(p.Rest())
 	}
 	switch name {
 	case "linearizable":

@@ -4,24 +4,26 @@ import (
 	"fmt"
 	"strings"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
 // diagnosis compares what the sentence names with what the diagnosis found in the
 // sentence's time.
 func (e *evaluation) diagnosis() {
-	if r, why := e.unproven(); why != "" {
+	if r, why := e.s.Unproven(e.n); why != "" {
 		e.unclear(r, "%s", why)
 		return
 	}
 	if e.n.Diagnosis.Answer == "" || e.n.Diagnosis.Answer == run.NotChecked {
-		e.unclear(run.TooLittle, "no diagnosis was made%s", because(strings.Join(e.n.Diagnosis.Missing, "; ")))
+		why := "no diagnosis was made: " + strings.Join(e.n.Diagnosis.Missing, "; ")
+		e.unclear(run.TooLittle, "%s", strings.TrimSuffix(why, ": "))
 		return
 	}
-	spans, words := e.spans()
+	spans, words := e.s.Spans(e.n)
 	if len(spans) == 0 {
-		all, _ := e.phase("run")
-		spans = []Span{all}
+		all, _ := e.n.Phase("run")
+		spans = []metric.Span{all}
 	}
 	t, ok := slowIn(e.n.Diagnosis.Slow, spans)
 	if !ok {
@@ -36,7 +38,7 @@ func (e *evaluation) diagnosis() {
 		return
 	}
 	for _, s := range t.Suspects {
-		if s.Culprit == e.s.Culprit && (e.s.At == "" || e.s.At == s.Role || e.s.At == s.Node) {
+		if s.Culprit == e.s.Culprit && (e.s.At == "" || e.s.At == s.Role || strings.EqualFold(e.s.At, s.Node)) {
 			e.verdict(true, "the diagnosis names %s, confidence %.2f", suspect(s), s.Confidence)
 			return
 		}
@@ -59,25 +61,18 @@ func suspect(s run.Suspect) string {
 
 // slowIn returns the slow time that has most in common with spans. One that only touches
 // them, as what was slow before, does not count.
-func slowIn(slow []run.SlowTime, spans []Span) (best run.SlowTime, ok bool) {
+func slowIn(slow []run.SlowTime, spans []metric.Span) (best run.SlowTime, ok bool) {
 	most := int64(0)
 	for _, t := range slow {
 		common := int64(0)
 		for _, s := range spans {
 			common += max(0, min(s.End, t.End)-max(s.Start, t.Start))
 		}
-		if common > most && (2*common > t.End-t.Start || 4*common > total(spans)) {
+		if common > most && (2*common > t.End-t.Start || 4*common > metric.Total(spans)) {
 			best = t
 			most = common
 			ok = true
 		}
 	}
 	return best, ok
-}
-
-func total(spans []Span) (sum int64) {
-	for _, s := range spans {
-		sum += s.End - s.Start
-	}
-	return sum
 }

@@ -1,37 +1,44 @@
 package expect
 
 import (
+	"iter"
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 
+	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
 	"brownout/internal/run"
 )
 
 const sec = int64(1e9)
 
+func repeated(v, n int64) iter.Seq[int64] { return slices.Values(slices.Repeat([]int64{v}, int(n))) }
+
 // numbers are of a run whose fault f1 lasts from 10s to 20s. Latencies are
 // 2ms in the baseline and 22ms while it lasts; every op counts 100 a second.
-func numbers() Numbers {
+func numbers() metric.Source {
 	phases := []run.Phase{
 		{Name: "warmup", Start: 0, End: 2 * sec},
 		{Name: "baseline", Start: 2 * sec, End: 10 * sec},
 		{Name: "fault", Start: 10 * sec, End: 30 * sec},
 		{Name: "recovery", Start: 30 * sec, End: 36 * sec},
 	}
-	length := func(spans []Span) (ns int64) {
+	length := func(spans []metric.Span) (ns int64) {
 		for _, s := range spans {
 			ns += s.End - s.Start
 		}
 		return ns
 	}
-	return Numbers{
+	return metric.Source{
 		Phases: phases,
-		Quantile: func(op Ops, service bool, q float64, spans []Span) (int64, int64) {
+		Load:   plan.Load{}.Source(),
+		Latencies: func(op metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 			v := int64(2e6)
 			if op.Shard != "" {
-				return v, length(spans) / 1e8
+				return repeated(v, length(spans)/1e8)
 			}
 			if spans[0].Start >= 10*sec && spans[0].Start < 30*sec {
 				v = 22e6
@@ -43,23 +50,23 @@ func numbers() Numbers {
 			if op.Kind == "cas" {
 				n = 15
 			}
-			return v, n
+			return repeated(v, n)
 		},
-		Count: func(op Ops, spans []Span) Counts {
+		Count: func(op metric.Ops, spans []metric.Span) metric.Counts {
 			if op.Kind == "delete" {
-				return Counts{}
+				return metric.Counts{}
 			}
-			return Counts{OK: length(spans)/1e7 - 3, Fail: 1, Unknown: 2}
+			return metric.Counts{OK: length(spans)/1e7 - 3, Fail: 1, Unknown: 2}
 		},
-		Completed: func(op Ops, spans []Span) int64 {
+		Completed: func(op metric.Ops, spans []metric.Span) int64 {
 			n := length(spans) / 1e7
 			if spans[0].Start >= 10*sec && spans[0].Start < 30*sec {
 				n = n * 9 / 10
 			}
 			return n
 		},
-		LeaderChanges: func(shard string, spans []Span) int { return len(spans) + len(shard) },
-		Faults: []Fault{
+		LeaderChanges: func(shard string, spans []metric.Span) int { return len(spans) + len(shard) },
+		Faults: []metric.Fault{
 			{Fault: run.Fault{ID: "f1", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 10 * sec, End: 20 * sec, Recovery: 15e8}, Fired: true},
 			{Fault: run.Fault{ID: "f2", Kind: "net.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 15 * sec, End: 25 * sec, Recovery: 5e8, RoleMoved: "n1 no longer leads"}, Fired: true},
 			{Fault: run.Fault{ID: "f3", Kind: "disk.delay", Bit: run.BitYes, Healed: run.HealedYes, Start: 18 * sec, End: 30 * sec, Recovery: 25e8}, Fired: true},
@@ -165,18 +172,18 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 	untouched := []string{"p99 in baseline < 1h", "errors in warmup < 100%", "linearizable", "no acknowledged write is lost"}
 	for _, tt := range []struct {
 		name   string
-		change func(*Fault)
+		change func(*metric.Fault)
 		why    string
 	}{
 		{
-			"never fired", func(f *Fault) { f.Fired = false; f.Why = "no node leads" },
+			"never fired", func(f *metric.Fault) { f.Fired = false; f.Why = "no node leads" },
 			"f1 disk.delay was never injected: no node leads",
 		},
 		{
-			"did not bite", func(f *Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
+			"did not bite", func(f *metric.Fault) { f.Bit = run.BitNo; f.Why = "saw 0.1ms" },
 			"f1 disk.delay had no verified effect: saw 0.1ms",
 		},
-		{"not measured", func(f *Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
+		{"not measured", func(f *metric.Fault) { f.Bit = run.BitUnmeasured }, "f1 disk.delay was not measured"},
 	} {
 		n := numbers()
 		diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk"})(&n)
@@ -205,46 +212,46 @@ func TestNothingKnownIsNeverAPass(t *testing.T) {
 func TestEvalOfRunsThatLackSomething(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
-		change func(*Numbers)
+		change func(*metric.Source)
 		in     string
 		want   run.Verdict
 		why    string
 	}{
-		{"no baseline", func(n *Numbers) { n.Phases = n.Phases[2:] }, "p99 < 3x baseline", run.Inconclusive, "the run has no baseline"},
-		{"no baseline, recovery", func(n *Numbers) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
+		{"no baseline", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "p99 < 3x baseline", run.Inconclusive, "the run has no baseline"},
+		{"no baseline, recovery", func(n *metric.Source) { n.Phases = n.Phases[2:] }, "time_to_recover(f1) < 3s", run.Inconclusive, "no baseline"},
 		{
-			"interrupted before the recovery", func(n *Numbers) { n.Phases = n.Phases[:3] }, "p99 in recovery < 3s",
+			"interrupted before the recovery", func(n *metric.Source) { n.Phases = n.Phases[:3] }, "p99 in recovery < 3s",
 			run.Inconclusive, "no such period",
 		},
-		{"no phases at all", func(n *Numbers) { n.Phases = nil }, "p99 < 3s", run.Inconclusive, "no such period"},
-		{"checker unknown", func(n *Numbers) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
+		{"no phases at all", func(n *metric.Source) { n.Phases = nil }, "p99 < 3s", run.Inconclusive, "no such period"},
+		{"checker unknown", func(n *metric.Source) { n.Consistency = run.Consistency{Verdict: "unknown", Why: "budget spent"} }, "linearizable", run.Inconclusive, "budget spent"},
 		{
-			"checker silent", func(n *Numbers) { n.Consistency = run.Consistency{} }, "linearizable", run.Inconclusive,
+			"checker silent", func(n *metric.Source) { n.Consistency = run.Consistency{} }, "linearizable", run.Inconclusive,
 			"no result",
 		},
-		{"nothing checked", func(n *Numbers) { n.Consistency.Ops = 0 }, "linearizable", run.Inconclusive, "no operation"},
-		{"violated", func(n *Numbers) {
+		{"nothing checked", func(n *metric.Source) { n.Consistency.Ops = 0 }, "linearizable", run.Inconclusive, "no operation"},
+		{"violated", func(n *metric.Source) {
 			n.Consistency = run.Consistency{Verdict: "illegal", Violations: []run.Conflict{{Key: "k7", Label: "stale read"}, {}}}
 		}, "linearizable", run.Fail, "stale read of k7, and 1 more"},
-		{"lost", func(n *Numbers) {
+		{"lost", func(n *metric.Source) {
 			n.Durability = run.Durability{Verdict: "lost", Acknowledged: 9, Lost: []run.LostWrite{{Text: "put 3 of k1"}}}
 		}, "no acknowledged write is lost", run.Fail, "1 of 9 acknowledged writes are lost: put 3 of k1"},
 		{
-			"final reads missing", func(n *Numbers) { n.Durability = run.Durability{Verdict: "unknown"} },
+			"final reads missing", func(n *metric.Source) { n.Durability = run.Durability{Verdict: "unknown"} },
 			"no acknowledged write is lost", run.Inconclusive, "is unknown",
 		},
-		{"nothing acknowledged", func(n *Numbers) { n.Durability.Acknowledged = 0 }, "no acknowledged write is lost", run.Inconclusive, "no write"},
+		{"nothing acknowledged", func(n *metric.Source) { n.Durability.Acknowledged = 0 }, "no acknowledged write is lost", run.Inconclusive, "no write"},
 		{
-			"not recovered, with time", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 5s",
+			"not recovered, with time", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 5s",
 			run.Fail, "f1 had not recovered when the run ended 16s after the heal",
 		},
-		{"not recovered, hoped so", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
-		{"not recovered, too short", func(n *Numbers) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 20s", run.Inconclusive, "the limit is 20s"},
+		{"not recovered, hoped so", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) > 5s", run.Pass, "had not recovered"},
+		{"not recovered, too short", func(n *metric.Source) { n.Faults[0].Recovery = -1 }, "time_to_recover(f1) < 20s", run.Inconclusive, "the limit is 20s"},
 		{
-			"not healed", func(n *Numbers) { n.Faults[0].Healed = run.HealedNo }, "time_to_recover(f1) < 20s",
+			"not healed", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "time_to_recover(f1) < 20s",
 			run.Inconclusive, "was not verified as healed",
 		},
-		{"not healed, then", func(n *Numbers) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
+		{"not healed, then", func(n *metric.Source) { n.Faults[0].Healed = run.HealedNo }, "p99 during f1 < 20s", run.Pass, ""},
 		{"diagnosed", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2", Role: "leader", Confidence: 0.9}), "diagnosis is disk@leader", run.Pass, "names disk@n2 (leader), confidence 0.90"},
 		{"diagnosed by node", diagnosed(1e9, run.Named, run.Suspect{Culprit: "disk", Node: "n2"}), "diagnosis is disk@n2", run.Pass, ""},
 		{
@@ -253,11 +260,11 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 		},
 		{"the second of two", diagnosed(1e9, run.Several, run.Suspect{Culprit: "cpu", Node: "n2"}, run.Suspect{Culprit: "disk", Node: "n3"}), "diagnosis is disk@n3", run.Pass, "names disk@n3"},
 		{
-			"diagnosed nothing", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass,
+			"diagnosed nothing", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is none", run.Pass,
 			"no client impact",
 		},
 		{
-			"missed", func(n *Numbers) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
+			"missed", func(n *metric.Source) { n.Diagnosis.Answer = run.None }, "diagnosis is disk", run.Fail,
 			"no client impact",
 		},
 		{"slow without a name", diagnosed(1e9, run.Unclear), "diagnosis is none", run.Fail, "diagnosis: it was"},
@@ -281,15 +288,15 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 }
 
 func TestUnion(t *testing.T) {
-	got := Union([]Span{{5, 7}, {1, 3}, {2, 4}, {7, 9}, {20, 30}, {21, 22}})
-	if diff := cmp.Diff([]Span{{1, 4}, {5, 9}, {20, 30}}, got); diff != "" {
+	got := metric.Union([]metric.Span{{5, 7}, {1, 3}, {2, 4}, {7, 9}, {20, 30}, {21, 22}})
+	if diff := cmp.Diff([]metric.Span{{1, 4}, {5, 9}, {20, 30}}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
 // diagnosed puts a slow time of some seconds beside the first fault's start, or further away.
-func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*Numbers) {
-	return func(n *Numbers) {
+func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*metric.Source) {
+	return func(n *metric.Source) {
 		from := n.Faults[0].Start + after
 		text := "it was"
 		for _, s := range suspects {

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/run"
+	"brownout/internal/analysis/metric"
 )
 
 func TestParse(t *testing.T) {
@@ -44,6 +44,9 @@ func TestParse(t *testing.T) {
 		{"time_to_recover(process.kill) < 5s", "time_to_recover(process.kill) < 5s"},
 		{"time_to_recover(f1) < 1m30s", "time_to_recover(f1) < 1m30s"},
 		{"diagnosis during disk.delay is disk@follower", "diagnosis during disk.delay is disk@follower"},
+		{"diagnosis is disk@west", "diagnosis is disk@west"},
+		{"p(95)<200ms", "p95 < 200ms"},
+		{"p(99.9)(put) < 1s", "p999(put) < 1s"},
 		{"diagnosis is none", "diagnosis is none"},
 		{"diagnosis during f1 is network@n12", "diagnosis during f1 is network@n12"},
 		{"diagnosis in baseline is cpu", "diagnosis in baseline is cpu"},
@@ -77,31 +80,8 @@ func TestSpellingsOfMetrics(t *testing.T) {
 			t.Errorf("Parse(%q) = %s, %v; want %s", in, s, err, want)
 		}
 	}
-	if q, err := ParseGate("Median(put) < + 10 %"); err != nil || q.String() != "p50(put) < +10%" {
+	if q, err := metric.ParseGate("Median(put) < + 10 %"); err != nil || q.String() != "p50(put) < +10%" {
 		t.Errorf("ParseGate = %s, %v", q, err)
-	}
-}
-
-func TestAnyPercentileAndTheMeanAreEvaluated(t *testing.T) {
-	n := Numbers{
-		Phases:   []run.Phase{{Name: "baseline", End: 1e9}},
-		Quantile: func(_ Ops, _ bool, q float64, _ []Span) (int64, int64) { return int64(q * 1e6), 1000 },
-		Mean:     func(Ops, bool, []Span) (int64, int64) { return 7e6, 1000 },
-	}
-	for text, want := range map[string]run.Verdict{
-		"p95 in baseline <= 950us": run.Pass, "p95 in baseline < 950us": run.Fail,
-		"p99.99 in baseline < 1s": run.Inconclusive,
-		"p0.01 in baseline < 1s":  run.Inconclusive, "mean in baseline < 8ms": run.Pass,
-		"mean in baseline < 6ms": run.Fail,
-	} {
-		s, err := Parse(text)
-		if got := Eval(s, n); err != nil || got.Verdict != want {
-			t.Errorf("%s: %s, %s, %v; want %s", text, got.Verdict, got.Why, err, want)
-		}
-	}
-	gate, _ := ParseGate("mean in baseline < +5%")
-	if f := gate.Measure(n); f.Value != 7e6 {
-		t.Errorf("%s measures %+v", gate, f)
 	}
 }
 
@@ -143,13 +123,18 @@ func TestMistakesPointAtTheWord(t *testing.T) {
 		{"p99 of shard 1 of shard 2 < 5ms", "shard", "is given twice", ""},
 		{"errors of service = 0", "service", "a shard", ""},
 		{"diagnosis during disk.delay is disc@leader", "disc@leader", "a culprit", "disk@leader"},
-		{"diagnosis is disk@leeder", "disk@leeder", "after @", "disk@leader"},
+		{"diagnosis is disk@", "disk@", "after @", ""},
+		{"p99(write) < 10ms", "write", "expected get, put", "did you mean p99(put)?"},
+		{"mean(read) < 10ms", "read", "expected get, put", "did you mean mean(get)?"},
+		{"p99(write_bytes) < 1MiB", "write_bytes", "rate(io.write_bytes)", ""},
+		{"rate(put) > 5/s", "put", "throughput(put)", ""},
+		{"p(0) < 5ms", "p(0)", "expected", "above p0"},
 		{"diagnosis is none@n1", "none@n1", "no location", ""},
 		{"throughput > 50% of max", "50% of max", "is not a valid limit", ""},
 		{"p99\x00 < 5ms", "\x00", "unexpected character", ""},
 	} {
 		_, err := Parse(tt.in)
-		e, ok := errors.AsType[*Error](err)
+		e, ok := errors.AsType[*metric.Error](err)
 		if !ok {
 			t.Errorf("Parse(%q): %v, want an *Error", tt.in, err)
 			continue
@@ -177,7 +162,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, in string) {
 		s, err := Parse(in)
 		if err != nil {
-			e, ok := errors.AsType[*Error](err)
+			e, ok := errors.AsType[*metric.Error](err)
 			if !ok || e.Width < 1 || e.Start < 0 || e.Start > len([]rune(e.Text)) || e.Msg == "" {
 				t.Fatalf("Parse(%q): %#v", in, err)
 			}

@@ -3,6 +3,7 @@ package expect
 import (
 	"slices"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
@@ -28,29 +29,29 @@ func (c RecoveryClaim) text() string {
 // recovery = "recovers" | "recovery" [ "before" "the" "fix" ] "is" class.
 func (p *parser) recovery() (Sentence, error) {
 	s := Sentence{Check: Recovery, RecoveryClaim: RecoveryClaim{Class: run.Recovered}}
-	if p.take().text == "recovers" {
+	if p.Take().Text == "recovers" {
 		return s, nil
 	}
-	s.BeforeFix = p.peek().text == "before"
+	s.BeforeFix = p.Peek().Text == "before"
 	if s.BeforeFix {
-		if err := p.phrase("before", "the", "fix"); err != nil {
+		if err := p.Phrase("before", "the", "fix"); err != nil {
 			return s, err
 		}
 	}
-	if w := p.peek(); !p.accept("is", "=") {
-		return s, p.wrong(w, `"is", as in "recovery is metastable"`, "is", "before")
+	if w := p.Peek(); !p.Accept("is", "=") {
+		return s, p.Wrong(w, `"is", as in "recovery is metastable"`, "is", "before")
 	}
 	classes := []string{string(run.Recovered), string(run.Draining), string(run.Metastable)}
-	w := p.take()
-	if !slices.Contains(classes, w.text) {
-		return s, p.wrong(w, oneOf(classes), classes...)
+	w := p.Take()
+	if !slices.Contains(classes, w.Text) {
+		return s, p.Wrong(w, metric.OneOf(classes), classes...)
 	}
-	s.Class = run.RecoveryClass(w.text)
+	s.Class = run.RecoveryClass(w.Text)
 	return s, nil
 }
 
 func (e *evaluation) recoveryClass() {
-	if reason, why := e.unproven(); why != "" {
+	if reason, why := e.s.Unproven(e.n); why != "" {
 		e.unclear(reason, "%s", why)
 		return
 	}

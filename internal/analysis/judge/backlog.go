@@ -3,9 +3,10 @@ package judge
 import (
 	"slices"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // abandoned returns the number of requests that were sent in s and timed out. The store may still hold them.
@@ -33,7 +34,11 @@ func (rec *record) drained(p run.Progress) bool {
 	if timeout == 0 || trigger > p.Start {
 		return false
 	}
-	usual, _ := rec.quantile(expect.Ops{Kind: allKinds}, true, 0.5, []expect.Span{{End: trigger}})
+	var service stats.Hist
+	for ns := range rec.latencies(metric.Ops{Kind: allKinds}, true, []metric.Span{{End: trigger}}) {
+		service.Record(ns)
+	}
+	usual := service.Quantile(0.5)
 	waited := min(max(timeout/10, 3*usual), timeout/2)
 	var replies []int64
 	around := span{p.End - timeout, p.End + 2*timeout}

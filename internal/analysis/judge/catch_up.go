@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 )
@@ -21,7 +21,7 @@ type catchUp struct {
 
 // catchUp returns the longest time that a selected node took to catch up after a heal. The heals of a node are those
 // of the faults on it, or of all faults if none is.
-func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Reading {
+func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Reading {
 	if s.Nodes == "" {
 		for _, f := range faults {
 			for _, node := range f.Nodes {
@@ -60,20 +60,20 @@ func (rec *record) catchUp(s expect.Series, faults []expect.Fault) expect.Readin
 		return nil
 	})
 	if err != nil {
-		return expect.Reading{Problem: oneLine(err.Error())}
+		return metric.Reading{Problem: oneLine(err.Error())}
 	}
 	for _, w := range selected.Words {
 		if w.Kind == selector.Node && nodes[w.Name] == nil {
-			return expect.Reading{Problem: "telemetry has no replication position of " + w.Name}
+			return metric.Reading{Problem: "telemetry has no replication position of " + w.Name}
 		}
 	}
-	out := expect.Reading{Problem: "telemetry has no replication position of these nodes after a heal"}
+	out := metric.Reading{Problem: "telemetry has no replication position of these nodes after a heal"}
 	for _, node := range slices.Sorted(maps.Keys(nodes)) {
 		c := nodes[node]
 		high := float64(c.slowest)
 		if len(c.heals) > 0 {
 			if c.at <= c.heals[0] {
-				return expect.Reading{Problem: "telemetry has no position of the leader after the heal"}
+				return metric.Reading{Problem: "telemetry has no position of the leader after the heal"}
 			}
 			c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], c.at))
 			high = math.Inf(1)
@@ -99,10 +99,10 @@ func (rec *record) undisturbed(from, to int64) int64 {
 	return to - from - rec.lens.lost(from, to)
 }
 
-func healsOf(node string, faults []expect.Fault) (heals []int64) {
-	var all, own []expect.Span
+func healsOf(node string, faults []metric.Fault) (heals []int64) {
+	var all, own []metric.Span
 	for _, f := range faults {
-		all = append(all, expect.Span{Start: f.Start, End: f.End})
+		all = append(all, metric.Span{Start: f.Start, End: f.End})
 		if slices.Contains(f.Nodes, node) {
 			own = append(own, all[len(all)-1])
 		}
@@ -110,7 +110,7 @@ func healsOf(node string, faults []expect.Fault) (heals []int64) {
 	if own == nil {
 		own = all
 	}
-	for _, s := range expect.Union(own) {
+	for _, s := range metric.Union(own) {
 		heals = append(heals, s.End)
 	}
 	return heals

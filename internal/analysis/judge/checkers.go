@@ -84,7 +84,7 @@ func newKeyValue(opt watch.Options) keyValue {
 // watchAndKeysChecker also checks the keys of a watch workload as registers, if an expectation asks for that.
 func watchAndKeysChecker(r Run) checker.Checker {
 	asks := func(e expectation) bool { return e.Check == expect.Linearizable || e.Check == expect.Durable }
-	if !slices.ContainsFunc(parseExpectations(r.Plan.Expect), asks) {
+	if !slices.ContainsFunc(parseExpectations(r.Plan), asks) {
 		return watchChecker(r)
 	}
 	k := keyValueChecker(r).(keyValue)

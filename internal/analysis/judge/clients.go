@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -186,7 +187,7 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 	}
 	waiting := j.rec.index().waiting()
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
-	for _, side := range [][]expect.Span{own, base, slices.Concat(own, base)} {
+	for _, side := range [][]metric.Span{own, base, slices.Concat(own, base)} {
 		periods, share := mostlyWaiting(waiting, united(side))
 		if share == 0 {
 			continue

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -216,7 +217,7 @@ func (d *disturbance) tail() int64 {
 // newLens takes disturbances off. They are in the order of time.
 func newLens(ds []disturbance, closed bool) *lens {
 	l := &lens{closed: closed}
-	var off, moves, shaken []expect.Span
+	var off, moves, shaken []metric.Span
 	for _, d := range ds {
 		switch {
 		case d.of == ofQuota:
@@ -224,9 +225,9 @@ func newLens(ds []disturbance, closed bool) *lens {
 		case d.share > 0:
 			l.part = append(l.part, d)
 		default:
-			off = append(off, expect.Span{Start: d.start, End: d.tail()})
+			off = append(off, metric.Span{Start: d.start, End: d.tail()})
 		}
-		election := expect.Span{Start: d.start, End: d.end + int64(hangAfter)}
+		election := metric.Span{Start: d.start, End: d.end + int64(hangAfter)}
 		switch d.of {
 		case ofLoad:
 		case ofNodes:
@@ -241,8 +242,8 @@ func newLens(ds []disturbance, closed bool) *lens {
 	return l
 }
 
-func united(spans []expect.Span) (out []span) {
-	for _, s := range expect.Union(spans) {
+func united(spans []metric.Span) (out []span) {
+	for _, s := range metric.Union(spans) {
 		out = append(out, span{s.Start, s.End})
 	}
 	return out
@@ -305,7 +306,7 @@ func (l *lens) moved(t int64, explained func() bool) bool {
 }
 
 // length is how much time of spans there is to count operations in.
-func (l *lens) length(spans []expect.Span) (ns int64) {
+func (l *lens) length(spans []metric.Span) (ns int64) {
 	for _, s := range spans {
 		ns += s.End - s.Start
 		if l != nil && l.closed {
@@ -325,7 +326,7 @@ func (j *judgement) shaken(p expectation, v run.Verdict) disturbance {
 		return disturbance{}
 	}
 	own, base := expect.Periods(p.Sentence, j.numbersOf())
-	touching := func(spans []expect.Span) []disturbance {
+	touching := func(spans []metric.Span) []disturbance {
 		l := united(spans)
 		return slices.DeleteFunc(slices.Clone(all), func(d disturbance) bool { return within(l, d.start, d.tail()) == 0 })
 	}

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -24,10 +25,10 @@ type expectation struct {
 	err error // if this program does not understand the sentence, as in a plan of another version
 }
 
-func parseExpectations(sentences []plan.Expectation) []expectation {
-	out := make([]expectation, len(sentences))
-	for i, p := range sentences {
-		s, err := expect.Parse(p.Text)
+func parseExpectations(of *plan.Plan) []expectation {
+	out := make([]expectation, len(of.Expect))
+	for i, p := range of.Expect {
+		s, err := expect.Parse(p.Text, metric.Operations(of.Load)...)
 		out[i] = expectation{p, s, err}
 	}
 	return out
@@ -79,7 +80,7 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 // forSeries returns j without its lens if a telemetry series was low in spite of the disturbances. A lens drops the
 // disturbed samples, but a slow host only raises times and lag.
 func (j *judgement) forSeries(p expectation) *judgement {
-	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == expect.Ratio {
+	if p.Check != expect.Telemetry || j.rec.lens == nil || p.Limit.Form == metric.Ratio {
 		return j
 	}
 	rec := *j.rec
@@ -92,14 +93,14 @@ func (j *judgement) forSeries(p expectation) *judgement {
 }
 
 // addTimeline adds the periods beside faults that an expectation can name, and the telemetry.
-func (j *judgement) addTimeline(n *expect.Numbers) {
+func (j *judgement) addTimeline(n *metric.Source) {
 	n.Series = j.rec.series
 	n.CatchUp = j.rec.catchUp
 	entries := slices.Concat(j.rec.entries, asEntries(j.res.Actions))
 	if slices.ContainsFunc(j.rec.expected, func(p expectation) bool { return p.Metric.Name == "time_to_recover" }) {
 		entries = j.rec.withRecovery(entries, j.res.Phases) // a lens or a part of the baseline may be in use
 	}
-	n.Faults = append(n.Faults, expect.OfLoad(entries)...)
+	n.Faults = append(n.Faults, metric.OfLoad(entries)...)
 	for i, a := range j.res.Actions {
 		f := &n.Faults[len(n.Faults)-len(j.res.Actions)+i]
 		f.Kind = a.Kind

@@ -112,7 +112,7 @@ func (rec *record) read() (err error) {
 	if rec.plan.Schema != plan.Schema {
 		return fmt.Errorf("%s: schema %q, this program reads %q", run.PlanFile, rec.plan.Schema, plan.Schema)
 	}
-	rec.expected = parseExpectations(rec.plan.Expect)
+	rec.expected = parseExpectations(&rec.plan)
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return missing(err)
 	}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -120,7 +121,7 @@ func slowed(s expect.Sentence, phase string) bool {
 		return false
 	case s.Metric.Name == "time_to_recover":
 		return phase != "baseline"
-	case s.Period.Place == expect.InPhase:
+	case s.Period.Place == metric.InPhase:
 		return s.Period.Name == phase || s.Period.Name == "run"
 	}
 	return phase == "fault"

@@ -6,33 +6,30 @@ import (
 	"slices"
 	"strconv"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
-	"brownout/internal/stats"
 )
 
 // numbersOf gives the sentences of expect what they ask for, always computed
 // from the operations themselves.
-func (j *judgement) numbersOf() expect.Numbers {
-	n := expect.Numbers{
-		Quantile: j.rec.quantile, Mean: j.rec.mean, Count: j.rec.count, Completed: j.rec.completed,
+func (j *judgement) numbersOf() metric.Source {
+	n := metric.Source{
+		Latencies: j.rec.latencies, Count: j.rec.count, Completed: j.rec.completed,
 		Length: j.rec.length, LeaderChanges: j.rec.changesIn,
 		Phases: j.res.Phases, Fixes: j.res.Fixes, Consistency: j.res.Consistency, Durability: j.res.Durability, Diagnosis: j.res.Diagnosis,
 	}
 	n.Recovery = j.res.Recovery
-	if t := j.res.Load.Tool; t != nil {
-		n.Tool = true
-		n.Summaries = t.Source == run.FromIntervals
+	n.Load = j.rec.plan.Load.Source()
+	n.Load.PerRequest = j.res.Load.PerRequest()
+	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
 		n.Interval = t.Interval
-	}
-	if n.Summaries {
 		j.rec.byWholeIntervals(&n)
 	}
 	faults := slices.Clone(j.res.Faults)
 	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
 	for _, f := range faults {
-		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
+		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: j.rec.fired(f.ID)})
 	}
 	j.addTimeline(&n)
 	return n
@@ -41,7 +38,7 @@ func (j *judgement) numbersOf() expect.Numbers {
 func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFired) }
 
 // of returns whether an operation is one of ops.
-func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
+func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
 	shard, err := strconv.Atoi(ops.Shard)
 	return func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any
@@ -54,7 +51,7 @@ func (rec *record) of(ops expect.Ops) func(o *history.Op) bool {
 
 // latencies yields the latency, or the service time, of the selected operations that were due in spans.
 // math.MaxInt64 stands for one that was never sent.
-func (rec *record) latencies(ops expect.Ops, service bool, spans []expect.Span) iter.Seq[int64] {
+func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
 	return func(yield func(int64) bool) {
 		of := rec.of(ops)
 		for o := range rec.dueOf(ops, spans) {
@@ -76,40 +73,21 @@ func (rec *record) latencies(ops expect.Ops, service bool, spans []expect.Span) 
 	}
 }
 
-func (rec *record) quantile(ops expect.Ops, service bool, q float64, spans []expect.Span) (ns, n int64) {
-	var h stats.Hist
-	for v := range rec.latencies(ops, service, spans) {
-		h.Record(v)
-	}
-	return h.Quantile(q), h.N()
-}
-
-func (rec *record) mean(ops expect.Ops, service bool, spans []expect.Span) (ns, n int64) {
-	sum := 0.0
-	endless := false
-	for v := range rec.latencies(ops, service, spans) {
-		sum = sum + float64(v)
-		n = n + 1
-		endless = endless || v == math.MaxInt64
-	}
-	if endless {
-		return math.MaxInt64, n
-	}
-	return int64(math.Round(sum / float64(max(n, 1)))), n
-}
-
-func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
-	var c expect.Counts
+func (rec *record) count(ops metric.Ops, spans []metric.Span) metric.Counts {
+	var c metric.Counts
 	deadline := rec.index().deadline
 	scheduled := !rec.background(ops.Kind)
 	due := rec
-	if ops == (expect.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
+	if ops == (metric.Ops{Kind: allKinds}) { // the kind and key of a dropped operation are not known
 		due = rec.with(asSlowest)
 	}
 	of := rec.of(ops)
 	for o := range due.dueOf(ops, spans) {
 		if !of(o) {
 			continue
+		}
+		if scheduled && deadline.Queued(o) {
+			c.Queued++
 		}
 		outcome := rec.lens.outcome(o)
 		switch {
@@ -131,7 +109,7 @@ func (rec *record) count(ops expect.Ops, spans []expect.Span) expect.Counts {
 	return c
 }
 
-func (rec *record) completed(ops expect.Ops, spans []expect.Span) int64 {
+func (rec *record) completed(ops metric.Ops, spans []metric.Span) int64 {
 	n := int64(0)
 	crowded := int64(0)
 	of := rec.of(ops)
@@ -178,7 +156,7 @@ type change struct {
 	shard string
 }
 
-func (rec *record) changesIn(shard string, spans []expect.Span) int {
+func (rec *record) changesIn(shard string, spans []metric.Span) int {
 	n := 0
 	periods := united(spans)
 	for _, c := range rec.leaderChanges() {

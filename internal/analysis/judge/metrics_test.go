@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 )
 
@@ -30,9 +30,10 @@ func TestMeanLatency(t *testing.T) {
 		{"cas", false, asRecorded, 0, 0},
 		{"put", false, asSlowest, math.MaxInt64, 3},
 	} {
-		ns, n := rec.with(tt.never).mean(expect.Ops{Kind: tt.kind}, tt.service, []expect.Span{{End: 100}})
-		if ns != tt.ns || n != tt.n {
-			t.Errorf("%+v: mean %d of %d operations", tt, ns, n)
+		q := metric.Query{Metric: metric.Metric{Name: metric.Mean, Op: tt.kind, Service: tt.service}}
+		src := metric.Source{Latencies: rec.with(tt.never).latencies}
+		if m := q.Over(src, metric.Policy{}, []metric.Span{{End: 100}}, ""); m.Value != float64(tt.ns) || m.N != tt.n {
+			t.Errorf("%+v: mean %v of %d operations", tt, m.Value, m.N)
 		}
 	}
 }

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -21,7 +21,7 @@ const sampleEvery = int64(100e6)
 
 // A seriesScan computes one statistic in one pass over the telemetry. It keeps a gauge's values only for a percentile.
 type seriesScan struct {
-	expect.Series
+	metric.Series
 	rec   *record
 	nodes selector.Selector
 	spans []span
@@ -50,12 +50,12 @@ type growth struct {
 }
 
 // series computes a statistic of a telemetry series over spans.
-func (rec *record) series(s expect.Series, spans []expect.Span) expect.Reading {
+func (rec *record) series(s metric.Series, spans []metric.Span) metric.Reading {
 	scan := &seriesScan{
 		Series: s, rec: rec, nodes: selector.Parse(s.Nodes), spans: united(spans),
 		gauges: map[string]*gauge{}, hists: map[string]*histogram{}, seen: map[string]bool{}, names: map[string]bool{},
 	}
-	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != expect.Increase {
+	if (s.Unit == run.Nanoseconds || s.Name == run.ReplicationLag) && s.Stat != metric.Increase {
 		scan.lens = rec.lens
 	}
 	var err error
@@ -65,7 +65,7 @@ func (rec *record) series(s expect.Series, spans []expect.Span) expect.Reading {
 		err = run.ReadSeries(rec.fsys, scan.subscribe)
 	}
 	if err != nil {
-		return expect.Reading{Problem: oneLine(err.Error())}
+		return metric.Reading{Problem: oneLine(err.Error())}
 	}
 	for _, f := range scan.atEnd {
 		f()
@@ -124,7 +124,7 @@ func (s *seriesScan) counts(of run.Series, at, from, to int64) bool {
 func (s *seriesScan) subscribe(of run.Series) run.Sink {
 	switch {
 	case of.Source != s.Source:
-	case s.Name == expect.Fsync:
+	case s.Name == metric.Fsync:
 		return s.fsyncSink(of)
 	case of.Name == s.Name:
 		return s.sink(of, of.Node)
@@ -134,7 +134,7 @@ func (s *seriesScan) subscribe(of run.Series) run.Sink {
 
 // sink receives a gauge or a counter.
 func (s *seriesScan) sink(of run.Series, label string) run.Sink {
-	if s.Stat == expect.RateOf || s.Stat == expect.Increase {
+	if s.Stat == metric.RateOf || s.Stat == metric.Increase {
 		g := &growth{}
 		s.changes = append(s.changes, g)
 		return differences(s.Counter, func(from, to int64, by float64) {
@@ -232,9 +232,9 @@ func (s *seriesScan) histogram(node string) *histogram {
 
 // readScraped reads the Prometheus series that have the metric's name and labels.
 func (s *seriesScan) readScraped() error {
-	metric, wanted, _ := run.ParseSeries(s.Name)
+	family, wanted, _ := run.ParseSeries(s.Name)
 	if !s.Counter {
-		metric = strings.TrimSuffix(metric, "_bucket")
+		family = strings.TrimSuffix(family, "_bucket")
 	}
 	sinks := map[run.Series]run.Sink{}
 	first, last := map[string]int64{}, map[string][2]int64{} // times of a node's scrapes
@@ -244,7 +244,7 @@ func (s *seriesScan) readScraped() error {
 		}
 		base, _, _ := strings.Cut(name, "{")
 		s.names[base] = true
-		return strings.HasPrefix(name, metric) || name == run.ScrapeUp
+		return strings.HasPrefix(name, family) || name == run.ScrapeUp
 	}, func(v run.Value) {
 		if _, ok := first[v.Node]; !ok && (v.Name != run.ScrapeUp || v.V == 1) {
 			first[v.Node] = v.T
@@ -256,7 +256,7 @@ func (s *seriesScan) readScraped() error {
 		sink, known := sinks[of]
 		if !known {
 			var cumulative bool
-			sink, cumulative = s.scrapedSink(of, metric, wanted)
+			sink, cumulative = s.scrapedSink(of, family, wanted)
 			sinks[of] = sink
 			if cumulative && v.T > first[v.Node] {
 				sink(last[v.Node][0], 0) // a program exports many counters only from their first increment on
@@ -268,7 +268,7 @@ func (s *seriesScan) readScraped() error {
 	})
 }
 
-func (s *seriesScan) scrapedSink(of run.Series, metric string, wanted map[string]string) (_ run.Sink, cumulative bool) {
+func (s *seriesScan) scrapedSink(of run.Series, family string, wanted map[string]string) (_ run.Sink, cumulative bool) {
 	name, labels, _ := run.ParseSeries(of.Name)
 	for label, value := range wanted {
 		if label, negated := strings.CutSuffix(label, "!"); (labels[strings.TrimSpace(label)] == value) == negated {
@@ -285,7 +285,7 @@ func (s *seriesScan) scrapedSink(of run.Series, metric string, wanted map[string
 		}), true
 	}
 	q, percentile := s.Quantile()
-	switch suffix := strings.TrimPrefix(name, metric); {
+	switch suffix := strings.TrimPrefix(name, family); {
 	case suffix == "" && labels["quantile"] != "" && wanted["quantile"] == "":
 		if own, err := strconv.ParseFloat(labels["quantile"], 64); err != nil || !percentile || own != q {
 			return nil, false
@@ -293,24 +293,24 @@ func (s *seriesScan) scrapedSink(of run.Series, metric string, wanted map[string
 		s.quantile = true
 		fallthrough
 	case suffix == "":
-		return s.sink(of, of.Node+strings.TrimPrefix(of.Name, metric)), s.Counter
+		return s.sink(of, of.Node+strings.TrimPrefix(of.Name, family)), s.Counter
 	case suffix == "_bucket" && percentile:
 		if bound, err := strconv.ParseFloat(labels["le"], 64); err == nil {
 			return observed(func(h *histogram, by float64) { h.upTo[bound] += by })
 		}
-	case suffix == "_sum" && s.Stat == expect.Mean:
+	case suffix == "_sum" && s.Stat == metric.Mean:
 		return observed(func(h *histogram, by float64) { h.sum += by })
-	case suffix == "_count" && s.Stat == expect.Mean:
+	case suffix == "_count" && s.Stat == metric.Mean:
 		return observed(func(h *histogram, by float64) { h.count += by })
 	}
 	return nil, false
 }
 
 // reading combines the nodes: the sum of rates and increases, the lowest minimum, and else the highest value.
-func (s *seriesScan) reading() expect.Reading {
-	out := expect.Reading{What: "samples"}
+func (s *seriesScan) reading() metric.Reading {
+	out := metric.Reading{What: "samples"}
 	var all int64
-	take := func(of string, r expect.Reading) {
+	take := func(of string, r metric.Reading) {
 		all += r.N
 		if r.N == 0 {
 			return
@@ -322,7 +322,7 @@ func (s *seriesScan) reading() expect.Reading {
 		}
 		pick := math.Max
 		better := r.Value > out.Value
-		if s.Stat == expect.Min {
+		if s.Stat == metric.Min {
 			pick = math.Min
 			better = r.Value < out.Value
 		}
@@ -342,7 +342,7 @@ func (s *seriesScan) reading() expect.Reading {
 	}
 	for _, g := range s.changes {
 		by := g.by
-		if s.Stat == expect.RateOf {
+		if s.Stat == metric.RateOf {
 			by *= 1e9 / float64(s.covered(g))
 		}
 		out.Value = out.Value + by
@@ -366,20 +366,20 @@ func (s *seriesScan) covered(g *growth) int64 {
 	return max(g.ns, within(s.spans, math.MinInt64/2, math.MaxInt64/2))
 }
 
-func (s *seriesScan) ofGauge(g *gauge) expect.Reading {
+func (s *seriesScan) ofGauge(g *gauge) metric.Reading {
 	if g.n == 0 {
-		return expect.Reading{}
+		return metric.Reading{}
 	}
-	r := expect.Reading{N: g.n, What: "samples"}
+	r := metric.Reading{N: g.n, What: "samples"}
 	switch q, _ := s.Quantile(); {
-	case s.Stat == expect.Min:
+	case s.Stat == metric.Min:
 		r.Value = g.min
 	case s.quantile:
 		r.Value = g.max
 		r.What = "scrapes of a summary; its highest value, over the program's own window"
-	case s.Stat == expect.Mean:
+	case s.Stat == metric.Mean:
 		r.Value = g.sum / float64(g.n)
-	case s.Stat == expect.Last:
+	case s.Stat == metric.Last:
 		r.Value = g.last
 	case q == 1:
 		r.Value = g.max
@@ -393,19 +393,19 @@ func (s *seriesScan) ofGauge(g *gauge) expect.Reading {
 
 // missing says why n observations give no value; empty if they do.
 func (s *seriesScan) missing(n int64) string {
-	metric, _, _ := run.ParseSeries(s.Name)
+	family, _, _ := run.ParseSeries(s.Name)
 	switch scraped := s.Source == run.PrometheusSource; {
 	case n > 0:
 	case scraped && len(s.names) <= 1:
 		return "no scrape of target.metrics succeeded"
-	case scraped && !s.names[metric] && !s.names[metric+"_count"]:
+	case scraped && !s.names[family] && !s.names[family+"_count"]:
 		return join("the endpoint has no such metric, or target.metrics.keep omits it",
-			nearest.Hint(metric, slices.Sorted(maps.Keys(s.names))))
-	case scraped && !s.names[metric] && (s.Counter || s.Stat == expect.Last):
-		return fmt.Sprintf("it is a histogram; write %s(%s_count), a percentile or mean", s.Stat, metric)
+			nearest.Hint(family, slices.Sorted(maps.Keys(s.names))))
+	case scraped && !s.names[family] && (s.Counter || s.Stat == metric.Last):
+		return fmt.Sprintf("it is a histogram; write %s(%s_count), a percentile or mean", s.Stat, family)
 	case scraped:
 		return "no series with these labels has an observation between two scrapes in that period"
-	case s.Name == expect.Fsync:
+	case s.Name == metric.Fsync:
 		return "no fsync was recorded"
 	default:
 		return "telemetry has no such sample; the target may not report this series"
@@ -431,9 +431,9 @@ type histogram struct {
 }
 
 // reading interpolates within a bucket, as Prometheus does. The bucket's bounds are what is known.
-func (h *histogram) reading(s expect.Series) expect.Reading {
-	r := expect.Reading{What: "observations of a histogram"}
-	if s.Name == expect.Fsync {
+func (h *histogram) reading(s metric.Series) metric.Reading {
+	r := metric.Reading{What: "observations of a histogram"}
+	if s.Name == metric.Fsync {
 		r.What = "fsyncs"
 	}
 	if h.count > 0 {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -118,9 +119,9 @@ func (rec *record) findStarvation() (out []usage) {
 }
 
 func spansOf(parts []usage) []span {
-	var all []expect.Span
+	var all []metric.Span
 	for _, u := range parts {
-		all = append(all, expect.Span{Start: u.start, End: u.end})
+		all = append(all, metric.Span{Start: u.start, End: u.end})
 	}
 	return united(all)
 }
@@ -251,9 +252,9 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 
 // withBacklog adds to each span the time to work off what queued in it; see [disturbance.tail].
 func withBacklog(spans []span) []span {
-	var all []expect.Span
+	var all []metric.Span
 	for _, s := range spans {
-		all = append(all, expect.Span{Start: s.start, End: (&disturbance{span: s}).tail()})
+		all = append(all, metric.Span{Start: s.start, End: (&disturbance{span: s}).tail()})
 	}
 	return united(all)
 }

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -70,7 +70,7 @@ func (rec *record) background(kind string) bool {
 }
 
 // dueOf yields the operations that were due in spans, from the table that has ops.
-func (rec *record) dueOf(ops expect.Ops, spans []expect.Span) iter.Seq[*history.Op] {
+func (rec *record) dueOf(ops metric.Ops, spans []metric.Span) iter.Seq[*history.Op] {
 	if !rec.background(ops.Kind) {
 		return rec.dueIn(spans)
 	}
@@ -112,7 +112,7 @@ func (s span) has(t int64) bool { return t >= s.start && t < s.end }
 
 // nearby groups spans that are close enough to be read in one pass, as those of a repeated fault. It yields the period
 // of each group, and a function that reports whether a time is in one of its spans.
-func nearby(spans []expect.Span) iter.Seq2[span, func(int64) bool] {
+func nearby(spans []metric.Span) iter.Seq2[span, func(int64) bool] {
 	const gap = int64(time.Second)
 	return func(yield func(span, func(int64) bool) bool) {
 		for rest := united(spans); len(rest) > 0; {

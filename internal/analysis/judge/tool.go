@@ -2,12 +2,13 @@ package judge
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 	"strings"
 	"time"
 
 	"brownout/checker"
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -115,9 +116,9 @@ func (rec *record) summarized() bool {
 
 // byWholeIntervals leaves out of means and rates each summary that crosses an end of the period, since it mixes two
 // periods. Errors count wherever they fall.
-func (rec *record) byWholeIntervals(n *expect.Numbers) {
+func (rec *record) byWholeIntervals(n *metric.Source) {
 	intervals := rec.index().intervals()
-	whole := func(spans []expect.Span) (out []expect.Span) {
+	whole := func(spans []metric.Span) (out []metric.Span) {
 		for _, s := range spans {
 			cut := s
 			for _, i := range intervals {
@@ -134,11 +135,11 @@ func (rec *record) byWholeIntervals(n *expect.Numbers) {
 		}
 		return out
 	}
-	n.Mean = func(ops expect.Ops, service bool, s []expect.Span) (ns, n int64) {
-		return rec.mean(ops, service, whole(s))
+	n.Means = func(ops metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+		return rec.latencies(ops, service, whole(s))
 	}
-	n.Completed = func(ops expect.Ops, s []expect.Span) int64 { return rec.completed(ops, whole(s)) }
-	n.Length = func(s []expect.Span) int64 { return rec.length(whole(s)) }
+	n.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.completed(ops, whole(s)) }
+	n.Length = func(s []metric.Span) int64 { return rec.length(whole(s)) }
 }
 
 // intervals returns the time that each summary covers, by its number.

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -41,7 +41,7 @@ func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards [
 }
 
 // length is how much time of spans there is to count operations in.
-func (rec *record) length(spans []expect.Span) int64 {
+func (rec *record) length(spans []metric.Span) int64 {
 	var all, offered int64
 	for _, s := range spans {
 		all += s.End - s.Start

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -28,7 +28,7 @@ func TestALoadThatTakesTurnsIsSteady(t *testing.T) {
 	if ops, _ := rec.numbers(0, 8e9); ops["put"].Rate < 99 || ops["put"].Rate > 101 {
 		t.Errorf("%v/s, want 100/s", ops["put"].Rate)
 	}
-	if got := rec.length([]expect.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
+	if got := rec.length([]metric.Span{{Start: 0, End: 1e9}, {Start: 2e9, End: 3e9}}); got != 1e9 {
 		t.Errorf("%v of two seconds count, want one", time.Duration(got))
 	}
 	got := int64(-1)

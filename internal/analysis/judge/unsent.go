@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -45,7 +46,7 @@ func (rec *record) due(s span) iter.Seq[*history.Op] {
 }
 
 // dueIn yields those of them that were due in spans.
-func (rec *record) dueIn(spans []expect.Span) iter.Seq[*history.Op] {
+func (rec *record) dueIn(spans []metric.Span) iter.Seq[*history.Op] {
 	return func(yield func(*history.Op) bool) {
 		for s, has := range nearby(spans) {
 			for o := range rec.due(s) {

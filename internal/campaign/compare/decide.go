@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sort"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/stats"
 )
 
@@ -66,7 +66,9 @@ type Answer struct {
 	Withheld string   `json:"withheld,omitempty"`   // why failed operations make it Unclear despite the interval
 
 	Unit     Unit     `json:"unit,omitempty"`
-	SummaryA *Summary `json:"a_summary,omitempty"` // nil without a usable pair
+	Absolute bool     `json:"absolute,omitempty"`         // changes and deviations are differences in Unit, not percentages
+	Higher   bool     `json:"higher_is_better,omitempty"` // as the gate on a telemetry series implies
+	SummaryA *Summary `json:"a_summary,omitempty"`        // nil without a usable pair
 	SummaryB *Summary `json:"b_summary,omitempty"`
 }
 
@@ -75,7 +77,7 @@ const mostNeeded = 1000
 
 // decide answers a question by the figures of a and b in each pair. within is the change, in
 // percent, below which a difference does not matter; it is for questions without a limit.
-func decide(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
+func decide(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
 	a, b = slices.Clone(a), slices.Clone(b)
 	var s stalls
 	for i := range a {
@@ -83,20 +85,17 @@ func decide(q expect.Question, a, b []expect.Figure, risk, within float64) Answe
 	}
 	out := estimate(q, a, b, risk, within)
 	s.limit(q, &out)
+	requirePrecision(q, a, b, within, &out)
 	return out
 }
 
 // estimate answers a question by the pairs that have both figures.
-func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Answer {
-	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Metric.Name)}
-	scale := ratios
-	if q.Counts() {
-		scale = shares
-	}
-	var changes, as, bs []float64
+func estimate(q metric.Gate, a, b []metric.Measurement, risk, within float64) Answer {
+	out := Answer{Question: q.String(), Finding: Unclear, Risk: risk, Unit: unitOf(q.Query)}
+	out.Higher = q.IsSeries() && q.Cmp == ">"
+	var as, bs []float64
 	for i := range a {
 		if a[i].Problem == "" && b[i].Problem == "" {
-			changes = append(changes, scale.change(a[i].Value, b[i].Value))
 			as = append(as, a[i].Value)
 			bs = append(bs, b[i].Value)
 		} else {
@@ -106,14 +105,20 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 			}
 		}
 	}
-	m := stats.NewMean(changes)
+	noRatio := slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v <= 0 })
+	out.Absolute = q.Amount != "" || noRatio && !q.IsOutcome()
+	scale := ratios
+	if q.IsOutcome() || out.Absolute {
+		scale = shares
+	}
+	m := meanOf(as, bs, scale.change)
 	out.Pairs = m.N
 	if m.N == 0 {
 		return out
 	}
-	out.A, out.B = q.Show(stats.Median(as)), q.Show(stats.Median(bs))
-	out.SummaryA = out.Unit.summarize(as)
-	out.SummaryB = out.Unit.summarize(bs)
+	out.A, out.B = showValue(q, stats.Median(as)), showValue(q, stats.Median(bs))
+	out.SummaryA = out.notation().summarize(as)
+	out.SummaryB = out.notation().summarize(bs)
 	percent := func(v float64) *float64 {
 		v = scale.percent(v)
 		if math.IsInf(v, 0) {
@@ -127,9 +132,18 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 	}
 	half := m.HalfWidth(m.N, 1-risk)
 	out.Low, out.High = percent(m.Mean-half), percent(m.Mean+half)
+	limit := scale.from(q.Limit)
+	if out.Absolute && q.Amount == "" {
+		// A value of 0 has no ratio, so the percentage is tested as b minus what it allows. If every value is 0,
+		// that difference is too, and the change is 0 %.
+		m = meanOf(as, bs, func(a, b float64) float64 { return b - a - math.Abs(a)*q.Limit/100 })
+		half = m.HalfWidth(m.N, 1-risk)
+		if slices.ContainsFunc(slices.Concat(as, bs), func(v float64) bool { return v != 0 }) {
+			limit = 0
+		}
+	}
 	find := func(half float64) Finding {
 		low, high := m.Mean-half, m.Mean+half
-		limit := scale.from(q.Limit)
 		most := scale.from(within)
 		switch {
 		case q.Cmp == "<" && high < limit, q.Cmp == ">" && low > limit:
@@ -160,6 +174,15 @@ func estimate(q expect.Question, a, b []expect.Figure, risk, within float64) Ans
 		out.Needed = 1 + more
 	}
 	return out
+}
+
+// meanOf returns the mean of a function of each pair.
+func meanOf(as, bs []float64, change func(a, b float64) float64) stats.Mean {
+	changes := make([]float64, len(as))
+	for i := range as {
+		changes[i] = change(as[i], bs[i])
+	}
+	return stats.NewMean(changes)
 }
 
 // A scale is how a change is measured where intervals are made.

@@ -6,16 +6,16 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 )
 
-var put = expect.Question{Metric: expect.Metric{Name: "p50", Op: "put"}, Period: expect.Period{Place: expect.InPhase, Name: "baseline"}}
+var put = metric.Gate{Query: metric.Of("p50", "put", metric.Phase("baseline"))}
 
 // values makes the figures of pairs whose ratios are given.
-func values(ratios ...float64) (a, b []expect.Figure) {
+func values(ratios ...float64) (a, b []metric.Measurement) {
 	for _, r := range ratios {
-		a, b = append(a, expect.Figure{Value: 1e6, N: 500}), append(b, expect.Figure{Value: 1e6 * r, N: 500})
+		a, b = append(a, metric.Measurement{Value: 1e6, N: 500}), append(b, metric.Measurement{Value: 1e6 * r, N: 500})
 	}
 	return a, b
 }
@@ -41,8 +41,8 @@ func TestLooksSpendTheRiskOnce(t *testing.T) {
 }
 
 func TestAnswers(t *testing.T) {
-	gate := func(text string) expect.Question {
-		q, err := expect.ParseGate(text)
+	gate := func(text string) metric.Gate {
+		q, err := metric.ParseGate(text)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -50,7 +50,7 @@ func TestAnswers(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name   string
-		q      expect.Question
+		q      metric.Gate
 		ratios []float64
 		want   Finding
 		text   string
@@ -97,12 +97,12 @@ func TestAnswers(t *testing.T) {
 }
 
 func TestSharesAreComparedByTheirDifference(t *testing.T) {
-	q, err := expect.ParseGate("errors < +1%")
+	q, err := metric.ParseGate("errors < +1%")
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := []expect.Figure{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
-	b := []expect.Figure{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
+	a := []metric.Measurement{{Value: 0}, {Value: 0}, {Value: 0.1}, {Value: 0}}
+	b := []metric.Measurement{{Value: 5}, {Value: 5.2}, {Value: 4.9}, {Value: 5}}
 	if got := decide(q, a, b, 0.01, 10); got.Finding != Broken || *got.Change != 5 {
 		t.Errorf("%+v, want 5 points more", got)
 	}
@@ -110,7 +110,7 @@ func TestSharesAreComparedByTheirDifference(t *testing.T) {
 
 func TestAPairWithoutAFigureIsLeftOutAndNamed(t *testing.T) {
 	a, b := values(1.2, 1.22, 1.18, 1.21, 9)
-	b[4] = expect.Figure{Problem: "f1 disk.delay did not bite"}
+	b[4] = metric.Measurement{Problem: "f1 disk.delay did not bite"}
 	if got := decide(put, a, b, 0.01, 10); got.Finding != More || got.Pairs != 4 || got.Why != "b: f1 disk.delay did not bite" {
 		t.Errorf("%+v", got)
 	}
@@ -119,7 +119,7 @@ func TestAPairWithoutAFigureIsLeftOutAndNamed(t *testing.T) {
 // trial makes an experiment of pairs whose ratios have a spread, a tenth of them disturbed
 // threefold, as a host does that others use.
 func trial(rng *rand.Rand, pairs int, risk, change, sd float64) *Experiment {
-	e := &Experiment{Risk: risk, Within: 10, questions: []expect.Question{put}}
+	e := &Experiment{Risk: risk, Within: 10, questions: []metric.Gate{put}}
 	e.Plan(pairs)
 	for done := false; !done; done = e.Look() {
 		noise := sd * rng.NormFloat64()

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -36,7 +36,7 @@ type Experiment struct {
 	ExitCode int         `json:"exit_code"`
 	Why      string      `json:"why"`
 
-	questions, details []expect.Question
+	questions, details []metric.Gate
 	faults             bool // the plan has some
 }
 
@@ -49,14 +49,14 @@ type Pair struct {
 
 // An Arm is one run of a pair.
 type Arm struct {
-	Dir     string          `json:"dir"` // relative to the experiment's directory
-	Verdict run.Verdict     `json:"verdict"`
-	Why     string          `json:"why"`
-	Figures []expect.Figure `json:"figures"` // values for the answers, then for the details
+	Dir     string               `json:"dir"` // relative to the experiment's directory
+	Verdict run.Verdict          `json:"verdict"`
+	Why     string               `json:"why"`
+	Figures []metric.Measurement `json:"figures"` // values for the answers, then for the details
 }
 
 // New starts an experiment on gates, or on the plan's default questions if there are none.
-func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experiment {
+func New(p *plan.Plan, gates []metric.Gate, risk, within float64) *Experiment {
 	usual, details := Questions(p)
 	if len(gates) > 0 {
 		details = append(usual, details...)
@@ -78,17 +78,13 @@ func New(p *plan.Plan, gates []expect.Question, risk, within float64) *Experimen
 const frequent = 0.2
 
 // Questions returns a plan's default questions and its secondary metrics.
-func Questions(p *plan.Plan) (asked, details []expect.Question) {
+func Questions(p *plan.Plan) (asked, details []metric.Gate) {
 	for _, phase := range p.Phases {
-		during := expect.Period{Place: expect.InPhase, Name: phase.Name}
-		switch phase.Name {
-		case "warmup":
+		if phase.Name == "warmup" {
 			continue
-		case "fault":
-			during = expect.Period{}
 		}
-		about := func(name, op string) expect.Question {
-			return expect.Question{Metric: expect.Metric{Name: name, Op: op}, Period: during}
+		about := func(name, op string) metric.Gate {
+			return metric.Gate{Query: metric.Of(name, op, metric.Phase(phase.Name))}
 		}
 		to := &details
 		if phase.Name == "baseline" || phase.Name == "fault" {
@@ -97,8 +93,11 @@ func Questions(p *plan.Plan) (asked, details []expect.Question) {
 		for _, kind := range p.Load.Mix {
 			if kind.P >= frequent {
 				*to = append(*to, about("p50", kind.Kind))
-				details = append(details, about(expect.TrimmedMean, kind.Kind), about("p99", kind.Kind))
+				details = append(details, about(metric.TrimmedMean, kind.Kind), about("p99", kind.Kind))
 			}
+		}
+		if !slices.ContainsFunc(p.Load.Mix, func(s plan.Share) bool { return s.P >= frequent }) {
+			*to = append(*to, about("p50", metric.All))
 		}
 		if p.Load.Closed {
 			*to = append(*to, about("throughput", "all"))
@@ -106,24 +105,6 @@ func Questions(p *plan.Plan) (asked, details []expect.Question) {
 		details = append(details, about("errors", "all"))
 	}
 	return asked, details
-}
-
-// CheckGate returns an error if the plan lacks the phase or fault that q names.
-func CheckGate(p *plan.Plan, q expect.Question) error {
-	var has []string
-	for _, phase := range p.Phases {
-		has = append(has, phase.Name)
-	}
-	if len(has) > 0 && (q.Period.Name == "" || q.Period.Name == "run") {
-		return nil
-	}
-	for _, f := range p.Faults {
-		has = append(has, f.ID, f.Kind)
-	}
-	if !slices.Contains(has, q.Period.Name) {
-		return fmt.Errorf("the scenario has no %s; it has %s", q.Period.Name, strings.Join(has, ", "))
-	}
-	return nil
 }
 
 // Measure sets arm.Figures from the judged run in dir.
@@ -182,7 +163,7 @@ func (e *Experiment) detail() {
 	}
 }
 
-func (e *Experiment) figures(i int) (a, b []expect.Figure) {
+func (e *Experiment) figures(i int) (a, b []metric.Measurement) {
 	for _, p := range e.Pairs {
 		if i >= min(len(p.A.Figures), len(p.B.Figures)) { // logged when fewer details were measured
 			continue
@@ -283,12 +264,14 @@ func (e *Experiment) Latest() string {
 }
 
 // show prints the figure of one run of a pair; empty if the run says nothing about the question.
-func show(q expect.Question, f, other expect.Figure) string {
+func show(q metric.Gate, f, other metric.Measurement) string {
 	switch {
 	case stalled(f, other):
 		return "stalled"
 	case f.Problem != "":
 		return ""
+	case f.AtLeast:
+		return "over " + showValue(q, f.Low)
 	}
-	return q.Show(f.Value)
+	return showValue(q, f.Value)
 }

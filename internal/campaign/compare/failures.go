@@ -1,10 +1,11 @@
 package compare
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/stats"
@@ -21,15 +22,15 @@ const (
 )
 
 // errorsOf is the question about the errors of some operations.
-func errorsOf(op string, during expect.Period) expect.Question {
-	return expect.Question{Metric: expect.Metric{Name: "errors", Op: op}, Period: during}
+func errorsOf(op string, during metric.Period) metric.Gate {
+	return metric.Gate{Query: metric.Of(metric.Errors, cmp.Or(op, metric.All), during)}
 }
 
-var wholeRun = expect.Period{Place: expect.InPhase, Name: "run"}
+var wholeRun = metric.Phase("run")
 
 // guards returns the errors to measure beside those of each phase: of the operations and the period of
 // each question, and of each kind of operation.
-func guards(p *plan.Plan, questions []expect.Question) (out []expect.Question) {
+func guards(p *plan.Plan, questions []metric.Gate) (out []metric.Gate) {
 	for _, q := range questions {
 		out = append(out, errorsOf(q.Metric.Op, q.Period), errorsOf("all", q.Period))
 	}
@@ -69,7 +70,7 @@ func (e *Experiment) failsMore(side string) (why string) {
 		if m := stats.NewMean(more); m.Mean > worst && clearly(more, e.tolerance(q)) {
 			worst = m.Mean
 			why = fmt.Sprintf("%s has a higher error rate: %s are %s in a and %s in b", side, q,
-				q.Show(stats.NewMean(as).Mean), q.Show(stats.NewMean(bs).Mean))
+				showValue(q, stats.NewMean(as).Mean), showValue(q, stats.NewMean(bs).Mean))
 		}
 	}
 	return why
@@ -83,7 +84,7 @@ func clearly(more []float64, tolerance float64) bool {
 }
 
 // tolerance returns by how much some errors may differ: as much as a gate that covers them allows.
-func (e *Experiment) tolerance(errors expect.Question) float64 {
+func (e *Experiment) tolerance(errors metric.Gate) float64 {
 	points := float64(tolerated)
 	for _, g := range e.questions {
 		ops := g.Metric.Op == errors.Metric.Op || g.Metric.Op == "all" || errors.Metric.Op == "all"
@@ -98,9 +99,9 @@ func (e *Experiment) tolerance(errors expect.Question) float64 {
 }
 
 // phaseOf returns the phase that a period is, or lies in.
-func (e *Experiment) phaseOf(p expect.Period) string {
+func (e *Experiment) phaseOf(p metric.Period) string {
 	switch {
-	case p.Place == expect.DuringFault || p.Name == "" && e.faults:
+	case p.Place == metric.DuringFault || p.Name == "" && e.faults:
 		return "fault"
 	case p.Name == "":
 		return wholeRun.Name
@@ -109,10 +110,10 @@ func (e *Experiment) phaseOf(p expect.Period) string {
 }
 
 // mostlyFailed says which side failed most of the operations whose latency q compares; empty if neither did.
-func (e *Experiment) mostlyFailed(q expect.Question) string {
+func (e *Experiment) mostlyFailed(q metric.Gate) string {
 	errors := errorsOf(q.Metric.Op, q.Period)
 	i := slices.Index(e.details, errors)
-	if i < 0 || q.Counts() || q.Metric.Name == "throughput" {
+	if i < 0 || !q.IsLatency() {
 		return ""
 	}
 	as, bs := e.errorShares(i)
@@ -153,21 +154,21 @@ func (a *Answer) withhold(why string) {
 
 // stalled reports whether a run lacks a figure because its target completed nothing, or far less than
 // the target of the other run. Such a pair says much about the target, so it must not be left out.
-func stalled(f, other expect.Figure) bool {
+func stalled(f, other metric.Measurement) bool {
 	return f.Idle || f.TooFew && other.Problem == "" && 2*f.N < other.N
 }
 
 // idle returns the throughput of a run that completed nothing beside one that did: that of half an
 // operation, as a ratio of 0 has no logarithm.
-func idle(other expect.Figure) expect.Figure {
-	return expect.Figure{Value: other.Value / float64(2*max(1, other.N))}
+func idle(other metric.Measurement) metric.Measurement {
+	return metric.Measurement{Value: other.Value / float64(2*max(1, other.N))}
 }
 
 // stalls counts the pairs in which each side stalled.
 type stalls struct{ a, b, pairs int }
 
 // count notes a pair, and returns its figures with a throughput for a side that stalled.
-func (s *stalls) count(q expect.Question, a, b expect.Figure) (expect.Figure, expect.Figure) {
+func (s *stalls) count(q metric.Gate, a, b metric.Measurement) (metric.Measurement, metric.Measurement) {
 	s.pairs++
 	rate := q.Metric.Name == "throughput"
 	aStalled := stalled(a, b)
@@ -188,7 +189,7 @@ func (s *stalls) count(q expect.Question, a, b expect.Figure) (expect.Figure, ex
 }
 
 // limit withholds an answer unless it says that the side which stalled is the worse one.
-func (s stalls) limit(q expect.Question, out *Answer) {
+func (s stalls) limit(q metric.Gate, out *Answer) {
 	if s.a+s.b == 0 {
 		return
 	}

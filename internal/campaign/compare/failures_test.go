@@ -2,11 +2,12 @@ package compare
 
 import (
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/run"
@@ -42,9 +43,9 @@ func hanging(n int) store {
 
 func compared(t *testing.T, a, b store, texts ...string) *Experiment {
 	t.Helper()
-	var gates []expect.Question
+	var gates []metric.Gate
 	for _, text := range texts {
-		q, err := expect.ParseGate(text)
+		q, err := metric.ParseGate(text)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -57,20 +58,14 @@ func compared(t *testing.T, a, b store, texts ...string) *Experiment {
 	e.Plan(8)
 	rng := rand.New(rand.NewPCG(3, 4))
 	arm := func(s store) (out Arm) {
-		r := record{ops: &history.Table{}, timeout: time.Second}
+		var ops []history.Op
 		for i := range 1000 {
 			kind, at := []history.Kind{history.Get, history.Put}[i%2], int64(i)*1e6
 			if outcome, took := s(len(e.Pairs), kind, rng); took > 0 {
-				r.ops.Add(&history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
+				ops = append(ops, history.Op{Kind: kind, Outcome: outcome, Due: at, Call: at, Return: at + int64(took)})
 			}
 		}
-		n := expect.Numbers{
-			Quantile: r.quantile, Trimmed: r.trimmed, Count: r.count, Completed: r.completed, Length: r.length,
-			Phases: []run.Phase{{Name: "baseline", End: 2e9}},
-		}
-		for _, q := range append(e.questions[:len(e.questions):len(e.questions)], e.details...) {
-			out.Figures = append(out.Figures, q.Measure(n))
-		}
+		out.Figures = measured(t, plan.Load{Timeout: time.Second}, 2e9, ops, slices.Concat(e.questions, e.details))
 		return out
 	}
 	for done := false; !done; done = e.Look() {

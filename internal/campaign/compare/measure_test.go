@@ -1,50 +1,65 @@
 package compare
 
 import (
+	"fmt"
 	"math"
 	"os"
 	"testing"
+	"testing/fstest"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // TestOnlyOwnTurnsCount has one operation every 10 ms; those of the load's own turns take
 // 1 ms, and those of their first 50 ms, and of the other's turns, a second.
 func TestOnlyOwnTurnsCount(t *testing.T) {
 	turns := &plan.Turns{Slice: 500 * time.Millisecond, Second: true}
-	r := record{ops: &history.Table{}, turns: turns}
+	var ops []history.Op
 	for at := time.Duration(0); at < 4*time.Second; at += 10 * time.Millisecond {
 		took := time.Second
-		if turns.Has(at) && at%turns.Slice >= settle {
+		if turns.Has(at) && at%turns.Slice >= 50*time.Millisecond {
 			took = time.Millisecond
 		}
-		r.ops.Add(&history.Op{Kind: history.Put, Outcome: history.OK, Due: int64(at), Call: int64(at), Return: int64(at + took)})
+		ops = append(ops, history.Op{Kind: history.Put, Outcome: history.OK, Due: int64(at), Call: int64(at), Return: int64(at + took)})
 	}
-	all, spans := expect.Ops{Kind: "all"}, []expect.Span{{Start: 0, End: int64(4 * time.Second)}}
-	if v, n := r.quantile(all, false, 1, spans); v != int64(time.Millisecond) || n != 4*45 {
-		t.Errorf("slowest of %d operations took %v", n, time.Duration(v))
+	for name, want := range map[string]float64{metric.Max: 1e6, metric.TrimmedMean: 1e6, metric.Errors: 0} {
+		gates := []metric.Gate{{Query: metric.Of(name, metric.All, metric.Period{})}}
+		if got := measured(t, plan.Load{Turns: turns}, 4e9, ops, gates)[0]; got.Value != want || got.N != 4*45 {
+			t.Errorf("%s: %+v, want %v of 180 operations", name, got, want)
+		}
 	}
-	if v, n := r.trimmed(all, spans); v != int64(time.Millisecond) || n != 4*45 {
-		t.Errorf("trimmed mean of %d operations is %v", n, time.Duration(v))
-	}
-	if got := r.length(spans); got != int64(4*450*time.Millisecond) {
-		t.Errorf("%v count", time.Duration(got))
-	}
-	if got := r.length([]expect.Span{{Start: int64(700 * time.Millisecond), End: int64(1300 * time.Millisecond)}}); got != int64(550*time.Millisecond) {
-		t.Errorf("%v count from 0.7 s to 1.3 s", time.Duration(got))
-	}
-	if n := r.count(all, spans).OK; n != 4*45 {
-		t.Errorf("%d operations count", n)
+	gates := []metric.Gate{{Query: metric.Of(metric.Throughput, metric.All, metric.Period{})}}
+	if got := measured(t, plan.Load{Turns: turns}, 9e8, ops, gates)[0]; got.N != 35 || math.Round(got.Value) != 100 {
+		t.Errorf("throughput in a part of a slice: %+v, want 35 operations at 100/s", got)
 	}
 }
 
+// measured returns the values of gates in a run that has only a baseline, until end.
+func measured(t *testing.T, load plan.Load, end int64, ops []history.Op, gates []metric.Gate) []metric.Measurement {
+	t.Helper()
+	var lines []byte
+	for i, o := range ops {
+		lines = fmt.Appendf(lines, `{"op":%d,"client":1,"key":"k","kind":%q,"value":"v","outcome":%q,`+
+			`"due_ns":%d,"call_ns":%d,"return_ns":%d,"node":"n1"}`+"\n", i+1, o.Kind, o.Outcome, o.Due, o.Call, o.Return)
+	}
+	fsys := fstest.MapFS{
+		run.PlanFile: {Data: plan.Encode(&plan.Plan{Load: load})}, run.EventsFile: {}, run.HistoryFile: {Data: lines},
+	}
+	all, err := measure(fsys, run.Result{Phases: []run.Phase{{Name: "baseline", End: end}}}, gates)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return all
+}
+
 func TestFiguresOfARecordedRun(t *testing.T) {
-	var questions []expect.Question
+	var questions []metric.Gate
 	for _, gate := range []string{"p50(put) during f1 < +10%", "throughput in baseline > -5%", "p99(put) < +10%", "p50(put) during f2 < +10%", "errors < +1%"} {
-		q, err := expect.ParseGate(gate)
+		q, err := metric.ParseGate(gate)
 		if err != nil {
 			t.Fatal(err)
 		}

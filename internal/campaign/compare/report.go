@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
@@ -71,6 +72,9 @@ func (e *Experiment) Report(dir string) *Report {
 			c.warn = false // the gate allows it
 		}
 		r.checks = append(r.checks, c)
+		if a.Absolute {
+			r.notes = append(r.notes, a.Question+" shows arithmetic means and their difference")
+		}
 		if a.Pairs > 0 && a.Why != "" {
 			r.notes = append(r.notes, fmt.Sprintf("%s excludes some pairs: %s", a.Question, a.Why))
 		}
@@ -102,7 +106,7 @@ func (a Answer) row(result string) row {
 		change = a.change()
 	}
 	r := row{Cells: []string{
-		a.Question, a.Unit.spread(a.SummaryA, a.Pairs), a.Unit.spread(a.SummaryB, a.Pairs),
+		a.Question, a.notation().spread(a.SummaryA, a.Pairs), a.notation().spread(a.SummaryB, a.Pairs),
 		change, a.interval(), strconv.Itoa(a.Pairs), result,
 	}}
 	switch {
@@ -113,7 +117,7 @@ func (a Answer) row(result string) row {
 	case a.Finding == Unclear:
 		r.Class = "unsure"
 	}
-	if a.Low != nil && a.Change != nil {
+	if a.Low != nil && a.Change != nil && !a.Absolute {
 		// The scale is compressed, so that a change of 2 % and one of 200 % are both visible.
 		at := func(v float64) float64 { return 50 + 48*math.Atan(v/25)/(math.Pi/2) }
 		r.Bar = &bar{at(*a.Low), at(*a.Change), 98}
@@ -142,6 +146,9 @@ func (r *Report) addPairs(e *Experiment, dir string) {
 				value := "-"
 				if i < len(arm.Figures) && arm.Figures[i].Problem == "" {
 					value = a.Unit.format(arm.Figures[i].Value)
+					if arm.Figures[i].AtLeast {
+						value = "over " + value
+					}
 				}
 				one.Cells = append(one.Cells, value)
 			}
@@ -229,12 +236,12 @@ func (t RunComparison) Report() *Report {
 
 // cells returns a row of the table of metrics.
 func (t RunComparison) cells(m Row) []string {
-	u := unitOf(m.Name)
+	u := notation{Unit: unitOf(metric.Of(m.Name, m.Op, metric.Phase(m.Phase)))}
 	cells := []string{fmt.Sprintf("%s(%s) in %s", m.Name, m.Op, m.Phase), "-", "-", "-", "-", "1", ""}
 	values := [2]*float64{m.A, m.B}
 	for i, res := range []run.Result{t.A.Result, t.B.Result} {
 		ran := func(o run.Ops) float64 { return float64(o.OK) }
-		if values[i] == nil && u == Percent && number(res, m.Phase, m.Op, ran) != nil {
+		if values[i] == nil && u.Unit == Percent && number(res, m.Phase, m.Op, ran) != nil {
 			values[i] = new(float64) // a Row has no value for 0
 		}
 		if values[i] != nil {
@@ -249,7 +256,7 @@ func (t RunComparison) cells(m Row) []string {
 		cells[6] = "~"
 		if max(*m.Ratio, 1 / *m.Ratio) > m.Usual {
 			cells[6] = "possible " + regression
-			if (*m.Ratio > 1) == (u == PerSecond) {
+			if (*m.Ratio > 1) == (u.Unit == PerSecond) {
 				cells[6] = "possible " + improvement
 			}
 		}

@@ -20,7 +20,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/run"
@@ -46,18 +46,18 @@ func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
 	rng := rand.New(rand.NewPCG(5, 6))
 	shown := 0
 	for i := range 600 {
-		q := expect.Question{Metric: expect.Metric{Name: []string{"p50", "throughput", "errors"}[i%3]}}
+		q := metric.Gate{Query: metric.Of([]string{"p50", "throughput", "errors"}[i%3], metric.All, metric.Period{})}
 		size, ratio, noise := math.Pow(10, 1+9*rng.Float64()), math.Exp(2*rng.NormFloat64()), rng.Float64()/4
-		if q.Counts() {
+		if q.IsOutcome() {
 			size = rng.Float64()
 		}
-		var a, b []expect.Figure
+		var a, b []metric.Measurement
 		for range 2 + rng.IntN(8) {
 			v := size * math.Exp(rng.NormFloat64())
-			a = append(a, expect.Figure{Value: v, N: 99})
-			b = append(b, expect.Figure{Value: v * ratio * math.Exp(noise*rng.NormFloat64()), N: 99})
+			a = append(a, metric.Measurement{Value: v, N: 99})
+			b = append(b, metric.Measurement{Value: v * ratio * math.Exp(noise*rng.NormFloat64()), N: 99})
 		}
-		a, b = append(a, expect.Figure{Value: 7 * size}), append(b, expect.Figure{Problem: "not verified"})
+		a, b = append(a, metric.Measurement{Value: 7 * size}), append(b, metric.Measurement{Problem: "not verified"})
 		answer := decide(q, a, b, 0.05, 10)
 		cells := answer.row(answer.result(10)).Cells
 		if zero := *answer.Low <= 0 && *answer.High >= 0; zero != (cells[3] == "~") {
@@ -71,7 +71,7 @@ func TestTheNumbersAgreeWithThePercentage(t *testing.T) {
 		y, _ := readCell(t, cells[2])
 		change, rounding := readCell(t, cells[3])
 		want, slack := 100*(y/x-1), 0.1*y/x // four digits of each
-		if q.Counts() {
+		if q.IsOutcome() {
 			want, slack = y-x, 0.01
 		}
 		if math.Abs(change-want) > rounding*1.0001 {

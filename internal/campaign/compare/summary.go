@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/stats"
 )
 
@@ -18,17 +18,35 @@ const (
 	Nanoseconds Unit = "ns"
 	PerSecond   Unit = "per_s"
 	Percent     Unit = "percent" // an error rate, which may be 0: its changes are differences, not ratios
+
+	Count           Unit = "count"
+	Bytes           Unit = "bytes"
+	BytesPerSecond  Unit = "bytes_per_s"
+	EventsPerSecond Unit = "events_per_s" // of a telemetry series: unlike throughput, more need not be better
+	Share           Unit = "%"            // of a telemetry series: its changes are ratios
 )
 
-func unitOf(metric string) Unit {
-	switch {
-	case metric == "throughput":
-		return PerSecond
-	case expect.Question{Metric: expect.Metric{Name: metric}}.Counts():
+func unitOf(q metric.Query) Unit {
+	switch unit := Unit(q.Unit()); {
+	case q.IsOutcome():
 		return Percent
+	case q.IsSeries() && unit == PerSecond:
+		return EventsPerSecond
+	default:
+		return unit
 	}
-	return Nanoseconds
 }
+
+// A notation summarizes and prints the values and changes of one metric.
+type notation struct {
+	Unit
+	absolute bool // see [Answer.Absolute]
+}
+
+func (a Answer) notation() notation { return notation{a.Unit, a.Absolute} }
+
+// differences reports whether changes are differences and not ratios.
+func (u notation) differences() bool { return u.absolute || u.Unit == Percent }
 
 // A Summary describes one side's values over the usable pairs. The change of an [Answer] is the change between the
 // means of its two summaries.
@@ -37,8 +55,8 @@ type Summary struct {
 	SD   float64 `json:"sd_pct"` // standard deviation between runs, in percent; in points for error rates
 }
 
-func (u Unit) summarize(values []float64) *Summary {
-	if u == Percent {
+func (u notation) summarize(values []float64) *Summary {
+	if u.differences() {
 		m := stats.NewMean(values)
 		return &Summary{m.Mean, m.SD}
 	}
@@ -61,15 +79,24 @@ func (u Unit) format(v float64) string {
 	if u == Percent {
 		return fmt.Sprintf("%.2f%%", v)
 	}
-	name := "/s"
-	if u == Nanoseconds {
-		i := 0
+	if v < 0 {
+		return "-" + u.format(-v)
+	}
+	name := map[Unit]string{PerSecond: "/s", EventsPerSecond: "/s", BytesPerSecond: "/s", Share: "%"}[u]
+	i := 0
+	switch u {
+	case Nanoseconds:
 		for ; i < 3 && v >= 1000; i++ {
 			v /= 1000
 		}
 		name = [...]string{"ns", "µs", "ms", "s"}[i]
+	case Bytes, BytesPerSecond:
+		for ; i < 3 && v >= 1024; i++ {
+			v /= 1024
+		}
+		name = [...]string{"B", "KiB", "MiB", "GiB"}[i] + name
 	}
-	decimals := 3
+	decimals := 0
 	if v > 0 {
 		decimals = max(0, 3-int(math.Floor(math.Log10(v)+1e-9)))
 	}
@@ -77,19 +104,23 @@ func (u Unit) format(v float64) string {
 }
 
 // change returns the change from a to b between their printed values, so that a reader can recompute it.
-func (u Unit) change(a, b float64) float64 {
+func (u notation) change(a, b float64) float64 {
 	a, b = u.round(a), u.round(b)
-	if u == Percent {
+	if u.differences() {
 		return b - a
 	}
 	return 100 * (b/a - 1)
 }
 
 // signed prints a change.
-func (u Unit) signed(v float64) string {
+func (u notation) signed(v float64) string {
 	layout := "%+.1f%%"
 	switch {
-	case u == Percent:
+	case u.absolute && v < 0:
+		return u.format(v)
+	case u.absolute:
+		return "+" + u.format(v)
+	case u.Unit == Percent:
 		layout = "%+.2fpp"
 	case v >= 1000:
 		layout = "%+.0f%%"
@@ -101,21 +132,23 @@ func (u Unit) signed(v float64) string {
 }
 
 // bound prints an end of a confidence interval, which is enormous with few pairs. nil is infinite.
-func (u Unit) bound(v *float64) string {
-	if v == nil || *v > 9999 {
+func (u notation) bound(v *float64) string {
+	if v == nil || *v > 9999 && !u.absolute {
 		return ">+9999%"
 	}
 	return u.signed(*v)
 }
 
 // spread prints a summary of n runs.
-func (u Unit) spread(s *Summary, n int) string {
+func (u notation) spread(s *Summary, n int) string {
 	switch {
 	case s == nil:
 		return "-"
 	case n < 2:
 		return u.format(s.Mean)
-	case u == Percent:
+	case u.absolute:
+		return u.format(s.Mean) + " ± " + u.format(s.SD)
+	case u.Unit == Percent:
 		return fmt.Sprintf("%s ± %.2fpp", u.format(s.Mean), s.SD)
 	}
 	return fmt.Sprintf("%s ± %.0f%%", u.format(s.Mean), s.SD)
@@ -143,7 +176,7 @@ func (a Answer) direction() string {
 	switch {
 	case !a.significant() || a.Withheld != "":
 		return ""
-	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond):
+	case (a.Low != nil && *a.Low > 0) == (a.Unit == PerSecond || a.Higher):
 		return improvement
 	}
 	return regression
@@ -153,14 +186,14 @@ func (a Answer) change() string {
 	if a.SummaryA == nil || a.SummaryB == nil {
 		return "-"
 	}
-	return a.Unit.signed(a.Unit.change(a.SummaryA.Mean, a.SummaryB.Mean))
+	return a.notation().signed(a.notation().change(a.SummaryA.Mean, a.SummaryB.Mean))
 }
 
 func (a Answer) interval() string {
 	if a.Low == nil {
 		return "-"
 	}
-	return "[" + a.Unit.bound(a.Low) + ", " + a.Unit.bound(a.High) + "]"
+	return "[" + a.notation().bound(a.Low) + ", " + a.notation().bound(a.High) + "]"
 }
 
 // result returns the answer's conclusion in a few words. within is the equivalence margin.
@@ -170,7 +203,7 @@ func (a Answer) result(within float64) string {
 	case More, Less:
 		return a.direction()
 	case Same:
-		return "equivalent within ±" + strings.TrimPrefix(strings.Replace(a.Unit.signed(within), ".0%", "%", 1), "+")
+		return "equivalent within ±" + strings.TrimPrefix(strings.Replace(a.notation().signed(within), ".0%", "%", 1), "+")
 	case Kept:
 		text = "gate passed"
 	case Broken:
@@ -208,16 +241,16 @@ func (a Answer) Text(within float64) string {
 func (e *Experiment) restoreSummaries() {
 	for i := range len(e.Answers) + len(e.Details) {
 		out := e.answerAt(i)
-		q, err := expect.ParseGate(out.Question)
+		q, err := metric.ParseGate(out.Question)
 		if err != nil {
-			q, err = expect.ParseGate(out.Question + " < +0%")
+			q.Query, err = metric.Parse(out.Question)
 		}
 		if err != nil || out.Unit != "" {
 			continue
 		}
-		out.Unit = unitOf(q.Metric.Name)
+		out.Unit = unitOf(q.Query)
 		a, b := e.figures(i)
-		for _, side := range [][]expect.Figure{a, b} {
+		for _, side := range [][]metric.Measurement{a, b} {
 			for k, f := range side { // those versions had only these fixed texts for it
 				side[k].Idle = strings.HasPrefix(f.Problem, "no operation completed")
 			}

@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/compare"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -67,14 +67,6 @@ func setBy(err error, set []string, flag string) error {
 
 // Experiment plans a comparison.
 func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
-	var gates []expect.Question
-	for _, text := range opt.Gates {
-		q, err := expect.ParseGate(text)
-		if err != nil {
-			return nil, fmt.Errorf("--gate: %w", err)
-		}
-		gates = append(gates, q)
-	}
 	within, err := quantity.ParsePercent(opt.Within)
 	if err != nil || within <= 0 {
 		return nil, fmt.Errorf("--within %q: want a percentage above 0, such as 10%%", opt.Within)
@@ -93,10 +85,9 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, q := range gates {
-		if err := compare.CheckGate(arms[0].Plan, q); err != nil {
-			return nil, fmt.Errorf("--gate %q: %w", q, err)
-		}
+	gates, err := opt.gates(arms[0].Plan, arms[1].Plan)
+	if err != nil {
+		return nil, err
 	}
 	e := compare.New(arms[0].Plan, gates, risk/100, within)
 	e.A, e.B = opt.A, opt.B
@@ -104,6 +95,33 @@ func (opt Options) Experiment(scenario string) (*compare.Experiment, error) {
 		e.Plan(opt.Pairs)
 	}
 	return e, nil
+}
+
+// gates reads the gates, which both plans must be able to measure.
+func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
+	for _, text := range opt.Gates {
+		g, err := metric.ParseGate(text, metric.Operations(a.Load)...)
+		if err != nil {
+			return nil, fmt.Errorf("--gate: %w", err)
+		}
+		if err := g.Usable(metric.ForGate, a); err != nil {
+			return nil, fmt.Errorf("--gate %q: %w", text, err)
+		}
+		if err := g.Usable(metric.ForGate, b); err != nil {
+			return nil, fmt.Errorf("--gate %q: in b, %w", text, err)
+		}
+		gates = append(gates, g)
+	}
+	return gates, nil
+}
+
+// Outline describes a planned comparison.
+func (opt Options) Outline(e *compare.Experiment, scenario string) (compare.Outline, error) {
+	arms, err := opt.arms(scenario, 0)
+	if err != nil {
+		return compare.Outline{}, err
+	}
+	return e.Outline(arms[0].Plan, arms[1].Plan), nil
 }
 
 // Run runs the next pair. The side that starts alternates between pairs.

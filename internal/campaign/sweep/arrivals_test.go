@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 )
@@ -15,7 +15,7 @@ func TestChanceOfArrivalsIsNoLossOfThroughput(t *testing.T) {
 	}
 	mix := []plan.Share{{Kind: "put", P: 0.5}, {Kind: "get", P: 0.5}}
 	open := plan.Load{Rate: 200, Mix: mix}
-	figure := Metric{Metric: expect.Metric{Name: "throughput", Op: "put"}, Relative: true}
+	figure := Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "put"}}, Relative: true}
 	for _, tt := range []struct {
 		name       string
 		load       plan.Load

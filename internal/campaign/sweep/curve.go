@@ -12,7 +12,7 @@ type Point struct {
 	Setting
 	Dose      float64 // value of the numeric factor; 0 if there is none
 	N         int
-	Mid       float64 // geometric mean, or arithmetic mean for counts
+	Mid       float64 // geometric mean, or arithmetic mean if the metric may be 0
 	Low, High float64 // 95 % confidence interval, or the range for counts
 
 	values []float64 // of its visits
@@ -51,11 +51,18 @@ func (p Point) with(f Metric, values []float64) Point {
 	if p.N == 0 {
 		return p
 	}
-	if f.counts() {
+	if f.MayBeZero() {
 		for _, x := range values {
 			p.Mid += x / float64(p.N)
 		}
 		p.Low, p.High = slices.Min(values), slices.Max(values)
+		if !f.counts() && p.N > 1 {
+			half := stats.NewMean(values).HalfWidth(p.N, confidence)
+			p.Low, p.High = p.Mid-half, p.Mid+half
+			if slices.Min(values) >= 0 {
+				p.Low = max(p.Low, 0)
+			}
+		}
 		return p
 	}
 	for i := range values {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/escape"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -194,15 +195,5 @@ func (d *Design) Line(v Trial) string {
 	return text
 }
 
-// Format formats a value of a metric with its unit.
-func Format(v float64, unit string) string {
-	switch unit {
-	case "ns":
-		return quantity.Time(int64(v))
-	case "per_s":
-		return quantity.Digits(v) + "/s"
-	case "x":
-		return quantity.Digits(v) + "x"
-	}
-	return quantity.Digits(v)
-}
+// Format formats a value in the unit of a [Metric].
+func Format(v float64, unit string) string { return metric.Show(v, unit) }

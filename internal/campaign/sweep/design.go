@@ -7,7 +7,9 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/seed"
+	"brownout/internal/stats"
 	"brownout/scenarios"
 )
 
@@ -38,6 +40,9 @@ type Design struct {
 	inFault  []bool // of each factor: it is a field of a fault
 	scale    scale  // of the dose
 
+	scopes []metric.Scope // of the settings
+	stored bool           // the sweep has run, so its metrics are not refused any more
+
 	operations map[int]string // see [Design.operation]
 }
 
@@ -49,7 +54,11 @@ var triggerPaths = []string{faultsPath, "timeline.load", "timeline.actions", "ti
 
 // New returns the design of a sweep of at most allowed runs. Its errors carry file positions.
 func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
-	d := &Design{Sweep: s, Dose: -1, Shard: shard, operations: map[int]string{}}
+	return newDesign(s, shard, allowed, false)
+}
+
+func newDesign(s *scenarios.Sweep, shard Shard, allowed int, stored bool) (*Design, error) {
+	d := &Design{Sweep: s, Dose: -1, Shard: shard, stored: stored, operations: map[int]string{}}
 	for i, f := range s.Factors {
 		d.inFault = append(d.inFault, slices.ContainsFunc(triggerPaths, func(path string) bool {
 			return strings.HasPrefix(f.Path, path)
@@ -59,17 +68,16 @@ func New(s *scenarios.Sweep, shard Shard, allowed int) (*Design, error) {
 			d.scale = sc
 		}
 	}
-	if err := d.parseGoals(); err != nil {
-		return nil, err
+	if i := slices.IndexFunc(s.Limits, func(w scenarios.Words) bool { return asksForMap(w.Text) }); i >= 0 {
+		if err := d.planMap(s.Limits[i]); err != nil {
+			return nil, err
+		}
 	}
 	if err := d.expand(allowed); err != nil {
 		return nil, err
 	}
-	if err := d.checkOperations(); err != nil {
+	if err := d.readGoals(); err != nil {
 		return nil, err
-	}
-	if s.Until.Text == "" && len(d.controls) > 0 {
-		d.Metric.Relative = true
 	}
 	if s.Search && (d.Dose < 0 || len(d.Limits) == 0 && !d.Map) {
 		return nil, s.TooMuch("search needs a numeric field and at least one limit",
@@ -133,6 +141,7 @@ func (d *Design) expand(allowed int) error {
 		}
 		d.settings = append(d.settings, Setting{Levels: row})
 		d.noteOperations(sc)
+		d.noteScope(sc)
 		if sc.Timeline.Faulty() == 0 || d.Map {
 			continue
 		}
@@ -278,7 +287,11 @@ func (d *Design) known(s Setting, trials []Trial) bool {
 	if p.N < 2 {
 		return false
 	}
-	return math.Log(p.High/p.Low)/2/math.Sqrt(float64(max(1, d.Shard.Of))) <= math.Log1p(d.Within)
+	shards := math.Sqrt(float64(max(1, d.Shard.Of)))
+	if d.Metric.MayBeZero() {
+		return stats.NewMean(p.values).HalfWidth(p.N, confidence)/shards <= d.Within*math.Abs(p.Mid)
+	}
+	return math.Log(p.High/p.Low)/2/shards <= math.Log1p(d.Within)
 }
 
 // Runs returns the minimum and maximum number of remaining trials.

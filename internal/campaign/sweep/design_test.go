@@ -209,8 +209,8 @@ func TestWhatIsWrongHasItsPlace(t *testing.T) {
 		{"no such figure", doses + "until: pp(put) ±5%\n", ":13:8  "},
 		{"no precision", doses + "until: p50(put)\n", ":13:8  until needs the width of the confidence interval"},
 		{
-			"a limit of time", doses + "limits: [time_to_recover(disk.delay) < 3s]\n",
-			":13:10  time_to_recover(disk.delay) is not available for every run",
+			"recovery on one cluster", doses + "limits: [time_to_recover(disk.delay) < 3s]\nstanding: true\n",
+			":13:10  trials on one cluster",
 		},
 		{"nothing to look for", doses + "search: true\n", "search needs a numeric field and at least one limit"},
 		{

@@ -2,7 +2,7 @@ package sweep
 
 import (
 	"cmp"
-	"errors"
+	"context"
 	"fmt"
 	"io/fs"
 	"slices"
@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/turns"
-	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -28,10 +28,10 @@ type Job struct {
 
 	Busy bool // whether to keep trials despite CPU use by other processes
 
-	mapped    bool     // see [Design.Map]
-	latencies []Metric // see [Design.customLatencies]
-	errors    []Metric // see [Design.errorMetrics]
-	turns     []turn   // of a standing cluster: one for each visit
+	mapped  bool           // see [Design.Map]
+	queries []metric.Query // see [Design.queries]
+	goals   []Metric       // see [Design.goals]
+	turns   []turn         // of a standing cluster: one for each visit
 }
 
 // A turn is the time of one visit on a standing cluster.
@@ -52,9 +52,9 @@ const (
 // Job returns a run of the first trial or, on a long-running cluster, of as many as fit.
 func (d *Design) Job(next []Trial, version string) (Job, error) {
 	j, err := d.plan(next, version)
-	j.latencies = d.customLatencies()
+	j.queries = d.queries()
 	j.mapped = d.Map
-	j.errors = d.errorMetrics()
+	j.goals = d.goals()
 	return j, err
 }
 
@@ -253,9 +253,14 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 	if err != nil {
 		return nil, err
 	}
+	rec, err := judge.Open(context.Background(), fsys, res, j.queries...)
+	if err != nil {
+		return nil, err
+	}
 	if j.turns == nil {
 		out[0].Phases = res.Phases
 		out[0].LeaderChanges = res.LeaderChanges
+		out[0].measure(rec.Source, j.queries)
 		invalid := unfit
 		if j.mapped {
 			invalid = unclassified
@@ -264,13 +269,13 @@ func (j Job) Measure(fsys fs.FS, res run.Result, unjudged error, took time.Durat
 		if res.Recovery != nil {
 			out[0].Recovery = res.Recovery.Class
 		}
-	} else if err := j.measureTurns(fsys, res, events, others, out); err != nil {
-		return nil, err
+	} else {
+		j.measureTurns(rec, res, others, out)
 	}
 	for i, v := range out {
-		out[i].Excluded = cmp.Or(v.Excluded, fewClients(v, j.errors))
+		out[i].Excluded = cmp.Or(v.Excluded, fewClients(v, j.goals))
 	}
-	return out, errors.Join(chargeFailures(fsys, out), measureLatencies(fsys, out, j.latencies))
+	return out, rec.Close()
 }
 
 // unfit says why the numbers of a run cannot be used; empty if they can. A store that fails an
@@ -334,16 +339,8 @@ var single = []run.Reason{run.HostBusy, run.FaultNotSeen, run.FaultUnmeasured, r
 // restless is how many times slower than usual the calm before a visit may be.
 const restless = 1.5
 
-func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others turns.Others, trials []Trial) error {
-	ops, err := history.ReadTable(fsys, run.HistoryFile, run.SpoolFile)
-	if err != nil {
-		return err
-	}
-	defer ops.Close()
-	changes, err := leaderChanges(events)
-	if err != nil {
-		return err
-	}
+func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
+	ops := rec.Scheduled()
 	deadline := judge.NewDeadline(ops, j.Plan.Load.Timeout)
 	var baseline []float64
 	for i := range trials {
@@ -362,11 +359,8 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 		}
 		v.Excluded = cmp.Or(why, j.hostBusy(v, others))
 		baseline = append(baseline, float64(v.Phases[0].Ops["all"].Response.P50))
-		for _, t := range changes {
-			if t >= start && t < end {
-				v.LeaderChanges++
-			}
-		}
+		v.LeaderChanges = rec.LeaderChanges("", []metric.Span{{Start: start, End: end}})
+		v.measure(j.turns[i].own(rec.Source), j.queries)
 	}
 	usual := stats.Median(baseline)
 	for i := range trials {
@@ -375,28 +369,6 @@ func (j Job) measureTurns(fsys fs.FS, res run.Result, events []run.Event, others
 				baseline[i]/usual)
 		}
 	}
-	return nil
-}
-
-// leaderChanges returns when another node began to lead, or the same in another term.
-func leaderChanges(events []run.Event) (at []int64, err error) {
-	node := ""
-	term := int64(0)
-	for _, e := range events {
-		if e.Type != run.LeaderChanged || e.Node == "" {
-			continue
-		}
-		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil {
-			return nil, err
-		}
-		if node != "" && (node != e.Node || term != int64(d.Term)) {
-			at = append(at, e.T)
-		}
-		node = e.Node
-		term = int64(d.Term)
-	}
-	return at, nil
 }
 
 // activeSpan returns when a turn's faults were in force, and why it is no measurement if it is none.

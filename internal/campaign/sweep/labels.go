@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/scenarios"
 )
 
@@ -154,6 +154,9 @@ func (d *Design) Categories() (axis string, name func(Setting) string) {
 
 // Title returns a readable name of the metric without its unit, such as "p99 latency of put".
 func (f Metric) Title() string {
+	if f.IsSeries() || f.FromHeal() {
+		return f.Query.String()
+	}
 	latency := " latency"
 	if f.Service {
 		latency = " service time"
@@ -161,23 +164,34 @@ func (f Metric) Title() string {
 	name := map[string]string{
 		"throughput": "throughput", "errors": "errors", "unknown": "unknown outcomes", "fails": "failures",
 		"leader_changes": "leader changes", "p999": "p99.9" + latency, "max": "maximum" + latency,
-		expect.Mean: "mean" + latency,
+		metric.Mean: "mean" + latency, metric.TrimmedMean: "trimmed mean" + latency,
 	}[f.Name]
 	name = cmp.Or(name, f.Name+latency)
 	if f.kind() != "all" {
 		name += " of " + f.Op
 	}
-	if f.Period.Name != "" {
-		name += " in " + f.Period.Name
+	if f.Shard != "" {
+		name += " of shard " + f.Shard
 	}
-	return name
+	return strings.TrimSpace(name + " " + f.Period.String())
 }
 
-var percentile = regexp.MustCompile(`^p\d`)
+// AxisUnit returns the unit of the metric for [AxisLabel].
+func (f Metric) AxisUnit() string {
+	switch {
+	case f.Reference() == "fault":
+		return "x_fault"
+	case f.IsSeries() && f.Unit() == "per_s":
+		return "events_per_s"
+	}
+	return f.Unit()
+}
 
-// Capitalize returns a name for the start of a label. A percentile keeps its lower case.
+var querySyntax = regexp.MustCompile(`^(p\d|\w+\()`)
+
+// Capitalize returns a name for the start of a label. A percentile or a query keeps its lower case.
 func Capitalize(name string) string {
-	if name == "" || name[0] < 'a' || name[0] > 'z' || percentile.MatchString(name) {
+	if name == "" || name[0] < 'a' || name[0] > 'z' || querySyntax.MatchString(name) {
 		return name
 	}
 	return strings.ToUpper(name[:1]) + name[1:]
@@ -199,6 +213,9 @@ var displayUnits = map[string][]displayUnit{
 	"factor":         {{"x", 1}},
 	"percent_of_max": {{"% of maximum", 1}},
 	"x":              {{"× baseline", 1}},
+	"x_fault":        {{"× fault phase", 1}},
+	"events_per_s":   {{"1/s", 1}},
+	"%":              {{"%", 1}},
 	"count":          {{"count", 1}},
 }
 

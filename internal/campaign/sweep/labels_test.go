@@ -4,10 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"brownout/internal/analysis/expect"
-	"brownout/internal/history"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
-	"brownout/internal/run"
 )
 
 func TestFieldNames(t *testing.T) {
@@ -55,16 +53,16 @@ func TestAxisLabels(t *testing.T) {
 		want      string
 		size      float64
 	}{
-		{Metric{Metric: expect.Metric{Name: "p99", Op: "put"}}, 1e5, 2e9, "p99 latency of put (ms)", 1e6},
-		{Metric{Metric: expect.Metric{Name: "p999", Service: true}}, 1e5, 1e6, "p99.9 service time (µs)", 1e3},
+		{Metric{Query: metric.Query{Metric: metric.Metric{Name: "p99", Op: "put"}}}, 1e5, 2e9, "p99 latency of put (ms)", 1e6},
+		{Metric{Query: metric.Query{Metric: metric.Metric{Name: "p999", Service: true}}}, 1e5, 1e6, "p99.9 service time (µs)", 1e3},
 		{
-			Metric{Metric: expect.Metric{Name: "max"}, Period: expect.Period{Name: "recovery"}},
+			Metric{Query: metric.Query{Metric: metric.Metric{Name: "max"}, Period: metric.Phase("recovery")}},
 			2e9, 9e9,
 			"Maximum latency in recovery (s)", 1e9,
 		},
-		{Metric{Metric: expect.Metric{Name: "throughput", Op: "all"}}, 0, 5e4, "Throughput (ops/s)", 1},
-		{Metric{Metric: expect.Metric{Name: "p50"}, Relative: true}, 1, 9, "p50 latency (× baseline)", 1},
-		{Metric{Metric: expect.Metric{Name: "leader_changes"}}, 0, 0, "Leader changes (count)", 1},
+		{Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "all"}}}, 0, 5e4, "Throughput (ops/s)", 1},
+		{Metric{Query: metric.Query{Metric: metric.Metric{Name: "p50"}}, Relative: true}, 1, 9, "p50 latency (× baseline)", 1},
+		{Metric{Query: metric.Query{Metric: metric.Metric{Name: "leader_changes"}}}, 0, 0, "Leader changes (count)", 1},
 	} {
 		if got, size := AxisLabel(tt.metric.Title(), tt.metric.Unit(), tt.low, tt.high); got != tt.want ||
 			size != tt.size {
@@ -75,29 +73,5 @@ func TestAxisLabels(t *testing.T) {
 		if displayUnits[s.Unit] == nil {
 			t.Errorf("a factor in %s has no unit on its axis", s.Unit)
 		}
-	}
-}
-
-func TestAnyPercentileAndTheMeanAreMeasured(t *testing.T) {
-	d := design(t, doses+"until: p95(put)/Baseline +/-5%\nlimits: [mean > 20ms]\n")
-	var ops []history.Op
-	for i := range int64(100) { // puts take 1 to 100 µs in the baseline, and ten times that under the fault
-		ops = append(ops, history.Op{Kind: history.Put, Due: i, Return: i + 1000*(i+1)},
-			history.Op{Kind: history.Put, Due: 100 + i, Return: 100 + i + 10000*(i+1)})
-	}
-	v := Trial{
-		Latencies: map[string]float64{},
-		Phases:    []run.Phase{{Name: "baseline", End: 100}, {Name: "fault", Start: 100, End: 200}},
-	}
-	for _, p := range v.Phases {
-		for _, f := range d.customLatencies() {
-			v.Latencies[latencyKey(f.Metric, p.Name)], _ = f.latencyOf(history.NewTable(ops), p)
-		}
-	}
-	if got, ok := d.Metric.Of(v); !ok || got < 9.9 || got > 10.1 {
-		t.Errorf("%s = %v, %v; want 10", d.Metric, got, ok)
-	}
-	if got, ok := d.Limits[0].Metric.Of(v); !ok || got != 505_000 {
-		t.Errorf("mean = %v, %v; want 505000", got, ok)
 	}
 }

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/shard"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -44,7 +44,7 @@ func Merge(dirs []string) (d *Design, trials []Trial, notes []string, err error)
 			for n < len(rest) && rest[n].dir == rest[0].dir {
 				n++
 			}
-			if err := chargeFailures(run.FS(rest[0].dir), rest[:n]); err != nil {
+			if err := d.upgrade(run.FS(rest[0].dir), rest[:n]); err != nil {
 				notes = append(notes, fmt.Sprintf("%s: failed operations keep their measured latency: %v",
 					rest[0].dir, err))
 			}
@@ -88,6 +88,9 @@ func RunDirs(dir string) (runs []string, err error) {
 // Mixed returns an error if trials from several hosts cannot be merged. how describes the hosts' baselines, and is
 // empty for a single host.
 func (d *Design) Mixed(trials []Trial) (how string, err error) {
+	if d.Metric.Relative && d.Metric.FromHeal() {
+		return "", fmt.Errorf("%s has no value in the baseline; remove --relative", d.Metric.Query)
+	}
 	var hosts []string
 	for _, v := range trials {
 		if v.Excluded == "" && !slices.Contains(hosts, v.Host) {
@@ -98,8 +101,11 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 		return "", nil
 	}
 	baseline := d.Metric
+	if baseline.MayBeZero() { // the hosts are described by a geometric mean
+		baseline = Metric{Query: metric.Of("p50", metric.All, metric.Period{})}
+	}
 	baseline.Relative = false
-	baseline.Period = expect.Period{Place: expect.InPhase, Name: "baseline"}
+	baseline.Period = metric.Phase("baseline")
 	var each []string
 	var first stats.Geometric
 	for i, host := range hosts {
@@ -119,18 +125,15 @@ func (d *Design) Mixed(trials []Trial) (how string, err error) {
 		each = append(each, text)
 	}
 	how = fmt.Sprintf("%d hosts; %s is %s", len(hosts), baseline, strings.Join(each, ", "))
-	for _, f := range append([]Metric{d.Metric}, metricsOf(d.Limits)...) {
+	for _, f := range d.goals() {
+		if f.FromHeal() {
+			return how, fmt.Errorf("%s cannot be merged across hosts, and has no ratio to a baseline: %s; "+
+				"merge the directories of one host", f, how)
+		}
 		if !f.Relative && !f.counts() {
 			return how, fmt.Errorf("%s cannot be merged across hosts, only its ratio to each host's baseline: %s; "+
 				"merge the directories of one host, or use --relative", f, how)
 		}
 	}
 	return how, nil
-}
-
-func metricsOf(limits []Limit) (out []Metric) {
-	for _, l := range limits {
-		out = append(out, l.Metric)
-	}
-	return out
 }

@@ -17,7 +17,7 @@ const (
 // a stall of the host (Hampel's filter), and the points that had such visits. One of them would tilt a line that is
 // fitted to few. A curve that only rises or falls has none, however steeply. What is counted, such as an election, is none.
 func withoutOutliers(f Metric, points []Point) (kept, doubted []Point) {
-	if f.counts() {
+	if f.MayBeZero() {
 		return points, nil
 	}
 	most := max(outlierRatio, math.Exp(outlierSDs*noise(points)))

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"strings"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/quantity"
 	"brownout/internal/report/export"
 	"brownout/internal/run"
@@ -31,6 +31,7 @@ type Results struct {
 	Settings   []Measured `json:"settings"`
 	Zones      []Zone     `json:"zones"`
 	Map        *Map       `json:"stability,omitempty"`
+	Notes      []string   `json:"notes,omitempty"` // about values that are missing or only bounded
 }
 
 // LeftOut counts the trials that were excluded for one kind of reason.
@@ -77,7 +78,7 @@ type Zone struct {
 func (d *Design) Results(trials []Trial, dir string) Results {
 	r := Results{
 		Schema: Schema, Name: d.Sweep.Name, Dir: dir, Trials: len(trials), Metric: d.Metric.String(),
-		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials),
+		Unit: d.Metric.Unit(), Map: d.stabilityMap(trials), Notes: d.notes(trials),
 		LeftOut: []LeftOut{}, Violations: []string{}, Missing: []string{}, Settings: []Measured{}, Zones: []Zone{},
 	}
 	if d.Dose >= 0 {
@@ -175,10 +176,10 @@ func (d *Design) Narrow(z Zone) string {
 
 // Metrics returns the metrics to plot: the main one, those of the limits, throughput, p50 and p99.
 func (d *Design) Metrics() (out []Metric) {
-	all := append([]Metric{d.Metric}, metricsOf(d.Limits)...)
+	all := d.goals()
 	for _, name := range []string{"throughput", "p50", "p99"} {
 		all = append(all, Metric{
-			Metric:   expect.Metric{Name: name, Op: cmp.Or(d.Metric.Op, "all")},
+			Query:    metric.Of(name, d.Metric.kind(), metric.Period{}),
 			Relative: d.Metric.Relative,
 		})
 	}
@@ -244,7 +245,7 @@ func (d *Design) WriteTables(dir string, trials []Trial) error {
 		}
 		m.Result.Run = cmp.Or(m.Result.Run, v.Run)
 		m.Result.Phases = v.Phases
-		if d.Sweep.Standing || d.Sweep.Stairs > 0 {
+		if d.sharesCluster() {
 			m.Result.Diagnosis.Suspects = v.suspects(m.Result.Diagnosis.Suspects)
 		}
 		for i, level := range v.Levels {

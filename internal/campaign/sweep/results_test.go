@@ -12,7 +12,7 @@ import (
 	"testing/fstest"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/scenarios"
@@ -111,18 +111,18 @@ func TestRefusalsAreNotLowLatency(t *testing.T) {
 		t.Fatal(err)
 	}
 	const refused = `{"op":1,"client":1,"key":"k","kind":"put","value":"v","outcome":"fail","due_ns":1,"call_ns":1,"return_ns":2,"node":"n1"}`
-	fsys := fstest.MapFS{run.PlanFile: {Data: p}, run.HistoryFile: {Data: []byte(refused + "\n")}}
+	fsys := fstest.MapFS{run.PlanFile: {Data: p}, run.EventsFile: {}, run.HistoryFile: {Data: []byte(refused + "\n")}}
 	quick := run.Ops{Fail: 1, Response: run.Quantiles{P50: 1, N: 1}}
 	trials := []Trial{{Phases: []run.Phase{{
 		Name: "fault", End: 5e9,
 		Ops: map[string]run.Ops{"all": quick, "put": quick},
 	}}}}
-	p50, rate := Metric{Metric: expect.Metric{Name: "p50", Op: "put"}},
-		Metric{Metric: expect.Metric{Name: "throughput", Op: "put"}}
+	p50, rate := Metric{Query: metric.Query{Metric: metric.Metric{Name: "p50", Op: "put"}}},
+		Metric{Query: metric.Query{Metric: metric.Metric{Name: "throughput", Op: "put"}}}
 	if v, ok := p50.Of(trials[0]); ok {
 		t.Errorf("without the history, refusals have a latency of %v ns", v)
 	}
-	if err := chargeFailures(fsys, trials); err != nil {
+	if err := (&Design{Metric: p50}).upgrade(fsys, trials); err != nil {
 		t.Fatal(err)
 	}
 	if v, ok := p50.Of(trials[0]); !ok || v < 0.99e9 {

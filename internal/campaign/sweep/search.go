@@ -77,7 +77,7 @@ func (d *Design) informative(l Limit, c Crossing, points []Point) (out []Setting
 // near their middle that each step cuts off a third of the range, whatever the curve is like.
 func (l Limit) aim(c Crossing) float64 {
 	a, b := c.beside[0].Dose, c.beside[1].Dose
-	if l.Metric.counts() || c.UpTo || b/a <= wide {
+	if l.Metric.MayBeZero() || c.UpTo || b/a <= wide {
 		return math.Sqrt(a * b)
 	}
 	third := math.Cbrt(b / a)

@@ -153,10 +153,7 @@ func TestTheFlatPartOfACurveIsLeftOutOfItsLine(t *testing.T) {
 
 // TestAnIntervalIsNoNarrowerThanRepetitionsAllow: four single visits that lie on a line by chance.
 func TestAnIntervalIsNoNarrowerThanRepetitionsAllow(t *testing.T) {
-	l, err := readLimit("throughput < 90% of baseline")
-	if err != nil {
-		t.Fatal(err)
-	}
+	l := design(t, doses+"limits: [throughput < 90% of baseline]\n").Limits[0]
 	curve := func(repeated ...float64) (out []Point) {
 		for i, values := range [][]float64{{1.6}, {1.02}, {0.922}, {0.865}, {0.74}, repeated, {0.1}} {
 			out = append(out, Point{Dose: []float64{0.1, 1.92, 2.72, 3.23, 4.64, 10, 100}[i]}.with(l.Metric, values))

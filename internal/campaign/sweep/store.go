@@ -191,6 +191,6 @@ func Load(dir string) (*Design, State, error) {
 	if err != nil {
 		return nil, st, err
 	}
-	d, err := New(sw, st.Shard, math.MaxInt)
+	d, err := newDesign(sw, st.Shard, math.MaxInt, true)
 	return d, st, err
 }

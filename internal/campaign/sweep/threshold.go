@@ -32,7 +32,7 @@ type Crossing struct {
 // Cross finds where a curve crosses a limit. points must be ordered by dose.
 func Cross(l Limit, points []Point) Crossing {
 	kept, doubted := withoutOutliers(l.Metric, points)
-	if !l.Metric.counts() {
+	if !l.Metric.MayBeZero() {
 		l.noise = noise(points)
 	}
 	c := l.cross(kept)
@@ -162,9 +162,11 @@ func (l Limit) sure(p Point) bool { return p.N > 1 && l.holds(p.Low) == l.holds(
 
 // beyond reports whether the limit holds at a point, and noise is not the reason. What is counted,
 // such as an election, did happen.
-func (l Limit) beyond(p Point) bool { return l.holds(p.Mid) && (l.sure(p) || l.leaps(p.Mid, l.Value)) }
+func (l Limit) beyond(p Point) bool {
+	return l.holds(p.Mid) && (l.sure(p) || l.Metric.counts() || apart(p.Mid, l.Value) > leap)
+}
 
 // leap is by how much a figure may change between two points that a line is drawn through.
 const leap = 2
 
-func (l Limit) leaps(a, b float64) bool { return l.Metric.counts() || apart(a, b) > leap }
+func (l Limit) leaps(a, b float64) bool { return l.Metric.MayBeZero() || apart(a, b) > leap }

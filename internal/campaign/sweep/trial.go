@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/run"
 )
 
@@ -27,11 +28,13 @@ type Trial struct {
 
 	Offered map[string]float64 `json:"offered_per_s,omitempty"` // see [offered]
 
-	// Charged holds, by phase and operation, statistics that count failures as timeouts; see [chargeFailures].
-	Charged map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
+	// Values holds the measurements by query, such as "p95(put) in baseline".
+	Values map[string]metric.Measurement `json:"values,omitempty"`
 
-	// Latencies holds the metrics that Phases lacks, such as "p95(put) in fault"; see [measureLatencies].
-	Latencies map[string]float64 `json:"latencies_ns,omitempty"`
+	// Only older trials have these: statistics by phase and operation that count failures as timeouts, and the
+	// latencies that Phases lacks.
+	Charged   map[string]map[string]run.Ops `json:"failures_as_timeouts,omitempty"`
+	Latencies map[string]float64            `json:"latencies_ns,omitempty"`
 
 	dir string // of its run
 }

@@ -11,19 +11,19 @@ import (
 
 // boundByCPUTime limits the share of a CPU to the time that its nodes ran during a request: the request's own CPU time,
 // and that of the other requests meanwhile. A closed loop's time per operation already includes those.
-func (r *record) boundByCPUTime(out *Resource, t trials, m metric, baseline float64) {
-	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.changed()) > 0 {
+func (r *record) boundByCPUTime(out *Resource, t trials, m goal, baseline float64) {
+	if out.Culprit != run.CulpritCPU || out.Cost == nil || len(t.changed()) > 0 || m.shareOf(&r.plan) == 0 {
 		return
 	}
 	var requests, length float64
 	for _, s := range t.baselines() {
-		requests = requests + float64(s.completed(s.from, s.to, false))
+		requests = requests + float64(r.completed(s.from, s.to))
 		length = length + float64(s.to-s.from)
 	}
 	most := float64(*out.Cost) * requests / length
 	if m.Name != throughput {
 		// The metric's operations may cause all of the CPU time.
-		most += float64(*out.Cost) / m.shareOf(r.plan.Load) / baseline
+		most += float64(*out.Cost) / m.shareOf(&r.plan) / baseline
 	}
 	out.boundBy(most, "the CPU time that it uses meanwhile")
 }

@@ -44,15 +44,6 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	p := *of
 	w := &plan.WhatIf{}
 	p.WhatIf = w
-	m, err := metricFor(opt.Metric, p.Load)
-	if err != nil {
-		return nil, err
-	}
-	if p.Faults, err = heldFaults(of.Faults, opt.During); err != nil {
-		return nil, err
-	}
-	w.Metric = m.String()
-	w.Notes = differences(of, p.Faults)
 	p.Actions = nil
 	p.Fixes = nil
 	p.Repeat = nil
@@ -63,10 +54,22 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 		p.Load.Entries = nil
 		p.Ops = workload.Describe(p.Load, p.Seed)
 	}
-	if t := p.Load.Tool; t != nil && printsSummaries(t.Output) {
+	if t := p.Load.Tool; t != nil && t.Output.Summaries() {
 		p.Load.Tool = &plan.Tool{Command: t.Command, Env: t.Env, Output: plan.Output{Format: plan.OutputIgnored}}
 		w.Notes = append(w.Notes, "the load tool prints only summaries, so its requests are timed on the clients' link")
 	}
+	m, during, err := goalFor(opt.Metric, &p)
+	if err != nil {
+		return nil, omitted(err, opt.Metric, of)
+	}
+	if during != "" && opt.During != "" && during != opt.During {
+		return nil, fmt.Errorf("--metric %q and --during %q name different periods; remove one", opt.Metric, opt.During)
+	}
+	if p.Faults, err = heldFaults(of.Faults, cmp.Or(during, opt.During)); err != nil {
+		return nil, err
+	}
+	w.Metric = m.String()
+	w.Notes = append(differences(of, p.Faults), w.Notes...)
 	if !p.HurtsDisks() {
 		p.Target.Disk = cmp.Or(p.Target.Disk, plan.DiskSlowFS)
 	}
@@ -85,6 +88,15 @@ func Design(of *plan.Plan, opt Options) (*plan.Plan, error) {
 	}
 	schedule(&p)
 	return &p, nil
+}
+
+// omitted rewords the refusal of a metric that the scenario has, but its experiment has not.
+func omitted(err error, text string, scenario *plan.Plan) error {
+	if _, _, also := goalFor(text, scenario); also != nil {
+		return err
+	}
+	return fmt.Errorf("--metric %q: whatif measures one steady state, so it leaves out load entries and actions; "+
+		"move that load to workload, or use sweep or compare", text)
 }
 
 // schedule sets the phases, and makes the faults last until the last slice has ended.
@@ -113,7 +125,7 @@ func schedule(p *plan.Plan) {
 }
 
 // sliceFor returns a slice that is long enough for the latency that the plan implies, and for the metric.
-func sliceFor(p *plan.Plan, m metric) time.Duration {
+func sliceFor(p *plan.Plan, m goal) time.Duration {
 	link := p.Network.Delay
 	disk := time.Duration(0)
 	if t := p.Network.Topology; t != nil {
@@ -132,7 +144,7 @@ func sliceFor(p *plan.Plan, m metric) time.Duration {
 		}
 	}
 	slice := 4 * (4*link + 3*disk) // a write takes two round trips and up to three fsyncs
-	if rate := p.Load.Rate * m.shareOf(p.Load); rate > 0 {
+	if rate := p.Load.Rate * m.shareOf(p); rate > 0 {
 		slice = max(slice, time.Duration(3*float64(m.needs())/rate*float64(time.Second)))
 	}
 	return max(leastSlice, settle+slice)
@@ -202,11 +214,4 @@ func differences(p *plan.Plan, held []plan.Fault) (notes []string) {
 		notes = append(notes, "left out of the experiment: "+strings.Join(slices.Compact(left), ", "))
 	}
 	return notes
-}
-
-// printsSummaries reports whether a load tool's lines cover intervals, which are longer than a slice.
-func printsSummaries(o plan.Output) bool {
-	return slices.ContainsFunc([]string{"rate", "count"}, func(name string) bool {
-		return o.Keys[name] != "" || strings.Contains(o.Regex, "<"+name+">")
-	})
 }

@@ -105,8 +105,10 @@ func TestMetrics(t *testing.T) {
 		{"{load: closed}", "", "throughput"},
 		{"{}", "P99(get)", "p99(get)"},
 		{"{}", "throughput", "workload.load=closed"},
-		{"{}", "errors", "want a percentile"},
-		{"{}", "p50 in baseline", "want a percentile"},
+		{"{}", "errors", "not the time of a request"},
+		{"{}", "p50 in baseline", "p50"},
+		{"{}", "p50 in recovery", "one steady state"},
+		{"{}", "trimmed_mean(put) of shard 0", "trimmed_mean(put) of shard 0"},
 		{"{}", "p50(cas)", "has no cas"},
 	} {
 		p, err := design(t, steadyTimeline+"workload: "+tt.workload, Options{Metric: tt.metric})

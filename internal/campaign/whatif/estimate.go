@@ -34,7 +34,7 @@ type trials struct {
 
 // trialsOf returns the trials of a resource that lie between two times and have a value in each slice. The error is
 // set if they are too few.
-func (r *record) trialsOf(resource int, m metric, from, to int64) (t trials, err error) {
+func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err error) {
 	n := len(r.plan.WhatIf.Resources[resource].Treatments())
 	why := "the experiment ended early"
 	for i := 0; i+n < len(r.slices); i++ {

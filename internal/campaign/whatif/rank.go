@@ -2,6 +2,7 @@ package whatif
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -9,6 +10,8 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/stats"
@@ -85,19 +88,31 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	if slices.ContainsFunc(w.Order, func(i int) bool { return i < 0 || i >= len(w.Resources) }) {
 		return nil, fmt.Errorf("%s: whatif.order names a resource that does not exist", run.PlanFile)
 	}
-	m, err := metricFor(cmp.Or(metricText, w.Metric), r.plan.Load)
+	m, during, err := goalFor(cmp.Or(metricText, w.Metric), &r.plan)
 	if err != nil {
 		return nil, err
+	}
+	if during == "baseline" && len(r.plan.Faults) > 0 {
+		return nil, fmt.Errorf("--metric %q: a fault was active in every slice; run the scenario with this metric",
+			metricText)
 	}
 	if err := r.readEvents(fsys); err != nil {
 		return nil, err
 	}
 	if len(r.slices) > 0 {
-		if err := cmp.Or(r.readOps(fsys, m), r.readTelemetry(fsys)); err != nil {
+		if err := r.readTelemetry(fsys); err != nil {
+			return nil, err
+		}
+		if r.ops, err = judge.Open(context.Background(), fsys, run.Result{}, metric.Query{Metric: m.Metric}); err != nil {
 			return nil, err
 		}
 	}
 	out := r.rank(m)
+	if r.ops != nil {
+		if err := r.ops.Close(); err != nil {
+			return nil, err
+		}
+	}
 	res, _ := run.ReadResult(fsys) // a run that was killed has none
 	if r.steal > stolen {
 		out.Notes = append(out.Notes, fmt.Sprintf("the hypervisor withheld %.0f %% of the CPU time, which inflates "+
@@ -114,7 +129,7 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 	return out, nil
 }
 
-func (r *record) rank(m metric) *Ranking {
+func (r *record) rank(m goal) *Ranking {
 	w := r.plan.WhatIf
 	out := &Ranking{
 		Schema: Schema, Scenario: r.plan.Scenario, Seed: r.plan.Seed, Notes: slices.Clone(w.Notes),
@@ -130,7 +145,7 @@ func (r *record) rank(m metric) *Ranking {
 	out.Leader = r.leaderAt(from)
 	out.LeaderChanges = changes
 	for i := range r.slices {
-		r.slices[i].value, r.slices[i].measured = r.slices[i].measure(m)
+		r.slices[i].value, r.slices[i].measured = r.measure(&r.slices[i], m)
 	}
 	baselines := r.baselines(from, to)
 	out.Baseline = stats.Median(baselines)
@@ -228,7 +243,7 @@ func (r Resource) explainedBy(member Resource) bool {
 }
 
 // describe sets the node of a resource that a fault decides, and the sentences about a significant share.
-func (r *Resource) describe(m metric) {
+func (r *Resource) describe(m goal) {
 	t := r.trials
 	if len(t.changed()) > 0 && !r.subject.Aside {
 		first := t.relieved[0]
@@ -259,7 +274,7 @@ func commonNode(places []string) string {
 }
 
 // forecast says what halving a delay would gain, or removing a limit or a fault, which cannot be halved.
-func (r *Resource) forecast(t trials, m metric) string {
+func (r *Resource) forecast(t trials, m goal) string {
 	change := "halving " + r.Name
 	part := 0.5
 	if r.limit {

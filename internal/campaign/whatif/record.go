@@ -3,16 +3,17 @@ package whatif
 import (
 	"fmt"
 	"io/fs"
+	"iter"
 	"slices"
 	"sort"
 	"time"
 
-	"brownout/internal/history"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/selector"
 	"brownout/internal/stats"
-	"brownout/internal/workload/catalog"
 )
 
 // settle is the start of a slice that does not count: earlier requests are still in flight.
@@ -21,6 +22,7 @@ const settle = 80 * time.Millisecond
 // A record is what a run recorded of its experiment.
 type record struct {
 	plan    plan.Plan
+	ops     *judge.Recording     // nil if no slice ended
 	slices  []slice              // those that ended
 	leaders []run.Event          // in order
 	faults  map[string]run.Event // by id: the verdict of its probe
@@ -39,13 +41,6 @@ type slice struct {
 	value     float64 // of the metric; see [slice.measure]
 	measured  bool
 	typical   float64 // the median latency, unless the metric is throughput
-	ops       []op    // those that were due, sent or completed since the change
-}
-
-// An op has the times of an operation. One that did not succeed ends no earlier than its timeout.
-type op struct {
-	due, call, end int64
-	ok, covered    bool // it succeeded; the metric is about its kind
 }
 
 type seriesKey struct{ node, source, name string }
@@ -96,28 +91,6 @@ func (r *record) readEvents(fsys fs.FS) error {
 	return nil
 }
 
-func (r *record) readOps(fsys fs.FS, m metric) error {
-	row, _ := catalog.Named(r.plan.Load.Kind)
-	_, err := history.Scan(fsys, func(o *history.Op) {
-		if o.Phase != "" || slices.Contains(row.Background, string(o.Kind)) {
-			return
-		}
-		x := op{o.Due, o.Call, o.Return, o.Outcome == history.OK, m.covers(string(o.Kind))}
-		if !x.ok {
-			x.end = max(x.end, x.call+int64(r.plan.Load.Timeout))
-		}
-		last := -1
-		for _, t := range []int64{x.due, x.call, x.end} {
-			i := sort.Search(len(r.slices), func(i int) bool { return r.slices[i].to > t })
-			if i < len(r.slices) && i != last && t >= r.slices[i].Began {
-				r.slices[i].ops = append(r.slices[i].ops, x)
-				last = i
-			}
-		}
-	}, run.HistoryFile, run.SpoolFile)
-	return err
-}
-
 func (r *record) readTelemetry(fsys fs.FS) error {
 	r.series = map[seriesKey][]point{}
 	names := []string{
@@ -146,43 +119,46 @@ func (r *record) samples(key seriesKey, from, to int64) []point {
 	return all[at(from):max(at(from), at(to))]
 }
 
-// completed returns the number of operations that succeeded between two times.
-func (s *slice) completed(from, to int64, onlyCovered bool) (n int) {
-	for _, o := range s.ops {
-		if o.ok && o.end >= from && o.end < to && (o.covered || !onlyCovered) {
-			n++
-		}
-	}
-	return n
+// completed returns the number of scheduled operations that succeeded between two times.
+func (r *record) completed(from, to int64) int64 {
+	return r.ops.Completed(metric.Ops{Kind: metric.All}, []metric.Span{{Start: from, End: to}})
 }
 
 // measure returns the metric of a slice in nanoseconds; for throughput, the time for each operation. ok is false if
 // the slice has too few operations.
-func (s *slice) measure(m metric) (v float64, ok bool) {
-	if m.Name == throughput {
-		n := s.completed(s.from, s.to, true)
-		return float64(s.to-s.from) / float64(max(n, 1)), n >= m.needs()
+func (r *record) measure(s *slice, m goal) (v float64, ok bool) {
+	src := r.ops.Source
+	src.Latencies = r.latencies
+	spans := func(until int64) []metric.Span { return []metric.Span{{Start: s.from, End: until}} }
+	over := func(until int64) metric.Measurement {
+		return metric.Query{Metric: m.Metric}.Over(src, metric.Policy{Exact: true}, spans(until), "")
 	}
-	latencies := func(until int64) (all []float64) {
-		for _, o := range s.ops {
-			start := o.due
-			if m.Service {
-				start = o.call
-			}
-			if o.covered && start >= s.from && start < until {
-				all = append(all, float64(o.end-start))
-			}
-		}
-		return all
+	median := func(until int64) int64 {
+		return stats.Median(slices.Collect(r.latencies(m.Ops(), m.Service, spans(until))))
+	}
+	if m.Name == throughput {
+		n := over(s.to).N
+		return float64(s.to-s.from) / float64(max(n, 1)), int(n) >= m.needs()
 	}
 	// Operations that begin too late end in the next slice. Choosing by their own end would favour fast ones.
 	middle := (s.from + s.to) / 2
-	all := latencies(max(middle, s.to-int64(stats.Median(latencies(middle)))))
-	s.typical = stats.Median(all)
-	if q, ok := m.Quantile(); ok {
-		return stats.Quantile(all, q), len(all) >= m.needs()
+	until := max(middle, s.to-median(middle))
+	s.typical = float64(median(until))
+	got := over(until)
+	return got.Value, int(got.N) >= m.needs()
+}
+
+// latencies selects service times by their send time: under a backlog, an operation was due in an earlier slice.
+func (r *record) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		for _, s := range spans {
+			for o := range r.ops.Operations(ops, s) {
+				if start, ns := r.ops.Latency(o, service); start >= s.Start && start < s.End && !yield(ns) {
+					return
+				}
+			}
+		}
 	}
-	return stats.NewMean(all).Mean, len(all) >= m.needs()
 }
 
 // baselines returns the metric of each baseline slice between two times.
@@ -199,9 +175,9 @@ func (r *record) baselines(from, to int64) (all []float64) {
 func (r *record) backlogged() bool {
 	var waits stats.Hist
 	for _, s := range r.slices {
-		for _, o := range s.ops {
-			if s.Treatment == plan.Unchanged && o.due >= s.from && o.due < s.to {
-				waits.Record(max(o.call-o.due, 0))
+		for o := range r.ops.Scheduled().During(s.from, s.to) {
+			if s.Treatment == plan.Unchanged && o.Due >= s.from && o.Due < s.to {
+				waits.Record(max(o.Call-o.Due, 0))
 			}
 		}
 	}

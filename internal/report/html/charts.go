@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
@@ -132,7 +133,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 		}
 	}
 	if text.Summarized(r) {
-		curves = []curve{{expect.Mean, "all"}}
+		curves = []curve{{metric.Mean, "all"}}
 	} else if len(curves) == 0 {
 		curves = []curve{{"p50", "all"}, {"p99", "all"}}
 	}
@@ -174,7 +175,7 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
 		c := curve{"p50", string(kind)}
 		if kind == history.IntervalMean {
-			c = curve{expect.Mean, "all"}
+			c = curve{metric.Mean, "all"}
 		}
 		heat.Lines = append(heat.Lines, Line{Text: c.String(), Colour: colours[c.kind], Values: t.quantiles(c)})
 	}
@@ -189,7 +190,7 @@ func (t *timeline) rate(kind string, count func(*tally) int64) Numbers {
 func (t *timeline) seconds() float64 { return float64(t.width) / 1e9 }
 
 func (t *timeline) quantiles(c curve) Numbers {
-	q, ok := expect.Metric{Name: c.quantile}.Quantile()
+	q, ok := metric.Metric{Name: c.quantile}.Quantile()
 	if !ok {
 		return t.each(c.kind, func(s *tally) float64 { return float64(s.total) / float64(s.due) }) // NaN without any
 	}
@@ -221,7 +222,7 @@ type bound struct {
 func limitsOf(r run.Result, t *timeline) (out []bound) {
 	n := numbersOf(r)
 	for _, e := range r.Expectations {
-		s, err := expect.Parse(e.Text)
+		s, err := expect.Of(e, r)
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
@@ -240,7 +241,7 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 			}
 			out = append(out, thinLimits(deadlines)...)
 			continue
-		case timed || s.Metric.Name == expect.Mean:
+		case timed || s.Metric.Name == metric.Mean:
 			b.curve = curve{s.Metric.Name, kind}
 		case s.Metric.Name == "throughput":
 			b.rate = kind
@@ -269,15 +270,15 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 }
 
 // numbersOf returns what is needed to find the periods of a result's expectations.
-func numbersOf(r run.Result) expect.Numbers {
-	n := expect.Numbers{Phases: r.Phases}
+func numbersOf(r run.Result) metric.Source {
+	n := metric.Source{Phases: r.Phases}
 	for _, f := range r.Faults {
-		n.Faults = append(n.Faults, expect.Fault{Fault: f, Fired: f.End > f.Start})
+		n.Faults = append(n.Faults, metric.Fault{Fault: f, Fired: f.End > f.Start})
 	}
-	n.Faults = append(n.Faults, expect.OfLoad(r.LoadEntries)...)
+	n.Faults = append(n.Faults, metric.OfLoad(r.LoadEntries)...)
 	for _, a := range r.Actions {
 		period := run.Fault{ID: a.ID, Kind: a.Kind, Start: a.Start, End: a.End}
-		n.Faults = append(n.Faults, expect.Fault{Fault: period, Fired: a.Done > 0})
+		n.Faults = append(n.Faults, metric.Fault{Fault: period, Fired: a.Done > 0})
 	}
 	return n
 }
@@ -293,11 +294,11 @@ func lineNumber(e run.Expectation) string {
 // limitValue is a limit in ns or operations a second.
 func limitValue(s expect.Sentence, phases []run.Phase, t *timeline) (float64, bool) {
 	switch s.Limit.Form {
-	case expect.Time:
+	case metric.Time:
 		return float64(s.Limit.Time), true
-	case expect.Rate:
+	case metric.Rate:
 		return s.Limit.Value, true
-	case expect.Ratio:
+	case metric.Ratio:
 	default:
 		return 0, false
 	}

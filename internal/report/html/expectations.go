@@ -38,8 +38,8 @@ type gauge struct {
 }
 
 // gaugeOf draws an expectation's value beside its limit; nil if it has none.
-func gaugeOf(e run.Expectation) *gauge {
-	s, err := expect.Parse(e.Text)
+func gaugeOf(e run.Expectation, res run.Result) *gauge {
+	s, err := expect.Of(e, res)
 	if err != nil || s.Cmp == "" || e.Observed == nil || e.Limit == nil {
 		return nil
 	}

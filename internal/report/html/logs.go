@@ -131,7 +131,7 @@ func (r *record) failures(res run.Result) (out []failure) {
 		}
 	}
 	for _, e := range res.Expectations {
-		s, err := expect.Parse(e.Text)
+		s, err := expect.Of(e, res)
 		if err != nil || e.Verdict != run.Fail || s.Check != expect.Compare {
 			continue
 		}

@@ -235,7 +235,7 @@ func (r *record) view() (*view, Charts) {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
-		v.Expected = append(v.Expected, expected{e, gaugeOf(e), guarantees[e.Text]})
+		v.Expected = append(v.Expected, expected{e, gaugeOf(e, res), guarantees[e.Text]})
 	}
 	var listed []run.Fault
 	listed, v.Omitted.Faults = shortlist(res.Faults, faultRank)

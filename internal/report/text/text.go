@@ -14,7 +14,7 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/metric"
 	hist "brownout/internal/history"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -92,7 +92,7 @@ func Quantity(v float64, unit string) string {
 	case "per_s":
 		return quantity.Digits(v) + "/s"
 	case "bytes", "bytes_per_s":
-		return expect.Show(v, unit)
+		return metric.Show(v, unit)
 	case "count":
 		return quantity.Digits(v)
 	}

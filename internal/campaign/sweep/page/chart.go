@@ -39,9 +39,9 @@ func chartOf(d *sweep.Design, f sweep.Metric, trials []sweep.Trial, r sweep.Resu
 	c.Title = sweep.Capitalize(f.Title() + " vs. " + xName)
 	var xSize, ySize float64
 	c.X, xSize = sweep.AxisLabel(xName, r.DoseUnit, slices.Min(xs), slices.Max(xs))
-	c.Y, ySize = sweep.AxisLabel(f.Title(), f.Unit(), slices.Min(ys), slices.Max(ys))
+	c.Y, ySize = sweep.AxisLabel(f.Title(), f.AxisUnit(), slices.Min(ys), slices.Max(ys))
 	c.WholeX = r.DoseUnit == "" && !slices.ContainsFunc(xs, func(x float64) bool { return x != math.Trunc(x) })
-	c.WholeY = f.Unit() == "count"
+	c.WholeY = f.Unit() == "count" && !f.IsSeries()
 	for _, l := range c.Lines {
 		for i, p := range l.Points {
 			l.Points[i] = plot.Point{X: p.X / xSize, Y: p.Y / ySize, Low: p.Low / ySize, High: p.High / ySize}

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"brownout/internal/analysis/metric"
 	"brownout/internal/campaign/sweep"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
@@ -71,8 +72,13 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 		}
 	}
 	fmt.Fprintf(&b, "During valid trials, other processes used up to %.0f %% of the host's CPU time. ", 100*most)
-	fmt.Fprintf(&b, "Values are geometric means with 95 %% confidence intervals (Student's t on logarithms, n = %s). ",
-		counts(r))
+	summary := "geometric means with 95 % confidence intervals (Student's t on logarithms"
+	if d.Metric.IsOutcome() || d.Metric.Name == metric.LeaderChanges {
+		summary = "arithmetic means with their range (lowest to highest trial"
+	} else if d.Metric.MayBeZero() {
+		summary = "arithmetic means with 95 % confidence intervals (Student's t"
+	}
+	fmt.Fprintf(&b, "Values are %s, n = %s). ", summary, counts(r))
 	if slices.ContainsFunc(r.Settings, func(m sweep.Measured) bool { return m.Failed > 0 }) {
 		b.WriteString("A failed operation counts with a latency of at least the client timeout. ")
 	}
@@ -88,7 +94,7 @@ func Methods(d *sweep.Design, trials []sweep.Trial, r sweep.Results) (string, er
 	if len(r.Zones) > 0 {
 		b.WriteString("A threshold is where a weighted least-squares line through the nearby trials " +
 			"meets the limit, with Fieller's 95 % confidence interval, widened to at least ±2.5 %; " +
-			"if the metric jumps or is a count, or no value near the limit was tested, " +
+			"if the metric jumps or can be 0, or no value near the limit was tested, " +
 			"we report the range between the two adjacent tested values. ")
 	}
 	for _, z := range r.Zones {

@@ -76,7 +76,7 @@ func Write(dir string, d *sweep.Design, trials []sweep.Trial) error {
 	var b strings.Builder
 	title := sweep.Capitalize(d.Metric.Title())
 	if d.Metric.Relative {
-		title += ", relative to baseline"
+		title += ", relative to " + d.Metric.Reference()
 	}
 	data := map[string]any{
 		"Results": results, "Metric": title, "Charts": drawn, "Methods": methods, "Zones": Zones(d, results),
@@ -136,7 +136,7 @@ func Zones(d *sweep.Design, r sweep.Results) (out []string) {
 		}
 		out = append(out, text)
 	}
-	return append(out, d.MapLines(r.Map)...)
+	return slices.Concat(out, r.Notes, d.MapLines(r.Map))
 }
 
 // A row of the page is one trial.

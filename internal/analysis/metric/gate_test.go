@@ -1,4 +1,4 @@
-package expect
+package metric
 
 import (
 	"strings"
@@ -8,6 +8,7 @@ import (
 func TestGates(t *testing.T) {
 	for _, text := range []string{
 		"p50(put) during f1 < +10%", "service p99 in baseline < +50%", "throughput > -5%", "trimmed_mean(get) during disk.delay < +0.5%", "errors in recovery < +1%",
+		"throughput of shard 1 > -50/s", "time_to_recover(f1) < +500ms", "max(memory) of n1 during l1 < +10MiB",
 	} {
 		q, err := ParseGate(text)
 		if err != nil || q.String() != text {
@@ -16,13 +17,13 @@ func TestGates(t *testing.T) {
 	}
 	for text, want := range map[string]string{
 		"p50(put) during f1 < 10%":           "a change from a to b, as in +10%",
-		"p50(put) < +10% of baseline":        "the end of the gate",
+		"p50(put) < +10% of baseline":        "a change from a to b",
 		"p50(put) < ":                        "a change from a to b",
 		"p50(put) = +10%":                    "< or >",
 		"p50(put) durign f1 < +10%":          "during, in",
-		"max < +10%":                         "cannot use max",
-		"service max < +10%":                 "cannot use max",
-		"throughput of shard 1 > -5%":        "a single shard",
+		"errors < +5":                        "+10% or -5%",
+		"max(memory) < +5ms":                 "+10MiB",
+		"p50 < +NaN%":                        "a change",
 		"linearizable":                       "p50, p95",
 		"throughput > -100%":                 "a change from a to b",
 		"p50 < +" + strings.Repeat("9", 400): "a change from a to b",

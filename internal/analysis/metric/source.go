@@ -1,7 +1,8 @@
-package expect
+package metric
 
 import (
 	"cmp"
+	"iter"
 	"slices"
 
 	"brownout/internal/plan"
@@ -11,19 +12,15 @@ import (
 // Ops selects operations by kind (or "all") and by the shard of their key ("" for all shards).
 type Ops struct{ Kind, Shard string }
 
-// Numbers supplies the measurements that expectations are evaluated against. Times are ns since the run's start. The
+// A Source supplies what a run recorded, for queries and expectations. Times are ns since the run's start. The
 // functions select operations by their due time and exclude the final reads; spans do not overlap.
-type Numbers struct {
-	// Quantile returns the q-quantile of the latencies in spans, computed from the operations themselves, and their
-	// number. Latency counts from the send time if service is set, else from the due time.
-	Quantile func(ops Ops, service bool, q float64, spans []Span) (ns, n int64)
+type Source struct {
+	// Latencies yields the latencies in spans, from the send time if service is set, else from the due time.
+	// math.MaxInt64 stands for an operation that was never sent.
+	Latencies func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
-	// Mean returns the mean latency of the operations that Quantile would use, and their number.
-	Mean func(ops Ops, service bool, spans []Span) (ns, n int64)
-
-	// Trimmed returns the mean latency without the slowest 5 %, and the number of operations. Only a [Question] uses
-	// it.
-	Trimmed func(ops Ops, spans []Span) (ns, n int64)
+	// Means replaces Latencies for the mean, if it is set: a load tool's summaries are not single requests.
+	Means func(ops Ops, service bool, spans []Span) iter.Seq[int64]
 
 	// Count returns the outcomes of the operations that were due in spans.
 	Count func(ops Ops, spans []Span) Counts
@@ -44,10 +41,8 @@ type Numbers struct {
 	// CatchUp returns the longest time that the selected nodes took to catch up with the leader after faults.
 	CatchUp func(s Series, faults []Fault) Reading
 
-	// Tool is set for a load tool, which sends nothing while it waits. With Summaries, only its mean latency and its
-	// counts are known, for intervals of about Interval ns.
-	Tool, Summaries bool
-	Interval        int64
+	Load     plan.Source // without PerRequest, only the mean latency and the counts are known
+	Interval int64       // between a load tool's summaries, if means and counts come from them
 
 	Phases      []run.Phase // only name, start and end are used
 	Faults      []Fault     // all faults and load entries of the plan
@@ -103,4 +98,22 @@ func Union(spans []Span) []Span {
 		}
 	}
 	return out
+}
+
+// A Reading is the value of a [Series] statistic, in its unit; a rate is per second.
+type Reading struct {
+	Value     float64 // an estimate, unless Low and High are equal
+	Low, High float64 // the true value lies between them; High may be infinite
+	N         int64   // observations
+	Of        string  // node and labels of the value; "" for a sum
+	What      string  // what the observations are, such as "fsyncs" or "samples"
+	Problem   string  // why there is no value
+}
+
+// Total returns the length of spans.
+func Total(spans []Span) (sum int64) {
+	for _, s := range spans {
+		sum += s.End - s.Start
+	}
+	return sum
 }

@@ -1,0 +1,148 @@
+package expect
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"strconv"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// fewest is how many operations any statement about latency or throughput needs.
+const fewest = 20
+
+var policy = metric.Policy{Latencies: fewest, Tail: 1, Due: fewest}
+
+// compare evaluates a condition on a metric.
+func (e *evaluation) compare() {
+	if r, why := e.s.Unproven(e.n); why != "" {
+		e.unclear(r, "%s", why)
+		return
+	}
+	switch m := e.s.Measure(e.n, policy); {
+	case m.Problem != "":
+		e.unclear(m.Reason, "%s", m.Problem)
+	case e.s.Metric.Name == metric.Recover && m.AtLeast:
+		e.notRecovered(m)
+	case e.s.Limit.Form == metric.Ratio:
+		e.relative(m)
+	case e.s.IsShare():
+		e.judge(m.Share().Value, e.s.Threshold(), "%", m.Text)
+	case e.s.IsSeries() || e.s.IsLatency() || e.s.Metric.Name == metric.Throughput:
+		e.judge(m.Value, e.s.Threshold(), e.s.Unit(), e.s.Subject()+" "+m.Text)
+		e.requirePrecision(m.Bounds())
+	default:
+		e.judge(m.Value, e.s.Threshold(), e.s.Unit(), m.Text)
+	}
+	if e.s.IsSeries() || e.s.FromHeal() {
+		return
+	}
+	for _, f := range e.s.Faults(e.n) {
+		if f.RoleMoved != "" && f.ID == plan.EntryID(f.ID) { // repetitions would make the line endless
+			e.out.Why += fmt.Sprintf(" (%s: %s)", f.ID, f.RoleMoved)
+		}
+	}
+}
+
+// reference is the phase that other phases are compared with.
+func (e *evaluation) reference() string { return cmp.Or(e.s.Reference(), "baseline") }
+
+// relative compares the ratio of m to the value in the reference phase.
+func (e *evaluation) relative(m metric.Measurement) {
+	base := e.base()
+	if base.Problem != "" {
+		e.unclear(run.TooLittle, "%s", base.Problem)
+		return
+	}
+	scale := 1.0
+	unit := "x"
+	if e.s.Limit.Ratio.Percent {
+		scale = 100
+		unit = "%"
+	}
+	e.judge(m.Value/base.Value*scale, e.s.Limit.Ratio.Value, unit, e.s.Subject()+" "+m.Text+" vs "+base.Text)
+	low, high := m.Bounds()
+	baseLow, baseHigh := base.Bounds()
+	e.requirePrecision(low/baseHigh*scale, high/max(baseLow, math.SmallestNonzeroFloat64)*scale)
+}
+
+// base measures the reference phase. The result has a problem unless it can divide.
+func (e *evaluation) base() metric.Measurement {
+	phase := e.reference()
+	span, ok := e.n.Phase(phase)
+	if !ok {
+		return metric.Measurement{Problem: "the run has no " + phase}
+	}
+	lenient := policy
+	lenient.Due = 0 // a fault may leave nothing
+	m := e.s.Over(e.n, lenient, []metric.Span{span}, "in "+phase)
+	switch {
+	case e.s.Metric.Name == metric.Throughput && phase == "baseline" && m.N < fewest:
+		m.Problem = "only " + e.s.Operations(m.N) + " in baseline"
+	case m.Problem != "" || m.Value > 0:
+	case e.s.IsSeries():
+		m.Problem = fmt.Sprintf("%s was %s: nothing to compare with", e.s.Subject(), m.Text)
+	default:
+		m.Problem = fmt.Sprintf("%s was 0 in %s: nothing to compare with", e.s.Subject(), phase)
+	}
+	return m
+}
+
+// requirePrecision withdraws the verdict unless every value from low to high gives the same one.
+func (e *evaluation) requirePrecision(low, high float64) {
+	limit := *e.out.Limit
+	coarse := high >= 2*low
+	low = math.Nextafter(low, high) // a histogram's bucket excludes its lower bound
+	inside := low < limit && limit < high
+	if !inside && metric.Holds(low, e.s.Cmp, limit) == metric.Holds(high, e.s.Cmp, limit) {
+		return
+	}
+	known := "between " + metric.Show(low, e.out.Unit) + " and " + metric.Show(high, e.out.Unit)
+	if math.IsInf(high, 1) {
+		known = "more than " + metric.Show(low, e.out.Unit)
+	}
+	if e.s.Series.Name == metric.Fsync && coarse {
+		known += "; target.disk: slowfs has finer buckets"
+	}
+	e.unclear(run.TooLittle, "%s; but the data show only that it is %s", e.out.Why, known)
+}
+
+// notRecovered judges a time to recover of which only a lower bound is known.
+func (e *evaluation) notRecovered(m metric.Measurement) {
+	if m.Value < e.s.Threshold() {
+		e.unclear(run.TooLittle, "%s; the limit is %s", m.Text, e.s.Limit)
+		return
+	}
+	e.verdict(e.s.Cmp[0] == '>', "%s, limit %s %s", m.Text, e.s.Cmp, e.s.Limit)
+	e.out.Limit = new(e.s.Threshold())
+	e.out.Unit = "ns"
+}
+
+// judge compares, and says both numbers.
+func (e *evaluation) judge(observed, limit float64, unit, show string) {
+	e.out.Observed = new(observed)
+	e.out.Limit = new(limit)
+	e.out.Unit = unit
+	switch unit {
+	case "x":
+		show += fmt.Sprintf(": %sx, limit %s %sx", quantity.Digits(observed), e.s.Cmp, number(limit))
+	case "%":
+		show += fmt.Sprintf(": %s %%, limit %s %s %%", quantity.Digits(observed), e.s.Cmp, number(limit))
+	case "ns":
+		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, quantity.Duration(time.Duration(limit)))
+	case "bytes", "bytes_per_s":
+		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, metric.Show(limit, unit))
+	case "per_s":
+		show += fmt.Sprintf(", limit %s %s/s", e.s.Cmp, number(limit))
+	default:
+		show += fmt.Sprintf(", limit %s %s", e.s.Cmp, number(limit))
+	}
+	e.verdict(metric.Holds(observed, e.s.Cmp, limit), "%s", show)
+}
+
+func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }

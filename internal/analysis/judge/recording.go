@@ -1,0 +1,147 @@
+package judge
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"io/fs"
+	"iter"
+	"slices"
+	"time"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// A Recording is a run that is open for a campaign's queries. Its Source differs from that of expectations, because a
+// campaign ranks runs against each other:
+//
+//   - An operation that did not succeed takes at least the timeout, so a store does not win by refusing at once.
+//   - If the load alternated with another, only operations in its own time slices count.
+type Recording struct {
+	metric.Source
+	rec *record
+}
+
+// Open reads the run in fsys, whose result is res, as far as queries need it.
+func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Query) (*Recording, error) {
+	rec := &record{fsys: fsys, table: &history.Table{}, beside: &history.Table{}, dropped: &history.Table{}}
+	r := &Recording{rec: rec}
+	if err := rec.readFor(ctx, queries); err != nil {
+		return nil, errors.Join(missing(err), r.Close())
+	}
+	rec.findDropped()
+	rec.entries = res.LoadEntries
+	r.Source = (&judgement{rec: rec, res: &res}).numbersOf()
+	r.Interval = 0 // time slices and trials cut through a tool's summaries, so parts of them count
+	r.Latencies = r.latencies
+	r.Means = r.latencies
+	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts { return rec.count(ops, rec.ownSlices(s)) }
+	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.completed(ops, rec.ownSlices(s)) }
+	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownSlices(s)) }
+	return r, nil
+}
+
+// Close removes the temporary files. An error means that measurements may have missed operations.
+func (r *Recording) Close() error {
+	return cmp.Or(r.rec.table.Close(), r.rec.beside.Close(), r.rec.dropped.Close())
+}
+
+// Scheduled returns the operations of the load.
+func (r *Recording) Scheduled() *history.Table { return r.rec.table }
+
+// readFor reads the plan, the events and the history. It runs the workload's checker only for a derived operation.
+func (rec *record) readFor(ctx context.Context, queries []metric.Query) (err error) {
+	if err = run.ReadJSON(rec.fsys, run.PlanFile, &rec.plan); err != nil {
+		return err
+	}
+	if rec.events, err = run.ReadEvents(rec.fsys); err != nil {
+		return err
+	}
+	if rec.bed, err = testbedOf(rec.events); err != nil {
+		return err
+	}
+	for _, q := range queries {
+		var e expectation
+		e.Query = q
+		rec.expected = append(rec.expected, e)
+	}
+	if !slices.ContainsFunc(queries, func(q metric.Query) bool { return rec.background(q.Op) }) {
+		rec.checker = unchecked{}
+		return rec.readHistory()
+	}
+	if rec.manifest, err = run.ReadManifest(rec.fsys); err != nil {
+		return err
+	}
+	if err = rec.openChecker(); err != nil {
+		return err
+	}
+	defer rec.checker.Close()
+	if err = rec.readHistory(); err != nil {
+		return err
+	}
+	_, err = rec.check(ctx, Options{})
+	return err
+}
+
+// Operations yields the selected operations, of the load or the background, that were due or in flight in a span.
+func (r *Recording) Operations(ops metric.Ops, s metric.Span) iter.Seq[*history.Op] {
+	table := r.rec.table
+	if r.rec.background(ops.Kind) {
+		table = r.rec.beside
+	}
+	selected := r.rec.of(ops)
+	return func(yield func(*history.Op) bool) {
+		for o := range table.During(s.Start, s.End) {
+			if selected(o) && !yield(o) {
+				return
+			}
+		}
+	}
+}
+
+// Latency returns when an operation's latency starts, and its length.
+func (r *Recording) Latency(o *history.Op, service bool) (start, ns int64) {
+	start = o.Due
+	if service {
+		start = o.Call
+	}
+	end := o.Return
+	if o.Outcome != history.OK {
+		end = max(end, o.Call+int64(r.rec.plan.Load.Timeout))
+	}
+	return start, max(end-start, 0)
+}
+
+func (r *Recording) latencies(ops metric.Ops, service bool, spans []metric.Span) iter.Seq[int64] {
+	return func(yield func(int64) bool) {
+		selected := r.rec.of(ops)
+		for o := range r.rec.dueOf(ops, r.rec.ownSlices(spans)) {
+			if _, ns := r.Latency(o, service); selected(o) && !yield(ns) {
+				return
+			}
+		}
+	}
+}
+
+// handover is the start of a time slice that does not count: the other cluster's last operations may be in flight.
+const handover = int64(50 * time.Millisecond)
+
+// ownSlices returns the parts of spans in which the load had the host to itself.
+func (rec *record) ownSlices(spans []metric.Span) (own []metric.Span) {
+	turns := rec.plan.Load.Turns
+	if turns == nil {
+		return spans
+	}
+	slice := int64(turns.Slice)
+	for _, s := range spans {
+		for at := s.Start / slice * slice; at < s.End; at += slice {
+			part := metric.Span{Start: max(at+handover, s.Start), End: min(at+slice, s.End)}
+			if turns.Has(time.Duration(at)) && part.Start < part.End {
+				own = append(own, part)
+			}
+		}
+	}
+	return own
+}

@@ -1,0 +1,228 @@
+package metric
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+	"brownout/internal/selector"
+)
+
+// A Scope is what a scenario's runs can measure.
+type Scope struct {
+	Phases  []string // those with a length
+	Entries []Entry
+	Repeats bool
+	Ops     []string // see [Operations]
+	Load    plan.Source
+	Cluster selector.Cluster
+	Scrapes bool // a Prometheus endpoint
+
+	Leaderless bool
+}
+
+// An Entry is a fault, a load entry or an action.
+type Entry struct{ ID, Kind, Name string }
+
+// ScopeOf returns the scope of a plan.
+func ScopeOf(p *plan.Plan) Scope {
+	s := Scope{
+		Repeats:    p.Repeat != nil,
+		Ops:        Operations(p.Load),
+		Load:       p.Load.Source(),
+		Cluster:    p.Cluster(),
+		Scrapes:    p.Target.Scrapes(),
+		Leaderless: !p.Layout().HasLeader(),
+	}
+	for _, phase := range p.Phases {
+		s.Phases = append(s.Phases, phase.Name)
+	}
+	add := func(id, kind, name string) {
+		if e := (Entry{plan.EntryID(id), kind, name}); !slices.Contains(s.Entries, e) {
+			s.Entries = append(s.Entries, e)
+		}
+	}
+	for _, f := range p.Faults {
+		add(f.ID, f.Kind, "")
+	}
+	for _, e := range p.Load.Entries {
+		add(e.ID, plan.LoadKind, e.Name)
+	}
+	for _, a := range p.Actions {
+		add(a.ID, a.Kind, "")
+	}
+	return s
+}
+
+// A Problem is a reason why a query can have no value.
+type Problem struct {
+	Word   string // the part of the text that it is about, in lower case; "" for all
+	Msg    string
+	Hint   string
+	Fields []string // of the scenario, that decide it
+}
+
+func (p Problem) Error() string { return strings.TrimSuffix(p.Msg+"; "+p.Hint, "; ") }
+
+var (
+	entryFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}
+	nodeFields  = []string{"target.nodes", "target.groups", "target.config.shards", "target.downstream"}
+)
+
+// A validation collects the problems of one query.
+type validation struct {
+	Scope
+	problems []Problem
+}
+
+func (v *validation) add(word, msg, hint string, fields ...string) {
+	v.problems = append(v.problems, Problem{word, msg, hint, fields})
+}
+
+// addSelector adds an error of package selector, if there is one.
+func (v *validation) addSelector(word string, err error) {
+	if e, ok := errors.AsType[*selector.Error](err); ok {
+		v.add(word, e.Msg, e.Hint, nodeFields...)
+	}
+}
+
+func (v *validation) needPhase(phase, word, consequence string) {
+	if field := "timeline." + phase; !slices.Contains(v.Phases, phase) {
+		v.add(word, field+" is 0s"+consequence, "", field)
+	}
+}
+
+// Check returns the reasons why the query can have no value in a scope.
+func (q Query) Check(s Scope) []Problem {
+	v := validation{Scope: s}
+	v.period(q)
+	v.operations(q.Metric)
+	v.series(q.Series)
+	if s.Leaderless && (q.Name == LeaderChanges || q.Series.Stat == CatchUp) {
+		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's", "set target.leader")
+	}
+	return v.problems
+}
+
+// CheckRatio returns the reasons why the query cannot be divided by its value in a phase; none for the phase "".
+func (q Query) CheckRatio(phase string, s Scope) []Problem {
+	v := validation{Scope: s}
+	switch {
+	case phase == "baseline" && q.Period == Phase(phase):
+		v.add("", "this compares the baseline with itself", "")
+	case phase == "baseline":
+		v.needPhase(phase, "", ", but this compares with the baseline")
+	case phase == "fault" && q.Period == Phase(phase):
+		v.add("", "this compares the fault phase with itself", "")
+	case phase == "fault" && len(s.Entries) == 0:
+		v.add("", "this compares with the fault phase, but the timeline has no fault", "", entryFields...)
+	}
+	return v.problems
+}
+
+// Check returns the problems of the query and those of its limit.
+func (c Condition) Check(s Scope) []Problem {
+	problems := append(c.Query.Check(s), c.CheckRatio(c.Reference(), s)...)
+	if why := c.settled(); why != "" {
+		problems = append(problems, Problem{Msg: why})
+	}
+	return problems
+}
+
+// settled says why a condition has one outcome, whatever is measured; "" if it has not.
+func (c Condition) settled() string {
+	switch v := c.Threshold(); {
+	case c.IsSeries(): // it may be negative, or a share of several CPUs
+	case v == 0 && c.Cmp == "<":
+		return "always false: no value is less than " + c.Limit.String()
+	case v == 0 && c.Cmp == ">=":
+		return "always true: every value is " + c.Limit.String() + " or more"
+	case c.IsShare() && (v > 100 || v == 100 && c.Cmp == ">"):
+		return "a share cannot exceed 100%"
+	case c.IsShare() && v == 100 && c.Cmp == "<=":
+		return "always true: every share is 100% or less"
+	}
+	return ""
+}
+
+func (v *validation) period(q Query) {
+	name := q.Entry()
+	named := func(e Entry) bool { return name == e.ID || name == e.Kind || name == e.Name }
+	if name != "" && !slices.ContainsFunc(v.Entries, named) {
+		v.add(name, fmt.Sprintf("there is no %s in this timeline", name), v.entriesHint(name), entryFields...)
+	}
+	switch phase := q.Period.Name; {
+	case q.Name == Recover:
+		v.needPhase("baseline", "", ", but this compares with the baseline")
+		v.needPhase("recovery", "", ", so recovery cannot be measured")
+	case q.FromHeal() && name == "" && len(v.Entries) == 0:
+		v.add("", CatchUp+" counts from a heal, but the timeline has no fault", "", entryFields...)
+	case q.FromHeal() && !v.Repeats:
+		v.needPhase("recovery", "", ", so catching up cannot be measured")
+	case q.Period.Place != InPhase || phase == "run":
+	case phase != "fixed":
+		v.needPhase(phase, phase, "")
+	case !slices.Contains(v.Phases, phase):
+		v.add(phase, "the timeline has no fixes", "", "timeline.fixes")
+	}
+}
+
+// entriesHint suggests a period in place of a word that the timeline does not have.
+func (s Scope) entriesHint(word string) string {
+	var listed, names []string
+	for _, e := range s.Entries {
+		listed = append(listed, e.ID+" "+cmp.Or(e.Name, e.Kind))
+		if e.Name != "" {
+			names = append(names, e.Name)
+		}
+	}
+	if hint := nearest.Hint(word, append(names, phases...)); hint != "" && !Reserved(word) {
+		return hint
+	}
+	if listed == nil {
+		return "the timeline has no faults"
+	}
+	return "the timeline has " + strings.Join(listed, ", ")
+}
+
+func (v *validation) operations(m Metric) {
+	lacks := m.Op != "" && m.Op != All && !slices.Contains(v.Ops, m.Op)
+	switch {
+	case !v.Load.Adjustable && (lacks || m.Op != "" && m.Shard != ""):
+		v.add("", "the requests of workload.command have no kinds or shards", "write "+m.Name+" alone")
+	case lacks:
+		v.add("("+m.Op, "the workload has no "+m.Op, "name "+OneOf(v.Ops), "workload", "timeline.load")
+	case m.Shard == "":
+	case m.Op != "" && !v.Load.Keyed:
+		v.add("shard "+m.Shard, "the workload's requests have no shards", "remove of shard "+m.Shard)
+	default:
+		v.addSelector("shard "+m.Shard, v.Cluster.CheckShard(m.Shard))
+	}
+}
+
+func (v *validation) series(s Series) {
+	if s.Source == run.PrometheusSource && !v.Scrapes {
+		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
+		hint := cmp.Or(opHint(s.Stat, name, v.Ops), nearest.Hint(name, SeriesNames()),
+			"for a Prometheus series, set target.metrics")
+		v.add(name, fmt.Sprintf("unknown series %q", name), hint, "target")
+	}
+	if s.Nodes == "" || s.Nodes == "host" {
+		return
+	}
+	nodes := selector.Parse(s.Nodes)
+	if err := nodes.Check(v.Cluster, selector.Client); err != nil {
+		v.addSelector(s.Nodes, err)
+		return
+	}
+	for _, w := range nodes.Words {
+		if w.Kind == selector.Drawn || w.Name == selector.OneFollower || w.Of != "" {
+			v.add(w.Text, w.Text+" cannot select telemetry", "write nodes, a group, leader or followers")
+		}
+	}
+}

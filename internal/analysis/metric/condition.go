@@ -1,0 +1,110 @@
+package metric
+
+import (
+	"cmp"
+	"fmt"
+)
+
+// A Condition compares a query with a limit: an expectation, or the limit of a sweep.
+type Condition struct {
+	Query
+	Cmp   string // < <= > >= =
+	Limit Limit
+}
+
+var compares = []string{"<", "<=", ">", ">=", "=", "is"}
+
+// ParseCondition reads a condition, such as "p99(put) during f1 < 3x baseline". ops are as for [Parse].
+func ParseCondition(text string, ops ...string) (Condition, error) {
+	p, err := NewParser("limit", text, ops)
+	if err != nil {
+		return Condition{}, err
+	}
+	return p.Condition()
+}
+
+// Condition reads the whole text as: query cmp limit.
+func (p *Parser) Condition() (c Condition, err error) {
+	if c.Query, err = p.query(compares...); err != nil {
+		return c, err
+	}
+	w := p.Peek()
+	if c.Cmp, err = p.comparison(); err != nil {
+		return c, err
+	}
+	if c.IsSeries() {
+		c.Limit, err = p.seriesLimit(c.Series)
+		return c, err
+	}
+	from := p.Peek()
+	if c.Limit, err = p.limit(c.Metric); err != nil {
+		return c, err
+	}
+	if c.Cmp == "=" && c.Limit.Form != Count && c.Limit.Form != Percent {
+		return c, p.Invalid(w, w, fmt.Sprintf("%s is never exactly %s; compare with < or >", c.Name, p.textFrom(from)))
+	}
+	return c, nil
+}
+
+func (p *Parser) comparison() (string, error) {
+	switch w := p.Take(); w.Text {
+	case "<", "<=", ">", ">=", "=":
+		return w.Text, nil
+	case "==", "is":
+		return "=", nil
+	case "≤":
+		return "<=", nil
+	case "≥":
+		return ">=", nil
+	default:
+		return "", p.Wrong(w, "a comparison (<, <=, >, >=, =)")
+	}
+}
+
+// String prints the condition as [ParseCondition] reads it.
+func (c Condition) String() string { return join(c.Query.String(), c.Cmp, c.Limit.String()) }
+
+// Reference returns the phase that the limit is relative to, or "".
+func (c Condition) Reference() string {
+	if c.Limit.Form != Ratio {
+		return ""
+	}
+	return cmp.Or(c.Limit.Of, "baseline")
+}
+
+// NeedsBaseline reports whether the condition measures the baseline.
+func (c Condition) NeedsBaseline() bool {
+	return c.Reference() == "baseline" || c.Name == Recover || c.Period == Phase("baseline")
+}
+
+// IsShare reports whether the limit is a percentage of the operations; see [Measurement.Share].
+func (c Condition) IsShare() bool { return c.IsOutcome() && c.Limit.Form == Percent }
+
+// Threshold returns the limit in the query's unit; a ratio as a factor, and a share in percent.
+func (c Condition) Threshold() float64 {
+	switch c.Limit.Form {
+	case Time:
+		return float64(c.Limit.Time)
+	case Ratio:
+		return c.Limit.Ratio.Factor()
+	case Number:
+		scale, _ := c.Series.units()
+		return c.Limit.Value * (c.Series.Scale * scale)
+	}
+	return c.Limit.Value
+}
+
+// Holds applies the comparison of a [Condition].
+func Holds(observed float64, comparison string, limit float64) bool {
+	switch comparison {
+	case "<":
+		return observed < limit
+	case "<=":
+		return observed <= limit
+	case ">":
+		return observed > limit
+	case ">=":
+		return observed >= limit
+	}
+	return observed == limit
+}

@@ -1,0 +1,91 @@
+package metric
+
+import (
+	"cmp"
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// A Gate is a query to compare between two targets, and optionally the allowed change: "p50(put) during f1 < +10%".
+type Gate struct {
+	Query
+	Cmp   string  // < or >; "" if there is no limit
+	Limit float64 // in percent; for outcomes, in percentage points of all operations
+
+	// Amount is set if the limit is a difference, such as +500ms. Limit is then in the query's unit.
+	Amount string
+}
+
+// ParseGate reads a gate with its limit. ops are as for [Parse].
+func ParseGate(text string, ops ...string) (g Gate, err error) {
+	p, err := NewParser("gate", text, ops)
+	if err != nil {
+		return g, err
+	}
+	if g.Query, err = p.query("<", ">"); err != nil {
+		return g, err
+	}
+	w := p.Take()
+	if w.Text != "<" && w.Text != ">" {
+		return g, p.Wrong(w, "< or >")
+	}
+	g.Cmp = w.Text
+	w = p.Peek()
+	if !g.setLimit(strings.Join(strings.Fields(p.Rest()), "")) {
+		if w.Text != "" {
+			w = Word{strings.TrimSpace(p.textFrom(w)), w.start, p.words[len(p.words)-1].end}
+		}
+		_, example := g.difference()
+		return g, p.Wrong(w, "a change from a to b, as in +10% or "+example)
+	}
+	return g, nil
+}
+
+// difference returns the form of a limit in the query's unit, if it can have one, and an example of a limit.
+func (q Query) difference() (Form, string) {
+	switch unit := q.Unit(); {
+	case q.IsOutcome() || unit == "%":
+		return "", "-5%"
+	case unit == "ns":
+		return Time, "+5ms"
+	case unit == "per_s":
+		return Rate, "-50/s"
+	case unit == "bytes":
+		return Size, "+10MiB"
+	case unit == "bytes_per_s":
+		return ByteRate, "+1MiB/s"
+	}
+	return Number, "+1"
+}
+
+// setLimit reads a signed percentage or amount, and reports whether it is one.
+func (g *Gate) setLimit(text string) bool {
+	if len(text) < 2 || !strings.Contains("+-", text[:1]) || strings.Contains("+-", text[1:2]) {
+		return false
+	}
+	if digits, ok := strings.CutSuffix(text, "%"); ok {
+		v, err := strconv.ParseFloat(digits, 64)
+		g.Limit = v
+		return err == nil && v > -100 && v <= 1e6
+	}
+	form, _ := g.difference()
+	l, err := parseLimit(form, text[1:])
+	if form == "" || err != nil {
+		return false
+	}
+	g.Amount = text
+	g.Limit = cmp.Or(l.Value, float64(l.Time))
+	if text[0] == '-' {
+		g.Limit = -g.Limit
+	}
+	return true
+}
+
+// String prints the gate as [ParseGate] reads it.
+func (g Gate) String() string {
+	if g.Cmp == "" {
+		return g.Query.String()
+	}
+	return join(g.Query.String(), g.Cmp, cmp.Or(g.Amount, fmt.Sprintf("%+g%%", g.Limit)))
+}

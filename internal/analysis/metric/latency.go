@@ -1,0 +1,75 @@
+package metric
+
+import (
+	"fmt"
+	"iter"
+	"math"
+	"slices"
+
+	"brownout/internal/stats"
+)
+
+func (m Metric) latency(src Source, policy Policy, spans []Span, words string) Measurement {
+	latencies := src.Latencies(m.Ops(), m.Service, spans)
+	need := max(policy.Latencies, 1)
+	var v float64
+	var n int64
+	switch q, ok := m.Quantile(); {
+	case ok:
+		v, n = quantile(latencies, q, policy.Exact)
+		if q < 1 {
+			need = max(need, int64(math.Round(policy.Tail/min(q, 1-q))))
+		}
+	case m.Name == TrimmedMean:
+		v, n = trimmedMean(latencies)
+	case src.Means != nil:
+		v, n = mean(src.Means(m.Ops(), m.Service, spans))
+	default:
+		v, n = mean(latencies)
+	}
+	if n < need {
+		return m.tooFew(n, need, words)
+	}
+	if !policy.Exact {
+		v = math.Round(v)
+	}
+	return Measurement{Value: v, N: n, Text: fmt.Sprintf("%s %s (n=%d)", Show(v, "ns"), words, n)}
+}
+
+func quantile(latencies iter.Seq[int64], q float64, exact bool) (v float64, n int64) {
+	if exact {
+		var all []float64
+		for ns := range latencies {
+			all = append(all, float64(ns))
+		}
+		return stats.Quantile(all, q), int64(len(all))
+	}
+	var h stats.Hist
+	for ns := range latencies {
+		h.Record(ns)
+	}
+	return float64(h.Quantile(q)), h.N()
+}
+
+// mean is endless if one latency is.
+func mean(latencies iter.Seq[int64]) (v float64, n int64) {
+	endless := false
+	for ns := range latencies {
+		v += float64(ns)
+		n++
+		endless = endless || ns == math.MaxInt64
+	}
+	if endless {
+		return math.MaxInt64, n
+	}
+	return v / float64(max(n, 1)), n
+}
+
+func trimmedMean(latencies iter.Seq[int64]) (v float64, n int64) {
+	all := slices.Sorted(latencies)
+	if len(all) == 0 {
+		return 0, 0
+	}
+	v, _ = mean(slices.Values(all[:max(1, len(all)*95/100)]))
+	return v, int64(len(all))
+}

@@ -1,0 +1,238 @@
+package metric
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// Form is the unit type of a limit.
+type Form string
+
+// Forms of a limit.
+const (
+	Time    Form = "duration" // 20ms
+	Ratio   Form = "ratio"    // 3x baseline
+	Percent Form = "percent"  // 1%
+	Count   Form = "count"    // 0
+	Rate    Form = "rate"     // 500/s
+)
+
+// A Limit is what a metric is compared with.
+type Limit struct {
+	Form  Form
+	Value float64        // value for Percent, Count and Rate
+	Time  time.Duration  // value for Time
+	Ratio quantity.Ratio // value for Ratio
+	Of    string         // reference phase of a Ratio: "fault", or "" for the baseline
+}
+
+func (l Limit) String() string {
+	switch l.Form {
+	case Time:
+		return quantity.Duration(l.Time)
+	case Ratio:
+		if l.Of != "" {
+			return strings.TrimSuffix(l.Ratio.String(), "baseline") + l.Of
+		}
+		return l.Ratio.String()
+	case Percent:
+		return quantity.Percent(l.Value)
+	case Rate:
+		return quantity.PerSecond(l.Value)
+	case Size:
+		return quantity.Size(int64(l.Value))
+	case ByteRate:
+		return quantity.ByteRate(int64(l.Value))
+	case Count, Number:
+		return strconv.FormatFloat(l.Value, 'f', -1, 64)
+	}
+	return ""
+}
+
+// Forms of a limit that only a series has.
+const (
+	Size     Form = "size"      // 1GiB
+	ByteRate Form = "byte rate" // 10MiB/s
+	Number   Form = "number"    // 0.5
+)
+
+// forms returns how the limit of a metric can be written.
+func (m Metric) forms() []Form {
+	switch m.Name {
+	case Throughput:
+		return []Form{Ratio, Rate}
+	case Errors, Unknown, Fails:
+		return []Form{Count, Percent}
+	case LeaderChanges:
+		return []Form{Count}
+	case Recover:
+		return []Form{Time}
+	}
+	return []Form{Time, Ratio}
+}
+
+// limit reads the rest of the sentence in one of the metric's forms.
+func (p *Parser) limit(m Metric) (Limit, error) {
+	from := p.Peek()
+	if from.Text == "" {
+		return Limit{}, p.Wrong(from, example(m))
+	}
+	last := from
+	var words []string
+	for w := p.Peek(); w.Text != ""; w = p.Peek() {
+		words = append(words, w.Text)
+		last = p.Take()
+	}
+	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
+	wrong := func(msg string) (Limit, error) { return Limit{}, p.Invalid(from, last, msg) }
+	for _, f := range m.forms() {
+		l, err := parseLimit(f, text)
+		if err == nil {
+			return l, nil
+		}
+		if e, ok := errors.AsType[*quantity.UnitError](err); ok && m.Name == Recover {
+			e.Near(5 * time.Second)
+		}
+		if len(m.forms()) == 1 {
+			return wrong(fmt.Sprintf("%v; expected %s", err, example(m)))
+		}
+	}
+	switch {
+	case strings.HasSuffix(last.Text, "baseline"):
+		if _, err := quantity.ParseRatio(text); err != nil {
+			return wrong(err.Error())
+		}
+		return wrong(fmt.Sprintf("%s is not compared with the baseline; expected %s", m.Name, example(m)))
+	case len(words) == 1 && (strings.HasSuffix(text, "%") || strings.HasSuffix(text, "x")):
+		if slices.Contains(m.forms(), Ratio) {
+			return wrong(fmt.Sprintf("%s has no reference; write %s", text, ofBaseline(text)))
+		}
+	}
+	if slices.Contains(m.forms(), Time) {
+		if _, err := quantity.ParseDuration(text); err != nil {
+			return wrong(err.Error() + "; expected " + example(m))
+		}
+	}
+	return wrong(fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, m.Name, example(m)))
+}
+
+func example(m Metric) string {
+	switch m.Name {
+	case Throughput:
+		return "a rate, or a share of the baseline or the fault phase, as in 500/s, 80% of baseline or 200% of fault"
+	case Errors, Unknown, Fails:
+		return "a count or a share, as in 0 or 1%"
+	case LeaderChanges:
+		return "a count, as in 0"
+	case Recover:
+		return "a duration, as in 5s"
+	}
+	return "a duration, or a multiple of the baseline or the fault phase, as in 20ms, 3x baseline or 0.5x fault"
+}
+
+func parseLimit(f Form, text string) (l Limit, err error) {
+	l.Form = f
+	switch f {
+	case Time:
+		l.Time, err = quantity.ParseDuration(text)
+	case Ratio:
+		if head, ok := strings.CutSuffix(strings.ToLower(text), " fault"); ok {
+			l.Of = "fault"
+			text = head + " baseline"
+		}
+		l.Ratio, err = quantity.ParseRatio(text)
+	case Size, ByteRate:
+		parse := map[Form]func(string) (int64, error){Size: quantity.ParseSize, ByteRate: quantity.ParseByteRate}[f]
+		var n int64
+		n, err = parse(text)
+		l.Value = float64(n)
+	case Number:
+		l.Value, err = parseNumber(text)
+	case Percent:
+		l.Value, err = quantity.ParsePercent(text)
+	case Count:
+		var n int64
+		n, err = quantity.ParseCount(text)
+		l.Value = float64(n)
+		if err == nil && n > 1<<53 {
+			err = fmt.Errorf("%s is too large", text)
+		}
+	case Rate:
+		var r quantity.Rate
+		r, err = quantity.ParseRate(text)
+		l.Value = r.PerS
+		if err == nil && r.OfMax != 0 {
+			err = fmt.Errorf("%s: a share of max cannot be a limit", text)
+		}
+	}
+	return l, err
+}
+
+// ofBaseline completes "3x" or "80%".
+func ofBaseline(text string) string {
+	if strings.HasSuffix(text, "x") {
+		return text + " baseline"
+	}
+	return text + " of baseline"
+}
+
+// form returns how the statistic's limit is written, and an example.
+func (s Series) form() (Form, string) {
+	switch rate := s.Stat == RateOf; {
+	case s.Unit == run.Nanoseconds && rate:
+		return Percent, "a share of the time, as in 50%"
+	case s.Unit == run.Nanoseconds:
+		return Time, "a duration, as in 10ms"
+	case s.Unit == run.Bytes && rate:
+		return ByteRate, "a rate of bytes, as in 10MiB/s"
+	case s.Unit == run.Bytes:
+		return Size, "a size, as in 512MiB"
+	case rate:
+		return Rate, "a rate, as in 100/s"
+	case s.Unit == run.Share:
+		return Percent, "a share, as in 10%"
+	}
+	return Number, "a number, as in 100"
+}
+
+// seriesLimit reads the rest of the sentence. A bare number is in the unit of a scraped series.
+func (p *Parser) seriesLimit(s Series) (Limit, error) {
+	form, example := s.form()
+	from := p.Peek()
+	if from.Text == "" {
+		return Limit{}, p.Wrong(from, example)
+	}
+	last := p.words[len(p.words)-1]
+	p.next = len(p.words)
+	text := strings.Join(strings.Fields(p.textFrom(from)), " ")
+	forms := []Form{form}
+	if s.Stat != CatchUp {
+		forms = append(forms, Ratio)
+		example = example + ", or a multiple of the baseline"
+	}
+	if s.Source == run.PrometheusSource {
+		forms = append(forms, Number)
+	}
+	for _, f := range forms {
+		if l, err := parseLimit(f, text); err == nil {
+			return l, nil
+		}
+	}
+	return Limit{}, p.Invalid(from, last, fmt.Sprintf("%q is not a valid limit for %s; expected %s", text, s, example))
+}
+
+func parseNumber(text string) (float64, error) {
+	if v, err := strconv.ParseFloat(text, 64); err == nil && !math.IsInf(v, 0) && !math.IsNaN(v) {
+		return v, nil
+	}
+	n, err := quantity.ParseCount(text)
+	return float64(n), err
+}

@@ -1,0 +1,237 @@
+package metric
+
+import (
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A Policy is the evidence that a command requires of one measurement. The zero value takes a single operation.
+type Policy struct {
+	Latencies int64   // operations for a statistic of latency
+	Tail      float64 // operations in the shorter tail of a percentile
+	Outcomes  int64   // operations for a count of outcomes
+	Due       int64   // scheduled operations for a throughput
+
+	UnverifiedRun bool // measure "in run" even if a fault was not verified
+	Exact         bool // keep the latencies in memory in place of a histogram, and do not round their statistics
+}
+
+// A Measurement is the value of a query in one run or trial. Comparisons and sweeps store it.
+type Measurement struct {
+	Value   float64 `json:"value"`             // in the query's unit
+	N       int64   `json:"n"`                 // operations or samples
+	Problem string  `json:"why,omitempty"`     // why there is no value
+	Idle    bool    `json:"idle,omitempty"`    // no value because no operation completed
+	TooFew  bool    `json:"too_few,omitempty"` // no value because N is too small
+	Queued  float64 `json:"queued,omitempty"`  // the part of the errors that a lack of clients explains
+
+	// Low and High are set if Value is an estimate, as from a histogram. With AtLeast, there is no upper bound.
+	Low     float64 `json:"low,omitempty"`
+	High    float64 `json:"high,omitempty"`
+	AtLeast bool    `json:"at_least,omitempty"`
+
+	Reason run.Reason `json:"-"` // of Problem
+	Text   string     `json:"-"` // the value with its period and its evidence
+}
+
+// Bounds returns the range of the true value.
+func (m Measurement) Bounds() (low, high float64) {
+	switch {
+	case m.AtLeast:
+		return m.Low, math.Inf(1)
+	case m.Low == m.High:
+		return m.Value, m.Value
+	}
+	return m.Low, m.High
+}
+
+// Share converts a count of outcomes to a percentage of the operations.
+func (m Measurement) Share() Measurement {
+	n := float64(max(m.N, 1))
+	m.Value = m.Value / n * 100
+	m.Queued = m.Queued / n * 100
+	return m
+}
+
+func missing(reason run.Reason, format string, a ...any) Measurement {
+	return Measurement{Reason: reason, Problem: fmt.Sprintf(format, a...)}
+}
+
+// Measure returns the query's value in a run. One that depends on an unverified fault has none.
+func (q Query) Measure(src Source, policy Policy) Measurement {
+	exempt := policy.UnverifiedRun && q.Period == Phase("run")
+	if reason, why := q.Unproven(src); why != "" && !exempt {
+		return missing(reason, "%s", why)
+	}
+	switch {
+	case q.Name == Recover:
+		return q.recovery(src)
+	case q.IsSeries() && src.Series == nil:
+		return missing(run.TooLittle, "the run's telemetry was not read")
+	case q.Series.Stat == CatchUp:
+		return q.catchUp(src)
+	}
+	spans, words := q.Spans(src)
+	switch {
+	case q.Op == "" || spans == nil:
+	case q.IsLatency() && q.Name != Mean:
+		if !src.Load.PerRequest {
+			return missing(run.NoPercentiles,
+				"%s is unknown: the load tool prints only the mean latency of each interval", q.Name)
+		}
+	case Total(spans) < src.Interval*19/10:
+		return missing(run.NoPercentiles, "the load tool prints a summary every %s, too seldom for the %s %s",
+			quantity.Time(src.Interval), quantity.Time(Total(spans)), words)
+	}
+	return q.Over(src, policy, spans, words)
+}
+
+// Over computes the statistic over spans in place of the query's period; words names them. It does not apply to a
+// query that counts from a heal.
+func (q Query) Over(src Source, policy Policy, spans []Span, words string) Measurement {
+	switch {
+	case Total(spans) == 0:
+		return missing(run.TooLittle, "the run has no such period (%s)", words)
+	case q.IsSeries():
+		return q.series(src, spans, words)
+	case q.IsLatency():
+		return q.latency(src, policy, spans, words)
+	case q.Name == Throughput:
+		return q.throughput(src, policy, spans, words)
+	case q.Name == LeaderChanges:
+		v := float64(src.LeaderChanges(q.Shard, spans))
+		return Measurement{Value: v, Text: plural(v, "leader change") + q.ofShard() + " " + words}
+	}
+	return q.outcomes(src, policy, spans, words)
+}
+
+func (m Metric) tooFew(n, need int64, words string) Measurement {
+	out := missing(run.TooLittle, "only %s %s; %s needs %d", m.Operations(n), words, m.Name, need)
+	out.N = n
+	out.TooFew = true
+	return out
+}
+
+// throughput counts the operations that succeeded within spans.
+func (m Metric) throughput(src Source, policy Policy, spans []Span, words string) Measurement {
+	length := Total(spans)
+	if src.Length != nil {
+		length = src.Length(spans)
+	}
+	if length <= 0 {
+		return missing(run.TooLittle, "no measurable time %s", words)
+	}
+	if policy.Due > 0 && src.Load.Adjustable { // a load tool sends nothing while it waits
+		if due := src.Count(m.Ops(), spans).All(); due < policy.Due {
+			return missing(run.TooLittle, "only %s due %s", m.Operations(due), words)
+		}
+	}
+	n := src.Completed(m.Ops(), spans)
+	rate := float64(n) / (float64(length) / 1e9)
+	return Measurement{Value: rate, N: n, Text: fmt.Sprintf("%s/s %s (n=%d)", quantity.Digits(rate), words, n)}
+}
+
+// outcomes counts errors, unknown or fails.
+func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) Measurement {
+	c := src.Count(m.Ops(), spans)
+	if c.All() < policy.Outcomes {
+		return m.tooFew(c.All(), policy.Outcomes, words)
+	}
+	if c.All() == 0 {
+		return missing(run.TooLittle, "no %soperation%s was due %s", opWord(m.Op), m.ofShard(), words)
+	}
+	out := Measurement{N: c.All()}
+	var what string
+	switch m.Name {
+	case Unknown:
+		out.Value = float64(c.Unknown)
+		what = "unknown outcome"
+	case Fails:
+		out.Value = float64(c.Fail)
+		what = "fail"
+	default:
+		out.Value = float64(c.Errors())
+		out.Queued = float64(c.Queued)
+		what = "error"
+	}
+	out.Text = fmt.Sprintf("%s of %d operations%s %s", plural(out.Value, what), c.All(), m.ofShard(), words)
+	if m.Name == Errors && c.Late > 0 {
+		out.Text += fmt.Sprintf(" (%d answered after the timeout)", c.Late)
+	}
+	return out
+}
+
+// recovery returns the slowest recovery from the query's faults, or a lower bound if the run ended before one.
+func (q Query) recovery(src Source) Measurement {
+	if _, ok := src.Phase("baseline"); !ok {
+		return missing(run.TooLittle, "the run has no baseline to measure recovery against")
+	}
+	whole, _ := src.Phase("run")
+	faults := q.Faults(src) // not empty: the query is proven
+	out := Measurement{N: int64(len(faults))}
+	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
+		left := max(0, whole.End-src.end(faults[i]))
+		out.Value = float64(left)
+		out.Low = out.Value
+		out.AtLeast = true
+		out.Text = fmt.Sprintf("%s had not recovered when the run ended %s after the heal",
+			faults[i].ID, quantity.Time(left))
+		return out
+	}
+	slowest := slices.MaxFunc(faults, func(a, b Fault) int { return cmp.Compare(a.Recovery, b.Recovery) })
+	after := "immediately"
+	if slowest.Recovery > 0 {
+		after = quantity.Time(slowest.Recovery)
+	}
+	out.Value = float64(slowest.Recovery)
+	out.Text = fmt.Sprintf("%s: back to baseline %s after the heal", slowest.ID, after)
+	return out
+}
+
+func (q Query) catchUp(src Source) Measurement {
+	r := src.CatchUp(q.Series, slices.DeleteFunc(q.Faults(src), func(f Fault) bool { return f.End <= 0 }))
+	if r.Problem != "" {
+		return missing(run.TooLittle, "%s", r.Problem)
+	}
+	out := r.measurement(1)
+	out.Text = fmt.Sprintf("%s on %s", Show(r.Value, "ns"), r.Of)
+	if out.AtLeast {
+		out.Text = fmt.Sprintf("unknown: %s was still behind the leader %s after the heal", r.Of, Show(r.Value, "ns"))
+	}
+	return out
+}
+
+func (q Query) series(src Source, spans []Span, words string) Measurement {
+	r := src.Series(q.Series, spans)
+	if sum := r.Value + r.Low; math.IsNaN(sum) || math.IsInf(sum, 0) {
+		r.Problem = cmp.Or(r.Problem, "its value is not finite")
+	}
+	if r.Problem != "" {
+		return missing(run.TooLittle, "no data for %s %s: %s", q.Series, words, r.Problem)
+	}
+	scale, unit := q.Series.units()
+	out := r.measurement(scale)
+	value := Show(out.Value, unit)
+	if r.Of != "" {
+		value += " on " + r.Of
+	}
+	out.Text = fmt.Sprintf("%s %s (%d %s)", value, words, r.N, r.What)
+	return out
+}
+
+func (r Reading) measurement(scale float64) Measurement {
+	out := Measurement{Value: r.Value * scale, N: r.N, AtLeast: math.IsInf(r.High, 1)}
+	if r.Low == r.High {
+		return out
+	}
+	out.Low = r.Low * scale
+	if !out.AtLeast {
+		out.High = r.High * scale
+	}
+	return out
+}

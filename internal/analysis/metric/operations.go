@@ -1,0 +1,67 @@
+package metric
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/nearest"
+	"brownout/internal/plan"
+)
+
+// All selects the scheduled operations of every kind.
+const All = "all"
+
+// Operations returns the names that a metric can select in a load: those of its mixes, and its workload's background
+// operations.
+func Operations(l plan.Load) []string {
+	names := l.Kinds()
+	for _, row := range history.Kinds {
+		if row.Background && row.Kind.In(l.Kind) {
+			names = append(names, string(row.Kind))
+		}
+	}
+	return names
+}
+
+// builtinOps returns the operations of all built-in workloads.
+func builtinOps() (names []string) {
+	for _, row := range history.Kinds {
+		names = append(names, string(row.Kind))
+	}
+	return names
+}
+
+// opNamed returns the operation that a word names, in the load's spelling, or "". An operation of another workload
+// parses, so that [Query.Check] can say that this one lacks it.
+func (p *Parser) opNamed(text string) string {
+	for _, name := range slices.Concat(p.ops, builtinOps(), []string{All, string(history.ToolRequest)}) {
+		if strings.EqualFold(name, text) {
+			return name
+		}
+	}
+	return ""
+}
+
+// op reads the operation of a statistic.
+func (p *Parser) op(statistic string) (string, error) {
+	w := p.Take()
+	if name := p.opNamed(w.Text); name != "" {
+		return name, nil
+	}
+	known := p.ops
+	if known == nil {
+		known = builtinOps()
+	}
+	known = append(slices.Clip(known), All)
+	return "", p.hinted(w, OneOf(known), opHint(statistic, w.Text, known))
+}
+
+// opHint suggests the operation that a word stands for, or returns "".
+func opHint(statistic, text string, known []string) string {
+	if op := nearest.Word(text, known); op != "" {
+		return fmt.Sprintf("did you mean %s(%s)?", statistic, op)
+	}
+	return ""
+}

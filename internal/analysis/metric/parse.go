@@ -1,0 +1,208 @@
+package metric
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/plan"
+)
+
+// Parse reads a query alone. ops are the [Operations] of the load, which may have names of the user's.
+func Parse(text string, ops ...string) (Query, error) {
+	p, err := NewParser("metric", text, ops)
+	if err != nil {
+		return Query{}, err
+	}
+	q, err := p.query("the end of the metric")
+	return q, cmp.Or(err, p.End())
+}
+
+// AtQuery reports whether the first word is meant to begin a query.
+func (p *Parser) AtQuery() bool {
+	first := canonical(p.Peek().Text)
+	return slices.Contains(FirstWords(), first) || Metric{Name: first}.IsLatency() || looksLikeSeries(first)
+}
+
+func looksLikeSeries(name string) bool {
+	return name == Fsync || ownSeries(name) != nil || strings.Count(name, "_") > 3
+}
+
+// query = ( metric | telemetry ) [period]. follow are the words that may come next.
+func (p *Parser) query(follow ...string) (q Query, err error) {
+	switch first := p.Peek(); {
+	case !p.AtQuery():
+		err = p.Wrong(first, OneOf(FirstWords()), FirstWords()...)
+	case p.aboutSeries():
+		q.Series, err = p.telemetry()
+	case !slices.Contains(FirstWords(), first.Text) && looksLikeSeries(first.Text):
+		err = p.Invalid(first, first, "a series needs a statistic, as in max("+first.Text+")")
+	default:
+		q.Metric, err = p.metric()
+	}
+	if err != nil {
+		return q, err
+	}
+	if !q.FromHeal() {
+		q.Period, err = p.Period(follow...)
+	} else if w := p.Peek(); p.Accept("during", "in") {
+		err = p.Invalid(w, w, "time_to_recover counts from the heal; it takes no period")
+	}
+	return q, err
+}
+
+// isFault reports whether s is the id of a fault (f1), a load entry (l1) or an action (a1).
+func isFault(s string) bool {
+	if s == "" || !strings.Contains("fla", s[:1]) {
+		return false
+	}
+	i, err := strconv.Atoi(s[1:])
+	return err == nil && i > 0 && i < 10_000 && s[1:] == strconv.Itoa(i)
+}
+
+// Reserved reports whether a word has a meaning after "during", so that it cannot name an entry of the timeline.
+func Reserved(word string) bool {
+	return isFault(word) || slices.Contains(phases, word) || slices.Contains(kinds(), word) ||
+		slices.Contains(compares, word) || word == plan.LoadKind
+}
+
+// isName reports whether a word can be the name of an entry of the timeline. The scenario knows which names exist.
+func isName(word string) bool {
+	return word != "" && word[0] >= 'a' && word[0] <= 'z' && !Reserved(word) &&
+		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
+}
+
+// metric = [ "service" | "response" ] quantile [ "(" op ")" ] { "of" ( "service" | "response" | shard ) }
+// | counter [ "(" op ")" ] [ "of" shard ] | "leader_changes" [ "of" shard ] | "time_to_recover" "(" fault ")".
+// shard = "shard" number.
+func (p *Parser) metric() (Metric, error) {
+	var m Metric
+	clock := p.Peek()
+	timed := p.Accept("service", "response")
+	m.Service = timed && clock.Text == "service"
+	w := p.Take()
+	m.Name = canonical(w.Text)
+	switch {
+	case timed && !m.IsLatency():
+		return m, p.Wrong(w, OneOf(latencies), latencies...)
+	case m.Name == LeaderChanges:
+		return m, p.of(&m, true)
+	case m.Name == Recover:
+		name, err := p.argument("a fault's kind or id, as in time_to_recover(disk.delay)", true, p.fault)
+		m.Fault = name
+		return m, err
+	}
+	op, err := p.argument("an operation", false, func() (string, error) { return p.op(w.Text) })
+	if err != nil {
+		return m, err
+	}
+	m.Op = All
+	if op != "" {
+		m.Op = op
+	}
+	return m, p.of(&m, timed || !m.IsLatency())
+}
+
+// of reads what narrows a metric: a shard, and where the clock is not told yet,
+// service or response.
+func (p *Parser) of(m *Metric, timed bool) error {
+	for p.Accept("of") {
+		w := p.Take()
+		switch {
+		case w.Text == "shard" && m.Shard == "":
+			n := p.Take()
+			if v, err := strconv.Atoi(n.Text); err != nil || v < 0 || strconv.Itoa(v) != n.Text {
+				return p.Wrong(n, "a shard's number, as in of shard 1")
+			}
+			m.Shard = n.Text
+		case w.Text == "shard":
+			return p.Invalid(w, w, "the shard is given twice")
+		case timed && (w.Text == "service" || w.Text == "response"):
+			if m.IsLatency() {
+				return p.Invalid(w, w, "service or response is given twice")
+			}
+			return p.Wrong(w, "a shard, as in of shard 1", "shard")
+		case w.Text == "service" || w.Text == "response":
+			timed = true
+			m.Service = w.Text == "service"
+		case timed:
+			return p.Wrong(w, "a shard, as in of shard 1", "shard")
+		default:
+			return p.Wrong(w, "service, response or a shard, as in of shard 1", "service", "response", "shard")
+		}
+	}
+	return nil
+}
+
+// argument = "(" word ")".
+func (p *Parser) argument(expected string, required bool, read func() (string, error)) (string, error) {
+	open := p.Peek()
+	if !p.Accept("(") {
+		if required {
+			return "", p.Wrong(open, "( and "+expected)
+		}
+		return "", nil
+	}
+	name, err := read()
+	if err != nil {
+		return "", err
+	}
+	if w := p.Peek(); !p.Accept(")") {
+		return "", p.Wrong(w, ")")
+	}
+	return name, nil
+}
+
+// fault = kind | name | [ "fault" | "load" | "action" ] id.
+func (p *Parser) fault() (string, error) {
+	w := p.Take()
+	if slices.Contains([]string{"fault", plan.LoadKind, "action"}, w.Text) && isFault(p.Peek().Text) {
+		w = p.Take()
+	}
+	if slices.Contains(kinds(), w.Text) || w.Text == plan.LoadKind || isFault(w.Text) || isName(w.Text) {
+		return w.Text, nil
+	}
+	return "", p.Wrong(w, "a fault's kind ("+strings.Join(kinds(), ", ")+") or id (f1)", kinds()...)
+}
+
+func kinds() []string {
+	var names []string
+	for _, k := range plan.Kinds {
+		names = append(names, k.Name)
+	}
+	for _, k := range plan.ActionKinds {
+		names = append(names, k.Name)
+	}
+	return names
+}
+
+// Period = "during" ( fault | phase ) | "in" phase, or nothing. What may follow
+// it is named in the error for a word that is neither.
+func (p *Parser) Period(follow ...string) (Period, error) {
+	w := p.Peek()
+	switch {
+	case p.Accept("during"):
+		name := p.Peek()
+		phase := slices.Contains(phases, name.Text)
+		if phase && !(name.Text == "fault" && p.next+1 < len(p.words) && isFault(p.words[p.next+1].Text)) {
+			p.Take()
+			return Phase(name.Text), nil
+		}
+		fault, err := p.fault()
+		if err != nil {
+			return Period{}, p.Wrong(name, "a fault ("+strings.Join(kinds(), ", ")+", or f1) or a phase ("+
+				strings.Join(phases, ", ")+")", append(kinds(), phases...)...)
+		}
+		return Period{DuringFault, fault}, nil
+	case p.Accept("in"):
+		name := p.Take()
+		if !slices.Contains(phases, name.Text) {
+			return Period{}, p.Wrong(name, "a phase ("+strings.Join(phases, ", ")+")", phases...)
+		}
+		return Phase(name.Text), nil
+	case w.Text == "" || slices.Contains(follow, w.Text) || isCompare([]rune(w.Text)[0]):
+		return Period{}, nil
+	}
+	return Period{}, p.Wrong(w, "during, in or "+OneOf(follow), append(follow, "during", "in")...)
+}

@@ -1,0 +1,43 @@
+package metric
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"brownout/internal/quantity"
+)
+
+// A Precision is a query and the requested width of its confidence interval: the until of a sweep.
+type Precision struct {
+	Query
+	Reference string  // the phase whose value divides the query's, or ""
+	Within    float64 // half the width, in percent
+}
+
+// ParsePrecision reads "p50(put) ±5%" or "p50(put) / baseline ±5%". ops are as for [Parse].
+func ParsePrecision(text string, ops ...string) (p Precision, err error) {
+	query, share, ok := strings.Cut(strings.NewReplacer("+/-", "±", "+-", "±").Replace(text), "±")
+	if !ok {
+		return p, errors.New("until needs the width of the confidence interval")
+	}
+	if p.Within, err = quantity.ParsePercent(strings.TrimSpace(share)); err != nil {
+		return p, err
+	}
+	if p.Within == 0 {
+		return p, fmt.Errorf("a confidence interval of ±%s cannot be reached", share)
+	}
+	if i := strings.LastIndex(query, "/"); i >= 0 { // a label may have a slash too
+		if phase := strings.ToLower(strings.TrimSpace(query[i+1:])); phase == "baseline" || phase == "fault" {
+			p.Reference = phase
+			query = query[:i]
+		}
+	}
+	if p.Query, err = Parse(query, ops...); err != nil {
+		return p, err
+	}
+	if p.Reference != "" && (p.FromHeal() || p.IsOutcome() || p.Name == LeaderChanges) {
+		return p, fmt.Errorf("%s is not compared with a phase; remove / %s", p.Subject(), p.Reference)
+	}
+	return p, nil
+}

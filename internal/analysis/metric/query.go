@@ -1,0 +1,151 @@
+// Package metric is the grammar, the validator and the evaluator of metrics, for every command.
+//
+// A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation and a sweep's limit ([Condition]),
+// a regression gate ([Gate]) and a sweep's until ([Precision]) are a query and a suffix. Before a run, [Query.Check]
+// says what the scenario cannot measure, and [Query.Refusal] what a command cannot use. Afterwards [Query.Measure]
+// computes the value from a [Source], which the judge builds. The package uses no files and no clock.
+package metric
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+)
+
+// A Query is a statistic over a period. Either Metric or Series is set. Equivalent queries compare equal and print the
+// same.
+type Query struct {
+	Metric
+	Series Series
+	Period Period
+}
+
+// Of returns the query of a statistic of one kind of operation, or of [All].
+func Of(statistic, op string, period Period) Query {
+	return Query{Metric: Metric{Name: statistic, Op: op}, Period: period}
+}
+
+// In returns the same statistic over a phase.
+func (q Query) In(phase string) Query {
+	q.Period = Phase(phase)
+	return q
+}
+
+// String prints the query as [Parse] reads it.
+func (q Query) String() string { return join(q.Subject(), q.Period.String()) }
+
+// Subject prints the query without its period.
+func (q Query) Subject() string {
+	if q.IsSeries() {
+		return q.Series.String()
+	}
+	return q.Metric.String()
+}
+
+// IsSeries reports whether the query is about telemetry.
+func (q Query) IsSeries() bool { return q.Series.Stat != "" }
+
+// FromHeal reports whether the query is a time that counts from a heal. It has no period and no baseline value.
+func (q Query) FromHeal() bool { return q.Name == Recover || q.Series.Stat == CatchUp }
+
+// MayBeZero reports whether 0 is a usual value, so that logarithms and geometric means do not apply.
+func (q Query) MayBeZero() bool {
+	return !q.IsLatency() && q.Name != Throughput && q.Series.Name != Fsync
+}
+
+// Entry returns the id, kind or name of the timeline entry that the query names, or "".
+func (q Query) Entry() string {
+	if q.Period.Place == DuringFault {
+		return q.Period.Name
+	}
+	return cmp.Or(q.Fault, q.Series.After)
+}
+
+// Unit returns the unit of the query's values: ns, per_s, count, bytes, bytes_per_s or %.
+func (q Query) Unit() string {
+	switch {
+	case q.IsSeries():
+		_, unit := q.Series.units()
+		return unit
+	case q.Name == Throughput:
+		return "per_s"
+	case q.IsOutcome() || q.Name == LeaderChanges:
+		return "count"
+	}
+	return "ns"
+}
+
+// A Metric is a statistic of the operations or the events of a run.
+type Metric struct {
+	Name    string // p95, mean, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
+	Op      string // get, put, ..., all; "" where it has no meaning
+	Service bool   // latency counts from the send time instead of the due time
+	Shard   string // only operations on keys of this shard, or its leaders; "" for all
+	Fault   string // fault kind or id, for time_to_recover
+}
+
+// A Place distinguishes a period that is a phase from one that is a fault.
+type Place string
+
+// Places.
+const (
+	InPhase     Place = "in"     // warmup, baseline, fault, fixed, recovery, run
+	DuringFault Place = "during" // a kind or an id
+)
+
+// A Period is the time window of a metric. The zero value is the fault phase: from the first fault's start to the last
+// one's end, or to the first fix.
+type Period struct {
+	Place Place
+	Name  string
+}
+
+// Phase returns the period of a phase; that of the faults is the default.
+func Phase(name string) Period {
+	if name == "fault" {
+		return Period{}
+	}
+	return Period{InPhase, name}
+}
+
+var phases = []string{"warmup", "baseline", "fault", "fixed", "recovery", "run"}
+
+// BeforeFaults reports whether the period ends before the first fault.
+func (p Period) BeforeFaults() bool { return p == Phase("baseline") || p == Phase("warmup") }
+
+// join joins the words that are not empty.
+func join(words ...string) string {
+	return strings.Join(slices.DeleteFunc(words, func(w string) bool { return w == "" }), " ")
+}
+
+func (m Metric) String() string {
+	var b strings.Builder
+	if m.Service {
+		b.WriteString("service ")
+	}
+	b.WriteString(m.Name)
+	switch {
+	case m.Fault != "":
+		b.WriteString("(" + m.Fault + ")")
+	case m.Op != "" && m.Op != All:
+		b.WriteString("(" + m.Op + ")")
+	}
+	return b.String() + m.ofShard()
+}
+
+func (m Metric) ofShard() string {
+	if m.Shard == "" {
+		return ""
+	}
+	return " of shard " + m.Shard
+}
+
+// Ops returns the operations that the metric selects.
+func (m Metric) Ops() Ops { return Ops{m.Op, m.Shard} }
+
+func (p Period) String() string {
+	if p.Name == "" {
+		return ""
+	}
+	return string(p.Place) + " " + p.Name
+}

@@ -1,0 +1,215 @@
+package metric
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"brownout/internal/nearest"
+)
+
+// MaxLength bounds a sentence, in bytes.
+const MaxLength = 500
+
+// An Error is a syntax error.
+type Error struct {
+	Text  string // the whole text
+	Start int    // offset of the offending word, in characters
+	Width int    // length of that word, in characters; at least 1
+	Msg   string // what is wrong and what was expected
+	Hint  string // suggested fix; may be empty
+}
+
+// Error prints the sentence with a caret under the word.
+func (e *Error) Error() string {
+	s := fmt.Sprintf("%s\n  %s\n  %s%s", e.Msg, e.Text, strings.Repeat(" ", e.Start), strings.Repeat("^", e.Width))
+	if e.Hint != "" {
+		s += " " + e.Hint
+	}
+	return s
+}
+
+// A Word is a token and its position, in characters.
+type Word struct {
+	Text       string // in lower case
+	start, end int
+}
+
+// A Parser reads a text word by word. Package expect continues the grammar with it. All its errors are [*Error].
+type Parser struct {
+	what  string // names the text in errors
+	text  string
+	ops   []string // of the load; nil if it is unknown
+	words []Word
+	next  int
+}
+
+// NewParser splits a text into words. what names the text in errors, and ops are the load's [Operations].
+func NewParser(what, text string, ops []string) (*Parser, error) {
+	p := &Parser{what: what, text: text, ops: ops}
+	return p, p.scan()
+}
+
+// scan cuts the text into words; parentheses and comparisons are words of their own.
+func (p *Parser) scan() error {
+	if len(p.text) > MaxLength {
+		return &Error{
+			Text: p.text[:20] + "...", Width: 1,
+			Msg: fmt.Sprintf("the %s has %d bytes; the limit is %d", p.what, len(p.text), MaxLength),
+		}
+	}
+	if !utf8.ValidString(p.text) {
+		return &Error{Text: strings.ToValidUTF8(p.text, "?"), Width: 1, Msg: "not valid UTF-8"}
+	}
+	runes := []rune(p.text)
+	for i := 0; i < len(runes); {
+		start := i
+		switch r := runes[i]; {
+		case unicode.IsSpace(r):
+			i++
+			continue
+		case unicode.IsControl(r):
+			return &Error{Text: p.text, Start: i, Width: 1, Msg: fmt.Sprintf("unexpected character %q", r)}
+		case strings.ContainsRune("(),", r):
+			i++
+		case isCompare(r):
+			for i < len(runes) && isCompare(runes[i]) {
+				i++
+			}
+		default:
+			for i < len(runes) && !endsWord(runes[i]) {
+				if runes[i] == '{' {
+					i = labelsEnd(runes, i) - 1
+				}
+				i++
+			}
+		}
+		p.words = joinPercentile(append(p.words, Word{strings.ToLower(string(runes[start:i])), start, i}))
+	}
+	return nil
+}
+
+func endsWord(r rune) bool {
+	return strings.ContainsRune("(),", r) || isCompare(r) || unicode.IsControl(r) || unicode.IsSpace(r)
+}
+
+func isCompare(r rune) bool { return strings.ContainsRune("<>=!≤≥", r) }
+
+// Peek returns the next word; at the end an empty one behind the last.
+func (p *Parser) Peek() Word {
+	if p.next < len(p.words) {
+		return p.words[p.next]
+	}
+	end := utf8.RuneCountInString(strings.TrimRight(p.text, " "))
+	return Word{"", end, end + 1}
+}
+
+// Take returns the next word and moves past it.
+func (p *Parser) Take() Word {
+	w := p.Peek()
+	p.next++
+	return w
+}
+
+// Accept takes the next word if it is one of words.
+func (p *Parser) Accept(words ...string) bool {
+	if w := p.Peek(); w.Text != "" && slices.Contains(words, w.Text) {
+		p.next++
+		return true
+	}
+	return false
+}
+
+// Wrong makes the error for w where one of words was expected. known are more
+// words to suggest from.
+func (p *Parser) Wrong(w Word, expected string, known ...string) error {
+	e := &Error{Text: p.text, Start: w.start, Width: max(1, w.end-w.start)}
+	if w.Text == "" {
+		e.Msg = "the " + p.what + " is incomplete; expected " + expected
+		return e
+	}
+	e.Msg = fmt.Sprintf("unexpected %q; expected %s", w.Text, expected)
+	digits := strings.TrimPrefix(w.Text, "p")
+	if slices.Contains(known, "p99") && digits != "" && strings.Trim(digits, "0123456789.") == "" {
+		e.Hint = "a percentile is above p0 and at most p100" // the nearest spelling would be another percentile
+		return e
+	}
+	e.Hint = nearest.Hint(w.Text, known)
+	return e
+}
+
+// hinted is [Parser.Wrong] with a given hint.
+func (p *Parser) hinted(w Word, expected, hint string) error {
+	e := p.Wrong(w, expected).(*Error)
+	e.Hint = hint
+	return e
+}
+
+// Invalid makes the error for w, which was understood and is wrong.
+func (p *Parser) Invalid(from, to Word, msg string) error {
+	return &Error{Text: p.text, Start: from.start, Width: max(1, to.end-from.start), Msg: msg}
+}
+
+// Phrase takes exactly these words.
+func (p *Parser) Phrase(words ...string) error {
+	for _, want := range words {
+		if w := p.Peek(); !p.Accept(want) {
+			return p.Wrong(w, fmt.Sprintf("%q, as in %q", want, strings.Join(words, " ")), want)
+		}
+	}
+	return nil
+}
+
+func (p *Parser) textFrom(w Word) string { return string([]rune(p.text)[w.start:]) }
+
+// OneOf joins words as "a, b or c".
+func OneOf(words []string) string {
+	if len(words) < 2 {
+		return strings.Join(words, "")
+	}
+	return strings.Join(words[:len(words)-1], ", ") + " or " + words[len(words)-1]
+}
+
+// labelsEnd returns the index after the labels that open at runes[i], or the end of runes.
+func labelsEnd(runes []rune, i int) int {
+	for quoted := false; i < len(runes); i++ {
+		switch r := runes[i]; {
+		case r == '\\' && quoted:
+			i++
+		case r == '"':
+			quoted = !quoted
+		case r == '}' && !quoted:
+			return i + 1
+		}
+	}
+	return len(runes)
+}
+
+// Rest takes all remaining words, and returns them as they were written.
+func (p *Parser) Rest() string {
+	if p.next >= len(p.words) {
+		return ""
+	}
+	text := strings.TrimSpace(p.textFrom(p.Peek()))
+	p.next = len(p.words)
+	return text
+}
+
+// End returns an error if a word remains.
+func (p *Parser) End() error {
+	if w := p.Peek(); w.Text != "" {
+		return p.Wrong(w, "the end of the "+p.what)
+	}
+	return nil
+}
+
+// joinPercentile turns k6's spelling of a percentile, p(95), into one word if the words end with it.
+func joinPercentile(words []Word) []Word {
+	n := len(words) - 4
+	if n < 0 || words[n].Text != "p" || words[n+1].Text != "(" || words[n+3].Text != ")" {
+		return words
+	}
+	return append(words[:n], Word{"p" + words[n+2].Text, words[n].start, words[n+3].end})
+}

@@ -1,0 +1,277 @@
+package metric
+
+import (
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"brownout/internal/nearest"
+	"brownout/internal/run"
+)
+
+// Fsync names the latencies of the nodes' fsyncs, which telemetry has as a histogram.
+const Fsync = "fsync"
+
+// A Series is a statistic of a telemetry series.
+type Series struct {
+	Stat   string // a percentile, max, mean, min, last, rate, increase or time_to_catch_up
+	Text   string // the series as written
+	Source string // as in [run.Sample]
+	Name   string // in the samples; a scraped series may have labels
+	Nodes  string // selector; "" for all nodes
+	After  string // fault kind, id or name, for time_to_catch_up; "" for all
+
+	Unit    run.Unit
+	Scale   float64 // converts a value in the samples to Unit
+	Counter bool    // known to be cumulative
+}
+
+func (s Series) String() string {
+	switch {
+	case s.Stat == CatchUp && s.Nodes == "":
+		return s.Stat + "(" + s.After + ")"
+	case s.Stat == CatchUp && s.After != "":
+		return s.Stat + "(" + s.Nodes + ") after " + s.After
+	case s.Stat == CatchUp:
+		return s.Stat + "(" + s.Nodes + ")"
+	case s.Nodes != "":
+		return s.Stat + "(" + s.Text + ") of " + s.Nodes
+	}
+	return s.Stat + "(" + s.Text + ")"
+}
+
+// Quantile returns the statistic's quantile, from 0 to 1; ok is false unless it is a percentile, max or min.
+func (s Series) Quantile() (q float64, ok bool) {
+	if s.Stat == Min {
+		return 0, true
+	}
+	return Metric{Name: s.Stat}.Quantile()
+}
+
+// SeriesNames returns the names of brownout's own series.
+func SeriesNames() []string { return slices.Clone(seriesNames()) }
+
+var seriesNames = sync.OnceValue(func() []string {
+	names := []string{Fsync}
+	for _, m := range run.AllMetrics() {
+		for _, name := range m.Names() {
+			name = strings.ReplaceAll(name, "#", "1")
+			names = append(names, name, m.Source+"."+name)
+		}
+	}
+	slices.Sort(names)
+	return slices.Compact(names)
+})
+
+// ownSeries returns the series of brownout that a word can mean. The source and the unit may be left out.
+func ownSeries(word string) (found []run.Metric) {
+	source, name, qualified := strings.Cut(word, ".")
+	if !qualified {
+		name = word
+	}
+	var sources []string
+	for _, m := range run.AllMetrics() {
+		if !slices.Contains(sources, m.Source) && (!qualified || m.Source == source) {
+			sources = append(sources, m.Source)
+		}
+	}
+	for _, suffix := range []string{"", "_ns", "_bytes"} {
+		for _, source := range sources {
+			if m, ok := run.MetricNamed(source, name+suffix); ok && !strings.Contains(name, "#") {
+				m.Name = name + suffix
+				found = append(found, m)
+			}
+		}
+		if found != nil {
+			break
+		}
+	}
+	return found
+}
+
+var scrapedName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-zA-Z_:][a-zA-Z0-9_:]*$`) })
+
+// aboutSeries reports whether the text is about telemetry, and not about operations. An operation of the load hides a
+// series of the same name, which its source then selects: replication.lag.
+func (p *Parser) aboutSeries() bool {
+	stat := canonical(p.Peek().Text)
+	if stat == CatchUp || slices.Contains(statistics, stat) {
+		return true
+	}
+	if !(Metric{Name: stat}).IsLatency() || stat == TrimmedMean || len(p.words) < 3 || p.words[1].Text != "(" {
+		return false
+	}
+	name := p.words[2].Text
+	if p.opNamed(name) != "" {
+		return false
+	}
+	if nearest.Word(name, slices.Concat(p.ops, builtinOps())) != "" { // write means put, not write_bytes
+		trial := *p
+		trial.next = 2
+		return trial.seriesName(&Series{Stat: stat}) == nil
+	}
+	return strings.ContainsAny(name, "_:.{") || ownSeries(name) != nil || name == RateOf ||
+		nearest.Word(name, append(SeriesNames(), "memory")) != ""
+}
+
+// telemetry = stat "(" series [nodes] ")" [nodes] | "time_to_catch_up" "(" ( selector | fault ) ")" [ "after" fault ].
+// nodes = ( "of" | "on" ) selector.
+func (p *Parser) telemetry() (s Series, err error) {
+	s = Series{Stat: canonical(p.Take().Text), Scale: 1}
+	if w := p.Peek(); !p.Accept("(") {
+		return s, p.Wrong(w, "( and a series, as in max(lag), or a node, as in time_to_catch_up(n3)")
+	}
+	if s.Stat == CatchUp {
+		err = p.catchUp(&s)
+	} else {
+		err = p.series(&s)
+	}
+	return s, err
+}
+
+func (p *Parser) catchUp(s *Series) (err error) {
+	s.Source = run.ReplicationSource
+	s.Unit = run.Nanoseconds
+	if w := p.Peek().Text; isFault(w) || slices.Contains(kinds(), w) {
+		s.After = p.Take().Text
+	} else if s.Nodes, err = p.selector(); err != nil {
+		return err
+	}
+	if w := p.Peek(); !p.Accept(")") {
+		return p.Wrong(w, ")")
+	}
+	if s.After == "" && p.Accept("after") {
+		s.After, err = p.fault()
+	}
+	if w := p.Peek(); err == nil && p.Accept("during", "in") {
+		return p.Invalid(w, w, "time_to_catch_up counts from the heal; it takes no period, only after f1")
+	}
+	return err
+}
+
+func (p *Parser) series(s *Series) (err error) {
+	if err = p.seriesName(s); err != nil {
+		return err
+	}
+	if p.Accept("of", "on") {
+		if s.Nodes, err = p.selector(); err != nil {
+			return err
+		}
+	}
+	if w := p.Peek(); !p.Accept(")") {
+		return p.Wrong(w, ")")
+	}
+	if s.Nodes == "" && p.Accept("of", "on") {
+		s.Nodes, err = p.selector()
+	}
+	return err
+}
+
+// selector reads terms and commas. The scenario validates them, because it knows the nodes.
+func (p *Parser) selector() (string, error) {
+	var words []string
+	ends := []string{"after", "in", "during"}
+	for w := p.Peek().Text; w == "," || isName(w) && !slices.Contains(ends, w); w = p.Peek().Text {
+		words = append(words, p.Take().Text)
+	}
+	if words == nil {
+		return "", p.Wrong(p.Peek(), "nodes, as in n3, leader or followers")
+	}
+	return strings.ReplaceAll(strings.Join(words, " "), " , ", ","), nil
+}
+
+func (p *Parser) seriesName(s *Series) error {
+	w := p.Take()
+	s.Text = w.Text
+	_, percentile := s.Quantile()
+	extreme := s.Stat == Max || s.Stat == Min
+	ofGauge := percentile && !extreme || s.Stat == Mean
+	change := s.Stat == RateOf || s.Stat == Increase
+	switch own := ownSeries(w.Text); {
+	case w.Text == Fsync && (change || s.Stat == Last):
+		return p.Invalid(w, w, "fsync is a latency; for the number of fsyncs, write "+s.Stat+"(device.fsync_count)")
+	case w.Text == Fsync:
+		s.Source = run.DeviceSource
+		s.Name = Fsync
+		s.Unit = run.Nanoseconds
+	case w.Text == RateOf:
+		return p.Invalid(w, w, "statistics cannot be nested; write rate(SERIES) with a period")
+	case own == nil && p.opNamed(w.Text) != "":
+		return p.Invalid(w, w, fmt.Sprintf("%s applies to telemetry; for an operation, write throughput(%s) or a "+
+			"percentile such as p50(%[2]s)", s.Stat, w.Text))
+	case len(own) > 1:
+		var names []string
+		for _, m := range own {
+			name := m.Source + "." + m.Name
+			if m.Kind == run.Counter && ofGauge {
+				name = "rate(" + name + ")"
+			}
+			names = append(names, name)
+		}
+		return p.Invalid(w, w, fmt.Sprintf("several sources have %s; write %s", w.Text, OneOf(names)))
+	case len(own) == 1:
+		s.Source = own[0].Source
+		s.Name = own[0].Name
+		s.Unit = own[0].Unit
+		s.Counter = own[0].Kind == run.Counter
+		if s.Counter && ofGauge {
+			return p.Invalid(w, w, fmt.Sprintf("%s is a counter; write rate(%[1]s) or increase(%[1]s)", w.Text))
+		}
+	default:
+		return p.scraped(s, w)
+	}
+	return nil
+}
+
+// scraped reads the name of a Prometheus series, whose suffix gives its unit by convention.
+func (p *Parser) scraped(s *Series, w Word) error {
+	if w.Text != "" {
+		s.Text = string([]rune(p.text)[w.start:w.end]) // in its own letter case
+	}
+	name, qualified := strings.CutPrefix(s.Text, run.PrometheusSource+".")
+	metric, _, ok := run.ParseSeries(name)
+	if !scrapedName().MatchString(metric) || !qualified && !strings.ContainsAny(name, "_:{") {
+		return p.Wrong(w, "a telemetry series, such as fsync, lag or memory_bytes", append(SeriesNames(), "memory")...)
+	}
+	if !ok {
+		return p.Invalid(w, w, `invalid labels; write them as {code="200",method!="GET"}`)
+	}
+	s.Source = run.PrometheusSource
+	s.Name = name
+	s.Unit = run.Count
+	s.Counter = s.Stat == RateOf || s.Stat == Increase
+	metric = strings.TrimSuffix(strings.TrimSuffix(metric, "_total"), "_sum")
+	if !s.Counter {
+		metric = strings.TrimSuffix(metric, "_bucket")
+	}
+	switch suffix := metric[strings.LastIndexByte(metric, '_')+1:]; suffix {
+	case "bytes":
+		s.Unit = run.Bytes
+	case "ratio":
+		s.Unit = run.Share
+	default:
+		scales := map[string]float64{
+			"seconds": 1e9, "milliseconds": 1e6, "ms": 1e6, "microseconds": 1e3, "nanoseconds": 1,
+		}
+		if scale := scales[suffix]; scale > 0 {
+			s.Unit = run.Nanoseconds
+			s.Scale = scale
+		}
+	}
+	return nil
+}
+
+// units returns the factor from a reading to the unit of its limit, and that unit as a result names it.
+func (s Series) units() (scale float64, unit string) {
+	switch form, _ := s.form(); {
+	case form == Percent && s.Unit == run.Nanoseconds:
+		return 1e-7, "%"
+	case form == Percent:
+		return 100, "%"
+	default:
+		units := map[Form]string{Time: "ns", Size: "bytes", ByteRate: "bytes_per_s", Rate: "per_s", Number: "count"}
+		return 1, units[form]
+	}
+}

@@ -1,0 +1,45 @@
+package metric
+
+import (
+	"math"
+	"strconv"
+
+	"brownout/internal/quantity"
+)
+
+// Show prints a value in a unit of [run.Expectation].
+func Show(v float64, unit string) string {
+	switch unit {
+	case "ns":
+		return quantity.Time(int64(min(v, math.MaxInt64-1023))) // the largest float that fits
+	case "bytes", "bytes_per_s":
+		power := 0
+		for ; math.Abs(v) >= 1024 && power < 4; power++ {
+			v /= 1024
+		}
+		return quantity.Digits(v) + []string{"B", "KiB", "MiB", "GiB", "TiB"}[power] +
+			map[string]string{"bytes_per_s": "/s"}[unit]
+	}
+	return quantity.Digits(v) + map[string]string{"%": " %", "x": "x", "per_s": "/s"}[unit]
+}
+
+func plural(n float64, what string) string {
+	if n == 1 {
+		return "1 " + what
+	}
+	return number(n) + " " + what + "s"
+}
+
+func number(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+
+// Operations prints a number of the metric's operations, such as "3 put operations of shard 1".
+func (m Metric) Operations(n int64) string {
+	return plural(float64(n), opWord(m.Op)+"operation") + m.ofShard()
+}
+
+func opWord(op string) string {
+	if op == All || op == "" {
+		return ""
+	}
+	return op + " "
+}

@@ -1,0 +1,117 @@
+package metric
+
+import (
+	"fmt"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// Faults returns the faults that the query rests on.
+func (q Query) Faults(src Source) (out []Fault) {
+	if q.Period.BeforeFaults() {
+		return nil
+	}
+	name := q.Entry()
+	for _, f := range src.Faults {
+		if name == "" || f.Kind == name || plan.EntryID(f.ID) == name || f.Name == name {
+			out = append(out, f)
+		}
+	}
+	return out
+}
+
+// Unproven says why the query cannot be judged whatever the numbers are: a
+// fault that it rests on did not happen, was not verified, or was never
+// healed. It is empty if nothing stands in the way.
+func (q Query) Unproven(src Source) (r run.Reason, why string) {
+	faults := q.Faults(src)
+	if name := q.Entry(); name != "" && len(faults) == 0 {
+		return run.FaultNotFired, fmt.Sprintf("there was no fault %s", name)
+	}
+	for _, f := range faults {
+		switch {
+		case !f.Fired:
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, because(f.Why))
+		case f.Bit == run.BitNo:
+			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, because(f.Why))
+		case f.Bit != run.BitYes:
+			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, because(f.Why))
+		case f.Healed == run.HealedNo && (q.FromHeal() || q.Period.Name == "recovery"):
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, because(f.Why))
+		}
+	}
+	if q.Period != Phase("fixed") {
+		return "", ""
+	}
+	if len(src.Fixes) == 0 {
+		return run.FixNotSeen, "there was no fix"
+	}
+	for _, f := range src.Fixes {
+		switch f.TookHold {
+		case run.BitYes:
+		case run.BitNo:
+			return run.FixNotSeen, fmt.Sprintf("%s %s did not take effect%s", f.ID, f.Kind, because(f.Why))
+		default:
+			return run.FixNotSeen, fmt.Sprintf("the effect of %s %s was not measured%s", f.ID, f.Kind, because(f.Why))
+		}
+	}
+	return "", ""
+}
+
+// Phase returns the span of a phase; run is all but the warm-up.
+func (src Source) Phase(name string) (Span, bool) {
+	var all Span
+	for _, p := range src.Phases {
+		if p.Name == name {
+			return Span{p.Start, p.End}, p.End > p.Start
+		}
+		if p.Name != "warmup" {
+			if all.End == 0 {
+				all.Start = p.Start
+			}
+			all.End = p.End
+		}
+	}
+	return all, name == "run" && all.End > all.Start
+}
+
+// Spans returns when the query counts, and that in words.
+func (q Query) Spans(src Source) (spans []Span, words string) {
+	if q.Period.Place == DuringFault {
+		for _, f := range q.Faults(src) {
+			if end := src.end(f); end > f.Start {
+				spans = append(spans, Span{f.Start, end})
+			}
+		}
+		return Union(spans), q.Period.String()
+	}
+	name, words := q.Period.Name, q.Period.String()
+	if _, faulty := src.Phase("fault"); name == "" && !faulty && len(src.Faults) == 0 {
+		name = "run"
+		words = "in run"
+	} else if name == "" {
+		name = "fault"
+		words = "during faults"
+	}
+	if sp, ok := src.Phase(name); ok {
+		spans = []Span{sp}
+	}
+	return spans, words
+}
+
+// end is when a fault ended; the end of the run if it never did.
+func (src Source) end(f Fault) int64 {
+	if f.End > f.Start {
+		return f.End
+	}
+	sp, _ := src.Phase("run")
+	return sp.End
+}
+
+func because(why string) string {
+	if why == "" || why == "it was never injected" {
+		return ""
+	}
+	return ": " + why
+}

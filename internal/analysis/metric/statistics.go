@@ -1,0 +1,117 @@
+package metric
+
+import (
+	"cmp"
+	"math"
+	"regexp"
+	"slices"
+	"strconv"
+	"sync"
+)
+
+// A Statistic is one form of metric. The reference and the tests of all commands are generated from [Statistics].
+type Statistic struct {
+	Name    string
+	Doc     string
+	Example string // a metric that any load has, in a scenario with a fault f1
+	Limit   string // makes Example a [Condition]
+}
+
+// Statistics lists every statistic. One that applies to both operations and telemetry has a row for each.
+var Statistics = []Statistic{
+	{"pNN", "any percentile of latency, from the due time; median is p50", "p95", "< 20ms"},
+	{"service pNN", "latency from the send time; also with mean, trimmed_mean and max", "service p50", "< 20ms"},
+	{Mean, "arithmetic mean of latency", "mean", "< 3x baseline"},
+	{TrimmedMean, "mean latency without the slowest 5 %", "trimmed_mean", "< 20ms"},
+	{Max, "highest latency", "max", "< 1s"},
+	{Throughput, "successful operations per second", "throughput", "> 80% of baseline"},
+	{Errors, "operations that did not succeed within the timeout", "errors", "< 1%"},
+	{Unknown, "operations with an unknown outcome", "unknown", "= 0"},
+	{Fails, "operations that certainly had no effect", "fails", "= 0"},
+	{LeaderChanges, "new leaders and new terms", "leader_changes", "= 0"},
+	{Recover, "time from a heal until clients are back at the baseline", "time_to_recover(f1)", "< 1s"},
+	{CatchUp, "time from a heal until replicas have the leader's log", "time_to_catch_up(f1)", "< 1s"},
+	{"pNN(SERIES)", "percentile of a gauge or histogram, on the node where it is highest", "p99(fsync)", "< 10ms"},
+	{"mean(SERIES)", "mean of a gauge or histogram, on the node where it is highest", "mean(memory)", "< 1GiB"},
+	{"max(SERIES)", "highest sample of any node", "max(memory)", "< 1GiB"},
+	{"min(SERIES)", "lowest sample of any node", "min(memory)", "> 1MiB"},
+	{"last(SERIES)", "last sample, on the node where it is highest", "last(memory)", "< 2x baseline"},
+	{"rate(SERIES)", "increase per second, summed over the nodes", "rate(cgroup.cpu_ns)", "< 80%"},
+	{"increase(SERIES)", "increase, summed over the nodes", "increase(io.write_bytes)", "< 1GiB"},
+}
+
+// Statistics of operations and events, beside percentiles.
+const (
+	Mean          = "mean"
+	TrimmedMean   = "trimmed_mean"
+	Max           = "max"
+	Throughput    = "throughput"
+	Errors        = "errors"
+	Unknown       = "unknown"
+	Fails         = "fails"
+	LeaderChanges = "leader_changes"
+	Recover       = "time_to_recover"
+)
+
+// Statistics of a series, beside percentiles, max and [Mean].
+const (
+	Min      = "min"
+	Last     = "last"
+	RateOf   = "rate"
+	Increase = "increase"
+	CatchUp  = "time_to_catch_up"
+)
+
+var (
+	latencies  = []string{"p50", "p95", "p99", "p99.9", "median", Mean, TrimmedMean, Max} // and any other percentile
+	outcomes   = []string{Errors, Unknown, Fails}
+	statistics = []string{Min, Last, RateOf, Increase}
+)
+
+// FirstWords returns the words that a query can begin with.
+func FirstWords() []string {
+	others := []string{LeaderChanges, Recover, CatchUp, "service", "response"}
+	return slices.Concat(latencies, []string{Throughput}, outcomes, others, statistics)
+}
+
+// IsOutcome reports whether the metric counts operations by their outcome.
+func (m Metric) IsOutcome() bool { return slices.Contains(outcomes, m.Name) }
+
+// Quantile returns the metric's quantile, from 0 to 1; ok is false if the metric is not a percentile or max.
+func (m Metric) Quantile() (q float64, ok bool) {
+	if m.Name == Max {
+		return 1, true
+	}
+	digits := percentileName().FindStringSubmatch(m.Name)
+	if digits == nil {
+		return 0, false
+	}
+	q, _ = strconv.ParseFloat(cmp.Or(digits[1], "99."+digits[2])+"e-2", 64)
+	return q, q > 0 && q <= 1
+}
+
+// percentileName matches p95 and p99.9, or p999 with the point left out.
+var percentileName = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^p(?:((?:[0-9]{1,2}|100)(?:\.[0-9]{1,6})?)|99([0-9]{1,6}))$`)
+})
+
+// IsLatency reports whether the metric is a statistic of latencies.
+func (m Metric) IsLatency() bool {
+	_, ok := m.Quantile()
+	return ok || m.Name == Mean || m.Name == TrimmedMean
+}
+
+// canonical returns the one name of a metric that has several: p50 for median, p999 for p99.9, max for p100.
+func canonical(name string) string {
+	name = cmp.Or(map[string]string{"median": "p50", "med": "p50", "avg": Mean, "average": Mean}[name], name)
+	switch q, ok := (Metric{Name: name}).Quantile(); {
+	case !ok:
+		return name
+	case q == 1:
+		return "max"
+	case q == 0.999:
+		return "p999"
+	default:
+		return "p" + number(math.Round(q*1e8)/1e6)
+	}
+}

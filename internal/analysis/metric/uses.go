@@ -1,0 +1,55 @@
+package metric
+
+import (
+	"errors"
+
+	"brownout/internal/plan"
+)
+
+// A Use is a way of using a query that does not suit every query. Expectations and plain sweeps take them all.
+type Use int
+
+// Uses.
+const (
+	ForGate          Use = iota + 1 // compare --gate
+	ForRanking                      // whatif --metric
+	ForSharedCluster                // a sweep with standing or stairs
+)
+
+// Refusal returns why a command cannot use the query with a load, and the remedy; "" if it can. No command has rules
+// of its own beside these.
+func (q Query) Refusal(use Use, load plan.Load) string {
+	otherPhase := q.Period.Place == InPhase && q.Period.Name != "baseline"
+	switch {
+	case use == ForSharedCluster && (q.FromHeal() || otherPhase):
+		return "trials on one cluster have only a baseline and a fault phase, and the next one starts whether or not " +
+			"the store has recovered; remove standing or stairs"
+	case use == ForSharedCluster:
+		return ""
+	case q.Name == Max:
+		return "a single operation decides max, so it does not repeat between measurements; use a percentile such as p99"
+	case use == ForGate:
+		return ""
+	case q.FromHeal():
+		return "whatif keeps its faults active, so there is no heal to count from; use sweep or compare"
+	case !q.IsLatency() && q.Name != Throughput:
+		return "whatif divides the time of a request among resources, and " + q.Subject() +
+			" is not the time of a request; use a latency or throughput, or use sweep or compare"
+	case otherPhase:
+		return "whatif measures one steady state, and its run has no other phase; write during FAULT or in baseline"
+	case q.Name == Throughput && !load.Closed:
+		return "an open loop sets its own throughput; add --set workload.load=closed"
+	}
+	return ""
+}
+
+// Usable returns the first reason why a command cannot use the query on a plan, or nil.
+func (q Query) Usable(use Use, p *plan.Plan) error {
+	if why := q.Refusal(use, p.Load); why != "" {
+		return errors.New(why)
+	}
+	if problems := q.Check(ScopeOf(p)); problems != nil {
+		return problems[0]
+	}
+	return nil
+}

@@ -1,0 +1,51 @@
+package compare
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"strings"
+	"time"
+
+	"brownout/internal/escape"
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+)
+
+// An Outline describes a comparison before it runs.
+type Outline struct {
+	Scenario  string        `json:"scenario"`
+	A         []string      `json:"a"`
+	B         []string      `json:"b"`
+	Differs   []Difference  `json:"-"` // fields of the two plans, which may hold secrets
+	Questions []string      `json:"questions"`
+	Load      time.Duration `json:"load_ns"` // of one pair, without setup and judging
+}
+
+// Outline describes the experiment, whose first pair has the plans a and b.
+func (e *Experiment) Outline(a, b *plan.Plan) Outline {
+	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Differs: differences(StoredRun{Plan: *a}, StoredRun{Plan: *b})}
+	for _, q := range e.questions {
+		o.Questions = append(o.Questions, q.String())
+	}
+	for _, phase := range a.Phases {
+		o.Load = phase.End
+	}
+	return o
+}
+
+// Text prints the outline.
+func (o Outline) Text(w io.Writer) error {
+	var b strings.Builder
+	line := func(label, text string) { fmt.Fprintf(&b, "%-10s %s\n", label, escape.Line(text)) }
+	line("Compare", fmt.Sprintf("%s, %s of load for each pair of runs", o.Scenario, quantity.Duration(o.Load)))
+	line("a", cmp.Or(strings.Join(o.A, ", "), "the unchanged scenario"))
+	line("b", cmp.Or(strings.Join(o.B, ", "), "the unchanged scenario"))
+	label := "Metrics"
+	for _, q := range o.Questions {
+		line(label, q)
+		label = ""
+	}
+	_, err := io.WriteString(w, b.String())
+	return err
+}

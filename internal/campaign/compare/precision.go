@@ -1,0 +1,39 @@
+package compare
+
+import (
+	"fmt"
+	"slices"
+
+	"brownout/internal/analysis/metric"
+)
+
+// requirePrecision withholds a gate's finding if values that are only known within bounds could reverse it: two
+// percentiles in one bucket of a histogram, or a recovery that outlasted its run.
+func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, out *Answer) {
+	if out.Finding != Kept && out.Finding != Broken {
+		return
+	}
+	// The finding says that one side is low enough. Raise that side and lower the other.
+	a, b = slices.Clone(a), slices.Clone(b)
+	lower, higher := a, b
+	side := "a"
+	if (out.Finding == Kept) == (q.Cmp == "<") {
+		lower, higher = b, a
+		side = "b"
+	}
+	for i := range lower {
+		if lower[i].AtLeast {
+			why := fmt.Sprintf("in pair %d, only a lower bound of %s is known", i+1, side)
+			if q.FromHeal() {
+				why += ": lengthen timeline.recovery"
+			}
+			out.withhold(why)
+			return
+		}
+		_, lower[i].Value = lower[i].Bounds()
+		higher[i].Value, _ = higher[i].Bounds()
+	}
+	if estimate(q, a, b, out.Risk, within).Finding != out.Finding {
+		out.withhold("the histogram's buckets are too wide for this limit: use mean, or a wider limit")
+	}
+}

@@ -1,0 +1,115 @@
+package sweep
+
+import (
+	"cmp"
+	"errors"
+	"reflect"
+	"slices"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/plan"
+	"brownout/scenarios"
+)
+
+// goals returns the main metric and those of the limits.
+func (d *Design) goals() []Metric {
+	all := []Metric{d.Metric}
+	for _, l := range d.Limits {
+		all = append(all, l.Metric)
+	}
+	return all
+}
+
+// sharesCluster reports whether one run holds several trials.
+func (d *Design) sharesCluster() bool { return d.Sweep.Standing || d.Sweep.Stairs > 0 }
+
+// noteScope records what the trials of a setting can measure.
+func (d *Design) noteScope(sc *scenarios.Scenario) {
+	scope := scenarios.MetricScope(sc)
+	if d.sharesCluster() {
+		scope.Phases = []string{"baseline", "fault"}
+	}
+	if n := len(d.scopes); n == 0 || !reflect.DeepEqual(d.scopes[n-1], scope) {
+		d.scopes = append(d.scopes, scope)
+	}
+}
+
+// readGoals reads until and limits.
+func (d *Design) readGoals() error {
+	var ops []string
+	for _, scope := range d.scopes {
+		ops = append(ops, scope.Ops...)
+	}
+	slices.Sort(ops)
+	ops = slices.Compact(ops)
+	if err := d.readUntil(ops); err != nil {
+		return err
+	}
+	for _, w := range d.Sweep.Limits {
+		if asksForMap(w.Text) {
+			continue
+		}
+		c, err := metric.ParseCondition(w.Text, ops...)
+		if err != nil {
+			return d.syntaxError(w, err, "throughput < 90% of baseline, leader_changes > 0 or errors > 1%")
+		}
+		if err := d.checkGoal(w, c.Query, c.Check); err != nil {
+			return err
+		}
+		d.Limits = append(d.Limits, limitOf(w.Text, c))
+	}
+	return nil
+}
+
+// readUntil sets the main metric. The default is the median, relative to the baseline if there are faults.
+func (d *Design) readUntil(ops []string) error {
+	w := d.Sweep.Until
+	if w.Text == "" {
+		d.Metric.Query = metric.Of("p50", metric.All, metric.Period{})
+		ratio := func(s metric.Scope) []metric.Problem { return d.Metric.CheckRatio("baseline", s) }
+		d.Metric.Relative = len(d.controls) > 0 && d.unmeasurable(ratio) == nil
+		return nil
+	}
+	p, err := metric.ParsePrecision(w.Text, ops...)
+	if err != nil {
+		return d.syntaxError(w, err, "p50(put) ±5% or p50(put) / baseline ±5%")
+	}
+	d.Metric = relativeTo(p.Query, p.Reference)
+	d.Within = p.Within / 100
+	if p.FromHeal() || p.Period == metric.Phase("fixed") && !d.stored {
+		d.controls = nil // they have no heal and no fix
+	}
+	return d.checkGoal(w, p.Query, func(s metric.Scope) []metric.Problem {
+		return append(p.Check(s), p.CheckRatio(p.Reference, s)...)
+	})
+}
+
+func (d *Design) syntaxError(w scenarios.Words, err error, example string) error {
+	hint := "for example, " + example
+	if e, ok := errors.AsType[*metric.Error](err); ok {
+		return d.Sweep.Mistake(w, e.Msg, cmp.Or(e.Hint, hint))
+	}
+	return d.Sweep.Mistake(w, err.Error(), hint)
+}
+
+// checkGoal refuses a query that would have a value in no trial.
+func (d *Design) checkGoal(w scenarios.Words, q metric.Query, check func(metric.Scope) []metric.Problem) error {
+	if d.stored {
+		return nil
+	}
+	if why := q.Refusal(metric.ForSharedCluster, plan.Load{}); why != "" && d.sharesCluster() {
+		return d.Sweep.Mistake(w, why, "")
+	}
+	if problems := d.unmeasurable(check); problems != nil {
+		return d.Sweep.Mistake(w, problems[0].Msg, problems[0].Hint)
+	}
+	return nil
+}
+
+// unmeasurable returns the first setting's problems, unless some setting has none.
+func (d *Design) unmeasurable(check func(metric.Scope) []metric.Problem) []metric.Problem {
+	if slices.ContainsFunc(d.scopes, func(s metric.Scope) bool { return check(s) == nil }) {
+		return nil
+	}
+	return check(d.scopes[0])
+}

@@ -1,0 +1,96 @@
+package sweep
+
+import (
+	"context"
+	"io/fs"
+	"slices"
+
+	"brownout/internal/analysis/judge"
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+// Older versions stored no [Trial.Values]. Their metrics come from the statistics of the trial's phases.
+
+// fromPhases returns the metric of such a trial, without dividing it by a reference.
+func (f Metric) fromPhases(v Trial) (float64, bool) {
+	if f.IsSeries() || f.FromHeal() || f.Percent || f.Shard != "" {
+		return 0, false // those versions refused them
+	}
+	if f.Name == metric.LeaderChanges {
+		return float64(v.LeaderChanges), true
+	}
+	p, ok := f.phase(v)
+	value, known := f.in(v, p)
+	return value, ok && known
+}
+
+func (f Metric) in(v Trial, p run.Phase) (float64, bool) {
+	// a kind is missing if the store completed none of it
+	o := p.Ops[f.kind()]
+	ok := len(p.Ops) > 0
+	q, timed := v.latency(p, f.kind(), f.Service)
+	switch f.Name {
+	case "p50":
+		return float64(q.P50), timed
+	case "p90":
+		return float64(q.P90), timed
+	case "p99":
+		return float64(q.P99), timed
+	case "p999":
+		return float64(q.P999), timed
+	case "max":
+		return float64(q.Max), timed
+	case "throughput":
+		return o.Rate, ok
+	case "unknown":
+		return float64(o.Unknown), ok
+	case "fails":
+		return float64(o.Fail), ok
+	case "errors":
+		return float64(o.Errors()), ok
+	}
+	if timed && q.N == 0 { // a closed loop that hung for the whole phase
+		return float64(q.Max), true
+	}
+	ns, ok := v.Latencies[f.Subject()+" in "+p.Name]
+	return ns, ok
+}
+
+// latency returns the quantiles of a kind of operation in a phase; false if they are not known.
+func (v Trial) latency(p run.Phase, kind string, service bool) (run.Quantiles, bool) {
+	o, charged := v.Charged[p.Name][kind]
+	if !charged {
+		o = p.Ops[kind]
+	}
+	if all, ok := p.Ops["all"]; ok && all == (run.Ops{}) && v.Offered == nil && p.End > p.Start {
+		d := p.End - p.Start // every client of a closed loop waited through the whole phase
+		return run.Quantiles{P50: d, P90: d, P99: d, P999: d, Max: d}, true
+	}
+	q := o.Response
+	if service {
+		q = o.Service
+	}
+	return q, q.N > 0 && (charged || o.Fail <= o.OK+o.Unknown) // without its history, refusals cannot be charged
+}
+
+// upgrade measures the latencies of one run's trials again, if they are from a version that did not count failures as
+// timeouts.
+func (d *Design) upgrade(fsys fs.FS, trials []Trial) error {
+	uncharged := func(v Trial) bool {
+		return v.Values == nil && v.Charged == nil &&
+			slices.ContainsFunc(v.Phases, func(p run.Phase) bool { return failed(p.Ops[metric.All]) > 0 })
+	}
+	if !slices.ContainsFunc(trials, uncharged) {
+		return nil
+	}
+	queries := slices.DeleteFunc(d.queries(), func(q metric.Query) bool { return !q.IsLatency() })
+	rec, err := judge.Open(context.Background(), fsys, run.Result{}, queries...)
+	if err != nil {
+		return err
+	}
+	for i := range trials {
+		trials[i].measure(rec.Source, queries)
+	}
+	return rec.Close()
+}

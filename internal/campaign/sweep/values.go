@@ -1,0 +1,144 @@
+package sweep
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+// queries returns what each trial stores: the plotted metrics and their references. The baseline is always among them,
+// for merge --relative.
+func (d *Design) queries() (all []metric.Query) {
+	add := func(q metric.Query) {
+		if !slices.Contains(all, q) {
+			all = append(all, q)
+		}
+	}
+	for _, f := range d.Metrics() {
+		add(f.Query)
+		if !f.FromHeal() {
+			add(f.In("baseline"))
+			add(f.In(cmp.Or(f.Reference(), "baseline")))
+		}
+	}
+	add(d.Metric.errors())
+	return all
+}
+
+// errors returns the query of the errors among the metric's operations.
+func (f Metric) errors() metric.Query {
+	q := metric.Of(metric.Errors, f.kind(), f.Period)
+	q.Shard = f.Shard
+	return q
+}
+
+// measure sets the trial's values. src has only the trial's own faults.
+func (v *Trial) measure(src metric.Source, queries []metric.Query) {
+	src.Phases = v.Phases
+	v.Values = map[string]metric.Measurement{}
+	for _, written := range queries {
+		q := v.resolve(written)
+		m := q.Measure(src, metric.Policy{})
+		if spans, _ := q.Spans(src); m.Reason == run.TooLittle && spans != nil && hung(src, spans) {
+			if q.IsLatency() {
+				m = metric.Measurement{Value: float64(metric.Total(spans))}
+			} else if q.IsOutcome() {
+				m = metric.Measurement{}
+			}
+		}
+		v.Values[written.String()] = m
+	}
+}
+
+// resolve returns a query with the period that it means in this trial.
+func (v *Trial) resolve(q metric.Query) metric.Query {
+	_, faulty := v.phase("fault")
+	_, recovers := v.phase("recovery")
+	switch {
+	case v.Control && q.Period.Place == metric.DuringFault:
+		return q.In("fault")
+	case q.Period.Name != "" || q.FromHeal():
+	case q.Name == metric.LeaderChanges && recovers: // an election may end after the heal
+		return q.In("run")
+	case !faulty:
+		return q.In("baseline")
+	}
+	return q
+}
+
+// hung reports whether every client of a closed loop waited through all of spans.
+func hung(src metric.Source, spans []metric.Span) bool {
+	all := metric.Ops{Kind: metric.All}
+	return !src.Load.Scheduled && src.Count(all, spans).All() == 0 && src.Completed(all, spans) == 0
+}
+
+// own returns src with only the turn's faults, under the ids that the sweep's file gives them.
+func (t turn) own(src metric.Source) metric.Source {
+	all := src.Faults
+	src.Faults = nil
+	for _, f := range all {
+		if i := slices.Index(t.faults, f.ID); i >= 0 {
+			f.ID = fmt.Sprintf("f%d", i+1)
+			src.Faults = append(src.Faults, f)
+		}
+	}
+	return src
+}
+
+// notes reports the valid trials in which a goal has no value, or only bounds.
+func (d *Design) notes(trials []Trial) (notes []string) {
+	trials = slices.DeleteFunc(slices.Clone(trials), func(v Trial) bool {
+		return v.Excluded != "" || v.Control || v.Values == nil
+	})
+	add := func(subject string, doubt func(Trial) string) {
+		n := 0
+		first := ""
+		for _, v := range trials {
+			if why := doubt(v); why != "" {
+				first = cmp.Or(first, why)
+				n++
+			}
+		}
+		note := fmt.Sprintf("%s, in %d of %d trials: %s", subject, n, len(trials), first)
+		if n > 0 && !slices.Contains(notes, note) {
+			notes = append(notes, note)
+		}
+	}
+	for _, f := range d.goals() {
+		add(f.String(), f.whyMissing)
+		add(f.String(), f.whyLowerBound)
+	}
+	for _, l := range d.Limits {
+		add(l.Text, l.whyUndecided)
+	}
+	return notes
+}
+
+func (f Metric) whyMissing(v Trial) string {
+	if _, ok := f.Of(v); ok {
+		return ""
+	}
+	return "no value: " + cmp.Or(v.Values[f.Query.String()].Problem, v.Values[f.In(f.Reference()).String()].Problem,
+		"it is 0 in the "+f.Reference()+" phase")
+}
+
+func (f Metric) whyLowerBound(v Trial) string {
+	switch {
+	case !v.Values[f.Query.String()].AtLeast:
+		return ""
+	case f.FromHeal():
+		return "the run ended first, so the value is a lower bound; lengthen timeline.recovery"
+	}
+	return "the value is a lower bound, from the last bucket of a histogram"
+}
+
+func (l Limit) whyUndecided(v Trial) string {
+	low, high := v.Values[l.Metric.Query.String()].Bounds()
+	if l.Metric.Relative || l.holds(low) == l.holds(high) {
+		return ""
+	}
+	return "the true value may be on either side of the limit"
+}

@@ -1,0 +1,79 @@
+package sweep
+
+import (
+	"encoding/json"
+	"errors"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/run"
+)
+
+func TestEveryKindOfMetricIsMeasuredAndStored(t *testing.T) {
+	fsys := os.DirFS("../../analysis/judge/testdata/pass")
+	res, err := run.ReadResult(fsys)
+	if err != nil {
+		t.Fatal(err)
+	}
+	d := design(t, doses)
+	for _, text := range []string{ // each holds in that run
+		"p95(put) during f1 > 20ms", "trimmed_mean(put) of shard 0 < 30ms", "mean(put) > 3x baseline",
+		"p50(put) in recovery < 0.5x fault", "errors < 1%", "leader_changes = 0", "time_to_recover(f1) < 5s",
+	} {
+		c, err := metric.ParseCondition(text)
+		if err != nil {
+			t.Fatal(err)
+		}
+		d.Limits = append(d.Limits, limitOf(text, c))
+	}
+	j, err := d.Job([]Trial{{Setting: d.settings[0]}}, "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	trials, err := j.Measure(fsys, res, nil, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var stored Trial
+	data, err := json.Marshal(trials[0])
+	if err := errors.Join(err, json.Unmarshal(data, &stored)); err != nil {
+		t.Fatal(err)
+	}
+	for _, l := range d.Limits {
+		if v, ok := l.Metric.Of(stored); !ok || !l.holds(v) {
+			t.Errorf("%s: %v, %v", l.Text, v, ok)
+		}
+	}
+	older := Trial{Phases: stored.Phases}
+	now, _ := d.Metric.Of(stored)
+	if was, ok := d.Metric.Of(older); !ok || was != now {
+		t.Errorf("%s is %v, and %v from the phases", d.Metric, now, was)
+	}
+}
+
+func TestATrialOnASharedClusterSeesOnlyItsFaults(t *testing.T) {
+	src := metric.Source{Faults: []metric.Fault{{Fault: run.Fault{ID: "f1"}}, {Fault: run.Fault{ID: "f2", Start: 7}}}}
+	if got := (turn{faults: []string{"f2"}}).own(src).Faults; len(got) != 1 || got[0].ID != "f1" || got[0].Start != 7 {
+		t.Errorf("%+v, want the second fault as f1", got)
+	}
+}
+
+func TestMissingAndBoundedValuesAreReported(t *testing.T) {
+	c, err := metric.ParseCondition("time_to_recover(f1) > 5s")
+	if err != nil {
+		t.Fatal(err)
+	}
+	l := limitOf(c.String(), c)
+	var trials []Trial
+	for _, m := range []metric.Measurement{{}, {Value: 2e9, Low: 2e9, AtLeast: true}, {Problem: "not healed"}} {
+		trials = append(trials, Trial{Values: map[string]metric.Measurement{c.Query.String(): m}})
+	}
+	notes := (&Design{Metric: l.Metric, Limits: []Limit{l}}).notes(trials)
+	want := []string{"1 of 3 trials: no value: not healed", "1 of 3 trials: the run ended first", "either side"}
+	if !slices.EqualFunc(notes, want, strings.Contains) {
+		t.Errorf("%q, want %q", notes, want)
+	}
+}
