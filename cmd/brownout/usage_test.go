@@ -1,0 +1,37 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/scenarios"
+)
+
+func TestSuggestedCommandsExist(t *testing.T) {
+	for word, line := range otherCommands {
+		cmd, args, err := rootCommand().Find(strings.Fields(line))
+		if err == nil {
+			cmd.InitDefaultHelpFlag()
+			err = cmd.ParseFlags(args)
+		}
+		if err == nil && !cmd.Flags().Changed("help") {
+			err = cmd.ValidateArgs(cmd.Flags().Args())
+		}
+		if err != nil {
+			t.Errorf("%s suggests %s: %v", word, line, err)
+		}
+	}
+}
+
+func TestSuggestedOverridesAndScenariosLoad(t *testing.T) {
+	for _, f := range fieldFlags {
+		if _, _, err := scenarios.Load("quickstart", []string{f.path + "=" + f.example}); err != nil {
+			t.Error(err)
+		}
+	}
+	for _, name := range starters {
+		if _, _, err := scenarios.Load(name, nil); err != nil {
+			t.Error(err)
+		}
+	}
+}
