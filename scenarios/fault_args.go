@@ -12,6 +12,7 @@ import (
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target"
+	"brownout/scenarios/internal/yamldoc"
 )
 
 // handFault is the length a fault by hand is parsed with if none was given.
@@ -96,9 +97,20 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 	if errs != nil {
 		return nil, errs
 	}
-	s := &Scenario{ClusterOnly: true}
 	d := &decoder{marks: map[string]mark{}}
-	d.decode(doc.root, scenarioSpec(s), "")
+	s, errs := d.timeline(doc.root, t)
+	if errs == nil {
+		return s, nil
+	}
+	return nil, verifyHints(doc.root, errs, d.offers, func(root *yamldoc.Node) Errors {
+		_, errs := (&decoder{marks: map[string]mark{}}).timeline(root, t)
+		return errs
+	})
+}
+
+func (d *decoder) timeline(root *yamldoc.Node, t plan.Target) (*Scenario, Errors) {
+	s := &Scenario{ClusterOnly: true}
+	d.decode(root, scenarioSpec(s), "")
 	s.Target = Target{
 		Kind: t.Kind, Nodes: t.Nodes, Config: t.Config, Downstream: t.Downstream, Program: t.Program, Disk: t.Disk,
 		Groups: t.Groups, Slots: t.Slots,
@@ -109,10 +121,7 @@ func parseTimeline(src string, t plan.Target) (*Scenario, error) {
 			d.errs = append(d.errs, &Error{Path: p.path, Msg: p.msg, Hint: p.hint})
 		}
 	}
-	if len(d.errs) > 0 {
-		return nil, Errors(d.errs)
-	}
-	return &full, nil
+	return &full, d.errs
 }
 
 // needsLength reports whether a scenario would insist on a "for".

@@ -184,6 +184,8 @@ func paramExample(p plan.Param) string {
 		return "30%"
 	case p.Type == plan.BitRate:
 		return "10Mbit/s"
+	case p.Type == plan.ByteSize && p.Name == "limit": // of memory: no node fits into the minimum
+		return "16MiB"
 	case p.Type == plan.ByteSize && p.Min != "":
 		return p.Min
 	case p.Type == plan.ByteSize:

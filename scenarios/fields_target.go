@@ -60,6 +60,7 @@ func targetSpec(t *Target) *spec {
 			name = strings.ToLower(e.Value.Text)
 		}
 		if k, ok := target.Named(name); ok {
+			refuseProgram(sp, n, k.Name)
 			config.doc = "settings of " + k.Name
 			config.fields = settingFields(k.Settings, store)
 			if k.Cache != nil {
