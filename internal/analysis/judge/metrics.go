@@ -25,6 +25,7 @@ func (j *judgement) numbersOf() metric.Source {
 	if t := j.res.Load.Tool; t != nil && t.Source == run.FromIntervals {
 		n.Interval = t.Interval
 		j.rec.byWholeIntervals(&n)
+		j.rec.useRoundTrips(&n)
 	}
 	faults := slices.Clone(j.res.Faults)
 	j.rec.markNotBack(faults) // they may have been computed again, as through a lens
@@ -39,6 +40,9 @@ func (rec *record) fired(id string) bool { return rec.hasEvent(id, run.FaultFire
 
 // of returns whether an operation is one of ops.
 func (rec *record) of(ops metric.Ops) func(o *history.Op) bool {
+	if ops.Kind == roundTrips {
+		ops.Kind = allKinds
+	}
 	shard, err := strconv.Atoi(ops.Shard)
 	return func(o *history.Op) bool {
 		if o.Kind == "" { // one that was dropped may have been any

@@ -37,6 +37,7 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	r.Interval = 0 // time slices and trials cut through a tool's summaries, so parts of them count
 	r.Latencies = r.latencies
 	r.Means = r.latencies
+	rec.useRoundTrips(&r.Source)
 	r.Count = func(ops metric.Ops, s []metric.Span) metric.Counts { return rec.count(ops, rec.ownSlices(s)) }
 	r.Completed = func(ops metric.Ops, s []metric.Span) int64 { return rec.completed(ops, rec.ownSlices(s)) }
 	r.Length = func(s []metric.Span) int64 { return metric.Total(rec.ownSlices(s)) }

@@ -66,7 +66,7 @@ func (rec *record) take(o *history.Op) {
 
 // background reports whether an operation's name is one of the workload's that are not scheduled.
 func (rec *record) background(kind string) bool {
-	return history.Kind(kind).Row().Background
+	return kind == roundTrips || history.Kind(kind).Row().Background
 }
 
 // dueOf yields the operations that were due in spans, from the table that has ops.

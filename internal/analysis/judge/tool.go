@@ -142,6 +142,44 @@ func (rec *record) byWholeIntervals(n *metric.Source) {
 	n.Length = func(s []metric.Span) int64 { return rec.length(whole(s)) }
 }
 
+// roundTrips selects the requests on the link that a history has beside a tool's summaries. No operation has this name.
+const roundTrips = "round trips"
+
+// useRoundTrips takes from the link the latencies that a tool's summaries lack.
+func (rec *record) useRoundTrips(n *metric.Source) {
+	t := rec.bed.tool
+	if t == nil || !t.LinkLatency {
+		return
+	}
+	latencies := n.Latencies
+	n.Latencies = func(_ metric.Ops, service bool, s []metric.Span) iter.Seq[int64] {
+		return latencies(metric.Ops{Kind: roundTrips}, service, s)
+	}
+	if t.LinkMean {
+		n.Means = n.Latencies
+	}
+}
+
+// withRoundTrips is [record.useRoundTrips] for the metrics of a period.
+func (rec *record) withRoundTrips(all run.Ops, period []metric.Span) run.Ops {
+	t := rec.bed.tool
+	if t == nil || !t.LinkLatency {
+		return all
+	}
+	var trips tally
+	var sum int64
+	for o := range rec.dueOf(metric.Ops{Kind: roundTrips}, period) {
+		trips.add(o, Deadline{})
+		sum += o.Return - o.Due
+	}
+	all.Response = quantiles(&trips.response)
+	all.Service = quantiles(&trips.service)
+	if t.LinkMean {
+		all.Mean = sum / max(all.Response.N, 1)
+	}
+	return all
+}
+
 // intervals returns the time that each summary covers, by its number.
 func (rec *record) intervals() map[int]span {
 	all := map[int]span{}

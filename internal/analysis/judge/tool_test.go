@@ -96,6 +96,24 @@ func TestLoadToolVerdicts(t *testing.T) {
 	}
 }
 
+func TestPercentilesBesideSummariesComeFromTheLink(t *testing.T) {
+	for linkMean, mean := range map[bool]string{false: "mean > 10ms", true: "mean < 1ms"} {
+		report := run.Tool{Source: run.FromIntervals, Interval: s, LinkLatency: true, LinkMean: linkMean}
+		st := toolStory(report, "p90 < 1ms", mean)
+		for _, o := range slices.Clone(st.ops) {
+			o.ID += history.BackgroundIDs
+			o.Kind = history.ToolRequest
+			o.Phase = history.Background
+			o.Return = o.Due + 100
+			st.ops = append(st.ops, o)
+		}
+		res := judged(t, st.files(t))
+		if all := res.Phases[1].Ops["all"]; res.Reason != run.Held || all.Response.P50 != 100 || all.OK != all.Response.N {
+			t.Errorf("%s: %s: %s; %+v", mean, res.Reason, res.Why, all)
+		}
+	}
+}
+
 func TestChecksAreJudgedFromTheRecord(t *testing.T) {
 	witness := filepath.Join(t.TempDir(), "executed")
 	for _, tt := range []struct {

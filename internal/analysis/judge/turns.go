@@ -25,6 +25,7 @@ func (rec *record) offered(t int64) int64 {
 // numbers is [Numbers] of the run, with rates for the time in which its load was offered.
 func (rec *record) numbers(start, end int64) (kinds map[string]run.Ops, shards []run.Ops) {
 	kinds, shards = numbersIn(rec.table, rec.index().deadline, &rec.plan.Target, start, end)
+	kinds[allKinds] = rec.withRoundTrips(kinds[allKinds], []metric.Span{{Start: start, End: end}})
 	offered := rec.offered(end) - rec.offered(start)
 	if offered == end-start || offered == 0 {
 		return kinds, shards

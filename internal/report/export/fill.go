@@ -31,7 +31,7 @@ func phasesOf(res *run.Result) (rows []runRow, err error) {
 	if s := res.Diagnosis.Suspects; len(s) > 0 {
 		culprit = strings.TrimSuffix(s[0].Culprit+"@"+s[0].Role, "@")
 	}
-	timed := res.Load.Tool == nil || res.Load.Tool.Source != run.FromIntervals
+	timed := res.Load.PerRequest()
 	for _, p := range res.Phases {
 		all := p.Ops["all"]
 		get := p.Ops["get"].Response

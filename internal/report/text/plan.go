@@ -158,12 +158,28 @@ func loadLines(l plan.Load) []string {
 	if l.Preload {
 		preloaded = ", preloaded"
 	}
-	return []string{
+	return append([]string{
 		joined(", ", labelled("workload ", l.Kind), settings(l.Settings), rate, counted(l.Clients, "client"),
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
 			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),
+	}, requestLines(l.HTTP)...)
+}
+
+// requestLines describes the requests of an HTTP load, which may be nil.
+func requestLines(h *plan.HTTPLoad) (lines []string) {
+	if h == nil {
+		return nil
 	}
+	port := ""
+	if h.Port != 0 {
+		port = fmt.Sprint(":", h.Port)
+	}
+	for _, r := range h.Requests {
+		accepted := strings.Join(r.Status, ", ")
+		lines = append(lines, fmt.Sprintf("%s: %s %s%s, accepts %s", r.Name, r.Method, port, r.Path, accepted))
+	}
+	return append(lines, "consistency and durability are not checked")
 }
 
 // isolatedFrom lists the groups whose links an isolation cuts. Which node has a role is known only in the run.

@@ -69,6 +69,8 @@ func toolLines(t *plan.Tool) []string {
 	switch {
 	case t.Output.Format == plan.OutputIgnored:
 		source = "the clients' link"
+	case t.Output.Summaries():
+		source = "its summaries, with percentiles from the clients' link"
 	case t.Output.Expected():
 		source = "its output"
 	}
