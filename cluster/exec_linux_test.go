@@ -116,11 +116,14 @@ func TestRestartPolicy(t *testing.T) {
 	}}}
 	c := up(t, cfg)
 	n, ctx := c.Nodes()[0], t.Context()
-	wantOutput(t, n, "touch /tmp/crash", "")
-	for n.Lives() < 3 && n.Running() {
-		<-time.After(5 * time.Millisecond)
+	for i, faulted := range []bool{false, true} {
+		c.SetRestartHooks(RestartHooks{func(string) bool { return faulted }, func(context.Context, string) {}})
+		wantOutput(t, n, "touch /tmp/crash", "")
+		for n.Lives() < 3+i && n.Running() {
+			<-time.After(5 * time.Millisecond)
+		}
+		must(t, n.WaitReady(ctx))
 	}
-	must(t, n.WaitReady(ctx))
 	must(t, n.Stop(ctx))
 	down(t, c)
 	var got []run.ExitData
@@ -129,9 +132,14 @@ func TestRestartPolicy(t *testing.T) {
 		must(t, err)
 		got = append(got, d)
 	}
-	want := []run.ExitData{{Expected: true, Code: 1}, {Code: 5}, {Expected: true, Code: 9}}
-	if !slices.Equal(got, want) || n.Lives() != 3 {
-		t.Errorf("got exits %+v and %d starts, want %+v and 3", got, n.Lives(), want)
+	want := []run.ExitData{
+		{Expected: true, Code: 1, Restarted: true},
+		{Code: 5, Restarted: true},
+		{Expected: true, Code: 5, Restarted: true},
+		{Expected: true, Code: 9},
+	}
+	if !slices.Equal(got, want) || n.Lives() != 4 {
+		t.Errorf("got exits %+v and %d starts, want %+v and 4", got, n.Lives(), want)
 	}
 }
 

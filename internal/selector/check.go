@@ -164,7 +164,7 @@ func (in Cluster) CheckShard(number string) error {
 	if in.Shards > 1 {
 		return err.hint("shard 0 to shard %d", in.Shards-1)
 	}
-	return err.hint("add shards with target.config.shards")
+	return err.hint("add shards with target.config.shards; for your own Redis Cluster, write target.shards")
 }
 
 // Check validates the sides of a split.

@@ -76,7 +76,8 @@ func TestCheck(t *testing.T) {
 		{
 			"leader of shard 1",
 			numbered(3, 1),
-			"there is no shard 1: the cluster has 1 shard — add shards with target.config.shards",
+			"there is no shard 1: the cluster has 1 shard — add shards with target.config.shards; " +
+				"for your own Redis Cluster, write target.shards",
 		},
 		{"leader of kings", three, `"kings" is neither a shard nor a key — write leader of shard 0, or leader of key k7`},
 		{"minority", numbered(2, 1), "minority matches no node in a cluster of 2 nodes — "},

@@ -36,6 +36,7 @@ func CheckAccess(ctx context.Context, p *plan.Plan, c *cluster.Cluster) error {
 	defer cancel()
 	to := workload.Cluster{
 		Endpoints: entry.Endpoints, Options: entry.Options, Access: entry.Access, Workload: p.Load.Kind,
+		Nodes: func() []workload.Node { return Nodes(c) },
 		Connect: func(ctx context.Context, network, addr string) (net.Conn, error) {
 			return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 		},
@@ -59,5 +60,5 @@ func Refusal(err error) (_ run.Event, ok bool) {
 	if !ok {
 		return run.Event{}, false
 	}
-	return run.Event{Type: run.StepFailed, Kind: "login", Text: e.Error()}, true
+	return run.Event{Type: run.StepFailed, Kind: string(run.LoginRefused), Text: e.Error()}, true
 }

@@ -164,7 +164,9 @@ func (j *judgement) broken() finding {
 	if e, ok := j.rec.last(run.ToolFailed); ok && j.rec.bed.ended == nil {
 		return finding{run.ToolBroken, withLastWords(e.Text)}
 	}
-	if e, ok := j.rec.last(run.StepFailed); ok {
+	if e, ok := j.rec.last(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
+		return finding{run.LoginRefused, e.Text}
+	} else if ok {
 		return finding{run.SetupFailed, withLastWords(e.Text)}
 	}
 	if _, outside := j.oomKills(); outside.why != "" {
@@ -274,8 +276,8 @@ func (j *judgement) unread() string {
 
 // withFault adds to a doubt about the run which fault it made doubtful, or came from.
 func (j *judgement) withFault(doubt finding) finding {
-	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken {
-		return doubt // it ends with a command's output
+	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken || doubt.kind == run.LoginRefused {
+		return doubt // it ends with a command's output, or with its remedy
 	}
 	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
 		return doubt // who interrupts a run knows why its faults are not done

@@ -78,6 +78,7 @@ var reasonTexts = map[run.Reason]string{
 	run.Undecided:       "the checker did not finish",
 	run.NothingSeen:     "no read or no write succeeded",
 	run.TooLittle:       "an expectation had too few samples",
+	run.LoginRefused:    "a login or a certificate was refused",
 	run.SetupFailed:     "a step of the scenario failed",
 	run.ClientBroken:    "the client program crashed",
 	run.MemoryExceeded:  "a node exceeded its memory limit",

@@ -29,7 +29,7 @@ func planGroups(b *printer, t plan.Target) {
 		}
 		b.field("", "group %s: %s", g.Name, joined("; ", nodes, g.Kind, role,
 			labelled("after ", strings.Join(after, " and ")),
-			nonZero("start timeout ", g.StartTimeout, quantity.Duration),
+			nonZero("start timeout ", g.StartTimeout, quantity.Duration), restartFacts(g.Restart),
 			settings(g.Config), programFacts(t.Of(g).Program, g.Serves), scrapeFacts(t.ScrapeOf(g))))
 	}
 	if sets := layout.Sets(); len(sets) > 1 {
@@ -41,9 +41,33 @@ func planGroups(b *printer, t plan.Target) {
 	if len(t.Groups) == 0 && t.Metrics != nil {
 		b.field("", "%s", scrapeFacts(t.Metrics))
 	}
+	if facts := deploymentFacts(t); facts != "" {
+		b.field("", "%s", facts)
+	}
 	if t.StartTimeout > 0 {
 		b.field("", "start timeout %s", quantity.Duration(t.StartTimeout))
 	}
+}
+
+func deploymentFacts(t plan.Target) string {
+	var facts []string
+	if t.Auth != nil {
+		facts = append(facts, "logs in"+labelled(" as ", t.Auth.User))
+	}
+	if t.TLS != nil {
+		facts = append(facts, "TLS"+labelled(" with the CA ", t.TLS.CA))
+	}
+	if t.Slots != nil {
+		facts = append(facts, "shards from the slots "+t.Slots.String())
+	}
+	return joined("; ", append(facts, restartFacts(t.Restart))...)
+}
+
+func restartFacts(r *plan.Restart) string {
+	if r == nil {
+		return ""
+	}
+	return "restart " + r.Policy + nonZero(" after ", r.Delay, quantity.Duration)
 }
 
 func programFacts(p *plan.Program, replica bool) string {

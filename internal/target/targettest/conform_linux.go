@@ -41,13 +41,15 @@ func Main(m *testing.M, protocol string, d workload.Dialer) {
 	os.Exit(m.Run())
 }
 
-// Up runs three nodes of target until the test ends. cfg may set further fields.
+// Up runs three nodes of target, or cfg.Groups, until the test ends. cfg may set further fields.
 func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
 	tb.Helper()
 	cfg.ID = fmt.Sprint("t", clock.Raw())
 	cfg.Dir = tb.TempDir()
-	cfg.Nodes = 3
-	cfg.Target = target
+	if cfg.Groups == nil {
+		cfg.Nodes = 3
+		cfg.Target = target
+	}
 	var err error
 	cfg.Journal, err = undo.Create(filepath.Join(cfg.Dir, run.CleanupFile), undo.Revert)
 	must(tb, err)
@@ -60,6 +62,7 @@ func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Clust
 // Clients returns what a client in the test's own process needs to reach the leader of a [cluster.Speaker].
 func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	to.Prefer = "leader"
+	to.Access = c.Nodes()[0].Access()
 	to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
 		return netns.Dial(ctx, c.ClientNetNS(), network, addr)
 	}
