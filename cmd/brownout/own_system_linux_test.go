@@ -4,8 +4,6 @@ import (
 	"encoding/json"
 	"os"
 	"os/exec"
-	"path/filepath"
-	"regexp"
 	"strings"
 	"testing"
 
@@ -13,25 +11,15 @@ import (
 	"brownout/internal/run"
 )
 
-// saved are the files that a page tells its reader to save.
-var saved = regexp.MustCompile("(?ms)`([a-z.]+)`:\n\n```\\w+\n(.*?)^```$")
-
-// TestYourOwnSystemLiterally does what docs/targets/your-own-system.md tells in its first part, from an
-// empty folder: the first run finds that writes are lost, and after the repair there is none.
+// TestYourOwnSystemLiterally does what docs/targets/your-own-system.md tells in its first part, in a copy of
+// the example: the first run finds that writes are lost, and after the repair there is none.
 func TestYourOwnSystemLiterally(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("python3"))
 	const doc = "docs/targets/your-own-system.md"
 	dir := t.TempDir()
-	files := 0
-	for _, m := range saved.FindAllStringSubmatch(page(t, doc), -1) {
-		files++
-		if err := os.WriteFile(filepath.Join(dir, m[1]), []byte(m[2]), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if files != 3 {
-		t.Fatalf("%s has %d files to save, not 3", doc, files)
+	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/mystore")); err != nil {
+		t.Fatal(err)
 	}
 	var results []run.Result
 	for _, script := range examples(t, doc, "sh") {

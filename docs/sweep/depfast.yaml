@@ -1,5 +1,5 @@
 # The impact of one slow follower on etcd, with the fault intensities of DepFast's artifact (ATC'22).
-# docs/measurements/reproduced.md has the results.
+# docs/evidence/track-record.md has the results.
 version: 1
 name: depfast
 target: {kind: etcd, nodes: 3}

@@ -1,5 +1,5 @@
 # The impact of network latency at one node on etcd, with the fault intensities and locations of Xinda
-# (NSDI'25, Fig. 2 and App. B.1). docs/measurements/reproduced.md has the results.
+# (NSDI'25, Fig. 2 and App. B.1). docs/evidence/track-record.md has the results.
 version: 1
 name: xinda-delay
 target: {kind: etcd, nodes: 3}

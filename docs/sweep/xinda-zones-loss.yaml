@@ -1,5 +1,5 @@
 # At which packet loss at one node does etcd's read throughput drop by 10 % and by 50 %?
-# Xinda (NSDI'25, Table 2) reports danger zones for this. docs/measurements/reproduced.md has the results.
+# Xinda (NSDI'25, Table 2) reports danger zones for this. docs/evidence/track-record.md has the results.
 version: 1
 name: xinda-zones-loss
 target: {kind: etcd, nodes: 3}

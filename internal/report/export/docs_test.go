@@ -1,7 +1,6 @@
 package export
 
 import (
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -10,9 +9,9 @@ import (
 	"regexp"
 	"strings"
 	"testing"
-)
 
-var update = flag.Bool("update", false, "write the tables of docs/reference/files.md anew")
+	"brownout/internal/dev/doctest"
+)
 
 const dataPage = "../../../docs/reference/files.md"
 
@@ -25,7 +24,7 @@ var described = []struct {
 	{"operations", "A row for each operation of a client, each preload write and " +
 		"each final read.", reflect.TypeFor[operationRow]()},
 	{"stages", "A row for each stage of each operation that was traced (kvserver only); see " +
-		"[trace.md](../guides/trace.md).", reflect.TypeFor[stageRow]()},
+		"[traces](../diagnose/diagnosis.md#trace-a-request).", reflect.TypeFor[stageRow]()},
 	{"telemetry", "A row for each metric of each sample.", reflect.TypeFor[sampleRow]()},
 	{"events", "A row for each line of events.jsonl.", reflect.TypeFor[eventRow]()},
 	{"faults", "A row for each fault.", reflect.TypeFor[faultRow]()},
@@ -34,41 +33,21 @@ var described = []struct {
 	{"resources", "A row for each resource limit and link delay of the baseline.", reflect.TypeFor[resourceRow]()},
 }
 
-// schema is the part of docs/reference/files.md that follows from the types of rows.
-func schema() string {
+func TestGeneratedTables(t *testing.T) {
 	var b strings.Builder
-	for _, t := range described {
-		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n| column | type | meaning |\n|---|---|---|\n", t.name, t.doc)
-		for i, name := range columns(t.row) {
-			f, null := t.row.Field(i), ""
-			if f.Type.Kind() == reflect.Pointer {
-				f.Type, null = f.Type.Elem(), " or null"
+	for _, table := range described {
+		fmt.Fprintf(&b, "\n### %s\n\n%s\n\n", table.name, table.doc)
+		for i, name := range columns(table.row) {
+			field := table.row.Field(i)
+			if field.Type.Kind() == reflect.Pointer {
+				name += "?"
 			}
-			word := map[reflect.Kind]string{reflect.String: "text", reflect.Int64: "integer", reflect.Float64: "number", reflect.Bool: "boolean"}[f.Type.Kind()]
-			fmt.Fprintf(&b, "| `%s` | %s%s | %s |\n", name, word, null, f.Tag.Get("doc"))
+			if name != "run" {
+				b.WriteString(doctest.Item(name, field.Tag.Get("doc")))
+			}
 		}
 	}
-	return b.String()
-}
-
-func TestDocsHaveEveryColumn(t *testing.T) {
-	page, err := os.ReadFile(dataPage)
-	if err != nil {
-		t.Fatal(err)
-	}
-	before, old, found := strings.Cut(string(page), "\n## Tables\n")
-	if !found {
-		t.Fatalf("%s has no section Tables", dataPage)
-	}
-	if old == schema() {
-		return
-	}
-	if !*update {
-		t.Fatalf("%s does not fit the types of rows: go test ./internal/report/export -update", dataPage)
-	}
-	if err := os.WriteFile(dataPage, []byte(before+"\n## Tables\n"+schema()), 0o644); err != nil {
-		t.Fatal(err)
-	}
+	doctest.Generated(t, dataPage, "tables", b.String())
 }
 
 var example = regexp.MustCompile("(?ms)^```(\\w+)\n(.*?)^```$")

@@ -127,10 +127,3 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 		}
 	}
 }
-
-func must(tb testing.TB, err error) {
-	tb.Helper()
-	if err != nil {
-		tb.Fatal(err)
-	}
-}

@@ -83,3 +83,10 @@ func Streams(t *testing.T, c workload.Client) {
 		}
 	}
 }
+
+func must(tb testing.TB, err error) {
+	tb.Helper()
+	if err != nil {
+		tb.Fatal(err)
+	}
+}

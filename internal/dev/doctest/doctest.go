@@ -1,0 +1,74 @@
+// Package doctest keeps the generated parts of the manual equal to the code. A page marks such a part:
+//
+//	<!-- generated:NAME -->
+//	<!-- end -->
+//
+// Tests named TestGenerated… compute the parts, and "make generate" writes them. Most are in this package.
+package doctest
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// Generated fails the test unless the named part of a page is text. Under BROWNOUT_GENERATE it writes the part.
+func Generated(t *testing.T, page, name, text string) {
+	t.Helper()
+	content, err := os.ReadFile(page)
+	if err != nil {
+		t.Fatal(err)
+	}
+	const end = "<!-- end -->"
+	begin := "<!-- generated:" + name + " -->\n"
+	before, rest, _ := strings.Cut(string(content), begin)
+	have, after, found := strings.Cut(rest, end)
+	want := strings.Trim(text, "\n") + "\n"
+	switch {
+	case !found:
+		t.Errorf("%s has no generated part %q", page, name)
+	case have == want:
+	case os.Getenv("BROWNOUT_GENERATE") == "":
+		t.Errorf("%s: the part %q differs from the code; run make generate", page, name)
+	default:
+		if err := os.WriteFile(page, []byte(before+begin+want+end+after), 0o644); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// Text escapes a description for Markdown, except in its code spans.
+func Text(s string) string {
+	parts := strings.Split(s, "`")
+	for i := 0; i < len(parts); i += 2 {
+		parts[i] = strings.NewReplacer("<", `\<`, "*", `\*`).Replace(parts[i])
+	}
+	return strings.Join(parts, "`")
+}
+
+// Code returns words as a list of code spans.
+func Code(words ...string) string { return "`" + strings.Join(words, "`, `") + "`" }
+
+// Item returns a list item that describes a name.
+func Item(name, description string) string {
+	return "- " + Code(name) + ": " + Text(description) + "\n"
+}
+
+// Header returns the first two lines of a table.
+func Header(cells ...string) string {
+	return Row(cells...) + strings.Repeat("|---", len(cells)) + "|\n"
+}
+
+// Row returns one line of a table.
+func Row(cells ...string) string {
+	line := "|"
+	for _, cell := range cells {
+		line += " " + strings.ReplaceAll(Text(cell), "|", `\|`) + " |"
+	}
+	return line + "\n"
+}
+
+// Fenced returns a code block.
+func Fenced(language, text string) string {
+	return "```" + language + "\n" + strings.Trim(text, "\n") + "\n```\n"
+}

@@ -1,0 +1,146 @@
+package doctest
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/plan"
+)
+
+const faultsPage = docs + "reference/faults.md"
+
+func TestGeneratedFaults(t *testing.T) {
+	var b strings.Builder
+	first := map[string]string{} // a parameter's description → the first fault that has it
+	for _, k := range plan.Kinds {
+		mechanism := k.Mechanism
+		for note, short := range plan.SharedNotes {
+			mechanism = strings.ReplaceAll(mechanism, note, short)
+		}
+		fmt.Fprintf(&b, "\n## %s\n\n%s.", k.Name, strings.ToUpper(k.Doc[:1])+k.Doc[1:])
+		if k.Met != "" {
+			fmt.Fprintf(&b, " It has an effect only if %s.", k.Met)
+		}
+		if k.Instant {
+			b.WriteString(" It needs no `for`.")
+		}
+		fmt.Fprintf(&b, "\n\n**Mechanism** (%s): %s.\n\n", Code(plan.Providers[k.Name]...), mechanism)
+		fmt.Fprintf(&b, "**Verified by** %s.\n\n%s", k.Probe, faultParameters(k, first))
+	}
+	Generated(t, faultsPage, "faults", b.String())
+}
+
+// faultParameters lists the parameters of a fault. Those that an earlier fault has too only link to it.
+func faultParameters(k plan.Kind, first map[string]string) (list string) {
+	if k.Where == plan.Cut {
+		list = Item("split", "groups between which no packet passes, as in `\"n1 | n2,n3\"`; others keep their links")
+	}
+	shared := map[string][]string{}
+	for _, p := range k.Params {
+		item := parameter(p)
+		if earlier := first[item]; earlier != "" {
+			shared[earlier] = append(shared[earlier], p.Name)
+			continue
+		}
+		first[item] = k.Name
+		list += item
+	}
+	for _, earlier := range keys(shared) {
+		anchor := strings.ReplaceAll(earlier, ".", "")
+		list += fmt.Sprintf("- %s: as for [%s](#%s)\n", Code(shared[earlier]...), earlier, anchor)
+	}
+	return list
+}
+
+func parameter(p plan.Param) string {
+	values := string(p.Type)
+	switch {
+	case p.Words != nil:
+		values = strings.Join(p.Words, ", ")
+	case p.Type == plan.Durations:
+		values = "longest " + p.Min + "–" + p.Max
+	case p.Min != "" && p.Max != "":
+		values = p.Min + "–" + p.Max
+	case p.Max != "":
+		values = "up to " + p.Max
+	}
+	if p.Required {
+		values += "; required"
+	}
+	if p.Default != "" {
+		values += "; default " + p.Default
+	}
+	mark := map[plan.Worse]string{plan.Higher: "↑", plan.Lower: "↓"}[p.Worse]
+	return fmt.Sprintf("- `%s`%s (%s): %s\n", p.Name, mark, Text(values), Text(p.Doc))
+}
+
+func TestGeneratedRefusals(t *testing.T) {
+	reasons := map[string][]string{}
+	for _, k := range plan.Kinds {
+		for _, provider := range plan.Providers[k.Name] {
+			for _, r := range plan.Refusals(k.Name, provider) {
+				if !slices.Contains(reasons[provider], r.Why) {
+					reasons[provider] = append(reasons[provider], r.Why)
+				}
+			}
+		}
+	}
+	list := ""
+	for _, provider := range keys(reasons) {
+		list += Item(provider, strings.Join(reasons[provider], "; "))
+	}
+	Generated(t, faultsPage, "refusals", list)
+}
+
+func TestGeneratedFixes(t *testing.T) {
+	list := ""
+	for _, k := range plan.FixKinds {
+		about := k.Doc + ". Verified by " + k.Probe + "."
+		if k.On != "" {
+			about += " `on` defaults to " + Code(k.On) + "."
+		}
+		if !slices.ContainsFunc(plan.ActionKinds, func(a plan.FixKind) bool { return a.Name == k.Name }) {
+			about += " Only in `fixes`."
+		}
+		list += Item(k.Name+": "+k.Example, about)
+		for _, p := range k.Params {
+			list += "  " + parameter(p)
+		}
+	}
+	Generated(t, faultsPage, "fixes", list)
+}
+
+// providerNeeds is what "brownout doctor" requires for each provider that is some fault's first choice.
+var providerNeeds = map[string]string{
+	"wire":      "eBPF and `/dev/net/tun`",
+	"ebpf":      "eBPF",
+	"sock_diag": "`CONFIG_INET_DIAG_DESTROY`",
+	"fuse":      "`/dev/fuse`",
+	"cgroup1":   "the cgroup controller for the resource",
+	"cgroup2":   "the cgroup controller for the resource",
+	"freezer2":  "the cgroup v2 freezer",
+	"timens":    "time namespaces",
+	"agent":     "a hook in the target, as kvserver has",
+	"flows":     "nothing more",
+	"files":     "nothing more",
+	"tenant":    "nothing more",
+	"signal":    "nothing more",
+}
+
+func TestGeneratedNeeds(t *testing.T) {
+	kinds := map[string][]string{}
+	for _, k := range plan.Kinds {
+		need := providerNeeds[plan.Providers[k.Name][0]]
+		if need == "" {
+			t.Errorf("providerNeeds lacks the first provider of %s", k.Name)
+		}
+		kinds[need] = append(kinds[need], k.Name)
+	}
+	table := Header("faults", "need")
+	for _, need := range keys(kinds) {
+		table += Row(Code(kinds[need]...), need)
+	}
+	Generated(t, docs+"start/install.md", "needs", table)
+}

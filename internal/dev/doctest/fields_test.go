@@ -1,0 +1,117 @@
+package doctest
+
+import (
+	"encoding/json"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/scenarios"
+)
+
+// A schema is a node of the scenario's JSON schema.
+type schema struct {
+	Description          string
+	Enum                 []any
+	Properties           map[string]schema
+	AnyOf                []schema
+	Items                *schema
+	AdditionalProperties *schema
+}
+
+// UnmarshalJSON also accepts the schemas true and false.
+func (s *schema) UnmarshalJSON(b []byte) error {
+	if b[0] != '{' {
+		return nil
+	}
+	type plain schema
+	return json.Unmarshal(b, (*plain)(s))
+}
+
+// fields returns the fields of all forms of s: as a mapping, a list of mappings, or mappings by name.
+func (s *schema) fields() map[string]schema {
+	all := map[string]schema{}
+	if s == nil {
+		return all
+	}
+	maps.Copy(all, s.Properties)
+	maps.Copy(all, s.Items.fields())
+	maps.Copy(all, s.AdditionalProperties.fields())
+	for _, form := range s.AnyOf {
+		maps.Copy(all, form.fields())
+	}
+	return all
+}
+
+// about returns the description, with the allowed words if it does not name them all.
+func (s *schema) about() string {
+	var words []string
+	for _, form := range append([]schema{*s}, s.AnyOf...) {
+		for _, value := range form.Enum {
+			word, ok := value.(string)
+			if ok {
+				words = append(words, word)
+			}
+		}
+	}
+	unnamed := slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(s.Description, w) })
+	if !unnamed || slices.Contains(words, "yes") {
+		return s.Description
+	}
+	return s.Description + "; values: " + Code(words...)
+}
+
+// fieldList describes fields as a nested list. Those that are in seen, or at an outer level, are only named.
+func fieldList(fields map[string]schema, path, indent string, seen map[string]string) (list string) {
+	var fresh []string
+	repeated := map[string][]string{}
+	for _, name := range keys(fields) {
+		id := name + fields[name].Description
+		switch {
+		case strings.Contains(name, "."): // a fault or an action, which has its own page
+		case seen[id] != "":
+			repeated[seen[id]] = append(repeated[seen[id]], name)
+		default:
+			seen[id] = path
+			fresh = append(fresh, name)
+		}
+	}
+	// Groups and services repeat the target's fields, so they come last.
+	for _, name := range []string{"groups", "services"} {
+		if i := slices.Index(fresh, name); i >= 0 {
+			fresh = append(slices.Delete(fresh, i, i+1), name)
+		}
+	}
+	for _, name := range fresh {
+		field := fields[name]
+		list += indent + Item(name, field.about())
+		if name != "config" && name != "mix" { // the pages of the targets and the workloads have these
+			list += fieldList(field.fields(), path+"."+name, indent+"  ", seen)
+		}
+	}
+	for _, earlier := range keys(repeated) {
+		list += indent + "- " + Code(repeated[earlier]...) + ": as in " + Code(earlier) + "\n"
+	}
+	return list
+}
+
+func TestGeneratedFields(t *testing.T) {
+	encoded, err := scenarios.Schema()
+	if err != nil {
+		t.Fatal(err)
+	}
+	var root schema
+	if err := json.Unmarshal(encoded, &root); err != nil {
+		t.Fatal(err)
+	}
+	top := root.fields()
+	seen := map[string]string{}
+	sections := ""
+	for _, name := range []string{"target", "network", "workload", "timeline", "checks"} {
+		section := top[name]
+		sections += "\n## " + name + "\n\n" + fieldList(section.fields(), name, "", seen)
+		top[name] = schema{Description: section.Description}
+	}
+	Generated(t, docs+"reference/scenario.md", "fields", "## Top level\n\n"+fieldList(top, "", "", seen)+sections)
+}

@@ -1,0 +1,48 @@
+package doctest
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"brownout/internal/report/lessons"
+	"brownout/internal/target"
+)
+
+func TestGeneratedSettings(t *testing.T) {
+	for _, def := range target.Defs {
+		if len(def.Settings) == 0 || def.Name == "valkey" { // Valkey has the settings of Redis
+			continue
+		}
+		table := Header("setting", "default", "meaning")
+		for _, s := range def.Settings {
+			if len(s.Words) > 0 {
+				s.Doc += " (" + Code(s.Words...) + ")"
+			}
+			table += Row(Code(s.Name), s.Default, s.Doc)
+		}
+		page := "targets/stores.md"
+		if def.Name == "kvserver" {
+			page = "targets/kvserver.md"
+		}
+		Generated(t, docs+page, def.Name, table)
+	}
+}
+
+func TestGeneratedCauses(t *testing.T) {
+	line := func(s string) string { return strings.Join(strings.Fields(s), " ") }
+	var b strings.Builder
+	for _, l := range lessons.All {
+		fmt.Fprintf(&b, "\n## %s\n\n%s\n\n**Symptoms.** %s\n\n", l.Title, line(l.Inside), line(l.Looks))
+		for _, tool := range l.Tools {
+			b.WriteString(Item(tool.Command, tool.Shows))
+		}
+		fmt.Fprintf(&b, "\n**Remedy.** %s See `brownout learn %s`.\n", line(l.Cure), l.Culprit)
+	}
+	Generated(t, docs+"diagnose/causes.md", "causes", b.String())
+}
+
+func TestGeneratedExample(t *testing.T) {
+	scenario := read(t, docs+"examples/mystore/mystore.yaml")
+	Generated(t, docs+"targets/your-own-system.md", "mystore", Fenced("yaml", scenario))
+}

@@ -1,0 +1,121 @@
+package doctest
+
+import (
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+const (
+	repo = "../../../"
+	docs = repo + "docs/"
+)
+
+func read(t *testing.T, file string) string {
+	t.Helper()
+	b, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(b)
+}
+
+func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
+
+// find returns the files below dir that have one of the extensions.
+func find(t *testing.T, dir string, extensions ...string) (files []string) {
+	t.Helper()
+	err := filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if slices.Contains(extensions, path.Ext(file)) {
+			files = append(files, file)
+		}
+		return err
+	})
+	if err != nil || len(files) == 0 {
+		t.Fatalf("%s has %d files: %v", dir, len(files), err)
+	}
+	return files
+}
+
+func TestTheManualStaysShort(t *testing.T) {
+	const (
+		maxPages = 35
+		maxWords = 50_000
+	)
+	pages := append(find(t, docs, ".md"), repo+"README.md")
+	words := 0
+	for _, page := range pages {
+		words += len(strings.Fields(read(t, page)))
+	}
+	if len(pages) > maxPages || words > maxWords {
+		t.Errorf("%d pages and %d words, want at most %d and %d", len(pages), words, maxPages, maxWords)
+	}
+}
+
+func TestTheIndexListsEveryPage(t *testing.T) {
+	index := read(t, docs+"README.md")
+	for _, page := range find(t, docs, ".md") {
+		name := strings.TrimPrefix(page, docs)
+		if name != "README.md" && !strings.Contains(index, "("+name+")") {
+			t.Errorf("docs/README.md does not list %s", name)
+		}
+	}
+}
+
+var (
+	fence   = regexp.MustCompile("(?ms)^```.*?^```$")
+	link    = regexp.MustCompile(`\]\(([^):#]*)(?:#([^)]*))?\)`)
+	heading = regexp.MustCompile(`(?m)^#+ (.*)$`)
+	notSlug = regexp.MustCompile(`[^\pL\pN_ -]`)
+	mention = regexp.MustCompile(`(docs/[\w/-]+\.(?:md|yaml))(?:#([\w-]+))?`)
+)
+
+// wantTarget fails the test unless file exists and has the anchor, if there is one.
+func wantTarget(t *testing.T, from, file, anchor string) {
+	t.Helper()
+	if _, err := os.Stat(file); err != nil {
+		t.Errorf("%s: %v", from, err)
+		return
+	}
+	if anchor == "" {
+		return
+	}
+	for _, h := range heading.FindAllStringSubmatch(fence.ReplaceAllString(read(t, file), ""), -1) {
+		if strings.ReplaceAll(notSlug.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-") == anchor {
+			return
+		}
+	}
+	t.Errorf("%s links to #%s, which %s lacks", from, anchor, file)
+}
+
+func TestLinksResolve(t *testing.T) {
+	pages := []string{repo + "README.md", repo + "ARCHITECTURE.md", repo + "CONTRIBUTING.md"}
+	for _, page := range slices.Concat(pages, find(t, docs, ".md"), find(t, repo+"kvserver", ".md")) {
+		for _, m := range link.FindAllStringSubmatch(fence.ReplaceAllString(read(t, page), ""), -1) {
+			file := page
+			if m[1] != "" {
+				file = path.Join(path.Dir(page), m[1])
+			}
+			wantTarget(t, page, file, m[2])
+		}
+	}
+}
+
+// Comments, messages, scenarios and commands in the manual name pages and examples by their paths.
+func TestMentionedPagesExist(t *testing.T) {
+	files := []string{repo + "Makefile", repo + "Containerfile", repo + "action.yml"}
+	for _, dir := range strings.Fields("checker cluster cmd docs faults internal kvserver scenarios") {
+		files = append(files, find(t, repo+dir, ".go", ".md", ".sh", ".tmpl", ".yaml", ".yml")...)
+	}
+	for _, file := range files {
+		for _, m := range mention.FindAllStringSubmatch(read(t, file), -1) {
+			wantTarget(t, file, repo+m[1], m[2])
+		}
+	}
+}

@@ -1,0 +1,88 @@
+package doctest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+// inconclusive has the cause of each reason for an inconclusive run. The remedy is the one that a result prints.
+var inconclusive = map[run.Reason]string{
+	run.WasInterrupted:  "Ctrl-C or a signal",
+	run.ChangedByHand:   "the run was changed from the live view",
+	run.TestbedBroken:   "a component of brownout failed",
+	run.DiskFull:        "the host's disk filled up",
+	run.NodeEnded:       "something other than a fault killed a node",
+	run.EndedEarly:      "the run stopped early, or calibration failed",
+	run.TestbedLate:     "brownout itself lacked CPU time",
+	run.HostBusy:        "other work took the host's CPUs or disk",
+	run.HostUnknown:     "host noise was not recorded",
+	run.NodesStood:      "something other than a fault stalled nodes",
+	run.LoadNotSent:     "requests were not sent on schedule",
+	run.FaultNotFired:   "no node had the role, or a trigger expired",
+	run.FaultNotSeen:    "a fault did not have the requested effect",
+	run.FaultUnmeasured: "a fault was masked or too short",
+	run.FaultNotMet:     "no operation overlapped a fault",
+	run.FaultNotHealed:  "a fault outlasted its end",
+	run.FixNotSeen:      "a fix was not verified",
+	run.ActionNotSeen:   "an action had no effect or timed out",
+	run.ActionRejected:  "the store refused an action",
+	run.ResourceNotSeen: "a resource limit or link delay was not verified",
+	run.Unsteady:        "the baseline varied or drifted",
+	run.Undecided:       "a check lacked time, memory or final reads",
+	run.NothingSeen:     "a check had no evidence",
+	run.TooLittle:       "too few operations, or recovery was still under way",
+	run.SetupFailed:     "an `init` or `setup` step, or a non-replica, failed",
+	run.ToolBroken:      "the load tool never worked or did not resume",
+	run.ClientBroken:    "the client program exited or broke its protocol",
+	run.CheckNotRun:     "a check command did not start or timed out",
+	run.NoPercentiles:   "the load tool's summaries lack the metric",
+	run.NotUnderstood:   "an expectation is from another version",
+	run.LoginRefused:    "a login or a certificate was refused",
+	run.RequestFailing:  "an HTTP request never succeeded, or not at the end",
+}
+
+func TestGeneratedReasons(t *testing.T) {
+	verdicts := read(t, docs+"start/results.md")
+	table := Header("reason", "cause", "remedy")
+	for _, r := range slices.Sorted(slices.Values(run.Reasons())) {
+		name := Code(string(r))
+		if cause := inconclusive[r]; cause != "" {
+			table += Row(name, cause, text.Next(run.Result{Verdict: run.Inconclusive, Reason: r}))
+		} else if !strings.Contains(verdicts, name) {
+			t.Errorf("neither docs/start/results.md nor the table inconclusive explains %s", r)
+		}
+	}
+	Generated(t, docs+"start/troubleshooting.md", "reasons", table)
+}
+
+func TestGeneratedFiles(t *testing.T) {
+	table := Header("file", "content")
+	for _, f := range [][2]string{
+		{run.ResultFile, "all verdicts and metrics"},
+		{"report.html", "the [report](../start/results.md#the-report)"},
+		{run.SummaryFile, "the result in Markdown"},
+		{run.JUnitFile, "the result for CI; parts that were not checked are skipped"},
+		{run.ManifestFile, "host, versions, command line, effective settings and providers"},
+		{run.ScenarioFile, "the scenario with overrides, parents and variables applied; programs are not copied"},
+		{run.PlanFile, "the plan, which is the same for the same scenario, seed and version"},
+		{run.HistoryFile, "one [client operation](../automate/histories.md#brownout) per line"},
+		{run.SpoolFile, "the same in a tenth of the space"},
+		{run.EventsFile, "phases, faults, leader changes, exits and host noise"},
+		{run.TelemetryFile, "samples of the [metrics](metrics.md)"},
+		{run.StacksFile, "on-CPU and off-CPU profiles for each second and node"},
+		{run.FileOpsFile, "the kinds of file operation, in a run with a file trigger"},
+		{run.WhatIfFile, "the ranking of a `whatif` experiment"},
+		{run.LoadLogFile, "output of the load tool or the client programs"},
+		{run.ViolationsDir + "/", "the operations and a diagram of each violation"},
+		{run.NodesDir + "/", "logs and traces; also the data, with `--keep` or if the run did not pass"},
+		{run.CleanupFile, "every change to the host, and whether it was undone"},
+		{run.CrashFile, "the stack, if brownout itself crashed"},
+	} {
+		table += Row(Code(f[0]), f[1])
+	}
+	Generated(t, docs+"reference/files.md", "files", table)
+}
