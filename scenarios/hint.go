@@ -158,7 +158,7 @@ func (v *verifier) try(c correction) (left, fresh Errors, ok bool) {
 // says what is wrong with the closest.
 func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 	hint = o.otherwise
-	fewest := 0
+	least := 0
 	for _, c := range o.corrections {
 		left, fresh, ok := v.try(c)
 		switch {
@@ -166,12 +166,23 @@ func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 		case len(fresh) == 0:
 			return c.hint, left, true
 		case c.name == "" || fresh[0].Path == c.to.path() && strings.HasPrefix(fresh[0].Msg, unknownField):
-		case fewest == 0 || len(fresh) < fewest:
-			fewest = len(fresh)
+		case least == 0 || distance(fresh) < least:
+			least = distance(fresh)
 			hint = notEnough(c.name, fresh[0])
 		}
 	}
 	return hint, nil, false
+}
+
+// distance weighs the errors that a correction causes. An unknown field shows that another thing was meant.
+func distance(errs Errors) int {
+	n := len(errs)
+	for _, e := range errs {
+		if strings.HasPrefix(e.Msg, unknownField) {
+			n++
+		}
+	}
+	return n
 }
 
 // notEnough names a correction together with the error that it leads to.

@@ -115,6 +115,8 @@ func (d *decoder) around(from location) (out []correction) {
 			from.key, last(l.path), next(l.path, from.parent))
 		if l.node.Entry(from.key) == nil {
 			d.failed = append(d.failed, c.to.path()) // it is there, a level too low
+		}
+		if l.node.Entry(from.key) == nil || l.path != "" { // a second name or version is not the scenario's
 			c.name = from.key + " in " + last(l.path)
 			out = append(out, c)
 		}
@@ -125,7 +127,7 @@ func (d *decoder) around(from location) (out []correction) {
 // elsewhere moves an entry to the other fields called name.
 func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []correction) {
 	for _, l := range d.places(name) {
-		if l.path == from.parent {
+		if l.path == from.parent || strings.Contains(name, ".") { // such a path would be ambiguous
 			continue
 		}
 		c := correction{from: from, to: location{l.path, name}}
@@ -179,7 +181,7 @@ func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
 	to := location{path, f.name}
 	d.fail(to.path(), n.At, n.Width(), fmt.Sprintf("%s has no %s", last(path), f.name), "")
 	if f.spec.leaf == nil {
-		d.offer(f.name + " has " + f.spec.expected())
+		d.offer("add " + f.name + ", with " + f.spec.expected())
 		return
 	}
 	words := f.name + ": " + f.spec.leaf.example

@@ -61,7 +61,8 @@ func (doc *document) pathHint(u *unknownPath, value string) string {
 	closest := ""
 	for _, g := range u.guesses {
 		changed := doc.clone()
-		if changed.override(g.path+"="+value) != nil {
+		if err := changed.override(g.path + "=" + value); err != nil {
+			closest = cmp.Or(closest, notEnough(g.path, &Error{Msg: err.Error()}))
 			continue
 		}
 		fresh := slices.DeleteFunc(errorsOf(changed), func(e *Error) bool {

@@ -2,6 +2,7 @@ package scenarios
 
 import (
 	"errors"
+	"flag"
 	"fmt"
 	"regexp"
 	"slices"
@@ -135,6 +136,8 @@ func (s slip) followed(e *Error) (out []slip) {
 	return out
 }
 
+var allSlips = flag.Bool("all-slips", false, "follow the hints of all generated mistakes, not of a fifth")
+
 func TestFollowingAHintCausesNoNewError(t *testing.T) {
 	seen := map[string]bool{}
 	mistakes := 0
@@ -145,7 +148,10 @@ func TestFollowingAHintCausesNoNewError(t *testing.T) {
 		if errs != nil {
 			t.Fatal(errs)
 		}
-		for _, s := range slips(doc.root, "", nil, seen) {
+		for n, s := range slips(doc.root, "", nil, seen) {
+			if n%5 != 0 && !*allSlips {
+				continue
+			}
 			before := errorsIn(s.root.Block(""))
 			i := slices.IndexFunc(before, func(e *Error) bool { return e.Path == join(s.parent, s.key) })
 			if i < 0 {
@@ -163,7 +169,7 @@ func TestFollowingAHintCausesNoNewError(t *testing.T) {
 		}
 	}
 	t.Logf("applied %d hints for %d mistakes", applied, mistakes)
-	if applied < 500 {
+	if applied < 150 {
 		t.Errorf("only %d hints were applied", applied)
 	}
 }

@@ -142,13 +142,13 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"nodes: 3", "nodes: three", "three", "not an integer", ""},
 	{"nodes: 3}", "nodes: 3, config: {lgo: wal}}", "lgo", "unknown field", `did you mean "log"?`},
 	{
-		"nodes: 3}", "nodes: 3, config: {downstream: {mode: wait}}}", "downstream", "unknown field",
+		"nodes: 3}", "nodes: 3, config: {downstream: {mode: sync}}}", "downstream", "unknown field",
 		"downstream is a field of target, at the same level as config",
 	},
 	{"name: small", "name: small\nclients: 8", "clients", "unknown field", "did you mean workload.load.clients?"},
 	{
 		"add: 20ms", "add: 20ms, for: 2s", "for", "unknown field",
-		"for is a field of faults[0], at the same level as disk.delay",
+		"for in faults[0], which is set already",
 	},
 	{"nodes: 3}", "nodes: 3, config: {log: wall}}", "wall", "not one of wal, bolt, memory", `did you mean "wal"?`},
 	{"nodes: 3}", "nodes: 3, config: {heartbeat: 100}}", "100", "100 has no unit; write 100ms", ""},
@@ -266,7 +266,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1,n2 | n3 | others"}`, `"n1,n2 | n3 | others"`, "no node for others", ""},
 	{
 		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, delay: 5ms}`, "delay: 5ms",
-		"unknown field", "valid fields: from, to, plane, add",
+		"unknown field", "write add: 5ms instead",
 	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.delay: {from: n1, trace: "0s, 0s"}`, `"0s, 0s"`, "0s is less than 10us", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {bridge: n9}`, "n9", "n9", ""},
@@ -510,7 +510,7 @@ func TestAllMistakesAreToldAtOnce(t *testing.T) {
      5 |   keys: {count: 10}
 >    6 |   load: {rat: 100/s}
                   ^^^
-many.yaml:11:66  20 has no unit; write 20ms or 20s
+many.yaml:11:66  20 has no unit; write 20ms
     10 |   faults:
 >   11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
                                                                           ^^

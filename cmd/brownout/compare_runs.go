@@ -21,7 +21,7 @@ func compareRuns(ctx context.Context, o *output, words []string, opt compareOpti
 	defer checking.Store(false)
 	var both [2]compare.StoredRun
 	for i, word := range words {
-		dir, err := run.Find(run.StoreDir, word)
+		dir, err := findRun(word)
 		if err != nil {
 			return &usageError{err}
 		}

@@ -122,6 +122,9 @@ func showHelp(root *cobra.Command, args []string) error {
 		fmt.Fprint(stdout, root.UsageString())
 		return nil
 	}
+	if slices.Contains([]string{"scenario", "scenarios", "yaml", "expect", "workload", "timeline"}, topic) {
+		return tryNext(fmt.Sprintf("unknown help topic %q; init writes a scenario with comments", topic), typed("init"))
+	}
 	next := "all"
 	if strings.Contains(topic, ".") {
 		next = "faults"

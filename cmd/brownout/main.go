@@ -16,6 +16,7 @@ import (
 	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/testbed"
 )
 
 // version is set by the Makefile.
@@ -162,7 +163,10 @@ func exitCode(err error) int {
 		fmt.Fprintf(stderr, "brownout: interrupted: %v (exit %d, regardless of the verdict)\n", i, exitInterrupted)
 		return exitInterrupted
 	}
-	fmt.Fprintln(stderr, "brownout:", secret.Mask(err.Error()))
+	fmt.Fprintln(stderr, "brownout:", secret.Mask(plainly(err)))
+	if _, ok := err.(*testbed.DirError); ok {
+		fmt.Fprintln(stderr, "Repeat the command with: --out NEW-DIRECTORY")
+	}
 	if errors.Is(err, errors.ErrUnsupported) {
 		return exitUnsupported
 	}

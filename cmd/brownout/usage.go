@@ -4,13 +4,11 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -23,7 +21,7 @@ import (
 
 // tryNext returns a usage error that ends with the command to type next.
 func tryNext(problem, command string) error {
-	if !strings.HasSuffix(problem, "?") {
+	if !strings.HasSuffix(problem, "?") && !strings.HasSuffix(problem, ".") {
 		problem += "."
 	}
 	return &usageError{fmt.Errorf("%s Try: %s", problem, command)}
@@ -31,6 +29,14 @@ func tryNext(problem, command string) error {
 
 // typed returns a brownout command with its arguments quoted for a shell.
 func typed(args ...string) string { return text.ShellWords(append([]string{"brownout"}, args...)...) }
+
+// retyped is [typed] for a correction of this command line. It keeps the user's sudo.
+func retyped(args []string) string {
+	if os.Geteuid() == 0 && os.Getenv("SUDO_USER") != "" {
+		return "sudo " + typed(args...)
+	}
+	return typed(args...)
+}
 
 // A reworded error has another message, and the exit code of its cause.
 type reworded struct {
@@ -49,13 +55,15 @@ func withNextStep(cmd *cobra.Command, args []string, err error) error {
 	if !cmd.HasParent() && len(args) > 0 && strings.HasPrefix(err.Error(), "unknown command") {
 		return unknownCommand(cmd, args)
 	}
-	msg := plainly(err)
+	msg := err.Error()
 	mistake, inScenario := errors.AsType[*scenarios.Error](err)
 	switch {
-	case errors.Is(err, errors.ErrUnsupported), namesCommand(cmd.Root(), msg):
+	case errors.Is(err, errors.ErrUnsupported):
+	case inScenario && mistake.Path == "vary":
+		msg += "\nA sweep needs the values to vary. See: brownout sweep --help"
 	case inScenario && mistake.Line > 0:
-		msg += "\nCorrect the file, then repeat: " + typed(args...)
-	default:
+		msg += "\nCorrect the file, then repeat: " + retyped(args)
+	case !namesCommand(cmd.Root(), msg):
 		msg += "\nSee: " + cmd.CommandPath() + " --help"
 	}
 	return &reworded{msg, err}
@@ -73,20 +81,21 @@ func commandNames(parent *cobra.Command) (names []string) {
 	return names
 }
 
-// plainly returns an error's message without the name of the system call that failed.
+var failedCall = regexp.MustCompile(`\b(?:open|openat|l?stat|mkdir|read|readdirent) ([^\s:]+): ` +
+	`(no such file or directory|not a directory|is a directory|permission denied|read-only file system)`)
+
+// plainly returns an error's message without the names of the system calls that failed.
 func plainly(err error) string {
-	e, ok := errors.AsType[*fs.PathError](err)
-	if !ok {
-		return err.Error()
-	}
-	why := e.Err.Error()
-	switch {
-	case errors.Is(e, fs.ErrPermission) && os.Geteuid() != 0:
-		why += " for this user; use sudo, or another path"
-	case errors.Is(e, syscall.ENOTDIR):
-		why = "a part of this path is a file, not a directory"
-	}
-	return strings.Replace(err.Error(), e.Error(), e.Path+": "+why, 1)
+	return failedCall.ReplaceAllStringFunc(err.Error(), func(call string) string {
+		m := failedCall.FindStringSubmatch(call)
+		switch {
+		case m[2] == "permission denied" && os.Geteuid() != 0:
+			m[2] += " for this user; use sudo, or another path"
+		case m[2] == "not a directory":
+			m[2] = "want a directory, but this path has a file"
+		}
+		return m[1] + ": " + m[2]
+	})
 }
 
 // otherCommands maps the commands of other tools to ours. FILE stands for a scenario.
@@ -110,6 +119,10 @@ var otherCommands = map[string]string{
 // unknownCommand is the error for args, whose first word is no command below parent.
 func unknownCommand(parent *cobra.Command, args []string) error {
 	word := args[0]
+	at := slices.IndexFunc(args, func(arg string) bool { return slices.Contains(commandNames(parent), arg) })
+	if strings.HasPrefix(word, "-") && at > 0 {
+		return tryNext("flags follow the command", retyped(slices.Concat(args[at:], args[:at])))
+	}
 	path := strings.Fields(parent.CommandPath())[1:]
 	_, builtin := scenarios.Get(word)
 	_, fault := plan.KindNamed(word)
@@ -130,9 +143,9 @@ func unknownCommand(parent *cobra.Command, args []string) error {
 	case fault:
 		next = typed("help", word)
 	case builtin || isYAML(word):
-		next = typed(append([]string{"run"}, args...)...)
+		next = retyped(append([]string{"run"}, args...))
 	case similar != "":
-		next = typed(slices.Concat(path, []string{similar}, args[1:])...)
+		next = retyped(slices.Concat(path, []string{similar}, args[1:]))
 	}
 	return tryNext(fmt.Sprintf("unknown command %q", word), next)
 }

@@ -71,7 +71,7 @@ func flagError(cmd *cobra.Command, args []string, err error) error {
 	}
 	flag, _, _ := strings.Cut(args[at], "=")
 	if rest := correctFlag(cmd, args[at], args[at+1:]); rest != nil {
-		help = typed(slices.Concat(args[:at], rest)...)
+		help = retyped(slices.Concat(args[:at], rest))
 	}
 	return tryNext("unknown flag: "+flag, help)
 }
