@@ -62,40 +62,6 @@ func writeScenario(t *testing.T, text string) (dir, file string) {
 	return dir, file
 }
 
-func TestRunEndsWithAVerdictThatCheckRepeats(t *testing.T) {
-	needs.Host(t, needs.Root)
-	before := hostFootprint(t)
-	dir, file := writeScenario(t, shortScenario)
-	begun := time.Now()
-	stdout, stderr, code := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
-	ended := time.Now()
-	var res run.Result
-	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
-		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
-	}
-	if code != res.ExitCode || code != res.Verdict.ExitCode() {
-		t.Errorf("exit %d, exit_code %d, verdict %s", code, res.ExitCode, res.Verdict)
-	}
-	wantPass(t, res)
-	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 500 {
-		t.Errorf("consistency = %s over %d ops", res.Consistency.Verdict, res.Consistency.Ops)
-	}
-	if len(res.Faults) != 1 || !tookEffect(res.Faults[0]) || res.Faults[0].Healed != run.HealedYes {
-		t.Errorf("faults = %+v", res.Faults)
-	}
-	again, _, codeAgain := brownoutIn(t, dir, "check", "./r", "-o", "json")
-	var c run.Consistency
-	if err := json.Unmarshal([]byte(again), &c); err != nil || codeAgain != code || c.Ops != res.Consistency.Ops {
-		t.Errorf("check: exit %d, %v, %+v; want exit %d and the same consistency", codeAgain, err, c, code)
-	}
-	if left := awaitClean(t, before); len(left) > 0 {
-		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
-	}
-	samplesAreKnown(t, filepath.Join(dir, "r"))
-	traceExplains(t, dir, "./r", res.Verdict == run.Pass && !disturbed(res))
-	tracesFitOtherTools(t, dir, "./r", begun, ended)
-}
-
 // samplesAreKnown looks for every number in a run's telemetry in the table of metrics.
 func samplesAreKnown(t *testing.T, dir string) {
 	t.Helper()
@@ -116,7 +82,7 @@ func samplesAreKnown(t *testing.T, dir string) {
 	}
 }
 
-// traceExplains looks at what the stages say of a run of [shortScenario]; where the
+// traceExplains looks at what the stages say of a run with 20 ms more for the leader's fsync; where the
 // host was busy its times are not compared with each other.
 func traceExplains(t *testing.T, dir, name string, quiet bool) {
 	t.Helper()

@@ -32,6 +32,23 @@ func TestGeneratedFaults(t *testing.T) {
 	Generated(t, faultsPage, "faults", b.String())
 }
 
+func TestGeneratedFaultIndex(t *testing.T) {
+	families := map[string][]string{}
+	for _, k := range plan.Kinds {
+		family, _, _ := strings.Cut(k.Name, ".")
+		families[family] = append(families[family], faultLink(k.Name))
+	}
+	list := ""
+	for _, family := range keys(families) {
+		list += "- " + strings.Join(families[family], ", ") + "\n"
+	}
+	Generated(t, faultsPage, "index", list)
+}
+
+func faultLink(name string) string {
+	return "[" + name + "](#" + strings.ReplaceAll(name, ".", "") + ")"
+}
+
 // faultParameters lists the parameters of a fault. Those that an earlier fault has too only link to it.
 func faultParameters(k plan.Kind, first map[string]string) (list string) {
 	if k.Where == plan.Cut {
@@ -48,8 +65,7 @@ func faultParameters(k plan.Kind, first map[string]string) (list string) {
 		list += item
 	}
 	for _, earlier := range keys(shared) {
-		anchor := strings.ReplaceAll(earlier, ".", "")
-		list += fmt.Sprintf("- %s: as for [%s](#%s)\n", Code(shared[earlier]...), earlier, anchor)
+		list += fmt.Sprintf("- %s: as for %s\n", Code(shared[earlier]...), faultLink(earlier))
 	}
 	return list
 }

@@ -44,7 +44,7 @@ func (s *schema) fields() map[string]schema {
 	return all
 }
 
-// about returns the description, with the allowed words if it does not name them all.
+// about returns the description with the allowed words.
 func (s *schema) about() string {
 	var words []string
 	for _, form := range append([]schema{*s}, s.AnyOf...) {
@@ -55,11 +55,18 @@ func (s *schema) about() string {
 			}
 		}
 	}
-	unnamed := slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(s.Description, w) })
-	if !unnamed || slices.Contains(words, "yes") {
+	if slices.Contains(words, "yes") { // a boolean
 		return s.Description
 	}
-	return s.Description + "; values: " + Code(words...)
+	return withValues(s.Description, words)
+}
+
+// withValues adds the allowed words to a description that does not name them all.
+func withValues(description string, words []string) string {
+	if slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(description, w) }) {
+		return description + "; values: " + Code(words...)
+	}
+	return description
 }
 
 // fieldList describes fields as a nested list. Those that are in seen, or at an outer level, are only named.

@@ -16,10 +16,7 @@ func TestGeneratedSettings(t *testing.T) {
 		}
 		table := Header("setting", "default", "meaning")
 		for _, s := range def.Settings {
-			if len(s.Words) > 0 {
-				s.Doc += " (" + Code(s.Words...) + ")"
-			}
-			table += Row(Code(s.Name), s.Default, s.Doc)
+			table += Row(Code(s.Name), s.Default, withValues(s.Doc, s.Words))
 		}
 		page := "targets/stores.md"
 		if def.Name == "kvserver" {

@@ -33,12 +33,14 @@ var advice = map[run.Reason]string{
 	run.FaultNotMet:     "increase the fault's duration (for) or the load",
 	run.FaultNotHealed: "the probe still measured the fault after the heal; check the logs in " + run.NodesDir +
 		"/, and reduce the load if the store was catching up",
-	run.FixNotSeen:   "apply the fix earlier, or keep the fault active for longer after it",
-	run.Unsteady:     "use a longer warmup and baseline",
-	run.Undecided:    "check it again with more time (--budget), or use more keys or less load",
-	run.NothingSeen:  "use a mix with reads and writes, and a longer run",
-	run.TooLittle:    "lengthen the phase or the fault, or increase the load",
-	run.LoginRefused: "make target.auth and target.tls match the nodes' configuration",
+	run.FixNotSeen:     "apply the fix earlier, or keep the fault active for longer after it",
+	run.ActionNotSeen:  "give the action more time (for), and check that it changes something",
+	run.ActionRejected: "see the store's message in the verdict; change the action or its time",
+	run.Unsteady:       "use a longer warmup and baseline",
+	run.Undecided:      "check it again with more time (--budget), or use more keys or less load",
+	run.NothingSeen:    "use a mix with reads and writes, and a longer run",
+	run.TooLittle:      "lengthen the phase or the fault, or increase the load",
+	run.LoginRefused:   "make target.auth and target.tls match the nodes' configuration",
 	run.SetupFailed: "correct the step; if it ran before the server was ready, set target.ready. " +
 		"brownout try shows each command",
 	run.ToolBroken: "read the tool's output in " + run.LoadLogFile + ", and the node logs in " + run.NodesDir +

@@ -1,0 +1,156 @@
+package main
+
+import (
+	"encoding/json"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/dev/doctest"
+	"brownout/internal/dev/needs"
+	"brownout/internal/report/text"
+	"brownout/internal/run"
+)
+
+const tutorial = "docs/start/tutorial.md"
+
+// commandsOf returns the lines of a page's sh blocks, without their comments.
+func commandsOf(t *testing.T, name string) (commands []string) {
+	t.Helper()
+	for line := range strings.Lines(strings.Join(examples(t, name, "sh"), "")) {
+		command, _, _ := strings.Cut(line, " #")
+		commands = append(commands, strings.TrimSpace(command))
+	}
+	return commands
+}
+
+var shellWord = regexp.MustCompile(`'[^']*'|\S+`)
+
+// argumentsOf splits a brownout command as a shell would.
+func argumentsOf(t *testing.T, command string) (args []string) {
+	t.Helper()
+	rest, ok := strings.CutPrefix(strings.TrimPrefix(command, "sudo "), "brownout ")
+	if !ok {
+		t.Fatalf("%q is no brownout command", command)
+	}
+	for _, word := range shellWord.FindAllString(rest, -1) {
+		args = append(args, strings.Trim(word, "'"))
+	}
+	return args
+}
+
+// TestTutorial runs the README's commands, and .ci/install its install command.
+func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
+	for _, command := range commandsOf(t, "README.md") {
+		if !slices.Contains(commandsOf(t, tutorial), command) {
+			t.Errorf("no test runs the README's %q: add it to the tutorial", command)
+		}
+	}
+}
+
+// TestTutorial runs the tutorial's commands in an empty directory. The first run passes, and the second fails.
+func TestTutorial(t *testing.T) {
+	needs.Host(t, needs.Root)
+	before := hostFootprint(t)
+	dir := t.TempDir()
+	begun := time.Now()
+	var results []run.Result
+	for _, command := range commandsOf(t, tutorial) {
+		args := argumentsOf(t, command)
+		if strings.HasPrefix(command, "sudo ") {
+			results = append(results, tutorialRun(t, dir, args))
+			continue
+		}
+		stdout, stderr, code := brownoutIn(t, dir, args...)
+		if code != 0 || stdout == "" {
+			t.Fatalf("%s: exit %d\n%s%s", command, code, stdout, stderr)
+		}
+	}
+	if len(results) != 2 {
+		t.Fatalf("%d runs, want 2", len(results))
+	}
+	wantPass(t, results[0])
+	slow := results[1]
+	if slow.Verdict == run.Inconclusive {
+		wantPass(t, slow) // requires evidence of a busy host
+	} else if slow.Reason != run.Missed {
+		t.Errorf("verdict %s (%s), want a missed expectation: %s", slow.Verdict, slow.Reason, slow.Why)
+	}
+	if left := awaitClean(t, before); len(left) > 0 {
+		t.Errorf("left behind:\n  %s", strings.Join(left, "\n  "))
+	}
+	const latest = "./runs/latest"
+	if !isFile(filepath.Join(dir, latest, "report.html")) {
+		t.Errorf("%s has no report", latest)
+	}
+	samplesAreKnown(t, filepath.Join(dir, latest))
+	traceExplains(t, dir, latest, slow.Verdict == run.Fail && !disturbed(slow))
+	tracesFitOtherTools(t, dir, latest, begun, time.Now())
+}
+
+// tutorialRun executes a run command with a shorter timeline at a higher rate, and has "check" repeat its verdict.
+func tutorialRun(t *testing.T, dir string, args []string) (res run.Result) {
+	t.Helper()
+	for _, set := range []string{
+		"timeline.warmup=500ms", "timeline.baseline=1s", "timeline.faults[0].for=2s", "timeline.recovery=1s",
+		"workload.load={rate: 300/s, clients: 64}",
+	} {
+		args = append(args, "--set", set)
+	}
+	stdout, stderr, code := brownoutIn(t, dir, append(args, "-o", "json")...)
+	if err := json.Unmarshal([]byte(stdout), &res); err != nil {
+		t.Fatalf("stdout is not a result: %v\n%s\n%s", err, stdout, stderr)
+	}
+	if code != res.ExitCode || code != res.Verdict.ExitCode() {
+		t.Errorf("exit %d, exit_code %d, verdict %s", code, res.ExitCode, res.Verdict)
+	}
+	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 300 {
+		t.Errorf("consistency = %s over %d ops", res.Consistency.Verdict, res.Consistency.Ops)
+	}
+	if len(res.Faults) != 1 || !tookEffect(res.Faults[0]) || res.Faults[0].Healed != run.HealedYes {
+		t.Errorf("faults = %+v", res.Faults)
+	}
+	again, _, codeAgain := brownoutIn(t, dir, "check", "latest", "-o", "json")
+	var c run.Consistency
+	if err := json.Unmarshal([]byte(again), &c); err != nil || codeAgain != code || c.Ops != res.Consistency.Ops {
+		t.Errorf("check: exit %d, %v, %+v; want exit %d and the same consistency", codeAgain, err, c, code)
+	}
+	return res
+}
+
+// TestGeneratedTutorial prints the starter's plan, and the results that "make screenshots" stored.
+func TestGeneratedTutorial(t *testing.T) {
+	dir := t.TempDir()
+	brownoutIn(t, dir, "init")
+	plan, stderr, code := brownoutIn(t, dir, "run", "scenario.yaml", "--dry-run", "-o", "text")
+	if code != 0 {
+		t.Fatalf("dry run: exit %d\n%s", code, stderr)
+	}
+	doctest.Generated(t, "../../"+tutorial, "plan", doctest.Fenced("text", plan))
+	pass := storedResult(t, "pass")
+	doctest.Generated(t, "../../README.md", "result", pass)
+	doctest.Generated(t, "../../"+tutorial, "result", pass)
+	doctest.Generated(t, "../../"+tutorial, "failure", storedResult(t, "fail"))
+}
+
+// storedResult prints a stored result at 80 columns, without the lines that name the run's directory.
+func storedResult(t *testing.T, name string) string {
+	t.Helper()
+	res, err := run.ReadResult(os.DirFS("testdata/tutorial/" + name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var b strings.Builder
+	term := text.Terminal{Width: 80}
+	if err := term.Findings(&b, res); err != nil {
+		t.Fatal(err)
+	}
+	if err := term.Verdict(&b, res); err != nil {
+		t.Fatal(err)
+	}
+	return doctest.Fenced("text", b.String())
+}
