@@ -174,6 +174,9 @@ func targetMain(args []string) int {
 			case "read":
 				b, err := os.ReadFile("/data/" + words[1])
 				fmt.Fprintln(c, string(b), err)
+			case "words":
+				b, err := os.ReadFile(words[1])
+				fmt.Fprintln(c, strings.Join(strings.Fields(string(b)), " "), err)
 			case "dial":
 				d := net.Dialer{Timeout: 2 * time.Second}
 				p, err := d.Dial("tcp", words[1])

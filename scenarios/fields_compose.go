@@ -44,6 +44,8 @@ func composeFields(t *Target) []field {
 			compose.DefaultArchive, func() *[]string { return &c().Images })},
 		{"profiles", false, oneOrMore("compose: profiles to enable", "debug",
 			func() *[]string { return &c().Profiles })},
+		{"env_fallback", false, oneOrMore("compose: env files that may be missing, each FILE or FILE=REPLACEMENT",
+			".env=.env.example", func() *[]string { return &c().EnvFallback })},
 		{"services", false, services},
 	}
 }
@@ -132,6 +134,7 @@ func (t *Target) loadCompose(file string) (errs Errors) {
 	shared.Leader = first.Leader
 	shared.Env = nil
 	t.Groups = r.Groups
+	t.Auth = cmp.Or(t.Auth, r.Auth)
 	t.Program = &shared
 	t.StartTimeout = cmp.Or(t.StartTimeout, compose.StartTimeout)
 	return nil

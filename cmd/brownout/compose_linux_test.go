@@ -123,3 +123,28 @@ func TestInitCompose(t *testing.T) {
 		t.Errorf("init without images prints:\n%s", stdout)
 	}
 }
+
+func TestInitComposeWritesValidScenarios(t *testing.T) {
+	t.Parallel()
+	const service = `{image: "etcd:v3.6.0", command: `
+	for _, c := range [][2]string{
+		{`db: ` + service + `redis-server --port 7001}`, ":7001"},
+		{`db: ` + service + `mysqld}`, ":3306"},
+		{`db: ` + service + `postgres, environment: {POSTGRES_PASSWORD: example}}`, ":5432"},
+		{`db: ` + service + `mongod}, web: {image: "etcd:v3.6.0", command: nginx, ports: [80]}`, ":27017"},
+	} {
+		dir := composeExample(t, nil)
+		for name, text := range map[string]string{
+			"compose.yaml": "services: {db: {image: absent}}", "compose.override.yaml": "services: {" + c[0] + "}",
+		} {
+			if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {
+				t.Fatal(err)
+			}
+		}
+		_, notes, _ := inProject(t, dir, "init", "new.yaml", "--compose", ".")
+		stdout, stderr, code := inProject(t, dir, "run", "new.yaml", "--dry-run", "-o", "text")
+		if code != 0 || !strings.Contains(stdout, c[1]) || !strings.Contains(notes, "compose.override.yaml") {
+			t.Errorf("%s: exit code %d, want 0 and %s:\n%s%s%s", c[0], code, c[1], notes, stdout, stderr)
+		}
+	}
+}

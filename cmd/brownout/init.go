@@ -35,7 +35,7 @@ var initTemplate string
 type initOptions struct {
 	target, from string
 	force        bool
-	compose      string
+	compose      []string
 	images       []string
 }
 
@@ -63,7 +63,8 @@ refers to it, so editors with YAML support complete and validate its fields.`,
 	f.StringVar(&opt.target, "target", "", "target `kind`: "+strings.Join(target.Names(), ", ")+
 		" (default: "+target.Default+", or that of --from)")
 	f.StringVar(&opt.from, "from", "", "`name` of a built-in scenario to copy; see brownout list")
-	f.StringVar(&opt.compose, "compose", "", "compose `file` whose services are the nodes")
+	f.StringArrayVar(&opt.compose, "compose", nil,
+		"compose `file` whose services are the nodes, or its directory; repeat it for override files")
 	f.StringArrayVar(&opt.images, "images", nil,
 		"docker save `archive` or OCI layout, for --compose (default: images.tar next to the compose file)")
 	f.BoolVar(&opt.force, "force", false, "overwrite existing files")
@@ -115,7 +116,7 @@ func initScenario(file string, opt initOptions) error {
 
 // source returns the text of the new scenario and what must be installed before it can run.
 func (opt initOptions) source(file string) (source []byte, install string, err error) {
-	if opt.compose != "" || opt.images != nil || opt.target == compose.Kind.Name {
+	if opt.compose != nil || opt.images != nil || opt.target == compose.Kind.Name {
 		source, supply, err := opt.composeStarter(file)
 		return source, strings.Join(supply, "\n           "), err
 	}

@@ -6,8 +6,11 @@ import (
 	_ "embed"
 	"errors"
 	"fmt"
+	"os"
+	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"text/template"
@@ -18,54 +21,148 @@ import (
 //go:embed init_compose.yaml.tmpl
 var composeTemplate string
 
-// protocolOf recognizes the images of servers that speak a built-in client protocol.
-var protocolOf = map[string]string{
-	"etcd": "etcd", "redis": "redis", "valkey": "redis", "keydb": "redis", "dragonfly": "redis", "kvrocks": "redis",
-}
-
 // composeStarter returns a scenario for a compose file, and the commands that produce its missing images.
 func (opt initOptions) composeStarter(file string) (source []byte, supply []string, err error) {
 	if opt.from != "" || opt.target != "" && opt.target != compose.Kind.Name {
 		return nil, nil, errors.New("--compose cannot be combined with --from or --target")
 	}
 	dir := filepath.Dir(file)
-	spec := compose.Spec{Files: []string{beside(dir, cmp.Or(opt.compose, "compose.yaml"))}}
-	for _, path := range opt.images {
-		spec.Images = append(spec.Images, beside(dir, path))
+	files, notes := composeFiles(opt.compose)
+	var spec compose.Spec
+	for _, path := range files {
+		spec.Files = append(spec.Files, beside(dir, path))
+	}
+	for _, entry := range opt.images {
+		_, path := compose.SplitEntry(entry)
+		spec.Images = append(spec.Images, strings.TrimSuffix(entry, path)+beside(dir, path))
 	}
 	if spec.Images == nil {
-		spec.Images = []string{beside(dir, filepath.Join(filepath.Dir(opt.compose), compose.DefaultArchive))}
+		spec.Images = []string{beside(dir, filepath.Join(filepath.Dir(files[0]), compose.DefaultArchive))}
 	}
 	draft, err := compose.NewDraft(spec, dir)
 	if err != nil {
 		return nil, nil, fmt.Errorf("--compose: %w", err)
 	}
-	data := struct {
-		compose.Draft
-		Name, File, Client, First, On string
-		Archives                      []string
-	}{Draft: draft, Name: scenarioName(file), File: spec.Files[0], Archives: spec.Images, First: draft.Replicas[0]}
-	data.Client = map[int]string{2379: "etcd", 6379: "redis"}[draft.Port]
-	for _, word := range nameWords.FindAllString(filepath.Base(draft.Images[0]), -1) {
-		data.Client = cmp.Or(data.Client, protocolOf[word])
+	if _, err := exec.LookPath("pgbench"); err != nil {
+		draft.Postgres = nil
 	}
-	data.On = data.First
-	if data.Client == "etcd" {
-		data.On = "leader"
+	for _, note := range slices.Concat(notes, draft.Notes, []string{draftSummary(draft)}) {
+		fmt.Fprintln(stderr, note)
 	}
-	plain := regexp.MustCompile(`^[\w./-]+$`)
-	t, err := template.New("compose").Funcs(template.FuncMap{"join": strings.Join, "path": func(p string) string {
-		if plain.MatchString(p) {
-			return p
-		}
-		return strconv.Quote(p)
-	}}).Parse(composeTemplate)
+	funcs := template.FuncMap{"text": yamlText, "list": yamlList, "role": roleEntry}
+	t, err := template.New("compose").Funcs(funcs).Parse(composeTemplate)
 	if err != nil {
 		return nil, nil, err
 	}
 	var b bytes.Buffer
-	err = t.Execute(&b, data)
+	err = t.Execute(&b, struct {
+		compose.Draft
+		Name   string
+		Faults []string
+	}{draft, scenarioName(file), starterFaults(draft)})
 	return b.Bytes(), draft.Supply, err
+}
+
+// composeFiles returns the files that "docker compose up" would read, unless the user has listed several.
+func composeFiles(given []string) (files, notes []string) {
+	if len(given) > 1 {
+		return given, nil
+	}
+	usual := []string{"compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"}
+	file := append(given, ".")[0]
+	if st, err := os.Stat(file); err == nil && st.IsDir() {
+		file = cmp.Or(firstExisting(file, usual...), filepath.Join(file, usual[0]))
+	}
+	override := firstExisting(filepath.Dir(file), "compose.override.yml", "compose.override.yaml",
+		"docker-compose.override.yml", "docker-compose.override.yaml")
+	if override == "" || !slices.Contains(usual, filepath.Base(file)) {
+		return []string{file}, nil
+	}
+	note := fmt.Sprintf("The scenario lists %s and %s, because docker compose reads both.", file, override)
+	return []string{file, override}, []string{note}
+}
+
+func firstExisting(dir string, names ...string) string {
+	for _, name := range names {
+		if _, err := os.Stat(filepath.Join(dir, name)); err == nil {
+			return filepath.Join(dir, name)
+		}
+	}
+	return ""
+}
+
+// draftSummary names the faults' targets and the load.
+func draftSummary(d compose.Draft) string {
+	var victims []string
+	for _, v := range d.Victims {
+		victims = append(victims, v.On)
+	}
+	load := "only opens connections; replace workload.command with your load tool"
+	switch {
+	case d.Client != "":
+		load = "is the built-in " + d.Client + " client"
+	case d.Front != nil:
+		load = fmt.Sprintf("is GET http://%s:%d%s", d.Front.Group, d.Front.Port, d.Front.Path)
+	case d.Postgres != nil:
+		load = "is pgbench"
+	}
+	return fmt.Sprintf("The faults are on %s. The load %s.", strings.Join(victims, ", "), load)
+}
+
+// starterFaults slows each stateful service in turn, and then crashes the first.
+func starterFaults(d compose.Draft) (faults []string) {
+	add := func(format, on string) {
+		faults = append(faults, fmt.Sprintf("{at: %ds, ", 5*len(faults))+fmt.Sprintf(format, yamlText(on)))
+	}
+	for _, v := range d.Victims {
+		if v.Syncs && (d.Client != "" || d.Front != nil || d.Postgres != nil) {
+			add("for: 3s, disk.delay: {on: %s, op: fsync, add: 20ms}}", v.On)
+		} else {
+			add("for: 3s, net.delay: {on: %s, plane: both, add: 20ms}}", v.On)
+		}
+	}
+	if first := d.Victims[0]; first.Volatile && d.Client != "" {
+		add("for: 1s, process.pause: {on: %s}}   # without appendonly, process.kill loses writes", first.On)
+	} else {
+		add("process.kill: {on: %s, restart: 1s}}", first.On)
+	}
+	return faults
+}
+
+// roleEntry returns a value of target.services.
+func roleEntry(r compose.Role) string {
+	var fields []string
+	switch {
+	case r.Replica:
+		fields = append(fields, "replica: true")
+	case r.Job:
+		fields = append(fields, "job: true")
+	case r.LeftOut:
+		fields = append(fields, "nodes: 0")
+	}
+	if r.Port != 0 {
+		fields = append(fields, fmt.Sprint("port: ", r.Port))
+	}
+	if r.ReadyPath != "" {
+		fields = append(fields, "ready: {http: "+yamlText(fmt.Sprintf(":%d%s", r.Port, r.ReadyPath))+"}")
+	}
+	return "{" + strings.Join(fields, ", ") + "}"
+}
+
+// yamlText returns a scalar that a scenario reads as exactly this text.
+func yamlText(text string) string {
+	if regexp.MustCompile(`^[A-Za-z./][\w./-]*$`).MatchString(text) && !strings.EqualFold(text, "null") {
+		return text
+	}
+	return strconv.Quote(strings.ReplaceAll(text, "${", "$${"))
+}
+
+func yamlList(texts []string) string {
+	var items []string
+	for _, text := range texts {
+		items = append(items, yamlText(text))
+	}
+	return "[" + strings.Join(items, ", ") + "]"
 }
 
 // beside returns a path of the command line as a scenario in dir must write it.

@@ -152,7 +152,7 @@ func (s *search) check(entries []hunt.Fault) error {
 func filesOf(s *scenarios.Scenario) (files []string) {
 	var texts []string
 	if c := s.Target.Compose; c != nil {
-		texts = slices.Concat(c.Files, c.Images)
+		texts = slices.Concat(c.Files, c.Images, c.EnvFallback)
 	}
 	for _, g := range append([]plan.Group{{Program: s.Target.Program}}, s.Target.Groups...) {
 		if p := g.Program; p != nil {

@@ -4,9 +4,7 @@ package compose
 
 import (
 	"cmp"
-	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +12,7 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 
 	"brownout/cluster"
+	"brownout/internal/escape/secret"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
 	"brownout/internal/target/kind"
@@ -28,6 +27,9 @@ type Spec struct {
 	Images   []string            // archives and layouts, each PATH or NAME=PATH
 	Profiles []string            // profiles to enable
 	Services map[string]Override // by service name
+
+	// EnvFallback lists env files that may be missing, each FILE or FILE=REPLACEMENT.
+	EnvFallback []string `json:",omitempty"`
 }
 
 // An Override replaces what the compose file says, or what brownout infers, about one service.
@@ -47,17 +49,30 @@ type Override struct {
 type Resolved struct {
 	Groups           []plan.Group
 	Errors, Warnings []Problem
+	Auth             *plan.Auth // the login that the replicas require of the Redis client; nil if none is known
 }
 
 // Resolve reads the compose files and the images' configurations; it unpacks nothing. Replicas get port, client and
 // probes from shared, whose Env holds variables for interpolation. dir is the scenario's directory.
 func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
 	p := &project{spec: spec, shared: shared}
-	var groups []plan.Group
-	if p.resolve(dir) {
-		groups = p.groups()
+	if !p.resolve(dir) {
+		return Resolved{Errors: p.errors, Warnings: p.warnings}
 	}
-	return Resolved{groups, p.errors, p.warnings}
+	return Resolved{Groups: p.groups(), Warnings: p.warnings, Auth: p.login()}
+}
+
+// login returns the password of the first replica, if clients speak Redis.
+func (p *project) login() *plan.Auth {
+	first := p.services[slices.IndexFunc(p.services, func(s *service) bool { return s.replica })]
+	password := p.redisPassword(first)
+	if password == "" || !slices.Equal(p.shared.Client, []string{"redis"}) {
+		return nil
+	}
+	var s secret.Set
+	s.Add("REDIS_PASSWORD", password)
+	s.Register()
+	return &plan.Auth{Password: password}
 }
 
 // resolve fills p.services, and reports whether it found no errors.
@@ -73,6 +88,8 @@ func (p *project) resolve(dir string) bool {
 		p.merge(s)
 	}
 	p.share()
+	p.shareBinds()
+	p.assignInstances()
 	p.assignRoles()
 	p.warnIgnored(p.services)
 	return p.errors == nil
@@ -139,12 +156,22 @@ func (p *project) assignRoles() {
 	}
 	for _, s := range replicas {
 		s.replica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, s.clientPort(usual), shown, usual)
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, usual), shown, usual,
+			s.store().port)
 		if s.port == 0 && !p.draft {
-			p.failField("port", "write port: 7000", "service %s declares no port, and the target has none", s.Name)
+			p.failField("port", "write services: {"+s.Name+": {port: 7000}}",
+				"service %s declares no port, and the target has none", s.Name)
 			break
 		}
 	}
+}
+
+// ownPort returns the client port that a service configures or declares; 0 for none.
+func (p *project) ownPort(s *service, usual int) int {
+	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposes(port)) {
+		return port
+	}
+	return s.clientPort(usual)
 }
 
 // groups returns one group for each service.
@@ -182,7 +209,6 @@ func (p *project) groups() (groups []plan.Group) {
 		}
 		groups = append(groups, g)
 	}
-	p.readdress(groups)
 	return groups
 }
 
@@ -205,73 +231,12 @@ var until = map[string]string{
 	types.ServiceConditionCompletedSuccessfully: plan.UntilCompleted,
 }
 
-// readdress replaces the services' static addresses by those of their nodes, in commands and variables.
-func (p *project) readdress(groups []plan.Group) {
-	var layout []cluster.Group
-	for _, g := range groups {
-		layout = append(layout, cluster.Group{Name: g.Name, Hostname: g.Hostname, Count: g.Count})
-	}
-	all := cluster.NewNodes("", layout)
-	actual := map[string]string{}
-	for _, s := range p.services {
-		for _, network := range s.Networks {
-			if network != nil && network.Ipv4Address != "" {
-				actual[network.Ipv4Address] = all[0].Members(s.group)[0].IP4().String()
-			}
-		}
-	}
-	address := regexp.MustCompile(`\d+(\.\d+){3}`)
-	replace := func(text string) string {
-		return address.ReplaceAllStringFunc(text, func(ip string) string { return cmp.Or(actual[ip], ip) })
-	}
-	for _, s := range p.services {
-		for _, words := range [][]string{s.argv, s.health, s.container.ExtraHosts} {
-			for i := range words {
-				words[i] = replace(words[i])
-			}
-		}
-		for name, value := range s.env {
-			s.env[name] = replace(value)
-		}
-	}
-}
-
 // StartTimeout is the default of target.start_timeout. Entrypoints of databases initialize their data first.
 const StartTimeout = 2 * time.Minute
 
 // HasDisk reports whether a container keeps any directory on its node's disk, where disk faults act.
 func HasDisk(c *plan.Container) bool {
 	return slices.ContainsFunc(c.Mounts, func(m plan.Mount) bool {
-		return !m.ReadOnly && !m.IsFile && (m.Kind == plan.MountVolume || m.Kind == plan.MountBind)
+		return !m.ReadOnly && !m.IsFile && (m.Kind == plan.MountVolume || m.Kind == plan.MountBind || m.Subpath != "")
 	})
-}
-
-// A Draft is what a first scenario for a compose file needs to know.
-type Draft struct {
-	Replicas, Others []string // names of node groups
-	Nodes            int      // of all replicas
-	Port             int      // 0 if unknown
-	Images           []string // of the replicas
-	Disks            bool     // all replicas have a volume
-	Supply           []string // shell commands that produce the missing images
-	Warnings         []Problem
-}
-
-// NewDraft describes a compose project whose images may still be missing.
-func NewDraft(spec Spec, dir string) (Draft, error) {
-	p := &project{spec: spec, draft: true}
-	if !p.resolve(dir) {
-		return Draft{}, fmt.Errorf("%v", p.errors[0])
-	}
-	d := Draft{Disks: true, Supply: p.supply, Warnings: p.warnings}
-	for _, s := range p.services {
-		if !s.replica {
-			d.Others = append(d.Others, s.group)
-			continue
-		}
-		d.Replicas, d.Images, d.Nodes = append(d.Replicas, s.group), append(d.Images, s.repository()), d.Nodes+s.count
-		d.Port = cmp.Or(d.Port, s.port)
-		d.Disks = d.Disks && HasDisk(&s.container)
-	}
-	return d, nil
 }

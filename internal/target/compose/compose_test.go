@@ -81,7 +81,7 @@ secrets: {pw: {file: ./.env}}
 		Name: "db", Hostname: "db", Count: 1, Serves: true,
 		After: []plan.After{{Group: "side", Until: plan.UntilReady}, {Group: "prepare", Until: plan.UntilCompleted}},
 		Program: &plan.Program{
-			Command: []string{"entry.sh", "db", "--peer", "10.77.0.2", "a b"}, Port: 7000, Client: []string{"redis"},
+			Command: []string{"entry.sh", "db", "--peer", "172.20.0.9", "a b"}, Port: 7000, Client: []string{"redis"},
 			Env: map[string]string{"PATH": "/bin", "A": "dotenv", "B": "image", "C": "file"},
 			Container: &plan.Container{
 				Service: "db", Image: "library/db:1", ImageID: prepare.Program.Container.ImageID,

@@ -2,7 +2,9 @@ package compose
 
 import (
 	"encoding/json"
+	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -14,17 +16,21 @@ var honoured = strings.Fields(`command configs container_name cpu_period cpu_quo
 	environment expose extends extra_hosts group_add healthcheck hostname image init links mem_limit pids_limit profiles
 	read_only restart scale secrets shm_size stop_signal tmpfs ulimits user volumes volumes_from working_dir
 	deploy.replicas deploy.resources.limits deploy.restart_policy.condition deploy.restart_policy.max_attempts
-	networks.*.aliases`)
+	networks.*.aliases networks.*.ipv4_address networks.*.ipv6_address`)
+
+// harmless are the ignored keys that cannot be why a service does not start.
+var harmless = strings.Fields(`annotations attach blkio_config build cap_drop cpu_shares cpuset develop label_file
+	labels logging mem_reservation mem_swappiness memswap_limit oom_score_adj platform ports pull_policy
+	stop_grace_period deploy.labels deploy.placement deploy.resources.reservations deploy.restart_policy.delay
+	deploy.restart_policy.window deploy.rollback_config deploy.update_config`)
 
 // consequences explain what happens in place of an ignored key.
 var consequences = map[string]string{
-	"ports":                   "nothing is published on this host, and clients reach the nodes directly",
-	"build":                   "the image comes from target.images",
-	"network_mode":            "each node has its own network, so localhost reaches no other service",
-	"networks.*.ipv4_address": "the node's address replaces it in commands and variables, but not in files",
-	"networks.*.ipv6_address": "use the service's name in place of its address",
-	"privileged":              "a node is root only inside its user namespace",
-	"cap_add":                 "a node is root only inside its user namespace",
+	"ports":        "nothing is published on this host, and clients reach the nodes directly",
+	"build":        "the image comes from target.images",
+	"network_mode": "each node has its own network, so localhost reaches no other service",
+	"privileged":   "a node is root only inside its user namespace",
+	"cap_add":      "a node is root only inside its user namespace",
 }
 
 // warnIgnored gives one warning for each ignored key, at its first use.
@@ -39,6 +45,9 @@ func (p *project) warnIgnored(services []*service) {
 		}
 		for _, path := range ignoredBelow(tree, "") {
 			key := generic(path)
+			if !slices.Contains(harmless, key) {
+				p.recordIgnored(s.Name, path, path)
+			}
 			if users[key] == nil {
 				keys = append(keys, key)
 				first[key] = path
@@ -66,8 +75,28 @@ func (p *project) warnIgnored(services []*service) {
 		if v := p.Volumes[name]; bool(v.External) || len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
 			p.warnings = append(p.warnings, p.at([]string{"volumes", name}, "it starts empty in every run",
 				"external, driver and driver_opts of volume "+name+" are ignored"))
+			for _, s := range services {
+				if slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == name }) {
+					p.recordIgnored(s.Name, "volumes", "the external content of volume "+name)
+				}
+			}
 		}
 	}
+	for _, s := range services {
+		s.container.Ignored = p.ignored[s.Name]
+	}
+}
+
+// ignore warns that something at a key of a service does not take effect.
+func (p *project) ignore(service, key, hint, what string) {
+	p.warn(service, key, hint, "%s is ignored (%s)", what, service)
+	p.recordIgnored(service, key, what)
+}
+
+// recordIgnored keeps what is ignored, with its position, for the verdict on a failed start.
+func (p *project) recordIgnored(service, key, what string) {
+	at := p.about(service, key, "", "")
+	p.ignored[service] = append(p.ignored[service], fmt.Sprintf("%s (%s:%d)", what, filepath.Base(at.File), at.Line))
 }
 
 // ignoredBelow returns the paths in a service's tree that are not honoured.

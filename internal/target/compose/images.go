@@ -27,6 +27,14 @@ func (p *project) findImages(services []*service) {
 				err = nil
 			}
 		}
+		if guess, entry := p.pinnedEntry(all, s); err != nil && p.draft && entry != "" && guess.Names != nil {
+			img = guess
+			err = nil
+			if !slices.Contains(p.spec.Images, entry) {
+				p.spec.Images = append(p.spec.Images, entry)
+				p.note("%s runs %s, because the archive has no digest to verify.", s.Name, guess.Names[0])
+			}
+		}
 		s.image = img
 		if _, notFound := errors.AsType[*image.NotFoundError](err); notFound {
 			missing = append(missing, s)
@@ -35,6 +43,9 @@ func (p *project) findImages(services []*service) {
 			}
 		} else if err != nil {
 			p.fail(s.Name, "image", "", "service %s: %v", s.Name, err)
+		} else if !exact && slices.Contains(img.Names, s.Image) {
+			p.warn(s.Name, "image", "the image is matched by its name in target.images",
+				"%s has no digest to verify", p.portable(img.Source))
 		} else if !exact {
 			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portable(img.Source))
 		}
@@ -62,13 +73,18 @@ func (p *project) findImages(services []*service) {
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}
 	for _, entry := range p.spec.Images {
-		if _, path := splitEntry(entry); p.absent(path) {
+		if _, path := SplitEntry(entry); p.absent(path) {
 			msg += "; " + path + " does not exist"
 		}
 	}
 	hint := "run: " + strings.Join(p.supply, " && ")
 	if len(p.spec.Images) == 0 {
 		hint += "; then write images: [" + DefaultArchive + "]"
+	}
+	if _, entry := p.pinnedEntry(all, missing[0]); entry != "" {
+		hint = fmt.Sprintf("the archive records no digests; if it has this image, add %q to target.images", entry)
+	} else if strings.Contains(missing[0].Image, "@") {
+		hint += fmt.Sprintf("; for an archive without digests, add %q to target.images", missing[0].Image+"=PATH")
 	}
 	p.fail(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
 }
@@ -80,13 +96,17 @@ func (p *project) listImages() (all []image.Image) {
 		p.failField("images", "", "%v", err)
 	}
 	for _, entry := range p.spec.Images {
-		name, path := splitEntry(entry)
+		name, path := SplitEntry(entry)
 		if p.absent(path) {
 			continue
 		}
 		images, err := cache.List(within(p.dir, path))
 		if err != nil {
 			p.failField("images", "", "%s: %v", path, err)
+		}
+		if err == nil && strings.Contains(name, "@") {
+			all = append(all, p.withPinned(images, name, path)...)
+			continue
 		}
 		for _, i := range images {
 			if name != "" {
@@ -103,8 +123,8 @@ func (p *project) absent(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// splitEntry splits an entry of target.images, PATH or NAME=PATH.
-func splitEntry(entry string) (name, path string) {
+// SplitEntry splits an entry of target.images, PATH or NAME=PATH.
+func SplitEntry(entry string) (name, path string) {
 	if name, path, ok := strings.Cut(entry, "="); ok && !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "/") {
 		return name, path
 	}
@@ -131,7 +151,7 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 	}
 	archive := DefaultArchive
 	for _, entry := range slices.Backward(p.spec.Images) {
-		_, path := splitEntry(entry)
+		_, path := SplitEntry(entry)
 		if st, err := os.Stat(within(p.dir, path)); err != nil {
 			archive = path
 			break

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"os"
 	"path"
+	"path/filepath"
 	"slices"
 	"strings"
 
@@ -87,7 +88,10 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 		if v.Volume != nil {
 			m.NoCopy = v.Volume.NoCopy
 			if v.Volume.Subpath != "" {
-				m.Source = anonymous(m.Source, v.Volume.Subpath).Source
+				m.Subpath = path.Clean(v.Volume.Subpath)
+			}
+			if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
+				p.fail(s.Name, key, "use a relative path", "service %s: subpath %s leaves its volume", s.Name, m.Subpath)
 			}
 		}
 	case types.VolumeTypeTmpfs:
@@ -99,13 +103,16 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 		top, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(v.Source), "/"), "/")
 		special := err == nil && !st.IsDir() && !st.Mode().IsRegular() || strings.HasSuffix(v.Source, ".sock")
 		if special || slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.owns(v.Source) {
-			p.warn(s.Name, key, "a node gets no socket, device or kernel interface of this host",
-				"the bind mount of %s is ignored (%s)", v.Source, s.Name)
+			p.ignore(s.Name, key, "a node gets no socket, device or kernel interface of this host",
+				"the bind mount of "+v.Source)
 			return m, false
 		}
 		m.IsFile = err == nil && !st.IsDir()
 		m.Source = p.portable(v.Source)
-		if err != nil && v.ReadOnly {
+		created := os.IsNotExist(err) && v.Bind != nil && bool(v.Bind.CreateHostPath)
+		if created && v.ReadOnly {
+			p.warn(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)", m.Source, s.Name)
+		} else if err != nil && v.ReadOnly {
 			p.fail(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
 		}
 	default:
@@ -116,7 +123,7 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 }
 
 // owns reports whether a path is within the project's directory.
-func (p *project) owns(file string) bool { return strings.HasPrefix(file+"/", p.WorkingDir+"/") }
+func (p *project) owns(file string) bool { return inside(file, p.home) }
 
 // file converts a secret or a config; key says which. The plan names a source file, and does not hold its content.
 func (p *project) file(

@@ -2,7 +2,6 @@ package compose
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"maps"
@@ -51,10 +50,13 @@ type project struct {
 	shared           plan.Program // the fields of the target itself
 	draft            bool         // missing images are no error
 	dir, shownDir    string       // the scenario's directory: absolute, and as the user named it
+	home             string       // the first compose file's directory, absolute
 	services         []*service   // in start order
 	supply           []string     // commands that produce the missing images
 	files            []sourceFile // for positions
 	errors, warnings []Problem
+	ignored          map[string][]string // by service; see [plan.Container.Ignored]
+	notes            []string            // see [Draft.Notes]
 }
 
 type sourceFile struct {
@@ -66,6 +68,7 @@ type sourceFile struct {
 func (p *project) open(dir string) bool {
 	var err error
 	p.shownDir = dir
+	p.ignored = map[string][]string{}
 	if p.dir, err = filepath.Abs(dir); err != nil {
 		p.failField("file", "", "%v", err)
 		return false
@@ -89,28 +92,38 @@ func (p *project) open(dir string) bool {
 	for name, value := range p.shared.Env {
 		env = append(env, name+"="+value)
 	}
+	p.home = filepath.Dir(paths[0])
+	var dotEnv []string
+	if other, _ := p.fallback(filepath.Join(p.home, ".env"), false); other != "" {
+		dotEnv = []string{other}
+	}
 	logged := captureLog(func() {
 		var options *cli.ProjectOptions
-		options, err = cli.NewProjectOptions(paths, cli.WithEnv(env), cli.WithOsEnv, cli.WithEnvFiles(), cli.WithDotEnv,
-			cli.WithDefaultProfiles(p.spec.Profiles...))
+		options, err = cli.NewProjectOptions(paths, cli.WithEnv(env), cli.WithOsEnv, cli.WithEnvFiles(dotEnv...),
+			cli.WithDotEnv, cli.WithDefaultProfiles(p.spec.Profiles...), cli.WithoutEnvironmentResolution)
 		if err != nil {
 			return
 		}
 		registerVariables(options.Environment)
 		if excess := p.checkBounds(options.Environment); excess != nil {
 			p.errors = append(p.errors, *excess)
-		} else {
-			p.Project, err = options.LoadProject(context.Background())
+			return
+		}
+		p.Project, err = options.LoadProject(context.Background())
+		if err == nil {
+			err = p.resolveEnvironment()
 		}
 	})
+	var unset []string
 	for _, text := range logged {
 		if strings.Contains(text, "variable is not set") {
+			unset = append(unset, find(`"(\w+)"`, text))
 			p.warnings = append(p.warnings,
 				Problem{Msg: strings.TrimSuffix(text, "."), Hint: "set it in .env or target.env"})
 		}
 	}
 	if err != nil {
-		p.failLoad(err)
+		p.failLoad(err, unset)
 	}
 	if p.errors != nil {
 		return false
@@ -171,8 +184,9 @@ func syntaxError(file, msg string) Problem {
 	return e
 }
 
-// failLoad locates an error of compose-go, which has no position, by the path or the service that it names.
-func (p *project) failLoad(err error) {
+// failLoad locates an error of compose-go, which has no position, by the path or the service that it names. unset
+// are the variables without a value.
+func (p *project) failLoad(err error, unset []string) {
 	msg := strings.ReplaceAll(err.Error(), p.dir+string(filepath.Separator), "")
 	msg = regexp.MustCompile(`^validating \S+: +`).ReplaceAllString(msg, "")
 	if key, ok := strings.CutSuffix(msg, " false schema"); ok {
@@ -195,22 +209,11 @@ func (p *project) failLoad(err error) {
 			path = append(path, key)
 		}
 	}
-	if strings.Contains(msg, "env file") && errors.Is(err, os.ErrNotExist) && path == nil {
-		path = p.firstWith("env_file")
+	var hint string
+	if unset != nil {
+		hint = "variables without a value: " + strings.Join(unset[:min(len(unset), 8)], ", ") + "; set them in .env"
 	}
-	p.errors = append(p.errors, p.at(path, "", msg))
-}
-
-// firstWith returns the path of a key in the first service that has it.
-func (p *project) firstWith(key string) []string {
-	if _, services := child(p.files[0].root, "services", 0); services != nil {
-		for i := 0; i+1 < len(services.Content); i += 2 {
-			if k, _ := child(services.Content[i+1], key, 0); k != nil {
-				return []string{"services", services.Content[i].Value, key}
-			}
-		}
-	}
-	return nil
+	p.errors = append(p.errors, p.at(path, hint, msg))
 }
 
 // at returns a problem at a path, or at its longest prefix that a file has. Later files override earlier ones.
@@ -316,7 +319,7 @@ func (p *project) ordered() (out []types.ServiceConfig) {
 // portable returns a host path for the plan: relative to the scenario if it is near, so that the plan is the same in
 // every checkout.
 func (p *project) portable(path string) string {
-	if rel, err := filepath.Rel(p.WorkingDir, path); err == nil && !strings.HasPrefix(rel, "../..") {
+	if rel, err := filepath.Rel(p.home, path); err == nil && !strings.HasPrefix(rel, "../..") {
 		if rel, err = filepath.Rel(p.dir, path); err == nil {
 			return rel
 		}

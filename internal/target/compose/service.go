@@ -90,6 +90,8 @@ func (p *project) merge(s *service) {
 	for name, value := range s.Environment {
 		if value != nil {
 			s.env[name] = *value
+		} else if name != "PATH" { // a variable without a value also removes the image's
+			delete(s.env, name)
 		}
 	}
 	s.container = plan.Container{
@@ -108,8 +110,7 @@ func (p *project) merge(s *service) {
 			if ip, err := netip.ParseAddr(text); err == nil {
 				s.container.ExtraHosts = append(s.container.ExtraHosts, ip.String()+" "+name)
 			} else {
-				p.warn(s.Name, "extra_hosts", "nodes cannot reach this host",
-					"%s is ignored (%s)", name+":"+text, s.Name)
+				p.ignore(s.Name, "extra_hosts", "nodes cannot reach this host", name+":"+text)
 			}
 		}
 	}

@@ -60,7 +60,8 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	t.furniture = cluster.Furniture{
 		Container: &cluster.Container{
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
-			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits,
+			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
+			Omit: []string{realPath(within(dir, c.Archive))}, // it often is in a project that mounts itself
 		},
 		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
 		Limits: cluster.Limits{CPUs: c.CPUs, MemoryBytes: c.MemoryBytes, Pids: c.Pids},
@@ -73,7 +74,7 @@ func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error
 	for _, m := range mounts {
 		made := cluster.Mount{
 			Kind: cluster.MountKind(m.Kind), Target: m.Target, Source: m.Source, ReadOnly: m.ReadOnly, NoCopy: m.NoCopy,
-			Bytes: m.Bytes, Content: []byte(m.Content), Mode: fs.FileMode(m.Mode),
+			Bytes: m.Bytes, Content: []byte(m.Content), Mode: fs.FileMode(m.Mode), Subpath: m.Subpath, Shared: m.Shared,
 		}
 		if m.Kind == plan.MountBind {
 			made.Source = within(dir, m.Source)

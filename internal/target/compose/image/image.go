@@ -46,7 +46,7 @@ func (e *NotFoundError) Error() string {
 }
 
 // Find returns the first image that ref names, by Docker's rules: postgres is library/postgres:latest.
-// If ref has a tag and a digest, an archive that records no digests matches by the tag, and exact is false.
+// If ref has a digest, an archive that records none matches by the whole name or by the tag, and exact is false.
 func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	tag, digest, _ := strings.Cut(ref, "@")
 	if _, err := name.ParseReference(ref); err != nil {
@@ -65,6 +65,7 @@ func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	if digest != "" {
 		rules = []func(Image) bool{
 			func(i Image) bool { return slices.Contains(i.Digests, digest) },
+			func(i Image) bool { return slices.Contains(i.Names, ref) && len(i.Digests) == 0 },
 			func(i Image) bool { return tagged(tag)(i) && len(i.Digests) == 0 },
 		}
 	}
@@ -83,6 +84,13 @@ func Find(images []Image, ref string) (img Image, exact bool, err error) {
 		}
 	}
 	return Image{}, false, missing
+}
+
+// SameRepository reports whether two image names differ at most in their tags and digests.
+func SameRepository(a, b string) bool {
+	x, errX := name.ParseReference(a)
+	y, errY := name.ParseReference(b)
+	return errX == nil && errY == nil && x.Context().Name() == y.Context().Name()
 }
 
 // canonical returns a tag with its registry, namespace and version; an invalid tag stays as it is.

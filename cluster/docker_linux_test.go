@@ -1,0 +1,127 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"net/netip"
+	"os"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/faultfs"
+	"brownout/internal/plan"
+	"brownout/internal/sys/netns"
+	"brownout/internal/wire"
+)
+
+func TestSharedMountsAndOutput(t *testing.T) {
+	t.Parallel()
+	image := testImage(t)
+	needs.Supported(t, probeContainers())
+	project := t.TempDir()
+	must(t, os.WriteFile(project+"/conf", []byte("old\n"), 0o644))
+	before := listing(project)
+	service := func(mounts ...Mount) Target {
+		c := &Container{Root: image, Mounts: mounts}
+		return shellTarget{main: "exec sleep 1000", furniture: Furniture{Container: c}}
+	}
+	bind := func(target, subpath string) Mount {
+		return Mount{Kind: MountBind, Shared: true, Source: project, Target: target, Subpath: subpath}
+	}
+	volume := func(subpath string) Mount {
+		return Mount{Kind: MountShared, Source: "v", Target: "/v", Subpath: subpath}
+	}
+	for _, onDisk := range []bool{false, true} {
+		cfg, _ := testConfig(t, 0, nil)
+		cfg.Groups = []Group{
+			{Name: "db", Count: 1, Serves: true, Target: service(bind("/db", "a/b"), bind("/conf", "conf"), volume("c"))},
+			{Name: "app", Count: 1, Target: service(bind("/app", ""), volume(""))},
+		}
+		cfg.Keep = &faultfs.Keep{}
+		cfg.LayersOnDisk = onDisk
+		c := up(t, cfg)
+		db, app := c.Boxes()[0], c.Boxes()[1]
+		must(t, db.KeepForLoss(t.Context(), *cfg.Keep))
+		wantOutput(t, db, "echo new > /conf; for f in /db/f /v/f; do echo kept > $f; sync $f; echo lost >> $f; done", "")
+		wantOutput(t, app, "cat /app/conf /app/a/b/f /v/c/f; echo back > /app/a/b/g", "new kept lost kept lost")
+		wantOutput(t, db, "cat /db/g; setpriv --reuid 999 sh -c 'echo logged > /proc/1/fd/2'", "back")
+		must(t, db.Kill(t.Context(), syscall.SIGKILL))
+		if got := db.LogTail(1); got != "logged" {
+			t.Errorf("the log ends with %q, want what a command wrote to /proc/1/fd/2", got)
+		}
+		if onDisk {
+			_, err := db.LoseDisk(t.Context(), -1)
+			must(t, err)
+			wantOutput(t, app, "cat /app/a/b/f /v/c/f", "kept kept")
+		}
+		down(t, c)
+	}
+	if after := listing(project); after != before {
+		t.Errorf("the bind mount's source was\n%s\nand is\n%s", before, after)
+	}
+}
+
+func TestStaticAddresses(t *testing.T) {
+	t.Parallel()
+	r := newRig(t, 1)
+	ns, err := netns.New()
+	must(t, err)
+	r.ns = append(r.ns, ns)
+	static := []netip.Prefix{netip.MustParsePrefix("172.28.0.10/24"), netip.MustParsePrefix("172.29.0.10/16")}
+	if HasIP6() {
+		static = append(static, netip.MustParsePrefix("fd00:1::10/64"))
+	}
+	_, err = r.plug(t.Context(), 1, "db", ns, Instance{Addresses: static})
+	must(t, errors.Join(err, r.Intact(t.Context(), 0, 1)))
+	r.echo(t, 0)
+	for _, from := range static {
+		c := r.udp(t, 1, from.Addr(), 0)
+		to := IP4(0)
+		if from.Addr().Is6() {
+			to = IP6(0)
+		}
+		if len(rtts(t, c, to, 1, time.Minute)) != 1 {
+			t.Errorf("%s gets no reply", from)
+		}
+		r.impair(t, 1, 0, wire.Impairment{Partition: true})
+		if len(rtts(t, c, to, 1, 20*time.Millisecond)) != 0 {
+			t.Errorf("%s gets a reply through a partition", from)
+		}
+		r.impair(t, 1, 0, wire.Impairment{})
+	}
+}
+
+type furnishedTarget struct{ testTarget }
+
+func (furnishedTarget) Furniture() Furniture { return Furniture{} }
+
+// TestNodeFindsItsCgroup looks where a JVM does. n2 has a limit of open files, so a launcher starts it.
+func TestNodeFindsItsCgroup(t *testing.T) {
+	t.Parallel()
+	needs.Host(t, needs.Root)
+	cfg, _ := testConfig(t, 2, furnishedTarget{})
+	cfg.Resources = plan.ResourceMap{"n2": {Files: 64}}
+	for _, n := range up(t, cfg).Nodes() {
+		read := func(path string) []string {
+			text, err := ask(t.Context(), n, "words "+path)
+			must(t, err)
+			return strings.Fields(text)
+		}
+		dir := "/sys/fs/cgroup/memory"
+		if path, onlyV2 := strings.CutPrefix(read("/proc/self/cgroup")[0], "0::"); onlyV2 {
+			dir = "/sys/fs/cgroup" + path
+		}
+		pid := fmt.Sprint(inspect(t, t.Context(), n).PID)
+		if got := read(dir + "/cgroup.procs"); !slices.Contains(got, pid) {
+			t.Errorf("%s: %s has the processes %v, want %s", n.Name(), dir, got, pid)
+		}
+		limits := strings.Join(read("/proc/self/limits"), " ")
+		if strings.Contains(limits, "open files 64 64 ") != (n.Name() == "n2") {
+			t.Errorf("%s: %s", n.Name(), limits)
+		}
+	}
+}

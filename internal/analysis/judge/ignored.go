@@ -1,0 +1,43 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/run"
+)
+
+// maxIgnored is the number of ignored compose keys that a verdict names.
+const maxIgnored = 4
+
+// withIgnoredKeys adds to a failed start the keys of a compose file that did not take effect. Those of the services
+// that the finding names come first.
+func (rec *record) withIgnoredKeys(found finding) finding {
+	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
+		(rec.bed.failure == nil || rec.bed.failure.Stage != run.AtStart) {
+		return found
+	}
+	var named, others []string
+	for _, g := range rec.plan.Target.Groups {
+		if g.Program == nil || g.Program.Container == nil {
+			continue
+		}
+		for _, key := range g.Program.Container.Ignored {
+			key += " of " + g.Program.Container.Service
+			if strings.Contains(" "+found.why, " "+g.Name) {
+				named = append(named, key)
+			} else {
+				others = append(others, key)
+			}
+		}
+	}
+	keys := append(named, others...)
+	if len(keys) > maxIgnored {
+		keys = append(keys[:maxIgnored], fmt.Sprintf("%d more", len(keys)-maxIgnored))
+	}
+	if len(keys) > 0 {
+		found.why += "; possible cause: brownout ignores " + strings.Join(keys, ", ")
+	}
+	return found
+}

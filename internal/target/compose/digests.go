@@ -1,0 +1,60 @@
+package compose
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/target/compose/image"
+)
+
+// Many archives record no digests, so an image that is pinned by one needs an entry NAME@DIGEST=PATH.
+
+// pinned returns the only image that a reference with a digest can mean: by its repository, else the one without a
+// name, as docker save writes it, else the only one.
+func pinned(images []image.Image, ref string) (image.Image, bool) {
+	for _, fits := range []func(image.Image) bool{
+		func(i image.Image) bool { return ofRepository(i, ref) },
+		func(i image.Image) bool { return len(i.Names) == 0 },
+		func(image.Image) bool { return true },
+	} {
+		found := slices.DeleteFunc(slices.Clone(images), func(i image.Image) bool {
+			return !fits(i) || i.Platform != image.Platform
+		})
+		if len(found) > 0 {
+			return found[0], !slices.ContainsFunc(found, func(i image.Image) bool { return i.ID != found[0].ID })
+		}
+	}
+	return image.Image{}, false
+}
+
+func ofRepository(i image.Image, ref string) bool {
+	return slices.ContainsFunc(i.Names, func(name string) bool { return image.SameRepository(name, ref) })
+}
+
+// withPinned returns the images of the archive at path, and the one that ref means under that name.
+func (p *project) withPinned(images []image.Image, ref, path string) []image.Image {
+	if _, _, err := image.Find(images, ref); err == nil {
+		return images
+	}
+	i, ok := pinned(images, ref)
+	switch {
+	case !ok:
+		p.failField("images", "save that image in an archive of its own",
+			"%s does not have exactly one image for %s that can be %s", path, image.Platform, ref)
+	case len(i.Digests) > 0:
+		p.failField("images", "save the pinned image, or replace the service's image in an override file",
+			"the image in %s has the digest %s, so it is not %s", path, i.Digests[0], ref)
+	}
+	i.Names = []string{ref}
+	return append(images, i)
+}
+
+// pinnedEntry returns the image that probably is a service's pinned one, and its entry for target.images; "" for none.
+func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, string) {
+	i, ok := pinned(all, s.Image)
+	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || len(i.Names) > 0 && !ofRepository(i, s.Image) {
+		return image.Image{}, ""
+	}
+	return i, fmt.Sprintf("%s=%s", s.Image, p.portable(i.Source))
+}

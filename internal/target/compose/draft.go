@@ -1,0 +1,245 @@
+package compose
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+)
+
+// A Draft holds the choices of a first scenario for a compose project.
+type Draft struct {
+	Spec     Spec
+	Roles    []Role   // the services that need an entry in target.services
+	Victims  []Victim // the services that get faults; the first is a replica
+	Client   string   // built-in protocol of the replicas; "" for none
+	Front    *Front   // nil if no service is known to speak HTTP
+	Postgres *Login   // of the first victim, if it is PostgreSQL and the compose file spells out its password
+	Supply   []string // shell commands that produce the missing images
+	Notes    []string // choices that the user should know of, as sentences
+}
+
+// A Role is an entry of target.services.
+type Role struct {
+	Service               string
+	Replica, Job, LeftOut bool
+	Port                  int
+	ReadyPath             string // of an HTTP readiness probe
+}
+
+// A Victim is a stateful service.
+type Victim struct {
+	On       string // selector
+	Syncs    bool   // it is known to fsync files on its node's disk
+	Volatile bool   // by its configuration, a crash loses acknowledged writes
+}
+
+// A Login is a database account.
+type Login struct{ User, Password, Database string }
+
+// maxVictims bounds the length of the timeline.
+const maxVictims = 3
+
+// NewDraft chooses the replicas, the faults' targets and the load of a project whose images may still be missing.
+func NewDraft(spec Spec, dir string) (Draft, error) {
+	p := &project{spec: spec, draft: true}
+	if !p.resolve(dir) {
+		return Draft{}, errors.New(p.errors[0].String())
+	}
+	sets := p.replicaSets()
+	d := Draft{Front: p.front(sets)}
+	if d.Front == nil { // only a built-in client can produce a real load
+		i := slices.IndexFunc(sets, func(set []*service) bool { return set[0].store().builtIn() })
+		if i > 0 {
+			sets = slices.Concat(sets[i:i+1], sets[:i], sets[i+1:])
+		}
+	}
+	if sets == nil {
+		replicas := guessReplicas(prefer(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
+		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supply == nil {
+			return Draft{}, fmt.Errorf("no service of %s is a known store or declares a port; "+
+				"add expose: [PORT] to the one that clients use", p.files[0].name)
+		}
+		sets = append(sets, replicas)
+	}
+	first := sets[0][0]
+	if first.store().builtIn() {
+		d.Client = first.store().protocol
+	}
+	if d.Client != "" || d.Front == nil { // the load reaches no other store
+		sets = sets[:1]
+	}
+	for _, set := range sets[:min(len(sets), maxVictims)] {
+		d.Victims = append(d.Victims, p.victim(set[0]))
+	}
+	if d.Client == "etcd" {
+		d.Victims[0].On = "leader"
+	}
+	d.Roles = p.draftRoles(sets, d.Front)
+	d.Postgres = p.postgresLogin(first)
+	if d.Client == "redis" && p.redisPassword(first) != "" {
+		p.note("Clients log in with the password of %s, which is read at each run.", first.Name)
+	}
+	if d.Client == "redis" && p.setting(first, "port") == "0" {
+		p.note("%s accepts only TLS: add target.tls.", first.Name)
+	}
+	d.Spec = p.spec
+	d.Supply = p.supply
+	d.Notes = p.notes
+	return d, nil
+}
+
+func (p *project) note(format string, a ...any) { p.notes = append(p.notes, fmt.Sprintf(format, a...)) }
+
+func (st store) builtIn() bool { return st.protocol == "redis" || st.protocol == "etcd" }
+
+// replicaSets returns the stores in the order of [stores], each with its primary first. Two services of one kind, such
+// as a cache and a queue, are separate stores unless their configuration connects them.
+func (p *project) replicaSets() (sets [][]*service) {
+	byStore := map[store][]*service{}
+	for _, s := range p.services {
+		st := s.store()
+		byStore[st] = append(byStore[st], s)
+	}
+	for _, st := range stores {
+		for rest := byStore[st]; len(rest) > 0; {
+			set := []*service{prefer(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
+			for i := 0; i < len(set); i++ {
+				for _, s := range rest {
+					if !slices.Contains(set, s) && (p.joins(s, set[i]) || p.joins(set[i], s)) {
+						set = append(set, s)
+					}
+				}
+			}
+			rest = slices.DeleteFunc(rest, func(s *service) bool { return slices.Contains(set, s) })
+			sets = append(sets, set)
+		}
+	}
+	return sets
+}
+
+// primaryOf returns the host that a Redis service replicates; "" for none.
+func (p *project) primaryOf(s *service) string {
+	host, _, _ := strings.Cut(p.setting(s, "replicaof|slaveof"), " ")
+	return cmp.Or(host, s.env["REDIS_MASTER_HOST"], s.env["VALKEY_PRIMARY_HOST"])
+}
+
+// joins reports whether s is configured as a member of the same store as o.
+func (p *project) joins(s, o *service) bool {
+	if s.store().protocol != "redis" {
+		const number = "-_0123456789"
+		return p.refersTo(s, o) || strings.TrimRight(s.Name, number) == strings.TrimRight(o.Name, number)
+	}
+	sharded := func(s *service) bool { return p.setting(s, "cluster-enabled") == "yes" || s.env["REDIS_NODES"] != "" }
+	return sharded(s) && sharded(o) || slices.Contains(o.hostNames(), p.primaryOf(s))
+}
+
+// refersTo reports whether the settings or variables of s have a name or an address of o.
+func (p *project) refersTo(s, o *service) bool {
+	text := p.settings(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
+	names := o.hostNames()
+	return slices.ContainsFunc(regexp.MustCompile(`[\w.-]+`).FindAllString(text, -1), func(word string) bool {
+		return slices.Contains(names, word)
+	})
+}
+
+// hostNames returns the names and addresses by which other services reach s.
+func (s *service) hostNames() []string {
+	names := append([]string{s.Name}, s.container.Aliases...)
+	for _, node := range s.container.Instances {
+		names = append(names, cmp.Or(node.Name, s.Name))
+		for _, a := range node.Addresses {
+			names = append(names, a.Addr().String())
+		}
+	}
+	return names
+}
+
+func (p *project) victim(s *service) Victim {
+	v := Victim{On: s.group}
+	if s.count > 1 {
+		v.On += "-1"
+	}
+	ownDisk := HasDisk(&s.container) && !slices.ContainsFunc(s.container.Mounts, func(m plan.Mount) bool {
+		return (m.Shared || m.Kind == plan.MountShared) && !m.ReadOnly && !m.IsFile && m.Subpath == ""
+	})
+	if st := s.store(); st.protocol == "redis" {
+		v.Volatile = p.setting(s, "appendonly") != "yes"
+		v.Syncs = ownDisk && !v.Volatile && p.setting(s, "appendfsync") != "no"
+	} else {
+		v.Syncs = ownDisk && st.port != 0
+	}
+	return v
+}
+
+// draftPort returns the port on which clients reach a service; 0 if it is unknown.
+func (p *project) draftPort(s *service) int {
+	if st := s.store(); st.port != 0 {
+		return cmp.Or(p.configuredPort(s), st.port)
+	}
+	return cmp.Or(p.httpPort(s), s.clientPort(0))
+}
+
+func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
+	for _, s := range p.services {
+		r := Role{Service: s.Name, Replica: slices.Contains(sets[0], s)}
+		switch {
+		case slices.Contains(slices.Concat(sets...), s):
+			r.Port = p.draftPort(s)
+		case front != nil && front.Group == s.group:
+			if sets[0][0].store().builtIn() { // the load does not use it
+				continue
+			}
+			r.Port = front.Port
+			if s.health == nil { // a proxy listens before its application does
+				r.ReadyPath = front.Path
+			}
+		case p.runsTests(s):
+			r.LeftOut = true
+			p.note("%s is left out, because it runs tests, which the faults would fail.", s.Name)
+		case strings.Contains(strings.Join(s.argv, " "), "--cluster create") && !s.idles() &&
+			s.container.Restart != "always":
+			r.Job = true
+		default:
+			continue
+		}
+		roles = append(roles, r)
+	}
+	return roles
+}
+
+var testWords = strings.Fields("test tests tester sut pytest unittest jest mocha rspec phpunit cypress playwright")
+
+// runsTests reports whether a service is a test runner that no other service needs.
+func (p *project) runsTests(s *service) bool {
+	needed := slices.ContainsFunc(p.services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
+	runner := slices.ContainsFunc(s.Command[:min(len(s.Command), 3)], func(w string) bool {
+		return slices.Contains(testWords, w)
+	})
+	serves := len(s.Ports)+len(s.Expose) > 0 || s.store().port != 0
+	return !needed && !serves && !s.job && (runner || hasWord(testWords, s.Name))
+}
+
+// postgresLogin returns nil if the password comes from anywhere but a compose file: a scenario gets committed.
+func (p *project) postgresLogin(s *service) *Login {
+	user := cmp.Or(s.env["POSTGRES_USER"], "postgres")
+	login := &Login{User: user, Database: cmp.Or(s.env["POSTGRES_DB"], user)}
+	if s.store().protocol != "postgres" {
+		return nil
+	}
+	if s.env["POSTGRES_HOST_AUTH_METHOD"] == "trust" {
+		return login
+	}
+	login.Password = s.env["POSTGRES_PASSWORD"]
+	text, _ := readFile(p.files[0].name, maxFile) // it has been parsed
+	if login.Password == "" || !strings.Contains(string(text), login.Password) ||
+		strings.ContainsAny(login.Password, "{}") { // braces would be placeholders
+		return nil
+	}
+	return login
+}

@@ -1,0 +1,89 @@
+package compose
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+	"testing"
+
+	"brownout/internal/plan"
+)
+
+func TestDraft(t *testing.T) {
+	for _, c := range [][2]string{ // * marks a replica, ! a job, - a service that is left out
+		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
+		{
+			`a: {image: redis, command: redis-server --port 7002 --replicaof b 7001},
+			b: {image: redis, command: --port 7001}, queue: {image: redis}`, "a*7002 b*7001 on b redis",
+		},
+		{
+			`a: {image: redis, command: --cluster-enabled yes}, b: {image: redis, command: --cluster-enabled yes},
+			c: {image: redis, command: redis-cli --cluster create a b}`, "a*6379 b*6379 c!0 on a redis",
+		},
+		{
+			`a: {image: redis, command: redis-server s.conf --sentinel}, b: {image: valkey/valkey}`,
+			"b*6379 on b redis",
+		},
+		{
+			`app: {build: ., expose: [8000]}, cache: {image: redis}, db: {image: postgres},
+			lb: {image: nginx, ports: [443, 80]}`, "cache6379 db*5432 lb80 on db on cache lb:80/",
+		},
+		{`db: {image: mongo}, gui: {image: mongo-express, ports: [8081]}`, "db*27017 on db"},
+		{`db1: {image: mysql}, db2: {image: mysql}, lb: {image: haproxy, ports: [5000]}`, "db1*3306 db2*3306 on db1"},
+		{
+			`web: {image: x, scale: 2, healthcheck: {test: "curl -f localhost:81/up || exit 1"}}`,
+			"web*81 on web-1 web:81/up",
+		},
+		{`es: {image: elasticsearch}`, "es*9200 on es es:9200/"},
+		{`a: {image: tool}`, "declares a port"},
+	} {
+		resolved(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)
+		d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
+		if got := choices(d); got != c[1] && !strings.Contains(fmt.Sprint(err), c[1]) {
+			t.Errorf("%s: %s (%v), want %s", c[0], got, err, c[1])
+		}
+	}
+}
+
+func choices(d Draft) (text string) {
+	mark := func(set bool, sign string) string { return map[bool]string{true: sign}[set] }
+	for _, r := range d.Roles {
+		text += fmt.Sprint(r.Service, mark(r.Replica, "*"), mark(r.Job, "!"), mark(r.LeftOut, "-"), r.Port, " ")
+	}
+	for _, v := range d.Victims {
+		text += "on " + v.On + " "
+	}
+	if f := d.Front; f != nil {
+		text += fmt.Sprintf("%s:%d%s", f.Group, f.Port, f.Path)
+	}
+	return strings.TrimSpace(text + d.Client)
+}
+
+func TestDraftReplacesMissingEnvFiles(t *testing.T) {
+	resolved(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
+		".env.example", "VERSION_HERE=1")
+	d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
+	if got := fmt.Sprint(d.Spec.EnvFallback); err != nil || got != "[.env=.env.example gone.env]" || len(d.Notes) != 2 {
+		t.Fatalf("%s, notes %q, %v", got, d.Notes, err)
+	}
+	if r := Resolve(d.Spec, plan.Program{}, "."); r.Errors != nil || r.Groups[0].Program.Env["VERSION_HERE"] != "1" {
+		t.Errorf("%+v", r)
+	}
+}
+
+// FuzzSettings: whatever a command is, a later flag overrides it, and a health check gives a path or no port.
+func FuzzSettings(f *testing.F) {
+	f.Add(`x --port "${A:-1}" $(cat /a) a.conf`, uint16(7))
+	f.Add("wget -qO- http://localhost:99999/a?b", uint16(0))
+	f.Fuzz(func(t *testing.T, script string, port uint16) {
+		p := &project{}
+		want := strconv.Itoa(int(port))
+		s := &service{argv: []string{"sh", "-c", script, "--port", want}, health: []string{script}}
+		if got := p.setting(s, "port"); got != want {
+			t.Errorf("port %q, want %s", got, want)
+		}
+		if port, path := p.healthURL(s); port != 0 && !strings.HasPrefix(path, "/") {
+			t.Errorf("port %d, path %q", port, path)
+		}
+	})
+}

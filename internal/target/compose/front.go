@@ -1,0 +1,133 @@
+package compose
+
+import (
+	"cmp"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+// A Front is the service to which a first scenario sends HTTP requests.
+type Front struct {
+	Group   string
+	Port    int
+	Path    string
+	Guessed bool // no health check has Path, so it may not exist
+}
+
+// Words in the name of a service or of its image.
+var (
+	proxyWords = strings.Fields("proxy nginx haproxy caddy envoy traefik varnish openresty gateway lb")
+	sideWords  = strings.Fields(`adminer pgadmin phpmyadmin commander redisinsight insight exporter prometheus grafana
+		jaeger zipkin kibana logstash flower mailhog mailpit mailcatcher maildev smtp portainer pgbouncer pgpool
+		proxysql sentinel fpm`)
+)
+
+var (
+	webPorts   = []int{80, 8080, 8000, 3000, 5000}
+	otherPorts = []int{21, 22, 25, 53, 443, 465, 587, 1025, 1883, 5005, 5678, 6432, 8443, 9229, 23790, 26379, 50051}
+)
+
+// front returns the service that is most likely the project's HTTP entry point, or nil. sets are its stores.
+func (p *project) front(sets [][]*service) *Front {
+	stateful := slices.Concat(sets...)
+	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
+		return s.job || s.idles() || slices.Contains(stateful, s) || p.runsTests(s)
+	})
+	hasApplication := slices.ContainsFunc(others, func(s *service) bool { return !s.named(proxyWords) })
+	var best *service
+	highest := 0
+	for _, s := range others {
+		if s.named(proxyWords) && sets != nil && !hasApplication { // it forwards the store's own protocol
+			continue
+		}
+		if score := p.frontScore(s, stateful); score > highest {
+			best = s
+			highest = score
+		}
+	}
+	if best == nil && sets != nil && sets[0][0].store().protocol == "http" {
+		best = sets[0][0]
+	}
+	if best == nil {
+		return nil
+	}
+	f := &Front{Group: best.group, Port: p.draftPort(best), Path: "/", Guessed: true}
+	if port, path := p.healthURL(best); port == f.Port {
+		f.Path = path
+		f.Guessed = find(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != "" // it logs in
+	}
+	return f
+}
+
+// frontScore is 0 for a service that cannot be the entry point.
+func (p *project) frontScore(s *service, stateful []*service) int {
+	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") && s.named(proxyWords)
+	if p.httpPort(s) == 0 || s.named(sideWords) || routesByDocker || path.Base(s.repository()) == "mongo-express" {
+		return 0
+	}
+	checked, _ := p.healthURL(s)
+	usesStore := slices.ContainsFunc(stateful, func(o *service) bool {
+		_, depends := s.DependsOn[o.Name]
+		return depends || p.refersTo(s, o)
+	})
+	score := 1
+	for _, sign := range []struct {
+		holds  bool
+		weight int
+	}{
+		{s.named(proxyWords) && len(s.Ports) > 0, 8},
+		{checked != 0 || slices.Contains(webPorts, p.httpPort(s)), 3},
+		{usesStore, 2},
+		{len(s.Ports) > 0, 2},
+		{checked != 0, 1},
+	} {
+		if sign.holds {
+			score += sign.weight
+		}
+	}
+	return score
+}
+
+// named reports whether the name of the service or of its image has one of some words.
+func (s *service) named(words []string) bool {
+	return hasWord(words, s.Name) || !s.unnamed && hasWord(words, path.Base(s.repository()))
+}
+
+// httpPort returns the port on which a service most likely serves plain HTTP; 0 for none.
+func (p *project) httpPort(s *service) int {
+	ports := s.ports()
+	if declared := len(s.Ports) + len(s.Expose); declared > 0 { // these override the image's
+		ports = ports[:min(len(ports), declared)]
+	}
+	ports = slices.DeleteFunc(ports, func(port int) bool {
+		ofStore := func(st store) bool { return st.port == port && st.protocol != "http" }
+		return slices.Contains(otherPorts, port) || slices.ContainsFunc(stores, ofStore)
+	})
+	checked, _ := p.healthURL(s)
+	if checked != 0 && len(s.Ports) == 0 {
+		return checked
+	}
+	for _, port := range append([]int{checked}, webPorts...) {
+		if slices.Contains(ports, port) {
+			return port
+		}
+	}
+	return cmp.Or(cmp.Or(ports...), checked)
+}
+
+// healthURL returns the port and the path that a service's health check requests of the service itself; 0 for none.
+func (p *project) healthURL(s *service) (port int, path string) {
+	check := p.expandScript(s, strings.Join(s.health, " "))
+	scheme := `http://`
+	if hasWord([]string{"curl", "wget"}, check) {
+		scheme = `(?:http://|[ '"])`
+	}
+	hosts := `(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\]|` + regexp.QuoteMeta(s.Name) + `)`
+	m := regexp.MustCompile(scheme + hosts + `(?::(\d+))?(/[\w./?=&~+,:@-]*)?(?:[\s'");|>]|$)`).FindStringSubmatch(check)
+	if m == nil {
+		return 0, ""
+	}
+	return portOf(cmp.Or(m[1], "80")), cmp.Or(m[2], "/")
+}

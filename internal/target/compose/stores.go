@@ -1,0 +1,212 @@
+package compose
+
+import (
+	"cmp"
+	"os"
+	"path"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+
+	"brownout/internal/plan"
+)
+
+// A store is a well-known stateful server.
+type store struct {
+	names    string // of its images and programs
+	port     int
+	protocol string // redis, etcd, http or postgres; "" for any other
+	portVars string // variables that set its port
+}
+
+// stores has databases before the caches, queues and coordinators that run beside them.
+var stores = []store{
+	{
+		"postgres postgresql postgis pgvector timescaledb citus patroni spilo", 5432, "postgres",
+		"PGPORT POSTGRESQL_PORT_NUMBER",
+	},
+	{"mysql mysqld mariadb mariadbd percona", 3306, "", "MYSQL_TCP_PORT MYSQL_PORT_NUMBER MARIADB_PORT_NUMBER"},
+	{"mongo mongod mongodb", 27017, "", "MONGODB_PORT_NUMBER"},
+	{"mssql sqlserver", 1433, "", "MSSQL_TCP_PORT"},
+	{"cockroach cockroachdb", 26257, "", ""},
+	{"cassandra scylla scylladb", 9042, "", ""},
+	{"clickhouse", 8123, "http", ""},
+	{"couchdb", 5984, "http", ""},
+	{"neo4j", 7474, "http", ""},
+	{"influxdb influxd", 8086, "http", ""},
+	{"elasticsearch opensearch", 9200, "http", ""},
+	{"qdrant", 6333, "http", ""},
+	{"redis valkey keydb dragonfly", 6379, "redis", "REDIS_PORT_NUMBER VALKEY_PORT_NUMBER"},
+	{"kvrocks", 6666, "redis", ""},
+	{"kafka redpanda", 9092, "", ""},
+	{"rabbitmq", 5672, "", "RABBITMQ_NODE_PORT"},
+	{"nats", 4222, "", ""},
+	{"etcd", 2379, "etcd", ""},
+	{"minio", 9000, "http", ""},
+	{"consul", 8500, "http", ""},
+	{"zookeeper", 2181, "", "ZOOKEEPER_CLIENT_PORT"},
+	{"memcached", 11211, "", ""},
+}
+
+// variantWords may accompany a store's name in that of an image or a service. Any other word, as in mongo-express,
+// makes it another program.
+var variantWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
+	community enterprise node master primary slave replica standby secondary`)
+
+// storeNamed returns the store that a name stands for, or the zero store.
+func storeNamed(name string) store {
+	var words []string
+	for _, w := range strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '-' || r == '_' }) {
+		w = strings.TrimRight(w, "0123456789.")
+		if w != "" && !slices.Contains(variantWords, w) {
+			words = append(words, w)
+		}
+	}
+	for _, st := range stores {
+		if len(words) == 1 && slices.Contains(strings.Fields(st.names), words[0]) {
+			return st
+		}
+	}
+	return store{}
+}
+
+// store returns the store that the service runs, or the zero store. A store's image also runs its tools.
+func (s *service) store() store {
+	command := strings.Join(s.argv, " ")
+	server := find(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
+	tool := find(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
+		`kafka-topics)\b`, command) != "" && find(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
+	sentinel := strings.Contains(command, "-sentinel")
+	if s.job || s.idles() || sentinel || tool && server == "" || hasWord(auxiliaryWords, s.program()) {
+		return store{}
+	}
+	if server == "" && hasWord(auxiliaryWords, s.Name) && !hasWord(variantWords, s.Name) && s.program() != "" {
+		return store{}
+	}
+	program, _, _ := strings.Cut(s.program(), " ")
+	image := path.Base(strings.TrimSuffix(s.repository(), "/server"))
+	if s.unnamed {
+		image = ""
+	}
+	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
+		return st
+	}
+	for _, st := range stores { // any image, by a port that nothing else uses
+		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !hasWord(auxiliaryWords, s.Name, image) {
+			return st
+		}
+	}
+	return store{}
+}
+
+// find returns the first group that is not empty in the last match: a later setting overrides an earlier one.
+func find(expr, text string) string {
+	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
+	if all == nil {
+		return ""
+	}
+	return cmp.Or(all[len(all)-1][1:]...)
+}
+
+// mounted returns the content of a file that the compose file mounts into the service; "" if there is none.
+func (p *project) mounted(s *service, file string) string {
+	file = within(s.container.Dir, file)
+	for _, m := range slices.Backward(s.container.Mounts) {
+		if !inside(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
+			continue
+		}
+		if m.Source == "" {
+			return m.Content
+		}
+		text, _ := readFile(path.Join(within(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFile)
+		return string(text) // a job may create the file later
+	}
+	return ""
+}
+
+// settings returns the configuration files that the service's command names, and then the command, one flag a line.
+func (p *project) settings(s *service) string {
+	var files, flags strings.Builder
+	for i, arg := range s.argv {
+		script := i > 0 && find(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
+		if script {
+			arg = p.expandScript(s, arg)
+		} else if strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--") || arg == "" {
+			arg = strconv.Quote(arg)
+		}
+		flags.WriteString(" " + arg)
+	}
+	for _, name := range []string{"REDIS_ARGS", "REDIS_EXTRA_FLAGS", "VALKEY_EXTRA_FLAGS"} {
+		if hasWord([]string{"stack", "bitnami", "bitnamilegacy", "valkey"}, s.repository()) {
+			flags.WriteString(" " + s.env[name])
+		}
+	}
+	for _, file := range regexp.MustCompile(`[\w./-]+\.(conf|cnf|cfg)\b`).FindAllString(flags.String(), 8) {
+		files.WriteString(p.mounted(s, file) + "\n")
+	}
+	return files.String() + strings.NewReplacer(" --", "\n", " -c ", "\n").Replace(flags.String())
+}
+
+// expandScript replaces the variables of a shell script, and $(cat FILE) of a mounted file.
+func (p *project) expandScript(s *service, script string) string {
+	script = os.Expand(script, func(name string) string {
+		name, rest, _ := strings.Cut(name, ":")
+		if otherwise, ok := strings.CutPrefix(rest, "-"); ok {
+			return cmp.Or(s.env[name], otherwise)
+		}
+		return s.env[name]
+	})
+	cat := regexp.MustCompile(`\$\(cat "?([\w./-]+)"?\)`)
+	return cat.ReplaceAllStringFunc(script, func(call string) string {
+		return strings.TrimSpace(p.mounted(s, cat.FindStringSubmatch(call)[1]))
+	})
+}
+
+// setting returns the value of a flag, or of a line in a configuration file; "" if it is not set.
+func (p *project) setting(s *service, name string) string {
+	value := find(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settings(s))
+	if text, err := strconv.Unquote(value); err == nil {
+		return text
+	}
+	return value
+}
+
+// configuredPort returns the port that a store's command, files or variables set; 0 if they set none.
+func (p *project) configuredPort(s *service) int {
+	st := s.store()
+	text := p.setting(s, "port")
+	switch {
+	case st.port == 0:
+		return 0
+	case st.protocol == "etcd":
+		text = find(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
+	case st.protocol == "postgres":
+		text = cmp.Or(text, find(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
+	case text == "0":
+		text = p.setting(s, "tls-port")
+	}
+	for name := range strings.FieldsSeq(st.portVars) {
+		text = cmp.Or(text, s.env[name])
+	}
+	return portOf(text)
+}
+
+// portOf parses a port; 0 if text is none.
+func portOf(text string) int {
+	port, err := strconv.ParseUint(text, 10, 16)
+	if err != nil {
+		return 0
+	}
+	return int(port)
+}
+
+// redisPassword returns the password that a Redis service requires; "" if none is known.
+func (p *project) redisPassword(s *service) string {
+	password := p.setting(s, "requirepass")
+	if !strings.Contains(s.repository(), "bitnami") { // other images ignore these variables
+		return password
+	}
+	return cmp.Or(password, s.env["REDIS_PASSWORD"], s.env["VALKEY_PASSWORD"],
+		strings.TrimSpace(p.mounted(s, s.env["REDIS_PASSWORD_FILE"])))
+}
