@@ -185,7 +185,7 @@ func paramExample(p plan.Param) string {
 	case p.Type == plan.BitRate:
 		return "10Mbit/s"
 	case p.Type == plan.ByteSize && p.Name == "limit": // of memory: no node fits into the minimum
-		return "16MiB"
+		return "48MiB"
 	case p.Type == plan.ByteSize && p.Min != "":
 		return p.Min
 	case p.Type == plan.ByteSize:

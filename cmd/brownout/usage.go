@@ -15,7 +15,7 @@ import (
 	"brownout/internal/campaign/suite"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
-	"brownout/internal/report/text"
+	"brownout/internal/runner"
 	"brownout/scenarios"
 )
 
@@ -28,7 +28,9 @@ func tryNext(problem, command string) error {
 }
 
 // typed returns a brownout command with its arguments quoted for a shell.
-func typed(args ...string) string { return text.ShellWords(append([]string{"brownout"}, args...)...) }
+func typed(args ...string) string {
+	return runner.CommandLine(append([]string{"brownout"}, args...)...)
+}
 
 // retyped is [typed] for a correction of this command line. It keeps the user's sudo.
 func retyped(args []string) string {

@@ -5,7 +5,6 @@ import (
 	"os"
 
 	"brownout/faults"
-	"brownout/internal/report/text"
 	"brownout/internal/session"
 	"brownout/internal/standing"
 	"brownout/internal/testbed"
@@ -22,7 +21,7 @@ func NeedRoot(what string) error {
 	}
 	return &faults.Unsupported{
 		What: what, Why: "not running as root, which namespaces, cgroups and links require",
-		Cure: "sudo " + text.ShellWords(os.Args...),
+		Cure: "sudo " + CommandLine(os.Args...),
 	}
 }
 

@@ -133,6 +133,10 @@ func provoke(f run.Fault, t run.Target) string {
 
 // tighten says how to make the store reach a limit.
 func tighten(f run.Fault) string {
+	if f.Kind == "memory.limit" { // the range between no effect and an OOM kill is narrow without page cache
+		return "write enough to fill it with page cache, as brownout list memory-limit-leader does, " +
+			"or use memory.pressure, which needs no limit"
+	}
 	k, _ := plan.KindNamed(f.Kind)
 	for _, p := range k.Params {
 		if v, ok := f.Requested[p.Key()]; ok && p.Worse == plan.Lower {

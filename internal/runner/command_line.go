@@ -1,0 +1,27 @@
+package runner
+
+import (
+	"strings"
+
+	"brownout/internal/escape/secret"
+	"brownout/internal/report/text"
+)
+
+// CommandLine quotes a command for a message. No scenario may have registered its secrets yet, so it hides the value
+// of each override that could hold one.
+func CommandLine(argv ...string) string {
+	var shown []string
+	for _, arg := range argv {
+		setting := arg
+		if strings.HasPrefix(arg, "-") { // --set=PATH=VALUE
+			_, setting, _ = strings.Cut(arg, "=")
+		}
+		name, value, _ := strings.Cut(setting, "=")
+		path := strings.Split(name, ".")
+		if value != "" && (secret.IsInput(path) || secret.Named(path[len(path)-1]) || strings.Contains(value, "{")) {
+			arg = strings.TrimSuffix(arg, value) + "..."
+		}
+		shown = append(shown, secret.Mask(arg))
+	}
+	return text.ShellWords(shown...)
+}
