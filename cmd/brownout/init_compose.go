@@ -118,11 +118,11 @@ func starterFaults(d compose.Draft) (faults []string) {
 		if v.Syncs && (d.Client != "" || d.Front != nil || d.Postgres != nil) {
 			add("for: 3s, disk.delay: {on: %s, op: fsync, add: 20ms}}", v.On)
 		} else {
-			add("for: 3s, net.delay: {on: %s, plane: both, add: 20ms}}", v.On)
+			add("for: 3s, net.delay: {from: %s, plane: both, add: 20ms}}", v.On)
 		}
 	}
 	if first := d.Victims[0]; first.Volatile && d.Client != "" {
-		add("for: 1s, process.pause: {on: %s}}   # without appendonly, process.kill loses writes", first.On)
+		add("process.pause: {on: %s, length: 1s}}   # without appendonly, process.kill loses writes", first.On)
 	} else {
 		add("process.kill: {on: %s, restart: 1s}}", first.On)
 	}

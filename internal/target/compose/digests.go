@@ -56,5 +56,12 @@ func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, strin
 	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || len(i.Names) > 0 && !ofRepository(i, s.Image) {
 		return image.Image{}, ""
 	}
+	alsoPinned := func(o *service) bool {
+		other, _ := pinned(all, o.Image)
+		return strings.Contains(o.Image, "@") && o.Image != s.Image && other.ID == i.ID
+	}
+	if slices.ContainsFunc(p.services, alsoPinned) {
+		return image.Image{}, ""
+	}
 	return i, fmt.Sprintf("%s=%s", s.Image, p.portable(i.Source))
 }

@@ -27,12 +27,12 @@ func (p *project) findImages(services []*service) {
 				err = nil
 			}
 		}
-		if guess, entry := p.pinnedEntry(all, s); err != nil && p.draft && entry != "" && guess.Names != nil {
+		if guess, entry := p.pinnedEntry(all, s); err != nil && p.draft && entry != "" {
 			img = guess
 			err = nil
 			if !slices.Contains(p.spec.Images, entry) {
 				p.spec.Images = append(p.spec.Images, entry)
-				p.note("%s runs %s, because the archive has no digest to verify.", s.Name, guess.Names[0])
+				p.note("%s runs the image %s: the archive has no digest to verify.", s.Name, append(guess.Names, img.ID)[0])
 			}
 		}
 		s.image = img
