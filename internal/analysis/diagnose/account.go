@@ -28,11 +28,17 @@ type account struct {
 	nodes     map[string]*nodeAccount
 	stages    *stageAccount // nil without trace records
 	hostFsync float64       // median latency of the probe on the host's disk; 0 if unknown
+
+	meanLatency, meanService float64 // of all requests, where the period has a statistic of its seconds
+
+	reported  bool     // set by [account.asMeasured]
+	reference *account // if set, the zero of relative meters, and the measure of how waits repeat and queue
 }
 
 type nodeAccount struct {
 	role     string
 	front    float64   // fraction of the requests that need this node, and not only a majority
+	standby  bool      // a replica that had next to no client traffic
 	cpus     float64   // that it may use
 	runnable float64   // thread-seconds per second, behind anyone
 	readings []reading // by meter
@@ -46,6 +52,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 	a := &account{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
 	a.names = o.names()
 	a.readRequests()
+	a.meanLatency = a.latency
+	a.meanService = a.service
 	a.links = a.readLinks()
 	a.hostBusy, _ = o.nodes[host]["host.busy_ns"].rate(s.from, s.to)
 	a.hostFsync = median(o.nodes[host]["host.fsync_ns"].within(s.from, s.to))
@@ -80,8 +88,18 @@ func (o *Observed) account(s span, class int, leader string) *account {
 		}
 		a.nodes[name] = n
 	}
+	a.markStandbys(traffic, all)
 	a.o = nil
 	return a
+}
+
+// markStandbys marks the replicas without client traffic, unless a proxy hides which of them serves.
+func (a *account) markStandbys(traffic map[string]float64, all float64) {
+	replica := func(name string) bool { return a.nodes[name].role == follower || a.nodes[name].role == roleLeader }
+	direct := slices.ContainsFunc(a.names, func(name string) bool { return replica(name) && traffic[name] > all/2 })
+	for _, name := range a.names {
+		a.nodes[name].standby = direct && replica(name) && traffic[name] < all/10
+	}
 }
 
 // bySeconds returns an account whose waits are a statistic of those of its seconds. Requests arrive evenly, while

@@ -23,8 +23,22 @@ func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 	return waits, unexplained, total
 }
 
-// breakdown is that of the baseline plus the difference, which is more exact than the account alone.
-func (f *finding) breakdown() (waits []wait, unexplained, total float64) {
+// asMeasured returns an account as reports show it: the mean of its requests, divided by its own readings. reference
+// may be nil; none of its times is copied.
+func (a *account) asMeasured(reference *account) *account {
+	own := *a
+	own.latency = a.meanLatency
+	own.service = a.meanService
+	own.reported = true
+	if reference != a {
+		own.reference = reference
+	}
+	return &own
+}
+
+// ranking orders the candidates for the bottleneck by the baseline's waits plus the difference. Its times are
+// estimates, which no account shows.
+func (f *finding) ranking() (waits []wait, unexplained, total float64) {
 	if f.before == nil || f.added() == 0 {
 		return f.now.breakdown()
 	}
@@ -43,7 +57,7 @@ func (f *finding) breakdown() (waits []wait, unexplained, total float64) {
 
 // bottleneck names the largest part of a request's time in a finding's period.
 func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
-	waits, unexplained, total := f.breakdown()
+	waits, unexplained, total := f.ranking()
 	risen, _ := f.causes()
 	var suspects []run.Suspect
 	for i, w := range waits {
@@ -63,7 +77,7 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 		when = "over " + quantity.Time(f.length())
 	}
 	if b.NoBaseline {
-		when += " (no baseline)"
+		when += " (no faster period to compare)"
 	}
 	suspects = o.withOwnCauses(f, suspects)
 	if len(suspects) == 0 {
@@ -86,12 +100,16 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	b.Evidence = s.Evidence
 	b.Remedy = s.Remedy
 	b.Command = s.Command
-	of := "a request's estimated time"
-	if f.now.latency > 0 {
-		of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(total)), o.className(f.now.class))
-	}
 	if s.Share != nil {
 		b.Share = *s.Share
+	}
+	of := "a request's estimated time"
+	parts, _, mean := f.now.asMeasured(f.before).breakdown()
+	if len(waits) > 0 && s.Culprit == culprits[waits[0].state] && f.now.latency > 0 {
+		if i := slices.IndexFunc(parts, func(w wait) bool { return w.state == waits[0].state }); i >= 0 {
+			b.Share = parts[i].ns / mean
+			of = fmt.Sprintf("the %s that %s took", quantity.Time(int64(mean)), o.className(f.now.class))
+		}
 	}
 	b.Text = fmt.Sprintf("%s: %s; %s of %s %s", named(s), headline(s), percent(b.Share), of, when)
 	return b
@@ -105,6 +123,7 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 		if a == nil {
 			break
 		}
+		a = a.asMeasured(f.before)
 		x := a.export()
 		x.Window = []run.Window{run.SlowdownWindow, run.BaselineWindow}[i]
 		if whole {
@@ -116,11 +135,8 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 			x.Offered = f.offered[i]
 			x.Served = f.served[i]
 		}
-		breakdown := a.breakdown
-		if a == f.now {
-			breakdown = f.breakdown
-		}
-		x.Source, x.Parts = run.FromKernel, a.parts(breakdown())
+		x.Source = run.FromKernel
+		x.Parts = a.parts(a.breakdown())
 		if a.stages != nil {
 			x.Source = run.FromStages
 		}

@@ -35,7 +35,7 @@ func TestAStoreThatIsSlowFromTheStartHasABottleneck(t *testing.T) {
 		d := tt.world.observed().during(span{happens, ends}).Diagnose(Options{})
 		b := d.Bottleneck
 		if d.Answer != run.None || b.Culprit != tt.culprit || b.Node != tt.node || b.Share < 0.6 ||
-			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no baseline") {
+			!b.NoBaseline || b.Window != run.WholeRun || !strings.Contains(b.Text, "no faster period") {
 			t.Errorf("%s: %s; %+v", tt.name, d.Text, b)
 		}
 		sum := 0.0
@@ -60,6 +60,31 @@ func TestTheBottleneckIsThatOfTheWorstSlowdown(t *testing.T) {
 	}
 	if got := d.Suspects[0].Signals[0].Now; math.Abs(got-8e8/60) > 1e5 {
 		t.Errorf("fsync latency %v, want %v: the edges of the slowdown must not dilute it", got, 8e8/60)
+	}
+}
+
+func TestEachAccountIsMeasuredInItsOwnWindow(t *testing.T) {
+	o := world{grow: slowDisk, slow: 20e6}.observed()
+	d := o.Diagnose(Options{})
+	for _, a := range d.Accounts {
+		sum := 0.0
+		for _, p := range a.Parts {
+			sum += p.NS
+		}
+		alone := o.account(span{a.Start, a.End}, btoi(a.Of == "writes"), "n1")
+		if math.Abs(sum/a.Latency-1) > 0.002 || a.Latency != alone.latency {
+			t.Errorf("%s: the parts sum to %v of %v, and writes took %v", a.Window, sum, a.Latency, alone.latency)
+		}
+	}
+	for _, now := range d.Accounts[0].Parts {
+		for _, before := range d.Accounts[1].Parts {
+			if now.State == before.State && now.NS == before.NS {
+				t.Errorf("%s is %v in both windows", now.State, now.NS)
+			}
+		}
+	}
+	if got, want := d.Bottleneck.Share, d.Accounts[0].Parts[0].Share; got != want {
+		t.Errorf("the bottleneck's share is %v, and its part's %v", got, want)
 	}
 }
 

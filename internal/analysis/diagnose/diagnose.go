@@ -162,7 +162,7 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 		return d
 	}
 	if whole != nil && whole.now.latency > 0 && worst == nil {
-		d.Text = "no period was slower than the rest (" + level(whole.impact) + "), so there is no baseline"
+		d.Text = "no slowdown (" + level(whole.impact) + ")"
 	}
 	if f := bottleneckWindow(worst, whole); f != nil {
 		isWhole := whole != nil && f.span == whole.span

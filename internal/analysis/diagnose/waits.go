@@ -76,6 +76,9 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 	out := map[run.State]wait{}
 	for i, r := range a.nodes[name].readings {
 		m, before := &meters[i], base.reading(name, i)
+		if m.relative && base == nil {
+			before = a.reference.reading(name, i)
+		}
 		if !r.known || m.relative && !before.known {
 			continue
 		}
@@ -120,6 +123,10 @@ func (a *account) onPath(w wait, base *account) float64 {
 		ns = 0 // its client traffic was not the requests
 	}
 	switch {
+	case a.reported && a.class == 0 && a.nodes[w.node].standby && slices.Contains(hostStates, w.state):
+		return 0 // a read does not wait for another replica's CPU or disk
+	case a.reported && w.state == run.OnLink && a.latency > 0 && !a.fits(w.direct/10):
+		return 0 // far longer than the requests took, as on a link to an asynchronous replica
 	case a.fits(w.direct):
 		return max(ns, min(w.direct, a.latency)*replicaWeight)
 	case base != nil:
@@ -262,6 +269,7 @@ func (a *account) rounds() float64 {
 // the queue behind it, which grows as 1/(1-utilization). Requests also queue for a free client. That time belongs to
 // a wait that rose, is a link's, or is at a busy resource; otherwise it is the demand's.
 func (a *account) allocate(waits []wait, total float64, base *account) (out []wait, unexplained float64) {
+	base = cmp.Or(base, a.reference)
 	rounds := base.rounds()
 	queue := func(w wait) float64 {
 		factor := 1 / w.idle()
