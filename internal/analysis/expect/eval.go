@@ -53,7 +53,7 @@ func (e *evaluation) linearizable() {
 		for _, v := range c.Violations {
 			texts = append(texts, fmt.Sprintf("%s of %s", v.Label, v.Key))
 		}
-		e.say(run.Fail, "not linearizable: %s", first(texts, "see consistency"))
+		e.say(run.Fail, "not linearizable: %s", first(texts, c.Conflicts, "see consistency"))
 	case c.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", c.Why)
 	case c.Verdict != "ok":
@@ -73,7 +73,7 @@ func (e *evaluation) durable() {
 			texts = append(texts, l.Text)
 		}
 		e.say(run.Fail, "%d of %d acknowledged writes are lost: %s", len(d.Lost)+d.Unlisted, d.Acknowledged,
-			first(texts, "see durability"))
+			first(texts, len(d.Lost)+d.Unlisted, "see durability"))
 	case d.Verdict == run.NotChecked:
 		e.unclear(run.NothingSeen, "%s", d.Why)
 	case d.Verdict != "ok":
@@ -96,12 +96,14 @@ func (e *evaluation) verdict(ok bool, format string, a ...any) {
 	e.say(v, format, a...)
 }
 
-func first(texts []string, none string) string {
-	switch len(texts) {
-	case 0:
+// first returns the first of some findings, and counts the others. texts may list fewer than all.
+func first(texts []string, all int, none string) string {
+	all = max(all, len(texts))
+	switch {
+	case len(texts) == 0:
 		return none
-	case 1:
+	case all == 1:
 		return texts[0]
 	}
-	return fmt.Sprintf("%s, and %d more", texts[0], len(texts)-1)
+	return fmt.Sprintf("%s, and %d more", texts[0], all-1)
 }

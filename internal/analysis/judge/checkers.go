@@ -154,6 +154,7 @@ func checkOf(f checker.Finding) run.Check {
 		for _, s := range found.Steps {
 			step := fmt.Sprintf("%s (op %d)", s.Text, s.Op)
 			v.Arrows = append(v.Arrows, step)
+			v.Steps = append(v.Steps, run.ConflictStep{At: s.At, Op: s.Op, Text: s.Text})
 			c.Output = append(c.Output, fmt.Sprintf("  %8s  %s", quantity.At(s.At), step))
 		}
 		c.Violations = append(c.Violations, v)

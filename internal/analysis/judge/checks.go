@@ -53,6 +53,7 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 	c := kv.Consistency()
 	res.Consistency = consistencyOf(c)
 	res.Durability = durabilityOf(kv.Durability())
+	res.Durability.Losses = rec.losses(res.Durability.Lost)
 	if c.Verdict == checker.Illegal {
 		res.Consistency.Levels = levelsOf(kv.Levels(ctx, rec.readMode()))
 	}
@@ -103,6 +104,7 @@ func consistencyOf(c checker.Result) run.Consistency {
 		out.Counts.UnknownShare = float64(c.Counts.Unknown) / float64(c.Ops)
 	}
 	if c.Verdict == checker.Illegal {
+		out.Conflicts = c.Found
 		out.Why = fmt.Sprintf("%d of %d keys are not linearizable, %d conflicts", c.Illegal, c.Keys, c.Found)
 	}
 	for _, v := range c.Conflicts {

@@ -187,6 +187,8 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	rec.markNotBack(res.Faults)
 	res.FailedNodes = rec.failed
 	res.Actions = rec.actions(res.Phases)
+	res.Periods = rec.periods(&res)
+	rec.addPlanned(res.Faults)
 	res.Fixes = rec.fixes(res.Phases)
 	res.Resources = rec.resources()
 	rec.overlap(res.Faults)

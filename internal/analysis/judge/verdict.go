@@ -320,6 +320,9 @@ func unverifiedFault(f *run.Fault) finding {
 
 func (j *judgement) passed() string {
 	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
+	if len(j.res.Expectations) == 0 {
+		why = "no expectations"
+	}
 	for _, c := range j.checks {
 		if strings.HasPrefix(c.Why, "nothing observed") {
 			why += ", " + c.Name + " not checked"

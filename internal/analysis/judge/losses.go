@@ -1,0 +1,36 @@
+package judge
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// losses groups the lost writes of the load by the node that acknowledged them.
+func (rec *record) losses(lost []run.LostWrite) (out []run.Loss) {
+	if len(lost) == 0 {
+		return nil
+	}
+	ids := map[int64]bool{}
+	for _, l := range lost {
+		ids[l.Op] = true
+	}
+	for o := range rec.table.All() {
+		if !ids[o.ID] || o.Outcome != history.OK {
+			continue
+		}
+		i := slices.IndexFunc(out, func(l run.Loss) bool { return l.Node == o.Node })
+		if i < 0 {
+			i = len(out)
+			out = append(out, run.Loss{Node: strings.Clone(o.Node), First: o.Return})
+		}
+		out[i].Writes++
+		out[i].First = min(out[i].First, o.Return)
+		out[i].Last = max(out[i].Last, o.Return)
+	}
+	slices.SortStableFunc(out, func(a, b run.Loss) int { return cmp.Compare(b.Writes, a.Writes) })
+	return out
+}

@@ -1,0 +1,76 @@
+package judge
+
+import (
+	"cmp"
+	"strings"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// periods returns the latency during each fault, load entry and action that started.
+func (rec *record) periods(res *run.Result) (out []run.Period) {
+	spans := map[string][]metric.Span{}
+	add := func(id, kind string, start, end int64) {
+		if end <= start {
+			return
+		}
+		id = plan.EntryID(id)
+		if spans[id] == nil {
+			out = append(out, run.Period{ID: id, Kind: kind})
+		}
+		spans[id] = append(spans[id], metric.Span{Start: start, End: end})
+	}
+	for _, f := range res.Faults {
+		add(f.ID, f.Kind, f.Start, f.End)
+	}
+	for _, e := range res.LoadEntries {
+		add(e.ID, cmp.Or(e.Name, plan.LoadKind), e.Start, e.End)
+	}
+	for _, a := range res.Actions {
+		add(a.ID, a.Kind, a.Start, a.End)
+	}
+	for i := range out {
+		out[i].Ops = rec.opsIn(spans[out[i].ID])
+	}
+	return out
+}
+
+// opsIn is [Numbers] of all operations together, over several spans.
+func (rec *record) opsIn(spans []metric.Span) run.Ops {
+	var t tally
+	deadline := rec.index().deadline
+	for s, has := range nearby(spans) {
+		for o := range rec.table.During(s.start, s.end) {
+			if has(o.Due) {
+				t.add(o, deadline)
+			}
+			if o.Outcome == history.OK && has(o.Return) {
+				t.done++
+			}
+		}
+	}
+	return t.ops(float64(rec.length(spans)) / 1e9)
+}
+
+// addPlanned adds the scenario's selector and time to faults, which are in the plan's order.
+func (rec *record) addPlanned(faults []run.Fault) {
+	origin := int64(0)
+	for _, p := range rec.plan.Phases {
+		if p.Name == "warmup" || p.Name == "baseline" {
+			origin = int64(p.End)
+		}
+	}
+	for i, p := range rec.plan.Faults {
+		f := &faults[i]
+		f.Selector = cmp.Or(p.On, p.Split)
+		if p.From+p.To != "" {
+			f.Selector = strings.TrimSpace(p.From + " → " + p.To)
+		}
+		if p.When == nil {
+			f.At = new(int64(p.Start) - origin)
+		}
+	}
+}
