@@ -25,7 +25,7 @@ func TestEnterDuringARun(t *testing.T) {
 		t.Fatal(err)
 	}
 	lines := bufio.NewScanner(progress)
-	for lines.Scan() && !strings.Contains(lines.Text(), "nodes up in") {
+	for lines.Scan() && !strings.Contains(lines.Text(), " up in ") {
 	}
 	record := os.DirFS(filepath.Join(dir, "r"))
 	m, err := run.ReadManifest(record)

@@ -36,6 +36,7 @@ lesson as a test.`,
 		ValidArgs: lessonNames(),
 	}
 	cmd.Flags().StringVar(&opt.out, "out", "", "run directory (default: runs/ID)")
+	detailsFlag(cmd, &opt.details)
 	return withOutput(cmd, "(the list, or the run's result)",
 		func(ctx context.Context, o *output, args []string) error {
 			if len(args) == 0 {
@@ -76,6 +77,7 @@ func listLessons(o *output) error {
 
 // learn runs a lesson and tells its story.
 func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt runOptions) error {
+	o.term.Details = opt.details
 	opt.onViolation = "stop"
 	loaded, err := load(lessons.ScenarioPrefix+p.Name, opt, 0)
 	if err != nil {
@@ -92,10 +94,10 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	r.Event, r.Status = story.Event, func(now workload.Progress) { story.Pace(now.P50) }
 	r.Judged = func(res run.Result) error {
 		story.End(res)
-		if !o.json {
+		if !o.json && !opt.details {
 			return nil
 		}
-		return unlessClosed(o.print(res))
+		return unlessClosed(o.result(res, dir))
 	}
 	one := runner.Run(ctx, r)
 	if one.Err != nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"strings"
 	"sync"
-	"time"
 
 	"brownout/internal/report/text"
 	"brownout/internal/report/tui"
@@ -18,7 +17,6 @@ import (
 type progress struct {
 	mu    sync.Mutex
 	o     *output
-	began time.Time
 	label string // begins each line where there are several runs
 	drawn bool   // the status line stands on the terminal
 
@@ -31,12 +29,15 @@ func newProgress(o *output, label string) *progress {
 	if label != "" {
 		label += "  "
 	}
-	return &progress{o: o, began: time.Now(), label: label}
+	return &progress{o: o, label: label}
 }
 
 // event prints what is worth a line.
 func (p *progress) event(e run.Event) {
-	line := tui.Line(e)
+	line := tui.BriefLine(e)
+	if p.o.term.Details {
+		line = tui.Line(e)
+	}
 	if line == "" {
 		return
 	}
@@ -47,7 +48,11 @@ func (p *progress) event(e run.Event) {
 	if p.holding {
 		w = &p.held
 	}
-	line = fmt.Sprintf("%7.1fs  %s%s", time.Since(p.began).Seconds(), p.label, quoteLog(line))
+	at := "" // the run's clock starts with the load
+	if e.T > 0 {
+		at = fmt.Sprintf("%.1fs", float64(e.T)/1e9)
+	}
+	line = fmt.Sprintf("%8s  %s%s", at, p.label, quoteLog(line))
 	if !strings.Contains(line, "\n") { // a quoted log stays as it is
 		line = text.Wrap(line, p.o.talkWidth, 14)
 	}
@@ -72,7 +77,7 @@ func (p *progress) release() {
 // load shows how the load is doing.
 func (p *progress) load(l workload.Progress) {
 	p.status(fmt.Sprintf("%6.0f op/s  p50 %v  p99 %v  in flight %d", l.OKPerS,
-		l.P50.Round(10*time.Microsecond), l.P99.Round(10*time.Microsecond), l.InFlight))
+		text.Duration(int64(l.P50)), text.Duration(int64(l.P99)), l.InFlight))
 }
 
 // status redraws the live line; it prints nothing where nothing can be redrawn.

@@ -2,14 +2,12 @@ package main
 
 import (
 	"errors"
-	"fmt"
 	"os"
 	"path/filepath"
 	"syscall"
 
 	"github.com/spf13/cobra"
 
-	"brownout/internal/escape"
 	htmlpage "brownout/internal/report/html"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -34,29 +32,15 @@ func (o *output) findings(res run.Result, dir string) error {
 	if o.json {
 		return o.print(res)
 	}
-	if err := o.term.Findings(o.out, res); err != nil {
-		return err
+	term := o.term
+	term.Report = filepath.Join(dir, htmlpage.File)
+	if !isFile(term.Report) {
+		term.Report = "create it with: " + commandLine("report", dir)
 	}
-	more := ""
-	if page := filepath.Join(dir, htmlpage.File); isFile(page) {
-		more = fmt.Sprintf("Report     %s\n           open it in a browser, or run: %s\n",
-			escape.Line(page), escape.Line(serveLine(dir)))
-	} else {
-		more = "Report     create it with: " + escape.Line(commandLine("report", dir)) + "\n"
+	if isFile(filepath.Join(dir, run.ResultFile)) {
+		term.DetailsCommand = commandLine("show", "--details", dir)
 	}
-	if !o.term.Details && isFile(filepath.Join(dir, run.ResultFile)) {
-		more += "Details    " + escape.Line(commandLine("show", "--details", dir)) + "\n"
-	}
-	_, err := fmt.Fprint(o.out, more)
-	return err
-}
-
-// serveLine returns the command that serves the directory that contains a run.
-func serveLine(dir string) string {
-	if parent := filepath.Dir(dir); parent != run.StoreDir {
-		return commandLine("serve", parent)
-	}
-	return commandLine("serve")
+	return term.Findings(o.out, res)
 }
 
 // verdict prints a result's verdict and reason, unless the output is JSON.
@@ -91,4 +75,12 @@ func asRoot(args ...string) string {
 func isFile(name string) bool {
 	st, err := os.Stat(name)
 	return err == nil && !st.IsDir()
+}
+
+// serveLine returns the command that serves the directory that contains a run.
+func serveLine(dir string) string {
+	if parent := filepath.Dir(dir); parent != run.StoreDir {
+		return commandLine("serve", parent)
+	}
+	return commandLine("serve")
 }

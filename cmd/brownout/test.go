@@ -77,6 +77,7 @@ that of the worst run.`,
 	f.DurationVar(&opt.timeout, "timeout", 0, "total time limit; unfinished runs are inconclusive (default: none)")
 	f.StringVar(&opt.junit, "junit", "", "JUnit XML file to write for all runs")
 	f.BoolVarP(&opt.verbose, "v", "v", false, "print each run's events and full result")
+	f.BoolVar(&opt.verbose, "details", false, "same as -v")
 	f.IntVar(&opt.retries, "retry-inconclusive", 0, "maximum number of retries of an inconclusive run")
 	f.BoolVar(&opt.github, "github", false,
 		"write GitHub annotations and a step summary (default: on in GitHub Actions)")

@@ -18,6 +18,7 @@ import (
 	"brownout/internal/clock"
 	"brownout/internal/observe"
 	"brownout/internal/plan"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 	"brownout/internal/run/nodelog"
 	"brownout/internal/standing"
@@ -271,7 +272,11 @@ func (s *session) setup(ctx context.Context) error {
 	if err := s.arm(ctx); err != nil {
 		return err
 	}
-	s.note("cluster    %d nodes up in %v, %s", s.Plan.Target.Nodes, time.Since(began).Round(time.Millisecond),
+	nodes := fmt.Sprint(s.Plan.Target.Nodes, " nodes")
+	if s.Plan.Target.Nodes == 1 {
+		nodes = "1 node"
+	}
+	s.note("cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
 		s.led())
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return err

@@ -109,7 +109,8 @@ func PlanText(out io.Writer, p *plan.Plan) error {
 func Progress(w *plan.WhatIf, e run.Event) run.Event {
 	d, err := run.Unpack[run.SliceData](e)
 	if perRound := len(w.Slices()) / w.Rounds; err == nil && d.Index%perRound == 0 && d.Index/perRound < w.Rounds {
-		return run.Event{Type: run.Note, Text: fmt.Sprintf("whatif     round %d of %d", d.Index/perRound+1, w.Rounds)}
+		text := fmt.Sprintf("whatif     round %d of %d", d.Index/perRound+1, w.Rounds)
+		return run.Event{T: e.T, Type: run.Note, Text: text}
 	}
 	return e
 }

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -30,6 +31,7 @@ var states = map[run.State]struct {
 	run.OnDependent: {"downstream", 9},
 	run.Queued:      {"queue", 10},
 	run.Unexplained: {"unexplained", 10},
+	otherStates:     {"other", 10},
 }
 
 // accountSteps returns how many windows the charts of a run have: none is shorter than a few samples.
@@ -86,7 +88,7 @@ type requestTime struct {
 const maxAccountRows = 8
 
 // requestTimes returns the diagnosis' accounts in time order, with bars on one scale.
-func requestTimes(accounts []run.Account) (out []requestTime) {
+func requestTimes(accounts []run.Account, phases []run.Phase) (out []requestTime) {
 	longest := 0.0
 	for _, a := range accounts {
 		longest = max(longest, a.Latency)
@@ -96,8 +98,7 @@ func requestTimes(accounts []run.Account) (out []requestTime) {
 			continue
 		}
 		t := requestTime{
-			Title: fmt.Sprintf("%s, %s to %s", strings.Replace(string(a.Window), "run", "whole run", 1),
-				quantity.At(a.Start), quantity.At(a.End)),
+			Title: fmt.Sprintf("%s, %s to %s", windowName(a, phases), text.At(a.Start), text.At(a.End)),
 			Note: fmt.Sprintf("%s took %s on average; %.0f/s offered, %.0f/s served", a.Of,
 				quantity.Time(int64(a.Latency)), a.Offered, a.Served),
 		}
@@ -105,10 +106,7 @@ func requestTimes(accounts []run.Account) (out []requestTime) {
 			t.Note += "; estimated from kernel and socket statistics"
 		}
 		from := 0.0
-		for _, p := range a.Parts[:min(len(a.Parts), maxAccountRows)] {
-			if p.Share < 0.005 {
-				continue
-			}
+		for _, p := range mainParts(a.Parts) {
 			wide := percent(int64(p.NS), int64(longest))
 			label := cmp.Or(states[p.State].label, string(p.State))
 			t.Steps = append(t.Steps, Bar{
@@ -124,4 +122,37 @@ func requestTimes(accounts []run.Account) (out []requestTime) {
 		out = append(out, t)
 	}
 	return out
+}
+
+// otherStates stands for the parts that have no row of their own.
+const otherStates run.State = "other"
+
+// mainParts merges the smallest parts into one, so that the rows still sum to the latency.
+func mainParts(all []run.Part) (rows []run.Part) {
+	rest := run.Part{State: otherStates}
+	for _, p := range all {
+		if len(rows) < maxAccountRows && p.Share >= 0.005 {
+			rows = append(rows, p)
+			continue
+		}
+		rest.NS += p.NS
+		rest.Share += p.Share
+	}
+	if rest.NS > 0 {
+		rows = append(rows, rest)
+	}
+	return rows
+}
+
+// windowName names an account's window. The diagnosis knows no phases, and compares a slowdown with any faster time.
+func windowName(a run.Account, phases []run.Phase) string {
+	const slack = 1e8 // the interval of telemetry
+	within := func(p run.Phase) bool { return p.Name == "baseline" && a.Start > p.Start-slack && a.End < p.End+slack }
+	switch {
+	case a.Window == run.WholeRun:
+		return "whole run"
+	case a.Window == run.BaselineWindow && !slices.ContainsFunc(phases, within):
+		return "reference"
+	}
+	return string(a.Window)
 }

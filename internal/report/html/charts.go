@@ -137,6 +137,11 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	} else if len(curves) == 0 {
 		curves = []curve{{"p50", "all"}, {"p99", "all"}}
 	}
+	delivery := string(history.Delivery)
+	if slices.Contains(t.kinds, history.Delivery) &&
+		!slices.ContainsFunc(curves, func(c curve) bool { return c.kind == delivery }) {
+		curves = append(curves, curve{"p99", delivery})
+	}
 	x := t.middles()
 	colours := operationColours(kinds)
 	response := Chart{ID: "response", Unit: "ns", Over: "time", Log: true, Names: true, X: x}
@@ -173,6 +178,9 @@ func clientCharts(r run.Result, t *timeline) []Chart {
 	}
 	heat := Chart{ID: "heat", Unit: "ns", Over: "time", Log: true, X: x, Heat: t.heat()}
 	for _, kind := range slices.Sorted(slices.Values(t.kinds)) {
+		if slices.Contains(t.background, kind) {
+			continue
+		}
 		c := curve{"p50", string(kind)}
 		if kind == history.IntervalMean {
 			c = curve{metric.Mean, "all"}

@@ -86,7 +86,7 @@ func newFaultView(f run.Fault) faultView {
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
 			cmp.Or(text.Params(f.Requested), f.Kind), cmp.Or(text.Params(f.Measured), "nothing"))
 	case i > 0:
-		b.Dose = strings.TrimSpace(f.Why[:i])
+		b.Dose = text.Rounded(strings.TrimSpace(f.Why[:i]))
 		b.Rest = f.Why
 	default:
 		b.Dose = f.Why
@@ -97,7 +97,7 @@ func newFaultView(f run.Fault) faultView {
 	case f.Recovery < 0:
 		b.After = "latency did not return to the baseline before the run ended"
 	case f.Recovery == 0:
-		b.After = "recovered immediately"
+		b.After = "latency recovered immediately"
 	default:
 		b.After = "recovered after " + quantity.Time(f.Recovery)
 	}

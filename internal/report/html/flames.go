@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 
@@ -20,11 +21,18 @@ const (
 	maxFrameName    = 120 // bytes
 )
 
+// The thread time that one sample of package stacks stands for, in ns.
+const (
+	onCPUSample  = 1e9 / 49.0
+	offCPUSample = 2e8
+)
+
 // A Flame is the profile of one node, on or off the CPU, in each period.
 type Flame struct {
-	Node   string  `json:"node"`
-	On     bool    `json:"on"`
-	Frames []Frame `json:"frames"` // in depth-first order; the first is the root
+	Node    string  `json:"node"`
+	On      bool    `json:"on"`
+	Frames  []Frame `json:"frames"`  // in depth-first order; the first is the root
+	Samples []int   `json:"samples"` // for each period
 }
 
 // A Frame is a function below its callers.
@@ -32,6 +40,8 @@ type Frame struct {
 	Name  string  `json:"name"`
 	Depth int     `json:"depth"`
 	Time  Numbers `json:"time"` // thread-seconds per second, for each period
+
+	Differs []int `json:"differs,omitempty"` // the periods in which it differs significantly from the first
 }
 
 // flames holds the flame graphs of a run.
@@ -48,8 +58,12 @@ type flamePeriod struct {
 	spans [][2]int64
 }
 
-func (p flamePeriod) has(t int64) bool {
-	return slices.ContainsFunc(p.spans, func(s [2]int64) bool { return s[0] <= t && t < s[1] })
+// has reports whether a sample's interval lies in the period, but for the jitter of the sampler's ticks.
+func (p flamePeriod) has(sample run.StackSample) bool {
+	slack := sample.For / 10
+	return slices.ContainsFunc(p.spans, func(s [2]int64) bool {
+		return sample.T-sample.For >= s[0]-slack && sample.T <= s[1]+slack
+	})
 }
 
 // flamePeriods returns a period and those to compare with it: the baseline, the fault phase and, if there are several,
@@ -146,7 +160,7 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 			damage = err
 		}
 		for i, period := range periods {
-			if err == nil && period.has(sample.T-sample.For/2) {
+			if err == nil && period.has(sample) {
 				profiles[sample.Node] = cmp.Or(profiles[sample.Node], &nodeProfile{})
 				profiles[sample.Node].add(sample, i, idle)
 			}
@@ -165,7 +179,8 @@ func readFlames(fsys fs.FS, res run.Result, end int64) (*flames, error) {
 		p := profiles[node]
 		sampled := p.sampled[:len(periods)]
 		out.graphs = append(out.graphs,
-			Flame{node, true, p.on.frames(sampled)}, Flame{node, false, p.off.frames(sampled)})
+			Flame{node, true, p.on.frames(sampled, onCPUSample), p.on.samples(len(periods), onCPUSample)},
+			Flame{node, false, p.off.frames(sampled, offCPUSample), p.off.samples(len(periods), offCPUSample)})
 	}
 	return out, damage
 }
@@ -185,7 +200,7 @@ func suspectsFirst(d run.Diagnosis) func(a, b string) int {
 }
 
 // frames flattens the widest part of a tree. A frame is never wider than its caller, so the result is a tree.
-func (t *callTree) frames(sampled []float64) (out []Frame) {
+func (t *callTree) frames(sampled []float64, sample float64) (out []Frame) {
 	width := func(f *callTree) (widest float64) {
 		for i := range sampled {
 			widest = max(widest, f.time[i]/max(t.time[i], 1))
@@ -212,8 +227,32 @@ func (t *callTree) frames(sampled []float64) (out []Frame) {
 		frame := Frame{Name: escape.Line(strings.ToValidUTF8(name[:min(len(name), maxFrameName)], "")), Depth: depth}
 		for i, ns := range sampled {
 			frame.Time = append(frame.Time, f.time[i]/max(ns, 1))
+			if ratesDiffer(f.time[0]/sample, sampled[0], f.time[i]/sample, ns) {
+				frame.Differs = append(frame.Differs, i)
+			}
 		}
 		out = append(out, frame)
 	})
 	return out
+}
+
+// samples returns the number of samples in each period.
+func (t *callTree) samples(periods int, sample float64) (counts []int) {
+	for _, ns := range t.time[:periods] {
+		counts = append(counts, int(math.Round(ns/sample)))
+	}
+	return counts
+}
+
+// ratesDiffer reports whether a samples in one time and b in another are too far apart for one rate. This is a G-test
+// at p < 0.0001, so that chance rarely colours any of a graph's hundreds of frames.
+func ratesDiffer(a, timeA, b, timeB float64) bool {
+	const critical = 15.1
+	term := func(n, time float64) float64 {
+		if n == 0 {
+			return 0
+		}
+		return 2 * n * math.Log(n/time*(timeA+timeB)/(a+b))
+	}
+	return timeA > 0 && timeB > 0 && term(a, timeA)+term(b, timeB) > critical
 }

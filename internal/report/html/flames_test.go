@@ -18,11 +18,11 @@ func withStacks(t *testing.T, files fstest.MapFS, names ...string) {
 	var out []byte
 	for i := range int64(4) {
 		s := run.StackSample{
-			T: (i + 1) * 1e9, For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main;work", NS: 1e8}},
+			T: (i + 1) * 1e9, For: 1e9, Node: "n1", On: []run.Stack{{Frames: "main;work", NS: 2e9}},
 			Off: []run.Stack{{Frames: "main;do_fsync", NS: 1e8 + i/2*4e8}, {Frames: "main;ep_poll", NS: 1e9}},
 		}
 		for k, name := range names {
-			s.On = append(s.On, run.Stack{Frames: "main;" + name + ";a;b", NS: 1e8 + int64(k)})
+			s.On = append(s.On, run.Stack{Frames: "main;" + name + ";a;b", NS: 2e9 + int64(k)})
 		}
 		b, err := json.Marshal(s)
 		if err != nil {
@@ -56,8 +56,8 @@ func TestFlameGraphsCompareTheFaultWithTheBaseline(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		want := Flame{"n1", false, []Frame{{"all", 0, tt.fsync}, {"main", 1, tt.fsync}, {"do_fsync", 2, tt.fsync}}}
-		if diff := cmp.Diff(want, got.graphs[1]); diff != "" || strings.Join(got.Periods, ", ") != tt.periods {
+		want := []Frame{{"all", 0, tt.fsync, nil}, {"main", 1, tt.fsync, nil}, {"do_fsync", 2, tt.fsync, nil}}
+		if diff := cmp.Diff(want, got.graphs[1].Frames); diff != "" || strings.Join(got.Periods, ", ") != tt.periods {
 			t.Errorf("periods %q, want %q; off the CPU (-want +got):\n%s", got.Periods, tt.periods, diff)
 		}
 	}
@@ -107,6 +107,46 @@ func TestAccountChartsStackTheStatesOfEachNode(t *testing.T) {
 	for _, state := range run.States {
 		if states[state].label == "" {
 			t.Errorf("state %s has no label", state)
+		}
+	}
+}
+
+func TestFlameGraphsCountTheSamplesWithinAPeriod(t *testing.T) {
+	files := fstest.MapFS{}
+	withStacks(t, files)
+	phases := []run.Phase{{Name: "baseline", End: 24e8}, {Name: "fault", Start: 24e8, End: 4e9}}
+	got, err := readFlames(files, run.Result{Phases: phases}, 4e9)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if diff := cmp.Diff([]int{196, 98}, got.graphs[0].Samples); diff != "" {
+		t.Errorf("samples on a CPU (-want +got):\n%s", diff)
+	}
+}
+
+func TestRatesDiffer(t *testing.T) {
+	for _, tt := range []struct {
+		a, timeA, b, timeB float64
+		want               bool
+	}{
+		{0, 4, 2, 5, false},
+		{3, 5, 12, 5, false},
+		{100, 1, 1000, 10, false},
+		{0, 0, 500, 5, false},
+		{0, 5, 20, 5, true},
+		{200, 5, 100, 5, true},
+	} {
+		if got := ratesDiffer(tt.a, tt.timeA, tt.b, tt.timeB); got != tt.want {
+			t.Errorf("%+v: got %v", tt, got)
+		}
+	}
+}
+
+func TestOnlyAWindowInTheBaselinePhaseIsCalledBaseline(t *testing.T) {
+	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
+	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
+		if got := windowName(run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}, phases); got != want {
+			t.Errorf("from %d: %s, want %s", start, got, want)
 		}
 	}
 }

@@ -83,6 +83,7 @@ var reasonTexts = map[run.Reason]string{
 	run.ClientBroken:    "the client program crashed",
 	run.MemoryExceeded:  "a node exceeded its memory limit",
 	run.ToolBroken:      "the load tool did not work, or did not resume",
+	run.RequestFailing:  "a request of the load did not succeed",
 	run.CheckNotRun:     "a check did not run to its end",
 	run.NoPercentiles:   "the load tool's summaries cannot answer an expectation",
 	run.NotUnderstood:   "an expectation needs another version of brownout",
@@ -96,6 +97,9 @@ func headline(r run.Result) string {
 		if len(r.Warnings) > 0 {
 			return "The run passed, with a warning."
 		}
+		if len(r.Expectations) == 0 {
+			return "The run passed; its scenario has no expectations."
+		}
 		return "All expectations were met."
 	case run.Violation:
 		if v := r.Consistency.Violations; len(v) > 0 {
@@ -104,6 +108,9 @@ func headline(r run.Result) string {
 				return "The history is not linearizable: " + anomaly + "."
 			}
 			return "Consistency violation: " + anomaly + "."
+		}
+		if v := text.Conflicts(r); len(v) > 0 {
+			r.Why = v[0].Label // its diagram follows
 		}
 		if g := r.Guarantee; g != nil && g.Verdict != run.GuaranteeBroken {
 			return "The run found a violation: " + sentence(r.Why)

@@ -14,7 +14,7 @@ func TestHeadline(t *testing.T) {
 		r    run.Result
 		want string
 	}{
-		{run.Result{Verdict: run.Pass}, "All expectations were met."},
+		{run.Result{Verdict: run.Pass}, "The run passed; its scenario has no expectations."},
 		{
 			run.Result{Verdict: run.Fail, Expectations: []run.Expectation{{Verdict: run.Pass}, missed}},
 			"Expectation failed: p99(put) during disk.delay < 3x baseline. Observed 11.4x.",

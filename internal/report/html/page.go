@@ -19,6 +19,7 @@ import (
 	"strings"
 
 	"brownout/internal/escape"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/run/owner"
 )
@@ -108,7 +109,8 @@ func render(v *view, charts Charts) ([]byte, error) {
 // maxSize is the size in bytes above which a page gives up log lines.
 const maxSize = 950_000
 
-var page = template.Must(template.New("page.html").Funcs(funcs).ParseFS(web, "web/page.html"))
+var page = template.Must(
+	template.Must(template.New("page.html").Funcs(funcs).Parse(text.DiagramTemplates)).ParseFS(web, "web/page.html"))
 
 // embedded returns an embedded file, which is always there.
 func embedded(name string) string {

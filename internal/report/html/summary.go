@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
-	"strings"
 	"time"
 
 	"brownout/internal/report/text"
@@ -85,17 +84,10 @@ func lastWritten(fsys fs.FS) (last time.Time) {
 }
 
 func targetWords(t run.Target) string {
-	name := t.Kind
-	if t.Program != "" {
-		name = t.Program
-	}
-	if name == "" {
+	if t.Kind == "" {
 		return ""
 	}
-	if !strings.Contains(name, t.Version) {
-		name += " " + t.Version
-	}
-	return fmt.Sprintf("%d × %s", t.Nodes, name)
+	return text.Cluster(t)
 }
 
 // slower compares the slowest hundredth of the operations while something was broken with that of

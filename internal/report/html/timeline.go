@@ -42,7 +42,8 @@ type timeline struct {
 	slices []slice
 	kinds  []history.Kind // in order of appearance
 
-	timeout int64 // of an operation; 0 if it is not known
+	background []history.Kind // those of kinds that the total leaves out
+	timeout    int64          // of an operation; 0 if it is not known
 }
 
 // A slice is what was due, and what was done, in a part of the run.
@@ -161,8 +162,10 @@ func (t *timeline) sum() {
 		if sum.rows == nil {
 			sum.rows = make([]uint32, rowCount)
 		}
-		for k := range t.kinds {
-			sum.merge(&t.slices[i][k+1])
+		for k, kind := range t.kinds {
+			if !slices.Contains(t.background, kind) {
+				sum.merge(&t.slices[i][k+1])
+			}
 		}
 	}
 }

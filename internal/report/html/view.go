@@ -82,8 +82,8 @@ func (v *view) Sections() (out []section) {
 	add("topology", "Topology", len(v.Diagrams) > 0)
 	add("diagnosis", "Diagnosis", len(v.Diagnosis.Slow) > 0 || v.Diagnosis.Bottleneck != nil)
 	add("account", "Time account", len(v.Threads)+len(v.Requests) > 0)
-	add("flames", "Flame graphs", v.Flames != nil)
 	add("stages", "Requests", len(v.Stages)+len(v.Medians) > 0)
+	add("flames", "Flame graphs", v.Flames != nil)
 	add("times", "Distribution", v.Charted || v.Measured)
 	add("outages", "Availability", v.Errors || len(v.Outages)+len(v.ClientErrors) > 0)
 	add("nodes", "Node metrics", len(v.Rows) > 0)
@@ -129,7 +129,12 @@ var funcs = template.FuncMap{
 	"injected": text.Injected,
 	"where":    text.Where,
 	"time":     quantity.Time,
-	"at":       quantity.At,
+	"at":       text.At,
+	"planned":  text.ScenarioTime,
+	"rounded":  text.Rounded,
+	"lost":     text.LossCount,
+	"losses":   text.LossGroups,
+	"example":  func(l run.LostWrite) string { return text.Sentence(run.Conflict{Text: l.Text}) },
 	"join":     func(s []string) string { return strings.Join(s, ", ") },
 	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },
@@ -229,6 +234,9 @@ func (r *record) view() (*view, Charts) {
 		Trust: trust(res), Limits: limits(r.manifest, res),
 		Notes: text.Notes(res), Measured: text.Measured(res), Summarized: text.Summarized(res),
 	}
+	if c := res.Recovery; res.Verdict == run.Violation && c != nil && c.Class == run.Recovered {
+		v.Recovered = nil // the latency did, not the data
+	}
 	v.Worst, v.Others = worstOf(res.Diagnosis.Slow, res.Diagnosis.Text)
 	v.Others, v.Omitted.Slowdowns = shortlist(v.Others, func(t run.SlowTime) int64 { return t.Start - t.End })
 	for _, e := range res.Expectations {
@@ -246,7 +254,7 @@ func (r *record) view() (*view, Charts) {
 		line: newTimeline(), distribution: newDistribution(res.Phases), reads: availability{what: "read"},
 		writes: availability{what: "write"},
 	}
-	if res.Load.Tool != nil {
+	if !res.Load.Keyed() {
 		c.writes.what = "request"
 	}
 	var p plan.Plan
@@ -294,9 +302,12 @@ func (r *record) view() (*view, Charts) {
 		&part{lacks: "the topology", make: func() error { v.Diagrams, v.Omitted.Diagrams = r.diagrams(); return nil }},
 		&part{
 			lacks: "the timeline of the violation",
-			make:  func() (err error) { v.Conflicts, err = conflicts(res); return err },
+			make:  func() (err error) { v.Conflicts, err = conflicts(r.fsys, res); return err },
 		},
 	)
+	r.together(&part{lacks: "the latency of background operations", make: func() error {
+		return c.addBackground(r.fsys, backgroundKinds(res, p.Load.Kind), end)
+	}})
 	c.line.finish()
 	v.Charted = len(c.line.slices) > 0
 	v.Outages, v.Omitted.Outages = shortlist(slices.Concat(c.writes.outages(), c.reads.outages()),
@@ -321,7 +332,7 @@ func (r *record) view() (*view, Charts) {
 		v.Rows, charts, v.Quiet, v.Unknown = nodes.rows()
 		data.Charts = append(data.Charts, charts...)
 	}
-	v.Requests = requestTimes(res.Diagnosis.Accounts)
+	v.Requests = requestTimes(res.Diagnosis.Accounts, res.Phases)
 	data.Charts = append(data.Charts, threads...)
 	if v.Flames != nil {
 		data.Flames = v.Flames.graphs

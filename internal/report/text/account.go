@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// requestTime prints where a request's time went in the first account, beside the baseline in the second.
+// requestTime prints where a request's time went in the first account, beside the reference in the second.
 func requestTime(b *printer, accounts []run.Account) {
 	a := accounts[0]
 	if len(a.Parts) == 0 {
@@ -21,7 +21,7 @@ func requestTime(b *printer, accounts []run.Account) {
 		source = "from trace records and kernel data"
 	}
 	b.printf("\nMean time of %s, %s to %s, %s\n",
-		cmp.Or(a.Of, "requests"), quantity.At(a.Start), quantity.At(a.End), source)
+		cmp.Or(a.Of, "requests"), At(a.Start), At(a.End), source)
 	for _, p := range a.Parts {
 		if p.Share < 0.005 {
 			continue
@@ -35,9 +35,12 @@ func requestTime(b *printer, accounts []run.Account) {
 					before += x.NS
 				}
 			}
-			b.printf("   baseline %s", quantity.Time(int64(before)))
+			b.printf("   reference %s", quantity.Time(int64(before)))
 		}
 		b.WriteByte('\n')
+	}
+	if len(accounts) > 1 {
+		b.printf("  reference: %s to %s\n", At(accounts[1].Start), At(accounts[1].End))
 	}
 }
 

@@ -49,7 +49,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		if i > 0 {
 			b.WriteByte('\n')
 		}
-		b.printf("%s to %s  %s\n", quantity.At(t.Start), quantity.At(t.End), t.Text)
+		b.printf("%s to %s  %s\n", At(t.Start), At(t.End), t.Text)
 		for _, s := range t.Suspects {
 			suspect(b, t, s)
 		}
@@ -103,7 +103,7 @@ func suspect(b *printer, t run.SlowTime, s run.Suspect) {
 		explains = fmt.Sprintf("; it explains %s %% of the added latency", quantity.Digits(100**s.Share))
 	}
 	b.printf("  %s on %s%s since %s%s, confidence %.2f%s\n",
-		s.Culprit, s.Node, role, quantity.At(s.Onset), share, s.Confidence, explains)
+		s.Culprit, s.Node, role, At(s.Onset), share, s.Confidence, explains)
 	evidenceLines(b, "    ", s.Node, s.Evidence, s.Remedy, s.Command)
 }
 

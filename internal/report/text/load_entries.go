@@ -80,25 +80,12 @@ type repetition struct {
 	recovery          int64 // -1 if it never recovered
 }
 
-// shownUnverified is how many unverified repetitions of one entry are printed.
-const shownUnverified = 3
-
-// repetitions prints each entry of a timeline with show. For an entry that repeats, it prints a summary, the first
-// repetition and the first unverified ones; with details, all of them.
+// repetitions prints each entry of a timeline with show, and a summary after the repetitions of one.
 func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)) {
-	var ids []string
-	groups := map[string][]T{}
-	for _, e := range all {
-		id := plan.EntryID(of(e).id)
-		if groups[id] == nil {
-			ids = append(ids, id)
-		}
-		groups[id] = append(groups[id], e)
-	}
-	for _, id := range ids {
+	for _, group := range byEntry(all, func(e T) string { return of(e).id }) {
 		var recoveries []int64
-		var verified, started, unverified int
-		for i, e := range groups[id] {
+		var verified, started int
+		for _, e := range group {
 			r := of(e)
 			if r.started {
 				started++
@@ -108,14 +95,10 @@ func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)
 			}
 			if r.verified {
 				verified++
-			} else if r.started {
-				unverified++
 			}
-			if i == 0 || b.Details || !r.verified && r.started && unverified <= shownUnverified {
-				show(e)
-			}
+			show(e)
 		}
-		n := len(groups[id])
+		n := len(group)
 		if n == 1 {
 			continue
 		}
@@ -135,7 +118,7 @@ func repetitions[T any](b *printer, all []T, of func(T) repetition, show func(T)
 			}
 			return fmt.Sprintf("%d %s", n, what)
 		}
-		b.printf("  %s, all repetitions: %s\n", of(groups[id][0]).label, b.marked(string(mark), joined("; ",
+		b.printf("  %s, all repetitions: %s\n", of(group[0]).label, b.marked(string(mark), joined("; ",
 			fmt.Sprintf("%d of %d verified", verified, n), count(n-started, "not started"), times,
 			count(started-len(recoveries), "without recovery"))))
 	}

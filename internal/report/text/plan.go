@@ -38,9 +38,12 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	planSteps(b, p.Target, commands)
 	b.list("Load", append(loadLines(p.Load), plannedLoad(p)...))
 	var phases []string
-	var total time.Duration
+	var total, origin time.Duration
 	for _, ph := range p.Phases {
 		total = ph.End
+		if ph.Name == "warmup" || ph.Name == "baseline" {
+			origin = ph.End
+		}
 		if ph.End > ph.Start {
 			phases = append(phases, ph.Name+" "+quantity.Duration(ph.End-ph.Start))
 		}
@@ -49,7 +52,7 @@ func (t Terminal) Plan(w io.Writer, p *plan.Plan, commands []Command) error {
 	var faults, expect []string
 	for _, f := range p.Faults {
 		if f.ID == plan.EntryID(f.ID) {
-			faults = append(faults, plannedFault(f)+isolatedFrom(f, p.Target))
+			faults = append(faults, plannedFault(f, origin)+isolatedFrom(f, p.Target))
 		}
 	}
 	for _, e := range p.Expect {
@@ -194,8 +197,8 @@ func isolatedFrom(f plan.Fault, t plan.Target) string {
 	return "; cuts the links to every other node of " + strings.Join(names, ", ")
 }
 
-func plannedFault(f plan.Fault) string {
-	when := "at " + quantity.Duration(f.Start)
+func plannedFault(f plan.Fault, origin time.Duration) string {
+	when := "at " + quantity.Duration(f.Start) + " " + afterBaseline(f.Start-origin)
 	if f.When != nil {
 		when = fmt.Sprintf("when %s (armed %s, for up to %s), then", f.When, when, quantity.Duration(f.When.Within))
 	}

@@ -47,6 +47,13 @@ func (p *printer) field(label, format string, args ...any) {
 	p.WriteString(line + "\n")
 }
 
+// verbatim writes a field that a user may copy, so it is not wrapped. It skips an empty one.
+func (p *printer) verbatim(label, text string) {
+	if text != "" {
+		p.printf("%-*s%s\n", labelWidth, label, text)
+	}
+}
+
 // list writes a field with one line per item.
 func (p *printer) list(label string, items []string) {
 	for _, item := range items {
@@ -84,13 +91,20 @@ func (p *printer) marked(verdict, text string) escaped {
 	return p.verdict(verdict, Mark(verdict)+" "+text)
 }
 
-// show writes the report to a terminal. Every ESC in it starts one of the printer's own colours.
+// show wraps the report and writes it to a terminal.
 func (p *printer) show(w io.Writer) error {
 	lines := strings.Split(p.String(), "\n")
 	for i, line := range lines {
 		lines[i] = Wrap(line, p.Width, len(line)-len(strings.TrimLeft(line, " "))+2)
 	}
-	parts := strings.Split(strings.Join(lines, "\n"), "\x1b")
+	p.Reset()
+	p.WriteString(strings.Join(lines, "\n"))
+	return p.write(w)
+}
+
+// write writes the report as it is. Every ESC in it starts one of the printer's own colours.
+func (p *printer) write(w io.Writer) error {
+	parts := strings.Split(p.String(), "\x1b")
 	for i := range parts {
 		parts[i] = escape.Terminal(parts[i])
 	}

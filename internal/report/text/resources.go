@@ -28,11 +28,7 @@ func resources(b *printer, r run.Result) {
 	if len(r.Resources) > 0 {
 		b.WriteString("\nResources\n")
 	}
-	all := r.Resources
-	if !b.Details {
-		all = mergeVerified(all)
-	}
-	for _, x := range all {
+	for _, x := range r.Resources {
 		verdict := "not verified"
 		if x.Verified == run.BitYes {
 			verdict = "verified"

@@ -185,7 +185,7 @@ func Write(dir string, fsys fs.FS, r run.Result) error {
 	if err := run.Inside(dir, run.ViolationsDir); err != nil {
 		return err
 	}
-	if err := Violations(filepath.Join(dir, run.ViolationsDir), r.Consistency, r.Faults); err != nil {
+	if err := writeViolations(filepath.Join(dir, run.ViolationsDir), r); err != nil {
 		return fmt.Errorf("draw violations: %w", err)
 	}
 	return nil

@@ -16,6 +16,9 @@ type Terminal struct {
 	Colour  bool
 	Details bool // print every phase and operation, the raw measurements and the testbed's health
 	Width   int  // columns at which lines wrap; 0 for no wrapping
+
+	Report         string // where the findings send a reader for the HTML report; optional
+	DetailsCommand string // the command that prints the result with details; optional
 }
 
 func (t Terminal) printer() *printer { return &printer{escape: escape.Line, Terminal: t} }
@@ -28,6 +31,9 @@ func Text(w io.Writer, r run.Result, colour bool) error {
 
 // Findings prints all of a result except its verdict: faults, latency, checks, diagnosis and remedy.
 func (t Terminal) Findings(w io.Writer, r run.Result) error {
+	if !t.Details {
+		return t.fit(r).write(w)
+	}
 	r = Checked(r)
 	b := t.printer()
 	resources(b, r)
@@ -50,24 +56,35 @@ func (t Terminal) Findings(w io.Writer, r run.Result) error {
 	if st := r.Stopped; st != nil {
 		b.field("Run", "%s (use --on-violation continue to finish the run)", stopped(st))
 	}
-	next, command, _ := strings.Cut(Next(r), ". Reproduce with: ")
+	next, command := nextSteps(r)
 	if next != "" {
 		b.field("Next", "%s", next)
 	}
-	if err := b.show(w); err != nil || command == "" {
+	if err := b.show(w); err != nil {
 		return err
 	}
-	b = Terminal{}.printer() // not wrapped, so that it can be copied
+	b.Reset()
+	b.verbatim("Reproduce", command)
+	b.verbatim("Report", t.Report)
+	return b.write(w)
+}
+
+// nextSteps splits a result's remedy from the command that repeats the run.
+func nextSteps(r run.Result) (next, command string) {
+	next, command, _ = strings.Cut(Next(r), ". Reproduce with: ")
 	if strings.HasPrefix(command, "--") {
 		command = "run the same scenario with " + command
 	}
-	b.field("Reproduce", "%s", command)
-	return b.show(w)
+	return next, command
 }
 
 // Verdict prints a result's verdict, its notes and its reason. Commands print it last.
 func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 	b := t.printer()
+	if !t.Details {
+		(&screen{printer: b, r: r}).conclusion()
+		return b.write(w)
+	}
 	b.headline(string(r.Verdict), r.Scenario, r.ExitCode, target(r))
 	for _, note := range Notes(r) {
 		b.printf("  %s\n", b.paint("33", escaped(escape.Line(note))))
@@ -79,7 +96,6 @@ func (t Terminal) Verdict(w io.Writer, r run.Result) error {
 // History prints the check of a standalone history file.
 func (t Terminal) History(w io.Writer, name string, c run.Consistency) error {
 	b := t.printer()
-	b.Details = true
 	b.printf("%s\n", path.Clean(name))
 	if c.Engine == "" && c.Checks != nil {
 		b.printf("  %s, model %s\n", counted(c.Ops, "operation"), c.Model)

@@ -107,7 +107,7 @@ Commands   n1: db 'it'\''s'
 Load       open loop at 50% of the measured maximum, 1 client, endpoints any, timeout 1s
            put 100%; 10 keys (zipf), 64B values
 Phases     baseline 2s → fault 3s
-Faults     f1  at 2s for 3s  net.delay from leader: add 5ms
+Faults     f1  at 2s (baseline + 0s) for 3s  net.delay from leader: add 5ms
 Fixes      fix1  at 4s  fault.heal f1
 Expect     linearizable
 Duration   5s, plus cluster start and checks

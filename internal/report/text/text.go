@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -25,13 +26,22 @@ func stopped(st *run.Stopped) string {
 		clock(st.Returned+st.StoppedIn), Duration(st.StoppedIn), st.Op)
 }
 
-func target(r run.Result) string {
-	name := r.Target.Kind
-	if name == "exec" && r.Target.Program != "" {
-		name = r.Target.Program
+func target(r run.Result) string { return fmt.Sprintf("%s, seed %d", Cluster(r.Target), r.Seed) }
+
+// launcher matches the names that say nothing about the store that they start.
+var launcher = regexp.MustCompile(
+	`^(exec|(a|ba|da|k|z)?sh|busybox|env|nice|taskset|tini|dumb-init|java|node|ruby|perl|python[\d.]*|.*\.sh)$`)
+
+// Cluster describes a target, as in "3 nodes of etcd 3.7.4".
+func Cluster(t run.Target) string {
+	name := t.Kind
+	if name == "exec" || name == "compose" {
+		name = t.Program
 	}
-	return fmt.Sprintf("%s of %s, seed %d",
-		counted(r.Target.Nodes, "node"), joined(" ", name, r.Target.Version), r.Seed)
+	if launcher.MatchString(name) {
+		name = ""
+	}
+	return counted(t.Nodes, "node") + labelled(" of ", joined(" ", name, t.Version))
 }
 
 func expectations(b *printer, r run.Result) {
@@ -49,7 +59,7 @@ func expectations(b *printer, r run.Result) {
 	b.printf("\nExpectations  %d of %d met\n", met, len(r.Expectations))
 	for _, e := range r.Expectations {
 		observed := Observed(e)
-		if b.Details && e.Verdict == run.Pass {
+		if e.Verdict == run.Pass {
 			observed = fmt.Sprintf("%-24s %s", observed, Where(e))
 		}
 		line := strings.TrimRight(fmt.Sprintf("%-*s  %s", wide, e.Text, observed), " ")
@@ -109,6 +119,9 @@ func history(b *printer, r run.Result) {
 		consistency(b, r.Consistency)
 		b.printf("  %s  %s\n", b.check("durable", d.Verdict), durabilityWords(d))
 	}
+	if len(d.Lost) > 0 {
+		b.printf("      %s\n", joined(": ", LossCount(d), strings.Join(LossGroups(d), "; ")))
+	}
 	for i, l := range d.Lost {
 		if i == shown {
 			b.printf("      and %d more\n", len(d.Lost)+d.Unlisted-shown)
@@ -128,7 +141,7 @@ func (b *printer) checks(all []check) {
 
 // ownChecksOnly reports whether the workload's own checks replace linearizability and durability.
 func ownChecksOnly(r run.Result) bool {
-	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Tool == nil
+	return r.Checks != nil && r.Consistency.Engine == "" && r.Load.Keyed()
 }
 
 type check struct {
@@ -168,14 +181,14 @@ func details(verdict, numbers, why string) string {
 }
 
 func durabilityWords(d run.Durability) string {
-	return details(d.Verdict, fmt.Sprintf("%d acknowledged writes", d.Acknowledged), d.Why)
+	return details(d.Verdict, counted(d.Acknowledged, "acknowledged write"), d.Why)
 }
 
 // shown is how many conflicts, or lost writes, a terminal is told of.
 const shown = 5
 
 func consistency(b *printer, c run.Consistency) {
-	numbers := fmt.Sprintf("%d operations, %d keys", c.Ops, c.Keys)
+	numbers := counted(c.Ops, "operation") + ", " + counted(c.Keys, "key")
 	if b.Details {
 		numbers += fmt.Sprintf(", model %s, engine %s, %s CPU time", c.Model, c.Engine, Duration(c.CPU))
 	}
@@ -183,26 +196,33 @@ func consistency(b *printer, c run.Consistency) {
 		numbers += c.Evidence.Note()
 	}
 	b.printf("  %s  %s\n", b.check("linearizable", c.Verdict), details(c.Verdict, numbers, c.Why))
-	if n := c.Counts; n.Unknown > 0 || b.Details && n.Reads+n.Writes > 0 {
-		b.printf("      %d reads, %d acknowledged writes, %d with unknown outcome (%.2g %%)\n",
-			n.Reads, n.Writes, n.Unknown, n.UnknownShare*100)
+	if n := c.Counts; n.Unknown+n.Reads+n.Writes > 0 {
+		b.printf("      %s, %s, %d with unknown outcome (%.2g %%)\n",
+			counted(n.Reads, "read"), counted(n.Writes, "acknowledged write"), n.Unknown, n.UnknownShare*100)
 	}
 	if c.NilReads > 0 {
-		b.printf("      ignored: %d reads of nil, which constrain nothing in Knossos' histories; "+
-			"--init nil includes them\n", c.NilReads)
+		b.printf("      ignored: %s of nil; they constrain nothing in Knossos' histories, and "+
+			"--init nil includes them\n", counted(c.NilReads, "read"))
 	}
 	if c.OldReads > 0 {
-		b.printf("      ignored: %d reads of old revisions\n", c.OldReads)
+		b.printf("      ignored: %s of old revisions\n", counted(c.OldReads, "read"))
 	}
-	for i, v := range c.Violations {
-		if i == shown {
-			b.printf("      and %d more\n", len(c.Violations)-shown)
-			break
-		}
+	listed := c.Violations[:min(len(c.Violations), shown)]
+	if !b.Details {
+		listed = listed[:min(len(listed), 1)]
+	}
+	said := map[string]bool{}
+	for _, v := range listed {
 		b.printf("      %s: %s\n", v.Label, v.Text)
 		for _, line := range v.Context {
-			b.printf("        %s\n", line)
+			if !said[line] {
+				b.printf("        %s\n", line)
+			}
+			said[line] = true
 		}
+	}
+	if all := max(c.Conflicts, len(c.Violations)); all > len(listed) {
+		b.printf("      (%d of %d conflicts shown)\n", len(listed), all)
 	}
 	levels(b, c.Levels)
 }
@@ -270,8 +290,8 @@ func faults(b *printer, r run.Result) {
 			return
 		}
 		b.printf("  %s %s%s %s for %s%s\n", f.ID, f.Kind, labelled(" on ", someNodes(f.Nodes)),
-			clock(f.Start), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
-		b.printf("      %s  %s  recovery time: %s\n",
+			joined(" ", clock(f.Start), ScenarioTime(f)), Duration(f.End-f.Start), labelled(": ", Params(f.Requested)))
+		b.printf("      %s  %s  latency recovery time: %s\n",
 			b.marked(string(f.Bit), Effect(f.Bit)), b.marked(string(f.Healed), Heal(f.Healed)), recovery(f, r.Phases))
 		if f.Restart > 0 {
 			b.printf("      time to restart: %s from the start of the process until it was ready\n", Duration(f.Restart))
@@ -282,9 +302,7 @@ func faults(b *printer, r run.Result) {
 		if f.Why != "" {
 			b.printf("      %s\n", f.Why)
 		}
-		if b.Details || f.Why == "" {
-			b.printf("      measured %s%s\n", params(f.Measured), labelled("; provider ", f.Provider))
-		}
+		b.printf("      measured %s%s\n", params(f.Measured), labelled("; provider ", f.Provider))
 		if f.Overlap > 0 && f.Answered == 0 {
 			b.printf("      none of the %d operations in flight completed while the fault was active\n", f.Overlap)
 		}
@@ -344,33 +362,39 @@ func rowsOf(p run.Phase) (rows []row) {
 	return rows
 }
 
-// phases prints the latency of each phase: of all operations together, or with details by operation and shard.
+// phases prints the latency of each phase by operation and shard, and that of each entry of the timeline.
 func phases(b *printer, r run.Result) {
 	if !Measured(r) {
 		return
 	}
-	if t := r.Load.Tool; t != nil {
-		defer b.printf("  source: %s\n", t.Source.String())
+	if origin := r.Load.Origin(); origin != "" {
+		defer b.printf("  source: %s\n", origin)
 	}
 	if Summarized(r) {
 		means(b, r.Phases)
 		return
 	}
-	const format = "%-19s %7v %8s %8s %8s %8v %6v %7v\n"
-	b.printf("\n"+format, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	var rows []row
 	for _, p := range r.Phases {
-		for _, row := range rowsOf(p) {
-			name := "  " + p.Name
-			q := row.Response
-			switch {
-			case b.Details && (q.N > 0 || row.name == "all"):
-				name = fmt.Sprintf("%-10s %s", name, row.name)
-			case row.name != "all" || p.Name == "warmup" && len(r.Phases) > 1:
-				continue
+		for _, of := range rowsOf(p) {
+			if of.Response.N > 0 || of.name == "all" {
+				rows = append(rows, row{fmt.Sprintf("  %-8s %s", p.Name, of.name), of.Ops})
 			}
-			b.printf(format, name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max), q.N,
-				row.Fail, row.Unknown)
 		}
+	}
+	for _, p := range r.Periods {
+		rows = append(rows, row{fmt.Sprintf("  %-8s all", p.ID), p.Ops})
+	}
+	wide := 19
+	for _, row := range rows {
+		wide = max(wide, columns(row.name))
+	}
+	const format = "%-*s %7v %8s %8s %8s %8v %6v %7v\n"
+	b.printf("\n"+format, wide, "Latency", "rate/s", "p50", "p99", "max", "n", "fail", "unknown")
+	for _, row := range rows {
+		q := row.Response
+		b.printf(format, wide, row.name, int64(math.Round(row.Rate)), Duration(q.P50), Duration(q.P99), Duration(q.Max),
+			q.N, row.Fail, row.Unknown)
 	}
 	for _, p := range r.Phases {
 		if n := p.Ops["all"].Late; n > 0 {
@@ -378,7 +402,7 @@ func phases(b *printer, r run.Result) {
 				counted(int(n), "operation"))
 		}
 	}
-	if b.Details && r.Load.Tool == nil {
+	if r.Load.Tool == nil {
 		b.WriteString("  (from when an operation was due; includes failed and unknown operations)\n")
 	}
 }
@@ -435,28 +459,22 @@ func hostWords(h run.Noise) string {
 	return words
 }
 
-// testbed prints the health of the load generator, the host and the link emulator; without details, only problems.
+// testbed prints the health of the load generator, the host and the link emulator.
 func testbed(b *printer, r run.Result) {
-	start := b.Len()
 	b.WriteString("\nTestbed\n")
-	empty := b.Len()
 	line := func(what, verdict, numbers, why string) {
-		switch {
-		case verdict != run.NotChecked && why != "":
+		if verdict != run.NotChecked && why != "" {
 			b.printf("  %s  %s\n      %s\n", b.check(what, verdict), numbers, why)
-		case b.Details || Mark(verdict) != "✓":
+		} else {
 			b.printf("  %s  %s\n", b.check(what, verdict), details(verdict, numbers, why))
 		}
 	}
 	line("load", r.Load.Verdict, loadWords(r.Load), r.Load.Why)
-	if t := r.Load.Tool; t != nil && t.Restarts > 0 && !b.Details && r.Load.Verdict == "ok" {
-		b.printf("    load: %s\n", ToolWords(*t))
-	}
 	b.quote(r.Load.Output)
 	line("host", r.Host.Noise, hostWords(r.Host), r.Host.Why)
 	if r.Wire.LatenessMax > lateFlag.Nanoseconds() || r.Wire.Lost > 0 {
 		b.printf("  ! link emulator (wire): %s\n", wireWords(r.Wire))
-	} else if r.Wire.Frames > 0 && b.Details {
+	} else if r.Wire.Frames > 0 {
 		b.printf("    link emulator (wire): %s\n", wireWords(r.Wire))
 	}
 	if o := r.Overhead; o != nil {
@@ -465,14 +483,11 @@ func testbed(b *printer, r run.Result) {
 	if r.Downstream != nil {
 		b.printf("    cache: %s\n", downstreamWords(*r.Downstream))
 	}
-	if Measured(r) && (b.Details || r.LeaderChanges > 0) {
+	if Measured(r) {
 		b.printf("    leader changes: %d\n", r.LeaderChanges)
 	}
 	for _, left := range r.Cleanup.Residue {
 		b.printf("    cleanup not confirmed: %s\n", left)
-	}
-	if b.Len() == empty {
-		b.Truncate(start)
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"brownout/checker"
 	"brownout/internal/analysis/foreign"
 	"brownout/internal/escape"
 	hist "brownout/internal/history"
@@ -24,20 +23,27 @@ import (
 const maxPictures = 10
 
 // Violations writes three files into dir for each of a history's first conflicts: N.json (the conflicting operations),
-// N.svg (their timeline, with nodes and active faults) and N.html (porcupine's visualization). It removes the files of
+// N.svg (their timeline, with nodes and active faults) and N.html (a page with its diagram). It removes the files of
 // an earlier call and leaves other files alone.
 func Violations(dir string, c run.Consistency, faults []run.Fault) error {
+	return writeViolations(dir, run.Result{Consistency: c, Faults: faults})
+}
+
+// writeViolations is [Violations] for all [Conflicts] of a result. Those of a workload's checks have no N.svg.
+func writeViolations(dir string, r run.Result) error {
+	c := r.Consistency
+	all := Conflicts(r)
 	if err := clear(dir); err != nil {
 		return err
 	}
-	if len(c.Violations) == 0 {
+	if len(all) == 0 {
 		return nil
 	}
 	say := foreign.Words{Format: foreign.Format(c.Format), Model: foreign.Model(c.Model)}
 	if err := owner.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
-	for i, v := range c.Violations[:min(len(c.Violations), maxPictures)] {
+	for i, v := range all[:min(len(all), maxPictures)] {
 		core, err := coreOf(&v)
 		if err != nil {
 			return err
@@ -49,18 +55,18 @@ func Violations(dir string, c run.Consistency, faults []run.Fault) error {
 		if err := enc.Encode(v); err != nil {
 			return err
 		}
-		var page bytes.Buffer
-		if err := checker.Draw(core, marksOf(core, v.At, faults), checker.Labels{
-			Client:    say.Client,
-			Operation: func(o *hist.Op) string { return what(say, o) },
-			State:     func(s *string) string { return value(say, s, true) },
-		}, &page); err != nil {
+		diagram, _ := NewDiagram(v, r.Faults, say) // the core was decoded above
+		page, err := diagram.page(r.Run)
+		if err != nil {
 			return err
 		}
 		for _, f := range []struct { // the first one says that they are ours, see clear
 			ext  string
 			text []byte
-		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, faults, say)}, {".html", page.Bytes()}} {
+		}{{".json", doc.Bytes()}, {".svg", timeline(&v, core, r.Faults, say)}, {".html", page}} {
+			if f.ext == ".svg" && len(core) == 0 {
+				continue
+			}
 			if err := run.WriteFile(filepath.Join(dir, fmt.Sprint(i+1)+f.ext), f.text); err != nil {
 				return err
 			}
@@ -75,7 +81,7 @@ func clear(dir string) error {
 		base := filepath.Join(dir, fmt.Sprint(n+1))
 		doc, err := fs.ReadFile(run.FS(dir), filepath.Base(base)+".json")
 		var old run.Conflict
-		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core) > 0
+		ours := err == nil && json.Unmarshal(doc, &old) == nil && old.Label != "" && len(old.Core)+len(old.Text) > 0
 		for _, ext := range []string{".svg", ".html", ".json"} { // the last one says whose they are
 			if _, err := os.Lstat(base + ext); errors.Is(err, fs.ErrNotExist) {
 				continue
@@ -104,19 +110,6 @@ func coreOf(v *run.Conflict) ([]hist.Op, error) {
 		core = append(core, o)
 	}
 	return core, nil
-}
-
-// marksOf are the faults that were in force while the operations were open.
-func marksOf(core []hist.Op, at int64, faults []run.Fault) (marks []checker.Mark) {
-	if len(core) == 0 {
-		return nil
-	}
-	for _, f := range faults {
-		if f.End > 0 && f.Start <= at && f.End >= core[0].Call {
-			marks = append(marks, checker.Mark{Row: f.ID, Start: max(f.Start, core[0].Call), End: f.End, Text: f.Kind + " on " + fmt.Sprint(f.Nodes)})
-		}
-	}
-	return marks
 }
 
 // Sizes of a timeline, in pixels.
@@ -294,6 +287,11 @@ func what(say foreign.Words, o *hist.Op) string {
 	if o.Node != "" {
 		out += "@" + o.Node
 	}
+	return out + effect(say, o)
+}
+
+// effect returns the values and the outcome of an operation, each after a space.
+func effect(say foreign.Words, o *hist.Op) (out string) {
 	lock := say.Model == foreign.Mutex // its operations say it all
 	switch {
 	case lock:

@@ -1,6 +1,7 @@
 package tui
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 
@@ -90,6 +91,38 @@ func Line(e run.Event) string {
 		return e.Text
 	}
 	return ""
+}
+
+// BriefLine is [Line] without what the result repeats: measurements, and verifications that succeeded.
+func BriefLine(e run.Event) string {
+	switch e.Type {
+	case run.FaultFired:
+		dose := Dose(text.Chosen(e.Kind, e.Requested))
+		return strings.TrimSpace(fmt.Sprintf("▼ %s %s  on %s  %s", e.Fault, e.Kind, strings.Join(e.Nodes, " "), dose))
+	case run.FaultMeasured, run.FixMeasured, run.ActionEnded, run.ResourceMeasured:
+		if e.Bit != run.BitNo {
+			return ""
+		}
+		return "! " + strings.TrimSpace(cmp.Or(e.Fix, e.Fault)+" "+e.Kind) + "  " + text.Effect(e.Bit)
+	case run.FaultVerified:
+		if e.Healed == run.HealedYes {
+			return ""
+		}
+		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, text.Heal(e.Healed))
+	case run.Violated:
+		return "! violation found"
+	case run.RoleMoved, run.CheckRan:
+		return ""
+	case run.LeaderChanged:
+		if e.T <= 0 { // the note on the cluster names the first leader
+			return ""
+		}
+	case run.Note:
+		if strings.HasPrefix(e.Text, "CPUs ") || strings.HasPrefix(e.Text, "disk       4 KiB") {
+			return ""
+		}
+	}
+	return Line(e)
 }
 
 // dataOf reads the data of an event of this very process; what is wrong with them is

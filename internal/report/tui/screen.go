@@ -14,6 +14,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/quantity"
+	"brownout/internal/report/text"
 	"brownout/internal/run"
 )
 
@@ -232,7 +233,8 @@ func (m *Model) head(s *sheet) {
 	r := s.row()
 	left := max(s.width-lipgloss.Width(right)-1, 0)
 	r.cell(bold, " "+m.title, min(lipgloss.Width(escape.Line(m.title))+1, left))
-	r.cell(plain, fmt.Sprintf("  %d nodes of %s, seed %d", t.Nodes, t.Kind, m.plan.Seed), left+r.left-s.width)
+	nodes := text.Cluster(run.Target{Kind: t.Kind, Nodes: t.Nodes})
+	r.cell(plain, fmt.Sprintf("  %s, seed %d", nodes, m.plan.Seed), left+r.left-s.width)
 	s.put(r.add(bold, right))
 }
 

@@ -35,7 +35,9 @@
  * @typedef {object} Flame the profile of a node
  * @property {string} node
  * @property {boolean} on whether it is of the time on a CPU
- * @property {{name: string, depth: number, time: number[]}[]} frames in depth-first order, with a time for each period
+ * @property {{name: string, depth: number, time: number[], differs?: number[]}[]} frames in depth-first order, with a
+ * time for each period, and the periods in which that differs significantly from the first
+ * @property {number[]} samples for each period
  */
 
 /**

@@ -6,6 +6,9 @@ import { show } from "./units.js";
 /** Height of a frame, in pixels; page.css has the same. */
 const frameHeight = 17;
 
+/** Below this number of samples, a graph would show mostly chance. */
+const fewestSamples = 100;
+
 /**
  * Returns the frames below a frame, with the frame itself, and where each starts in one period.
  * @param {Flame} flame
@@ -35,7 +38,7 @@ function below(flame, root, period) {
  */
 function shade(frame, period) {
 	const [before, now] = frame.time;
-	if (frame.time.length > 1 && period === 0) return "same";
+	if (frame.time.length > 1 && (period === 0 || !frame.differs?.length)) return "same";
 	if (frame.time.length === 1) return `warm${[...frame.name].reduce((sum, c) => sum + c.charCodeAt(0), 0) % 3}`;
 	return now > 3 * before ? "grew-much" : now > 1.5 * before ? "grew" : now < before / 1.5 ? "shrank" : "same";
 }
@@ -54,9 +57,19 @@ function drawFlames(row, flame, root) {
 		const { name, time } = flame.frames[index];
 		return `${name}: ${time.map((v) => show(v, "share")).join(" → ")} of one thread`;
 	};
-	if (reading) reading.textContent = describe(root);
+	if (reading) reading.textContent = Math.max(...flame.samples) < fewestSamples ? "" : describe(root);
 	graphs.forEach((at, period) => {
 		const { time, depth: top } = flame.frames[root];
+		const n = flame.samples[period];
+		const count = at.parentElement?.querySelector(".samples");
+		if (count) count.textContent = `n = ${n} ${n === 1 ? "sample" : "samples"}`;
+		if (n < fewestSamples) {
+			const share = `about ${Math.round(100 * flame.frames[0].time[period])} %`;
+			const use = flame.on ? `the node used ${share} of a CPU` : `waits took ${share} of one thread`;
+			const textContent = n > 0 ? `Too few samples for a graph: ${use}.` : "No samples.";
+			at.replaceChildren(Object.assign(document.createElement("p"), { className: "read", textContent }));
+			return;
+		}
 		const zoomed = root > 0 ? 1 : 0; // a row for the way back
 		let rows = 1;
 		/** @type {(index: number, left: number, width: number, level: number) => HTMLElement} */
@@ -100,10 +113,13 @@ export function startFlames(flames) {
 	const drawSelected = () => {
 		for (const flame of flames.slice(2 * node.selectedIndex, 2 * node.selectedIndex + 2)) {
 			const row = document.getElementById(flame.on ? "flames-on" : "flames-off");
-			const frames = flame.frames.map(({ name, depth, time }) => ({ name, depth, time: time.filter((_, i) => i === 0 || i === period.selectedIndex + 1) }));
+			const chosen = period.selectedIndex + 1;
+			/** @param {number[]} all */
+			const pair = (all) => all.filter((_, i) => i === 0 || i === chosen);
+			const frames = flame.frames.map((f) => ({ ...f, time: pair(f.time), differs: f.differs?.filter((i) => i === chosen) }));
 			const title = row?.querySelector(".two > :nth-child(2) > small");
 			if (title) title.textContent = period.value;
-			if (row) drawFlames(row, { ...flame, frames }, 0);
+			if (row) drawFlames(row, { ...flame, frames, samples: pair(flame.samples) }, 0);
 		}
 	};
 	node.onchange = period.onchange = drawSelected;

@@ -90,6 +90,8 @@ function holdLoad() {
 /** Waits until the words are on the screen: reading them must not wait for the charts. */
 const painted = () => new Promise((done) => requestAnimationFrame(() => setTimeout(done)));
 
+// A report that is served or was renamed has no run directory around it.
+if (!location.pathname.endsWith("/report.html")) document.querySelectorAll(".beside").forEach((at) => at.remove());
 startLists();
 const loaded = holdLoad();
 painted().then(read).then(start).finally(loaded);

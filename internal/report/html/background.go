@@ -1,0 +1,48 @@
+package html
+
+import (
+	"context"
+	"io/fs"
+	"slices"
+
+	"brownout/internal/analysis/expect"
+	"brownout/internal/analysis/judge"
+	"brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// backgroundKinds returns the latencies to chart that no scheduled operation has: a workload's delivery lag, and
+// those that an expectation names.
+func backgroundKinds(r run.Result, workload string) (kinds []history.Kind) {
+	if slices.Contains(history.Delivery.Row().Workloads, workload) {
+		kinds = append(kinds, history.Delivery)
+	}
+	for _, e := range r.Expectations {
+		s, err := expect.Of(e, r)
+		if k := history.Kind(s.Metric.Op); err == nil && k.Row().Background && r.Load.Keyed() {
+			kinds = append(kinds, k)
+		}
+	}
+	return kinds
+}
+
+// addBackground adds the background operations of some kinds that were due before end. They count in no total.
+func (c *clients) addBackground(fsys fs.FS, kinds []history.Kind, end int64) error {
+	if len(kinds) == 0 {
+		return nil
+	}
+	t := c.line
+	t.background = kinds
+	return judge.EachBackground(context.Background(), fsys, func(op *history.Op) {
+		i := slices.Index(kinds, op.Kind)
+		if i < 0 || op.Due < 0 || op.Due >= end {
+			return
+		}
+		k := t.index(kinds[i])
+		t.at(op.Due)[k].time(max(op.Return-op.Due, 0))
+		if op.Outcome == history.OK && op.Return < end {
+			t.at(op.Return)[k].done++
+		}
+		c.medians.add(&history.Op{Kind: kinds[i], Due: op.Due, Return: op.Return})
+	})
+}

@@ -1,0 +1,110 @@
+package text
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/foreign"
+	hist "brownout/internal/history"
+	"brownout/internal/run"
+)
+
+// Conflicts returns the violations of linearizability, then those of the workload's checks.
+func Conflicts(r run.Result) []run.Conflict {
+	all := slices.Clone(r.Consistency.Violations)
+	for _, c := range slices.Concat(r.Checks, r.Consistency.Checks) {
+		all = append(all, c.Violations...)
+	}
+	return all
+}
+
+// mention matches an operation in the checker's explanation: its kind, id, node, call and return.
+var mention = regexp.MustCompile(`client \d+'s (\w+) \(op (\d+)(?:, ([^,()]+))?, (-?[\d.]+) to (-?[\d.]+ s|unknown)\)`)
+
+// Sentence returns a violation in one sentence. The checker's explanation has the proof, with exact times.
+func Sentence(v run.Conflict) string {
+	if s := overtaken(v); s != "" {
+		return s
+	}
+	if v.Core != nil && !mention.MatchString(v.Text) {
+		return v.Text // another tool's history, whose times may be made up
+	}
+	return Rounded(mention.ReplaceAllStringFunc(v.Text, func(found string) string {
+		m := mention.FindStringSubmatch(found)
+		return fmt.Sprintf("%s %s (%s)", m[1], m[2], joined(", ", m[3], m[4]+"s"))
+	}))
+}
+
+// overtaken describes a read that returned an older value than an acknowledged write's; "" for any other conflict.
+func overtaken(v run.Conflict) string {
+	core, err := coreOf(&v)
+	named := mention.FindAllStringSubmatch(v.Text, 2)
+	if err != nil || len(named) < 2 || !strings.Contains(v.Text, " had been acknowledged; ") {
+		return ""
+	}
+	var ops [2]*hist.Op
+	for i := range ops {
+		k := slices.IndexFunc(core, func(o hist.Op) bool { return fmt.Sprint(o.ID) == named[i][2] })
+		if k < 0 {
+			return ""
+		}
+		ops[i] = &core[k]
+	}
+	read, write := ops[0], ops[1]
+	if read.Kind != hist.Get || write.Return > read.Call {
+		return ""
+	}
+	var say foreign.Words
+	written := string(write.Kind)
+	if write.Value != nil {
+		written += " " + value(say, write.Value, false)
+	}
+	found := "no value"
+	if read.Result != nil {
+		found = "the older " + value(say, read.Result, true)
+	}
+	when := "at " + At(read.Call)
+	if At(read.Call) == At(write.Return) {
+		when = Duration(read.Call-write.Return) + " later"
+	}
+	return joined(": ", v.Key, fmt.Sprintf("%s acknowledged%s at %s; %s returned %s %s",
+		written, labelled(" by ", write.Node), At(write.Return), cmp.Or(read.Node, "a read"), found, when))
+}
+
+// LossCount returns how many acknowledged writes were lost, and on how many keys.
+func LossCount(d run.Durability) string {
+	keys := map[string]bool{}
+	for _, l := range d.Lost {
+		keys[l.Key] = true
+	}
+	on := counted(len(keys), "key")
+	if d.Unlisted > 0 {
+		on = "at least " + on
+	}
+	return fmt.Sprintf("%d of %s lost, on %s", len(d.Lost)+d.Unlisted, counted(d.Acknowledged, "acknowledged write"), on)
+}
+
+// LossGroups returns which node acknowledged how many of the lost writes, and when. The counts add up to all losses.
+func LossGroups(d run.Durability) (groups []string) {
+	all := len(d.Lost) + d.Unlisted
+	rest := all
+	for _, l := range d.Losses {
+		count := fmt.Sprint(l.Writes)
+		if l.Writes == all {
+			count = "all"
+		}
+		when := "from " + At(l.First) + " to " + At(l.Last)
+		if At(l.First) == At(l.Last) {
+			when = "at " + At(l.First)
+		}
+		groups = append(groups, joined(" ", count, "acknowledged", labelled("by ", l.Node), when))
+		rest -= l.Writes
+	}
+	if rest > 0 && groups != nil {
+		groups = append(groups, counted(rest, "other"))
+	}
+	return groups
+}

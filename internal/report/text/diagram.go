@@ -1,0 +1,133 @@
+package text
+
+import (
+	"cmp"
+	_ "embed"
+	"fmt"
+	"html/template"
+	"math"
+	"slices"
+	"strings"
+
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/escape"
+	hist "brownout/internal/history"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// A Diagram is a violation as a heading, one sentence and a timeline. report.html and the pages in violations/ draw it.
+type Diagram struct {
+	Heading  string
+	Sentence string
+	Rows     []DiagramBar // operations, in the order of their calls
+	Faults   []DiagramBar
+	From, To string   // the ends of the timeline
+	Proof    []string // the checker's explanation, with exact times
+	Again    string   // the command that repeats the run
+}
+
+// A DiagramBar is an operation or a fault on a timeline. Left and Width are in percent.
+type DiagramBar struct {
+	Text, Time  string
+	Left, Width float64
+	Conflicting bool
+
+	start, end int64
+}
+
+// NewDiagram lays out a violation. With an error, it returns the diagram without its timeline.
+func NewDiagram(v run.Conflict, faults []run.Fault, say foreign.Words) (Diagram, error) {
+	d := Diagram{
+		Heading: joined(": ", v.Key, v.Label), Sentence: strings.TrimPrefix(Sentence(v), v.Key+": "),
+		Proof: slices.Concat([]string{v.Text}, v.Arrows, v.Context), Again: v.Again,
+	}
+	core, err := coreOf(&v)
+	for _, s := range v.Steps {
+		d.Rows = append(d.Rows, DiagramBar{Text: Rounded(s.Text), Conflicting: true, start: s.At, end: s.At})
+	}
+	for _, o := range core {
+		if o.Client < 0 { // it has no time
+			d.Proof = append(d.Proof, "the initial value is "+value(say, o.Value, true))
+			continue
+		}
+		if o.Outcome == hist.Unknown {
+			o.Return = max(v.At, o.Call) // or later
+		}
+		d.Rows = append(d.Rows, DiagramBar{
+			Text: say.Client(o.Client) + ": " + describe(say, &o), Conflicting: slices.Contains(v.Ops, o.ID),
+			start: o.Call, end: o.Return,
+		})
+	}
+	if len(d.Rows) == 0 {
+		return d, err
+	}
+	slices.SortStableFunc(d.Rows, func(a, b DiagramBar) int { return cmp.Compare(a.start, b.start) })
+	from := d.Rows[0].start
+	to := slices.MaxFunc(d.Rows, func(a, b DiagramBar) int { return cmp.Compare(a.end, b.end) }).end
+	format := timeFormat(&v, d.Rows)
+	d.From = format(from)
+	d.To = format(to)
+	for i := range d.Rows {
+		d.Rows[i].Time = format(d.Rows[i].start)
+		d.Rows[i].place(from, to)
+	}
+	for _, f := range faults {
+		if f.End > f.Start && f.Start <= to && f.End >= from {
+			band := DiagramBar{Text: joined(" ", f.ID, f.Kind, faultPlace(f)), start: f.Start, end: f.End}
+			band.Time = At(f.Start) + " to " + At(f.End)
+			band.place(from, to)
+			d.Faults = append(d.Faults, band)
+		}
+	}
+	return d, nil
+}
+
+// describe returns what an operation did, and on which node.
+func describe(say foreign.Words, o *hist.Op) string {
+	return say.Kind(o) + effect(say, o) + labelled(" on ", o.Node)
+}
+
+// timeFormat returns the shortest format that distinguishes the starts of rows.
+func timeFormat(v *run.Conflict, rows []DiagramBar) func(int64) string {
+	for _, format := range []func(int64) string{At, quantity.At} {
+		distinct := !v.Untimed
+		for i := 1; i < len(rows); i++ {
+			a, b := rows[i-1].start, rows[i].start
+			distinct = distinct && (a == b || format(a) != format(b))
+		}
+		if distinct {
+			return format
+		}
+	}
+	return func(t int64) string { return when(v, t) }
+}
+
+func (b *DiagramBar) place(from, to int64) {
+	const narrowest = 1
+	percent := func(t int64) float64 {
+		return math.Round(400*float64(min(max(t, from), to)-from)/float64(max(to-from, 1))) / 4
+	}
+	b.Width = max(percent(b.end)-percent(b.start), narrowest)
+	b.Left = min(percent(b.start), 100-b.Width)
+}
+
+// DiagramTemplates defines the HTML template "timeline" of a [Diagram], and "violation", a page around it.
+//
+//go:embed diagram.html
+var DiagramTemplates string
+
+var diagramPage = template.Must(template.New("").Parse(DiagramTemplates))
+
+// page returns a diagram as a page of its own. With the id of a run, it links to that run's report.
+func (d Diagram) page(runID string) ([]byte, error) {
+	var b strings.Builder
+	err := diagramPage.ExecuteTemplate(&b, "violation", struct {
+		Diagram
+		Run string
+	}{d, runID})
+	if err != nil {
+		return nil, fmt.Errorf("render a violation: %w", err)
+	}
+	return []byte(escape.Visible(b.String())), nil
+}

@@ -1,0 +1,101 @@
+package text
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// latency prints a row for the baseline, for each entry of the timeline and for the recovery.
+func (s *screen) latency() {
+	if !Measured(s.r) {
+		return
+	}
+	rows := s.latencyRows()
+	wide := len("Latency")
+	for _, row := range rows {
+		wide = max(wide, 2+columns(row.name))
+	}
+	cells := func(p50, p99, most, mean string) string {
+		if Summarized(s.r) {
+			return fmt.Sprintf("%8s", mean)
+		}
+		return fmt.Sprintf("%8s %8s %8s", p50, p99, most)
+	}
+	const format = "%-*s %7s %s %8v %7v\n"
+	s.printf(format, wide, "Latency", "ok/s", cells("p50", "p99", "max", "mean"), "n", "errors")
+	for _, row := range rows {
+		q := row.Response
+		n := row.OK + row.Fail + row.Unknown
+		times := cells(Duration(q.P50), Duration(q.P99), Duration(q.Max), meanOf(row.Ops))
+		if n == 0 {
+			times = cells("–", "–", "–", "–")
+		}
+		s.printf(format, wide, "  "+row.name, quantity.Digits(row.Rate), times, n, row.Errors())
+	}
+	if s.density < essentials {
+		s.latencyRemarks()
+	}
+}
+
+// latencyRows has the phase "fault" only for results that have no periods.
+func (s *screen) latencyRows() (rows []row) {
+	for _, p := range s.r.Phases {
+		if p.Name == "warmup" && len(s.r.Phases) > 1 || p.Name == "fault" && len(s.r.Periods) > 0 {
+			continue
+		}
+		rows = append(rows, row{p.Name, p.Ops["all"]})
+	}
+	at := slices.IndexFunc(rows, func(r row) bool { return r.name == "baseline" }) + 1
+	for i, p := range s.r.Periods {
+		fault := slices.ContainsFunc(s.r.Faults, func(f run.Fault) bool { return plan.EntryID(f.ID) == p.ID })
+		if fault || i < 2 || s.density < foldedEntries {
+			rows = slices.Insert(rows, at, row{shorten(p.ID+" "+p.Kind, 22), p.Ops})
+			at++
+		}
+	}
+	return rows
+}
+
+// latencyRemarks prints the most frequent error, and what limits the meaning of the table.
+func (s *screen) latencyRemarks() {
+	rows := s.rowsUntil(clippedNotes, 2)
+	if all := s.r.ClientErrors; len(all) > 0 {
+		s.line("  ", fmt.Sprintf("most frequent error (%d×): %s", all[0].Count, all[0].Text), rows)
+	}
+	if t := s.r.Load.Tool; t != nil && t.Restarts > 0 {
+		s.line("  ", fmt.Sprintf("load tool: %s, %d after a failure", counted(t.Restarts, "restart"), t.Failures), rows)
+	}
+	if s.density >= clippedNotes {
+		return
+	}
+	if requests := byRequest(s.r); requests != "" {
+		s.line("  ", requests, rows)
+	}
+	if origin := s.r.Load.Origin(); origin != "" {
+		s.line("  ", "source: "+origin, rows)
+	}
+	if s.r.Load.Verdict == "waited" {
+		s.line("  ", "latency includes waits for a free client (workload.load.clients)", rows)
+	}
+}
+
+// byRequest compares the requests that a scenario names, in the fault phase or else the baseline; "" for other loads.
+func byRequest(r run.Result) (line string) {
+	for _, p := range r.Phases {
+		var each []string
+		for _, row := range rowsOf(p) {
+			if row.name != "all" && row.Response.N > 0 {
+				each = append(each, row.name+" "+Duration(row.Response.P99))
+			}
+		}
+		if !r.Load.Keyed() && len(each) > 1 && (p.Name == "baseline" || p.Name == "fault") {
+			line = "p99 in the " + p.Name + " phase: " + strings.Join(each, ", ")
+		}
+	}
+	return line
+}
