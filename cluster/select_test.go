@@ -84,7 +84,7 @@ func TestSelect(t *testing.T) {
 			"error: no leader: n1 did not respond (it has no shard 3)",
 		},
 		{"a shard of who has no role", "minority of shard 1", threeShards(), "error: minority cannot take a shard"},
-		{"a word that does not exist", "leaders", five(), `error: "leaders" is not a node`},
+		{"a word that does not exist", "bosses", five(), `error: "bosses" is not a node`},
 		{"nothing", "", five(), `error: "" is not a node`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {

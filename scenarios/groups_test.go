@@ -73,7 +73,7 @@ func TestMistakesInGroupsAreReportedOnceAtTheirLine(t *testing.T) {
 		{"{nodes: 1,", "{after: standby,", "s.yaml:6:22  after forms a cycle: primary → standby → primary"},
 		{"{primary.ip}", "{primry.ip}", "s.yaml:8:79  unknown placeholder {primry.ip}"},
 		{"postgres -D {data}", "postgres {dat}", "s.yaml:12:12  unknown placeholder {dat}"},
-		{"leader: primary", "leader: standby", "s.yaml:10:11  standby has 2 nodes"},
+		{"leader: primary", "leader: nobody", `s.yaml:10:11  "nobody" is neither a node nor a group`},
 		{"leader: primary", "leader: n4", "s.yaml:10:11  n4 is not a replica"},
 		{"on: primary", "on: replica", `s.yaml:17:16  unknown selector "replica"`},
 		{"on: n4", "on: n5", "there is no n5: the cluster has 4 nodes"},

@@ -231,7 +231,7 @@ var mistakes = []struct{ old, new, at, msg, hint string }{
 	},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, add: 5ms ± 1ms, jitter: 1ms}", "1ms", "a second time", ""},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.delay: {from: n1, add: 5ms, split: n1 | n2}", "split", "unknown field", ""},
-	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.partition: {split: n1}", "n1", "has one group", "n1 | n2,n3"},
+	{"disk.delay: {on: leader, op: fsync, add: 20ms}", "net.partition: {split: n1}", "n1", "has one group", "n1 | others"},
 	{"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1 | n1,n2"}`, `"n1 | n1,n2"`, "n1 is in group 1 and in group 2", ""},
 	{
 		"disk.delay: {on: leader, op: fsync, add: 20ms}", `net.partition: {split: "n1 | n2", from: n3}`, `"n1 | n2"`,

@@ -23,10 +23,13 @@ func pcapCommand() *cobra.Command {
 The pcapng file has one interface for each end of the link, so comparing the two
 shows delay and loss. The capture ends with Ctrl-C or after --for. Frames longer
 than the MTU are normal: the kernel splits them later (segmentation offload).`,
-		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s",
+		Example: "  brownout pcap n1-n2 -o x.pcapng --for 5s\n  brownout pcap db-1,db-2 -o x.pcapng",
 		Args:    usageArgs(cobra.ExactArgs(1)),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			a, b, ok := strings.Cut(args[0], "-")
+			a, b, ok := strings.Cut(args[0], ",") // for names with a hyphen
+			if !ok {
+				a, b, ok = strings.Cut(args[0], "-")
+			}
 			if !ok || a == "" || b == "" {
 				return &usageError{fmt.Errorf("%q is not a pair of nodes, such as n1-n2", args[0])}
 			}

@@ -97,9 +97,11 @@ func (s *session) recordFailure(f *failure) {
 	}
 	f.Nodes = append(loud, silent...)
 	first := f.Nodes[0]
-	s.events.Emit(run.Event{
-		Type: run.StoreFailed, Node: first.Node, Text: first.Node + " " + first.State, Data: run.Pack(f.FailureData),
-	})
+	text := first.Node + " " + first.State
+	if rivals := run.Rivals(f.Nodes); rivals != nil {
+		text = run.RivalClaims(rivals)
+	}
+	s.events.Emit(run.Event{Type: run.StoreFailed, Node: first.Node, Text: text, Data: run.Pack(f.FailureData)})
 }
 
 // notReady returns the nodes that are not ready or follow no common leader; nil if there are none.

@@ -1,6 +1,10 @@
 package diagnose
 
 import (
+	"maps"
+	"slices"
+
+	"brownout/internal/run"
 	"brownout/internal/stats"
 )
 
@@ -22,12 +26,26 @@ func (o *Observed) role(node string, s span) string {
 		return follower
 	}
 	switch by := o.leading(s); {
-	case by == node:
+	case by == node, o.amongLeaders(node, s):
 		return roleLeader
 	case by == "" || node == "" || node == host || node == client || node == cache:
 		return ""
 	}
 	return follower
+}
+
+// amongLeaders reports whether a node leads in a span, in a cluster with several leaders or replica sets.
+func (o *Observed) amongLeaders(node string, s span) bool {
+	leads := map[string]bool{} // by set
+	for _, e := range o.leaders {
+		d, err := run.Unpack[run.LeaderData](e)
+		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || d.Set == "" && e.Nodes == nil {
+			continue
+		}
+		// One of many leaders is not replaced while it is down.
+		leads[d.Set] = e.Node == node || slices.Contains(e.Nodes, node) || e.Nodes != nil && leads[d.Set]
+	}
+	return slices.Contains(slices.Collect(maps.Values(leads)), true)
 }
 
 // leading returns the node that leads in a span; "" if none is known to.

@@ -103,6 +103,10 @@ func TestWhoseFailure(t *testing.T) {
 			"a replica is slow", nil, func(d *data) { d.Stage, d.Advancing = run.AtCatchUp, true }, 4, run.TooLittle,
 			"catching up",
 		},
+		{"two nodes claim to lead", nil, func(d *data) {
+			d.Nodes = []run.FailedNode{{Node: "n1", State: run.ClaimsLeadership}, {Node: "n2", State: run.ClaimsLeadership}}
+			d.Contested = 6 * s
+		}, 1, run.NotRecovered, "n1 and n2 both claim to be the leader, since 6s"},
 		{"no read is answered", nil, func(d *data) { d.Stage = run.AtReads }, 1, run.NotRecovered, ""},
 		{
 			"no write since the fault", func(st *story) { refuseWrites(st, 7500*ms, 12*s) },

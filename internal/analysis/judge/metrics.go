@@ -142,8 +142,15 @@ func (rec *record) completed(ops metric.Ops, spans []metric.Span) int64 {
 // over, by shard, from the start of the workload on. The first election is no change.
 func (rec *record) leaderChanges() (out []change) {
 	last := map[int]leader{} // by shard
+	hasLed := map[string]bool{}
 	for _, now := range rec.bed.leaders {
-		if now.node == "" {
+		for _, node := range now.many { // of many leaders, one that returns takes over from nobody
+			if !hasLed[node] && now.at >= 0 {
+				out = append(out, change{now.at, strconv.Itoa(now.shard)})
+			}
+			hasLed[node] = true
+		}
+		if now.node == "" || now.many != nil {
 			continue
 		}
 		if was, led := last[now.shard]; led && (now.node != was.node || now.term != was.term) && now.at >= 0 {

@@ -50,6 +50,9 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
+	if f := rec.bed.failure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
+		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
+	}
 	crashed := func(o *history.Op) bool { return run.IsClientCrash(o.Error) }
 	if res.Recovery.Class != run.Recovered && rec.find(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
 		res.Recovery = &run.Recovery{

@@ -1,0 +1,25 @@
+package crashtest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+)
+
+func TestFaultsHitTheNodesThatPerformAKind(t *testing.T) {
+	failedCall := variants[slices.IndexFunc(variants, func(v variant) bool { return v.kind == "disk.error" })]
+	for nodes, want := range map[string]string{
+		"db": "on: all,", "log-1 log-2": `on: "log-1,log-2",`, "log-1 db": "on: all,", "db log-1": "on: all,",
+	} {
+		var r Report
+		for _, n := range strings.Fields(nodes) {
+			r.add(Kind{Key: Key{Load, "write", "log", "none"}, Nodes: []string{n}, Calls: 1, NonReplica: n != "db"})
+		}
+		entries := point{r.Kinds[0], failedCall}.slot(1).entries
+		for _, params := range []string{entries[0].When, entries[0].Params, entries[1].Params} {
+			if !strings.HasPrefix(params, want) {
+				t.Errorf("performed by %s: %s, want %s", nodes, params, want)
+			}
+		}
+	}
+}
