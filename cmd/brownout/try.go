@@ -21,7 +21,7 @@ func tryCommand() *cobra.Command {
 		Use:   "try FILE|NAME",
 		Short: "Start a scenario's cluster once and show each step (root)",
 		Long: `Start the cluster of a scenario, show each node's commands and each new answer to the ready and
-leader probes, send one write and one read (or run workload.command for two seconds), and stop.
+leader probes, send each operation of the workload (or run workload.command for 2 s), and stop.
 No fault is injected, and the file needs no timeline. Use it to get a new target to work.
 
 Exit code 0: everything worked. 4: a node, a step or the client failed.`,

@@ -27,11 +27,11 @@ func upCommand() *cobra.Command {
 		Use:   "up [FILE|NAME]",
 		Short: "Start a cluster and leave it running (root)",
 		Long: `Start the cluster of a scenario, or three kvserver nodes, without a workload.
-The file needs no timeline: only its target, network and seed are used.
+The file needs no timeline: only its target, network, workload and seed are used.
 The cluster runs in the background until "brownout down".
 
 For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
-per second to the keys bo-probe-1 to bo-probe-4. For a target without a client, it watches
+per second with the workload's operations on the keys k0 to k3. Without a client, it watches
 your own requests from "brownout enter client" instead. --measure=false turns all of this off.`,
 		Example: `  brownout up
   brownout up --target etcd --nodes 5

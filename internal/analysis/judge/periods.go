@@ -52,7 +52,7 @@ func (rec *record) opsIn(spans []metric.Span) run.Ops {
 			}
 		}
 	}
-	return t.ops(float64(rec.length(spans)) / 1e9)
+	return rec.withRoundTrips(t.ops(float64(rec.length(spans))/1e9), spans)
 }
 
 // addPlanned adds the scenario's selector and time to faults, which are in the plan's order.

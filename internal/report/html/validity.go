@@ -37,7 +37,7 @@ func trust(r run.Result) (out []Fact) {
 		out = append(out, Fact{mark(l.Verdict), "load: not checked", l.Why})
 	} else if l.Tool != nil {
 		out = append(out, Fact{
-			mark(l.Verdict), "latency and throughput come from " + l.Tool.Source.String(),
+			mark(l.Verdict), "latency and throughput come from " + l.Origin(),
 			allOf(text.ToolWords(*l.Tool), l.Why),
 		})
 	} else if l.Verdict != "" {

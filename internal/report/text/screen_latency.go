@@ -21,7 +21,7 @@ func (s *screen) latency() {
 		wide = max(wide, 2+columns(row.name))
 	}
 	cells := func(p50, p99, most, mean string) string {
-		if Summarized(s.r) {
+		if !s.r.Load.PerRequest() {
 			return fmt.Sprintf("%8s", mean)
 		}
 		return fmt.Sprintf("%8s %8s %8s", p50, p99, most)

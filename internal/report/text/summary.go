@@ -134,11 +134,11 @@ func phasesPage(b *printer, r run.Result) {
 		return
 	}
 	note := "Latency is measured from when an operation was due"
-	if t := r.Load.Tool; t != nil {
-		note = "Source: " + t.Source.String()
+	if origin := r.Load.Origin(); origin != "" {
+		note = "Source: " + origin
 	}
 	defer b.printf("\n%s.\n", note)
-	if Summarized(r) {
+	if !r.Load.PerRequest() {
 		meansPage(b, r.Phases)
 		return
 	}

@@ -349,7 +349,7 @@ const shownShards = 8
 // rowsOf returns a phase's lines: by kind, and if there are several but not many, by shard.
 func rowsOf(p run.Phase) (rows []row) {
 	for _, k := range slices.Sorted(maps.Keys(p.Ops)) {
-		if k != "all" && k != string(hist.ToolRequest) {
+		if k != "all" && k != string(hist.ToolRequest) && k != string(hist.IntervalMean) {
 			rows = append(rows, row{k, p.Ops[k]})
 		}
 	}
@@ -370,7 +370,7 @@ func phases(b *printer, r run.Result) {
 	if origin := r.Load.Origin(); origin != "" {
 		defer b.printf("  source: %s\n", origin)
 	}
-	if Summarized(r) {
+	if !r.Load.PerRequest() {
 		means(b, r.Phases)
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Summarized reports whether a run has only mean latencies, from a load tool's interval summaries.
+// Summarized reports whether a run's operations stand for a load tool's interval summaries, with mean latencies.
 func Summarized(r run.Result) bool {
 	return r.Load.Tool != nil && r.Load.Tool.Source == run.FromIntervals
 }
