@@ -117,7 +117,8 @@ func TestHintsLeadToWhatWasMeant(t *testing.T) {
 		{"fault", "kill: {on: leader}", `did you mean "process.kill"?`},
 		{"fault", "latency: {on: leader}", "the closest is disk.delay, but then: disk.delay requires one of add, trace"},
 		{"workload.load.rate", "\u201c5/s\u201d", "a curly quote (U+201C)"},
-		{"expect[1]", "p99(set) < 5ms", `did you mean "put"?`},
+		{"expect[1]", "p99(set) < 5ms", `did you mean p99(put)?`},
+		{"expect[1]", "diagnosis is disk@leeder", `did you mean "leader"?`},
 		{"expect[1]", "p101 < 5ms", "at most p100"},
 	} {
 		_, err := Parse([]byte(withField(t, tt[0], tt[1])), "x.yaml")

@@ -26,9 +26,8 @@ func MetricScope(s *Scenario) metric.Scope {
 		Ops:     metric.Operations(load),
 		Load:    load.Source(),
 		Cluster: s.extent(),
-		Scrapes: s.Target.planned().Scrapes(),
+		Target:  s.Target.planned(),
 	}
-	scope.Leaderless = !scope.Cluster.Nodes.HasLeader()
 	for _, e := range t.entries() {
 		scope.Entries = append(scope.Entries, metric.Entry{ID: e.id, Kind: e.kind, Name: e.name})
 	}
@@ -48,7 +47,7 @@ func MetricScope(s *Scenario) metric.Scope {
 // validateSentence says what is wrong with one sentence of expect in this scenario.
 func (s *Scenario) validateSentence(path, text string) []problem {
 	scope := MetricScope(s)
-	scope.Leaderless = false // scenarios with such an expectation have always run
+	scope.Lenient = true
 	sentence, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
 		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}

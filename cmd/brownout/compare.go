@@ -146,7 +146,7 @@ func compareTargets(ctx context.Context, o *output, scenario string, opt compare
 	if err != nil {
 		return &usageError{err}
 	}
-	if len(outline.Differs) == 0 {
+	if outline.Same {
 		fmt.Fprintf(o.talk, "brownout: %s, so this measures only noise; name a change with --b PATH=VALUE\n",
 			nothingDiffers)
 	}

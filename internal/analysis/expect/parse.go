@@ -76,7 +76,8 @@ func (p *parser) diagnosis() (Sentence, error) {
 	w := p.Take()
 	culprit, at, found := strings.Cut(w.Text, "@")
 	if !slices.Contains(culprits, culprit) {
-		return s, p.Wrong(w, "a culprit ("+strings.Join(culprits, ", ")+"), as in disk@follower", append(culprits, "disk@leader", "disk@follower")...)
+		return s, p.Wrong(w, "a culprit ("+strings.Join(culprits, ", ")+"), as in disk@follower",
+			append(culprits, "disk@leader", "disk@follower")...)
 	}
 	if found && culprit == "none" {
 		return s, p.Invalid(w, w, "none takes no location")

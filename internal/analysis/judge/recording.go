@@ -12,6 +12,7 @@ import (
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/run"
+	"brownout/internal/stats"
 )
 
 // A Recording is a run that is open for a campaign's queries. Its Source differs from that of expectations, because a
@@ -35,6 +36,11 @@ func Open(ctx context.Context, fsys fs.FS, res run.Result, queries ...metric.Que
 	rec.entries = res.LoadEntries
 	r.Source = (&judgement{rec: rec, res: &res}).numbersOf()
 	r.Interval = 0 // time slices and trials cut through a tool's summaries, so parts of them count
+	r.RecoveryShown = stats.RecoveryShown
+	if turns := rec.plan.Load.Turns; turns != nil { // it counts only while the load is offered
+		from := max(rec.offered(rec.end())-stats.RecoveryShown, 0)
+		r.RecoveryShown = rec.end() - int64(turns.When(time.Duration(from)))
+	}
 	r.Latencies = r.latencies
 	r.Means = r.latencies
 	rec.useRoundTrips(&r.Source)

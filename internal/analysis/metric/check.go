@@ -21,9 +21,11 @@ type Scope struct {
 	Ops     []string // see [Operations]
 	Load    plan.Source
 	Cluster selector.Cluster
-	Scrapes bool // a Prometheus endpoint
+	Target  plan.Target
 
-	Leaderless bool
+	// Lenient accepts a metric that the target does not report. An expectation is one of several results of its run,
+	// whereas a campaign would have none.
+	Lenient bool
 }
 
 // An Entry is a fault, a load entry or an action.
@@ -32,12 +34,11 @@ type Entry struct{ ID, Kind, Name string }
 // ScopeOf returns the scope of a plan.
 func ScopeOf(p *plan.Plan) Scope {
 	s := Scope{
-		Repeats:    p.Repeat != nil,
-		Ops:        Operations(p.Load),
-		Load:       p.Load.Source(),
-		Cluster:    p.Cluster(),
-		Scrapes:    p.Target.Scrapes(),
-		Leaderless: !p.Layout().HasLeader(),
+		Repeats: p.Repeat != nil,
+		Ops:     Operations(p.Load),
+		Load:    p.Load.Source(),
+		Cluster: p.Cluster(),
+		Target:  p.Target,
 	}
 	for _, phase := range p.Phases {
 		s.Phases = append(s.Phases, phase.Name)
@@ -103,8 +104,8 @@ func (q Query) Check(s Scope) []Problem {
 	v.period(q)
 	v.operations(q.Metric)
 	v.series(q.Series)
-	if s.Leaderless && (q.Name == LeaderChanges || q.Series.Stat == CatchUp) {
-		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's", "set target.leader")
+	if !s.Lenient {
+		v.reported(q)
 	}
 	return v.problems
 }
@@ -206,7 +207,7 @@ func (v *validation) operations(m Metric) {
 }
 
 func (v *validation) series(s Series) {
-	if s.Source == run.PrometheusSource && !v.Scrapes {
+	if s.Source == run.PrometheusSource && !v.Target.Scrapes() {
 		name, _, _ := strings.Cut(strings.ToLower(s.Text), "{")
 		hint := cmp.Or(opHint(s.Stat, name, v.Ops), nearest.Hint(name, SeriesNames()),
 			"for a Prometheus series, set target.metrics")

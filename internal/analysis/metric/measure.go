@@ -176,7 +176,11 @@ func (q Query) recovery(src Source) Measurement {
 	out := Measurement{N: int64(len(faults))}
 	if i := slices.IndexFunc(faults, func(f Fault) bool { return f.Recovery < 0 }); i >= 0 {
 		left := max(0, whole.End-src.end(faults[i]))
-		out.Value = float64(left)
+		if left < src.RecoveryShown {
+			out = missing(run.TooLittle, "the run ended %s after the heal, and confirming a recovery takes %s: "+
+				"lengthen timeline.recovery", quantity.Time(left), quantity.Time(src.RecoveryShown))
+		}
+		out.Value = float64(max(left-src.RecoveryShown, 0))
 		out.Low = out.Value
 		out.AtLeast = true
 		out.Text = fmt.Sprintf("%s had not recovered when the run ended %s after the heal",

@@ -1,6 +1,6 @@
 // Package metric is the grammar, the validator and the evaluator of metrics, for every command.
 //
-// A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation and a sweep's limit ([Condition]),
+// A [Query] is a statistic and a period, such as "p99(put) during f1". An expectation or sweep limit ([Condition]),
 // a regression gate ([Gate]) and a sweep's until ([Precision]) are a query and a suffix. Before a run, [Query.Check]
 // says what the scenario cannot measure, and [Query.Refusal] what a command cannot use. Afterwards [Query.Measure]
 // computes the value from a [Source], which the judge builds. The package uses no files and no clock.

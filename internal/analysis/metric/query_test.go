@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -45,6 +46,8 @@ func TestEveryStatisticTakesEverySuffix(t *testing.T) {
 
 func TestUsable(t *testing.T) {
 	asIs := func(*plan.Plan) {}
+	redis := func(p *plan.Plan) { p.Target.Kind = "redis" }
+	exec := func(p *plan.Plan) { p.Target = plan.Target{Kind: plan.ExecKind, Nodes: 3, Program: &plan.Program{}} }
 	http := func(p *plan.Plan) {
 		p.Load = plan.Load{Kind: plan.HTTPKind, Mix: []plan.Share{{Kind: "add_to_cart"}, {Kind: "write"}}}
 	}
@@ -69,6 +72,14 @@ func TestUsable(t *testing.T) {
 		{"max(lag) of n4", ForGate, asIs, "no n4"},
 		{"max(lag) of n3", ForGate, asIs, ""},
 		{"time_to_recover(f1)", ForGate, func(p *plan.Plan) { p.Phases = p.Phases[:2] }, "timeline.recovery is 0s"},
+		{"max(lag)", ForGate, exec, "replication positions"},
+		{"leader_changes", ForGate, exec, "set target.leader"},
+		{"max(memory)", ForGate, exec, ""},
+		{"max(goroutines)", ForGate, asIs, ""},
+		{"max(goroutines)", ForGate, redis, "does not report"},
+		{"max(used_memory)", ForGate, redis, ""},
+		{"max(used_memory)", ForGate, asIs, "does not report"},
+		{"max(runtime." + run.KVClients + ")", ForGate, redis, ""},
 		{"max", ForGate, asIs, "a single operation"},
 		{"max", ForSharedCluster, asIs, ""},
 		{"p50 in recovery", ForSharedCluster, asIs, "remove standing"},
@@ -83,6 +94,33 @@ func TestUsable(t *testing.T) {
 		if err := q.Usable(tt.use, p); (err == nil) != (tt.want == "") || !strings.Contains(fmt.Sprint(err), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.text, err, tt.want)
 		}
+	}
+}
+
+func TestEveryRuntimeSeriesHasAStore(t *testing.T) {
+	stores := slices.Collect(maps.Keys(reporters))
+	for _, m := range run.AllMetrics() {
+		has := func(store string) bool { return reports(store, strings.ReplaceAll(m.Names()[0], "#", "1")) }
+		if m.Source == run.RuntimeSource && !slices.ContainsFunc(stores, has) {
+			t.Errorf("no row of reporters has %s (%s)", m.Name, m.Doc)
+		}
+	}
+}
+
+func TestARecoveryAtTheEndOfARunMayBeUnseen(t *testing.T) {
+	fault := run.Fault{ID: "f1", Bit: run.BitYes, Healed: run.HealedYes, Start: 1e9, End: 2e9, Recovery: -1}
+	src := Source{
+		Phases:        []run.Phase{{Name: "baseline", End: 1e9}, {Name: "recovery", Start: 2e9, End: 5e9}},
+		Faults:        []Fault{{Fault: fault, Fired: true}},
+		RecoveryShown: 2e9,
+	}
+	q := Query{Metric: Metric{Name: Recover, Fault: "f1"}}
+	if got := q.Measure(src, Policy{}); !got.AtLeast || got.Low != 1e9 {
+		t.Errorf("%+v, want at least 1s", got)
+	}
+	src.RecoveryShown = 4e9
+	if got := q.Measure(src, Policy{}); !strings.Contains(got.Problem, "lengthen timeline.recovery") {
+		t.Errorf("%+v, want no value", got)
 	}
 }
 

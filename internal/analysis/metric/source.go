@@ -44,6 +44,9 @@ type Source struct {
 	Load     plan.Source // without PerRequest, only the mean latency and the counts are known
 	Interval int64       // between a load tool's summaries, if means and counts come from them
 
+	// RecoveryShown is the end of the run in which a recovery is too recent to be confirmed.
+	RecoveryShown int64
+
 	Phases      []run.Phase // only name, start and end are used
 	Faults      []Fault     // all faults and load entries of the plan
 	Fixes       []run.Fix

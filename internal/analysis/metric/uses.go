@@ -27,7 +27,7 @@ func (q Query) Refusal(use Use, load plan.Load) string {
 	case use == ForSharedCluster:
 		return ""
 	case q.Name == Max:
-		return "a single operation decides max, so it does not repeat between measurements; use a percentile such as p99"
+		return "a single operation decides max, so it does not repeat between measurements; use p99 instead"
 	case use == ForGate:
 		return ""
 	case q.FromHeal():

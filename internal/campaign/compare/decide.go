@@ -66,7 +66,7 @@ type Answer struct {
 	Withheld string   `json:"withheld,omitempty"`   // why failed operations make it Unclear despite the interval
 
 	Unit     Unit     `json:"unit,omitempty"`
-	Absolute bool     `json:"absolute,omitempty"`         // changes and deviations are differences in Unit, not percentages
+	Absolute bool     `json:"absolute,omitempty"`         // changes and deviations are in Unit, not in percent
 	Higher   bool     `json:"higher_is_better,omitempty"` // as the gate on a telemetry series implies
 	SummaryA *Summary `json:"a_summary,omitempty"`        // nil without a usable pair
 	SummaryB *Summary `json:"b_summary,omitempty"`

@@ -1,7 +1,7 @@
 package compare
 
 import (
-	"fmt"
+	"bytes"
 	"math"
 	"os"
 	"testing"
@@ -43,8 +43,11 @@ func measured(t *testing.T, load plan.Load, end int64, ops []history.Op, gates [
 	t.Helper()
 	var lines []byte
 	for i, o := range ops {
-		lines = fmt.Appendf(lines, `{"op":%d,"client":1,"key":"k","kind":%q,"value":"v","outcome":%q,`+
-			`"due_ns":%d,"call_ns":%d,"return_ns":%d,"node":"n1"}`+"\n", i+1, o.Kind, o.Outcome, o.Due, o.Call, o.Return)
+		o.ID = int64(i + 1)
+		o.Key = "k"
+		o.Node = "n1"
+		o.Value = new("v")
+		lines = append(bytes.TrimSpace(history.AppendJSON(lines, &o)), '\n')
 	}
 	fsys := fstest.MapFS{
 		run.PlanFile: {Data: plan.Encode(&plan.Plan{Load: load})}, run.EventsFile: {}, run.HistoryFile: {Data: lines},

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"bytes"
 	"cmp"
 	"fmt"
 	"io"
@@ -17,14 +18,14 @@ type Outline struct {
 	Scenario  string        `json:"scenario"`
 	A         []string      `json:"a"`
 	B         []string      `json:"b"`
-	Differs   []Difference  `json:"-"` // fields of the two plans, which may hold secrets
+	Same      bool          `json:"same"` // nothing differs between a and b
 	Questions []string      `json:"questions"`
 	Load      time.Duration `json:"load_ns"` // of one pair, without setup and judging
 }
 
 // Outline describes the experiment, whose first pair has the plans a and b.
 func (e *Experiment) Outline(a, b *plan.Plan) Outline {
-	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Differs: differences(StoredRun{Plan: *a}, StoredRun{Plan: *b})}
+	o := Outline{Scenario: e.Scenario, A: e.A, B: e.B, Same: bytes.Equal(settings(*a), settings(*b))}
 	for _, q := range e.questions {
 		o.Questions = append(o.Questions, q.String())
 	}
@@ -32,6 +33,12 @@ func (e *Experiment) Outline(a, b *plan.Plan) Outline {
 		o.Load = phase.End
 	}
 	return o
+}
+
+// settings encodes a plan without the hash of its file, which an override changes even if it sets a default.
+func settings(p plan.Plan) []byte {
+	p.SHA256 = ""
+	return plan.Encode(&p)
 }
 
 // Text prints the outline.

@@ -10,6 +10,11 @@ import (
 // requirePrecision withholds a gate's finding if values that are only known within bounds could reverse it: two
 // percentiles in one bucket of a histogram, or a recovery that outlasted its run.
 func requirePrecision(q metric.Gate, a, b []metric.Measurement, within float64, out *Answer) {
+	unbounded := func(m metric.Measurement) bool { return m.AtLeast }
+	if out.Finding == Unclear && out.Withheld == "" && q.FromHeal() &&
+		slices.ContainsFunc(slices.Concat(a, b), unbounded) {
+		out.withhold("some runs ended too soon after the heal: lengthen timeline.recovery")
+	}
 	if out.Finding != Kept && out.Finding != Broken {
 		return
 	}

@@ -203,7 +203,8 @@ func (a Answer) result(within float64) string {
 	case More, Less:
 		return a.direction()
 	case Same:
-		return "equivalent within ±" + strings.TrimPrefix(strings.Replace(a.notation().signed(within), ".0%", "%", 1), "+")
+		return "equivalent within ±" +
+			strings.TrimPrefix(strings.Replace(a.notation().signed(within), ".0%", "%", 1), "+")
 	case Kept:
 		text = "gate passed"
 	case Broken:

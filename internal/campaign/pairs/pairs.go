@@ -104,13 +104,15 @@ func (opt Options) gates(a, b *plan.Plan) (gates []metric.Gate, err error) {
 		if err != nil {
 			return nil, fmt.Errorf("--gate: %w", err)
 		}
+		gates = append(gates, g)
+	}
+	for _, g := range gates {
 		if err := g.Usable(metric.ForGate, a); err != nil {
-			return nil, fmt.Errorf("--gate %q: %w", text, err)
+			return nil, fmt.Errorf("--gate %q: %w", g, err)
 		}
 		if err := g.Usable(metric.ForGate, b); err != nil {
-			return nil, fmt.Errorf("--gate %q: in b, %w", text, err)
+			return nil, fmt.Errorf("--gate %q: in b, %w", g, err)
 		}
-		gates = append(gates, g)
 	}
 	return gates, nil
 }

@@ -126,8 +126,8 @@ func (f Metric) whyMissing(v Trial) string {
 }
 
 func (f Metric) whyLowerBound(v Trial) string {
-	switch {
-	case !v.Values[f.Query.String()].AtLeast:
+	switch m := v.Values[f.Query.String()]; {
+	case !m.AtLeast || m.Problem != "":
 		return ""
 	case f.FromHeal():
 		return "the run ended first, so the value is a lower bound; lengthen timeline.recovery"

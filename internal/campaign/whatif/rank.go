@@ -103,7 +103,8 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 		if err := r.readTelemetry(fsys); err != nil {
 			return nil, err
 		}
-		if r.ops, err = judge.Open(context.Background(), fsys, run.Result{}, metric.Query{Metric: m.Metric}); err != nil {
+		r.ops, err = judge.Open(context.Background(), fsys, run.Result{}, metric.Query{Metric: m.Metric})
+		if err != nil {
 			return nil, err
 		}
 	}

@@ -1,0 +1,73 @@
+package metric
+
+import (
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// A reporter says which runtime series a store has.
+type reporter struct {
+	labels []string // begin the descriptions of its own series in [run.Metrics]; "" for those without a label
+	shared []string // series of kvserver that it has too
+}
+
+// reporters has the built-in stores. Any other target may report any series.
+var reporters = map[string]reporter{
+	"kvserver": {labels: []string{""}},
+	"nats":     {},
+	"redis":    {[]string{"Redis"}, []string{run.KVClients, run.KVCommands, run.KVFailures}},
+	"etcd": {[]string{"etcd"}, []string{
+		run.KVAllocated, run.KVGCCycles, run.KVGCPause, run.KVGoroutines, run.KVHeap, run.KVMemory, run.KVStoreBytes,
+		run.KVRaftAppliedIndex, run.KVRaftCommitIndex, run.KVRaftRole, run.KVRaftTerm,
+	}},
+	"zookeeper": {[]string{"ZooKeeper", "Java"}, []string{
+		run.KVAllocated, run.KVClients, run.KVGCCPU, run.KVGCCycles, run.KVGCPause,
+		run.KVPauseCount, run.KVPauseMax, run.KVPauseP99,
+	}},
+}
+
+// reports is false if a store certainly lacks a runtime series.
+func reports(store, name string) bool {
+	r, known := reporters[store]
+	return !known || name == run.ReadingsFailed || slices.ContainsFunc(run.AllMetrics(), func(m run.Metric) bool {
+		label, _, labelled := strings.Cut(m.Doc, ": ")
+		if !labelled {
+			label = ""
+		}
+		row, _ := run.MetricNamed(run.RuntimeSource, name) // several rows may have the name
+		named := m == row || m.Source == run.RuntimeSource && slices.Contains(m.Names(), name)
+		return named && (slices.Contains(r.labels, label) || slices.Contains(r.shared, m.Name))
+	})
+}
+
+// storesOf returns the stores whose state brownout can ask a target's nodes for, by their kind or their protocol.
+func storesOf(t plan.Target) (stores []string) {
+	for _, g := range t.NodeGroups() {
+		if of := t.Of(g); of.Program == nil {
+			stores = append(stores, of.Kind)
+		} else if _, builtin := reporters[strings.Join(of.Program.Client, " ")]; builtin {
+			stores = append(stores, of.Program.Client[0])
+		}
+	}
+	return stores
+}
+
+// reported adds a problem if the target never reports what the query needs.
+func (v *validation) reported(q Query) {
+	const scrape = "name a series of the kernel, such as memory, or one of the program's own with target.metrics"
+	stores := storesOf(v.Target)
+	has := func(store string) bool { return reports(store, q.Series.Name) }
+	switch source := q.Series.Source; {
+	case source == run.ReplicationSource && stores == nil:
+		v.add("", q.Subject()+" needs replication positions, which this program does not report", scrape)
+	case source == run.RuntimeSource && !slices.ContainsFunc(stores, has):
+		v.add(q.Series.Text, "this target does not report "+q.Series.Text, scrape)
+	case source == run.DiskSource && v.Target.Disk == plan.DiskPlain:
+		v.add(q.Series.Text, "only slowfs reports "+q.Series.Text, "set target.disk: slowfs")
+	case q.Name == LeaderChanges && !v.Cluster.Nodes.HasLeader():
+		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's", "set target.leader")
+	}
+}
