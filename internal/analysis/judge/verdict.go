@@ -115,6 +115,7 @@ func (j *judgement) decide() {
 		res.Guarantee = j.breach()
 	}
 	found = withPowerModel(verdict, found, beforeViolation(res))
+	found = j.rec.withIgnoredKeys(found)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 	j.excuseFullDisk()
 }

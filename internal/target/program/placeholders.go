@@ -249,6 +249,13 @@ func Places(n *cluster.Node) (all []Place) {
 		if t, ok := o.Target().(cluster.Furnished); ok {
 			f := t.Furniture()
 			p.Aliases = append([]string{cmp.Or(f.Hostname, p.Name)}, f.Aliases...)
+			if k := slices.Index(o.Members(p.Group), o); f.Container != nil && k < len(f.Container.Instances) {
+				own := f.Container.Instances[k]
+				p.Aliases = append(p.Aliases, cmp.Or(own.Name, p.Name))
+				for _, a := range own.Addresses {
+					p.Aliases = append(p.Aliases, a.Addr().String())
+				}
+			}
 		}
 		all = append(all, p)
 	}
