@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/sys/access"
 )
 
 // What a [Step] is about.
@@ -58,6 +59,7 @@ func remedy(err error, steps []Step) string {
 	step, isStep := errors.AsType[*cluster.StepError](err)
 	node, notReady := errors.AsType[*cluster.NotReadyError](err)
 	switch {
+	case access.Refused(err): // it has its own remedy
 	case isStep && (step.Step == StepInit || strings.HasPrefix(step.Step, StepSetup)):
 		return "correct the command of " + step.Step + ". It runs in the node as an unprivileged user, " +
 			"can write to {data} and /tmp, and has to finish within target.start_timeout"

@@ -213,9 +213,6 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 	case load.Closed:
 		e.Verified = run.BitYes
 		e.Why = fmt.Sprintf("%.0f operations in a closed loop", t.due)
-		for _, s := range e.Shares {
-			e.Why += fmt.Sprintf(", %s %.1f %%", s.Name, 100*s.Offered)
-		}
 	default:
 		e.Verified = run.BitYes
 		e.Why = fmt.Sprintf("%s, within %.1f %% in each second", offeredWords(e.LoadRates), 100*e.Deviation)

@@ -128,10 +128,13 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 		o.Kind = "node stays behind"
 		if run.Rivals(res.FailedNodes) != nil {
 			o.Kind = "several leaders"
+		} else if res.Load.HTTP && strings.Contains(res.Why, " serves no ") {
+			o.Kind = "request keeps failing"
 		}
 	case !c.Load.Adjustable && res.Progress.Verdict == "stalled": // the user's tool may be what is stuck
 		o.Kept = safe && stall-heldDown(events, res.Progress) <= longestStall
 	case res.Reason == run.ToolBroken:
+	case res.Load.HTTP && res.Progress.Verdict == "stalled": // the scenario's request may be wrong
 	case res.Progress.Verdict == "stalled" && stall-heldDown(events, res.Progress) > longestStall:
 		o.Stuck = true
 		o.At = res.Progress.Start

@@ -95,6 +95,16 @@ func TestOutcomeUnderALoadTool(t *testing.T) {
 	}
 }
 
+func TestARequestThatNeverSucceedsIsNoFinding(t *testing.T) {
+	res := run.Result{
+		Phases: []run.Phase{{Ops: map[string]run.Ops{"all": {OK: 1}}}}, Load: run.Load{HTTP: true},
+		Progress: run.Progress{Verdict: "stalled", End: 60 * second},
+	}
+	if o := CaseOf(&plan.Plan{Load: plan.Load{Kind: plan.HTTPKind}}, 0).OutcomeOf(res, nil); o.Kept || o.Stuck {
+		t.Errorf("%+v", o)
+	}
+}
+
 func TestAFindingKeepsPathsWithoutADot(t *testing.T) {
 	dir := t.TempDir()
 	files := []string{"compose.yaml", "redis", "db.tar", "load.sql"}
