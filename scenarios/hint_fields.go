@@ -185,7 +185,11 @@ func (d *decoder) missing(n *yamldoc.Node, f field, path string) {
 		return
 	}
 	words := f.name + ": " + f.spec.leaf.example
-	d.offer("", correction{hint: "write " + words, name: words, to: to, value: scalar(f.spec.leaf.example)})
+	hint := "write " + words
+	if last(path) == "memory.limit" { // no value suits every store and load
+		hint += " if the load fills that much; otherwise use memory.pressure, which needs no limit"
+	}
+	d.offer("", correction{hint: hint, name: words, to: to, value: scalar(f.spec.leaf.example)})
 }
 
 // refuseProgram takes the fields that describe a user's program out of the spec of a built-in target. If they were

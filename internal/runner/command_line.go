@@ -1,6 +1,7 @@
 package runner
 
 import (
+	"slices"
 	"strings"
 
 	"brownout/internal/escape/secret"
@@ -18,7 +19,9 @@ func CommandLine(argv ...string) string {
 		}
 		name, value, _ := strings.Cut(setting, "=")
 		path := strings.Split(name, ".")
-		if value != "" && (secret.IsInput(path) || secret.Named(path[len(path)-1]) || strings.Contains(value, "{")) {
+		plainSetting := slices.Contains(path, "config") && !strings.ContainsAny(value, " =@")
+		input := secret.IsInput(path) && !plainSetting
+		if value != "" && (input || secret.Named(path[len(path)-1]) || strings.Contains(value, "{")) {
 			arg = strings.TrimSuffix(arg, value) + "..."
 		}
 		shown = append(shown, secret.Mask(arg))
