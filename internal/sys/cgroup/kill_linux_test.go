@@ -6,17 +6,16 @@ import (
 	"os/exec"
 	"sync"
 	"testing"
+
+	"brownout/internal/dev/needs"
 )
 
 // A worker may exit with its parent while Kill looks at it. That must not fail the kill.
 func TestKillRacesWithAnExit(t *testing.T) {
-	program, err := exec.LookPath("true")
-	if err != nil {
-		t.Skip("needs the program true, which the virtual machine of make vmtest lacks")
-	}
-	empty := &Group{name: "bo-empty"} // it holds no process, so no signal is sent
+	needs.Host(t, needs.Program("true")) // the machine of make vmtest has no programs
+	empty := &Group{name: "bo-empty"}    // it holds no process, so no signal is sent
 	for range 200 {
-		cmd := exec.Command(program)
+		cmd := exec.Command("true")
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
