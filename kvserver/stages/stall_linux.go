@@ -73,7 +73,12 @@ func (r *Recorder) watchStill() error {
 	gc := pauses{}
 	gc.longest()
 	var buf [8]byte
-	for {
+	for closed := false; !closed; {
+		select {
+		case <-r.stop: // one more look follows, for a stall that began during the last one
+			closed = true
+		default:
+		}
 		if _, err := unix.Read(fd, buf[:]); errors.Is(err, unix.EINTR) {
 			continue
 		} else if err != nil {
@@ -107,12 +112,8 @@ func (r *Recorder) watchStill() error {
 				return err
 			}
 		}
-		select {
-		case <-r.stop:
-			return nil
-		default:
-		}
 	}
+	return nil
 }
 
 // parts says why a thread that was due ran only now: for so long it had no CPU, and inKernel is
