@@ -68,16 +68,6 @@ func (g Geometric) Interval(confidence float64) (low, high float64) {
 	return g.Mean / factor, g.Mean * factor
 }
 
-// Needed returns the sample size at which the confidence interval stays within a factor of 1+within of the mean (0.05
-// for 5 %). It is between 2 and limit.
-func (g Geometric) Needed(confidence, within float64, limit int) int {
-	n := 2
-	for n < limit && g.logs().HalfWidth(n, confidence) > math.Log1p(within) {
-		n++
-	}
-	return n
-}
-
 func (g Geometric) logs() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
 // StudentT returns the p-quantile of Student's t distribution.

@@ -51,20 +51,3 @@ func TestIntervalMissesAsOftenAsStated(t *testing.T) {
 		}
 	}
 }
-
-func TestNeededMakesTheIntervalNarrowEnough(t *testing.T) {
-	g := Geometric{N: 5, Mean: 7, SD: 0.1}
-	n := g.Needed(0.95, 0.05, 1000)
-	for _, tt := range []struct {
-		n      int
-		narrow bool
-	}{{n - 1, false}, {n, true}} {
-		g.N = tt.n
-		if _, high := g.Interval(0.95); (high <= 7*1.05) != tt.narrow {
-			t.Errorf("with %d of %d values the interval reaches %v", tt.n, n, high)
-		}
-	}
-	if got := g.Needed(0.95, 0.0001, 50); got != 50 {
-		t.Errorf("Needed exceeds its limit: %d", got)
-	}
-}
