@@ -22,6 +22,8 @@ import (
 )
 
 // A Cluster is a set of running nodes, from [Up] to [Cluster.Down].
+//
+// Its methods are safe for concurrent use, and it calls Config.Emit for one event at a time.
 type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
 
@@ -39,17 +41,17 @@ type Cluster struct {
 
 	placement run.Placement
 
-	plugging   sync.Mutex
+	plugging   sync.Mutex     // held while a node is connected to the switch
 	background sync.WaitGroup // all goroutines but parent's
-	emitting   sync.Mutex
-	going      chan struct{} // closed when Down begins
+	emitting   sync.Mutex     // held during Config.Emit
+	going      chan struct{}  // closed when Down begins
 	goOnce     sync.Once
 	down       sync.Once
 	downErr    error
 
-	mu      sync.Mutex
-	broken  error  // the testbed's own failure while it came up
-	leaders []lead // by replica group
+	mu      sync.Mutex // guards the fields below
+	broken  error      // the testbed's own failure while it came up
+	leaders []lead     // by replica group
 	mech    map[string]string
 }
 
