@@ -1,0 +1,174 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/foreign"
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// opLine returns a successful operation at a millisecond, which is also its id.
+func opLine(at int, kind, rest string) string {
+	return fmt.Sprintf(`{"op":%d,"client":0,"key":"k1","kind":%q,"outcome":"ok","due_ns":0,"call_ns":%[1]d000000,`+
+		`"return_ns":%[1]d000001,"node":"n1",%[3]s}`+"\n", at, kind, rest)
+}
+
+// violations returns the names of the checks that a history violates in a run.
+func violations(t *testing.T, workload string, r Run, file string) (names []string) {
+	t.Helper()
+	r.Manifest = &run.Manifest{}
+	c := Checkers[workload](r)
+	ops, err := history.ReadAll(strings.NewReader(file))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range ops {
+		c.Add(&ops[i])
+	}
+	checks, err := checksOf(t.Context(), c)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, check := range checks {
+		if check.Verdict == run.Violation {
+			names = append(names, check.Name)
+		}
+	}
+	return names
+}
+
+func TestOnlyADisturbanceExcusesALease(t *testing.T) {
+	acquired := opLine(1, "acquire", `"data":{"request":{"holder":"a","ttl_ms":500},"reply":{"acquired":true}}`)
+	early := acquired + opLine(100, "inspect", `"data":{"reply":{"holder":null}}`)
+	late := acquired
+	var elections []run.Event
+	for at := 100; at < 3000; at += 100 {
+		late += opLine(at, "inspect", `"data":{"reply":{"holder":"a"}}`)
+		elections = append(elections, run.Event{T: int64(at) * ms, Type: run.LeaderChanged})
+	}
+	fault := func(kind string, from, to int64) []run.Event {
+		return []run.Event{
+			{T: from, Type: run.FaultFired, Fault: "f1", Kind: kind},
+			{T: to, Type: run.FaultHealed, Fault: "f1"},
+		}
+	}
+	for _, tt := range []struct {
+		name, file string
+		events     []run.Event
+		accused    bool
+	}{
+		{"late, undisturbed", late, nil, true},
+		{"late, in a partition", late, fault("net.partition", 0, 3*s), false},
+		{"late, long after a partition", late, fault("net.partition", -61*s, -60*s), true},
+		{"late, in a partition that never heals", late, fault("net.partition", -61*s, 0)[:1], false},
+		{"late, among elections", late, elections, false},
+		{"early, in a partition", early, fault("net.partition", 0, 3*s), true},
+		{"early, with a wrong clock", early, fault("clock.skew", 0, 3*s), false},
+	} {
+		got := violations(t, "lease", Run{Plan: &plan.Plan{}, Events: tt.events}, tt.file)
+		if (got != nil) != tt.accused {
+			t.Errorf("%s: violations %q, want any: %v", tt.name, got, tt.accused)
+		}
+	}
+}
+
+func TestAWatchRunChecksItsKeysOnRequest(t *testing.T) {
+	writes := opLine(1, "put", `"value":"v1","data":{"reply":{"revision":1}}`) +
+		opLine(2, "txn", `"value":"v2","data":{"reply":{"revision":2}}`)
+	for _, tt := range []struct {
+		expect, read string
+		accused      bool
+	}{
+		{"linearizable", "v2", false},
+		{"linearizable", "v1", true},
+		{"errors = 0", "v1", false},
+	} {
+		p := &plan.Plan{Expect: []plan.Expectation{{Text: tt.expect}}}
+		got := violations(t, "watch", Run{Plan: p}, writes+opLine(3, "get", `"result":"`+tt.read+`"`))
+		if slices.Contains(got, "linearizable") != tt.accused {
+			t.Errorf("%+v: violations %q", tt, got)
+		}
+	}
+}
+
+func TestWhatAPlanLetsTheWatchCheckerAssume(t *testing.T) {
+	var m run.Manifest
+	m.Target.Guarantees = &run.Guarantees{Consecutive: true}
+	for _, tt := range []struct {
+		name                       string
+		plan                       plan.Plan
+		consecutive, soleCompactor bool
+	}{
+		{"only the load writes", plan.Plan{}, true, true},
+		{"an action compacts", plan.Plan{Actions: []plan.Action{{Kind: plan.StoreCompact}}}, true, false},
+		{"a command may write", plan.Plan{Actions: []plan.Action{{Kind: plan.Exec}}}, false, false},
+		{"a sidecar may write", plan.Plan{Target: plan.Target{Groups: []plan.Group{{Name: "app"}}}}, false, false},
+	} {
+		got := watchOptions(Run{Plan: &tt.plan, Manifest: &m})
+		if got.Consecutive != tt.consecutive || got.SoleCompactor != tt.soleCompactor {
+			t.Errorf("%s: %+v", tt.name, got)
+		}
+	}
+}
+
+func TestACutMayHitADriverOnAnyNode(t *testing.T) {
+	lost := run.Event{Type: run.FaultFired, Fault: "f1", Kind: "power.loss", Nodes: []string{"n2"}}
+	got := cuts(Run{Plan: &plan.Plan{Load: plan.Load{Endpoints: "client"}}, Events: []run.Event{lost}})
+	if len(got) != 1 || got[0].Node != "" {
+		t.Errorf("%+v, want one cut without a node", got)
+	}
+}
+
+func TestAnEmptiedDiskNeedsNoEvidenceAcrossItsRestart(t *testing.T) {
+	for data, want := range map[string]int{"kept": 1, "lost": 0} {
+		events := []run.Event{
+			{T: s, Type: run.NodeExited, Node: "n1"},
+			{T: s, Type: run.FaultFired, Kind: "process.restart", Requested: map[string]any{"data": data}},
+		}
+		if got := crashes(Run{Plan: &plan.Plan{}, Events: events}); len(got) != want {
+			t.Errorf("data %s: crashes %v, want %d", data, got, want)
+		}
+	}
+}
+
+func TestAssumptionsByName(t *testing.T) {
+	for name, want := range map[string]Assumptions{
+		"consecutive-revisions": {Consecutive: true},
+		"all-compactions":       {SoleCompactor: true},
+		"no-faults":             {NoFaults: true},
+		"no-fault":              {},
+	} {
+		if got, err := ParseAssumptions([]string{name}); got != want || (err != nil) != (want == Assumptions{}) {
+			t.Errorf("%s: %+v, error %v", name, got, err)
+		}
+	}
+}
+
+func TestAHistoryFileIsJudgedInTheOrderOfItsCalls(t *testing.T) {
+	for second, accused := range map[int]bool{6: false, 4: true} {
+		file := opLine(2, "put", fmt.Sprintf(`"value":"v2","data":{"reply":{"revision":%d}}`, second)) +
+			opLine(1, "put", `"value":"v1","data":{"reply":{"revision":5}}`)
+		c, err := History(t.Context(), strings.NewReader(file), foreign.Options{}, Options{})
+		if err != nil || (ConsistencyVerdict(c) == run.Violation) != accused {
+			t.Errorf("revision %d after 5: %+v, error %v", second, c, err)
+		}
+	}
+}
+
+func TestAMalformedHistoryFileHasNoVerdict(t *testing.T) {
+	inspect := opLine(1, "inspect", `"data":{"reply":{"holder":null}}`)
+	for want, file := range map[string]string{
+		"duplicate id":          inspect + inspect,
+		"is not in model lease": inspect + opLine(2, "put", `"value":"v1"`),
+	} {
+		_, err := History(t.Context(), strings.NewReader(file), foreign.Options{}, Options{})
+		if err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("error %v, want %q", err, want)
+		}
+	}
+}
