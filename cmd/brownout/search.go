@@ -159,6 +159,9 @@ func filesOf(s *scenarios.Scenario) (files []string) {
 			texts = slices.Concat(texts, p.Show, []string{p.Image})
 		}
 	}
+	if t := s.Target.TLS; t != nil {
+		texts = append(texts, t.CA, t.Cert, t.Key)
+	}
 	if t := s.Workload.Tool; t != nil {
 		texts = append(texts, t.Command...)
 	}

@@ -22,8 +22,9 @@ timeline:
     - {at: 0s, for: 6s, process.kill: {on: leader of shard 1}}
   recovery: 6s
 expect:
+  - linearizable
   - no acknowledged write is lost
   - leader_changes in run >= 1
   - p99(get) of shard 0 during process.kill < 500ms
-  - errors in recovery < 5%
+  - time_to_recover(process.kill) < 5s
 seed: 42

@@ -193,7 +193,7 @@ func (n *Nemesis) active(l *faultRun, site fault.Site, on bool) {
 	if on {
 		l.state.Nodes = site.Names()
 	} else {
-		for _, node := range site.Names() {
+		for _, node := range nodesAt(site) {
 			n.healedAt.Store(node, time.Now())
 		}
 	}
@@ -211,7 +211,17 @@ func (n *Nemesis) Faulted(node string) bool {
 	if at, ok := n.healedAt.Load(node); ok && time.Since(at.(time.Time)) < exitGrace {
 		return true
 	}
-	return slices.ContainsFunc(n.lives, func(l *faultRun) bool { return l.active && slices.Contains(l.state.Nodes, node) })
+	return slices.ContainsFunc(n.lives, func(l *faultRun) bool {
+		return l.active && slices.Contains(nodesAt(l.site), node)
+	})
+}
+
+// nodesAt returns the nodes of a site, and both ends of its links.
+func nodesAt(site fault.Site) (nodes []string) {
+	for _, name := range site.Names() {
+		nodes = append(nodes, strings.Split(name, ">")...)
+	}
+	return nodes
 }
 
 // disturbing returns the other faults in force that a meter of l at site would see.
