@@ -21,7 +21,7 @@ import (
 // operation. It is pure: the same scenario, seed and version give the same
 // bytes of [Encode]. Its errors are [Errors].
 func Resolve(s *Scenario, seed uint64, version string) (*plan.Plan, error) {
-	return resolve(s, seed, version, workload.Describe)
+	return resolve(s, seed, version, describeOps)
 }
 
 // noOps stands in for workload.Describe, which is slow, where the operations of a plan are not needed.

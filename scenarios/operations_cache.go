@@ -1,0 +1,47 @@
+package scenarios
+
+import (
+	"encoding/json"
+	"slices"
+	"sync"
+
+	"brownout/internal/plan"
+	"brownout/internal/workload"
+)
+
+// maxDescribed bounds the cache of [describeOps].
+const maxDescribed = 64
+
+type loadAndSeed struct {
+	load string // as in plan.json
+	seed uint64
+}
+
+var (
+	describedMu sync.Mutex // guards described, and is not held while a stream is hashed
+	described   = map[loadAndSeed]plan.Ops{}
+)
+
+// describeOps is [workload.Describe] with a cache. Hashing the operations is most of the cost of a plan, and the plans
+// of a suite or a campaign often share their load.
+func describeOps(l plan.Load, seed uint64) plan.Ops {
+	encoded, err := json.Marshal(l)
+	if err != nil {
+		return workload.Describe(l, seed)
+	}
+	key := loadAndSeed{string(encoded), seed}
+	describedMu.Lock()
+	ops, ok := described[key]
+	describedMu.Unlock()
+	if !ok {
+		ops = workload.Describe(l, seed)
+		describedMu.Lock()
+		if len(described) >= maxDescribed {
+			clear(described)
+		}
+		described[key] = ops
+		describedMu.Unlock()
+	}
+	ops.Rows = slices.Clone(ops.Rows) // the plan owns them
+	return ops
+}
