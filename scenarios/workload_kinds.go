@@ -126,3 +126,15 @@ func (t *Target) protocol() string {
 	}
 	return t.Kind
 }
+
+// CheckWorkload returns an error if the target cannot serve the workload. [LoadCluster] leaves this check out.
+func (s *Scenario) CheckWorkload() error {
+	loaded := *s
+	loaded.ClusterOnly = false
+	for _, p := range loaded.kindProblems() {
+		if p.path == "workload.kind" {
+			return &Error{File: s.File, Path: p.path, Msg: p.path + ": " + p.msg, Hint: p.hint}
+		}
+	}
+	return nil
+}

@@ -15,6 +15,7 @@ import (
 )
 
 func try(ctx context.Context, o *output, file string, opt upOptions) (err error) {
+	opt.sendsLoad = true
 	p, source, err := clusterPlan(file, opt)
 	if err != nil {
 		return &usageError{err}

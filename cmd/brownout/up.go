@@ -19,6 +19,8 @@ type upOptions struct {
 	foreground bool
 	wait       time.Duration
 	measure    bool
+
+	sendsLoad bool // try sends the operations of the workload
 }
 
 func upCommand() *cobra.Command {

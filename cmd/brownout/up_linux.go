@@ -60,6 +60,9 @@ func clusterPlan(file string, opt upOptions) (*plan.Plan, []byte, error) {
 		set = append(set, fmt.Sprintf("target.nodes=%d", opt.nodes))
 	}
 	sc, source, err := scenarios.LoadCluster(file, set)
+	if err == nil && opt.sendsLoad {
+		err = sc.CheckWorkload()
+	}
 	if err != nil {
 		return nil, nil, err
 	}

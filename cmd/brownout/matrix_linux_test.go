@@ -1,0 +1,298 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+
+	"brownout/internal/analysis/metric"
+	"brownout/internal/escape"
+	"brownout/internal/plan"
+	"brownout/internal/target"
+	"brownout/internal/target/compose"
+	"brownout/internal/target/compose/image"
+	"brownout/internal/target/compose/image/imagetest"
+	"brownout/internal/target/program"
+	"brownout/internal/workload/catalog"
+	"brownout/scenarios"
+)
+
+// The matrix crosses the commands with the rows of target.Defs, program.Protocols, catalog.Workloads and
+// metric.Statistics, and with the load sources and node layouts below. Each cell validates, or is refused for a reason
+// that is inherent in it.
+
+const (
+	openLoop   = "load: {rate: 20/s, clients: 4}"
+	closedLoop = "load: {closed: true, clients: 4}"
+	loadTool   = "command: sleep 9"
+)
+
+// A nodeLayout holds the fields of target that arrange its nodes.
+type nodeLayout struct{ name, fields, replica string }
+
+func layoutsOf(kind string) []nodeLayout {
+	switch kind {
+	case plan.ExecKind:
+		const common = "port: 7000, command: sleep 9, "
+		return []nodeLayout{
+			{"numbered", common + "nodes: 3", "n1"},
+			{"coordinator first", common + "leader: db, groups: {dcs: {nodes: 2, replica: false}, db: {}, standby: {}}", "db"},
+			{"many leaders", common + "nodes: 3, leader: 'n1,n2'", "leader"},
+			{"two sets", common + "groups: {a: {nodes: 2, set: east, leader: n1}, b: {nodes: 2, set: west, leader: n3}}", "n3"},
+		}
+	case compose.Kind.Name:
+		const common = "port: 7000, file: compose.yaml, images: [images.tar]"
+		return []nodeLayout{{"named, with a sidecar", common + ", services: {exporter: {replica: false}}, leader: east", "west"}}
+	}
+	return []nodeLayout{{"one node", "nodes: 1", "n1"}, {"three nodes", "nodes: 3", "leader"}}
+}
+
+// A system is a scenario of the matrix.
+type system struct {
+	kind, client, source, workload string
+	layout                         nodeLayout
+}
+
+func bringsProgram(kind string) bool { return kind == plan.ExecKind || kind == compose.Kind.Name }
+
+func allSystems() (all []system) {
+	for _, kind := range target.Names() {
+		for _, layout := range layoutsOf(kind) {
+			all = append(all, system{kind: kind, layout: layout, source: loadTool})
+			for _, workload := range catalog.Names() {
+				clients := []string{""}
+				if bringsProgram(kind) && workload != plan.HTTPKind {
+					clients = append([]string{"cat"}, program.Protocols...)
+				}
+				for _, client := range clients {
+					all = append(all,
+						system{kind, client, openLoop, workload, layout},
+						system{kind, client, closedLoop, workload, layout})
+				}
+			}
+		}
+	}
+	return all
+}
+
+func (s system) text() string {
+	fields := s.layout.fields
+	if s.client != "" {
+		fields += ", client: " + s.client
+	}
+	load := s.source
+	if s.workload != "" {
+		load += ", kind: " + s.workload
+	}
+	return fmt.Sprintf(`version: 1
+name: cell
+target: {kind: %s, %s}
+workload: {%s}
+timeline:
+  baseline: 4s
+  faults: [{at: 0s, for: 4s, disk.delay: {on: %s, add: 5ms}}]
+  recovery: 4s
+`, s.kind, fields, load, s.layout.replica)
+}
+
+// refusal returns a part of the reason why no command takes the system, or "".
+func (s system) refusal() string {
+	speaks, builtIn := target.Lookup(cmp.Or(s.client, s.kind))
+	switch {
+	case s.workload == "" || s.workload == catalog.Default || !builtIn || bringsProgram(speaks.Name):
+		return ""
+	case !slices.Contains(speaks.Workloads, s.workload):
+		return "does not support the workload " + s.workload
+	}
+	return ""
+}
+
+// A matrixCommand validates cell.yaml or sweep.yaml, which have the statistic as an expectation and as a limit.
+type matrixCommand struct {
+	args     []string
+	measures bool // it takes the statistic
+	use      metric.Use
+}
+
+func matrixCommands(stat metric.Statistic) []matrixCommand {
+	return []matrixCommand{
+		{args: []string{"try", "system.yaml"}},
+		{args: []string{"hunt", "system.yaml", "--seed=1"}},
+		{args: []string{"crashtest", "system.yaml"}},
+		{args: []string{"run", "cell.yaml"}, measures: true},
+		{args: []string{"test", "cell.yaml"}, measures: true},
+		{args: []string{"sweep", "sweep.yaml"}, measures: true},
+		{args: []string{"whatif", "system.yaml"}},
+		{args: []string{"whatif", "system.yaml", "--metric", stat.Example}, measures: true, use: metric.ForRanking},
+		{args: []string{"compare", "system.yaml", "--b", "network.delay=1ms"}},
+		{
+			args:     []string{"compare", "system.yaml", "--b", "network.delay=1ms", "--gate", stat.Example + " < +10%"},
+			measures: true, use: metric.ForGate,
+		},
+	}
+}
+
+// validate runs the command up to the start of a cluster. An error includes what the command printed.
+func (c matrixCommand) validate(t *testing.T) error {
+	if c.args[0] == "try" {
+		_, _, err := clusterPlan(c.args[1], upOptions{sendsLoad: true})
+		return err
+	}
+	var printed strings.Builder
+	defer func(out, talk *escape.Writer) { stdout, stderr = out, talk }(stdout, stderr)
+	stdout = escape.NewWriter(&printed)
+	stderr = stdout
+	root := rootCommand()
+	root.SetArgs(append(c.args, "--dry-run"))
+	if err := root.ExecuteContext(t.Context()); err != nil {
+		return fmt.Errorf("%w\n%s", err, printed.String())
+	}
+	return nil
+}
+
+// refusal returns the reason why the command cannot use the statistic on system.yaml, or "".
+func (c matrixCommand) refusal(t *testing.T, stat metric.Statistic) string {
+	sc, _, err := scenarios.Load("system.yaml", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := scenarios.Resolve(sc, 1, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	q, err := metric.Parse(stat.Example, metric.Operations(p.Load)...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if c.use != 0 && q.Refusal(c.use, p.Load) != "" {
+		return q.Refusal(c.use, p.Load)
+	}
+	if problems := q.Check(metric.ScopeOf(p)); problems != nil {
+		return problems[0].Msg
+	}
+	return ""
+}
+
+func writeMatrixFile(t *testing.T, name, text string) {
+	if err := os.WriteFile(name, []byte(text), 0o644); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// A matrixCell is one command on one system.
+type matrixCell struct {
+	system
+	stat    metric.Statistic
+	command int // in matrixCommands
+}
+
+func allCells() (all []matrixCell) {
+	for _, s := range allSystems() {
+		for i, stat := range metric.Statistics {
+			for k, c := range matrixCommands(stat) {
+				if i == 0 || c.measures && s.refusal() == "" {
+					all = append(all, matrixCell{system: s, stat: stat, command: k})
+				}
+			}
+		}
+	}
+	return all
+}
+
+// pairs returns each two of the cell's coordinates. A refused system covers no pair of the others.
+func (c matrixCell) pairs() (all [][2]string) {
+	command := fmt.Sprint("command ", c.command)
+	if c.refusal() != "" {
+		return [][2]string{{"refused", command}, {"refused " + c.kind + c.client, c.workload}}
+	}
+	at := []string{command, c.kind, "client " + c.client, c.source, c.workload, c.layout.name}
+	if matrixCommands(c.stat)[c.command].measures {
+		at = append(at, c.stat.Name)
+	}
+	for i, a := range at {
+		for _, b := range at[:i] {
+			all = append(all, [2]string{a, b})
+		}
+	}
+	return all
+}
+
+// pairwise returns few cells that cover all pairs of coordinates, greedily.
+func pairwise(cells []matrixCell) (sample []matrixCell) {
+	pairs := make([][][2]string, len(cells))
+	for i, c := range cells {
+		pairs[i] = c.pairs()
+	}
+	covered := map[[2]string]bool{}
+	for _, gain := range []int{15, 10, 7, 5, 4, 3, 2, 1} {
+		for i, c := range cells {
+			pairs[i] = slices.DeleteFunc(pairs[i], func(p [2]string) bool { return covered[p] })
+			if len(pairs[i]) < gain {
+				continue
+			}
+			sample = append(sample, c)
+			for _, p := range pairs[i] {
+				covered[p] = true
+			}
+		}
+	}
+	return sample
+}
+
+// check validates the cell, and reports whether the command took its statistic.
+func (c matrixCell) check(t *testing.T) (measured bool) {
+	condition := fmt.Sprintf("['%s %s']\n", c.stat.Example, c.stat.Limit)
+	const vary = "vary: {'timeline.faults[0].disk.delay.add': [5ms, 9ms]}\n"
+	writeMatrixFile(t, "system.yaml", c.text())
+	writeMatrixFile(t, "cell.yaml", c.text()+"expect: "+condition)
+	writeMatrixFile(t, "sweep.yaml", c.text()+vary+"limits: "+condition)
+	command := matrixCommands(c.stat)[c.command]
+	want := c.refusal()
+	if want == "" && command.measures {
+		want = command.refusal(t, c.stat)
+	}
+	switch err := command.validate(t); {
+	case want == "" && err != nil:
+		t.Errorf("%v, %s, %q: refused: %v", c.system, c.stat.Example, command.args, err)
+	case want != "" && (err == nil || !strings.Contains(err.Error(), want)):
+		t.Errorf("%v, %s, %q: error %v, want %q", c.system, c.stat.Example, command.args, err, want)
+	}
+	return want == "" && command.measures
+}
+
+// The gate validates every pair of coordinates, and make bugs every cell.
+func TestFeaturesCombine(t *testing.T) {
+	if testing.Short() {
+		t.Skip("validates hundreds of cells: left out by -short")
+	}
+	t.Chdir(t.TempDir())
+	t.Setenv(unlimitedEnv, "1") // the budget of a dry run is that of a process
+	t.Setenv(image.DirEnv, t.TempDir())
+	layer := imagetest.Tar(imagetest.File("serve", []byte("#!/bin/sh\n")))
+	writeMatrixFile(t, "images.tar", string(imagetest.Save(imagetest.Image{Name: "store:1", Layers: [][]byte{layer}})))
+	writeMatrixFile(t, "compose.yaml", `services:
+  exporter: {image: "store:1", command: /serve}
+  east: {image: "store:1", command: /serve}
+  west: {image: "store:1", command: /serve}
+`)
+	measured := map[string]bool{}
+	cells := allCells()
+	total := len(cells)
+	if os.Getenv("BROWNOUT_BUGS") == "" {
+		cells = pairwise(cells)
+	}
+	t.Logf("validating %d of %d cells", len(cells), total)
+	for _, c := range cells {
+		if c.check(t) {
+			measured[c.stat.Name] = true
+		}
+	}
+	for _, stat := range metric.Statistics {
+		if !measured[stat.Name] {
+			t.Errorf("no cell measures %s", stat.Name)
+		}
+	}
+}
