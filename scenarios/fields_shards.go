@@ -64,7 +64,8 @@ func (t *Target) validateShards(k kind.Kind) []problem {
 	shards := t.planned().Shards()
 	switch {
 	case len(t.Slots) == 0 && shards > t.Nodes && (k.Name == redis.Kind.Name || k.Name == redis.ValkeyKind.Name):
-		return bad("config.shards", fmt.Sprintf("%d shards need a primary each, and there are %d nodes", shards, t.Nodes),
+		return bad("config.shards",
+			fmt.Sprintf("%d shards need a primary each, and there are %d nodes", shards, t.Nodes),
 			fmt.Sprintf("write nodes: %d", min(2*shards, maxNodes)))
 	case len(t.Slots) == 0:
 	case setting:

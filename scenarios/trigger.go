@@ -122,7 +122,9 @@ func (t Timeline) withRestarts() Timeline {
 		k, _ := plan.KindNamed(f.Kind)
 		if f.Params.StaysDown() {
 			t.Faults[i].For = cmp.Or(f.For, staysDownFor)
-		} else if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
+			continue
+		}
+		if restart, ok := param(k, "restart"); ok && (f.When != nil || f.Kind == plan.DiskDamage) && f.length() == 0 {
 			t.Faults[i].Params = plan.Params{restart.Key(): int64(defaultRestart)}
 			maps.Copy(t.Faults[i].Params, f.Params)
 		}

@@ -16,7 +16,7 @@ func TestOnlyAnExpectedRestartPasses(t *testing.T) {
 			Data: run.Pack(run.ExitData{Expected: expected, Code: 1, Restarted: true}),
 		})
 		if res := judged(t, st.files(t)); res.Verdict != want || res.Restarts != 1 {
-			t.Errorf("expected %v: %s (%s) with %d restarts, want %s", expected, res.Verdict, res.Why, res.Restarts, want)
+			t.Errorf("expected %v: %s (%s), %d restarts, want %s", expected, res.Verdict, res.Why, res.Restarts, want)
 		}
 	}
 }
@@ -36,7 +36,8 @@ func TestNodesLeftDownExcuseOnlyALostQuorum(t *testing.T) {
 	} {
 		rec := &record{plan: plan.Plan{Target: tt.target}}
 		for i := range tt.down {
-			rec.events = append(rec.events, run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: fmt.Sprint(i)})
+			rec.events = append(rec.events,
+				run.Event{Type: run.MemberChanged, Kind: run.MemberDown, Node: fmt.Sprint(i)})
 		}
 		if got := rec.leftDown(); (got.why != "") != tt.excused {
 			t.Errorf("%d down of %+v: %q, want excused = %v", tt.down, tt.target, got.why, tt.excused)

@@ -67,7 +67,8 @@ func TestARefusalNamesItsField(t *testing.T) {
 		a := &access.Access{TLS: tt.files}
 		for _, dial := range []access.DialFunc{a.Dial(nil), a.DialAny(nil)} {
 			err := get(t, dial, secure)
-			if (err == nil) != (tt.want == "") || err != nil && !(access.Refused(err) && strings.Contains(err.Error(), tt.want)) {
+			named := access.Refused(err) && strings.Contains(err.Error(), tt.want)
+			if (err == nil) != (tt.want == "") || err != nil && !named {
 				t.Errorf("%s: %v, want %q", name, err, tt.want)
 			}
 		}

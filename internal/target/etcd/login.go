@@ -83,7 +83,8 @@ func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) e
 		return nil
 	}
 	given := l.access.Login()
-	r, err := pb.NewAuthClient(cc).Authenticate(ctx, &pb.AuthenticateRequest{Name: userOf(given), Password: given.Password})
+	request := &pb.AuthenticateRequest{Name: userOf(given), Password: given.Password}
+	r, err := pb.NewAuthClient(cc).Authenticate(ctx, request)
 	switch {
 	case is(err, rpctypes.ErrGRPCAuthFailed):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
