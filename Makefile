@@ -11,7 +11,7 @@ export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC
 # sudo often hides the usual place of Go.
 export PATH := $(PATH):/usr/local/go/bin
 
-.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest lessons generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
 	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 13
@@ -71,6 +71,9 @@ comparetest: dev ## error rate of compare on TIMES (1200) pairs of a target with
 
 slurmtest: ## a sweep as a Slurm job array on two local workers (root, Debian's munge, slurmctld, slurmd, slurm-client; 2 min)
 	@BROWNOUT_SLURM=1 $(GO) test ./cmd/brownout -run TestSlurm -v -count=1
+
+lessons: build dev ## run each lesson, or LESSONS="lesson-disk-leader …", and print its measurements (root, 6 min)
+	@dir=runs/lessons-$$(date +%s); $(BIN) run $(or $(LESSONS),$$($(BIN) list | grep -o '^lesson-[a-z-]*')) --out $$dir; $(DEV) lessons $$dir
 
 generate: ## regenerate every part of the manual that comes from the code
 	@BROWNOUT_GENERATE=1 $(GO) test -count=1 -p 1 -run TestGenerated ./internal/dev/doctest ./internal/report/export ./cmd/brownout

@@ -83,3 +83,12 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 		}
 	}
 }
+
+func TestMeasurements(t *testing.T) {
+	got := Measurements(result())
+	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {
+		if !strings.Contains(got, want) {
+			t.Errorf("no %q in:\n%s", want, got)
+		}
+	}
+}

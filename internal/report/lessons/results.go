@@ -97,3 +97,12 @@ func wrap(text string, width int, indent string) string {
 	}
 	return b.String() + indent + line + "\n"
 }
+
+// Measurements returns the verdict, latencies and diagnoses of a lesson's run.
+func Measurements(res run.Result) string {
+	text := fmt.Sprintf("%s: %s\n%s", res.Scenario, res.Verdict, table(figures(res)))
+	for _, line := range diagnoses(res) {
+		text += "  Diagnosis " + line + "\n"
+	}
+	return text
+}
