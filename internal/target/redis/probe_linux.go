@@ -87,7 +87,7 @@ func (a *Probe) hangUp(addr string) {
 	}
 }
 
-// Role queries any server that speaks the protocol. It returns "master", the host of its primary, or "" if the server
+// Role queries any server that speaks the protocol. It returns "master", "replica of HOST", or "" if the server
 // reports no role to this user. For a node of a Redis Cluster it returns clustered; see [Probe.ClusterStatus].
 func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role string, clustered bool, err error) {
 	a.mu.Lock()
@@ -108,7 +108,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	case l[0].Text == "master":
 		role = l[0].Text
 	default:
-		role = l[1].Text
+		role = "replica of " + l[1].Text // the host may be called master or primary
 	}
 	if known {
 		return role, false, nil
