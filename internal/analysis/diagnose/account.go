@@ -31,6 +31,7 @@ type account struct {
 
 	meanLatency, meanService float64 // of all requests, where the period has a statistic of its seconds
 
+	actual    *account // before [account.ledBy] exchanged two nodes
 	reported  bool     // set by [account.asMeasured]
 	reference *account // if set, the zero of relative meters, and the measure of how waits repeat and queue
 }
@@ -154,6 +155,7 @@ func (a *account) ledBy(leader string) *account {
 	}
 	out := *a
 	out.leader = leader
+	out.actual = a
 	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]

@@ -26,7 +26,8 @@ func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 // asMeasured returns an account as reports show it: the mean of its requests, divided by its own readings. reference
 // may be nil; none of its times is copied.
 func (a *account) asMeasured(reference *account) *account {
-	own := *a
+	own := *cmp.Or(a.actual, a)
+	own.stages = a.stages
 	own.latency = a.meanLatency
 	own.service = a.meanService
 	own.reported = true

@@ -234,6 +234,9 @@ func limitsOf(r run.Result, t *timeline) (out []bound) {
 		if err != nil || s.Check != expect.Compare || s.Metric.Shard != "" || s.Metric.Service {
 			continue
 		}
+		if e.Reason == run.FaultNotFired { // its period does not exist
+			continue
+		}
 		kind := cmp.Or(s.Metric.Op, "all")
 		b := bound{Limit: Limit{Verdict: string(e.Verdict)}}
 		_, timed := s.Metric.Quantile()

@@ -243,6 +243,7 @@ func (r *record) view() (*view, Charts) {
 		if e.Verdict == run.Pass {
 			v.Met++
 		}
+		e.Why = text.OwnReason(e, res)
 		v.Expected = append(v.Expected, expected{e, gaugeOf(e, res), guarantees[e.Text]})
 	}
 	var listed []run.Fault

@@ -74,7 +74,7 @@ func (t Terminal) Diagnosis(w io.Writer, d run.Diagnosis) error {
 		if b.Len() > 0 {
 			b.WriteByte('\n')
 		}
-		b.printf("Bottleneck: %s\n", x.Text)
+		b.printf("Bottleneck: %s\n", Rounded(x.Text))
 		evidenceLines(b, "  ", x.Node, x.Evidence, x.Remedy, x.Command)
 	}
 	if len(d.Accounts) > 0 {

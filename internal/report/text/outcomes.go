@@ -53,6 +53,12 @@ func (o Outcome) why() string {
 
 // Reason returns the first line of the outcome's reason.
 func (o Outcome) Reason() string {
+	if r := o.Result; r.Verdict == run.Violation {
+		if len(r.Durability.Lost) > 1 {
+			return LossCount(r.Durability) + "; " + briefReason(r)
+		}
+		return briefReason(r)
+	}
 	why, _, _ := strings.Cut(o.why(), "\n")
 	return why
 }

@@ -121,12 +121,23 @@ func (s *screen) expectationRow(e run.Expectation) judgedRow {
 		return row
 	}
 	row.value = joined("  ", row.value, Where(e))
+	row.notes = []string{OwnReason(e, s.r)}
+	return row
+}
+
+// OwnReason returns why an expectation was not met, without what the verdict, a fault or a violation already says.
+func OwnReason(e run.Expectation, r run.Result) string {
 	why, doubt, _ := strings.Cut(e.Why, "; but ")
-	if !s.inVerdict(doubt) {
+	if !strings.Contains(r.Why, doubt) {
 		why = e.Why
 	}
-	row.notes = []string{why}
-	return row
+	for _, f := range r.Faults {
+		why = strings.TrimSuffix(why, ": "+f.Why)
+	}
+	if lost := r.Durability.Lost; len(lost) > 0 && lost[0].Text != "" {
+		why, _, _ = strings.Cut(why, ": "+lost[0].Text)
+	}
+	return why
 }
 
 // checkRows returns the checks that every run makes, and those of the workload and the scenario.

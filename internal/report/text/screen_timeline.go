@@ -99,11 +99,8 @@ func faultEntry(f run.Fault) entry {
 	if !Injected(f) {
 		e.verified = run.NotChecked
 		e.when = "was not injected"
-		if !strings.HasPrefix(f.Why, "it ") { // the same in other words
+		if f.Why != "it was never injected" && f.Why != "it never fired" {
 			e.notes = []string{f.Why}
-		}
-		if t := f.Trigger; t != nil {
-			e.notes = append(e.notes, labelled("similar events: ", strings.Join(t.Similar, ", ")))
 		}
 		return e
 	}

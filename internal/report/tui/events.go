@@ -111,6 +111,8 @@ func BriefLine(e run.Event) string {
 		return fmt.Sprintf("! %s %s  %s", e.Fault, e.Kind, text.Heal(e.Healed))
 	case run.Violated:
 		return "! violation found"
+	case run.TriggerExpired:
+		return fmt.Sprintf("! %s %s  its trigger never fired", e.Fault, e.Kind)
 	case run.RoleMoved, run.CheckRan:
 		return ""
 	case run.LeaderChanged:
