@@ -12,7 +12,8 @@ func TestLossesAreGroupedByNode(t *testing.T) {
 	rec := &record{table: &history.Table{}}
 	defer rec.table.Close()
 	for i, node := range []string{"n2", "n1", "n1", "n1", "n1"} {
-		rec.table.Add(&history.Op{ID: int64(i), Kind: history.Put, Node: node, Outcome: history.OK, Return: int64(10 + i)})
+		id := int64(i)
+		rec.table.Add(&history.Op{ID: id, Kind: history.Put, Node: node, Outcome: history.OK, Return: 10 + id})
 	}
 	got := rec.losses([]run.LostWrite{{Op: 3}, {Op: 0}, {Op: 1}, {Op: 99}})
 	want := []run.Loss{{Node: "n1", Writes: 2, First: 11, Last: 13}, {Node: "n2", Writes: 1, First: 10, Last: 10}}

@@ -100,6 +100,8 @@ var allowed = map[[2]string]string{
 	// its clients and its judges must do alike.
 	{"internal/analysis/judge", "kvserver/slots"}:   "arithmetic",
 	{"internal/campaign/compare", "kvserver/slots"}: "through the judge, which counts late operations",
+	{"internal/report/html", "kvserver/slots"}:      "through the judge",
+	{"internal/report/serve", "kvserver/slots"}:     "through the judge",
 	// The format of kvserver's trace records, without the recorder.
 	{"internal/analysis", "kvserver/stages/stagefile"}:         "a file format",
 	{"internal/report", "kvserver/stages/stagefile"}:           "a file format",

@@ -145,7 +145,8 @@ func TestRatesDiffer(t *testing.T) {
 func TestOnlyAWindowInTheBaselinePhaseIsCalledBaseline(t *testing.T) {
 	phases := []run.Phase{{Name: "baseline", Start: 2e9, End: 6e9}}
 	for start, want := range map[int64]string{0: "reference", 2e9: "baseline", 11e9: "reference"} {
-		if got := windowName(run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}, phases); got != want {
+		a := run.Account{Window: run.BaselineWindow, Start: start, End: start + 4e9}
+		if got := windowName(a, phases); got != want {
 			t.Errorf("from %d: %s, want %s", start, got, want)
 		}
 	}

@@ -33,7 +33,8 @@ func twoFaults() run.Result {
 		Why: "one-way latency +10.13ms (requested +10ms); p99 +10.98ms, sd 277.9µs",
 	})
 	for i, f := range r.Faults {
-		r.Periods = append(r.Periods, run.Period{ID: f.ID, Kind: f.Kind, Ops: ops(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)})
+		during := ops(99, int64(i+1)*7e6, 3e7, 4e7, 500, 0, 0)
+		r.Periods = append(r.Periods, run.Period{ID: f.ID, Kind: f.Kind, Ops: during})
 	}
 	for _, text := range []string{"no acknowledged write is lost", "errors < 1%"} {
 		r.Expectations = append(r.Expectations, run.Expectation{Text: text, Verdict: run.Pass})
