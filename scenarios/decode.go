@@ -167,6 +167,9 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 	case isText && s.leaf != nil:
 		if msg, hint := s.leaf.read(text); msg != "" {
 			d.fail(path, n.At, n.Width(), msg, hint)
+			if s.leaf.words != nil { // beside fields, these are their short forms
+				d.reshape(n, s, path)
+			}
 		}
 	default:
 		hint := ""
@@ -176,6 +179,7 @@ func (d *decoder) decode(n *yamldoc.Node, s *spec, path string) {
 			hint = "quote text that contains a colon"
 		}
 		d.fail(path, n.At, n.Width(), fmt.Sprintf("%s is %s; expected %s", last(path), n.Kind, s.expected()), hint)
+		d.reshape(n, s, path)
 	}
 }
 

@@ -132,7 +132,8 @@ func (d *decoder) elsewhere(e yamldoc.Entry, from location, name string) (out []
 		}
 		c := correction{from: from, to: location{l.path, name}}
 		c.hint = "did you mean " + c.to.path() + "?"
-		if l.spec.field(name).spec.fits(e.Value) && under(l.path, from.parent) {
+		below := under(l.path, from.parent) && !strings.Contains(l.path, "[")
+		if below && strings.EqualFold(name, e.Key) && l.spec.field(name).spec.fits(e.Value) {
 			c.name = c.to.path()
 		}
 		out = append(out, c)
@@ -174,6 +175,33 @@ func (s *spec) having(name, path string) (out []level) {
 		}
 	}
 	return out
+}
+
+// reshape offers corrections for the last error, a value of the wrong shape: as the item of a list, as the first field
+// of a mapping, or in another field of its name.
+func (d *decoder) reshape(n *yamldoc.Node, s *spec, path string) {
+	if len(d.above) == 0 || len(d.errs) > maxErrors || d.errs[len(d.errs)-1].Hint != "" {
+		return
+	}
+	from := location{d.above[len(d.above)-1].path, last(path)}
+	if from.path() != path || s.item == nil && len(s.fields) == 0 {
+		return
+	}
+	all := d.elsewhere(yamldoc.Entry{Value: n}, from, from.key)
+	wrap := func(text string, value *yamldoc.Node) {
+		all = append(all, correction{hint: "write " + from.key + ": " + text, to: location{parent: path}, value: value})
+	}
+	shown := sample(n)
+	if n.Kind == yamldoc.Scalar {
+		shown = n.Inline()
+	}
+	if s.item != nil {
+		wrap("["+shown+"]", &yamldoc.Node{Kind: yamldoc.List, Items: []*yamldoc.Node{n}})
+	} else {
+		first := yamldoc.Entry{Key: s.fields[0].name, Value: n}
+		wrap("{"+first.Key+": "+shown+"}", &yamldoc.Node{Kind: yamldoc.Mapping, Keys: []yamldoc.Entry{first}})
+	}
+	d.offer("", all...)
 }
 
 // missing records a required field that n lacks.
