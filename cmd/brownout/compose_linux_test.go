@@ -128,10 +128,10 @@ func TestInitComposeWritesValidScenarios(t *testing.T) {
 	t.Parallel()
 	const service = `{image: "etcd:v3.6.0", command: `
 	for _, c := range [][2]string{
-		{`db: ` + service + `redis-server --port 7001}`, ":7001"},
-		{`db: ` + service + `mysqld}`, ":3306"},
-		{`db: ` + service + `postgres, environment: {POSTGRES_PASSWORD: example}}`, ":5432"},
-		{`db: ` + service + `mongod}, web: {image: "etcd:v3.6.0", command: nginx, ports: [80]}`, ":27017"},
+		{`db: ` + service + `redis-server --port 7001}`, "port 7001"},
+		{`db: ` + service + `mysqld}`, "port 3306"},
+		{`db: ` + service + `postgres, environment: {POSTGRES_PASSWORD: example}}`, "port 5432"},
+		{`db: ` + service + `mongod}, web: {image: "etcd:v3.6.0", command: nginx, ports: [80]}`, "port 27017"},
 	} {
 		dir := composeExample(t, nil)
 		for name, text := range map[string]string{

@@ -236,9 +236,11 @@ func (p *project) postgresLogin(s *service) *Login {
 		return login
 	}
 	login.Password = s.env["POSTGRES_PASSWORD"]
-	text, _ := readFile(p.files[0].name, maxFile) // it has been parsed
-	if login.Password == "" || !strings.Contains(string(text), login.Password) ||
-		strings.ContainsAny(login.Password, "{}") { // braces would be placeholders
+	spelled := slices.ContainsFunc(p.files, func(f sourceFile) bool {
+		text, _ := readFile(f.name, maxFile) // it has been parsed
+		return strings.Contains(string(text), login.Password)
+	})
+	if login.Password == "" || !spelled || strings.ContainsAny(login.Password, "{}") { // braces would be placeholders
 		return nil
 	}
 	return login

@@ -34,6 +34,7 @@ func TestDraft(t *testing.T) {
 			`web: {image: x, scale: 2, healthcheck: {test: "curl -f localhost:81/up || exit 1"}}`,
 			"web*81 on web-1 web:81/up",
 		},
+		{`app: {image: redis, command: httpd, ports: [80]}, db: {image: redis}`, "db*6379 on db app:80/redis"},
 		{`es: {image: elasticsearch}`, "es*9200 on es es:9200/"},
 		{`a: {image: tool}`, "declares a port"},
 	} {

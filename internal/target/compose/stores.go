@@ -90,6 +90,13 @@ func (s *service) store() store {
 		image = ""
 	}
 	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
+		// These images have no subcommands, so any other command is another program.
+		direct := st.protocol == "redis" || st.protocol == "postgres"
+		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
+		starts := hasWord(strings.Fields(st.names), own) || find(`(\.sh|\.conf|entrypoint)`, own) != ""
+		if direct && program != "" && !starts {
+			return store{}
+		}
 		return st
 	}
 	for _, st := range stores { // any image, by a port that nothing else uses
