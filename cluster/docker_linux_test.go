@@ -35,10 +35,11 @@ func TestSharedMountsAndOutput(t *testing.T) {
 	volume := func(subpath string) Mount {
 		return Mount{Kind: MountShared, Source: "v", Target: "/v", Subpath: subpath}
 	}
+	store := service(bind("/db", "a/b"), bind("/conf", "conf"), volume("c"))
 	for _, onDisk := range []bool{false, true} {
 		cfg, _ := testConfig(t, 0, nil)
 		cfg.Groups = []Group{
-			{Name: "db", Count: 1, Serves: true, Target: service(bind("/db", "a/b"), bind("/conf", "conf"), volume("c"))},
+			{Name: "db", Count: 1, Serves: true, Target: store},
 			{Name: "app", Count: 1, Target: service(bind("/app", ""), volume(""))},
 		}
 		cfg.Keep = &faultfs.Keep{}
@@ -46,7 +47,8 @@ func TestSharedMountsAndOutput(t *testing.T) {
 		c := up(t, cfg)
 		db, app := c.Boxes()[0], c.Boxes()[1]
 		must(t, db.KeepForLoss(t.Context(), *cfg.Keep))
-		wantOutput(t, db, "echo new > /conf; for f in /db/f /v/f; do echo kept > $f; sync $f; echo lost >> $f; done", "")
+		wantOutput(t, db, "echo new > /conf", "")
+		wantOutput(t, db, "for f in /db/f /v/f; do echo kept > $f; sync $f; echo lost >> $f; done", "")
 		wantOutput(t, app, "cat /app/conf /app/a/b/f /v/c/f; echo back > /app/a/b/g", "new kept lost kept lost")
 		wantOutput(t, db, "cat /db/g; setpriv --reuid 999 sh -c 'echo logged > /proc/1/fd/2'", "back")
 		must(t, db.Kill(t.Context(), syscall.SIGKILL))

@@ -48,7 +48,7 @@ func TestSharedMounts(t *testing.T) {
 		{"./d/e/f:/x", "./d:/y", "bind d e/f true bind d  true"},
 		{"./d:/x:ro", "./d:/y:ro", "bind d  false bind d  false"},
 		{"./d:/x", "./d2:/y", "bind d  false bind d2  false"},
-		{"vv:/x", "{type: volume, source: vv, target: /y, volume: {subpath: e/}}", "shared vv  false shared vv e false"},
+		{"vv:/x", "{type: volume, source: vv, target: /y, volume: {subpath: e/}}", "vv  false shared vv e false"},
 		{"vv:/x", "{type: volume, source: vv, target: /y, volume: {subpath: ../e}}", "leaves its volume"},
 	} {
 		const file = "services: {a: {image: tool, volumes: [%s]}, b: {image: tool, volumes: [%s]}}\nvolumes: {vv: }"

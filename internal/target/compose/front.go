@@ -125,7 +125,8 @@ func (p *project) healthURL(s *service) (port int, path string) {
 		scheme = `(?:http://|[ '"])`
 	}
 	hosts := `(?:localhost|127\.0\.0\.1|0\.0\.0\.0|\[::1\]|` + regexp.QuoteMeta(s.Name) + `)`
-	m := regexp.MustCompile(scheme + hosts + `(?::(\d+))?(/[\w./?=&~+,:@-]*)?(?:[\s'");|>]|$)`).FindStringSubmatch(check)
+	url := regexp.MustCompile(scheme + hosts + `(?::(\d+))?(/[\w./?=&~+,:@-]*)?(?:[\s'");|>]|$)`)
+	m := url.FindStringSubmatch(check)
 	if m == nil {
 		return 0, ""
 	}

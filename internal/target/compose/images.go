@@ -32,7 +32,8 @@ func (p *project) findImages(services []*service) {
 			err = nil
 			if !slices.Contains(p.spec.Images, entry) {
 				p.spec.Images = append(p.spec.Images, entry)
-				p.note("%s runs the image %s: the archive has no digest to verify.", s.Name, append(guess.Names, img.ID)[0])
+				p.note("%s runs the image %s: the archive has no digest to verify.",
+					s.Name, append(guess.Names, img.ID)[0])
 			}
 		}
 		s.image = img

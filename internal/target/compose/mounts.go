@@ -91,7 +91,8 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 				m.Subpath = path.Clean(v.Volume.Subpath)
 			}
 			if m.Subpath != "" && !filepath.IsLocal(m.Subpath) {
-				p.fail(s.Name, key, "use a relative path", "service %s: subpath %s leaves its volume", s.Name, m.Subpath)
+				p.fail(s.Name, key, "use a relative path", "service %s: subpath %s leaves its volume",
+					s.Name, m.Subpath)
 			}
 		}
 	case types.VolumeTypeTmpfs:
@@ -111,7 +112,8 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 		m.Source = p.portable(v.Source)
 		created := os.IsNotExist(err) && v.Bind != nil && bool(v.Bind.CreateHostPath)
 		if created && v.ReadOnly {
-			p.warn(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)", m.Source, s.Name)
+			p.warn(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)",
+				m.Source, s.Name)
 		} else if err != nil && v.ReadOnly {
 			p.fail(s.Name, key, "", "service %s: bind mount: %v", s.Name, err)
 		}
