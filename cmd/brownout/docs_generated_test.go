@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -15,38 +16,25 @@ import (
 var flagUsage = regexp.MustCompile(`(?m)^ +(-.*?)  +(.*)$`)
 
 func TestGeneratedCommands(t *testing.T) {
-	var b strings.Builder
-	var describe func(cmd *cobra.Command)
-	described := map[string]bool{}
-	describe = func(cmd *cobra.Command) {
+	t.Setenv("GITHUB_ACTIONS", "") // decides the default of --github
+	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(rootCommand()))
+}
+
+// commandSections describes the commands below parent, in alphabetical order.
+func commandSections(parent *cobra.Command) string {
+	var sections []string
+	for _, cmd := range parent.Commands() {
+		if !cmd.IsAvailableCommand() {
+			continue
+		}
 		name := strings.TrimPrefix(cmd.CommandPath(), "brownout ")
 		usage := strings.TrimSuffix(cmd.UseLine(), " [flags]")
-		fmt.Fprintf(&b, "\n## %s\n\n%s: `%s`\n", name, cmd.Short, usage)
-		list := ""
-		var repeated []string
+		section := fmt.Sprintf("\n## %s\n\n%s: `%s`\n\n", name, cmd.Short, usage)
 		for _, m := range flagUsage.FindAllStringSubmatch(cmd.LocalFlags().FlagUsages(), -1) {
-			item := doctest.Item(m[1], m[2])
-			if described[item] {
-				repeated = append(repeated, strings.Fields(m[1][strings.Index(m[1], "--"):])[0])
-				continue
-			}
-			described[item] = true
-			list += item
+			section += doctest.Item(m[1], m[2])
 		}
-		if repeated != nil {
-			list += "- " + doctest.Code(repeated...) + ": as above\n"
-		}
-		if list != "" {
-			b.WriteString("\n" + list)
-		}
-		for _, sub := range cmd.Commands() {
-			describe(sub)
-		}
+		sections = append(sections, strings.TrimRight(section, "\n")+"\n"+commandSections(cmd))
 	}
-	for _, cmd := range rootCommand().Commands() {
-		if cmd.IsAvailableCommand() {
-			describe(cmd)
-		}
-	}
-	doctest.Generated(t, "../../docs/reference/commands.md", "commands", b.String())
+	slices.Sort(sections)
+	return strings.Join(sections, "")
 }
