@@ -315,6 +315,9 @@ func TestCopierSkipsRunsAndIsBounded(t *testing.T) {
 	if entries, err := os.ReadDir(to + "/runs/1"); err != nil || len(entries) > 0 {
 		t.Errorf("the copy of a run has %v, %v", entries, err)
 	}
+	shared := filepath.Join(from, "runs/2", sharedBindsDir) // precedes the nodes' directories
+	must(t, os.MkdirAll(shared, 0o755))
+	must(t, (&copier{bounded: true}).copy(from, shared+"/copy"))
 	must(t, errors.Join(os.WriteFile(from+"/big", nil, 0o644), os.Truncate(from+"/big", maxBindBytes)))
 	if err := (&copier{bounded: true}).copy(from, to+"2"); !strings.Contains(fmt.Sprint(err), "exceeds 2 GiB") {
 		t.Errorf("copy a large tree: %v", err)

@@ -168,7 +168,9 @@ func (c *copier) copyDir(from, to string) error {
 	}
 	entries, err := os.ReadDir(from)
 	for _, e := range entries {
-		if err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
+		err := c.copy(filepath.Join(from, e.Name()), filepath.Join(to, e.Name()))
+		vanished := c.bounded && errors.Is(err, fs.ErrNotExist) // a campaign removes its runs meanwhile
+		if err != nil && !vanished {
 			return err
 		}
 	}
@@ -177,7 +179,7 @@ func (c *copier) copyDir(from, to string) error {
 
 func isRun(dir string) bool {
 	has := func(name string) bool { _, err := os.Lstat(filepath.Join(dir, name)); return err == nil }
-	return has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
+	return has(sharedBindsDir) || has("nodes") && (has(run.CleanupFile) || has(run.PlanFile))
 }
 
 func copyFile(from, to string) error {
