@@ -229,7 +229,8 @@ func (v *verifier) replacements(path, wrong string, words []string) (good []stri
 		return words, ""
 	}
 	for _, w := range words {
-		_, fresh, _ := v.try(correction{to: location{parent: path}, value: scalar(strings.Replace(n.Text, wrong, w, 1))})
+		value := scalar(strings.Replace(n.Text, wrong, w, 1))
+		_, fresh, _ := v.try(correction{to: location{parent: path}, value: value})
 		if len(fresh) == 0 {
 			good = append(good, w)
 		} else if why == "" {

@@ -29,7 +29,8 @@ func notFound(arg string) *Error {
 	if _, ok := Get(stem); ok {
 		similar = []string{stem}
 	}
-	e.Hint = cmp.Or(nearest.Question(similar), "brownout list shows the built-in scenarios; brownout init writes a file")
+	e.Hint = cmp.Or(nearest.Question(similar),
+		"brownout list shows the built-in scenarios; brownout init writes a file")
 	if file := cmp.Or(files[stem], files[nearest.Word(stem, stems)]); file != "" {
 		e.Hint = "did you mean " + file + "?"
 	}

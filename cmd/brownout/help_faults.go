@@ -54,7 +54,7 @@ func describeFault(w io.Writer, k plan.Kind) {
 	if k.Where == plan.OnNodes {
 		row("  on", "nodes, such as leader, one follower, majority, all or n1 (required)")
 	} else {
-		row("  from, to", "senders and receivers, such as leader, followers, n1 or client; from: every pair is all links")
+		row("  from, to", "senders and receivers, such as leader, followers, n1 or client; or from: every pair")
 		row("  plane", "affected traffic (peer, client, both; default peer)")
 	}
 	if k.Where == plan.Cut {

@@ -70,7 +70,8 @@ The report is one self-contained file: you can mail it or keep it in CI.`,
 func writeReport(dir, out string) (string, error) {
 	path := cmp.Or(out, filepath.Join(dir, htmlpage.File))
 	if st, err := os.Stat(out); err == nil && st.IsDir() {
-		return "", tryNext("--out "+out+" is a directory", typed("report", dir, "--out", filepath.Join(out, htmlpage.File)))
+		file := filepath.Join(out, htmlpage.File)
+		return "", tryNext("--out "+out+" is a directory", typed("report", dir, "--out", file))
 	}
 	err := htmlpage.Write(dir, path)
 	e, ok := errors.AsType[*fs.PathError](err)
