@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
@@ -181,19 +180,6 @@ func (s *Scenario) toolProblems() (out []problem) {
 			out = append(out, problem{
 				path: fmt.Sprintf("timeline.fixes[%d]", i), msg: f.Kind + " cannot change the load of workload.command",
 			})
-		}
-	}
-	for i, e := range s.Expect {
-		sentence, err := expect.Parse(e.Text)
-		p := problem{path: fmt.Sprintf("expect[%d]", i)}
-		switch {
-		case err != nil:
-		case sentence.Check == expect.Linearizable || sentence.Check == expect.Durable:
-			p.msg = "consistency and durability are not checked with workload.command: its keys and values are unknown"
-			p.hint = "verify the data with checks: [{command: …}], or use target.client"
-		}
-		if p.msg != "" {
-			out = append(out, p)
 		}
 	}
 	return out

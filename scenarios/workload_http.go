@@ -10,7 +10,6 @@ import (
 	"strings"
 	"unicode"
 
-	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
@@ -174,7 +173,7 @@ func requestName(method, path string) string {
 
 func (r Request) weight() float64 { return *cmp.Or(r.Weight, new(1.0)) }
 
-// withHTTPDefaults derives the mix of an HTTP load from the weights, and spreads its clients over nodes without a leader.
+// withHTTPDefaults derives the mix from the weights, and spreads the clients over nodes without a leader.
 func (s Scenario) withHTTPDefaults() Scenario {
 	w := &s.Workload
 	if w.Kind != plan.HTTPKind {
@@ -234,21 +233,6 @@ func (w *Workload) httpProblems() (out []problem) {
 	}
 	if sum == 0 && out == nil {
 		return []problem{{path: "workload.requests", msg: "every weight is 0", hint: "give a request weight: 1"}}
-	}
-	return out
-}
-
-// httpExpectProblems refuses the expectations that need keys and values.
-func (s *Scenario) httpExpectProblems() (out []problem) {
-	for i, e := range s.Expect {
-		sentence, err := expect.Parse(e.Text)
-		if err == nil && (sentence.Check == expect.Linearizable || sentence.Check == expect.Durable) {
-			out = append(out, problem{
-				path: fmt.Sprintf("expect[%d]", i),
-				msg:  "consistency and durability are not checked with an HTTP load: it checks status codes, not data",
-				hint: "verify the data with checks: [{command: …}], or use target.client",
-			})
-		}
 	}
 	return out
 }

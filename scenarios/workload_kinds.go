@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"brownout/internal/analysis/expect"
 	"brownout/internal/history"
 	"brownout/internal/plan"
 	"brownout/internal/target"
@@ -56,6 +57,7 @@ func (s *Scenario) kindProblems() (out []problem) {
 	for _, name := range slices.Sorted(maps.Keys(w.Settings)) {
 		out = append(out, settingProblems(row, name, w.Settings[name])...)
 	}
+	out = append(out, s.unkeyedProblems()...)
 	if s.ClusterOnly || !w.Source().Adjustable {
 		return out
 	}
@@ -63,7 +65,7 @@ func (s *Scenario) kindProblems() (out []problem) {
 		out = append(out, problem{path: "workload.keys.preload", msg: "the workload " + row.Name + " has no preload"})
 	}
 	if w.Kind == plan.HTTPKind {
-		return append(out, s.httpExpectProblems()...) // httpEntryProblems checks the target
+		return out // httpEntryProblems checks the target
 	}
 	k, known := target.Named(s.Target.protocol())
 	if !known || k.Name == program.Kind.Name { // a client program receives every operation
@@ -80,6 +82,29 @@ func (s *Scenario) kindProblems() (out []problem) {
 			out = append(out, problem{
 				path: "workload.mix." + op, msg: fmt.Sprintf("%s does not support the operation %s", k.Name, op),
 				hint: supporters(func(d target.Def) []string { return d.Operations }, op), needs: []string{"target"},
+			})
+		}
+	}
+	return out
+}
+
+// unkeyedProblems refuses the expectations that need keys and values, if the load has none.
+func (s *Scenario) unkeyedProblems() (out []problem) {
+	source := s.Workload.Source()
+	if source.Keyed {
+		return nil
+	}
+	why := "workload.command: its keys and values are unknown"
+	if source.Adjustable {
+		why = "an HTTP load: it checks status codes, not data"
+	}
+	for i, e := range s.Expect {
+		sentence, err := expect.Parse(e.Text)
+		if err == nil && (sentence.Check == expect.Linearizable || sentence.Check == expect.Durable) {
+			out = append(out, problem{
+				path: fmt.Sprintf("expect[%d]", i),
+				msg:  "consistency and durability are not checked with " + why,
+				hint: "verify the data with checks: [{command: …}], or use target.client",
 			})
 		}
 	}

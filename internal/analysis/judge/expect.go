@@ -61,7 +61,7 @@ func (j *judgement) named(p expectation) (run.Expectation, bool) {
 	workload := j.rec.workloadName()
 	name := p.CheckName(workload)
 	_, registers := j.rec.checker.(keyValue)
-	if name == "" || p.Check != expect.Named && (registers || j.rec.plan.Load.Tool != nil) {
+	if name == "" || p.Check != expect.Named && (registers || !j.rec.plan.Load.Source().Keyed) {
 		return run.Expectation{}, false
 	}
 	e := expect.EvalCheck(name, j.res.Checks)

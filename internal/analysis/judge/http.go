@@ -28,7 +28,7 @@ func (t *requestTally) stopped() bool {
 }
 
 // httpProgress reports a request that never succeeded, or not at the end. Each counts by itself, since a static page
-// says nothing about a checkout. It never finds a hang: the probe after the run decides whether the application recovers.
+// says nothing about a checkout. It never finds a hang: the probe after the run decides that.
 func (rec *record) httpProgress(faults []run.Fault) run.Progress {
 	tallies := rec.tallyRequests(rec.quiet(faults))
 	anyOK := rec.find(always, func(o *history.Op) bool { return o.Outcome == history.OK }) != nil

@@ -108,7 +108,8 @@ func isLatency(name string) bool { return strings.HasPrefix(name, "latency") }
 
 // notMean matches the end of the label of a latency that is no mean, as in "lat (ms,95%): " and "stats.p99_ms".
 var notMean = sync.OnceValue(func() *regexp.Regexp {
-	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
+	return regexp.MustCompile(`(?i)(?:^|[^a-z0-9])` +
+		`(?:p\(?\d\d[\d.]*|(?:50|75|9\d)[\d.]*(?:%|th)|percentile|med|median|max|min)` +
 		`(?:[ _(]*(?:percentile|latency|[mun]?s(?:ec)?))*[ )"\]:=]*$`)
 })
 
