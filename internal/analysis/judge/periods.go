@@ -2,7 +2,6 @@ package judge
 
 import (
 	"cmp"
-	"strings"
 
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
@@ -66,8 +65,8 @@ func (rec *record) addPlanned(faults []run.Fault) {
 	for i, p := range rec.plan.Faults {
 		f := &faults[i]
 		f.Selector = cmp.Or(p.On, p.Split)
-		if p.From+p.To != "" {
-			f.Selector = strings.TrimSpace(p.From + " → " + p.To)
+		if p.From != "" && p.To != "" {
+			f.Selector = p.From + " → " + p.To
 		}
 		if p.When == nil {
 			f.At = new(int64(p.Start) - origin)

@@ -178,7 +178,7 @@ func (s *screen) closing() {
 		}
 		s.labelled("Recovery", text, s.rowsUntil(clippedNotes, 4))
 	}
-	s.labelled("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowsUntil(clippedNotes, 2))
+	s.labelled("Diagnosis", briefDiagnosis(r.Diagnosis), s.rowsUntil(foldedEntries, 2))
 	if st := r.Stopped; st != nil {
 		s.labelled("Run", "stopped at "+At(st.Returned+st.StoppedIn)+"; --on-violation continue finishes it", anyRows)
 	}
