@@ -18,6 +18,8 @@ const (
 	recordTime = 3 * time.Second
 	// maintenanceTime is the time for each of the default actions.
 	maintenanceTime = 700 * time.Millisecond
+	// toolRestart is the longest pause before a load tool that has lost its connection is started again.
+	toolRestart = time.Second
 )
 
 var maintenance = []string{plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment}
@@ -77,6 +79,9 @@ func (t *Tester) takeRecording(ctx context.Context, b batch, r hunt.Round, o hun
 		causes = append(causes, c)
 	}
 	t.Report.Settle = coarse(recoveryTime(o.Events))
+	if !t.Like.Load.Adjustable {
+		t.Report.Settle += toolRestart
+	}
 	err := t.learn(r, o, causes)
 	if err == nil && len(t.Report.Kinds) == 0 {
 		err = fmt.Errorf("the store performed no file operation in its data directory; see the run in %s", r.Dir)

@@ -40,6 +40,8 @@ func (h *Hunter) session(number int, left time.Duration, played Coverage) Sessio
 	for len(plans) > 1 && s.Length() > left {
 		last := len(plans) - 1
 		if plans[last].Cell == blackout && like.keepsBlackout() {
+			// The default model comes first: a POSIX compliance gap would hide whether the data survive.
+			plans[last].Faults = withDefaultNames(plans[last].Faults)
 			last--
 		}
 		plans = slices.Delete(plans, last, last+1)

@@ -48,7 +48,8 @@ func TestAShortHuntOfServicesEndsWithAPowerLoss(t *testing.T) {
 	h := Hunter{Generator: NewGenerator(1, services.Layout(), anything)}
 	h.Like = CaseOf(&plan.Plan{Target: services}, 0)
 	s := h.session(0, 40*time.Second, Coverage{})
-	if len(s.Plans) < 2 || s.Plans[len(s.Plans)-1].Cell != blackout || s.Length() > 40*time.Second {
+	last := s.Plans[len(s.Plans)-1]
+	if len(s.Plans) < 2 || last.Cell != blackout || last.Faults[0].Strict() || s.Length() > 40*time.Second {
 		t.Errorf("%v: %v", s.Length(), s.Faults)
 	}
 }
