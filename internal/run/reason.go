@@ -43,7 +43,7 @@ const (
 	NothingSeen     Reason = "nothing_observed"
 	TooLittle       Reason = "too_little_observed" // too little data for an expectation
 	SetupFailed     Reason = "setup_failed"        // an init or setup step of the scenario failed
-	LoginRefused    Reason = "login_refused"       // a node refused the login or a certificate, or its own does not verify
+	LoginRefused    Reason = "login_refused"       // a login or a certificate was refused
 	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
 	RequestFailing  Reason = "request_failing"     // a request of an HTTP load never succeeded, or not at the end
 	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
