@@ -26,7 +26,7 @@ const maxAudits = 64
 // A DurabilityResult compares acknowledged writes with the audit reads and the final reads.
 type DurabilityResult struct {
 	Verdict      Verdict // OK, Lost or Unknown
-	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged
+	Acknowledged int     // puts, swapped cas, appends and deletes that were acknowledged, or read and then lost
 	Lost         []LostWrite
 	Unlisted     int    // lost writes beyond the 50 000 that Lost lists
 	Why          string // reason for Unknown
@@ -205,6 +205,9 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 			d.audited[x.ID] = true
 		}
 		told[x.ID] = true
+		if !x.completed() { // a read confirmed it in place of a reply
+			d.res.Acknowledged++
+		}
 		if d.res.Unlisted > 0 && x.Key >= d.res.Lost[maxLost-1].Key {
 			d.res.Unlisted++
 		} else {

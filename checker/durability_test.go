@@ -88,3 +88,10 @@ func TestLossesAreTold(t *testing.T) {
 		}
 	}
 }
+
+func TestNoMoreWritesAreLostThanWereAcknowledged(t *testing.T) {
+	h := with().put("u", 0, 1).unknown().get("u", 2, 3).put("a", 4, 5).get("-", 9, 10).final()
+	if d := Durability(h.ops); len(d.Lost) != 2 || d.Acknowledged != 2 {
+		t.Errorf("%d of %d writes lost, want 2 of 2", len(d.Lost), d.Acknowledged)
+	}
+}
