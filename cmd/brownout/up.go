@@ -33,7 +33,8 @@ The file needs no timeline: only its target, network, workload and seed are used
 The cluster runs in the background until "brownout down".
 
 For "brownout diagnose --live", brownout samples the nodes and sends 40 small requests
-per second with the workload's operations on the keys k0 to k3. Without a client, it watches
+per second with the workload's operations, on the keys bo-probe-1 to bo-probe-4
+(k0 to k3 for workloads other than kv). Without a client, it watches
 your own requests from "brownout enter client" instead. --measure=false turns all of this off.`,
 		Example: `  brownout up
   brownout up --target etcd --nodes 5

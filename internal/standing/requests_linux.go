@@ -1,6 +1,7 @@
 package standing
 
 import (
+	"cmp"
 	"context"
 	"net/netip"
 	"strconv"
@@ -23,7 +24,7 @@ const (
 	askEvery  = 25 * time.Millisecond // the operations take turns
 	askers    = 8                     // clients, each with its share: one that waits holds up no other
 	askWithin = time.Second
-	askKeys   = 4 // the first keys of the load
+	askKeys   = 4
 )
 
 // A prober measures a long-running cluster's latency. It sends requests, or if the target has no client, it watches
@@ -111,7 +112,7 @@ func (w *prober) askAs(
 			return
 		case <-timer.C:
 		}
-		key := "k" + strconv.Itoa(n/len(kinds)%min(askKeys, of.load.Keys))
+		key := probeKey(of.load, n/len(kinds))
 		req := of.workload.Probe(n, kinds[n%len(kinds)], key)
 		bounded, cancel := context.WithTimeout(ctx, askWithin)
 		call := w.clock.Now()
@@ -126,4 +127,13 @@ func (w *prober) askAs(
 		}
 		emit(op)
 	}
+}
+
+// probeKey returns the key of probe number n. A key-value store takes any key, so there the probes stay clear of the
+// user's data. Other systems may have only the streams or paths that the workload declares.
+func probeKey(l plan.Load, n int) string {
+	if cmp.Or(l.Kind, catalog.Default) == catalog.Default {
+		return "bo-probe-" + strconv.Itoa(n%askKeys+1)
+	}
+	return "k" + strconv.Itoa(n%min(askKeys, l.Keys))
 }
