@@ -296,14 +296,14 @@ func TestAnInterruptHealsAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newStage()
 		ctx, cancel := context.WithCancel(t.Context())
-		time.AfterFunc(2*s1, cancel)
+		time.AfterFunc(3*s1/2, cancel) // no timer of the nemesis is due then
 		tape, err := play(t, s, ctx,
 			plan.Fault{ID: "f1", Kind: "disk.delay", On: "n1", Start: s1, End: 60 * s1},
 			plan.Fault{ID: "f2", Kind: "disk.delay", On: "n2", Start: 30 * s1, End: 60 * s1})
 		if !errors.Is(err, context.Canceled) {
 			t.Errorf("Play = %v", err)
 		}
-		same(t, "events of f1", tape.words("f1"), []string{"1s fired n1", "2s measured yes", "2s healed", "2s verified yes"})
+		same(t, "events of f1", tape.words("f1"), []string{"1s fired n1", "1.5s measured yes", "1.5s healed", "1.5s verified yes"})
 		same(t, "events of f2", tape.words("f2"), nil)
 	})
 }
