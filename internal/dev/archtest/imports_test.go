@@ -95,6 +95,7 @@ var allowed = map[[2]string]string{
 	{"scenarios/scenariotest", "internal/report/text"}:    "it prints them",
 	{"internal/run", "internal/escape/secret"}:            "its files are masked as they are written",
 	{"internal/plan", "internal/selector"}:                "selectors are validated against its list of nodes",
+	{"internal/plan", "internal/nearest"}:                 "through selector, for its hints",
 	{"internal/plan", "internal/quantity"}:                "a load entry prints its rate and sizes",
 	// Which of the target's shards a key belongs to is arithmetic that the target,
 	// its clients and its judges must do alike.

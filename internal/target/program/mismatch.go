@@ -9,6 +9,9 @@ import (
 	"brownout/internal/plan"
 )
 
+// Names of the probes.
+const readyProbe, leaderProbe = "ready", "leader"
+
 // follows are the answers by which a node reports that it does not lead, or knows no leader.
 var follows = []string{
 	"", "follower", "slave", "replica", "standby", "secondary", "candidate", "learner", "observer", "following",

@@ -20,9 +20,6 @@ import (
 	"brownout/internal/target/inside"
 )
 
-// Names of the probes.
-const readyProbe, leaderProbe = "ready", "leader"
-
 // Ready implements [cluster.Prober].
 func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
 
