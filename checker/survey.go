@@ -180,7 +180,7 @@ func chunks(p *history.Part, n int) iter.Seq[[]history.Op] {
 		left := p.Len()
 		for o := range p.Ops() {
 			ops = append(ops, *o)
-			left = left - 1
+			left--
 			if len(ops) == n || left == 0 {
 				if !yield(ops) {
 					return

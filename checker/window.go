@@ -77,7 +77,7 @@ func (w *window) slide(ctx context.Context, p *history.Part) answer {
 		case a.verdict == Illegal:
 		case horizon == never:
 			a.pruned = r.dropped
-			a.bounded = a.bounded + r.bounded
+			a.bounded += r.bounded
 		default:
 			a.bounded += w.advance(e, held)
 		}

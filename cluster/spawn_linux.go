@@ -161,8 +161,8 @@ func shiftClocks(offset time.Duration) error {
 	sec := int64(offset / time.Second)
 	nsec := int64(offset % time.Second)
 	if nsec < 0 {
-		sec = sec - 1
-		nsec = nsec + int64(time.Second)
+		sec--
+		nsec += int64(time.Second)
 	}
 	text := fmt.Sprintf("monotonic %d %d\nboottime %d %d\n", sec, nsec, sec, nsec)
 	if err := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); err != nil {

@@ -129,8 +129,8 @@ func (c *copier) copy(from, to string) error {
 	if err != nil || slices.Contains(c.omit, from) {
 		return err
 	}
-	c.files = c.files + 1
-	c.bytes = c.bytes + st.Size()
+	c.files++
+	c.bytes += st.Size()
 	if c.bounded && (c.files > maxBindFiles || c.bytes > maxBindBytes) {
 		return fmt.Errorf("each node gets a copy of a bind mount, and this one exceeds %d GiB or %d files at %s; "+
 			"mount a smaller directory, or put the files into the image", maxBindBytes>>30, maxBindFiles, from)

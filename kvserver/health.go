@@ -42,8 +42,8 @@ func (h *health) report(probe transport.Probe) (out transport.Health) {
 	}
 	for _, g := range h.s.groups {
 		m := g.store.meter
-		out.Appends = out.Appends + m.appends.Load()
-		out.AppendTime = out.AppendTime + time.Duration(m.appendNS.Load())
+		out.Appends += m.appends.Load()
+		out.AppendTime += time.Duration(m.appendNS.Load())
 		out.Appending = max(out.Appending, m.appending())
 		_, leads := g.reads.leads()
 		out.Shards = append(out.Shards, transport.ShardHealth{LastIndex: g.raft.LastIndex(), Leads: leads})

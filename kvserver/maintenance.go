@@ -28,8 +28,8 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		out.SnapshotIndex = out.SnapshotIndex + snapshot
-		out.FirstIndex = out.FirstIndex + first
+		out.SnapshotIndex += snapshot
+		out.FirstIndex += first
 		if g.store.file == nil {
 			continue
 		}

@@ -148,17 +148,17 @@ func (s *server) metrics() Metrics {
 		rtt = append(rtt, &g.trans.rtt)
 		ahead, asked := g.trans.SentAhead()
 		one := ShardMetrics{Entries: g.writes.entries.Load(), EntryCommands: g.writes.commands.Load(), Queued: g.writes.waiting()}
-		m.Entries = m.Entries + one.Entries
-		m.EntryCommands = m.EntryCommands + one.EntryCommands
-		m.Queued = m.Queued + one.Queued
-		m.StoreEntries = m.StoreEntries + g.store.meter.entries.Load()
-		m.StoreBytes = m.StoreBytes + g.store.meter.bytes.Load()
-		m.ReadsConfirmed = m.ReadsConfirmed + g.reads.confirmed.Load()
-		m.ReadRounds = m.ReadRounds + g.reads.rounds.Load()
-		m.PeerRPCs = m.PeerRPCs + g.trans.rpcs.Load()
-		m.PeerFailed = m.PeerFailed + g.trans.failed.Load()
-		m.SentAhead = m.SentAhead + ahead
-		m.AheadAsked = m.AheadAsked + asked
+		m.Entries += one.Entries
+		m.EntryCommands += one.EntryCommands
+		m.Queued += one.Queued
+		m.StoreEntries += g.store.meter.entries.Load()
+		m.StoreBytes += g.store.meter.bytes.Load()
+		m.ReadsConfirmed += g.reads.confirmed.Load()
+		m.ReadRounds += g.reads.rounds.Load()
+		m.PeerRPCs += g.trans.rpcs.Load()
+		m.PeerFailed += g.trans.failed.Load()
+		m.SentAhead += ahead
+		m.AheadAsked += asked
 		if len(s.groups) == 1 {
 			break
 		}

@@ -70,9 +70,9 @@ func (s *server) status() Status {
 		one := ShardStatus{Shard: i, GroupStatus: g.status()}
 		one.FirstSlot, one.LastSlot = slots.Range(i, len(s.groups))
 		st.Shards = append(st.Shards, one)
-		st.Keys = st.Keys + one.Keys
-		st.Won = st.Won + one.Won
-		st.Lost = st.Lost + one.Lost
+		st.Keys += one.Keys
+		st.Won += one.Won
+		st.Lost += one.Lost
 	}
 	return st
 }

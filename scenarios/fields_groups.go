@@ -105,7 +105,7 @@ func (t *Target) readGroups(n *yamldoc.Node) (field string, err error) {
 		}
 		t.Groups = append(t.Groups, g)
 		inherited = inherited || e.Value.Entry("nodes") == nil
-		all = all + g.Count
+		all += g.Count
 		if g.Serves {
 			replicas += g.Count
 		}

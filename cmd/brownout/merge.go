@@ -189,7 +189,7 @@ func mergeTests(o *output, dirs []string, opt mergeOptions) error {
 	took := time.Duration(0)
 	for _, one := range all {
 		t.width = max(t.width, len(one.Scenario))
-		took = took + one.Took
+		took += one.Took
 	}
 	for _, one := range all {
 		fmt.Fprint(t.out, line(one, t.width))

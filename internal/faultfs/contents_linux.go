@@ -331,7 +331,7 @@ func writeFull(fd int, b []byte, off int64) error {
 			return err
 		}
 		b = b[n:]
-		off = off + int64(n)
+		off += int64(n)
 	}
 	return nil
 }

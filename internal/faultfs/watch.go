@@ -49,7 +49,7 @@ const (
 )
 
 func (t *Tally) add(now int64) {
-	t.Count = t.Count + 1
+	t.Count++
 	t.Last = now
 	if n := len(t.Again); n < againMost && now-t.First >= againAfter && (n == 0 || now-t.Again[n-1] >= againAfter) {
 		t.Again = append(t.Again, now)

@@ -196,7 +196,7 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
 		err = in.Decode(&data)
 		op.Data = data
-		d.pos = d.pos + int(in.InputOffset())
+		d.pos += int(in.InputOffset())
 	}
 	return err
 }

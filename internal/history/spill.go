@@ -41,7 +41,7 @@ func (s *spill) put(b []byte) extent {
 		s.refused = true
 	}
 	s.memory = append(s.memory, slices.Clone(b))
-	s.held = s.held + len(b)
+	s.held += len(b)
 	return extent{^int64(len(s.memory) - 1), len(b)}
 }
 

@@ -78,7 +78,7 @@ func (t *partition) add(to *spill, op *Op, position int) {
 	if p.delta.err != was.err {
 		p.delta.err = strings.Clone(op.Error)
 	}
-	p.n = p.n + 1
+	p.n++
 	p.last = position
 	p.mixed = p.mixed || op.Key != p.key
 }

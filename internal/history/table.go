@@ -198,9 +198,9 @@ func (r *rowReader) next(op *Op) {
 		took = narrow(b[16:])
 		r.at += 1 + len(b)
 	}
-	op.ID = op.ID + id
+	op.ID += id
 	op.Client = int(client)
-	op.Due = op.Due + due
+	op.Due += due
 	op.Call = op.Due + wait
 	op.Return = op.Due + wait + took
 	op.Swapped = head&rowSwapped != 0

@@ -49,8 +49,8 @@ func (p *Plan) Space() Space {
 		keys = float64(l.Keys)
 		loaded := keys * float64(l.ValueSize+entryOverhead)
 		state = max(state, loaded)
-		written = written + loaded
-		s.Ops = s.Ops + keys
+		written += loaded
+		s.Ops += keys
 	}
 	s.History = (s.Ops + keys) * historyPerOp // with the final reads
 	boxes := 0
@@ -88,9 +88,9 @@ func (l Load) volume(length time.Duration) (ops, writes, written float64, guesse
 				size += e.Severity * (float64(e.ValueSize) - size)
 			}
 		}
-		ops = ops + n
-		writes = writes + n*share
-		written = written + n*share*(size+entryOverhead)
+		ops += n
+		writes += n*share
+		written += n*share*(size+entryOverhead)
 	}
 	return ops, writes, written, guessed
 }

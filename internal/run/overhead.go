@@ -52,7 +52,7 @@ func (p *OverheadParts) All() []OverheadPart {
 
 // Sub returns the overhead between an earlier cumulative reading and o, with its sum and ratio.
 func (o Overhead) Sub(earlier Overhead) Overhead {
-	o.For = o.For - earlier.For
+	o.For -= earlier.For
 	o.Nodes = max(o.Nodes-earlier.Nodes, 0)
 	o.Faults = max(o.Faults-earlier.Faults, 0)
 	o.Testbed = 0

@@ -141,8 +141,8 @@ func Capture(ctx context.Context, info Info, a, b string, w io.Writer) (got Capt
 			if err == nil {
 				err = file.Write(p)
 			}
-			got.Frames = got.Frames + 1
-			got.Bytes = got.Bytes + p.Length
+			got.Frames++
+			got.Bytes += p.Length
 		}
 		if err != nil {
 			return got, err

@@ -132,8 +132,8 @@ func usable(st proc.Host) (sum proc.CPU) {
 	for _, i := range proc.AllowedCPUs() {
 		if i < len(st.PerCPU) {
 			c := st.PerCPU[i]
-			sum.User = sum.User + c.Busy()
-			sum.Steal = sum.Steal + c.Steal
+			sum.User += c.Busy()
+			sum.Steal += c.Steal
 			sum.Idle = sum.Idle + c.Idle + c.IOWait
 		}
 	}

@@ -154,7 +154,7 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 	for name, n := range from {
 		if isFsyncBucket(name, n) {
 			now.counts[name] = n
-			now.total = now.total + n
+			now.total += n
 		}
 	}
 	for name, n := range now.counts {

@@ -232,7 +232,7 @@ func (p *processes) lookAtThreads(stopped bool) {
 			busiest.Wait = waited / rounds
 		}
 		if ran > 0 && p.collects(t) {
-			p.gc = p.gc + ran
+			p.gc += ran
 			p.hasGC = true
 		}
 		t.lookedAt = p.round

@@ -237,7 +237,7 @@ func (r *Recorder) flush(lost uint64) bool {
 		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
 	}
 	r.held = r.held + uint64(len(r.spare)) + lost
-	r.pending = r.pending + int64(len(r.spare))
+	r.pending += int64(len(r.spare))
 	if len(r.out) == 0 {
 		return true
 	}
@@ -250,7 +250,7 @@ func (r *Recorder) flush(lost uint64) bool {
 	}
 	r.out = r.out[:0]
 	r.held = 0
-	r.records = r.records + r.pending
+	r.records += r.pending
 	r.pending = 0
 	if r.size <= r.most {
 		return true

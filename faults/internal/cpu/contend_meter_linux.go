@@ -202,7 +202,7 @@ func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
 	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
-		sum = sum - used
+		sum -= used
 		err = cmp.Or(err, e)
 	}
 	return sum, err
@@ -286,7 +286,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		had := taken
 		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
 			had = m.ours[i]
-			missing = missing + taken/float64(len(m.nodes))
+			missing += taken/float64(len(m.nodes))
 		}
 		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
 		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen

@@ -158,8 +158,8 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	frozen := m.lookFrozen(ctx)
 	for i, n := range m.nodes {
 		c, err := count(n)
-		c.periods = c.periods + frozen[i].looks
-		c.throttled = c.throttled + frozen[i].yes
+		c.periods += frozen[i].looks
+		c.throttled += frozen[i].yes
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -211,8 +211,8 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		used += share / float64(len(m.nodes))
 		nodeThrottled := b.throttled - a.throttled
 		nodePeriods := b.periods - a.periods
-		throttled = throttled + nodeThrottled
-		periods = periods + nodePeriods
+		throttled += nodeThrottled
+		periods += nodePeriods
 		stalled = stalled + b.stalled - a.stalled
 		busy := nodePeriods >= busyPeriods && float64(nodeThrottled) >= busyShare*float64(nodePeriods)
 		best := s.percent

@@ -210,8 +210,8 @@ func (m *diskContendMeter) account() (sum float64, pids int, err error) {
 			if err != nil {
 				return 0, 0, err
 			}
-			sum = sum + float64(io.WriteBytes)
-			pids = pids + 1
+			sum += float64(io.WriteBytes)
+			pids++
 		}
 	}
 	return sum, pids, nil
@@ -231,7 +231,7 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	}
 	m.looks.Add(from, now)
 	m.wrote = m.wrote + after - before
-	m.looked = m.looked + now.Sub(from)
+	m.looked += now.Sub(from)
 	rate := m.wrote / m.block / m.looked.Seconds() / float64(len(m.nodes))
 	var all []time.Duration
 	for _, p := range m.probers {

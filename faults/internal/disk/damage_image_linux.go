@@ -56,7 +56,7 @@ func readImage(data fs.FS, glob string) (image, error) {
 			for block := range slices.Chunk(buf[:n], damageBlock) {
 				if !bytes.Equal(block, zeros[:len(block)]) {
 					c.blocks[c.size] = bytes.Clone(block)
-					total = total + len(block)
+					total += len(block)
 				}
 				c.size += int64(len(block))
 			}

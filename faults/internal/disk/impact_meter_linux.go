@@ -44,9 +44,9 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 	trapped, err := n.TrapStats(ctx)
 	for op, o := range trapped {
 		sum := out[op]
-		sum.N = sum.N + o.N
-		sum.Held = sum.Held + o.Held
-		sum.Failed = sum.Failed + o.Failed
+		sum.N += o.N
+		sum.Held += o.Held
+		sum.Failed += o.Failed
 		out[op] = sum
 	}
 	return out, err
@@ -88,8 +88,8 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	cause := run.NotCalled
 	for _, n := range m.nodes {
 		ops, hits := now[n.Name()].since(m.before[n.Name()], m.kind, m.op, n.Block() != "")
-		did = did + ops
-		hit = hit + hits
+		did += ops
+		hit += hits
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
 			cause = run.NotReached
 		}

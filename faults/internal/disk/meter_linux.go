@@ -306,8 +306,8 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 				hit++
 			}
 		}
-		hits = hits + hit
-		n = n + len(seen)
+		hits += hit
+		n += len(seen)
 		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
 			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
 				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(on))

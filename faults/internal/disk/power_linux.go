@@ -554,9 +554,9 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		if err != nil {
 			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
 		}
-		all.synced = all.synced + r.synced
-		all.lost = all.lost + r.lost
-		all.kept = all.kept + r.kept
+		all.synced += r.synced
+		all.lost += r.lost
+		all.kept += r.kept
 		all.prefix = r.prefix
 		all.cut = r.cut
 		name := w.n.Name()

@@ -183,8 +183,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		if each < limit {
 			extra = got // the flood and those before it share what there is
 		}
-		goodput = goodput + extra
-		asked = asked + want
+		goodput += extra
+		asked += want
 		if extra < (1-floodShare)*want {
 			bad = append(bad, fmt.Sprintf("%s received %s of flood traffic (expected %s)", p.name, fault.Rate(extra),
 				fault.Rate(want)))
@@ -195,8 +195,8 @@ func (m *floodMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	for i := range m.links {
 		seen := m.probes.look(i, m.looks, time.Second/2)
 		s := shareOf(seen, (*datagram).lost)
-		gone.k = gone.k + s.k
-		gone.n = gone.n + s.n
+		gone.k += s.k
+		gone.n += s.n
 		late = append(late, beyond(delays(seen), stats.Quantile(m.base[i], 0.5))...)
 	}
 	values := map[string]any{

@@ -229,8 +229,8 @@ func (m *halfOpenMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 	var udp share
 	for i := range m.probes.links {
 		s := shareOf(m.untouched(i, arriveBy), func(p *datagram) bool { return !p.lost() })
-		udp.k = udp.k + s.k
-		udp.n = udp.n + s.n
+		udp.k += s.k
+		udp.n += s.n
 	}
 	if udp.n > 0 && udp.of() < halfPasses {
 		bad = append(bad, fmt.Sprintf("only %d of %d UDP probes arrived, so more than TCP is affected", udp.k, udp.n))

@@ -394,8 +394,8 @@ func (m *delayMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		seen := m.probes.look(i, m.looks, m.law(with.all)(0.999)+arriveBy)
 		extra := m.own(i, delays(seen))
 		lost := share{len(seen) - len(extra), len(seen)}
-		gone.k = gone.k + lost.k
-		gone.n = gone.n + lost.n
+		gone.k += lost.k
+		gone.n += lost.n
 		sum = append(sum, extra...)
 		switch {
 		case len(m.base[i]) == 0:
@@ -587,8 +587,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 			}
 			seen := m.untouched(i, patience)
 			came := len(delays(seen))
-			pass = pass + came
-			passN = passN + len(seen)
+			pass += came
+			passN += len(seen)
 			if lost := len(seen) - came; lost > delayProbes && float64(came) < passes*float64(len(seen)) {
 				bad = append(bad, fmt.Sprintf("%s should be unaffected, but lost %d of %d probes", l, len(seen)-came,
 					len(seen)))
@@ -597,8 +597,8 @@ func (m *partitionMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 		}
 		seen := m.probes.look(i, m.looks, patience)
 		came := len(delays(seen))
-		n = n + len(seen)
-		through = through + came
+		n += len(seen)
+		through += came
 		switch {
 		case came > 0:
 			bad = append(bad, fmt.Sprintf("%s: %d of %d probes arrived", l, came, len(seen)))

@@ -118,8 +118,8 @@ func (p *prober) settle(ctx context.Context) {
 		came := 0
 		all := 0
 		for _, ps := range p.sent {
-			came = came + len(delays(ps))
-			all = all + len(ps)
+			came += len(delays(ps))
+			all += len(ps)
 		}
 		p.mu.Unlock()
 		if came == all {
@@ -190,7 +190,7 @@ func (x *Path) stream(ctx context.Context, at endpoints, l fault.Link, length ti
 		n, err := far.Read(buf)
 		now := time.Now()
 		if n > 0 && !first.IsZero() {
-			bytes = bytes + int64(n)
+			bytes += int64(n)
 			last = now
 		}
 		if n > 0 && first.IsZero() && now.After(begin) {

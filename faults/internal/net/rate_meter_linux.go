@@ -244,8 +244,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 		x, y = x+xs[i]/float64(len(xs)), y+ys[i]/float64(len(xs))
 	}
 	for i := range xs {
-		xy = xy + (xs[i]-x)*(ys[i]-y)
-		xx = xx + (xs[i]-x)*(xs[i]-x)
+		xy += (xs[i]-x)*(ys[i]-y)
+		xx += (xs[i]-x)*(xs[i]-x)
 	}
 	return xy / xx, true
 }
@@ -375,7 +375,7 @@ func (m *rateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		start, end, asked := m.b.steady(l, from, to) // others may have come or gone
 		m.with[i].all, _ = m.b.beside(l, asked, wire.Impairment{})
 		got := m.outflowOf(i, fault.Spans{{From: start, To: end}})
-		n = n + got.n
+		n += got.n
 		all = append(all, got.bits)
 		need := min(2*m.limit, (m.before+m.limit)/2)
 		if other := m.with[i].all; got.n == 0 && !end.Equal(to) || other.Partition || other.RateBitsPerSec > 0 && float64(other.RateBitsPerSec) < need {

@@ -236,8 +236,8 @@ func (m *shareMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		s := m.kind.of(seen)
 		e := m.expect(i, s.n)
 		sum = sum.and(all.n, e, s.n)
-		all.k = all.k + s.k
-		all.n = all.n + s.n
+		all.k += s.k
+		all.n += s.n
 		way = append(way, delays(seen)...)
 		damaged += float64(s.n) * m.with[i].all.Corrupt * (1 - e.without)
 		tol := 4*e.err + shareLeast
@@ -328,8 +328,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		_, _, asked := m.b.steady(l, from, from)
 		others, _ := m.b.beside(l, asked, wire.Impairment{})
 		e := m.expectBeside(i, 1, others)
-		with = with + e.with/links
-		without = without + e.without/links
+		with += e.with/links
+		without += e.without/links
 	}
 	need := time.Duration(2 * shareCount / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
 	patience := arriveBy + m.slowest()
@@ -344,8 +344,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			}
 			got := m.kind.of(m.probes.sentIn(i, s.Spans, patience))
 			sum = sum.and(all.n, m.expectBeside(i, got.n, s.with), got.n)
-			all.k = all.k + got.k
-			all.n = all.n + got.n
+			all.k += got.k
+			all.n += got.n
 		}
 	}
 	values := fault.Reading{Values: map[string]any{"percent": 100 * all.of(), "n": all.n}}
@@ -432,12 +432,12 @@ func (m *firstMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		last := -1
 		for j, p := range seen {
 			if p.lost() {
-				lost = lost + 1
+				lost++
 				last = j
 			}
 		}
-		all.k = all.k + lost
-		all.n = all.n + len(seen)
+		all.k += lost
+		all.n += len(seen)
 		switch {
 		case lost == 0:
 			bad = append(bad, fmt.Sprintf("%s: none of %d probes lost", l, len(seen)))

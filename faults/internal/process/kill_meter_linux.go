@@ -201,7 +201,7 @@ func (m *KillMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
-		why = why + quiet
+		why += quiet
 		alive = append(alive, replied...)
 	}
 	if alive != nil {

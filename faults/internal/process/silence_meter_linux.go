@@ -67,7 +67,7 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 				return nil
 			}
 			p.mu.Lock()
-			p.sent = p.sent + 1
+			p.sent++
 			p.answered = p.answered + max(replies, 0)
 			p.mu.Unlock()
 			expired := len(open) - int(synWithin/synEvery)
@@ -115,8 +115,8 @@ func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []
 			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
 				p.w.n.Name(), p.answered, p.sent))
 		}
-		sent = sent + p.sent
-		answered = answered + p.answered
+		sent += p.sent
+		answered += p.answered
 		p.mu.Unlock()
 	}
 	values["syn_n"] = sent

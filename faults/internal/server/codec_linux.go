@@ -45,8 +45,8 @@ func (b *Bench) setCodec(ctx context.Context, node string, asked []kvserver.Code
 		if r.Codec != "" {
 			all.Codec = r.Codec
 		}
-		all.BloatBytes = all.BloatBytes + r.BloatBytes
-		all.Fields = all.Fields + r.Fields
+		all.BloatBytes += r.BloatBytes
+		all.Fields += r.Fields
 	}
 	if err := admin.Tell(ctx, b.Bench, node, "/fault/codec", all); err != nil {
 		return fmt.Errorf("switch the codec of %s: %w", node, err)
@@ -209,12 +209,12 @@ func (m *codecMeter) look(c *codecNode) error {
 		if err != nil {
 			return err
 		}
-		s.entries = s.entries + 1
-		s.commands = s.commands + e.Commands
-		s.bytes = s.bytes + e.Bytes
+		s.entries++
+		s.commands += e.Commands
+		s.bytes += e.Bytes
 		s.codec = e.Codec
-		s.ownBytes = s.ownBytes + own
-		s.askedBytes = s.askedBytes + asked
+		s.ownBytes += own
+		s.askedBytes += asked
 		if e.Codec == c.own.Name && alike(e.Bytes, own) {
 			s.own++
 		}

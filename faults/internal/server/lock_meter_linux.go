@@ -137,8 +137,8 @@ func (m *lockMeter) look(ctx context.Context, from time.Time, was []kvserver.Loc
 func since(now, was kvserver.Locks) kvserver.Locks {
 	less := func(a *kvserver.Latency, b kvserver.Latency) {
 		if b.Count <= a.Count {
-			a.Count = a.Count - b.Count
-			a.SumNS = a.SumNS - b.SumNS
+			a.Count -= b.Count
+			a.SumNS -= b.SumNS
 		}
 	}
 	less(&now.ApplyWait, was.ApplyWait)

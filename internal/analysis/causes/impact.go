@@ -24,10 +24,10 @@ type harm struct {
 }
 
 func (h *harm) add(o harm) {
-	h.ops = h.ops + o.ops
-	h.latency = h.latency + o.latency
-	h.excess = h.excess + o.excess
-	h.weight = h.weight + o.weight
+	h.ops += o.ops
+	h.latency += o.latency
+	h.excess += o.excess
+	h.weight += o.weight
 	h.done = max(h.done, o.done)
 }
 

@@ -57,7 +57,7 @@ func (m *metrics) growth(name string, spans ...Span) (sum float64) {
 func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
 	for _, c := range m.counters[nodeCPU] {
 		used := (c.at(s.To) - c.at(s.From)) / float64(s.length())
-		cpus = cpus + used
+		cpus += used
 		busy = busy || used >= 0.7
 	}
 	host := m.growth(hostCPU, s) / float64(s.length())

@@ -42,7 +42,7 @@ func sampledWork(fsys fs.FS) (all []activity) {
 		names := make([]string, len(workFunctions))
 		for _, s := range sample.On {
 			if kind, name := workIn(s.Frames); kind >= 0 {
-				spent[kind] = spent[kind] + s.NS
+				spent[kind] += s.NS
 				names[kind] = name
 			}
 		}

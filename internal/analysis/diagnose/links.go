@@ -90,7 +90,7 @@ func (p *period) readLinks() map[pair]link {
 		if len(v) > 0 {
 			sorted := slices.Sorted(slices.Values(v))
 			delay := sorted[len(sorted)/10]
-			l.delay = l.delay + delay
+			l.delay += delay
 			l.queue = l.queue + max(0, average(v)-delay)
 		}
 		l.sent += sent
@@ -105,7 +105,7 @@ func (p *period) readLinks() map[pair]link {
 			}
 			segments, _ := p.o.nodes[k.from][own+"_segments"].grown(p.from, p.to)
 			resent, _ := p.o.nodes[k.from][own+"_retrans"].grown(p.from, p.to)
-			l.segments = l.segments + segments
+			l.segments += segments
 			l.resent = l.resent + min(resent, segments)
 		}
 		links[pairOf(k.from, k.to)] = l
@@ -216,7 +216,7 @@ func toCache(w window) reading {
 	}
 	r := delayOf(w.links[pairOf(w.node, cache)], true)
 	stalls := stopped(window{w.period, cache})
-	r.wait = r.wait + stalls.wait
+	r.wait += stalls.wait
 	r.load = max(r.load, stalls.load)
 	r.value = r.wait
 	return r
@@ -234,8 +234,8 @@ func (w window) lossWhereMost(of func(link) (sent, lost float64)) (share, packet
 		all, missing := of(l)
 		for _, end := range k {
 			if k[0] != cache {
-				sent[end] = sent[end] + all
-				lost[end] = lost[end] + missing
+				sent[end] += all
+				lost[end] += missing
 			}
 		}
 	}

@@ -111,14 +111,14 @@ func ranked(v []int64, k int) float64 {
 			v = v[:less]
 		case less > 0:
 			v = v[less:]
-			k = k - less
+			k -= less
 		default: // the pivot is the minimum
 			equal := partition(v, pivot+1)
 			if k < equal {
 				return float64(pivot)
 			}
 			v = v[equal:]
-			k = k - equal
+			k -= equal
 		}
 	}
 	slices.Sort(v)

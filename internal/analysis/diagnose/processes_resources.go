@@ -296,12 +296,12 @@ func (u *usage) network() resource {
 			text += ", and data wait " + timeOf(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= fewestLost {
-			w.cost = w.cost + l.Loss*retransmission
+			w.cost += l.Loss*retransmission
 			w.exceeds = true
 			text += ", and " + percentOf(l.Loss) + " of the segments are lost"
 		}
 		if u.cut(p) {
-			w.cost = w.cost + retransmission
+			w.cost += retransmission
 			w.exceeds = true
 			text = p.Peer + " does not acknowledge data: retransmissions time out"
 		}

@@ -141,8 +141,8 @@ func sum(a, b reading) reading {
 	a.known = a.known || b.known
 	a.sampled = a.sampled || b.sampled
 	a.load = max(a.load, b.load)
-	a.value = a.value + b.value
-	a.busy = a.busy + b.busy
-	a.wait = a.wait + b.wait
+	a.value += b.value
+	a.busy += b.busy
+	a.wait += b.wait
 	return a
 }

@@ -216,7 +216,7 @@ func (s *series) cut(from, to int64) {
 	}
 	for k := range i {
 		s.t[k] = s.t[k] + to - from
-		s.v[k] = s.v[k] + grown
+		s.v[k] += grown
 	}
 	s.t = slices.Delete(s.t, i, j)
 	s.v = slices.Delete(s.v, i, j)

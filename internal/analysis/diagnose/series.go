@@ -96,8 +96,8 @@ func (s *series) burst(from, to int64) float64 {
 	for ; i < len(s.t) && s.t[i-1] < to; i++ {
 		grown := s.v[i] - s.v[i-1]
 		squares += grown * (2*burst + grown)
-		sum = sum + grown
-		burst = burst + grown
+		sum += grown
+		burst += grown
 		if grown < 0.9*float64(s.t[i]-s.t[i-1]) {
 			burst = 0
 		}

@@ -84,7 +84,7 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 		}
 		w := out[m.state]
 		if rise := m.rise(r, before); rise > 0 {
-			w.direct = w.direct + rise
+			w.direct += rise
 			w.load = max(w.load, r.load)
 			w.certain = w.certain || !m.follows && rise > leastWait/2
 			w.unsure = w.unsure || m.follows
@@ -222,7 +222,7 @@ func withoutHostEffects(all []wait, base *account) []wait {
 	for k, w := range all {
 		disk := w.state == run.InDisk && (w.shared || w.node == cause.node && cause.reclaims())
 		if disk || w.state == run.Runnable && cause.floods && !w.imposed {
-			cause.ns = cause.ns + w.ns
+			cause.ns += w.ns
 			cause.load = max(cause.load, w.load)
 			all[k].direct = 0
 		}
@@ -241,7 +241,7 @@ func withoutFollowers(all []wait) (out []wait) {
 	}
 	for i, w := range all {
 		if cause >= 0 && w.follows() && all[cause].ns >= w.ns/4 {
-			all[cause].ns = all[cause].ns + w.ns
+			all[cause].ns += w.ns
 			all[i].direct = 0
 		}
 	}

@@ -53,7 +53,7 @@ func (rec *record) catchUp(s metric.Series, faults []metric.Fault) metric.Readin
 				caught := t == c.at && (v >= c.previous || v >= c.leader)
 				for ; caught && len(c.heals) > 0 && c.heals[0] <= t; c.heals = c.heals[1:] {
 					c.slowest = max(c.slowest, rec.undisturbed(c.heals[0], t))
-					c.n = c.n + 1
+					c.n++
 				}
 			}
 		}

@@ -50,7 +50,7 @@ func appendWithoutNumbers(b []byte, text string) []byte {
 		end := skipDigits(i)
 		if end == i {
 			b = append(b, text[i])
-			i = i + 1
+			i++
 			continue
 		}
 		if end < len(text) && text[end] == '.' && skipDigits(end+1) > end+1 {

@@ -48,7 +48,7 @@ func (rec *record) waiting() []span {
 		slices.Sort(returns)
 		n := min(skip, len(calls))
 		calls = slices.Delete(calls, 0, n)
-		skip = skip - n
+		skip -= n
 		// Call number i makes all clients busy until answer number i-clients+1.
 		n = min(len(calls), len(returns))
 		for i, free := range returns[:n] {

@@ -182,9 +182,9 @@ func (rec *record) verifyEntry(e *run.LoadEntry, load plan.Load, p plan.LoadEntr
 		}
 		second := run.LoadSecond{Start: from, LoadRates: rates(from, to, s.requested, s.offered, s.sent)}
 		e.Seconds = append(e.Seconds, second)
-		requested = requested + s.requested
-		offered = offered + s.offered
-		sent = sent + s.sent
+		requested += s.requested
+		offered += s.offered
+		sent += s.sent
 		if off := math.Abs(s.offered - s.requested); off > 1 { // operations are whole
 			e.Deviation = max(e.Deviation, off/max(s.requested, 1))
 		}

@@ -139,7 +139,7 @@ func (t *tally) add(o *history.Op, d Deadline) {
 		t.unknown++
 	}
 	if o.Kind == history.IntervalMean {
-		t.means = t.means + 1
+		t.means++
 		t.meanSum = t.meanSum + o.Return - o.Due
 		return
 	}

@@ -182,7 +182,7 @@ func (s *silence) call(at int64) {
 	if s.open.Tried == 0 {
 		s.open.Start = at
 	}
-	s.open.Tried = s.open.Tried + 1
+	s.open.Tried++
 	s.tried = true
 }
 

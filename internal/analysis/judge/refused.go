@@ -39,11 +39,11 @@ func (rec *record) refusedWrites() string {
 			onset.lead = lead
 			onset.call = o.Call
 		}
-		writes = writes + 1
-		lead = lead - 1
+		writes++
+		lead--
 		recent = recent << 1
 		if o.Outcome != history.OK {
-			lead = lead + 2
+			lead += 2
 			recent = recent | 1
 		}
 	}

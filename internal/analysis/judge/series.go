@@ -139,9 +139,9 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 		s.changes = append(s.changes, g)
 		return differences(s.Counter, func(from, to int64, by float64) {
 			if s.counts(of, (from+to)/2, from, to) {
-				g.by = g.by + by
+				g.by += by
 				g.ns = g.ns + to - from
-				g.n = g.n + 1
+				g.n++
 			}
 		})
 	}
@@ -152,8 +152,8 @@ func (s *seriesScan) sink(of run.Series, label string) run.Sink {
 		if !s.counts(of, t, t-sampleEvery, t) {
 			return
 		}
-		g.n = g.n + 1
-		g.sum = g.sum + v
+		g.n++
+		g.sum += v
 		g.min = min(g.min, v)
 		g.max = max(g.max, v)
 		g.last = v
@@ -345,9 +345,9 @@ func (s *seriesScan) reading() metric.Reading {
 		if s.Stat == metric.RateOf {
 			by *= 1e9 / float64(s.covered(g))
 		}
-		out.Value = out.Value + by
-		out.N = out.N + g.n
-		all = all + g.n
+		out.Value += by
+		out.N += g.n
+		all += g.n
 		out.Low, out.High = out.Value, out.Value
 	}
 	out.Value = out.Value * s.Scale
@@ -467,8 +467,8 @@ func (h *histogram) reading(s metric.Series) metric.Reading {
 		c := h.counts[b]
 		if !percentile {
 			r.Value = r.Value + at(b, 0.5)*c/n
-			r.Low = r.Low + b.lo*c/n
-			r.High = r.High + b.hi*c/n
+			r.Low += b.lo*c/n
+			r.High += b.hi*c/n
 		} else {
 			below += c
 			if below >= q*n {

@@ -15,8 +15,8 @@ func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes,
 	zero := op.Due - 1 // a time of 0 is none
 	n.zero = due
 	op.Due = 1
-	op.Call = op.Call - zero
-	op.Return = op.Return - zero
+	op.Call -= zero
+	op.Return -= zero
 	n.Ops = []history.Op{op}
 	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err

@@ -66,8 +66,8 @@ func Merge(set shard.Set[Report], dir string) (all Report, err error) {
 	var parts []hunt.Findings
 	for _, p := range set.Parts {
 		r := p.State
-		all.Took = all.Took + r.Took
-		all.Runs = all.Runs + r.Runs
+		all.Took += r.Took
+		all.Runs += r.Runs
 		all.Settle = max(all.Settle, r.Settle)
 		all.FirstStart = cmp.Or(all.FirstStart, r.FirstStart)
 		parts = append(parts, r.Findings)

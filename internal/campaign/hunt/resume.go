@@ -63,8 +63,8 @@ func tallyOf(r Report, cells []Cell) *Tally {
 
 // add adds the counts of a stored report.
 func (t *Tally) add(r Report) {
-	t.Plans = t.Plans + r.Plans
-	t.Compared = t.Compared + r.Compared
+	t.Plans += r.Plans
+	t.Compared += r.Compared
 	t.Triggers = TriggerCount{t.Triggers.Armed + r.Triggers.Armed, t.Triggers.Fired + r.Triggers.Fired}
 	for kind, plans := range r.Workloads {
 		t.Workloads[kind] += plans
@@ -76,8 +76,8 @@ func (t *Tally) add(r Report) {
 	for _, m := range r.Moments {
 		if i := slices.IndexFunc(t.Moments, func(o Met) bool { return o.Moment == m.Moment }); i >= 0 {
 			sum := &t.Moments[i]
-			sum.Plans = sum.Plans + m.Plans
-			sum.Met = sum.Met + m.Met
+			sum.Plans += m.Plans
+			sum.Met += m.Met
 			sum.Known = sum.Known || m.Known
 		}
 	}
@@ -112,8 +112,8 @@ func Merge(set shard.Set[Report], dir string) (Report, error) {
 	for _, p := range set.Parts {
 		r := p.State
 		t.add(r)
-		all.Took = all.Took + r.Took
-		all.Runs = all.Runs + r.Runs
+		all.Took += r.Took
+		all.Runs += r.Runs
 		parts = append(parts, r.Findings)
 		own := slices.Clone(r.Never)
 		for _, c := range r.Covered {

@@ -127,8 +127,8 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 		}
 		if n := cell.safe + cell.unsafe; n > 0 {
 			b.Cells = append(b.Cells, cell)
-			b.Runs = b.Runs + n
-			b.Mixed = b.Mixed + cell.safe
+			b.Runs += n
+			b.Mixed += cell.safe
 		}
 	}
 	wrong := b.Mixed

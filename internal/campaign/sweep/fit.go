@@ -31,10 +31,10 @@ func (l Limit) fit(points []Point) (f line) {
 	trials := 0
 	for _, p := range points {
 		w := weight(p)
-		f.weight = f.weight + w
-		f.x = f.x + w*p.Dose
-		f.y = f.y + w*l.excess(p.Mid)
-		trials = trials + p.N
+		f.weight += w
+		f.x += w*p.Dose
+		f.y += w*l.excess(p.Mid)
+		trials += p.N
 	}
 	f.x, f.y = f.x/f.weight, f.y/f.weight
 	for _, p := range points {

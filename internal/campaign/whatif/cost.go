@@ -80,7 +80,7 @@ func (r *record) perRequest(node, counter string, in []*slice) (float64, bool) {
 	requests := 0
 	for _, s := range in {
 		used, from, to := r.increase(seriesKey{node, run.CgroupSource, counter}, s)
-		sum = sum + used
+		sum += used
 		requests = requests + int(r.completed(from, to))
 	}
 	return sum / float64(max(requests, 1)), requests > 0

@@ -90,14 +90,14 @@ func (t *trial) score(name, culprit, node string, d run.Diagnosis) error {
 	case culprit == "":
 		t.Healthy++
 		if d.Answer != run.None {
-			t.Accused = t.Accused + 1
+			t.Accused++
 			verdict = "WRONG"
 		}
 	case b.Culprit == culprit && strings.Contains(b.Node, node):
-		t.Faulty = t.Faulty + 1
-		t.Right = t.Right + 1
+		t.Faulty++
+		t.Right++
 	default:
-		t.Faulty = t.Faulty + 1
+		t.Faulty++
 		verdict = "WRONG"
 	}
 	fmt.Fprintf(t.Out, "%s  %s: %s\n       %s\n", verdict, t.suite, name, b.Text)

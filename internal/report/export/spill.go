@@ -40,7 +40,7 @@ func (s *spill) add(to *timeSeries, p point) {
 	}
 	to.chunks = append(to.chunks, s.size)
 	to.open = to.open[:0]
-	s.size = s.size + chunkSize
+	s.size += chunkSize
 }
 
 // each calls take for the points of a series, in the order in which they were added.

@@ -56,7 +56,7 @@ func accountCharts(accounts []run.Account) (cells []Cell, charts []Chart) {
 			sum := 0.0
 			for _, state := range run.States {
 				times[n.Node][state][i] = n.Time[state]
-				sum = sum + n.Time[state]
+				sum += n.Time[state]
 				shown[state] = shown[state] || n.Time[state] > 0.001
 			}
 			top = max(top, sum)

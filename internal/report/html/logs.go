@@ -156,8 +156,8 @@ func (l *logs) view(res run.Result, budget int) *logView {
 	}
 	for _, f := range l.files {
 		v.Files = append(v.Files, logFileView{f.name, shown[f], f.total, f.total - f.timed})
-		v.Shown = v.Shown + shown[f]
-		v.Total = v.Total + f.total
+		v.Shown += shown[f]
+		v.Total += f.total
 		v.Timed = v.Timed || f.timed > 0
 		if !slices.Contains(v.Nodes, f.node) {
 			v.Nodes = append(v.Nodes, f.node)

@@ -68,7 +68,7 @@ func Beside(runs []fs.FS) (Charts, []string, error) {
 			}
 		}
 		for _, m := range a.marks() {
-			m.At = m.At - seconds(a.zero)
+			m.At -= seconds(a.zero)
 			m.Text = name + ": " + m.Text
 			data.Marks = append(data.Marks, m)
 		}

@@ -99,7 +99,7 @@ func (t *timeline) late(op *history.Op) bool {
 func (c *tally) time(ns int64) {
 	c.due++
 	c.max = max(c.max, ns)
-	c.total = c.total + ns
+	c.total += ns
 	if c.rows == nil {
 		c.rows = make([]uint32, rowCount)
 	}
@@ -130,7 +130,7 @@ func (c *tally) merge(o *tally) {
 	c.late += o.late
 	c.unknown += o.unknown
 	c.max = max(c.max, o.max)
-	c.total = c.total + o.total
+	c.total += o.total
 	switch {
 	case c.rows == nil:
 		c.rows = o.rows

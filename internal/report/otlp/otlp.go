@@ -55,9 +55,9 @@ func Send(ctx context.Context, progress io.Writer, to string, parts iter.Seq[tra
 			}
 			return err
 		}
-		sent = sent + int64(part.Spans())
-		refused = refused + n
-		size = size + len(body)
+		sent += int64(part.Spans())
+		refused += n
+		size += len(body)
 		why = cmp.Or(why, said)
 	}
 	switch {

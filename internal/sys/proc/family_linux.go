@@ -33,8 +33,8 @@ func (f *Family) CPUTime(root int) time.Duration {
 			sum += f.members[pid]
 			continue
 		}
-		f.ended = f.ended + last
-		sum = sum + last
+		f.ended += last
+		sum += last
 		delete(f.members, pid)
 	}
 	return sum

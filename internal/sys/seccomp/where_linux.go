@@ -64,7 +64,7 @@ func (c Call) text(at uint64) (string, error) {
 			return "", err
 		}
 		out = append(out, chunk[:n]...)
-		at = at + uint64(n)
+		at += uint64(n)
 	}
 	return "", unix.ENAMETOOLONG
 }

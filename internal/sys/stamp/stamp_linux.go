@@ -152,7 +152,7 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 			return sent > 0
 		}
 		b = b[len(some):]
-		sent = sent + 1
+		sent++
 	}
 	return true
 }

@@ -113,8 +113,8 @@ func parseTraffic(b []byte) (sent, received uint64) {
 		if fields := bytes.Fields(rest); len(fields) > 8 && string(bytes.TrimSpace(name)) != "lo" {
 			in, _ := strconv.ParseUint(string(fields[0]), 10, 64)
 			out, _ := strconv.ParseUint(string(fields[8]), 10, 64)
-			sent = sent + out
-			received = received + in
+			sent += out
+			received += in
 		}
 	}
 	return sent, received

@@ -42,7 +42,7 @@ func (k *kernel) find(path string) (offset btf.Bits, ok bool) {
 			return 0, false
 		}
 		t = m.Type
-		offset = offset + m.Offset
+		offset += m.Offset
 	}
 	return offset, true
 }

@@ -96,7 +96,7 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 			case number != c.cursor.delivered+1: // NATS may drop a message on its way, and guarantees only this count
 				doubt = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
 			default:
-				count = count + 1
+				count++
 				c.cursor.delivered = number
 				// A replica that is behind starts a new consumer at its own end, before the requested offset.
 				c.cursor.started = c.cursor.started || offset >= f.From

@@ -179,7 +179,7 @@ func (l *execClient) Start(ctx context.Context, addr string) error {
 		if !ok {
 			return l.exited()
 		}
-		l.pending = l.pending - 1
+		l.pending--
 		l.lastReply = time.Now()
 		_, err := l.attempt(line, history.Request{Kind: history.Get})
 		return err
@@ -291,7 +291,7 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 					Err:    l.exited(),
 				}
 			}
-			l.pending = l.pending - 1
+			l.pending--
 			l.lastReply = time.Now()
 			a, err := l.attempt(line, req)
 			if err != nil { // nobody knows what follows is an answer to

@@ -26,8 +26,8 @@ type gcLog struct {
 type stop struct{ count, ns int64 }
 
 func (s *stop) add(ns int64) {
-	s.count = s.count + 1
-	s.ns = s.ns + ns
+	s.count++
+	s.ns += ns
 }
 
 // stops are those of which the longest matter, too.

@@ -142,7 +142,7 @@ func (l *link) sendData(c *conn, s segment) {
 		c.setup = 0
 		c.reader.request(s.head, c.received, c.acked)
 	}
-	c.size = c.size + s.size
+	c.size += s.size
 	c.lastSent = s.at
 }
 

@@ -324,7 +324,7 @@ func (l *Load) exited() error {
 	now := l.now()
 	code := l.process.code
 	l.link.expire(now, true)
-	l.usedCPU = l.usedCPU + l.process.cpuTime()
+	l.usedCPU += l.process.cpuTime()
 	l.process = nil
 	if code == 0 && l.succeeded > 0 {
 		l.worked()

@@ -64,9 +64,9 @@ func (m *meter) add(source run.Source, r request) {
 	if source != m.source && !r.beside || m.err != nil {
 		return
 	}
-	r.due = r.due - m.zero
-	r.call = r.call - m.zero
-	r.done = r.done - m.zero
+	r.due -= m.zero
+	r.call -= m.zero
+	r.done -= m.zero
 	m.spool.add(r)
 	if r.beside {
 		return

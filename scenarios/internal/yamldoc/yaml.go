@@ -105,7 +105,7 @@ func validateText(text string) error {
 		indenting = r == '\n' || indenting && unicode.IsSpace(r)
 		col++
 		if r == '\n' {
-			line = line + 1
+			line++
 			col = 1
 		}
 	}
@@ -241,8 +241,8 @@ func (c *converter) alias(name string, at Position, depth int) (*Node, error) {
 		return nil, &Error{At: at, Msg: "unknown anchor " + strconv.Quote(name), Hint: hint}
 	}
 	anchored.EachNode(func(n *Node) {
-		c.copied = c.copied + 1
-		c.bytes = c.bytes + len(n.Text)
+		c.copied++
+		c.bytes += len(n.Text)
 		for _, e := range n.Keys {
 			c.bytes += len(e.Key)
 		}
