@@ -121,7 +121,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		}
 	}
 	if err := s.check(nil); err != nil {
-		return nil, &usageError{fmt.Errorf("%s replaces the timeline, which this scenario depends on: %w", command, err)}
+		return nil, &usageError{fmt.Errorf("%s replaces the timeline, which this scenario needs: %w", command, err)}
 	}
 	if opt.seedSet {
 		s.Campaign.Seed = &opt.seed

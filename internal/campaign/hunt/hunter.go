@@ -120,7 +120,9 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 		return err
 	}
 	if ops, err := run.ReadFileOps(run.FS(r.Dir)); err == nil { // a run without triggers has none
-		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool { return !slices.Contains(h.Generator.replicas, op.Node) })
+		ops = slices.DeleteFunc(ops, func(op run.FileOp) bool {
+			return !slices.Contains(h.Generator.replicas, op.Node)
+		})
 		h.Report.FileOps = withFrequent(h.Report.FileOps, ops)
 		h.Generator.FileOps = h.Report.FileOps
 	}
