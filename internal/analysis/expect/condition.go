@@ -24,6 +24,10 @@ func (e *evaluation) compare() {
 		e.unclear(r, "%s", why)
 		return
 	}
+	if _, faulty := e.n.Phase("fault"); !faulty && e.s.Check == Compare && e.s.Period.Name == "" && !e.s.FromHeal() {
+		e.unclear(run.TooLittle, "the run has no such period (during faults)") // the query would take the whole run
+		return
+	}
 	switch m := e.s.Measure(e.n, policy); {
 	case m.Problem != "":
 		e.unclear(m.Reason, "%s", m.Problem)

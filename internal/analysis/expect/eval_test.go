@@ -307,3 +307,13 @@ func diagnosed(after int64, answer run.Answer, suspects ...run.Suspect) func(*me
 		}}
 	}
 }
+
+func TestAnExpectationAboutFaultsDoesNotPassWithoutAny(t *testing.T) {
+	n := numbers()
+	n.Faults = nil
+	n.Phases = n.Phases[:2]
+	s, err := Parse("p50 < 1s")
+	if got := Eval(s, n); err != nil || got.Verdict != run.Inconclusive {
+		t.Errorf("%s: %s, %v; want inconclusive", got.Verdict, got.Why, err)
+	}
+}
