@@ -16,7 +16,6 @@ import (
 var flagUsage = regexp.MustCompile(`(?m)^ +(-.*?)  +(.*)$`)
 
 func TestGeneratedCommands(t *testing.T) {
-	t.Setenv("GITHUB_ACTIONS", "") // decides the default of --github
 	doctest.Generated(t, "../../docs/reference/commands.md", "commands", commandSections(rootCommand()))
 }
 
