@@ -99,9 +99,13 @@ timeline:
 }
 
 func TestMetrics(t *testing.T) {
+	const reads = "{kind: http, requests: [{name: list, path: /, weight: 9}"
+	const app = "]}\ntarget: {kind: exec, command: ./app, port: 8080}"
 	for _, tt := range []struct{ workload, metric, want string }{
 		{"{}", "", "p50(put)"},
 		{"{mix: {get: 70%, cas: 20%, put: 10%}}", "", "p50(cas)"},
+		{reads + app, "", "p50"},
+		{reads + ", {name: add-item, method: PUT, path: /}" + app, "", "p50(add-item)"},
 		{"{load: closed}", "", "throughput"},
 		{"{}", "P99(get)", "p99(get)"},
 		{"{}", "throughput", "workload.load=closed"},

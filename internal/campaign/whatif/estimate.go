@@ -69,7 +69,7 @@ func (r *record) trialsOf(resource int, m goal, from, to int64) (t trials, err e
 		}
 	}
 	if len(t.before) < leastTrials {
-		return t, fmt.Errorf("only %d usable trials: %s", len(t.before), why)
+		return t, fmt.Errorf("too few usable trials (%d): %s", len(t.before), why)
 	}
 	return t, nil
 }

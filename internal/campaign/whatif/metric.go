@@ -40,11 +40,21 @@ func defaultMetric(l plan.Load) string {
 	if l.Closed {
 		return throughput
 	}
-	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool { return history.Kind(s.Kind).IsRead() })
-	if len(writes) == 0 || !l.Source().Keyed {
+	writes := slices.DeleteFunc(slices.Clone(l.Mix), func(s plan.Share) bool { return !isWrite(l, s.Kind) })
+	if len(writes) == 0 {
 		return "p50"
 	}
 	return "p50(" + slices.MaxFunc(writes, func(a, b plan.Share) int { return cmp.Compare(a.P, b.P) }).Kind + ")"
+}
+
+// isWrite reports whether an operation changes data. For an HTTP request, the method decides.
+func isWrite(l plan.Load, op string) bool {
+	if l.HTTP == nil {
+		return l.Source().Keyed && !history.Kind(op).IsRead()
+	}
+	return slices.ContainsFunc(l.HTTP.Requests, func(r plan.HTTPRequest) bool {
+		return r.Name == op && slices.Contains([]string{"POST", "PUT", "PATCH", "DELETE"}, r.Method)
+	})
 }
 
 // shareOf returns the share of a plan's scheduled operations that the metric covers; 0 for background operations.
