@@ -166,6 +166,8 @@ func TestErrorsHaveLines(t *testing.T) {
 		"image: db:1\n   user: x":                   "compose.yaml:4: ",
 		"image: db:1\n    user: @x":                 "compose.yaml:4: invalid YAML",
 		"image: db:1\n    user: a: b":               "compose.yaml:4: invalid YAML",
+		"image: db:1\n\tuser: x":                    "line 4 is indented with a tab",
+		"image:\u00a0db:1\n    user: x":             "line 3 has a no-break space",
 		"image: db:1\n    scale: 99":                "has 99 containers",
 		"image: db:2": "compose.yaml:3: service db: image db:2 is in none of target.images (found: " +
 			"checked:latest, db:1, tool:latest); run: docker pull --platform " + image.Platform +

@@ -158,7 +158,9 @@ func (p *project) read(name string) {
 	}
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
-		p.errors = append(p.errors, syntaxError(name, err.Error()))
+		problem := syntaxError(name, err.Error())
+		problem.Msg += invisibleCause(string(text), problem.Line)
+		p.errors = append(p.errors, problem)
 		return
 	}
 	root := &doc
@@ -182,6 +184,20 @@ func syntaxError(file, msg string) Problem {
 		e.Msg = "invalid YAML: " + m[3]
 	}
 	return e
+}
+
+// invisibleCause names white space that YAML does not accept, in the line of a syntax error or next to it.
+func invisibleCause(text string, line int) string {
+	lines := strings.Split(text, "\n")
+	for n := max(line-1, 1); n <= min(line+1, len(lines)); n++ {
+		switch rest := strings.TrimLeft(lines[n-1], " "); {
+		case strings.HasPrefix(rest, "\t"):
+			return fmt.Sprintf("; line %d is indented with a tab: use spaces", n)
+		case strings.Contains(rest, "\u00a0"):
+			return fmt.Sprintf("; line %d has a no-break space (U+00A0): use a plain space", n)
+		}
+	}
+	return ""
 }
 
 // failLoad locates an error of compose-go, which has no position, by the path or the service that it names. unset
