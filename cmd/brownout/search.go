@@ -108,7 +108,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 		Like:     hunt.CaseOf(p, opt.recover), NotChecked: hunt.NotChecked(p), Files: filesOf(base),
 		Log: func(after time.Duration, line string) {
-			fmt.Fprintf(o.talk, "%8v  %s\n", after.Round(time.Second), line)
+			fmt.Fprintln(o.talk, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.talkWidth))
 		},
 	}}
 	if c := base.Target.Compose; c != nil { // a search must not resume on other services
@@ -246,7 +246,9 @@ var searchFile = regexp.MustCompile(`^(run|try|found|stuck)-\d+`)
 // concludeSearch prints a report, and returns its exit code as an error.
 func (o *output) concludeSearch(r searchReport) error {
 	if !o.json {
-		r.WriteText(o.out)
+		var rows strings.Builder
+		r.WriteText(&rows)
+		fmt.Fprint(o.out, wrapRows(rows.String(), o.term.Width))
 	} else if err := o.print(r); err != nil {
 		return err
 	}

@@ -8,6 +8,7 @@ import (
 	"os"
 	"os/signal"
 	"path/filepath"
+	"strings"
 	"syscall"
 	"time"
 
@@ -128,7 +129,10 @@ func (opt whatifOptions) showRanking(o *output, dir string, store bool) error {
 	if o.json {
 		err = errors.Join(err, o.print(r))
 	} else {
-		err = errors.Join(err, r.Text(o.out, opt.details))
+		var rows strings.Builder
+		err = errors.Join(err, r.Text(&rows, opt.details))
+		_, printErr := fmt.Fprint(o.out, wrapRows(rows.String(), o.term.Width))
+		err = errors.Join(err, printErr)
 	}
 	if err == nil && r.ExitCode != 0 {
 		return &silent{r.ExitCode}

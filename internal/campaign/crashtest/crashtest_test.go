@@ -125,6 +125,17 @@ func (m *model) test(t *testing.T, dir string, limit time.Duration, part shard.S
 // 5 of the rename that never fire.
 var whole = Coverage{Seen: 5, Tried: 4, NeverFired: 1, Points: 20, PointsTried: 15}
 
+func TestCoverageText(t *testing.T) {
+	for c, want := range map[Coverage]string{
+		whole:     "4 of 5 kinds of file operation, 15 of 20 crash points; 1 kind never fired",
+		{Seen: 1}: "1 kind of file operation, no crash points",
+	} {
+		if got := c.String(); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+}
+
 func TestEveryPointIsTriedOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var first, second model

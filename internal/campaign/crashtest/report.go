@@ -94,8 +94,8 @@ const maxListed = 10
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := hunt.NewPrinter(w)
-	line("Tested", "%d crash points on %d clusters in %s (%d per hour)",
-		r.Tested, r.Runs, hunt.Seconds(r.Took), r.PerHour)
+	line("Tested", "%s on %s in %s (%d per hour)",
+		hunt.Counted(r.Tested, "crash point"), hunt.Counted(r.Runs, "cluster"), hunt.Seconds(r.Took), r.PerHour)
 	line("Coverage", "%s", r.Coverage)
 	for _, phase := range phases {
 		of := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return k.Phase != phase })
@@ -107,7 +107,7 @@ func (r Report) WriteText(w io.Writer) {
 		line("Start", "%s", r.FirstStart)
 	}
 	if n := r.Coverage.Unverified; n > 0 {
-		line("Unverified", "%d points fired, but their fault was not verified; they do not count as tried", n)
+		line("Unverified", "%s fired without a verified fault; not counted as tried", hunt.Counted(n, "point"))
 	}
 	never := slices.DeleteFunc(slices.Clone(r.Kinds), func(k *Kind) bool { return !k.neverFired() })
 	for i, k := range never[:min(len(never), maxListed)] {
@@ -116,12 +116,19 @@ func (r Report) WriteText(w io.Writer) {
 	if len(never) > maxListed {
 		line("", "%d more, listed in %s", len(never)-maxListed, ReportFile)
 	}
-	r.Print(line, "crash points")
+	r.Print(line, "crash point")
 }
 
 func (c Coverage) String() string {
-	return fmt.Sprintf("%d kinds of file operation seen, %d tried, %d never fired; %d of %d crash points tried",
-		c.Seen, c.Tried, c.NeverFired, c.PointsTried, c.Points)
+	kinds := hunt.Counted(c.Seen, "kind") + " of file operation"
+	if c.Points == 0 {
+		return kinds + ", no crash points"
+	}
+	text := fmt.Sprintf("%d of %s, %d of %s", c.Tried, kinds, c.PointsTried, hunt.Counted(c.Points, "crash point"))
+	if c.NeverFired > 0 {
+		text += "; " + hunt.Counted(c.NeverFired, "kind") + " never fired"
+	}
+	return text
 }
 
 func (k *Kind) neverFired() bool {

@@ -131,8 +131,8 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 	switch {
 	case o.Kept:
 		h.sum()
-		h.Logf("%s: no violation in %d plans (%d in total); %s",
-			r.Label, len(s.Plans), h.tally.Plans, h.Report.progress())
+		h.Logf("%s: no violation in %s (%d in total); %s",
+			r.Label, Counted(len(s.Plans), "plan"), h.tally.Plans, h.Report.progress())
 		if o.EndedEarly != "" {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
@@ -141,7 +141,7 @@ func (h *Hunter) take(ctx context.Context, s Session, r Round, o Played) error {
 		return h.AddStuck(&h.Report.Findings, Stuck{Run: r.Dir, Why: o.Why, Survivable: survivable}, s.last(1), r.Seed)
 	}
 	f := o.Finding(r.Dir, h.Took(), h.tally.Plans)
-	h.Logf("violation after %d plans: %s; saved in %s", f.Plans, f.Why, f.Run)
+	h.Logf("violation after %s: %s; saved in %s", Counted(f.Plans, "plan"), f.Why, f.Run)
 	if !h.Report.Add(f, s.last(len(s.Plans))) {
 		return nil
 	}

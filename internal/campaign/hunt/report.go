@@ -169,11 +169,19 @@ func First(i int, head string) string { return []string{head, ""}[min(i, 1)] }
 // Seconds formats a search time.
 func Seconds(ns int64) string { return quantity.Duration(time.Duration(ns).Round(time.Second)) }
 
+// Counted returns "1 plan" or "3 plans".
+func Counted(n int, noun string) string {
+	if n != 1 {
+		noun += "s"
+	}
+	return fmt.Sprint(n, " ", noun)
+}
+
 // WriteText prints the report as text.
 func (r Report) WriteText(w io.Writer) {
 	line := NewPrinter(w)
-	line("Tested", "%d plans on %d clusters in %s (%.0f per hour)",
-		r.Plans, r.Runs, Seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
+	line("Tested", "%s on %s in %s (%.0f per hour)", Counted(r.Plans, "plan"), Counted(r.Runs, "cluster"),
+		Seconds(r.Took), float64(r.Plans)/time.Duration(r.Took).Hours())
 	if r.Compared > 0 {
 		line("", "replicas were compared after %d of them", r.Compared)
 	}
@@ -183,9 +191,9 @@ func (r Report) WriteText(w io.Writer) {
 		case m.Plans == 0:
 			line("", "%-17s not run", stateName(m.Moment))
 		case !m.Known:
-			line("", "%-17s %d plans; unknown whether they reached it", stateName(m.Moment), m.Plans)
+			line("", "%-17s %s; unknown whether it was reached", stateName(m.Moment), Counted(m.Plans, "plan"))
 		default:
-			line("", "%-17s reached by %d of %d plans", stateName(m.Moment), m.Met, m.Plans)
+			line("", "%-17s reached by %d of %s", stateName(m.Moment), m.Met, Counted(m.Plans, "plan"))
 		}
 	}
 	for i, kind := range slices.Sorted(maps.Keys(r.Actions)) {
@@ -204,7 +212,7 @@ func (r Report) WriteText(w io.Writer) {
 	} else if r.Runs > 0 {
 		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
 	}
-	r.Print(line, "plans")
+	r.Print(line, "plan")
 }
 
 // Print prints the findings. unit names what [Finding.Plans] counts.
@@ -236,7 +244,7 @@ func (f Findings) Print(line Printer, unit string) {
 		if f.Guarantee.Text != "" {
 			line("Guarantee", "%s", f.Guarantee.Text)
 		}
-		line("", "after %s and %d %s, in %s", Seconds(f.After), f.Plans, unit, f.Run)
+		line("", "after %s and %s, in %s", Seconds(f.After), Counted(f.Plans, unit), f.Run)
 		if f.Shrunk != "" {
 			line("", "%s", f.Shrunk)
 		}

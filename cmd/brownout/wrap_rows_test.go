@@ -1,0 +1,20 @@
+package main
+
+import "testing"
+
+func TestWrapRows(t *testing.T) {
+	const command = "Reproduce  brownout run hunts/1/found-1.yaml\n"
+	for row, want := range map[string]string{
+		"Scope      consistency was not checked\n": "Scope      consistency was not\n           checked\n",
+		"No verdict the host was much too busy":    "No verdict the host was much too\n           busy",
+		"  cpu  5µs  use a much longer slice":      "  cpu  5µs  use a much longer\n            slice",
+		command:                                    command,
+	} {
+		if got := wrapRows(row, 32); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+		if got := wrapRows(row, 0); got != row {
+			t.Errorf("a pipe got %q, want %q", got, row)
+		}
+	}
+}
