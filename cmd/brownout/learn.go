@@ -107,8 +107,8 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	if opt.out != "" {
 		next = dir
 	}
-	fmt.Fprintf(w, "\nSee more   %-32s  the evidence, and what was ruled out\n", "brownout diagnose "+next)
-	fmt.Fprintf(w, "           %-32s  latency breakdown of a typical request\n", "brownout trace "+next)
+	fmt.Fprintf(w, "\nSee more   %-32s  evidence, and what was ruled out\n", "brownout diagnose "+next)
+	fmt.Fprintf(w, "           %-32s  latency breakdown of a request\n", "brownout trace "+next)
 	fmt.Fprintf(w, "           %-32s  the other lessons\n", "brownout learn")
 	if one.Code != 0 {
 		return &silent{one.Code}

@@ -84,6 +84,23 @@ func TestAStoryTellsWhatHappens(t *testing.T) {
 	}
 }
 
+func TestAReasonIsToldOnceIn80Columns(t *testing.T) {
+	res := result()
+	res.Expectations[0].Why += strings.Repeat(" and more", 20)
+	res.Why = "p99 < 1ms: " + res.Expectations[0].Why
+	l, p, _ := Get("disk")
+	var b strings.Builder
+	Tell(&b, l, p).End(res)
+	if strings.Count(b.String(), "it was 9ms") != 1 {
+		t.Errorf("want the reason once:\n%s", &b)
+	}
+	for line := range strings.SplitSeq(b.String(), "\n") {
+		if len([]rune(line)) > 80 {
+			t.Errorf("too wide: %s", line)
+		}
+	}
+}
+
 func TestMeasurements(t *testing.T) {
 	got := Measurements(result())
 	for _, want := range []string{": fail\n", "32ms", "Diagnosis before the fix: disk on n1"} {

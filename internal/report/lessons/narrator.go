@@ -25,7 +25,7 @@ type Story struct {
 	calm  time.Duration
 }
 
-const columns = 90
+const columns = 80
 
 // Tell prints the lesson's introduction and returns the narrator of a play.
 func Tell(w io.Writer, l Lesson, p Play) *Story {
@@ -116,15 +116,16 @@ func (s *Story) End(res run.Result) {
 		fmt.Fprint(s.w, wrap(line, columns, "  "))
 	}
 	fmt.Fprintf(s.w, "\nCLIENT METRICS\n%s\n", table(figures(res)))
-	fmt.Fprintf(s.w, "Verdict    %s", res.Verdict)
 	if res.Verdict == run.Pass {
-		fmt.Fprintf(s.w, ": all %d expectations met\n", len(res.Expectations))
+		fmt.Fprintf(s.w, "Verdict    pass: all %d expectations met\n", len(res.Expectations))
 		return
 	}
-	fmt.Fprintf(s.w, ": %s\n", res.Why)
+	const indent = "           "
+	verdict := wrap(fmt.Sprintf("%s: %s", res.Verdict, res.Why), columns, indent)
+	fmt.Fprint(s.w, "Verdict    ", strings.TrimPrefix(verdict, indent))
 	for _, e := range res.Expectations {
-		if e.Verdict != run.Pass {
-			fmt.Fprintf(s.w, "           %s: %s (%s)\n", e.Verdict, e.Text, e.Why)
+		if e.Verdict != run.Pass && !strings.Contains(res.Why, e.Text+": "+e.Why) {
+			fmt.Fprint(s.w, wrap(fmt.Sprintf("%s: %s (%s)", e.Verdict, e.Text, e.Why), columns, indent))
 		}
 	}
 }
