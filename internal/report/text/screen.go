@@ -224,16 +224,23 @@ func (s *screen) conclusion() {
 	}
 }
 
+// roundedDoubt rounds only the doubt that follows an expectation's reason, so that the user's limit keeps its digits.
+func roundedDoubt(why string) string {
+	reason, _, _ := strings.Cut(why, "; but ")
+	return reason + Rounded(why[len(reason):])
+}
+
 // briefReason returns the reason of a verdict without what the lines above it have.
 func briefReason(r run.Result) string {
 	if r.Verdict == run.Pass {
 		return ""
 	}
 	if r.Verdict != run.Violation {
-		quotes := len(r.FailedNodes) > 0 || slices.Contains(quotingReasons, r.Reason) ||
-			slices.ContainsFunc(r.Expectations, func(e run.Expectation) bool { return strings.HasPrefix(r.Why, e.Text) })
-		if quotes {
+		if len(r.FailedNodes) > 0 || slices.Contains(quotingReasons, r.Reason) {
 			return r.Why
+		}
+		if slices.ContainsFunc(r.Expectations, func(e run.Expectation) bool { return strings.HasPrefix(r.Why, e.Text) }) {
+			return roundedDoubt(r.Why)
 		}
 		return Rounded(r.Why)
 	}

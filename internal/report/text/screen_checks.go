@@ -121,7 +121,7 @@ func (s *screen) expectationRow(e run.Expectation) judgedRow {
 		return row
 	}
 	row.value = joined("  ", row.value, Where(e))
-	row.notes = []string{OwnReason(e, s.r)}
+	row.notes = []string{roundedDoubt(OwnReason(e, s.r))}
 	return row
 }
 

@@ -177,6 +177,16 @@ func TestRounded(t *testing.T) {
 	}
 }
 
+func TestADoubtIsRoundedButNotTheLimit(t *testing.T) {
+	r := run.Result{
+		Verdict: run.Inconclusive, Expectations: []run.Expectation{{Text: "p99 < 1.125s"}},
+		Why: "p99 < 1.125s: 2s; but the host was busy at 2.509s",
+	}
+	if got := briefReason(r); got != "p99 < 1.125s: 2s; but the host was busy at 2.51s" {
+		t.Error(got)
+	}
+}
+
 func TestCluster(t *testing.T) {
 	for want, target := range map[string]run.Target{
 		"3 nodes":             {Kind: "exec", Nodes: 3, Program: "sh"},
