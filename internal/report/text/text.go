@@ -410,7 +410,7 @@ func phases(b *printer, r run.Result) {
 // clientErrors prints the most frequent client errors.
 func clientErrors(b *printer, all []run.ClientError) {
 	for _, e := range all {
-		b.printf("  client error, %d times: %s (%s)\n", e.Count, shorten(e.Text, 200), e.Outcome)
+		b.printf("  client error, %s: %s (%s)\n", counted(int(e.Count), "time"), shorten(e.Text, 200), e.Outcome)
 	}
 }
 
