@@ -32,6 +32,9 @@ func keys[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
 func find(t *testing.T, dir string, extensions ...string) (files []string) {
 	t.Helper()
 	err := filepath.WalkDir(dir, func(file string, _ fs.DirEntry, err error) error {
+		if path.Base(file) == "node_modules" {
+			return fs.SkipDir
+		}
 		if slices.Contains(extensions, path.Ext(file)) {
 			files = append(files, file)
 		}
