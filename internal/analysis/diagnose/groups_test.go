@@ -21,3 +21,15 @@ func TestANonReplicaIsNoFollower(t *testing.T) {
 		}
 	}
 }
+
+func TestEachShardHasALeader(t *testing.T) {
+	leads := func(node string, shard int) run.Event {
+		return run.Event{Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Shard: &shard})}
+	}
+	o := &Observed{leaders: []run.Event{leads("n3", 0), leads("n1", 0), leads("n2", 1)}}
+	for node, want := range map[string]string{"n1": roleLeader, "n2": roleLeader, "n3": follower} {
+		if got := o.role(node, span{1, 2}); got != want {
+			t.Errorf("%s is %q, want %q", node, got, want)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package diagnose
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 
@@ -34,16 +35,17 @@ func (o *Observed) role(node string, s span) string {
 	return follower
 }
 
-// amongLeaders reports whether a node leads in a span, in a cluster with several leaders or replica sets.
+// amongLeaders reports whether a node leads in a span, in a cluster with several leaders, shards or replica sets.
 func (o *Observed) amongLeaders(node string, s span) bool {
-	leads := map[string]bool{} // by set
+	leads := map[int]bool{} // by shard, whose numbers are unique across sets
 	for _, e := range o.leaders {
 		d, err := run.Unpack[run.LeaderData](e)
-		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || d.Set == "" && e.Nodes == nil {
+		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || d.Set == "" && d.Shard == nil && e.Nodes == nil {
 			continue
 		}
+		shard := *cmp.Or(d.Shard, new(0))
 		// One of many leaders is not replaced while it is down.
-		leads[d.Set] = e.Node == node || slices.Contains(e.Nodes, node) || e.Nodes != nil && leads[d.Set]
+		leads[shard] = e.Node == node || slices.Contains(e.Nodes, node) || e.Nodes != nil && leads[shard]
 	}
 	return slices.Contains(slices.Collect(maps.Values(leads)), true)
 }
