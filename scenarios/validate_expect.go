@@ -47,7 +47,6 @@ func MetricScope(s *Scenario) metric.Scope {
 // validateSentence says what is wrong with one sentence of expect in this scenario.
 func (s *Scenario) validateSentence(path, text string) []problem {
 	scope := MetricScope(s)
-	scope.Lenient = true
 	sentence, err := expect.Parse(text, scope.Ops...)
 	if e, ok := err.(*metric.Error); ok {
 		return []problem{{path: path, msg: e.Msg, hint: e.Hint, start: e.Start, width: e.Width}}

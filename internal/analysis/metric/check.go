@@ -22,10 +22,6 @@ type Scope struct {
 	Load    plan.Source
 	Cluster selector.Cluster
 	Target  plan.Target
-
-	// Lenient accepts a metric that the target does not report. An expectation is one of several results of its run,
-	// whereas a campaign would have none.
-	Lenient bool
 }
 
 // An Entry is a fault, a load entry or an action.
@@ -104,9 +100,7 @@ func (q Query) Check(s Scope) []Problem {
 	v.period(q)
 	v.operations(q.Metric)
 	v.series(q.Series)
-	if !s.Lenient {
-		v.reported(q)
-	}
+	v.reported(q)
 	return v.problems
 }
 

@@ -62,12 +62,13 @@ func (v *validation) reported(q Query) {
 	has := func(store string) bool { return reports(store, q.Series.Name) }
 	switch source := q.Series.Source; {
 	case source == run.ReplicationSource && stores == nil:
-		v.add("", q.Subject()+" needs replication positions, which this program does not report", scrape)
+		v.add("", q.Subject()+" needs replication positions, which this program does not report", scrape, "target")
 	case source == run.RuntimeSource && !slices.ContainsFunc(stores, has):
-		v.add(q.Series.Text, "this target does not report "+q.Series.Text, scrape)
+		v.add(q.Series.Text, "this target does not report "+q.Series.Text, scrape, "target")
 	case source == run.DiskSource && v.Target.Disk == plan.DiskPlain:
 		v.add(q.Series.Text, "only slowfs reports "+q.Series.Text, "set target.disk: slowfs")
-	case q.Name == LeaderChanges && !v.Cluster.Nodes.HasLeader():
-		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's", "set target.leader")
+	case q.Name == LeaderChanges && !v.Cluster.Nodes.HasLeader() && len(v.Cluster.Nodes.Replicas()) > 1:
+		v.add("", q.Subject()+" needs a leader, and brownout cannot determine this program's",
+			"set target.leader", "target")
 	}
 }
