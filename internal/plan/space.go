@@ -89,8 +89,8 @@ func (l Load) volume(length time.Duration) (ops, writes, written float64, guesse
 			}
 		}
 		ops += n
-		writes += n*share
-		written += n*share*(size+entryOverhead)
+		writes += n * share
+		written += n * share * (size + entryOverhead)
 	}
 	return ops, writes, written, guessed
 }

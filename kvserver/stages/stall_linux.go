@@ -101,7 +101,7 @@ func (r *Recorder) watchStill() error {
 		if late > alarming {
 			calmFrom = now + alarmedFor
 		}
-		due += times*every
+		due += times * every
 		last = now
 		so := calmEvery
 		if now < calmFrom {

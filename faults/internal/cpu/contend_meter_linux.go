@@ -286,7 +286,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		had := taken
 		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
 			had = m.ours[i]
-			missing += taken/float64(len(m.nodes))
+			missing += taken / float64(len(m.nodes))
 		}
 		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
 		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen

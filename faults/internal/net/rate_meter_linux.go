@@ -244,8 +244,8 @@ func slope(run []datagram) (ns float64, ok bool) {
 		x, y = x+xs[i]/float64(len(xs)), y+ys[i]/float64(len(xs))
 	}
 	for i := range xs {
-		xy += (xs[i]-x)*(ys[i]-y)
-		xx += (xs[i]-x)*(xs[i]-x)
+		xy += (xs[i] - x) * (ys[i] - y)
+		xx += (xs[i] - x) * (xs[i] - x)
 	}
 	return xy / xx, true
 }

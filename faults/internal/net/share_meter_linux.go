@@ -328,8 +328,8 @@ func (m *shareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		_, _, asked := m.b.steady(l, from, from)
 		others, _ := m.b.beside(l, asked, wire.Impairment{})
 		e := m.expectBeside(i, 1, others)
-		with += e.with/links
-		without += e.without/links
+		with += e.with / links
+		without += e.without / links
 	}
 	need := time.Duration(2 * shareCount / (max(with-without, 1e-4) * m.rate * links) * float64(time.Second))
 	patience := arriveBy + m.slowest()

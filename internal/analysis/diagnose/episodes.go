@@ -121,8 +121,8 @@ func joined(looks []episode) episode {
 	e := episode{cause: looks[0].cause, span: span{looks[0].from + lookEvery, looks[len(looks)-1].to}}
 	for _, l := range looks {
 		part := float64(lookEvery) / float64(e.length())
-		e.direct += l.direct*part
-		e.ns += l.ns*part
+		e.direct += l.direct * part
+		e.ns += l.ns * part
 	}
 	return e
 }

@@ -296,7 +296,7 @@ func (u *usage) network() resource {
 			text += ", and data wait " + timeOf(l.Queue) + " in the send queue"
 		}
 		if l.Loss >= lossLimit && p.Lost >= fewestLost {
-			w.cost += l.Loss*retransmission
+			w.cost += l.Loss * retransmission
 			w.exceeds = true
 			text += ", and " + percentOf(l.Loss) + " of the segments are lost"
 		}

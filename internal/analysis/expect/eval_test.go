@@ -288,8 +288,10 @@ func TestEvalOfRunsThatLackSomething(t *testing.T) {
 }
 
 func TestUnion(t *testing.T) {
-	got := metric.Union([]metric.Span{{5, 7}, {1, 3}, {2, 4}, {7, 9}, {20, 30}, {21, 22}})
-	if diff := cmp.Diff([]metric.Span{{1, 4}, {5, 9}, {20, 30}}, got); diff != "" {
+	got := metric.Union([]metric.Span{
+		{Start: 5, End: 7}, {Start: 1, End: 3}, {Start: 2, End: 4}, {Start: 7, End: 9}, {Start: 20, End: 30}, {Start: 21, End: 22},
+	})
+	if diff := cmp.Diff([]metric.Span{{Start: 1, End: 4}, {Start: 5, End: 9}, {Start: 20, End: 30}}, got); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -467,8 +467,8 @@ func (h *histogram) reading(s metric.Series) metric.Reading {
 		c := h.counts[b]
 		if !percentile {
 			r.Value = r.Value + at(b, 0.5)*c/n
-			r.Low += b.lo*c/n
-			r.High += b.hi*c/n
+			r.Low += b.lo * c / n
+			r.High += b.hi * c / n
 		} else {
 			below += c
 			if below >= q*n {

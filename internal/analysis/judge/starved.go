@@ -59,9 +59,9 @@ func mean(all []usage) (m usage) {
 	for _, u := range all {
 		d := float64(u.end - u.start)
 		sum += d
-		m.Testbed += d*u.Testbed
-		m.Stolen += d*u.Stolen
-		m.Idle += d*u.Idle
+		m.Testbed += d * u.Testbed
+		m.Stolen += d * u.Stolen
+		m.Idle += d * u.Idle
 		m.foreign += d * u.foreign
 	}
 	if sum == 0 {

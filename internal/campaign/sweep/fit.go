@@ -32,8 +32,8 @@ func (l Limit) fit(points []Point) (f line) {
 	for _, p := range points {
 		w := weight(p)
 		f.weight += w
-		f.x += w*p.Dose
-		f.y += w*l.excess(p.Mid)
+		f.x += w * p.Dose
+		f.y += w * l.excess(p.Mid)
 		trials += p.N
 	}
 	f.x, f.y = f.x/f.weight, f.y/f.weight

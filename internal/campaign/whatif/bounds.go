@@ -18,7 +18,7 @@ func (r *record) boundByCPUTime(out *Resource, t trials, m goal, baseline float6
 	var requests, length float64
 	for _, s := range t.baselines() {
 		requests = requests + float64(r.completed(s.from, s.to))
-		length += float64(s.to-s.from)
+		length += float64(s.to - s.from)
 	}
 	most := float64(*out.Cost) * requests / length
 	if m.Name != throughput {

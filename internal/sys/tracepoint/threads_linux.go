@@ -74,7 +74,7 @@ func (c *clock) read(word, now uint64) uint64 {
 	shifted := word - waiters + waiters*now<<waiterBits
 	if step := int64(shifted - c.last); step > 0 { // else the previous reading was a little ahead
 		c.last = shifted
-		c.total += uint64(step)>>waiterBits
+		c.total += uint64(step) >> waiterBits
 	}
 	return c.total
 }
