@@ -35,6 +35,8 @@ type disturbance struct {
 	why   string         // what stood still, for how long and since when
 	share float64        // of the CPU time that was lost; 0 where all stood still
 	cause run.NoiseCause // of those of the host
+
+	election int64 // how long the cluster took to elect a leader after nodes had stalled
 }
 
 func stallOf(of source, s run.Still, why string) disturbance {
@@ -101,7 +103,8 @@ func (rec *record) lostCPU() (out []disturbance) {
 			default:
 				continue
 			}
-			parts = append(parts, disturbance{s, ofCPU, n.exceeding(forAt(p.Still), "limit").why, n.Share, n.NoiseCause})
+			why := n.exceeding(forAt(p.Still), "limit").why
+			parts = append(parts, disturbance{span: s, of: ofCPU, why: why, share: n.Share, cause: n.NoiseCause})
 		}
 	}
 	for len(parts) > 0 {
@@ -158,10 +161,22 @@ func (rec *record) nodeStalls() (out []disturbance) {
 	}
 	for _, g := range groups {
 		slices.Sort(g.nodes)
-		out = append(out, stallOf(ofNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
-			list(g.nodes), standstill(g.How, len(g.nodes) > 1), forAt(g.Still))))
+		d := stallOf(ofNodes, g.Still, fmt.Sprintf("%s %s %s, not by a planned fault",
+			list(g.nodes), standstill(g.How, len(g.nodes) > 1), forAt(g.Still)))
+		d.election = rec.electionAfter(g.End)
+		out = append(out, d)
 	}
 	return out
+}
+
+// electionAfter returns how long after the end of a stall the last leader was elected that the stall can explain.
+func (rec *record) electionAfter(end int64) (took int64) {
+	for _, e := range rec.events {
+		if e.Type == run.LeaderChanged && e.Node != "" && e.T < end+int64(hangAfter) {
+			took = max(took, e.T-end)
+		}
+	}
+	return took
 }
 
 func standstill(how run.Standstill, many bool) string {
@@ -211,7 +226,8 @@ func (d *disturbance) tail() int64 {
 	if d.share > 0 {
 		return d.end
 	}
-	return d.end + (d.end - d.start)
+	resumed := d.end + d.election
+	return resumed + (resumed - d.start)
 }
 
 // newLens takes disturbances off. They are in the order of time.

@@ -51,7 +51,7 @@ func (rec *record) quotaStalls() (out []disturbance) {
 				s := span{p.Start, p.End}
 				length := float64(p.End - p.Start)
 				n := quotaNoise(p.Quota, s, p.Throttled*length, length)
-				out = append(out, disturbance{s, ofQuota, n.why, p.Throttled, n.NoiseCause})
+				out = append(out, disturbance{span: s, of: ofQuota, why: n.why, share: p.Throttled, cause: n.NoiseCause})
 			}
 		}
 	}

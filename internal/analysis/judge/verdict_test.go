@@ -90,6 +90,13 @@ func TestOneFactDecides(t *testing.T) {
 		slow       = expects("p99(put) during f1 < 10ms")
 		clientGone = run.ClientExited + ": KeyError"
 	)
+	stood := run.StoodData{Still: run.Still{Start: 5500 * ms, End: 5700 * ms}, How: run.NodeStopped}
+	stopped := records(run.Event{T: stood.End, Type: run.NodeStood, Node: "n2", Data: run.Pack(stood)})
+	elected := records(run.Event{T: 7 * s, Type: run.LeaderChanged, Node: "n1", Data: run.Pack(run.LeaderData{Term: 3})})
+	outage := func(st *story) {
+		expects("errors during f1 < 1%")(st)
+		st.spoilt(stood.Start, 7*s, history.Fail, ms, "no leader")
+	}
 	failed := func(text string) edit { return records(run.Event{T: 12 * s, Type: run.TestbedFailed, Text: text}) }
 	for _, tt := range []struct {
 		name  string
@@ -100,6 +107,9 @@ func TestOneFactDecides(t *testing.T) {
 		{"a named check fails", []edit{checkExits(1), expects("check sum")}, run.CheckFailed},
 		{"it fails on a broken testbed", []edit{checkExits(1), expects("check sum"), failed("x")}, run.TestbedBroken},
 		{"it fails on a full host disk", []edit{checkExits(1), hostDiskFull(9 * s)}, run.DiskFull},
+
+		{"an outage outlasts an unplanned stop", []edit{stopped, outage}, run.Missed},
+		{"the stop caused an election", []edit{stopped, outage, elected}, run.NodesStood},
 
 		{"slow", []edit{slow}, run.Missed},
 		{"slow on a full host disk", []edit{slow, hostDiskFull(6 * s)}, run.DiskFull},
