@@ -186,6 +186,7 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {
+		hurried := last.Err != nil && time.Until(deadline) < pause
 		a, err := c.try(ctx, deadline, shard, req)
 		if err != nil { // the error of a node that was asked says more than that there is no leader
 			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
@@ -193,6 +194,9 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 		if a.Result == Answered {
 			a.Reply.Node = c.node(a.From)
 			return a.Reply
+		}
+		if hurried && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
+			a = last // a retry that had no time to connect says less than the attempt before it
 		}
 		last = a
 		if a.Result != Never || !wait(ctx, deadline, &pause) {
