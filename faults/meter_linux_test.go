@@ -121,7 +121,7 @@ func TestACacheIsReachedByName(t *testing.T) {
 		dose           faults.Dose
 	}{
 		{"net.delay", "wire", faults.Site{Links: []faults.Link{{From: "n1", To: "cache"}}}, faults.Dose{"add_ns": 20 * ms}},
-		{"process.pause", "sigstop", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"length_ns": 100 * ms, "every_ns": 300 * ms}},
+		{"process.pause", "sigstop", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"length_ns": 600 * ms, "every_ns": 900 * ms}},
 		{"disk.delay", "fuse", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"op": "fsync", "add_ns": 20 * ms}},
 		{"process.kill", "signal", faults.Site{Nodes: []string{"cache"}}, faults.Dose{"restart_ns": 200 * ms}},
 	} {
