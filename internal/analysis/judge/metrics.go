@@ -144,7 +144,7 @@ func (rec *record) leaderChanges() (out []change) {
 	last := map[int]leader{} // by shard
 	hasLed := map[string]bool{}
 	for _, now := range rec.bed.leaders {
-		for _, node := range now.many { // of many leaders, one that returns takes over from nobody
+		for _, node := range now.many { // of many leaders, one that returns replaces no other
 			if !hasLed[node] && now.at >= 0 {
 				out = append(out, change{now.at, strconv.Itoa(now.shard)})
 			}

@@ -210,7 +210,7 @@ func (d *Generator) plan(r sampler, c Cell) Plan {
 		switch {
 		case m.after:
 			at = setup.For + r.time(10*time.Millisecond, 800*time.Millisecond)
-		case p.Survivable && len(d.replicas) < 5: // the two may hurt different nodes, and one is a minority
+		case p.Survivable && len(d.replicas) < 5: // the two may target different nodes, and one is a minority
 			at = setup.For
 		default:
 			at = r.time(100*time.Millisecond, setup.For)

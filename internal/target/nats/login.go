@@ -12,7 +12,7 @@ import (
 	"brownout/internal/target/client"
 )
 
-// hello returns the CONNECT line. Without headers, a server would not report that nobody answers.
+// hello returns the CONNECT line. Without headers, a server would not report "no responders".
 func hello(l access.Login) string {
 	fields := map[string]any{
 		"verbose": false, "pedantic": false, "headers": true, "no_responders": true, "protocol": 0,
