@@ -1,6 +1,7 @@
 # `make help` lists the targets.
 GO      ?= go
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+# The default is what `git describe` prints.
+VERSION ?=
 BIN      = bin/brownout
 DEV      = bin/brownout-dev
 PREFIX  ?= /usr/local
@@ -8,8 +9,11 @@ export CGO_ENABLED = 0
 # These flags cut compile time: no debug information, one thread for each package, and less GC in the
 # compiler. For a debugger, build with plain `go build ./cmd/brownout`.
 export GOFLAGS := -trimpath '-gcflags=all=-dwarf=false -c=1' '-toolexec=env GOGC=400' $(GOFLAGS)
-# sudo often hides the usual place of Go.
-export PATH := $(PATH):/usr/local/go/bin
+# Recipes run with a Go that is new enough first on the PATH, and leave no files of root's in a user's clone.
+SHELL       := .ci/with-go
+.SHELLFLAGS := /bin/sh -c
+help clean: SHELL := /bin/sh
+help clean: .SHELLFLAGS := -c
 
 .PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
@@ -23,12 +27,8 @@ dev: ## build bin/brownout-dev, the developers' tools
 	@GO="$(GO)" .ci/build $(DEV) ./cmd/brownout-dev "$(VERSION)"
 
 install: build ## the binary, manual pages and completions below PREFIX (default /usr/local; DESTDIR for packagers)
-	@install -D -m 755 $(BIN) "$(DESTDIR)$(PREFIX)/bin/brownout"
-	@$(BIN) man --dir "$(DESTDIR)$(PREFIX)/share/man/man1"
-	@install -d "$(DESTDIR)$(PREFIX)/share/bash-completion/completions" "$(DESTDIR)$(PREFIX)/share/zsh/site-functions" "$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d"
-	@$(BIN) completion bash > "$(DESTDIR)$(PREFIX)/share/bash-completion/completions/brownout"
-	@$(BIN) completion zsh > "$(DESTDIR)$(PREFIX)/share/zsh/site-functions/_brownout"
-	@$(BIN) completion fish > "$(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/brownout.fish"
+	@.ci/install-files $(BIN) "$(DESTDIR)$(PREFIX)"
+	@[ -n "$(DESTDIR)" ] || .ci/check-sudo-path "$(PREFIX)/bin"
 
 package: ## .deb, .rpm and .tar.gz in dist/
 	@GO="$(GO)" .ci/package
