@@ -30,11 +30,12 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	if _, err := os.Stat(p.Path); err == nil {
 		return p, runs(p.Path)
 	}
-	tool, err := findGo()
+	env := goEnv()
+	tool, err := findGo(ctx, goCandidates(), env)
 	if err != nil {
 		return Program{}, err
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := mkdirAll(dir); err != nil {
 		return Program{}, err
 	}
 	work, err := os.MkdirTemp(dir, ".build-") // beside the result, so that it can be renamed into place
@@ -42,7 +43,8 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 		return Program{}, err
 	}
 	defer os.RemoveAll(work)
-	g := goTool{path: tool, dir: work}
+	inheritOwner(work) // so that the user can remove it if brownout is killed
+	g := goTool{toolchain: tool, dir: work, env: env}
 	fmt.Fprintf(talk, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
 	if err := os.WriteFile(filepath.Join(work, "go.mod"), []byte("module target\n"), 0o644); err != nil {
 		return Program{}, err
@@ -54,33 +56,38 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	if err := g.run(ctx, "build", "-trimpath", "-o", made, r.Package); err != nil {
 		return Program{}, fmt.Errorf("build %s %s: %w", name, version, err)
 	}
+	inheritOwner(made)
 	return p, errors.Join(os.Chmod(made, 0o755), os.Rename(made, p.Path))
 }
 
-// findGo finds the go command. sudo often hides its usual place.
-func findGo() (string, error) {
-	for _, name := range []string{"go", "/usr/local/go/bin/go"} {
-		if path, err := exec.LookPath(name); err == nil {
-			return path, nil
-		}
-	}
-	return "", fmt.Errorf("%w: building a target needs Go, which is neither on the PATH nor in /usr/local/go", errors.ErrUnsupported)
+// goEnv returns the environment of the go command. The module is brownout's own, so the user's settings for other
+// modules and installations do not apply. A program without cgo runs with any C library.
+func goEnv() []string {
+	return append(withRootsCaches(os.Environ()),
+		"GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off", "GOROOT=",
+		"CGO_ENABLED=0", "GOOS=linux", "GOARCH="+runtime.GOARCH)
 }
 
 // A goTool is the go command in the directory of a module.
-type goTool struct{ path, dir string }
+type goTool struct {
+	toolchain
+	dir string
+	env []string
+}
 
 func (g goTool) run(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, g.path, args...)
 	cmd.Dir = g.dir
-	// The module is our own, whatever the user's settings are for others. Programs without C
-	// run beside any libraries.
-	cmd.Env = append(os.Environ(), "GOFLAGS=-mod=mod", "GOWORK=off", "CGO_ENABLED=0", "GOOS=linux", "GOARCH="+runtime.GOARCH)
+	cmd.Env = g.env
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it ends its compilers
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
+	}
+	if err != nil && says(string(out), "requires go >=", "toolchain not available", "download go1") {
+		return fmt.Errorf("%w: %v, which is too old and did not switch to a newer Go (%s): %s",
+			errors.ErrUnsupported, g.toolchain, reason(string(out)), goRemedy)
 	}
 	if err != nil {
 		return &goError{reason(string(out)), err}

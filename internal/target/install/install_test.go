@@ -150,14 +150,14 @@ func TestBuild(t *testing.T) {
 	if testing.Short() {
 		t.Skip("runs the go command")
 	}
-	tool, err := findGo()
+	tool, err := findGo(t.Context(), goCandidates(), goEnv())
 	needs.Supported(t, err)
 	const module = "example.com/store"
 	store := Recipe{Name: "store", Program: "stored", Package: module, Known: []string{"1.2.3"}}
 	dir := filepath.Join(t.TempDir(), "targets")
 	t.Setenv(DirEnv, dir)
 	t.Setenv("GOMODCACHE", filepath.Join(t.TempDir(), "mod"))
-	t.Cleanup(func() { _ = exec.Command(tool, "clean", "-modcache").Run() }) // its files are read-only
+	t.Cleanup(func() { _ = exec.Command(tool.path, "clean", "-modcache").Run() }) // its files are read-only
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOPROXY", "off")
 	if _, err := store.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) ||
@@ -181,17 +181,6 @@ func TestBuild(t *testing.T) {
 	}
 	if path, version, err := store.Find(""); path != want.Path || version != "1.2.3" || err != nil {
 		t.Errorf("found %s in %s, %v", version, path, err)
-	}
-}
-
-func TestBuildNeedsGo(t *testing.T) {
-	shelf(t)
-	if _, err := exec.LookPath("/usr/local/go/bin/go"); err == nil {
-		t.Skip("Go is in its usual place")
-	}
-	if _, err := etcd.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) ||
-		!strings.Contains(err.Error(), "needs Go") {
-		t.Errorf("without Go: %v", err)
 	}
 }
 

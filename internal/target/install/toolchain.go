@@ -1,0 +1,131 @@
+package install
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	goversion "go/version"
+	"os"
+	"os/exec"
+	"os/user"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+)
+
+const (
+	// wantedGo builds every tested version of every store. It is the version in brownout's go.mod.
+	wantedGo = "go1.26.0"
+	// switchingGo is the first version that downloads a newer toolchain when a module requires one.
+	switchingGo = "go1.21.0"
+)
+
+// systemGoRoots and homeGoRoots are patterns for the usual places of Go, most of which sudo's secure_path hides.
+// .ci/find-go has the same lists.
+var (
+	systemGoRoots = []string{
+		"/usr/local/go", "/usr/local", "/usr/lib/go*", "/snap", "/opt/go*", "/opt/hostedtoolcache/go/*/*",
+		"/opt/homebrew", "/home/linuxbrew/.linuxbrew",
+	}
+	homeGoRoots = []string{
+		"sdk/go*", "go", ".go", ".local/go", ".local", ".nix-profile", ".gvm/gos/*", ".goenv/versions/*",
+		".asdf/installs/golang/*/go", ".local/share/mise/installs/go/*", "go/pkg/mod/golang.org/toolchain@*",
+	}
+)
+
+// A toolchain is an installed go command.
+type toolchain struct {
+	path    string
+	version string // such as go1.26.0; empty if the command does not work
+}
+
+func (t toolchain) String() string {
+	return t.path + " is " + cmp.Or(t.version, "not a working Go")
+}
+
+// goCandidates lists where a go command may be, in order of preference. $GO replaces the search.
+func goCandidates() []string {
+	if name := os.Getenv("GO"); name != "" {
+		return []string{name}
+	}
+	var paths []string
+	for _, dir := range filepath.SplitList(os.Getenv("PATH")) {
+		if filepath.IsAbs(dir) {
+			paths = append(paths, filepath.Join(dir, "go"))
+		}
+	}
+	homes := []string{os.Getenv("HOME")}
+	if u, err := user.Lookup(os.Getenv("SUDO_USER")); err == nil {
+		homes = append(homes, u.HomeDir)
+	}
+	roots := slices.Clone(systemGoRoots)
+	for _, home := range homes {
+		if !filepath.IsAbs(home) {
+			continue
+		}
+		for _, root := range homeGoRoots {
+			roots = append(roots, filepath.Join(home, root))
+		}
+	}
+	for _, root := range roots {
+		matches, _ := filepath.Glob(filepath.Join(root, "bin", "go")) // a bad pattern matches nothing
+		paths = append(paths, matches...)
+	}
+	return paths
+}
+
+// findGo returns the first candidate that is at least [wantedGo], or else the newest one that can switch toolchains.
+// If there is neither, the error matches [errors.ErrUnsupported]. The candidates run with the environment env.
+func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
+	var newest toolchain
+	var found []string
+	for _, name := range candidates {
+		path, err := exec.LookPath(name)
+		if err == nil {
+			path, err = filepath.Abs(path)
+		}
+		if err != nil {
+			continue
+		}
+		t := toolchain{path, goVersion(ctx, path, env)}
+		if goversion.Compare(t.version, wantedGo) >= 0 {
+			return t, nil
+		}
+		if goversion.Compare(t.version, newest.version) > 0 {
+			newest = t
+		}
+		if !slices.Contains(found, t.String()) {
+			found = append(found, t.String())
+		}
+	}
+	if ctx.Err() != nil {
+		return toolchain{}, context.Cause(ctx)
+	}
+	if goversion.Compare(newest.version, switchingGo) >= 0 {
+		return newest, nil
+	}
+	problem := "there is none on the PATH or in the usual places"
+	if len(found) > 0 {
+		problem = strings.Join(found, ", ")
+	} else if name := os.Getenv("GO"); name != "" {
+		problem = "GO=" + name + " is not a command"
+	}
+	return toolchain{}, fmt.Errorf("%w: building a target needs Go %s or newer, but %s: %s",
+		errors.ErrUnsupported, strings.TrimPrefix(wantedGo, "go"), problem, goRemedy)
+}
+
+const goRemedy = "unpack Go from https://go.dev/dl/ as /usr/local/go, or set GO=/path/to/bin/go"
+
+var goVersionInText = regexp.MustCompile(`\bgo\d+\.\d+(\.\d+|(rc|beta)\d+)?`)
+
+// goVersion returns the version of a go command itself, not of a toolchain that it would switch to.
+func goVersion(ctx context.Context, path string, env []string) string {
+	ctx, cancel := context.WithTimeout(ctx, askWithin)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, path, "version")
+	cmd.Env = slices.Concat(env, []string{"GOTOOLCHAIN=local"})
+	out, _ := cmd.Output() // a broken command prints no version
+	return goVersionInText.FindString(string(out))
+}
