@@ -1,0 +1,52 @@
+name: gate
+on:
+  push:
+    branches: [main]
+  pull_request:
+permissions:
+  contents: read
+concurrency:
+  group: gate-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+jobs:
+  gate:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 45
+    # .ci/run needs root and installs Debian 12's packages, which Ubuntu lacks or has in other versions.
+    container:
+      image: golang:1.26-bookworm
+      # --init reaps the processes that tests orphan. With the host's cgroup namespace, the gate's own containers
+      # can enable controllers.
+      options: --privileged --init --cgroupns=host
+      volumes:
+        - /tmp # tests mount overlays there, which cannot be stacked on the container's own
+        - /lib/modules:/lib/modules:ro
+    env:
+      GOCACHE: /var/cache/go/build
+      GOMODCACHE: /var/cache/go/mod
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: actions/setup-node@v4
+        with: {node-version: 22}
+      - uses: actions/cache@v4
+        with:
+          path: /var/cache/go
+          key: gate-${{ hashFiles('go.sum') }}
+          restore-keys: gate-
+      - name: Let git read the runner's workspace as root
+        run: git config --system safe.directory '*'
+      - run: .ci/run
+
+  # The action, on the runner itself, as its users run it.
+  action:
+    runs-on: ubuntu-24.04
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+        with: {persist-credentials: false}
+      - uses: ./
+        with:
+          scenarios: quickstart
+          inconclusive: warn
+      - run: brownout version && sudo brownout version
