@@ -17,7 +17,7 @@ inputs:
     description: "What an inconclusive result (exit 4) does to the job: fail or warn"
     default: fail
   artifact:
-    description: Name of the uploaded artifact. Empty uploads nothing.
+    description: Name of the uploaded artifact, with a suffix where it would not be unique. Empty uploads nothing.
     default: brownout
 outputs:
   exit-code:
@@ -26,48 +26,57 @@ outputs:
 runs:
   using: composite
   steps:
-    - uses: actions/setup-go@v5
-      with: {go-version: "1.26", cache: false}
-    - uses: actions/cache@v4
-      with:
-        path: ${{ runner.temp }}/brownout-go
-        key: brownout-${{ runner.os }}-${{ runner.arch }}-${{ github.job }}-${{ github.run_id }}
-        restore-keys: brownout-${{ runner.os }}-${{ runner.arch }}-
-    - name: Install brownout
+    - name: Look for a release of brownout
+      id: download
       shell: bash
       env:
-        STORES: ${{ inputs.stores }}
-      run: |
-        GOCACHE="$RUNNER_TEMP/brownout-go" make -C "$GITHUB_ACTION_PATH" build
-        sudo install -m 755 "$GITHUB_ACTION_PATH/bin/brownout" /usr/local/bin/brownout
-        for store in $STORES; do sudo -E env "PATH=$PATH" brownout target build "$store"; done
+        ACTION_REPOSITORY: ${{ github.action_repository }}
+        ACTION_REF: ${{ github.action_ref }}
+        INPUT_STORES: ${{ inputs.stores }}
+      run: '"$GITHUB_ACTION_PATH/.ci/action/download"'
+    - id: cache
+      if: steps.download.outputs.cache-key != ''
+      uses: actions/cache/restore@v4
+      with:
+        path: ${{ runner.temp }}/brownout/go-build
+        key: ${{ steps.download.outputs.cache-key }}
+        restore-keys: brownout-go-${{ runner.arch }}-
+    - name: Install brownout and the stores
+      shell: bash
+      env:
+        BINARY: ${{ steps.download.outputs.binary }}
+        ACTION_VERSION: ${{ steps.download.outputs.version }}
+        INPUT_STORES: ${{ inputs.stores }}
+      run: '"$GITHUB_ACTION_PATH/.ci/action/install"'
+    # If several jobs of a matrix save the same key, the first one wins and the others continue.
+    - if: steps.download.outputs.cache-key != '' && steps.cache.outputs.cache-hit != 'true'
+      uses: actions/cache/save@v4
+      with:
+        path: ${{ runner.temp }}/brownout/go-build
+        key: ${{ steps.download.outputs.cache-key }}
     - name: Run the scenarios
       id: test
       if: inputs.scenarios != ''
       shell: bash
       env:
-        SCENARIOS: ${{ inputs.scenarios }}
-        ARGS: ${{ inputs.args }}
-        OUT: ${{ inputs.out }}
-        INCONCLUSIVE: ${{ inputs.inconclusive }}
-      run: |
-        code=0
-        # Even sudo -E drops PATH, PYTHONPATH, LD_* and more, and sudo logs its arguments. So pass a private file.
-        saved=$(mktemp)
-        (unset "${!SUDO_@}"; env -0) >"$saved"
-        restore='while IFS= read -rd "" v; do export "$v" 2>/dev/null; done <"$0"; rm -f "$0"; exec "$@"'
-        sudo bash -c "$restore" "$saved" brownout test $SCENARIOS $ARGS --out "$OUT" || code=$?
-        rm -f "$saved"
-        echo "exit-code=$code" >>"$GITHUB_OUTPUT"
-        # brownout gives its output to this user, unless it was killed.
-        [ ! -d "$OUT" ] || sudo chown -R "$(id -u)" "$OUT"
-        if [ "$code" = 4 ] && [ "$INCONCLUSIVE" = warn ]; then
-          echo "::warning::brownout was inconclusive, which is not a pass"
-          exit 0
-        fi
-        exit "$code"
-    - if: always() && inputs.scenarios != '' && inputs.artifact != ''
+        INPUT_SCENARIOS: ${{ inputs.scenarios }}
+        INPUT_ARGS: ${{ inputs.args }}
+        INPUT_OUT: ${{ inputs.out }}
+        INPUT_INCONCLUSIVE: ${{ inputs.inconclusive }}
+        INPUT_ARTIFACT: ${{ inputs.artifact }}
+        JOB_INDEX: ${{ strategy.job-index }}
+        JOB_TOTAL: ${{ strategy.job-total }}
+      run: '"$GITHUB_ACTION_PATH/.ci/action/test"'
+    - id: upload
+      if: always() && steps.test.outputs.artifact != ''
+      continue-on-error: true
       uses: actions/upload-artifact@v4
       with:
-        name: ${{ inputs.artifact }}
+        name: ${{ steps.test.outputs.artifact }}
+        path: ${{ inputs.out }}
+    # A job cannot know which names other jobs use.
+    - if: always() && steps.upload.outcome == 'failure'
+      uses: actions/upload-artifact@v4
+      with:
+        name: ${{ steps.test.outputs.spare-artifact }}
         path: ${{ inputs.out }}

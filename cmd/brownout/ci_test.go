@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -21,8 +22,8 @@ var fakeTools = map[string]string{
 printf %s "$PYTHONPATH,$LD_LIBRARY_PATH" >environment
 for last; do :; done
 mkdir -p "$last" && echo '<testsuites/>' >"$last/junit.xml"; exit "$(cat code)"`,
-	"sudo": `[ "$1" != -E ] || shift; unset PYTHONPATH LD_LIBRARY_PATH; exec "$@"`,
-	"make": "", "git": "", "install": "",
+	"sudo": `unset PYTHONPATH LD_LIBRARY_PATH; exec "$@"`,
+	"make": "", "git": "",
 }
 
 // A fakeRunner is the working directory of a CI job in which brownout exits with a given code.
@@ -80,10 +81,11 @@ func unmarshalYAML(t *testing.T, text string, v any) {
 	}
 }
 
-// TestGitHubAction runs the shell steps of action.yml with the inputs of the example in docs/automate/ci.md.
+// TestGitHubAction runs the step of action.yml that calls brownout test, with the inputs of the example in
+// docs/automate/ci.md. Package citest tests the other steps.
 func TestGitHubAction(t *testing.T) {
 	type step struct {
-		Run       string
+		ID, Run   string
 		Env, With map[string]string
 	}
 	var action struct {
@@ -101,28 +103,34 @@ func TestGitHubAction(t *testing.T) {
 			t.Errorf("the example sets %q, which is no input of the action", name)
 		}
 	}
+	repo, err := filepath.Abs("../..")
+	if err != nil {
+		t.Fatal(err)
+	}
+	test := action.Runs.Steps[slices.IndexFunc(action.Runs.Steps, func(s step) bool { return s.ID == "test" })]
 	input := regexp.MustCompile(`^\$\{\{ inputs\.(\w+) }}$`)
 	for _, tt := range []struct {
 		code         int
 		inconclusive string
 		want         int
 	}{{0, "", 0}, {1, "warn", 1}, {3, "warn", 3}, {4, "", 4}, {4, "warn", 0}, {5, "warn", 5}} {
-		r, with, got := newFakeRunner(t, tt.code), maps.Clone(example), 0
+		r, with := newFakeRunner(t, tt.code), maps.Clone(example)
 		with["inconclusive"] = tt.inconclusive
-		for _, s := range action.Runs.Steps {
-			env := []string{"PYTHONPATH=my lib\n$x", "LD_LIBRARY_PATH=/opt/lib"}
-			for name, value := range s.Env {
-				in := input.FindStringSubmatch(value)[1]
-				env = append(env, name+"="+cmp.Or(with[in], action.Inputs[in].Default))
-			}
-			if s.Run != "" && got == 0 {
-				got = r.run(s.Run, env...)
+		env := []string{
+			"PYTHONPATH=my lib\n$x", "LD_LIBRARY_PATH=/opt/lib",
+			"GITHUB_ACTION_PATH=" + repo, "GITHUB_JOB=brownout", "RUNNER_ARCH=X64", "RUNNER_TEMP=" + t.TempDir(),
+		}
+		for name, value := range test.Env {
+			if m := input.FindStringSubmatch(value); m != nil {
+				env = append(env, name+"="+cmp.Or(with[m[1]], action.Inputs[m[1]].Default))
 			}
 		}
+		got := r.run(test.Run, env...)
 		if env := r.read("environment"); env != "my lib\n$x,/opt/lib" {
 			t.Errorf("of the variables that sudo drops, brownout got %q", env)
 		}
-		if outputs := r.read("outputs"); got != tt.want || outputs != fmt.Sprintf("exit-code=%d\n", tt.code) {
+		outputs := r.read("outputs")
+		if got != tt.want || !strings.HasSuffix(outputs, fmt.Sprintf("exit-code=%d\n", tt.code)) {
 			t.Errorf("%+v: the job exits %d with outputs %q", tt, got, outputs)
 		}
 		r.checkCalls()

@@ -1,0 +1,269 @@
+package citest
+
+import (
+	"maps"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/goccy/go-yaml"
+
+	"brownout/internal/dev/needs"
+)
+
+// A job stands in for a job on GitHub's runner, which is an ordinary user.
+type job struct {
+	*host
+	action  string            // directory of the action
+	context map[string]string // values of expressions, such as runner.arch
+
+	uploaded  []string // names of the workflow run's artifacts
+	cacheKeys []string // keys that the action saved
+}
+
+// newJob prepares a job that uses owner/brownout@ref, and serves the directory server as GitHub.
+func newJob(t *testing.T, ref, server string) *job {
+	j := &job{host: newHost(t), action: "_actions/owner/brownout/" + ref}
+	j.context = map[string]string{"runner.arch": "X64", "strategy.job-index": "0", "strategy.job-total": "1"}
+	j.clone(j.action)
+	j.write("workspace/scenario.yaml", "")
+	github := httptest.NewServer(http.FileServer(http.Dir(server)))
+	t.Cleanup(github.Close)
+	j.env = append(j.env,
+		"GITHUB_SERVER_URL="+github.URL, "BROWNOUT_GO_MIRROR="+github.URL, "GITHUB_JOB=chaos",
+		"GITHUB_ACTION_PATH="+j.path(j.action), "GITHUB_WORKSPACE="+j.path("workspace"), "RUNNER_TEMP="+j.path("temp"),
+		"GITHUB_OUTPUT="+j.path("outputs"), "GITHUB_ENV="+j.path("job-env"), "GITHUB_PATH="+j.path("job-env"))
+	return j
+}
+
+var (
+	expression = regexp.MustCompile(`\$\{\{ (\S+) }}`)
+	comparison = regexp.MustCompile(`^(\S+) ([!=])= '(.*)'$`)
+)
+
+func (j *job) expand(text string) string {
+	return expression.ReplaceAllStringFunc(text, func(e string) string {
+		return j.context[expression.FindStringSubmatch(e)[1]]
+	})
+}
+
+// holds evaluates a step's condition. failed is whether an earlier step has failed.
+func (j *job) holds(condition string, failed bool) bool {
+	condition, always := strings.CutPrefix(condition, "always() && ")
+	if condition == "" || (failed && !always) {
+		return !failed
+	}
+	for term := range strings.SplitSeq(condition, " && ") {
+		m := comparison.FindStringSubmatch(term)
+		if m == nil {
+			j.t.Fatalf("this test cannot evaluate %q", term)
+		}
+		if (j.context[m[1]] == m[3]) != (m[2] == "=") {
+			return false
+		}
+	}
+	return true
+}
+
+type step struct {
+	ID, If, Run, Uses string
+	Env, With         map[string]string
+	MayFail           bool `yaml:"continue-on-error"`
+}
+
+// use runs the steps of action.yml.
+func (j *job) use(inputs map[string]string) (log string, ok bool) {
+	var action struct {
+		Inputs map[string]struct{ Default string }
+		Runs   struct{ Steps []step }
+	}
+	j.must(yaml.Unmarshal([]byte(repoFile(j.t, "action.yml")), &action))
+	maps.DeleteFunc(j.context, func(name, _ string) bool { return strings.HasPrefix(name, "steps.") })
+	for name, input := range action.Inputs {
+		j.context["inputs."+name] = input.Default
+	}
+	for name, value := range inputs {
+		j.context["inputs."+name] = value
+	}
+	j.giveToUser()
+	failed := false
+	for _, s := range action.Runs.Steps {
+		if !j.holds(s.If, failed) {
+			continue
+		}
+		output, ok := j.runStep(s)
+		log += output
+		if !ok {
+			j.context["steps."+s.ID+".outcome"] = "failure"
+			failed = failed || !s.MayFail
+		}
+	}
+	return log, !failed
+}
+
+func (j *job) runStep(s step) (output string, ok bool) {
+	switch name, _, _ := strings.Cut(s.Uses, "@"); name {
+	case "":
+		return j.runScript(s)
+	case "actions/cache/restore":
+		if slices.Contains(j.cacheKeys, j.expand(s.With["key"])) {
+			j.context["steps."+s.ID+".outputs.cache-hit"] = "true"
+		}
+	case "actions/cache/save":
+		j.cacheKeys = append(j.cacheKeys, j.expand(s.With["key"]))
+	case "actions/upload-artifact":
+		artifact := j.expand(s.With["name"])
+		if slices.Contains(j.uploaded, artifact) {
+			return "an artifact named " + artifact + " exists\n", false
+		}
+		j.uploaded = append(j.uploaded, artifact)
+	default:
+		j.t.Fatalf("this test does not know what %s does to the job", s.Uses)
+	}
+	return "", true
+}
+
+func (j *job) runScript(s step) (output string, ok bool) {
+	env := []string{"RUNNER_ARCH=" + j.context["runner.arch"]}
+	for name, value := range s.Env {
+		env = append(env, name+"="+j.expand(value))
+	}
+	output, ok = j.runAsUser(": >outputs; cd workspace; "+s.Run, env...)
+	for line := range strings.Lines(j.read("outputs")) {
+		name, value, _ := strings.Cut(strings.TrimSuffix(line, "\n"), "=")
+		j.context["steps."+s.ID+".outputs."+name] = value
+	}
+	return output, ok
+}
+
+func (j *job) mustUse(inputs map[string]string) {
+	j.t.Helper()
+	if log, ok := j.use(inputs); !ok {
+		j.t.Fatalf("the action failed:\n%s", log)
+	}
+}
+
+// publish returns a directory with the releases that `make package` builds, and with a download of Go.
+// Release v1.0.1 has a corrupt archive, and v1.0.2 has only checksums.
+func publish(t *testing.T) string {
+	h := newHost(t)
+	h.clone("clone")
+	h.installGo("usr/local/bin", "2.0.0")
+	h.installGo("go/bin", neededGo)
+	h.giveToUser()
+	const script = `make -C clone package ARCHES="amd64 arm64" VERSION=v1.0.0
+		mkdir -p www/owner/brownout/releases/download/v1.0.2
+		tar -czf www/$GO_ARCHIVE go
+		sha256sum <www/$GO_ARCHIVE | cut -d' ' -f1 >www/$GO_ARCHIVE.sha256
+		cd www/owner/brownout/releases/download
+		cp -r $HOST/clone/dist v1.0.0
+		cp v1.0.0/SHA256SUMS v1.0.2
+		cp -r v1.0.0 v1.0.1
+		cp v1.0.1/*-arm64.tar.gz v1.0.1/*-amd64.tar.gz`
+	if output, ok := h.runAsUser(script, "GO_ARCHIVE=go"+neededGo+".linux-amd64.tar.gz"); !ok {
+		t.Fatal(output)
+	}
+	return h.path("www")
+}
+
+func TestActionDownloadsOrBuilds(t *testing.T) {
+	needs.Host(t, needs.Program("curl"), needs.Program("tar"), needs.Program("gzip"))
+	t.Parallel()
+	server := publish(t)
+	const commit = "0123456789abcdef0123456789abcdef01234567"
+	for _, tt := range []struct {
+		name, ref, arch, jobsGo string
+		wantLog                 string
+		wantVersion             string // empty if the action must fail; releases were built with go2.0.0
+	}{
+		{"tag", "v1.0.0", "X64", "1.19.8", "verified", "v1.0.0 amd64 go2.0.0"},
+		{"tag on arm64", "v1.0.0", "ARM64", "1.19.8", "verified", "v1.0.0 arm64 go2.0.0"},
+		{"tag on another architecture", "v1.0.0", "ARM", "3.0.0", "no binary for linux/arm.", "v1.0.0 amd64 go3.0.0"},
+		{"tag without a release", "v0.9.0", "X64", "3.0.0", "Found no release", "v0.9.0 amd64 go3.0.0"},
+		{"release without its archive", "v1.0.2", "X64", "3.0.0", "Cannot download", "v1.0.2 amd64 go3.0.0"},
+		{"wrong checksum", "v1.0.1", "X64", "3.0.0", "has the SHA-256 checksum", ""},
+		{"branch", "fix/disk", "X64", "3.0.0", "", "fix/disk amd64 go3.0.0"},
+		{"commit", commit, "X64", "3.0.0", "", commit + " amd64 go3.0.0"},
+		{"no usable Go", "main", "X64", "1.19.8", "Downloading", "main amd64 go" + neededGo},
+		{"no usable Go and no download", "main", "ARM64", "1.19.8", "Install Go " + neededGo, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			j := newJob(t, tt.ref, server)
+			j.context["runner.arch"] = tt.arch
+			j.installGo("usr/local/bin", tt.jobsGo)
+			log, ok := j.use(nil)
+			wantOutput(t, log, tt.wantLog)
+			version, _ := j.runAsUser("[ ! -e usr/local/bin/brownout ] || usr/local/bin/brownout version")
+			if ok != (tt.wantVersion != "") || strings.TrimSpace(version) != tt.wantVersion {
+				t.Errorf("success %v, installed %q, want %q:\n%s", ok, version, tt.wantVersion, log)
+			}
+		})
+	}
+}
+
+func TestActionLeavesTheJobAsItWas(t *testing.T) {
+	t.Parallel()
+	j := newJob(t, "main", t.TempDir())
+	j.installGo("usr/local/bin", "1.22.0")
+	j.env = append(j.env, "SWITCHES_TO="+neededGo, "GOARCH=wasm", "GOMODCACHE="+j.path("home/modules"))
+	j.giveToUser()
+	before := map[string]map[string]uint32{}
+	for _, dir := range []string{"home", "workspace", j.action} {
+		before[dir] = j.files(dir)
+	}
+	j.mustUse(map[string]string{"stores": "etcd@3.6\nnats"})
+	for dir, files := range before {
+		if after := j.files(dir); !maps.Equal(after, files) {
+			t.Errorf("%s changed from %v to %v", dir, files, after)
+		}
+	}
+	if env := j.read("job-env"); env != "" {
+		t.Errorf("later steps get %q", env)
+	}
+	const how = " root=no modules=/temp/brownout/gopath/pkg/mod go version go" + neededGo
+	wantOutput(t, j.read("stores"), "etcd@3.6"+how, "nats"+how)
+	output, ok := j.runAsUser("brownout version; rm -r temp")
+	wantOutput(t, output, "main amd64")
+	if !ok {
+		t.Errorf("the runner cannot clean up:\n%s", output)
+	}
+}
+
+func TestActionNamesArtifactsUniquely(t *testing.T) {
+	for _, tt := range []struct {
+		name, artifact, jobs string
+		uses                 int
+		taken                []string // by other jobs
+		want                 string   // a pattern for all names
+	}{
+		{"twice in a job", "brownout", "1", 2, nil, "brownout brownout-2"},
+		{"matrix", "brownout", "3", 1, nil, "brownout-chaos-0"},
+		{"the user's name in a matrix", "etcd", "3", 1, nil, "etcd"},
+		{"taken by another job", "brownout", "1", 1, []string{"brownout"}, "brownout brownout-chaos-[0-9a-f]{8}"},
+		{"no upload", "", "1", 1, nil, ""},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			j := newJob(t, "main", t.TempDir())
+			j.installGo("usr/local/bin", neededGo)
+			j.context["strategy.job-total"] = tt.jobs
+			j.uploaded = tt.taken
+			for range tt.uses {
+				j.mustUse(map[string]string{"scenarios": "quickstart", "artifact": tt.artifact})
+			}
+			if got := strings.Join(j.uploaded, " "); !regexp.MustCompile("^" + tt.want + "$").MatchString(got) {
+				t.Errorf("artifacts %q, want %q", got, tt.want)
+			}
+			if len(j.cacheKeys) != 1 {
+				t.Errorf("saved the caches %q, want one", j.cacheKeys)
+			}
+			_, err := os.Stat(j.path("workspace/brownout-runs"))
+			j.must(err)
+		})
+	}
+}

@@ -1,0 +1,187 @@
+package citest
+
+import (
+	"errors"
+	"io/fs"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+const (
+	repo   = "../../../"
+	nobody = 65534
+
+	// The copies of the repository require a Go that does not exist, so that no script picks one of this host.
+	neededGo = "1.999.1"
+)
+
+// fakeGo stands in for the go command, after a line that sets version. It writes to the directories that Go writes to,
+// if they are the test's. What it builds is fakeBrownout.
+const fakeGo = `
+[ "$GOTOOLCHAIN" != auto ] || version=${SWITCHES_TO:-$version}
+case $version:$GOFLAGS in 1.19*:*gcflags*) echo 'go: parsing $GOFLAGS: non-flag' >&2; exit 1 ;; esac
+case $1 in
+version) echo "go version go$version linux/amd64" ;;
+env) [ "$2" != GOARCH ] || echo "${GOARCH:-amd64}" ;;
+build)
+	for dir in "${GOCACHE:-$HOME/.cache}" "${GOMODCACHE:-$HOME/go/pkg/mod}" "${XDG_CONFIG_HOME:-$HOME/.config}"; do
+		case $dir in "$HOST"/*) mkdir -p "$dir/entry" ;; esac
+	done
+	[ ! -d "$GOMODCACHE" ] || [ "${GOMODCACHE#"$HOST"}" = "$GOMODCACHE" ] || chmod a-w "$GOMODCACHE"
+	mkdir -p "$(dirname "$6")"
+	printf '#!/bin/sh\nabout="%s %s go%s"\n' "${4##*=}" "${GOARCH:-amd64}" "$version" | cat - "$HOST/brownout.sh" >"$6"
+	chmod +x "$6" ;;
+esac
+`
+
+// fakeBrownout follows a line that sets about to its version, architecture and Go.
+const fakeBrownout = `
+case $1 in
+version) echo "$about" ;;
+target) echo "$3 root=${AS_ROOT:-no} modules=${GOMODCACHE#"$HOST"} $(go version)" >>"$HOST/stores" ;;
+test) for out; do :; done; mkdir -p "$out" ;;
+esac
+`
+
+// fakeSudo changes no user, and keeps /usr/local/bin inside the test's directory.
+const fakeSudo = `
+[ "$1" != -V ] || exec echo "Value to override user's \$PATH with: $SECURE_PATH"
+[ "$1" != install ] || exec install -m 755 "$4" "$HOST$5"
+AS_ROOT=yes exec "$@"
+`
+
+// A host is a directory with an ordinary user's home, and with stand-ins for programs in usr/local/bin.
+type host struct {
+	t   *testing.T
+	dir string
+	env []string
+}
+
+func newHost(t *testing.T) *host {
+	h := &host{t: t, dir: t.TempDir()}
+	h.must(os.Chmod(filepath.Dir(h.dir), 0o755))
+	h.env = []string{
+		"HOST=" + h.dir, "HOME=" + h.path("home"), "GOTOOLCHAIN=local", "GOPROXY=off",
+		"PATH=" + h.path("usr/local/bin") + ":" + os.Getenv("PATH"),
+	}
+	h.write("home/.profile", "")
+	h.write("brownout.sh", fakeBrownout)
+	h.write("usr/local/bin/sudo", "#!/bin/sh"+fakeSudo)
+	return h
+}
+
+func (h *host) must(err error) {
+	h.t.Helper()
+	if err != nil {
+		h.t.Fatal(err)
+	}
+}
+
+func (h *host) path(name string) string { return filepath.Join(h.dir, name) }
+
+// write creates an executable file. The lock keeps a parallel test's child process from inheriting the open file,
+// which would make it "busy".
+func (h *host) write(name, content string) {
+	h.t.Helper()
+	syscall.ForkLock.RLock()
+	defer syscall.ForkLock.RUnlock()
+	h.must(os.MkdirAll(filepath.Dir(h.path(name)), 0o755))
+	h.must(os.WriteFile(h.path(name), []byte(content), 0o755))
+}
+
+// read returns a file's content, or nothing if it does not exist.
+func (h *host) read(name string) string {
+	h.t.Helper()
+	content, err := os.ReadFile(h.path(name))
+	if !errors.Is(err, fs.ErrNotExist) {
+		h.must(err)
+	}
+	return string(content)
+}
+
+func (h *host) installGo(dir, version string) {
+	h.write(dir+"/go", "#!/bin/sh\nversion="+version+fakeGo)
+}
+
+// clone copies the repository's build files to dir.
+func (h *host) clone(dir string) {
+	h.must(fs.WalkDir(os.DirFS(repo), ".ci", func(name string, entry fs.DirEntry, err error) error {
+		if err == nil && !entry.IsDir() {
+			h.write(dir+"/"+name, repoFile(h.t, name))
+		}
+		return err
+	}))
+	for _, name := range []string{"Makefile", "LICENSE", "NOTICE", "README.md"} {
+		h.write(dir+"/"+name, repoFile(h.t, name))
+	}
+	h.write(dir+"/go.mod", "module brownout\n\ngo "+neededGo+"\n")
+}
+
+func repoFile(t *testing.T, name string) string {
+	t.Helper()
+	content, err := os.ReadFile(repo + name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(content)
+}
+
+// files lists what is below dir, with each owner's id.
+func (h *host) files(dir string) map[string]uint32 {
+	owners := map[string]uint32{}
+	h.must(filepath.Walk(h.path(dir), func(path string, info fs.FileInfo, err error) error {
+		if err == nil {
+			owners[path] = info.Sys().(*syscall.Stat_t).Uid
+		}
+		return err
+	}))
+	return owners
+}
+
+// giveToUser makes all files the ordinary user's. If the test is not root, they already are.
+func (h *host) giveToUser() {
+	if os.Geteuid() != 0 {
+		return
+	}
+	for path := range h.files(".") {
+		h.must(os.Lchown(path, nobody, nobody))
+	}
+}
+
+// run runs a script in the host's directory, as the test's own user.
+func (h *host) run(script string, env ...string) (output string, ok bool) {
+	return h.runAs(nil, script, env)
+}
+
+// runAsUser is like run, but never as root.
+func (h *host) runAsUser(script string, env ...string) (output string, ok bool) {
+	if os.Geteuid() != 0 {
+		return h.runAs(nil, script, env)
+	}
+	return h.runAs(&syscall.Credential{Uid: nobody, Gid: nobody}, script, env)
+}
+
+func (h *host) runAs(user *syscall.Credential, script string, env []string) (output string, ok bool) {
+	cmd := exec.CommandContext(h.t.Context(), "bash", "-e", "-o", "pipefail", "-c", script)
+	cmd.Dir = h.dir
+	cmd.Env = append(append(cmd.Env, h.env...), env...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Credential: user}
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil {
+		h.t.Fatal(err)
+	}
+	return strings.ReplaceAll(string(out), h.dir, ""), err == nil
+}
+
+func wantOutput(t *testing.T, output string, parts ...string) {
+	t.Helper()
+	for _, part := range parts {
+		if !strings.Contains(output, part) {
+			t.Errorf("the output lacks %q:\n%s", part, output)
+		}
+	}
+}

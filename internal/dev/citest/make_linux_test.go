@@ -1,0 +1,117 @@
+package citest
+
+import (
+	"strings"
+	"testing"
+
+	"brownout/internal/dev/needs"
+)
+
+func TestMakeChoosesGo(t *testing.T) {
+	const (
+		onPath = "usr/local/bin"
+		inHome = "home/sdk/go1/bin"
+		build  = "make -C clone build && clone/bin/brownout version"
+	)
+	for _, tt := range []struct {
+		name      string
+		installed map[string]string
+		script    string
+		fails     bool
+		want      string
+	}{
+		{"the PATH comes first", map[string]string{onPath: neededGo, inHome: "2.0.0"}, build, false, "go" + neededGo},
+		{"an old one on the PATH", map[string]string{onPath: "1.19.8", inHome: "1.1000"}, build, false, "go1.1000"},
+		{
+			"tools see the chosen one",
+			map[string]string{onPath: "1.19.8", inHome: neededGo},
+			`make -C clone --eval 'which: ; @go version' which`, false, "go" + neededGo,
+		},
+		{
+			"a script without make",
+			map[string]string{onPath: "1.19.8", inHome: neededGo},
+			"clone/.ci/build ./out . && ./out version", false, "go" + neededGo,
+		},
+		{
+			"one that switches",
+			map[string]string{onPath: "1.21.0"},
+			"export GOTOOLCHAIN=auto SWITCHES_TO=2.0.0; " + build, false, "go2.0.0",
+		},
+		{
+			"GO overrides",
+			map[string]string{onPath: neededGo, "my": "2.0.0"},
+			"export GO=$HOST/my/go; " + build, false, "go2.0.0",
+		},
+		{
+			"GO is too old",
+			map[string]string{onPath: neededGo, "my": "1.19.8"},
+			"make -C clone build GO=$HOST/my/go", true, "/my/go is Go 1.19.8",
+		},
+		{
+			"none is new enough",
+			map[string]string{onPath: "1.999rc1", inHome: "1.999.0"},
+			build, true, "needs Go " + neededGo + " or newer, but:\n  /usr/local/bin/go is Go 1.999rc1",
+		},
+		{"help and clean need none", nil, "make -C clone && make -C clone help clean", false, "one static binary"},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			t.Parallel()
+			h := newHost(t)
+			h.clone("clone")
+			for dir, version := range tt.installed {
+				h.installGo(dir, version)
+			}
+			h.giveToUser()
+			output, ok := h.runAsUser(tt.script)
+			if ok == tt.fails {
+				t.Errorf("success is %v:\n%s", ok, output)
+			}
+			wantOutput(t, output, tt.want)
+		})
+	}
+}
+
+// `sudo -E` keeps the user's HOME and Go variables.
+func TestMakeAsRootLeavesNoFilesOfRoots(t *testing.T) {
+	needs.Host(t, needs.Root)
+	t.Parallel()
+	h := newHost(t)
+	h.clone("home/clone")
+	h.installGo("home/sdk/go1/bin", neededGo)
+	h.giveToUser()
+	const commit = `cd home/clone; git init -q; git add .; git -c user.name=a -c user.email=a@b commit -qm a
+		git tag v1.2.3; touch -d 2020-01-01 Makefile` // so that git rewrites its index
+	if output, ok := h.runAsUser(commit); !ok {
+		t.Fatal(output)
+	}
+	output, _ := h.run("make -C home/clone build; home/clone/bin/brownout version",
+		"GOCACHE="+h.path("home/cache"), "XDG_CONFIG_HOME="+h.path("home/config"))
+	wantOutput(t, output, "v1.2.3 amd64")
+	if output, ok := h.run(`make -C home/clone --eval 'fail: ; mkdir dist && touch dist/a && false' fail`); ok {
+		t.Errorf("a recipe's failure was lost:\n%s", output)
+	}
+	for path, uid := range h.files("home") {
+		if uid != nobody {
+			t.Errorf("%s belongs to user %d", path, uid)
+		}
+	}
+}
+
+func TestInstallReportsWhatSudoWillNotFind(t *testing.T) {
+	t.Parallel()
+	h := newHost(t)
+	h.clone("clone")
+	h.installGo("usr/local/bin", neededGo)
+	h.giveToUser()
+	for args, want := range map[string]bool{
+		"SECURE_PATH=/nowhere:$HOST/usr/local/bin": false,
+		"SECURE_PATH=/nowhere":                     true,
+		"SECURE_PATH=/nowhere DESTDIR=$HOST/stage": false,
+	} {
+		output, ok := h.runAsUser("make -C clone install PREFIX=$HOST/usr/local " + args)
+		got := strings.Contains(output, "sudo ln -sf /usr/local/bin/brownout /usr/bin/brownout")
+		if !ok || got != want {
+			t.Errorf("%s: success %v, remedy %v, want %v:\n%s", args, ok, got, want, output)
+		}
+	}
+}
