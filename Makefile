@@ -30,7 +30,7 @@ install: build ## the binary, manual pages and completions below PREFIX (default
 	@.ci/install-files $(BIN) "$(DESTDIR)$(PREFIX)"
 	@[ -n "$(DESTDIR)" ] || .ci/check-sudo-path "$(PREFIX)/bin"
 
-package: ## .deb, .rpm and .tar.gz in dist/
+package: ## .deb, .rpm, .tar.gz and checksums in dist/; ARCHES="amd64 arm64" cross-builds
 	@GO="$(GO)" .ci/package
 
 demo: build ## build, run the quickstart scenario and print the verdict (root)
@@ -97,7 +97,7 @@ container: build ## the demo in a privileged container, exit 5 with the reason i
 installtest: ## the README's install command, from a local git URL into an empty directory
 	@.ci/install
 
-lint: ## gofumpt, go vet, staticcheck, tidy modules, BPF objects
+lint: ## gofumpt, go vet, staticcheck, tidy modules, workflows, BPF objects; compiles for arm64 Linux and macOS
 	@GO="$(GO)" .ci/lint
 	@GO="$(GO)" .ci/bpf -check
 

@@ -70,7 +70,8 @@ func TestGoCandidates(t *testing.T) {
 	t.Setenv("HOME", home)
 	t.Setenv("PATH", "/first:.:/second")
 	t.Setenv("GO", "")
-	if got := goCandidates(); !slices.Equal(got[:2], []string{"/first/go", "/second/go"}) || !slices.Contains(got, sdk) {
+	got := goCandidates()
+	if !slices.Equal(got[:2], []string{"/first/go", "/second/go"}) || !slices.Contains(got, sdk) {
 		t.Errorf("candidates %q, want those of the PATH and later %s", got, sdk)
 	}
 	t.Setenv("GO", "/my/go")
