@@ -5,10 +5,7 @@ import (
 	"context"
 	_ "embed"
 	"fmt"
-	"os"
-	"os/signal"
 	"strings"
-	"syscall"
 
 	"github.com/spf13/cobra"
 
@@ -83,7 +80,7 @@ func learn(ctx context.Context, o *output, l lessons.Lesson, p lessons.Play, opt
 	if err != nil {
 		return err
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // as for runs
+	surviveClosedPipes() // as for runs
 	w := o.out
 	if o.json {
 		w = o.talk

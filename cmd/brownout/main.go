@@ -2,13 +2,10 @@
 package main
 
 import (
-	"context"
 	_ "embed"
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
-	"sync/atomic"
 	"syscall"
 
 	"github.com/spf13/cobra"
@@ -38,8 +35,7 @@ func main() {
 }
 
 func start(args []string) int {
-	ctx, stop := interruptible()
-	defer stop()
+	ctx := interruptible()
 	cobra.EnableCommandSorting = false // help lists commands in the order of use
 	root := rootCommand()
 	args = goFlags(root, args)
@@ -52,60 +48,6 @@ func start(args []string) int {
 	}
 	return exitCode(err)
 }
-
-// interruptible returns a context that the first SIGINT, SIGTERM or SIGHUP (a
-// terminal that closes) cancels: everything heals, writes and ends. The second
-// aborts at once; the kernel and the reaper then take down what is left.
-func interruptible() (context.Context, func()) {
-	ctx, cancel := context.WithCancelCause(context.Background())
-	ch := make(chan os.Signal, 2)
-	signal.Notify(ch, os.Interrupt, syscall.SIGTERM)
-	if !signal.Ignored(syscall.SIGHUP) { // by nohup
-		signal.Notify(ch, syscall.SIGHUP)
-	}
-	go func() {
-		sig, ok := <-ch
-		if !ok {
-			return
-		}
-		doing := "healing faults and saving results"
-		switch {
-		case keeping.Load():
-			doing = "stopping the nodes"
-		case checking.Load():
-			doing = "exiting without a verdict"
-		case following.Load():
-			doing = "exiting"
-		}
-		if v := showing.Load(); v != nil {
-			v.close() // the terminal is to be as it was, also if the next signal aborts
-		}
-		fmt.Fprintf(stderr, "\nbrownout: %v: %s; press Ctrl-C again to abort\n", sig, doing)
-		cancel(&interrupted{sig})
-		for sig := range ch {
-			if sig == syscall.SIGHUP {
-				continue // shell and kernel may each send one, and nobody sits there to mean it
-			}
-			fmt.Fprintln(stderr, "brownout: aborted")
-			runner.Abort()
-		}
-	}()
-	return ctx, func() { signal.Stop(ch); close(ch); cancel(nil) }
-}
-
-// keeping is set while nothing is left to do but to hold the nodes of a run.
-var keeping atomic.Bool
-
-// checking is set by a command that only reads files: there is nothing to heal.
-var checking atomic.Bool
-
-// following is set by a command that only watches, until it is told to end.
-var following atomic.Bool
-
-// interrupted is the cause of a context that a signal cancelled.
-type interrupted struct{ sig os.Signal }
-
-func (i *interrupted) Error() string { return i.sig.String() }
 
 func rootCommand() *cobra.Command {
 	root := &cobra.Command{

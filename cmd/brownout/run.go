@@ -6,9 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"os/signal"
 	"path/filepath"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -242,9 +240,7 @@ const (
 func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 	begin func(job) runner.Options, ended func(*text.Outcome) action,
 ) (done []text.Outcome, missing int) {
-	// A pipe that closes behind us (| head) does not kill a run. Caught, not
-	// ignored: what is ignored stays so in the programs that we start.
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE)
+	surviveClosedPipes() // "| head" must not kill a run
 	times := map[string]int{} // two files may have one name
 	for i := 0; i < len(all); {
 		t := job{loaded: all[i], place: i}

@@ -5,11 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -95,7 +92,7 @@ func (opt whatifOptions) experiment(ctx context.Context, o *output, l loaded) (e
 	if err := runner.NeedRoot("whatif"); err != nil {
 		return err
 	}
-	signal.Notify(make(chan os.Signal, 1), syscall.SIGPIPE) // a closed pipe must not kill the run
+	surviveClosedPipes() // a closed pipe must not kill the run
 	w := l.plan.WhatIf
 	fmt.Fprintln(o.talk, "whatif:", whatif.Outline(w))
 	dir, id := runDir(l.plan, opt.runOptions, false, 1)

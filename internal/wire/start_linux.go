@@ -52,7 +52,8 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	cmd.ExtraFiles = []*os.File{theirs, p.Tap}                        // 3 and 4
 	var talk tail
 	cmd.Stderr = &talk
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	// Ctrl-C and timeout(1) signal a whole process group, and the links must carry traffic until the run has ended.
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 
 	c := &Client{
 		turn: make(chan struct{}, 1), conn: conn, in: bufio.NewReaderSize(conn, 64<<10),

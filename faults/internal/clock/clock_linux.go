@@ -51,7 +51,7 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 			return
 		}
 		cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-uptime")
-		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 		out, e := cmd.Output()
 		if errors.Is(e, unix.EINVAL) {
 			// A Go program starts others by vfork. Before commit 2b5f9dad32ed ("fs/exec:

@@ -84,7 +84,7 @@ type spinner struct {
 // group that gets a hundredth of a CPU.
 func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
 	cmd := exec.Command(exe, "_spin", "-threads", strconv.Itoa(threads), "-for", length.String())
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err

@@ -73,7 +73,7 @@ func freezerVersion(how string) int {
 // would refuse.
 func probeStop(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-wait")
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	in, err := cmd.StdinPipe() // open until Wait: it waits for our word
 	if err != nil {
 		return err

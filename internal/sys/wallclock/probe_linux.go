@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"syscall"
 	"time"
 
 	"brownout/internal/sys/unsupported"
@@ -16,6 +17,7 @@ func Probe(ctx context.Context, argv ...string) error {
 	var pids []int
 	for range 2 { // the first is the scratch process
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt must not read as a missing feature
 		var err error
 		if tracer, err = Start(cmd); err != nil {
 			return err
