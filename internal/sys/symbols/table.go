@@ -82,7 +82,7 @@ func (b *binary) address(offset uint64) (uint64, bool) {
 	return 0, false
 }
 
-// readBinary reads an ELF file. One without any symbols is no error.
+// readBinary reads an ELF file. Missing or damaged symbol tables are no error.
 func readBinary(r io.ReaderAt) (*binary, error) {
 	f, err := elf.NewFile(r)
 	if err != nil {
@@ -95,10 +95,11 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			b.loads = append(b.loads, p.ProgHeader)
 		}
 	}
-	for _, read := range []func() ([]elf.Symbol, error){f.Symbols, f.DynamicSymbols} {
+	stripped := false // or its symbol table is damaged
+	for i, read := range []func() ([]elf.Symbol, error){f.Symbols, f.DynamicSymbols} {
 		syms, err := read()
-		if err != nil && !errors.Is(err, elf.ErrNoSymbols) {
-			return nil, fmt.Errorf("read symbols: %w", err)
+		if i == 0 {
+			stripped = err != nil
 		}
 		for _, s := range syms {
 			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF && s.Value != 0 {
@@ -113,7 +114,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			break
 		}
 	}
-	if f.Section(".symtab") == nil {
+	if stripped {
 		if t, _ := readGoTable(f); t != nil { // no names are better than wrong ones
 			for i := range t.count {
 				functions = append(functions, t.function(i))

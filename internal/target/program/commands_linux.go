@@ -111,7 +111,7 @@ func (t *Target) bring(dir string, command []string, main bool) (argv []string, 
 	if t.p.Image != "" {
 		return argv, argv[0], nil
 	}
-	needs, err := Inspect(argv[0])
+	needs, err := Inspect(argv[0], filepath.SplitList(t.p.Env["LD_LIBRARY_PATH"])...)
 	t.show = append(t.show, needs...)
 	return argv, argv[0], err
 }
