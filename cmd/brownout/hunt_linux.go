@@ -4,7 +4,6 @@ import (
 	"context"
 	"runtime"
 	"sync"
-	"time"
 
 	"golang.org/x/sys/unix"
 
@@ -38,15 +37,10 @@ func hostUsage() func() hunt.HostUsage {
 	return func() hunt.HostUsage {
 		now, _ := proc.ReadHost()
 		memory, _ := proc.ReadMemInfo()
-		var idle, total time.Duration
 		cpus := proc.AllowedCPUs()
-		for _, cpu := range cpus {
-			spent := now.PerCPU[cpu].Sub(before.PerCPU[cpu])
-			idle += spent.Idle + spent.IOWait
-			total += spent.Total()
-		}
+		spent := now.Since(before, cpus)
 		before = now
-		free := float64(len(cpus)) * float64(idle) / float64(max(total, 1))
+		free := float64(len(cpus)) * float64(spent.Idle+spent.IOWait) / float64(max(spent.Total(), 1))
 		busy := float64(len(cpus)) - free
 		free = min(free, float64(runtime.GOMAXPROCS(0))-busy) // which follows a container's CPU quota
 		return hunt.HostUsage{Idle: max(free, 0), Busy: busy, MemoryShort: memory.Available < atStart.Available/2}

@@ -1,6 +1,6 @@
 package run
 
-// CPUUse breaks down the time of the CPUs available to the run. Each field is a fraction, 0..1.
+// CPUUse breaks down the time of a set of CPUs. Each field is a fraction, 0..1.
 type CPUUse struct {
 	Testbed float64 `json:"testbed"` // brownout itself: supervisor, load generator, client programs, wire, slowfs
 	Stolen  float64 `json:"stolen"`  // steal time

@@ -167,6 +167,9 @@ type HostPart struct {
 	ForeignCPU float64 `json:"foreign_cpu"`
 	StolenCPU  float64 `json:"stolen_cpu"`
 	Use        *CPUUse `json:"cpu_use,omitempty"` // nil in older runs
+	// Confined is the use of the CPU time to which the testbed is confined: its own CPUs, or an outer quota that
+	// throttled it. It is nil if the testbed could use all CPUs, and in older runs.
+	Confined *CPUUse `json:"confined_cpu_use,omitempty"`
 
 	Throttled float64 `json:"throttled,omitempty"` // share of the interval in which an outer CPU quota stalled brownout
 	Quota     string  `json:"quota,omitempty"`     // that quota in words

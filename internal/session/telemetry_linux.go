@@ -132,6 +132,7 @@ func (s *session) announce(ctx context.Context) error {
 			return err
 		}
 		host.Testbed = s.testbedCPU
+		host.TestbedCPUs, _ = plan.ParseCPUs(s.cluster.Placement().Testbed) // nil without a placement
 		during, cancel := context.WithCancel(ctx)
 		end = cancel
 		watch.Go(func() error { return s.watchHost(during, host, p) })

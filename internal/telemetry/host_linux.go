@@ -20,16 +20,20 @@ type Host struct {
 	Probe *Probe // optional disk and timer probe
 	// Testbed optionally returns brownout's own CPU time without the nodes'. Parts then include a [run.CPUUse].
 	Testbed func() time.Duration
-	own     func() time.Duration
-	quotas  []cgroup.OuterQuota
-	mu      sync.Mutex
-	first   reading
-	last    reading
+	// TestbedCPUs are the CPUs to which the testbed is pinned; nil if it shares all with the nodes.
+	TestbedCPUs []int
+
+	own    func() time.Duration
+	quotas []cgroup.OuterQuota
+	mu     sync.Mutex
+	first  reading
+	last   reading
 }
 
 type reading struct {
 	quotas   []throttling
-	usable   proc.CPU // of the CPUs that this process may run on
+	stat     proc.Host
+	allowed  []int // the CPUs that this process could use at its start
 	own      time.Duration
 	testbed  time.Duration
 	pressure time.Duration // some task waited for a CPU
@@ -52,7 +56,7 @@ func (h *Host) read() (reading, proc.Host, error) {
 	if err != nil {
 		return reading{}, st, err
 	}
-	r := reading{quotas: readThrottling(h.quotas), usable: usable(st), at: time.Now()}
+	r := reading{quotas: readThrottling(h.quotas), stat: st, allowed: proc.AllowedCPUs(), at: time.Now()}
 	if h.Testbed != nil {
 		r.testbed = h.Testbed()
 	}
@@ -113,7 +117,7 @@ func (h *Host) Noise() (run.Noise, error) {
 // since compares two readings. Host times are in ticks of 10 ms, so that the
 // share is rough below a second.
 func (r reading) since(first reading) run.Noise {
-	d := r.usable.Sub(first.usable)
+	d := r.usableSince(first)
 	var n run.Noise
 	if total := d.Total(); total > 0 {
 		n.ForeignCPU = min(1, max(0, float64(d.Busy()-(r.own-first.own))/float64(total)))
@@ -127,29 +131,46 @@ func (r reading) since(first reading) run.Noise {
 	return n
 }
 
-// usable adds up the CPUs that this process could use at its start: under taskset or a cpuset, other idle CPUs
-// are of no use to the nodes, and busy ones do not disturb them.
-func usable(st proc.Host) (sum proc.CPU) {
-	for _, i := range proc.AllowedCPUs() {
-		if i < len(st.PerCPU) {
-			c := st.PerCPU[i]
-			sum.User += c.Busy()
-			sum.Steal += c.Steal
-			sum.Idle = sum.Idle + c.Idle + c.IOWait
-		}
-	}
-	return sum
-}
+// usableSince returns the time of the allowed CPUs. Under taskset or a cpuset, other idle CPUs are of no use to the
+// nodes, and busy ones do not disturb them.
+func (r reading) usableSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
 
-// useSince says where the usable CPU time between two readings went; nil if none was counted.
-func (r reading) useSince(first reading) *run.CPUUse {
-	d := r.usable.Sub(first.usable)
+// useSince breaks down the time of some CPUs between two readings, provided that the testbed ran only on those. It
+// returns nil if the kernel counted no time.
+func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
+	d := r.stat.Since(first.stat, cpus)
 	if d.Total() <= 0 {
 		return nil
 	}
-	share := func(t time.Duration) float64 { return min(1, max(0, float64(t)/float64(d.Total()))) }
-	return &run.CPUUse{Testbed: share(r.testbed - first.testbed), Stolen: share(d.Steal), Idle: share(d.Idle + d.IOWait)}
+	return &run.CPUUse{
+		Testbed: shareOf(r.testbed-first.testbed, d.Total()),
+		Stolen:  shareOf(d.Steal, d.Total()),
+		Idle:    shareOf(d.Idle+d.IOWait, d.Total()),
+	}
 }
+
+// confinedUseSince breaks down the CPU time to which the testbed was confined between two readings: that of the CPUs
+// to which it is pinned, or that of an outer quota which throttled it. Of several, it returns the one with the least
+// idle time. It returns nil if the testbed could use all allowed CPUs.
+func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
+	tightest := r.useSince(first, pinned)
+	for i, now := range r.quotas {
+		capacity := time.Duration(now.quota.Quota.Percent() / 100 * float64(r.at.Sub(first.at)))
+		if now.periods == first.quotas[i].periods || capacity <= 0 {
+			continue
+		}
+		use := &run.CPUUse{
+			Testbed: shareOf(r.testbed-first.testbed, capacity),
+			Idle:    1 - shareOf(r.own-first.own, capacity),
+		}
+		if tightest == nil || use.Idle < tightest.Idle {
+			tightest = use
+		}
+	}
+	return tightest
+}
+
+func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
 
 // partEvery is how long the parts of a phase are: the kernel counts CPU time in
 // ticks of 10 ms, so that shorter ones would be rough.
@@ -180,7 +201,9 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (par
 				ForeignCPU: n.ForeignCPU, StolenCPU: n.StolenCPU, Throttled: n.Throttled, Quota: quota,
 			})
 			if h.Testbed != nil {
-				parts[len(parts)-1].Use = now.useSince(last)
+				part := &parts[len(parts)-1]
+				part.Use = now.useSince(last, now.allowed)
+				part.Confined = now.confinedUseSince(last, h.TestbedCPUs)
 			}
 			last = now
 		}

@@ -57,7 +57,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 	for _, q := range cgroup.OuterQuotas() {
 		n.Quotas = append(n.Quotas, Quota{q.Dir, q.Quota.Percent() / 100, min(q.Throttled())})
 	}
-	cpu := usable(after).Sub(usable(before))
+	cpu := after.Since(before, proc.AllowedCPUs())
 	if total := float64(cpu.Total()); total > 0 {
 		n.ForeignCPU = min(1, max(0, float64(cpu.Busy()-(CPUTime(0)-own))/total))
 		n.Steal = min(1, float64(cpu.Steal)/total)

@@ -92,7 +92,7 @@ func (rec *record) noise(phases []run.Phase) run.Noise {
 		out.CPUPressure = max(out.CPUPressure, or0(h.CPUPressure))
 		if counts(h.phase) {
 			keep(&foreign, foreignCPU, or0(h.ForeignCPU), maxForeignCPU)
-			keep(&testbed, testbedCPU, mean(rec.usages(h)).Testbed, maxTestbedCPU)
+			keep(&testbed, testbedCPU, mean(rec.usages(h)).host.Testbed, maxTestbedCPU)
 		}
 		if rec.blameless(h.phase, cpuFaults) {
 			keep(&stolen, stolenCPU, or0(h.StolenCPU), maxStolenCPU)

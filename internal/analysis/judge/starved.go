@@ -14,24 +14,39 @@ import (
 	"brownout/internal/run"
 )
 
-// The testbed shares the CPUs with the nodes. It starves them while the CPUs are saturated and
-// much of their time goes to brownout itself or to the hypervisor. A store that is slow with CPU
-// time to spare, or that uses it up itself, is not starved.
+// The testbed is starved while its CPUs are saturated and much of their time goes to brownout itself or to the
+// hypervisor. Its CPUs are those that it shares with the nodes, or on a larger host its own, since every request passes
+// through its load generator, links and disks. A store that is slow with CPU time to spare, or that uses it up itself,
+// is not excused.
 const (
 	minIdleCPU    = 0.20 // share of the CPU time: saturated CPUs still idle while threads wait for each other
 	maxTestbedCPU = 0.30 // share of the testbed and steal together
 	maxStarvedOps = 0.10 // share of a period's operations that may time out from starvation
 	spareCPU      = 0.35 // idle share that leaves room for more clients
+
+	// maxConfinedLoss bounds the share of a closed loop's time that a confined testbed is taken to have cost. Such a
+	// testbed can use all of its CPU time, and a period without any time left has no metrics to compare.
+	maxConfinedLoss = 0.90
 )
 
 // A usage is where the CPU time of a period went.
 type usage struct {
 	span
-	run.CPUUse
-	foreign float64
+	run.CPUUse            // of the CPU time that the testbed can use
+	confined   bool       // that time is only a part of the host's
+	host       run.CPUUse // of all CPUs of the run
+	foreign    float64    // share of all CPUs
 }
 
 func (u usage) taken() float64 { return u.Testbed + u.Stolen }
+
+// loss returns the share of a closed loop's time that starvation may have cost.
+func (u usage) loss() float64 {
+	if u.confined {
+		return min(u.taken(), maxConfinedLoss)
+	}
+	return u.taken()
+}
 
 // starved leaves saturation that is mostly other programs' to the rules for a busy host.
 func (u usage) starved() bool {
@@ -44,7 +59,10 @@ func (rec *record) usages(h hostNoise) (out []usage) {
 		if p.Use == nil {
 			continue
 		}
-		u := usage{span{p.Start, p.End}, *p.Use, p.ForeignCPU}
+		u := usage{
+			span: span{p.Start, p.End}, CPUUse: *cmp.Or(p.Confined, p.Use), confined: p.Confined != nil,
+			host: *p.Use, foreign: p.ForeignCPU,
+		}
 		if u.Stolen > 0 && rec.faulty("", p.Still, cpuFaults) {
 			u.Stolen = 0 // the fault may be why
 		}
@@ -62,7 +80,10 @@ func mean(all []usage) (m usage) {
 		m.Testbed += d * u.Testbed
 		m.Stolen += d * u.Stolen
 		m.Idle += d * u.Idle
+		m.host.Testbed += d * u.host.Testbed
+		m.host.Idle += d * u.host.Idle
 		m.foreign += d * u.foreign
+		m.confined = m.confined || u.confined
 	}
 	if sum == 0 {
 		return usage{}
@@ -71,6 +92,8 @@ func mean(all []usage) (m usage) {
 	m.Testbed = m.Testbed / sum
 	m.Stolen = m.Stolen / sum
 	m.Idle = m.Idle / sum
+	m.host.Testbed = m.host.Testbed / sum
+	m.host.Idle = m.host.Idle / sum
 	m.foreign = m.foreign / sum
 	return m
 }
@@ -87,7 +110,7 @@ func (rec *record) unsaturated(spans []span) bool {
 		}
 	}
 	cpus := float64(rec.manifest.Host.CPUs)
-	return cpus > 0 && (1-mean(parts).Idle)*cpus < 1-minIdleCPU
+	return cpus > 0 && (1-mean(parts).host.Idle)*cpus < 1-minIdleCPU
 }
 
 // starvation returns the parts that overlap spans and in which the nodes were starved, in order.
@@ -239,7 +262,7 @@ func (j *judgement) starvedMiss(p expectation, v run.Verdict) (noise, bool) {
 	if closed {
 		l.off = nil
 		for _, u := range parts {
-			l.part = append(l.part, disturbance{span: u.span, share: u.taken()})
+			l.part = append(l.part, disturbance{span: u.span, share: u.loss()})
 		}
 	}
 	if j.through(p, l) != v {
@@ -280,11 +303,19 @@ func (rec *record) asServed(from, to int64) iter.Seq[*history.Op] {
 	}
 }
 
+// cpus names the CPUs whose time u breaks down.
+func (u usage) cpus() string {
+	if u.confined {
+		return "the testbed's CPUs"
+	}
+	return "the CPUs"
+}
+
 func starvedNoise(parts []usage) noise {
 	m := mean(parts)
 	n := newNoise(testbedCPU, fromTo(m.span), m.span, m.taken(), maxTestbedCPU)
-	n.why = fmt.Sprintf("the CPUs were saturated for %s %s: brownout itself used %.0f %% of their time "+
-		"and CPU steal was %.0f %% (limit %.0f %% together)",
+	n.why = fmt.Sprintf("%s were saturated for %s %s: brownout itself used %.0f %% of their time "+
+		"and CPU steal was %.0f %% (limit %.0f %% together)", m.cpus(),
 		quantity.Time(within(spansOf(parts), m.start, m.end)), n.Period, m.Testbed*100, m.Stolen*100, maxTestbedCPU*100)
 	return n
 }
@@ -300,8 +331,12 @@ func (rec *record) moreLoadAdvice(spans []span) string {
 			}
 		}
 	}
-	if idle := mean(parts).Idle; parts != nil && idle < spareCPU {
-		return fmt.Sprintf("use a lower rate, as the CPUs were %.0f %% busy", (1-idle)*100)
+	m := mean(parts)
+	if m.host.Idle < m.Idle {
+		m = usage{CPUUse: m.host}
+	}
+	if parts != nil && m.Idle < spareCPU {
+		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpus(), (1-m.Idle)*100)
 	}
 	return "use more clients or a lower rate"
 }

@@ -292,6 +292,14 @@ func (c CPU) Sub(e CPU) CPU {
 	}
 }
 
+func (c CPU) add(o CPU) CPU {
+	return CPU{
+		User: c.User + o.User, Nice: c.Nice + o.Nice, System: c.System + o.System, Idle: c.Idle + o.Idle,
+		IOWait: c.IOWait + o.IOWait, IRQ: c.IRQ + o.IRQ, SoftIRQ: c.SoftIRQ + o.SoftIRQ, Steal: c.Steal + o.Steal,
+		Guest: c.Guest + o.Guest, GuestNice: c.GuestNice + o.GuestNice,
+	}
+}
+
 // A Host is the part of /proc/stat that we use.
 type Host struct {
 	CPU      CPU         // of all CPUs together
@@ -300,6 +308,19 @@ type Host struct {
 	Forks    uint64
 	Running  uint64
 	Blocked  uint64 // tasks blocked on I/O
+}
+
+// Since returns the time that some CPUs have spent since an earlier reading. It leaves out those that were offline
+// at either reading.
+func (h Host) Since(earlier Host, cpus []int) (sum CPU) {
+	for _, cpu := range cpus {
+		now, online := h.PerCPU[cpu]
+		before, wasOnline := earlier.PerCPU[cpu]
+		if online && wasOnline {
+			sum = sum.add(now.Sub(before))
+		}
+	}
+	return sum
 }
 
 // ParseHost parses /proc/stat, ignoring unknown lines.

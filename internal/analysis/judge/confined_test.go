@@ -1,0 +1,62 @@
+package judge
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+func TestATestbedThatSaturatesItsOwnCPUsFailsNoStore(t *testing.T) {
+	timeouts := func(st *story) { st.spoilt(1*s, 5*s, history.Unknown, 200*ms, "i/o timeout") }
+	closed := func(st *story) { st.plan.Load.Closed = true }
+	const errors, ratio = "errors in baseline < 1%", "p99(put) during disk.delay < 5x baseline"
+	saturated := &run.CPUUse{Testbed: 1}
+	largeHost := run.CPUUse{Testbed: 0.25, Idle: 0.7}
+	for _, tt := range []struct {
+		name, expect string
+		spoil        func(*story)
+		all          run.CPUUse
+		confined     *run.CPUUse
+		want         run.Reason
+	}{
+		{"the testbed's CPUs are saturated", errors, timeouts, largeHost, saturated, run.TestbedLate},
+		{"a run that did not measure them", errors, timeouts, largeHost, nil, run.Missed},
+		{
+			"the nodes' CPUs are saturated", errors, timeouts,
+			run.CPUUse{Testbed: 0.1, Idle: 0.15}, &run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.Missed,
+		},
+		{
+			"the nodes' are, and the testbed has half of the host", errors, timeouts,
+			run.CPUUse{Testbed: 0.35, Idle: 0.15}, &run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.Missed,
+		},
+		{
+			"the testbed uses up a quota", errors, timeouts,
+			run.CPUUse{Testbed: 0.025, Idle: 0.97}, &run.CPUUse{Testbed: 0.8}, run.TestbedLate,
+		},
+		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.Missed},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			st := healthy()
+			st.watched()
+			st.plan.Load.Timeout = 200 * time.Millisecond
+			st.plan.Expect = []plan.Expectation{{Text: tt.expect}}
+			part := run.HostPart{Still: run.Still{Start: 1 * s, End: 5 * s}, Use: &tt.all, Confined: tt.confined}
+			st.hostIn("baseline", run.HostData{Parts: []run.HostPart{part}})
+			tt.spoil(st)
+			res := judged(t, st.files(t))
+			if res.Reason != tt.want {
+				t.Fatalf("%s, %s: %s; want %s", res.Verdict, res.Reason, res.Why, tt.want)
+			}
+			if tt.want == run.TestbedLate && !strings.Contains(res.Why, "the testbed's CPUs were saturated") {
+				t.Errorf("the verdict does not name the testbed's CPUs: %s", res.Why)
+			}
+			if res.Host.TestbedCPU != tt.all.Testbed {
+				t.Errorf("the testbed's share of the host is %v, want %v", res.Host.TestbedCPU, tt.all.Testbed)
+			}
+		})
+	}
+}
