@@ -45,10 +45,18 @@ func (c *Cluster) startInTurn(ctx context.Context, n *Node, started map[*Node]ch
 		return err
 	}
 	close(started[n])
-	if limit > 0 {
+	if limit > 0 || c.awaitsReady(n.group.Name) {
 		return n.waitFor(ctx, n.readiness)
 	}
 	return nil
+}
+
+// awaitsReady reports whether another group starts when a group is ready. Each node of such a group is probed from its
+// own start on, which a probe with a schedule counts from.
+func (c *Cluster) awaitsReady(group string) bool {
+	return slices.ContainsFunc(c.all, func(n *Node) bool {
+		return !n.spare() && slices.Contains(n.group.After, plan.After{Group: group, Until: plan.UntilReady})
+	})
 }
 
 func startTimeout(limit time.Duration) error { return fmt.Errorf("not within %v", limit) }
