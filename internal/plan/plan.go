@@ -201,6 +201,8 @@ type Question struct {
 
 	Timeout  time.Duration `json:"timeout_ns,omitempty"`  // of one run of Command; 0 for the default
 	Interval time.Duration `json:"interval_ns,omitempty"` // between two runs; 0 adapts to how long one takes
+
+	Health *HealthSchedule `json:"health,omitempty"` // if Command is a container's health check; nil in older plans
 }
 
 // Asked reports whether the probe is set.

@@ -29,7 +29,7 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 		err = exceedsHost(p.Target)
 	}
 	return cluster.Config{
-		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout,
+		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),
 		Seed: p.Seed, MTU: p.Network.MTU, Congestion: p.Network.Congestion,
 		Resources: p.Target.Resources, Place: true, Unplaced: unplaced(p),
 		DNS: p.NeedsDNS(), NewAddresses: p.ChangesAddresses(),

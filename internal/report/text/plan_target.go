@@ -45,7 +45,8 @@ func planGroups(b *printer, t plan.Target) {
 		b.field("", "%s", facts)
 	}
 	if t.StartTimeout > 0 {
-		b.field("", "start timeout %s", quantity.Duration(t.StartTimeout))
+		b.field("", "start timeout %s", joined(" ", quantity.Duration(t.StartTimeout),
+			nonZero("and, for health checks, ", t.HealthAllowance(), quantity.Duration)))
 	}
 }
 

@@ -190,7 +190,7 @@ func (p *project) groups() (groups []plan.Group) {
 		o := p.spec.Services[s.Name]
 		program := &plan.Program{Command: s.argv, Env: s.env, Container: &s.container, Port: cmp.Or(s.port, o.Port)}
 		if s.health != nil && !s.job {
-			program.Ready = plan.Question{Command: s.health, Timeout: s.healthTimeout}
+			program.Ready = p.healthProbe(s)
 		}
 		if s.replica {
 			program.Client = p.shared.Client

@@ -104,6 +104,9 @@ secrets: {pw: {file: ./.env}}
 		t.Error(diff)
 	}
 	health := plan.Question{Command: []string{"/bin/sh", "-c", "ping"}, Timeout: time.Second}
+	health.Health = &plan.HealthSchedule{
+		Interval: 30 * time.Second, StartInterval: 5 * time.Second, Retries: 3, Awaited: true,
+	}
 	if !reflect.DeepEqual(side.Program.Ready, health) {
 		t.Errorf("the image's health check became %+v", side.Program.Ready)
 	}

@@ -18,9 +18,6 @@ import (
 	"brownout/internal/target/compose/image"
 )
 
-// healthTimeout is Docker's default for one run of a health check.
-const healthTimeout = 30 * time.Second
-
 // A service is a service of the project, merged with the configuration of its image.
 type service struct {
 	types.ServiceConfig
@@ -35,8 +32,9 @@ type service struct {
 	job, replica bool
 	port         int // of a replica
 
-	health        []string // command of the health check; nil for none
-	healthTimeout time.Duration
+	health         []string // command of the health check; nil for none
+	healthTimeout  time.Duration
+	healthSchedule plan.HealthSchedule
 }
 
 // newService returns a service with its names, before its image is known.
@@ -198,38 +196,4 @@ func (p *project) restart(s *service) {
 		p.fail(s.Name, "restart", "want no, always, unless-stopped or on-failure[:N]",
 			"service %s: unknown restart policy %q", s.Name, cmp.Or(s.Restart, policy))
 	}
-}
-
-// healthCheck merges the service's health check with the image's, field by field. Its schedule does not
-// apply: the check is polled until it passes.
-func (s *service) healthCheck() {
-	var test []string
-	var timeout time.Duration
-	if h := s.image.Config.Healthcheck; h != nil {
-		test = h.Test
-		timeout = h.Timeout
-	}
-	if h := s.HealthCheck; h != nil {
-		if h.Disable {
-			return
-		}
-		if len(h.Test) > 0 {
-			test = h.Test
-		}
-		if h.Timeout != nil {
-			timeout = time.Duration(*h.Timeout)
-		}
-	}
-	if len(test) < 2 || test[0] == "NONE" {
-		return
-	}
-	s.health = slices.Clone(test[1:])
-	if test[0] == "CMD-SHELL" {
-		shell := s.image.Config.Shell
-		if len(shell) == 0 {
-			shell = []string{"/bin/sh", "-c"}
-		}
-		s.health = slices.Concat(shell, test[1:])
-	}
-	s.healthTimeout = cmp.Or(max(timeout, 0), healthTimeout)
 }

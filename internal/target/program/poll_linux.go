@@ -60,8 +60,9 @@ type sample struct {
 
 // A poll is the state of one probe of one node.
 type poll struct {
-	node *cluster.Node
-	life life
+	node    *cluster.Node
+	life    life
+	created time.Time // when the process was first probed
 
 	last    sample
 	running chan struct{} // closed when the current run ends; nil if there is none
@@ -88,7 +89,9 @@ func (ps *polls) of(n *cluster.Node, probe string) *poll {
 	if ps.all == nil {
 		ps.all = map[pollKey]*poll{}
 	}
-	ps.all[key] = &poll{node: n, life: now, scanned: logScan{offsets: [2]int64{now.stderr, now.stdout}}}
+	ps.all[key] = &poll{
+		node: n, life: now, created: time.Now(), scanned: logScan{offsets: [2]int64{now.stderr, now.stdout}},
+	}
 	return ps.all[key]
 }
 

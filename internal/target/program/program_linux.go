@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 
 	"brownout/cluster"
@@ -41,6 +42,8 @@ type Target struct {
 	overrides overrides
 	hasRoles  atomic.Bool
 	polls     polls
+
+	wasHealthy sync.Map // by node name: its scheduled health check has passed
 }
 
 // Open is the target's [kind.Constructor].

@@ -26,6 +26,9 @@ func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.re
 // ready returns why a node is not ready. Unless fresh is set, a command that has passed does not run again for the same
 // process, so that it adds no load during the timeline.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
+	if err := t.firstHealthy(ctx, n); err != nil {
+		return err
+	}
 	q := t.p.Ready
 	a := Answer{Probe: readyProbe, Asked: "the process runs", Reading: "ready"}
 	connect := func(what string, port int) {

@@ -83,7 +83,8 @@ func (c Cache) listing(source string) string {
 	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return ""
 	}
-	version := sha256.Sum256(fmt.Append(nil, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
+	const format = 2 // raise it when [Image] gets a field
+	version := sha256.Sum256(fmt.Append(nil, format, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
 	return filepath.Join(c.Dir, hex.EncodeToString(version[:16])+".json")
 }
 

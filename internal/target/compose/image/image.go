@@ -7,6 +7,7 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/google/go-containerregistry/pkg/name"
 	v1 "github.com/google/go-containerregistry/pkg/v1"
@@ -21,6 +22,8 @@ type Image struct {
 	Config   v1.Config // entrypoint, environment, volumes, ...
 	Layers   []Layer   // lowest first
 	Source   string    `json:"-"` // path of the archive or layout
+
+	HealthStartInterval time.Duration // of Config.Healthcheck, whose type lacks the field
 }
 
 // A Layer is a tar file of changes, possibly compressed.

@@ -9,6 +9,7 @@ import (
 	"path"
 	"slices"
 	"strings"
+	"time"
 
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
@@ -132,7 +133,15 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 		Config           v1.Config
 		RootFS           v1.RootFS
 	}
+	var extra struct { // what v1.Config lacks
+		Config struct {
+			Healthcheck struct{ StartInterval time.Duration }
+		}
+	}
 	id, err := l.decode(config, &file)
+	if err == nil {
+		_, err = l.decode(config, &extra)
+	}
 	if err == nil && want != "" {
 		err = verify(config, id, want)
 	}
@@ -150,6 +159,7 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 	}
 	img := Image{
 		ID: id, Names: names, Digests: digests, Platform: file.OS + "/" + file.Architecture, Config: file.Config,
+		HealthStartInterval: extra.Config.Healthcheck.StartInterval,
 	}
 	for i, name := range layers {
 		img.Layers = append(img.Layers, Layer{File: name, DiffID: file.RootFS.DiffIDs[i].String()})

@@ -1,0 +1,69 @@
+package plan
+
+import (
+	"slices"
+	"time"
+)
+
+// A HealthSchedule holds the times of a container's health check, with Docker's defaults filled in.
+type HealthSchedule struct {
+	Interval      time.Duration `json:"interval_ns"`
+	StartPeriod   time.Duration `json:"start_period_ns,omitempty"`
+	StartInterval time.Duration `json:"start_interval_ns"` // replaces Interval during StartPeriod
+	Retries       int           `json:"retries"`           // failures after StartPeriod that Docker tolerates
+
+	// Awaited is set if another service starts when this one is healthy. The check then keeps the schedule until it
+	// first passes. Otherwise it is polled.
+	Awaited bool `json:"awaited,omitempty"`
+}
+
+// maxHealthWait bounds the time that a health check adds to the start timeout.
+const maxHealthWait = 24 * time.Hour
+
+// Pause returns the time from the container's start, or from the end of a failed check, to the next check. age is the
+// container's age at that moment.
+func (h *HealthSchedule) Pause(age time.Duration) time.Duration {
+	if age < h.StartPeriod {
+		return h.StartInterval
+	}
+	return h.Interval
+}
+
+// allowance returns how long Docker lets the container take to become healthy, without the run time of its checks.
+func (h *HealthSchedule) allowance() time.Duration {
+	total := float64(h.StartPeriod)
+	if h.Awaited {
+		total += float64(h.Retries) * float64(h.Interval)
+	}
+	if h.Awaited && h.StartPeriod > 0 {
+		total += float64(h.StartInterval) // the last pause of the start period may end after it
+	}
+	return time.Duration(min(total, float64(maxHealthWait)))
+}
+
+// HealthAllowance returns the time that health checks add to StartTimeout at the cluster's start: that of the longest
+// chain of groups that wait for each other.
+func (t Target) HealthAllowance() (longest time.Duration) {
+	chains := map[string]time.Duration{}
+	var chain func(name string) time.Duration
+	chain = func(name string) time.Duration {
+		i := slices.IndexFunc(t.Groups, func(g Group) bool { return g.Name == name })
+		if d, known := chains[name]; known || i < 0 {
+			return d
+		}
+		chains[name] = 0 // ends a cycle
+		var d time.Duration
+		for _, after := range t.Groups[i].After {
+			d = max(d, chain(after.Group))
+		}
+		if p := t.Groups[i].Program; p != nil && p.Ready.Health != nil {
+			d += p.Ready.Health.allowance()
+		}
+		chains[name] = d
+		return d
+	}
+	for _, g := range t.Groups {
+		longest = max(longest, chain(g.Name))
+	}
+	return longest
+}
