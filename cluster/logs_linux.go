@@ -4,7 +4,10 @@ import (
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
+	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/run/nodelog"
 )
 
@@ -23,6 +26,19 @@ func (n *Node) LogTail(lines int) string {
 		return t
 	}
 	return tailOf(filepath.Join(n.dir, "stdout.log"), lines)
+}
+
+// lastLogLine returns the last line of the target's stderr or stdout, whichever it wrote to last; "" if both are empty.
+func (n *Node) lastLogLine() (line string) {
+	var newest time.Time
+	for _, name := range []string{"stderr.log", "stdout.log"} {
+		path := filepath.Join(n.dir, name)
+		if st, err := os.Stat(path); err == nil && st.Size() > 0 && st.ModTime().After(newest) {
+			newest = st.ModTime()
+			line = strings.TrimSpace(tailOf(path, 1))
+		}
+	}
+	return secret.Mask(line) // before a caller shortens it
 }
 
 // tailOf returns the last lines of a file, at most 16 KiB of it.

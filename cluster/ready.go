@@ -18,6 +18,16 @@ type MismatchError struct {
 
 func (e *MismatchError) Error() string { return e.Text }
 
+// A HintError says why a node is not ready, with a remedy that applies only if the node has finished starting. The
+// error of a wait that timed out has the hint, and its progress messages do not.
+type HintError struct {
+	Err  error
+	Hint string
+}
+
+func (e *HintError) Error() string { return e.Err.Error() + " (" + e.Hint + ")" }
+func (e *HintError) Unwrap() error { return e.Err }
+
 // A Prober is a target whose readiness can be checked apart from its role, which may depend on a setup step. Its
 // [Target.Status] may reuse a passed check.
 type Prober interface {

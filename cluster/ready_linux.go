@@ -62,7 +62,7 @@ func (c *Cluster) waitAgreed(ctx context.Context, onReady func(*Node)) ([]Status
 		if agreed(st) {
 			return st, nil
 		}
-		wait.For(awaited(st))
+		wait.describe(func() string { return c.awaited(st) })
 		for _, s := range st {
 			if n, _ := c.Node(s.Node); errors.Is(s.Err, ErrNotRunning) {
 				return nil, n.notReady(n.exitError())
@@ -84,9 +84,20 @@ func pollAfter(began time.Time) time.Duration {
 }
 
 // awaited describes what nodes that have not agreed are waited for.
-func awaited(st []Status) string {
+func (c *Cluster) awaited(st []Status) string {
 	if i := slices.IndexFunc(st, unready); i >= 0 {
-		return strings.Join(nodesOf(st, unready), ", ") + " to be ready: " + whyNotReady(st[i])
+		first := st[i]
+		if hinted, ok := errors.AsType[*HintError](first.Err); ok {
+			first.Err = hinted.Err
+		}
+		why, _, _ := strings.Cut(whyNotReady(first), "\n")
+		text := fmt.Sprintf("%s to be ready: %.220s", strings.Join(nodesOf(st, unready), ", "), why)
+		if n, ok := c.Node(first.Node); ok {
+			if line := n.lastLogLine(); line != "" {
+				text += fmt.Sprintf("; %s last logged: %s", n.name, line)
+			}
+		}
+		return text
 	}
 	g, _ := Disagreement(st)
 	return "the nodes to agree on a leader" + g.In() + ": " + g.Views()
@@ -257,7 +268,7 @@ func (n *Node) waitFor(ctx context.Context, ask func(context.Context) Status) er
 		case cannotRun(st.Err):
 			return st.Err
 		}
-		wait.For(awaited([]Status{st}))
+		wait.describe(func() string { return n.sandbox.c.awaited([]Status{st}) })
 		select {
 		case <-ctx.Done():
 			return n.timedOut(ctx, last)

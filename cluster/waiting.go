@@ -18,7 +18,7 @@ const (
 
 // A Wait reports what brownout is waiting for, once that takes more than 3 s.
 type Wait struct {
-	what     atomic.Pointer[string]
+	what     atomic.Pointer[func() string]
 	ended    chan struct{}
 	reporter sync.WaitGroup
 }
@@ -35,7 +35,7 @@ func StartWait(emit func(run.Event), what string) *Wait {
 				return
 			case <-time.After(pause):
 			}
-			line, _, _ := strings.Cut(*w.what.Load(), "\n")
+			line, _, _ := strings.Cut((*w.what.Load())(), "\n")
 			text := fmt.Sprintf("waiting    %v for %.400s", time.Since(began).Round(time.Second), line)
 			emit(run.Event{Type: run.Note, Text: text})
 		}
@@ -44,7 +44,10 @@ func StartWait(emit func(run.Event), what string) *Wait {
 }
 
 // For replaces what the wait is for.
-func (w *Wait) For(what string) { w.what.Store(&what) }
+func (w *Wait) For(what string) { w.describe(func() string { return what }) }
+
+// describe is [Wait.For] for a text that is costly to make. what is called only for a report.
+func (w *Wait) describe(what func() string) { w.what.Store(&what) }
 
 // End ends the wait. No event is emitted after it returns.
 func (w *Wait) End() {

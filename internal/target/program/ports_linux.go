@@ -12,52 +12,72 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// ports says where a program listens that does not listen where its scenario says. Nodes are asked hundreds of times a
-// second whether they are ready, so it remembers the kernel's answer for a while.
+// ports explains why a node refuses connections. Nodes are polled hundreds of times a second, so it caches the
+// kernel's list of listening sockets.
 type ports struct {
-	mu   sync.Mutex
-	said map[string]hint // by node
+	mu        sync.Mutex
+	listeners map[string]listeners // by node
+	accepted  map[nodePort]bool    // the port has accepted a connection, so the scenario has it right
 }
 
-const hintEvery = 500 * time.Millisecond
+const listenersMaxAge = 500 * time.Millisecond
 
-type hint struct {
-	text string
-	at   time.Time
+type listeners struct {
+	addrs []netip.AddrPort
+	at    time.Time
 }
 
-// instead returns what to add to the error that a node refuses connections at a port; "" if it listens nowhere.
-func (p *ports) instead(n *cluster.Node, port int) string {
+type nodePort struct {
+	node string
+	port int
+}
+
+// connected records that a node has accepted a connection.
+func (p *ports) connected(node string, port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if h := p.said[n.Name()]; time.Since(h.at) < hintEvery {
-		return h.text
+	if p.accepted == nil {
+		p.accepted = map[nodePort]bool{}
 	}
-	var addrs []netip.AddrPort
-	if s, err := tcpdiag.Open(n.NetNS()); err == nil { // without it the error is as true
-		addrs, _ = s.Listening()
-		_ = s.Close()
-	}
-	if p.said == nil {
-		p.said = map[string]hint{}
-	}
-	p.said[n.Name()] = hint{elsewhere(addrs, port), time.Now()}
-	return p.said[n.Name()].text
+	p.accepted[nodePort{node, port}] = true
 }
 
-// elsewhere says what is wrong with a program that listens at these addresses, and what helps.
-func elsewhere(addrs []netip.AddrPort, port int) string {
-	if len(addrs) == 0 {
-		return ""
+// explain adds where the node listens instead to the error of a connection to a port.
+func (p *ports) explain(err error, n *cluster.Node, port int) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.accepted[nodePort{n.Name(), port}] {
+		return err
 	}
-	slices.SortFunc(addrs, netip.AddrPort.Compare)
-	var words []string
-	cure := "set target.port, or ready.tcp if you use it, to its port"
-	for _, a := range slices.Compact(addrs) {
-		words = append(words, a.String())
+	l := p.listeners[n.Name()]
+	if time.Since(l.at) >= listenersMaxAge {
+		l = listeners{at: time.Now()}
+		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // the explanation is optional
+			l.addrs, _ = s.Listening()
+			_ = s.Close()
+		}
+		if p.listeners == nil {
+			p.listeners = map[string]listeners{}
+		}
+		p.listeners[n.Name()] = l
+	}
+	return elsewhere(err, l.addrs, port)
+}
+
+// elsewhere adds the addresses at which a program listens to err, and a hint in case it has finished starting.
+func elsewhere(err error, addrs []netip.AddrPort, port int) error {
+	if len(addrs) == 0 {
+		return err
+	}
+	var names []string
+	hint := "if it has finished starting, set target.port, or ready.tcp if you use it, to its port"
+	for _, a := range slices.Compact(slices.SortedFunc(slices.Values(addrs), netip.AddrPort.Compare)) {
+		names = append(names, a.String())
 		if int(a.Port()) == port {
-			cure = "make it listen on {ip} or 0.0.0.0"
+			hint = "make it listen on {ip} or 0.0.0.0"
 		}
 	}
-	return fmt.Sprintf(" (the program listens on %s: %s)", strings.Join(words, ", "), cure)
+	return &cluster.HintError{
+		Err: fmt.Errorf("%w; the program listens on %s", err, strings.Join(names, ", ")), Hint: hint,
+	}
 }

@@ -34,8 +34,9 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	connect := func(what string, port int) {
 		a.Asked = "connect to " + n.Addr(port)
 		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
-			a.Err = fmt.Errorf("%s %d: %w%s", what, port, err, t.ports.instead(n, port))
+			a.Err = t.ports.explain(fmt.Errorf("%s %d: %w", what, port, err), n, port)
 		} else {
+			t.ports.connected(n.Name(), port)
 			conn.Close()
 		}
 	}

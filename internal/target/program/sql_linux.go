@@ -43,7 +43,9 @@ func newSQLProbe(p plan.Program) *sqlProbe {
 func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, error) {
 	role, err := t.sql.Role(ctx, inside.Dialer(n), n.Access(), n.Addr(t.p.Port))
 	if errors.Is(err, syscall.ECONNREFUSED) {
-		err = fmt.Errorf("client port %d: %w%s", t.p.Port, err, t.ports.instead(n, t.p.Port))
+		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.p.Port, err), n, t.p.Port)
+	} else if err == nil {
+		t.ports.connected(n.Name(), t.p.Port)
 	}
 	return role, err
 }
