@@ -12,6 +12,7 @@ import (
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/plan"
 	"brownout/internal/sys/proc"
+	"brownout/internal/testbed"
 )
 
 // hostFaults returns which kinds of faults this host can inject. Each kind is probed at its first use.
@@ -46,6 +47,8 @@ func hostUsage() func() hunt.HostUsage {
 		return hunt.HostUsage{Idle: max(free, 0), Busy: busy, MemoryShort: memory.Available < atStart.Available/2}
 	}
 }
+
+func maxClusters(p *plan.Plan) int { return testbed.MaxClusters(p) }
 
 // diskFull reports whether a store below dir may have found no room: kvserver and etcd ask for
 // 64 MiB of log at once.

@@ -7,6 +7,7 @@ import (
 	"os"
 
 	"brownout/internal/campaign/hunt"
+	"brownout/internal/plan"
 	"brownout/internal/runner"
 )
 
@@ -34,5 +35,7 @@ func traceLive(context.Context, string, string, traceOptions) error { return err
 func hostUsage() func() hunt.HostUsage                              { return nil }
 func hostFaults(context.Context) (func(string) bool, error)         { return nil, errNeedsLinux }
 func diagnoseLive(context.Context, string, liveOptions) error       { return errNeedsLinux }
+
+func maxClusters(*plan.Plan) int { return 0 }
 
 func diskFull(string) bool { return false }

@@ -120,7 +120,7 @@ func newSearch(ctx context.Context, o *output, command, file string, opt searchO
 		Options: opt.Options, Command: command, From: filepath.Dir(file),
 		Campaign: shard.Identity{Name: base.Name, Hash: shard.Hash(string(source)), Version: version, Shard: part},
 		Like:     hunt.CaseOf(p, opt.recover), NotChecked: hunt.NotChecked(p), Files: filesOf(base),
-		Status: live.status, Usage: hostUsage(),
+		Status: live.status, Usage: hostUsage(), MaxClusters: maxClusters(p),
 		Log: func(after time.Duration, line string) {
 			live.done()
 			fmt.Fprintln(o.talk, wrapRows(fmt.Sprintf("%8v  %s", after.Round(time.Second), line), o.talkWidth))

@@ -47,6 +47,8 @@ type Host struct {
 	CgroupMode  string   `json:"cgroup_mode"` // v1, v2, hybrid
 	Controllers []string `json:"controllers"` // "cpu:v1", ...
 	Filesystem  string   `json:"filesystem"`  // file system of the run directory
+
+	FileLimit int `json:"file_limit,omitempty"` // open files of each process; 0 in older runs
 }
 
 // Network describes the healthy links between nodes and clients.

@@ -23,6 +23,7 @@ const (
 	ChangedByHand   Reason = "changed_by_hand" // the user healed a fault early or held a phase
 	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
 	DiskFull        Reason = "host_disk_full"  // the file system of the run directory ran out of space
+	FileLimit       Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
 	NodeEnded       Reason = "node_ended"      // a node exited unexpectedly
 	EndedEarly      Reason = "ended_early"
 	TestbedLate     Reason = "testbed_starved"
@@ -60,7 +61,7 @@ func Reasons() []Reason {
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
-		LoginRefused,
+		LoginRefused, FileLimit,
 		RequestFailing,
 	}
 }

@@ -10,6 +10,7 @@ import (
 
 	"brownout/cluster"
 	"brownout/internal/plan"
+	"brownout/internal/sys/proc"
 	systems "brownout/internal/target"
 	"brownout/internal/workload"
 )
@@ -27,6 +28,9 @@ func Config(p *plan.Plan) (cluster.Config, error) {
 	}
 	if err == nil {
 		err = exceedsHost(p.Target)
+	}
+	if err == nil {
+		err = demandOf(p).check(proc.FileLimit())
 	}
 	return cluster.Config{
 		Groups: groups, Setup: systems.Setup(p.Target), Ready: p.Target.StartTimeout + p.Target.HealthAllowance(),

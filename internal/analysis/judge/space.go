@@ -58,24 +58,29 @@ func (j *judgement) excuseFullDisk() {
 		res.Warnings = append(res.Warnings, s.why)
 		return
 	}
+	j.excuse(finding{run.DiskFull, s.why})
+	if s.stopped {
+		res.Why = s.why + "; the run was stopped, and what it recorded shows no violation"
+	}
+}
+
+// excuse makes a verdict and its failures inconclusive, because a shortage on the host may explain them.
+func (j *judgement) excuse(cause finding) {
+	res := j.res
 	for i := range res.Expectations {
 		if e := &res.Expectations[i]; e.Verdict == run.Fail {
-			doubtful(e, finding{run.DiskFull, s.why})
+			doubtful(e, cause)
 		}
 	}
 	for i := range j.commands {
 		if c := &j.commands[i]; c.Verdict == run.Fail {
 			c.Verdict = run.Inconclusive
-			c.Reason = run.DiskFull
-			c.Why = c.Why + "; but " + s.why
+			c.Reason = cause.kind
+			c.Why = c.Why + "; but " + cause.why
 		}
-	}
-	why := s.why + "; the run was stopped, and what it recorded shows no violation"
-	if !s.stopped {
-		why = s.why + ", which may explain this: " + res.Why
 	}
 	res.Verdict = run.Inconclusive
 	res.ExitCode = run.Inconclusive.ExitCode()
-	res.Reason = run.DiskFull
-	res.Why = why
+	res.Reason = cause.kind
+	res.Why = cause.why + ", which may explain this: " + res.Why
 }

@@ -118,6 +118,7 @@ func (j *judgement) decide() {
 	found = j.rec.withIgnoredKeys(found)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 	j.excuseFullDisk()
+	j.excuseFileLimit()
 }
 
 // excusedSilence says why writes that were silent for as long as a hang may not be one; empty if there were none.

@@ -11,6 +11,9 @@ type earlyTry struct {
 	done chan struct{}
 }
 
+// earlyJobs returns the number of parallel runs of an early try.
+func (l *Lab) earlyJobs() int { return max(1, l.jobs()/max(1, len(l.Like.Nodes))) }
+
 // tryEarly runs each short case of the first such failure once, unless one is being tried.
 func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 	i := slices.IndexFunc(all.Pending, func(f Failure) bool { return f.Property != Liveness })
@@ -22,7 +25,7 @@ func (l *Lab) tryEarly(ctx context.Context, all *Findings) {
 	l.early = e
 	go func() {
 		defer close(e.done)
-		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], max(1, l.jobs()/len(l.Like.Nodes))) {
+		for cases := range slices.Chunk(f.Cases[:len(f.Cases)-1], l.earlyJobs()) {
 			e.tries += len(cases)
 			broke, _ := l.try(ctx, cases, e.f, "") // the usual reproduction reports an error
 			if i := slices.Index(broke, true); i >= 0 {

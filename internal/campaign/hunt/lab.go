@@ -58,6 +58,10 @@ type Lab struct {
 	Status   func(line string) // redraws the progress line, or erases it; may be nil
 	Usage    func() HostUsage  // since its last call; may be nil
 
+	// MaxClusters is the number of clusters that the host can hold at a time; 0 for no limit. It does not change the
+	// plans of a search.
+	MaxClusters int
+
 	Files      []string // relative paths in the scenario that may not begin with ./
 	NotChecked string   // see [Findings.NotChecked]
 

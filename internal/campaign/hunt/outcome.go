@@ -87,7 +87,8 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	longestStall := 2*longest + c.quiet()
 	safe := c.safe(res)
 	// A check command may fail because the testbed did.
-	disturbed := slices.Contains([]run.Reason{run.TestbedBroken, run.WasInterrupted, run.DiskFull}, res.Reason)
+	disturbed := slices.Contains([]run.Reason{run.TestbedBroken, run.WasInterrupted, run.DiskFull, run.FileLimit},
+		res.Reason)
 	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool {
 		return c.Verdict == run.Violation || c.Verdict == run.Fail && !disturbed
 	})
@@ -188,7 +189,7 @@ func (c Case) safe(res run.Result) bool {
 		return passed
 	}
 	// Without a history to check, the run must have served requests and reached its end.
-	unfinished := []run.Reason{run.WasInterrupted, run.SetupFailed, run.DiskFull, run.RequestFailing}
+	unfinished := []run.Reason{run.WasInterrupted, run.SetupFailed, run.DiskFull, run.FileLimit, run.RequestFailing}
 	served := slices.ContainsFunc(res.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	return served && !slices.Contains(unfinished, res.Reason)
 }

@@ -152,6 +152,7 @@ func (l *Lab) try(ctx context.Context, cases []Case, f *Finding, label string) (
 	}
 	broke := make([]bool, len(cases))
 	var all errgroup.Group
+	all.SetLimit(l.fitting(len(cases)))
 	for i, c := range cases {
 		r := Round{Case: c, Seed: fileSeed, Dir: filepath.Join(l.Dir, fmt.Sprint("try-", i+1)), Again: true}
 		if i == 0 {

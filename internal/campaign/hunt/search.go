@@ -43,6 +43,9 @@ const (
 
 func (l *Lab) jobs() int { return cmp.Or(l.Jobs, defaultJobs) }
 
+// fitting returns how many of some clusters the host can hold at a time.
+func (l *Lab) fitting(clusters int) int { return min(clusters, cmp.Or(l.MaxClusters, clusters)) }
+
 // Continues reports whether a run may begin a trial of some length. It is safe for concurrent use.
 func (l *Lab) Continues(length time.Duration) bool {
 	return !l.draining.Load() && (l.For == 0 || l.Left() > length)
@@ -73,6 +76,10 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 	if err := l.removeUnfinished(all); err != nil {
 		return err
 	}
+	if fit := l.fitting(l.Jobs); fit < l.Jobs {
+		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", Counted(fit, "cluster"))
+	}
+	limit = l.fitting(limit)
 	l.search = s
 	d := &driver{Lab: l, all: all, ended: make(chan endedJob), logged: time.Now()}
 	ctx, abort := context.WithCancel(ctx)
@@ -102,7 +109,9 @@ func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) err
 		if d.running == 0 {
 			return d.gaveUp
 		}
-		l.tryEarly(ctx, all)
+		if withEarly := limit + l.earlyJobs(); l.fitting(withEarly) == withEarly {
+			l.tryEarly(ctx, all)
+		}
 		select {
 		case e := <-d.ended:
 			d.running--

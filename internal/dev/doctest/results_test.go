@@ -14,6 +14,7 @@ var inconclusive = map[run.Reason]string{
 	run.WasInterrupted:  "Ctrl-C or a signal",
 	run.ChangedByHand:   "the run was changed from the live view",
 	run.TestbedBroken:   "a component of brownout failed",
+	run.FileLimit:       "a process ran out of open files",
 	run.DiskFull:        "the host's disk filled up",
 	run.NodeEnded:       "something other than a fault killed a node",
 	run.EndedEarly:      "the run stopped early, or calibration failed",

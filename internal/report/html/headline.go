@@ -59,6 +59,7 @@ var reasonTexts = map[run.Reason]string{
 	run.ChangedByHand:   "a fault was healed manually before its scheduled end",
 	run.TestbedBroken:   "a brownout component failed",
 	run.NodeEnded:       "a node exited, and no fault explains it",
+	run.FileLimit:       "a process ran out of open files",
 	run.DiskFull:        "the host's disk ran out of space",
 	run.EndedEarly:      "it ended early",
 	run.TestbedLate:     "brownout fell behind its schedule",

@@ -27,6 +27,7 @@ var advice = map[run.Reason]string{
 		"brownout calibrate shows which faults this host can inject accurately",
 	run.ResourceNotSeen: "see the probe's measurement in the verdict; request a limit that this host can reach, " +
 		"or run it on a quieter host",
+	run.FileLimit: "raise the hard limit: ulimit -n 65536 in a root shell, or --ulimit nofile=65536 for a container",
 	run.DiskFull: "free space on the disk of the run directory, or use --out on a larger one; " +
 		"--dry-run shows the estimate",
 	run.FaultUnmeasured: "see the verdict for why the probe could not measure; run it again with no overlapping fault",

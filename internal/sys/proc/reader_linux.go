@@ -9,8 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. Only one
-// goroutine may use it. A nil Reader keeps nothing open.
+// A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. All
+// Readers together keep at most [CachedFiles] open. Only one goroutine may use a Reader, and a nil one keeps nothing
+// open.
 type Reader struct {
 	open  map[string]*openFile
 	buf   []byte
@@ -23,7 +24,7 @@ type openFile struct {
 }
 
 const (
-	keepOpen = 512  // files; more are opened each time
+	keepOpen = 512  // files of one Reader; more are opened each time
 	whole    = 2048 // bytes: the kernel hands out longer files in several parts
 
 	sweepEvery = 5 * time.Second
@@ -45,16 +46,16 @@ func (r *Reader) Read(path string) ([]byte, error) {
 			return b, nil
 		}
 		// What it told of has ended. Another of the same name may have begun.
-		unix.Close(f.fd)
-		delete(r.open, path)
+		r.drop(path)
 	}
 	if time.Since(r.swept) >= sweepEvery {
 		r.sweep()
 	}
-	if len(r.open) >= keepOpen {
+	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
+	if err == unix.EMFILE && len(r.open) > 0 {
+		r.Close()
 		return ReadFile(path)
 	}
-	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err}
 	}
@@ -63,8 +64,19 @@ func (r *Reader) Read(path string) ([]byte, error) {
 		unix.Close(fd)
 		return nil, &os.PathError{Op: "read", Path: path, Err: err}
 	}
-	r.open[path] = &openFile{fd, true}
+	if len(r.open) < keepOpen && admitToCache() {
+		r.open[path] = &openFile{fd, true}
+	} else {
+		unix.Close(fd)
+	}
 	return b, nil
+}
+
+// drop closes a cached file.
+func (r *Reader) drop(path string) {
+	unix.Close(r.open[path].fd)
+	delete(r.open, path)
+	cached.Add(-1)
 }
 
 // sweep closes the files that were not read since the last sweep, such as those of threads that have exited.
@@ -72,8 +84,7 @@ func (r *Reader) sweep() {
 	r.swept = time.Now()
 	for path, f := range r.open {
 		if !f.used {
-			unix.Close(f.fd)
-			delete(r.open, path)
+			r.drop(path)
 		}
 		f.used = false
 	}
@@ -125,8 +136,7 @@ func (r *Reader) IO(pid int) (IO, error) { return readBy(r, ParseIO, file(pid, "
 
 // Close closes all files.
 func (r *Reader) Close() {
-	for _, f := range r.open {
-		unix.Close(f.fd)
+	for path := range r.open {
+		r.drop(path)
 	}
-	clear(r.open)
 }

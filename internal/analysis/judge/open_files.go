@@ -1,0 +1,64 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// ampleFiles is the limit of open files that servers usually ask for. A store that exhausts it has a leak.
+const ampleFiles = 65535
+
+// excuseFileLimit makes a run inconclusive in which a process ran out of open files under the low limit that it
+// inherited from brownout's caller. A violation stands, and so does a failure under a limit that the scenario sets.
+func (j *judgement) excuseFileLimit() {
+	res := j.res
+	limit := j.rec.manifest.Host.FileLimit
+	if limit == 0 || limit >= ampleFiles || res.Verdict == run.Pass || res.Verdict == run.Violation {
+		return
+	}
+	if res.Reason == run.WasInterrupted || res.Reason == run.DiskFull {
+		return
+	}
+	chosen := res.Reason != run.TestbedBroken && limitsFiles(j.rec.plan.Target)
+	if chosen || !ranOutOfFiles(res) {
+		return
+	}
+	why := fmt.Sprintf("a process ran out of open files under the host's limit of %d", limit)
+	if res.Progress.Verdict == hang {
+		res.Progress.Verdict = unknown
+		res.Progress.Why = join(res.Progress.Why, "but "+why)
+	}
+	res.HiddenReason = ""
+	j.excuse(finding{run.FileLimit, why})
+}
+
+// limitsFiles reports whether a scenario sets a limit of open files for any node.
+func limitsFiles(t plan.Target) bool {
+	for _, r := range t.Resources {
+		if r.Files > 0 {
+			return true
+		}
+	}
+	return slices.ContainsFunc(t.Groups, func(g plan.Group) bool {
+		return g.Program != nil && g.Program.Container != nil && g.Program.Container.Ulimits["nofile"][0] > 0
+	})
+}
+
+// ranOutOfFiles looks for the system's message for EMFILE in the errors that a result quotes.
+func ranOutOfFiles(res *run.Result) bool {
+	texts := []string{res.Why}
+	for _, n := range res.FailedNodes {
+		texts = slices.Concat(texts, []string{n.State, n.FirstError}, n.LogTail)
+	}
+	for _, e := range res.ClientErrors {
+		texts = append(texts, e.Text)
+	}
+	return slices.ContainsFunc(texts, func(text string) bool {
+		text = strings.ToLower(text)
+		return strings.Contains(text, "too many open files") || strings.Contains(text, "no file descriptors available")
+	})
+}

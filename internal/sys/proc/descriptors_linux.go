@@ -1,0 +1,35 @@
+package proc
+
+import (
+	"math"
+	"sync/atomic"
+	"syscall"
+)
+
+// cacheDivisor gives all [Reader]s together an eighth of the limit of open files.
+const cacheDivisor = 8
+
+// cached counts the files that all [Reader]s keep open.
+var cached atomic.Int64
+
+// FileLimit returns this process's limit of open files. Go has raised it to the hard limit.
+func FileLimit() int {
+	var limit syscall.Rlimit
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // the resource is valid
+	return int(min(limit.Cur, math.MaxInt32))
+}
+
+// CachedFiles returns how many files all [Reader]s together may keep open under a limit.
+func CachedFiles(limit int) int { return limit / cacheDivisor }
+
+// FileLimitFor returns a limit under which a number of files can be open in addition to the [CachedFiles].
+func FileLimitFor(files int) int { return files + (files+cacheDivisor-2)/(cacheDivisor-1) }
+
+// admitToCache counts one more cached file, unless the budget is used up.
+func admitToCache() bool {
+	if cached.Add(1) > int64(CachedFiles(FileLimit())) {
+		cached.Add(-1)
+		return false
+	}
+	return true
+}

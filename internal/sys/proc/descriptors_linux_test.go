@@ -1,0 +1,38 @@
+package proc
+
+import (
+	"os"
+	"strings"
+	"syscall"
+	"testing"
+)
+
+func TestReadersShareABudgetOfOpenFiles(t *testing.T) {
+	var usual syscall.Rlimit
+	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &usual); err != nil {
+		t.Fatal(err)
+	}
+	const limit = 128
+	if err := syscall.Setrlimit(syscall.RLIMIT_NOFILE, &syscall.Rlimit{Cur: limit, Max: usual.Max}); err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &usual) }()
+	for range 2 { // closed readers return their share
+		readers := []*Reader{NewReader(), NewReader(), NewReader()}
+		kept := 0
+		for _, r := range readers {
+			for i := range limit {
+				if _, err := r.Read("/proc/self/" + strings.Repeat("./", i) + "comm"); err != nil {
+					t.Fatal(err)
+				}
+			}
+			kept += len(r.open)
+		}
+		if _, err := os.ReadFile("/proc/stat"); err != nil || kept != CachedFiles(limit) {
+			t.Errorf("the readers keep %d files, want %d; opening another: %v", kept, CachedFiles(limit), err)
+		}
+		for _, r := range readers {
+			r.Close()
+		}
+	}
+}

@@ -1,0 +1,79 @@
+package testbed
+
+import (
+	"fmt"
+
+	"brownout/internal/plan"
+	"brownout/internal/sys/proc"
+	"brownout/internal/sys/unsupported"
+)
+
+// Open files that a run needs, without those that telemetry caches. They were measured with 1 to 21 nodes, and are
+// rounded up.
+const (
+	supervisorFiles   = 32
+	clusterFiles      = 96 // most are BPF programs and maps
+	cpuFiles          = 2  // perf events on each online CPU
+	nodeFiles         = 14
+	faultFiles        = 32 // probes and the link emulator
+	faultFilesPerNode = 16
+
+	// A node and the load generator each hold a connection for each client, and a few to each node.
+	childFiles        = 64
+	childFilesPerNode = 2
+)
+
+// A fileDemand is what determines how many open files a run needs.
+type fileDemand struct {
+	clusters, nodes, clients, cpus int
+	faults                         bool
+}
+
+func demandOf(p *plan.Plan) fileDemand {
+	host, _ := proc.ReadHost() // without /proc, no run starts
+	d := fileDemand{clusters: 1, nodes: len(p.Target.Layout()), cpus: len(host.PerCPU), faults: len(p.Faults) > 0}
+	if p.Load.Tool == nil {
+		d.clients = p.Load.Clients
+	}
+	if p.Load.Turns != nil { // a comparison
+		d.clusters = 2
+	}
+	return d
+}
+
+// perCluster returns the files that the supervisor holds for each cluster.
+func (d fileDemand) perCluster() int {
+	files := clusterFiles + cpuFiles*d.cpus + nodeFiles*d.nodes
+	if d.faults {
+		files += faultFiles + faultFilesPerNode*d.nodes
+	}
+	return files
+}
+
+// limit returns the lowest limit of open files that suffices for all processes.
+func (d fileDemand) limit() int {
+	supervisor := proc.FileLimitFor(supervisorFiles + d.clusters*d.perCluster())
+	return max(supervisor, childFiles+childFilesPerNode*d.nodes+d.clients)
+}
+
+// check returns an error if the demand does not fit under a limit.
+func (d fileDemand) check(limit int) error {
+	if d.limit() <= limit {
+		return nil
+	}
+	return &unsupported.Error{
+		What: "open files",
+		Why:  fmt.Sprintf("this run needs a limit of %d, and the hard limit is %d", d.limit(), limit),
+		Cure: fmt.Sprintf("run ulimit -n %d in a root shell or give the container --ulimit nofile=%[1]d; "+
+			"or use fewer nodes or clients", d.limit()),
+	}
+}
+
+// maxClusters returns how many clusters with faults fit under a limit, at least one.
+func (d fileDemand) maxClusters(limit int) int {
+	d.faults = true
+	return max(1, (limit-proc.CachedFiles(limit)-supervisorFiles)/d.perCluster())
+}
+
+// MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.
+func MaxClusters(p *plan.Plan) int { return demandOf(p).maxClusters(proc.FileLimit()) }
