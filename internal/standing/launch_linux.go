@@ -94,6 +94,9 @@ func startServer(ctx context.Context, o StartOptions) (*exec.Cmd, error) {
 		return cmd, nil
 	}
 	_ = cmd.Wait() // so that it is gone when we say that it failed
+	if ctx.Err() != nil {
+		return nil, context.Cause(ctx)
+	}
 	if rep.Unsupported {
 		return nil, unsupportedError(rep.Error)
 	}
