@@ -240,7 +240,7 @@ const (
 func runAll(ctx context.Context, all []loaded, opt runOptions, several bool,
 	begin func(job) runner.Options, ended func(*text.Outcome) action,
 ) (done []text.Outcome, missing int) {
-	surviveClosedPipes() // "| head" must not kill a run
+	surviveClosedPipes()      // "| head" must not kill a run
 	times := map[string]int{} // two files may have one name
 	for i := 0; i < len(all); {
 		t := job{loaded: all[i], place: i}

@@ -13,7 +13,10 @@ func TestHealthChecksRunAtDockersTimes(t *testing.T) {
 		want     []time.Duration
 	}{
 		{HealthSchedule{Interval: 30 * s, StartInterval: 5 * s}, []time.Duration{30 * s, 60 * s, 90 * s}},
-		{HealthSchedule{Interval: 30 * s, StartPeriod: 8 * s, StartInterval: 5 * s}, []time.Duration{5 * s, 10 * s, 40 * s}},
+		{
+			HealthSchedule{Interval: 30 * s, StartPeriod: 8 * s, StartInterval: 5 * s},
+			[]time.Duration{5 * s, 10 * s, 40 * s},
+		},
 	} {
 		var got []time.Duration
 		for age := time.Duration(0); len(got) < len(tt.want); {
@@ -36,7 +39,9 @@ func TestHealthAllowanceIsThatOfTheLongestChain(t *testing.T) {
 		return g
 	}
 	db := group("db", &HealthSchedule{Interval: 30 * s, StartInterval: 5 * s, Retries: 3, Awaited: true})
-	cache := group("cache", &HealthSchedule{Interval: s, StartPeriod: 10 * s, StartInterval: 5 * s, Retries: 2, Awaited: true})
+	cache := group("cache", &HealthSchedule{
+		Interval: s, StartPeriod: 10 * s, StartInterval: 5 * s, Retries: 2, Awaited: true,
+	})
 	app := group("app", &HealthSchedule{Interval: time.Hour, StartPeriod: 7 * s, Retries: 3}, "db", "cache")
 	endless := group("endless", &HealthSchedule{Interval: time.Hour, Retries: 1 << 30, Awaited: true})
 	for _, tt := range []struct {

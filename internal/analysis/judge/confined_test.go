@@ -27,15 +27,18 @@ func TestATestbedThatSaturatesItsOwnCPUsFailsNoStore(t *testing.T) {
 		{"a run that did not measure them", errors, timeouts, largeHost, nil, run.Missed},
 		{
 			"the nodes' CPUs are saturated", errors, timeouts,
-			run.CPUUse{Testbed: 0.1, Idle: 0.15}, &run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.Missed,
+			run.CPUUse{Testbed: 0.1, Idle: 0.15},
+			&run.CPUUse{Testbed: 0.4, Idle: 0.6}, run.Missed,
 		},
 		{
 			"the nodes' are, and the testbed has half of the host", errors, timeouts,
-			run.CPUUse{Testbed: 0.35, Idle: 0.15}, &run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.Missed,
+			run.CPUUse{Testbed: 0.35, Idle: 0.15},
+			&run.CPUUse{Testbed: 0.7, Idle: 0.3}, run.Missed,
 		},
 		{
 			"the testbed uses up a quota", errors, timeouts,
-			run.CPUUse{Testbed: 0.025, Idle: 0.97}, &run.CPUUse{Testbed: 0.8}, run.TestbedLate,
+			run.CPUUse{Testbed: 0.025, Idle: 0.97},
+			&run.CPUUse{Testbed: 0.8}, run.TestbedLate,
 		},
 		{"a closed loop misses a ratio to a saturated baseline", ratio, closed, largeHost, saturated, run.Missed},
 	} {

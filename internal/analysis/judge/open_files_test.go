@@ -11,7 +11,9 @@ import (
 func TestRunningOutOfFilesIsNotTheStoresFailure(t *testing.T) {
 	crash := func(why string) func(*story) {
 		return func(st *story) {
-			st.add(run.Event{T: 8 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1: " + why, Data: run.Pack(run.ExitData{})})
+			st.add(run.Event{
+				T: 8 * s, Type: run.NodeExited, Node: "n1", Text: "exit 1: " + why, Data: run.Pack(run.ExitData{}),
+			})
 		}
 	}
 	emfile := crash("open 17.sst: Too many open files")

@@ -16,8 +16,9 @@ import (
 func TestHealthSchedulesAreMergedAsInDocker(t *testing.T) {
 	const s = time.Second
 	// imagetest cannot write StartInterval.
-	config := fmt.Appendf(nil, `{"os": "linux", "architecture": %q, "rootfs": {"type": "layers"}, "config": {"Cmd": ["x"],
-		"Healthcheck": {"Test": ["CMD", "ping"], "Interval": %d, "StartPeriod": %d, "StartInterval": %d, "Retries": 7}}}`,
+	config := fmt.Appendf(nil, `{"os": "linux", "architecture": %q, "rootfs": {"type": "layers"},
+		"config": {"Cmd": ["x"], "Healthcheck": {"Test": ["CMD", "ping"],
+		"Interval": %d, "StartPeriod": %d, "StartInterval": %d, "Retries": 7}}}`,
 		image.Platform[len("linux/"):], 10*s, 20*s, 2*s)
 	name := imagetest.Digest(config).Hex + ".json"
 	manifest := imagetest.JSON([]map[string]any{{"Config": name, "RepoTags": []string{"timed:latest"}}})

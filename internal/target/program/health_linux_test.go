@@ -1,0 +1,46 @@
+package program
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"brownout/cluster"
+	"brownout/internal/plan"
+)
+
+func TestAnAwaitedHealthCheckKeepsItsScheduleUntilItPasses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
+		target := &Target{p: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
+		n := new(cluster.Node) // it cannot run a command, so the test supplies the results
+		result := func(err error) { target.polls.of(n, readyProbe).last = sample{at: time.Now(), err: err} }
+
+		result(nil) // of a temporary server
+		if err := target.Ready(t.Context(), n); !strings.Contains(fmt.Sprint(err), "first health check runs 5s after") {
+			t.Fatalf("before the first interval: %v", err)
+		}
+
+		time.Sleep(5 * time.Second)
+		failure := errors.New("no socket")
+		result(failure)
+		time.Sleep(4 * time.Second)
+		if err := target.firstHealthy(t.Context(), n); err != failure {
+			t.Fatalf("between two checks: %v, want the last result", err)
+		}
+
+		time.Sleep(time.Second)
+		result(nil)
+		if err := target.firstHealthy(t.Context(), n); err != nil {
+			t.Fatalf("after a check has passed: %v", err)
+		}
+
+		clear(target.polls.all) // as a restart does
+		if err := target.firstHealthy(t.Context(), n); err != nil {
+			t.Errorf("after a restart, the schedule applies again: %v", err)
+		}
+	})
+}
