@@ -17,7 +17,7 @@ func TestARunUnderTimeoutSavesItsResults(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: under-timeout
-target: {kind: kvserver, nodes: 1}
+target: {kind: kvserver, nodes: 2}
 workload: {load: {rate: 50/s, clients: 2}}
 timeline:
   warmup: 0s
