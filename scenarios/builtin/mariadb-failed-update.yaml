@@ -13,6 +13,9 @@ target:
   port: 3306
   client: mysql
   env: {PATH: /usr/sbin}
+  init: >-
+    mariadb-install-db --no-defaults --datadir={data} --skip-test-db
+    --innodb-log-file-size=8M --innodb-use-native-aio=0 --innodb-flush-method=fsync
   command: >-
     mariadbd --no-defaults --datadir={data} --socket=/run/mysql.sock --skip-name-resolve --skip-grant-tables
     --innodb-log-file-size=8M --innodb-use-native-aio=0 --innodb-flush-method=fsync
