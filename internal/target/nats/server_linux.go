@@ -38,13 +38,27 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config), Find: Recipe.Find}}
+	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config), Find: find}}
 	if p.Nodes > mostReplicas {
 		return nil, fmt.Errorf("target.nodes: %d nodes; a NATS bucket has at most %d replicas", p.Nodes, mostReplicas)
 	}
 	var err error
-	t.Path, t.Version, err = Recipe.Find(t.Config[setVersion])
+	t.Path, t.Version, err = find(t.Config[setVersion])
 	return t, err
+}
+
+// find is Recipe.Find, but refuses a server older than 2.10, which exits at the setting sync_interval.
+func find(version string) (path, found string, err error) {
+	path, found, err = Recipe.Find(version)
+	if err != nil {
+		return "", "", err
+	}
+	var major, minor int
+	if _, err := fmt.Sscanf(found, "%d.%d.", &major, &minor); err == nil && (major < 2 || (major == 2 && minor < 10)) {
+		return "", "", kind.Missing("%s is NATS %s, but 2.10 or later is required: brownout target build nats",
+			path, found)
+	}
+	return path, found, nil
 }
 
 // ServeWorkload configures the bucket's stream for a workload.
