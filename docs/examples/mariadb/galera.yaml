@@ -1,4 +1,5 @@
 # Debian: apt install mariadb-server galera-4 rsync lsof
+# For another build: --set target.env.PATH=DIR/bin --set target.env.WSREP_PROVIDER=DIR/lib/libgalera_smm.so
 version: 1
 name: galera
 description: Three MariaDB Galera nodes, all writable. One is cut off, then all lose power. No write is lost.
@@ -6,9 +7,10 @@ target:
   kind: exec
   port: 3306
   client: mysql
+  auth: {user: app, password: example-password}
   leaders: many
   start_timeout: 2m
-  env: {PATH: /usr/sbin}
+  env: {PATH: /usr/sbin, WSREP_PROVIDER: /usr/lib/galera/libgalera_smm.so}
   files:
     run/my.cnf: |
       [mariadbd]
@@ -17,7 +19,6 @@ target:
       pid-file = /run/mysql.pid
       bind-address = 0.0.0.0
       skip-name-resolve
-      skip-grant-tables
       binlog_format = ROW
       innodb_autoinc_lock_mode = 2
       innodb_buffer_pool_size = 32M
@@ -25,7 +26,6 @@ target:
       innodb_use_native_aio = 0
       innodb_flush_method = fsync
       wsrep_on = ON
-      wsrep_provider = /usr/lib/galera/libgalera_smm.so
       wsrep_cluster_address = gcomm://{peers <ip>}
       wsrep_node_address = {ip}
       wsrep_node_name = {name}
@@ -45,6 +45,11 @@ target:
         mariadb-install-db --no-defaults --datadir={data}/db --skip-test-db --innodb-log-file-size=4M
         --innodb-use-native-aio=0 --innodb-flush-method=fsync && rm -r {data}/db/sys
     rest: {nodes: 2, init: "mkdir {data}/db"}
+  setup:
+    - on: first
+      command: >-
+        mariadb --no-defaults --socket=/run/mysql.sock
+        -e "CREATE USER app IDENTIFIED BY 'example-password'; GRANT ALL ON brownout.* TO app"
 workload:
   endpoints: any
   kind: txn

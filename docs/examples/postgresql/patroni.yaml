@@ -1,4 +1,5 @@
 # Debian: apt install postgresql-15 patroni python3-etcd etcd-server
+# For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: patroni
 description: The primary loses power, and Patroni promotes the synchronous standby. No commit is lost.
@@ -29,7 +30,7 @@ target:
             listen: {ip}:8008
             connect_address: {ip}:8008
           bootstrap:
-            initdb: [no-sync, data-checksums]
+            initdb: [data-checksums]
             dcs:
               ttl: 20
               loop_wait: 1
@@ -53,7 +54,7 @@ target:
                 username: replicator
   setup:
     # Commits wait until Patroni has chosen a synchronous standby.
-    - {on: pg, command: "until patronictl -c /run/patroni.yaml list | grep Sync; do sleep 1; done; sync -f /data"}
+    - {on: pg, command: "until patronictl -c /run/patroni.yaml list | grep Sync; do sleep 1; done"}
 workload: {kind: txn, isolation: repeatable read, load: {rate: 100/s, clients: 12}}
 timeline:
   baseline: 3s
