@@ -1,0 +1,100 @@
+package exampletest
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"brownout/internal/target/compose/image/imagetest"
+	"brownout/internal/target/program"
+	"brownout/scenarios"
+)
+
+// prepare copies an example's directory, and does what its page asks of the user before the run. It returns the
+// scenario to pass to brownout.
+func prepare(t *testing.T, e example, b build) string {
+	if e.isBuiltin() {
+		return e.file
+	}
+	dir := t.TempDir()
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(repo, "docs", filepath.Dir(e.file)))); err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(dir, filepath.Base(e.file))
+	switch filepath.Dir(e.file) {
+	case "examples/compose":
+		saveEtcdImage(t, b, dir)
+	case "examples/mystore":
+		buildStore(t, dir)
+	case "sweep":
+		return shrinkSweep(t, file)
+	}
+	return file
+}
+
+func buildStore(t *testing.T, dir string) {
+	cmd := exec.CommandContext(t.Context(), "go", "build", "-o", "store", "store.go")
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
+	if out, err := cmd.CombinedOutput(); err != nil {
+		t.Fatalf("build the store: %v\n%s", err, out)
+	}
+}
+
+// saveEtcdImage stands in for docker save: it packs the build's etcd under the name that compose.yaml has.
+func saveEtcdImage(t *testing.T, b build, dir string) {
+	binary := filepath.Join(b.dir, "etcd")
+	if b.source == built {
+		binary += "-" + b.version
+	}
+	libraries, err := program.Inspect(binary)
+	if err != nil {
+		t.Fatal(err)
+	}
+	entries := []imagetest.Entry{imagetest.File("usr/local/bin/etcd", readFile(t, binary))}
+	for _, library := range libraries {
+		entries = append(entries, imagetest.File(library, readFile(t, library)))
+	}
+	image := imagetest.Image{Name: "etcd:v3.6.0", Layers: [][]byte{imagetest.Tar(entries...)}}
+	writeFile(t, filepath.Join(dir, "images.tar"), imagetest.Save(image))
+}
+
+// shrinkSweep returns a sweep that extends file, and runs only the middle value of each factor, once.
+func shrinkSweep(t *testing.T, file string) string {
+	sweep, err := scenarios.LoadSweep(file, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var text strings.Builder
+	fmt.Fprintf(&text, "extends: ./%s\nrepeats: 1\nsearch: false\nvary:\n", filepath.Base(file))
+	for _, factor := range sweep.Factors {
+		middle := len(factor.Levels) / 2
+		levels := factor.Levels[middle : middle+1]
+		if factor.Path == "workload.load.rate" { // a ramp or a boundary needs two loads
+			levels = factor.Levels[:2]
+		}
+		list, _ := json.Marshal(levels) // strings always encode
+		fmt.Fprintf(&text, "  %s: %s\n", factor.Path, list)
+	}
+	small := filepath.Join(filepath.Dir(file), "small.yaml")
+	writeFile(t, small, []byte(text.String()))
+	return small
+}
+
+func readFile(t *testing.T, name string) []byte {
+	content, err := os.ReadFile(name)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return content
+}
+
+func writeFile(t *testing.T, name string, content []byte) {
+	if err := os.WriteFile(name, content, 0o644); err != nil {
+		t.Fatal(err)
+	}
+}

@@ -1,0 +1,158 @@
+package exampletest
+
+import (
+	"cmp"
+	"context"
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"text/tabwriter"
+	"time"
+
+	"brownout/internal/dev/needs"
+	"brownout/internal/run"
+	"brownout/internal/target/compose/image"
+	"brownout/scenarios"
+)
+
+const (
+	commandTimeout  = 6 * time.Minute
+	cleanupTimeout  = time.Minute // after the interrupt
+	exitUnsupported = 5           // the host or the store's version cannot run the scenario
+)
+
+func TestExamples(t *testing.T) {
+	if os.Getenv(installedEnv) == "" {
+		t.Skip("installs packages and takes half an hour; run make test-examples")
+	}
+	needs.Host(t, needs.Root)
+	builds := readBuilds(t, os.Getenv(installedEnv))
+	summary := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
+	defer summary.Flush()
+	selected := 0
+	for _, source := range []string{debian, condaForge, built} {
+		if !slices.ContainsFunc(builds, func(b build) bool { return b.source == source }) {
+			t.Run(source, func(t *testing.T) { t.Skipf("nothing from %s is installed", source) })
+			continue
+		}
+		for _, e := range examples {
+			i := slices.IndexFunc(builds, func(b build) bool { return b.source == source && b.software == e.uses })
+			if i < 0 && (source == built || e.uses == kvserver) {
+				continue // no such build is expected
+			}
+			t.Run(source+"/"+e.name(), func(t *testing.T) {
+				selected++
+				version := "(none)"
+				start := time.Now()
+				defer func() {
+					fmt.Fprintf(summary, "%s\t%s\t%s\t%s %s\t%.0f s\n",
+						status(t), source, e.name(), e.uses, version, time.Since(start).Seconds())
+				}()
+				if i < 0 {
+					t.Skipf("%s has no package of %s", source, e.uses)
+				}
+				version = builds[i].version
+				runExample(t, e, builds[i])
+			})
+		}
+	}
+	if selected == 0 {
+		t.Error("SOURCE and EXAMPLE select no example")
+	}
+}
+
+func status(t *testing.T) string {
+	switch {
+	case t.Failed():
+		return "FAIL"
+	case t.Skipped():
+		return "skip"
+	}
+	return "ok"
+}
+
+func runExample(t *testing.T, e example, b build) {
+	out, err := filepath.Abs(filepath.Join(repo, "runs", "examples", b.source, e.name()))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := os.RemoveAll(out); err != nil { // a campaign would resume
+		t.Fatal(err)
+	}
+	command := cmp.Or(e.command, "run")
+	scenario := prepare(t, e, b)
+	args := append([]string{command, scenario, "--out", out}, e.flags...)
+	if command == "sweep" {
+		args = append(args, "--busy-host")
+	} else if b.source == condaForge && isExec(t, scenario) {
+		args = append(args, set("target.env.PATH="+b.dir)...) // as the examples' first lines advise
+	}
+
+	output, code := brownout(t, b, args)
+	if code == exitUnsupported {
+		t.Skipf("%s %s is not supported here: %s", b.software, b.version, output)
+	}
+	if want := cmp.Or(e.want, run.Pass); code != want.ExitCode() {
+		t.Fatalf("exit code %d, want %d (%s):\n%s", code, want.ExitCode(), want, output)
+	}
+	if command != "run" {
+		return
+	}
+	result, err := run.ReadResult(run.FS(out))
+	if err != nil {
+		t.Fatal(err)
+	}
+	reason := result.Reason
+	if len(result.Durability.Lost) > 0 {
+		reason = run.WriteLost // the result names linearizability instead, if a read saw the loss
+	}
+	if want := cmp.Or(e.reason, run.Held); reason != want {
+		t.Errorf("reason %s, want %s:\n%s", reason, want, output)
+	}
+	if b.source == condaForge && result.Target.Kind != "compose" {
+		checkProgram(t, out, b, result.Target.Program)
+	}
+}
+
+func isExec(t *testing.T, scenario string) bool {
+	s, _, err := scenarios.Load(scenario, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return s.Target.Kind == "exec"
+}
+
+// brownout runs bin/brownout on a build, and returns its stdout and stderr together.
+func brownout(t *testing.T, b build, args []string) (output string, code int) {
+	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, filepath.Join(repo, "bin", "brownout"), args...)
+	cmd.Env = append(b.environ(), image.DirEnv+"="+t.TempDir())
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
+	cmd.WaitDelay = cleanupTimeout
+	out, err := cmd.CombinedOutput()
+	if cmd.ProcessState == nil || ctx.Err() != nil {
+		t.Fatalf("%s: %v (the limit is %s)\n%s", cmd, err, commandTimeout, out)
+	}
+	return strings.TrimSpace(string(out)), cmd.ProcessState.ExitCode()
+}
+
+// checkProgram verifies that the nodes ran the build's program, and not Debian's program of the same name.
+func checkProgram(t *testing.T, runDir string, b build, name string) {
+	manifest, err := run.ReadManifest(run.FS(runDir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(b.dir, name)
+	if _, err := os.Stat(file); os.IsNotExist(err) {
+		return // the example brings its own server, and the build only runs the client
+	}
+	if want := fmt.Sprintf("%x", sha256.Sum256(readFile(t, file))); manifest.Binaries[name] != want {
+		t.Errorf("the nodes ran another %s than %s", name, file)
+	}
+}

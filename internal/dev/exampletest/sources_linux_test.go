@@ -1,0 +1,43 @@
+package exampletest
+
+import (
+	"os"
+	"strings"
+	"testing"
+)
+
+// The sources of software.
+const (
+	debian     = "debian"
+	condaForge = "conda-forge"
+	built      = "built" // brownout's own store, and those of `brownout target build`
+)
+
+// installedEnv names the file in which .ci/test-examples lists what it installed, one build on each line.
+const installedEnv = "BROWNOUT_EXAMPLES"
+
+// A build is one version of some software, from one source.
+type build struct {
+	source, software, version string
+	dir                       string // has its programs
+}
+
+func readBuilds(t *testing.T, file string) (builds []build) {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for line := range strings.Lines(string(text)) {
+		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
+		if len(fields) != 4 {
+			t.Fatalf("%s: %q is not a source, software, version and directory with tabs between them", file, line)
+		}
+		builds = append(builds, build{source: fields[0], software: fields[1], version: fields[2], dir: fields[3]})
+	}
+	return builds
+}
+
+// environ returns an environment in which brownout finds this build before any other.
+func (b build) environ() []string {
+	return append(os.Environ(), "PATH="+b.dir+":/usr/sbin:/usr/bin:/sbin:/bin", "BROWNOUT_TARGETS="+b.dir)
+}
