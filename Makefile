@@ -15,10 +15,10 @@ SHELL       := .ci/with-go
 help clean: SHELL := /bin/sh
 help clean: .SHELLFLAGS := -c
 
-.PHONY: help build dev install package demo test unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
+.PHONY: help build dev install package demo test test-stores test-examples unit race vmtest bench bench-kv bugs blindtest defences comparetest slurmtest lessons bpf generate screenshots mutants fuzz container installtest lint fmt ci clean
 
 help: ## this text
-	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 13
+	@grep -hE '^[a-z-]+:.*##' $(MAKEFILE_LIST) | sed -E 's/^([a-z-]+):[^#]*## /\1\t/' | expand -t 15
 
 build: ## build bin/brownout, one static binary
 	@GO="$(GO)" .ci/build $(BIN) ./cmd/brownout "$(VERSION)"
@@ -36,11 +36,14 @@ package: ## .deb, .rpm, .tar.gz and checksums in dist/; ARCHES="amd64 arm64" cro
 demo: build ## build, run the quickstart scenario and print the verdict (root)
 	@$(BIN) demo
 
-test: ## all tests; without root, kernel tests are skipped and listed
+test: ## the tests that need only Go; without root, kernel tests are skipped and listed
 	@GO="$(GO)" .ci/test
 
+test-stores: ## the tests that need third-party programs: stores, client libraries, a browser, C compilers (root)
+	@GO="$(GO)" .ci/test -stores
+
 unit: ## the quick tests, without root
-	@$(GO) test -short ./...
+	@$(GO) test -short -skip '^TestExternal' ./...
 
 race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
 	@GO="$(GO)" CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 BROWNOUT_REQUIRE= .ci/test -race
@@ -58,7 +61,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 40 min)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
-	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestFeaturesCombine|TestPlantedBugs|TestSQLGroundTruth|TestRabbitMQExample|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
+	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestFeaturesCombine|TestPlantedBugs|TestExternalSQLGroundTruth|TestExternalRabbitMQExample|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
 
 blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
@@ -104,9 +107,9 @@ lint: ## gofumpt, go vet, staticcheck, tidy modules, workflows, BPF objects; com
 fmt: ## format all files
 	@$(GO) tool gofumpt -w $$(git ls-files '*.go')
 
-ci: ## what .ci/run calls: lint, tests, the race detector, the install, containers and a virtual machine
+ci: ## what .ci/run calls: lint, both test suites, the race detector, the install, containers and a virtual machine
 	@# The virtual machine uses one core and has its own clock, so it runs beside lint.
-	@for step in '-j2 -O lint vmtest VMTEST=-runs=false' test race installtest container; do \
+	@for step in '-j2 -O lint vmtest VMTEST=-runs=false' test test-stores race installtest container; do \
 		start=$$(date +%s); $(MAKE) --no-print-directory $$step || exit; \
 		echo "=== ci: make $$step took $$(($$(date +%s) - start)) s ==="; \
 	done

@@ -318,7 +318,7 @@ func TestAHangWithoutEndGoesWithTheCluster(t *testing.T) {
 	}
 }
 
-func TestKillOfSupervisorAndReaperIsSwept(t *testing.T) {
+func TestExclusiveSweepCleansUpAfterAKilledReaper(t *testing.T) {
 	needs.Host(t, needs.Root)
 	rounds := 10
 	if testing.Short() {
@@ -367,7 +367,7 @@ func reaperOf(pid int) int {
 	return 0
 }
 
-func TestSweepSparesTheLiving(t *testing.T) {
+func TestExclusiveSweepSparesARunningCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx := deadline(t)
 	cfg, _ := testConfig(t, 1, testTarget{})

@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	// Tests that run side by side mostly wait, each with a cluster of its own.
-	if err := flag.Set("test.parallel", "5"); err != nil {
+	if err := flag.Set("test.parallel", "8"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())
@@ -153,7 +153,7 @@ func TestProcessProvidersConform(t *testing.T) {
 	t.Parallel()
 	providersConform(t, "process.", "disk.")
 }
-func TestNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") } // measures CPU time
+func TestExclusiveNeighbourProvidersConform(t *testing.T) { providersConform(t, "neighbour.") } // measures CPU time
 
 // providersConform tries the providers of all kinds that begin with one of the prefixes.
 func providersConform(t *testing.T, families ...string) {
@@ -251,8 +251,8 @@ func providersConform(t *testing.T, families ...string) {
 	}
 }
 
-// TestCPUFaultsConform is apart from the others for kernels whose cgroups differ.
-func TestCPUFaultsConform(t *testing.T) {
+// TestExclusiveCPUFaultsConform is apart from the others for kernels whose cgroups differ.
+func TestExclusiveCPUFaultsConform(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	node := c.Nodes()[0]

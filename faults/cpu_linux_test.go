@@ -76,7 +76,7 @@ func supported(t *testing.T, bench faults.Bench, kind, names string) faults.Prov
 	return nil
 }
 
-func TestAQuotaIsAShareOfDemand(t *testing.T) {
+func TestExclusiveQuotaIsAShareOfDemand(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}
@@ -114,6 +114,7 @@ func TestAQuotaIsAShareOfDemand(t *testing.T) {
 }
 
 func TestDosesThatCannotBeGivenAreRefusedWithTheirRange(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	for _, tt := range []struct {
@@ -183,9 +184,9 @@ func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) 
 	}
 }
 
-// TestAStealBesideANeighbourThatLeaves: what a tenant of another fault used
+// TestExclusiveStealOutlastsANeighbour: what a tenant of another fault used
 // before is no part of what is taken, nor missing from it once that is gone.
-func TestAStealBesideANeighbourThatLeaves(t *testing.T) {
+func TestExclusiveStealOutlastsANeighbour(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, how := faults.Site{Nodes: []string{"n1"}}, cpuVersion(t)
@@ -213,6 +214,7 @@ func TestAStealBesideANeighbourThatLeaves(t *testing.T) {
 // TestAProbeGoesWhereItsNodeIs: not where some other process in the node's cgroup is,
 // though that has the lowest pid, as after the kernel began anew with small ones.
 func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
+	t.Parallel()
 	if runtime.NumCPU() < 2 {
 		t.Skip("needs two CPUs")
 	}
@@ -247,9 +249,9 @@ func TestAProbeGoesWhereItsNodeIs(t *testing.T) {
 	}
 }
 
-// TestWhoBurnsOnAnotherCPUTakesNothing: of several nodes each loses what is taken
+// TestExclusiveBurnerOnAnotherCPUIsNotCounted: of several nodes each loses what is taken
 // on its own CPU, whoever gives it.
-func TestWhoBurnsOnAnotherCPUTakesNothing(t *testing.T) {
+func TestExclusiveBurnerOnAnotherCPUIsNotCounted(t *testing.T) {
 	if faults.Usable() < 2 {
 		t.Skip("one CPU")
 	}
@@ -284,8 +286,8 @@ func TestWhoBurnsOnAnotherCPUTakesNothing(t *testing.T) {
 	}
 }
 
-// TestAStealBesideAnotherThatLeaves is what it was asked to be, not less by the other.
-func TestAStealBesideAnotherThatLeaves(t *testing.T) {
+// TestExclusiveStealOutlastsAnotherSteal is what it was asked to be, not less by the other.
+func TestExclusiveStealOutlastsAnotherSteal(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, how := faults.Site{Nodes: []string{"n1"}}, cpuVersion(t)
@@ -310,9 +312,9 @@ func TestAStealBesideAnotherThatLeaves(t *testing.T) {
 	}
 }
 
-// TestBurnersLeaveTheKernelItsWork: those of one node's CPU must not hold up what all
+// TestExclusiveBurnersDoNotStarveKernelThreads: those of one node's CPU must not hold up what all
 // others of the host need, as the threads that write file systems' journals.
-func TestBurnersLeaveTheKernelItsWork(t *testing.T) {
+func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	all := make([]string, runtime.NumCPU())
@@ -355,6 +357,7 @@ func TestBurnersLeaveTheKernelItsWork(t *testing.T) {
 // TestATenantThatHasLeftIsNoReading: a host so busy that the fault is healed before
 // its meter looks again says nothing of the dose.
 func TestATenantThatHasLeftIsNoReading(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site := faults.Site{Nodes: []string{"n1"}}

@@ -18,8 +18,8 @@ func TestHalfADoseIsNotTheWhole(t *testing.T) {
 	halfADose(t, false)
 }
 
-// TestHalfADoseOfCPUTimeIsNotTheWhole is apart, since others would take part in what it measures.
-func TestHalfADoseOfCPUTimeIsNotTheWhole(t *testing.T) { halfADose(t, true) }
+// TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified is apart, since others would take part in what it measures.
+func TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified(t *testing.T) { halfADose(t, true) }
 
 func halfADose(t *testing.T, ofCPU bool) {
 	c := up(t, 3)

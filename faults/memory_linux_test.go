@@ -13,6 +13,7 @@ import (
 )
 
 func TestMemoryFaultsConform(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
@@ -76,6 +77,7 @@ func TestMemoryFaultsConform(t *testing.T) {
 
 // TestAStallThatComesOnceIsSeen, though it is over in the moment in which its meter looks.
 func TestAStallThatComesOnceIsSeen(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	site, dose := faults.Site{Nodes: []string{"n1"}}, faults.Dose{"length_ns": 200 * ms}

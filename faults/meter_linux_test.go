@@ -141,6 +141,7 @@ func TestACacheIsReachedByName(t *testing.T) {
 
 // TestAnInterruptedPauseThaws cancels in the middle of a pause.
 func TestAnInterruptedPauseThaws(t *testing.T) {
+	t.Parallel()
 	c := up(t, 1)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n, _ := c.Node("n1")
@@ -171,6 +172,7 @@ func TestAnInterruptedPauseThaws(t *testing.T) {
 }
 
 func TestQuickMeasuresWhatStandsForOthers(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	rows, err := faults.Quick(t.Context(), "/proc/self/exe")
 	if err != nil {

@@ -38,7 +38,7 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	t.Helper()
 	missing := func(name, cure string) {
 		t.Run(name, func(t *testing.T) {
-			needs.Host(t, needs.Need{Name: "clients", Check: func() string { return cure }})
+			needs.Host(t, needs.Need{Name: "clients", External: true, Check: func() string { return cure }})
 		})
 	}
 	program := filepath.Join(t.TempDir(), "clients")
@@ -51,8 +51,9 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	} else {
 		all = append(all, redisLibrary{"go-redis", []string{program}, false}, redisLibrary{"rueidis", []string{program}, false})
 	}
-	if node, err := exec.LookPath("node"); err != nil {
-		missing("ioredis and node-redis", "install Node.js 20 or newer")
+	const node = "node"
+	if why := needs.Node.Check(); why != "" {
+		missing("ioredis and node-redis", "Node.js: "+why)
 	} else if _, err := os.Stat("clients/node_modules/ioredis"); err != nil {
 		missing("ioredis and node-redis", "npm ci --prefix kvserver/clients")
 	} else {
@@ -74,10 +75,10 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	return all
 }
 
-// TestRedisLibraries has libraries use a store as a single server and as a cluster, of
+// TestExternalRedisLibraries has libraries use a store as a single server and as a cluster, of
 // one shard and of several. One shard's leader is killed: they are to be back when it
 // has a successor. That takes node-redis 5 s, after which it asks for a cluster's form.
-func TestRedisLibraries(t *testing.T) {
+func TestExternalRedisLibraries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")
 	}

@@ -74,6 +74,7 @@ func TestPlantedBugs(t *testing.T) {
 	clean, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
 	if clean == 0 {
+		t.Parallel()
 		bugs = bugs[:2]
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)

@@ -12,6 +12,7 @@ import (
 // TestComparedTargetsTakeTurns makes two pairs of runs, the least that has an interval. What
 // they find depends on the host; that each of them is a whole run does not.
 func TestComparedTargetsTakeTurns(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()

@@ -53,12 +53,16 @@ func inProject(t *testing.T, dir string, args ...string) (stdout, stderr string,
 	return out.String(), talk.String(), cmd.ProcessState.ExitCode()
 }
 
-func TestComposeExample(t *testing.T) {
+func TestExternalComposeExample(t *testing.T) {
 	t.Parallel()
 	var binary string
-	needs.Host(t, needs.Root, needs.Need{Name: "etcd", Probe: func() (err error) {
-		binary, _, err = etcd.Recipe.Find("")
-		return err
+	needs.Host(t, needs.Root, needs.Need{Name: "etcd", External: true, Probe: func() error {
+		path, version, err := etcd.Recipe.Find("")
+		if err != nil {
+			return err
+		}
+		binary = path
+		return needs.AtLeast(path, version, "3.5")
 	}})
 	files := map[string]string{"usr/local/bin/etcd": binary}
 	libraries, err := program.Inspect(binary)

@@ -16,40 +16,44 @@ import (
 
 // TestOwnCrashIsInconclusive crashes a process with SIGABRT, in which the supervisor's panics end, too.
 func TestOwnCrashIsInconclusive(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	for role, want := range map[string]string{"run": "aborted", "_load": "goroutine"} {
-		dir := t.TempDir()
-		file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
-		if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
-			t.Fatal(err)
-		}
-		before := hostFootprint(t)
-		cmd := cli(t.Context(), dir, "run", file, "--out", out)
-		if err := cmd.Start(); err != nil {
-			t.Fatal(err)
-		}
-		ended := make(chan struct{})
-		go func() {
-			defer close(ended)
-			_ = cmd.Wait()
-		}()
-		awaitEvent(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
-		if role == "run" {
-			_ = cmd.Process.Signal(syscall.SIGABRT)
-		} else {
-			_ = syscall.Kill(childInRole(t, cmd.Process.Pid, role), syscall.SIGABRT)
-		}
-		<-ended
-		var res run.Result
-		err := run.ReadJSON(os.DirFS(out), run.ResultFile, &res)
-		stack, _ := os.ReadFile(filepath.Join(out, run.CrashFile))
-		if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(res.Why, "defect in brownout") ||
-			len(res.Phases) == 0 || !bytes.Contains(stack, []byte(want)) {
-			t.Errorf("%s: %v, result %q (%v), stack %.200q", role, cmd.ProcessState, res.Why, err, stack)
-		}
-		if left := append(awaitClean(t, before), res.Cleanup.Residue...); len(left) > 0 {
-			t.Errorf("%s: left behind: %q", role, left)
-		}
+		t.Run(role, func(t *testing.T) {
+			t.Parallel()
+			dir := t.TempDir()
+			file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")
+			if err := os.WriteFile(file, []byte(hungScenario), 0o644); err != nil {
+				t.Fatal(err)
+			}
+			before := hostFootprint(t)
+			cmd := cli(t.Context(), dir, "run", file, "--out", out)
+			if err := cmd.Start(); err != nil {
+				t.Fatal(err)
+			}
+			ended := make(chan struct{})
+			go func() {
+				defer close(ended)
+				_ = cmd.Wait()
+			}()
+			awaitEvent(ended, filepath.Join(out, run.EventsFile), `"fault.fired"`)
+			if role == "run" {
+				_ = cmd.Process.Signal(syscall.SIGABRT)
+			} else {
+				_ = syscall.Kill(childInRole(t, cmd.Process.Pid, role), syscall.SIGABRT)
+			}
+			<-ended
+			var res run.Result
+			err := run.ReadJSON(os.DirFS(out), run.ResultFile, &res)
+			stack, _ := os.ReadFile(filepath.Join(out, run.CrashFile))
+			if cmd.ProcessState.ExitCode() != 4 || !strings.Contains(res.Why, "defect in brownout") ||
+				len(res.Phases) == 0 || !bytes.Contains(stack, []byte(want)) {
+				t.Errorf("%s: %v, result %q (%v), stack %.200q", role, cmd.ProcessState, res.Why, err, stack)
+			}
+			if left := append(awaitClean(t, before), res.Cleanup.Residue...); len(left) > 0 {
+				t.Errorf("%s: left behind: %q", role, left)
+			}
+		})
 	}
 }
 

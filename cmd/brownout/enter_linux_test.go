@@ -14,6 +14,7 @@ import (
 
 // TestEnterDuringARun also checks that commands that change a cluster cannot reach the run.
 func TestEnterDuringARun(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, "version: 1\nname: visited\ntarget: {nodes: 1}\ntimeline: {baseline: 5m}\n")
 	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "--no-stacks")

@@ -12,7 +12,8 @@ import (
 
 // A slow leader gets more CPU time, and then another node leads. The fault lasts on, and is
 // healed at its end.
-func TestFixesTakeHoldAndLeaveNothing(t *testing.T) {
+func TestExclusiveFixesTakeEffectAndLeaveNothing(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir, file := writeScenario(t, `version: 1

@@ -27,9 +27,9 @@ func runForResult(t *testing.T, file string, set ...string) (res run.Result, dir
 	return res, dir
 }
 
-func TestPostgreSQLExamples(t *testing.T) {
+func TestExternalPostgreSQLExamples(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.File("/usr/lib/postgresql/15/bin/postgres"), needs.Program("python3"))
+	needs.Host(t, needs.Root, needPostgres, needs.Python)
 	for name, durability := range map[string]string{"pgbench": "", "kv": "ok", "kv-async-commit": "lost"} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -59,10 +59,10 @@ target:
   kind: exec
   port: 7000
   client: [sh, -c, 'while read l; do echo ''{"outcome":"ok"}''; done']
-  command: python3 -u -m http.server 7000 --bind {ip}
+  command: serve-http {ip}:7000
   leader: {shell: "cat /run/role | head -1"}
   groups:
-    late:  {after: early, init: "python3 -c 'import socket; socket.create_connection((\"{early.ip}\", 7000))'"}
+    late:  {after: early, init: "bash -c ': </dev/tcp/{early.ip}/7000'"}
     early: {init: "echo {group} >> {data}/init", ready: {log: ^Serving HTTP}}
     aside: {replica: false, port: 0, command: sleep 1000}
   setup:
@@ -75,7 +75,7 @@ timeline: {baseline: 1s}
 
 func TestGroupsStartInOrderAndRunTheirSteps(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.Program("python3"))
+	needs.Host(t, needs.Root, needs.Program("bash"))
 	_, file := writeScenario(t, steps)
 	res, dir := runForResult(t, file)
 	var got []string
@@ -99,7 +99,7 @@ func TestGroupsStartInOrderAndRunTheirSteps(t *testing.T) {
 
 func TestFailedStepsAreNotTheStores(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.Program("python3"))
+	needs.Host(t, needs.Root, needs.Program("bash"))
 	_, file := writeScenario(t, steps)
 	for set, want := range map[string][]string{
 		"target.groups.early.init=echo disk $((6*7)); exit 3":  {"init failed on n2: exit code 3", "disk 42"},

@@ -17,6 +17,7 @@ import (
 // TestHuntFindsAPlantedBug that shows at once, repeats it and leaves its scenario, which still
 // shows it, and nothing else.
 func TestHuntFindsAPlantedBug(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before, dir := hostFootprint(t), t.TempDir()
 	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1", "--shrink", "20s", "-o", "json",

@@ -49,6 +49,7 @@ func TestAViolationStopsTheRun(t *testing.T) {
 
 // TestKeepHoldsTheNodes at a terminal, until they are taken down.
 func TestKeepHoldsTheNodes(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()

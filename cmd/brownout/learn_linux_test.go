@@ -11,7 +11,8 @@ import (
 )
 
 // A lesson goes from calm to broken to fixed, and says so while it does.
-func TestALessonIsTold(t *testing.T) {
+func TestExclusiveLessonExplainsEachPhase(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()

@@ -11,11 +11,11 @@ import (
 	"brownout/internal/run"
 )
 
-// TestYourOwnSystemLiterally does what docs/targets/your-own-system.md tells in its first part, in a copy of
+// TestExternalYourOwnSystemGuide does what docs/targets/your-own-system.md tells in its first part, in a copy of
 // the example: the first run finds that writes are lost, and after the repair there is none.
-func TestYourOwnSystemLiterally(t *testing.T) {
+func TestExternalYourOwnSystemGuide(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("python3"))
+	needs.Host(t, needs.Root, needs.Program("go"), needs.Python)
 	const doc = "docs/targets/your-own-system.md"
 	dir := t.TempDir()
 	if err := os.CopyFS(dir, os.DirFS("../../docs/examples/mystore")); err != nil {

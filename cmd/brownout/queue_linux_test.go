@@ -9,11 +9,11 @@ import (
 	"brownout/internal/run"
 )
 
-func TestRabbitMQExample(t *testing.T) {
+func TestExternalRabbitMQExample(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes a minute; run make bugs")
 	}
-	needs.Host(t, needs.Root, needs.File("/usr/lib/rabbitmq/bin/rabbitmq-server"))
+	needs.Host(t, needs.Root, needs.Program("/usr/lib/rabbitmq/bin/rabbitmq-server"))
 	file, err := filepath.Abs("../../docs/examples/rabbitmq/quorum.yaml")
 	if err != nil {
 		t.Fatal(err)

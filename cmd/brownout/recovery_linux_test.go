@@ -19,7 +19,7 @@ const givesUp = `echo "ERROR survived at the start" >&2
 	echo "ERROR storage disabled" >&2
 	touch /tmp/disabled
 ) &
-exec redis-server --save "" --protected-mode no
+exec /brownout kvserver -config /run/kv.json
 `
 
 const givesUpScenario = `version: 1
@@ -28,6 +28,10 @@ target:
   kind: exec
   nodes: 1
   command: /bin/sh ./node.sh
+  files:
+    run/kv.json: |
+      {"id": "n1", "dir": "/tmp/kv", "client": ":6379", "raft": "127.0.0.1:7000", "kick": true,
+       "peers": [{"id": "n1", "client": "127.0.0.1:6379", "raft": "127.0.0.1:7000"}]}
   port: 6379
   client: redis
   ready: {command: [/bin/sh, -c, "test ! -e /tmp/disabled"]}
@@ -42,7 +46,7 @@ timeline:
 
 func TestAStoreThatGivesUpHasFailed(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.File("/dev/fuse"), needs.Program("redis-server"))
+	needs.Host(t, needs.Root, needs.File("/dev/fuse"))
 	dir := t.TempDir()
 	for name, text := range map[string]string{"node.sh": givesUp, "scenario.yaml": givesUpScenario} {
 		if err := os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644); err != nil {

@@ -64,10 +64,12 @@ func hostFootprint(t *testing.T) footprint {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testDirs := filepath.Dir(t.TempDir()) + "/" // the parent of all temporary directories of this test
 	for _, p := range procs {
 		exe, _ := os.Readlink(p + "/exe")
 		environ, _ := os.ReadFile(p + "/environ")
-		mine := exe == self || bytes.Contains(environ, []byte("BROWNOUT_RUN="))
+		mine := (exe == self && bytes.Contains(environ, []byte("TMPDIR="+testDirs))) ||
+			bytes.Contains(environ, []byte("BROWNOUT_RUN="))
 		if p == fmt.Sprintf("/proc/%d", os.Getpid()) || !mine || another(string(environ)) {
 			continue
 		}
@@ -104,7 +106,9 @@ func hostFootprint(t *testing.T) footprint {
 	loops, _ := filepath.Glob("/sys/block/loop*/loop/backing_file")
 	for _, l := range loops {
 		b, _ := os.ReadFile(l)
-		f["loop "+l+" "+strings.TrimSpace(string(b))] = true
+		if bytes.HasPrefix(b, []byte(testDirs)) {
+			f["loop "+l+" "+strings.TrimSpace(string(b))] = true
+		}
 	}
 	for _, dir := range []string{"/run", "/dev/shm", "/tmp", "/var/tmp", "/var/lib", "/etc"} {
 		entries, _ := os.ReadDir(dir)
@@ -170,6 +174,7 @@ expect: [linearizable]
 // TestKilledAtAnyInstantLeavesNothing kills brownout itself, not its cluster
 // package, at random instants of a run with faults of every mechanism.
 func TestKilledAtAnyInstantLeavesNothing(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	rounds := 6 // `make bugs` has more
 	if os.Getenv("BROWNOUT_BUGS") != "" {
@@ -228,6 +233,7 @@ expect: [linearizable]
 // TestKilledDuringAHangLeavesNothing kills brownout when the disk of the node
 // that writes most answers nothing any more.
 func TestKilledDuringAHangLeavesNothing(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	file, out := filepath.Join(dir, "hung.yaml"), filepath.Join(dir, "out")

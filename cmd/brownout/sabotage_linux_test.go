@@ -68,6 +68,10 @@ var (
 // each must say which fault it was, and that it is the fault that is in doubt.
 // Each run takes 8 s, so four cases stand for all; `make bugs` tries all.
 func TestNoFaultThatIsUndonePasses(t *testing.T) {
+	sampled := os.Getenv("BROWNOUT_BUGS") == ""
+	if sampled { // the sampled cases barely use the CPUs
+		t.Parallel()
+	}
 	needs.Host(t, needs.Root)
 	stand := []string{
 		"network: no filters", "cpu: no quota", "disk: not slow", "server: lock let go",
@@ -188,11 +192,11 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 			func(p prey) error { return p.tell("/fault/lock", "{}") }, "did not take effect as requested",
 		},
 	} {
-		if os.Getenv("BROWNOUT_BUGS") == "" && !slices.Contains(stand, tt.name) {
+		if sampled && !slices.Contains(stand, tt.name) {
 			continue
 		}
 		t.Run(tt.name, func(t *testing.T) {
-			if os.Getenv("BROWNOUT_BUGS") == "" { // the sampled cases barely use the CPUs
+			if sampled {
 				t.Parallel()
 			}
 			value, rate := "64B", 60
@@ -212,6 +216,7 @@ func TestNoFaultThatIsUndonePasses(t *testing.T) {
 // than it can take, or ends. The run says so and is inconclusive, though the
 // fault itself bites.
 func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	const fault = "net.delay: {from: n1, to: n2, add: 30ms}"
 	target := netip.AddrPortFrom(cluster.IP4(1), 9) // n2, where nobody listens

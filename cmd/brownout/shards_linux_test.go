@@ -40,6 +40,7 @@ seed: 3
 // them, their leaders are seen to change and no others', and every shard is
 // linearizable and alike on all nodes.
 func TestShardsFromEndToEnd(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shardedScenario)
 	stdout, stderr, code := brownoutIn(t, dir, "run", file, "--out", "r", "-o", "json")
@@ -53,6 +54,10 @@ func TestShardsFromEndToEnd(t *testing.T) {
 	}
 	if res.Consistency.Verdict != "ok" || res.Consistency.Ops < 500 || res.Durability.Verdict != "ok" {
 		t.Errorf("consistency %s over %d operations, durability %s", res.Consistency.Verdict, res.Consistency.Ops, res.Durability.Verdict)
+	}
+	// A busy host makes the verdict on a latency inconclusive, but cannot make the slow shard fast.
+	if slow := res.Expectations[2]; slow.Observed == nil || *slow.Observed <= *slow.Limit {
+		t.Errorf("%s: %s", slow.Text, slow.Why)
 	}
 	if res.Progress.Verdict != "ok" || res.Replicas.Verdict != "ok" || len(res.Replicas.States) != 9 {
 		t.Errorf("progress %+v, replicas %s (%s) of %d states, want 9", res.Progress, res.Replicas.Verdict, res.Replicas.Why, len(res.Replicas.States))

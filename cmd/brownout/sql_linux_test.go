@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	needPostgres = needs.File("/usr/lib/postgresql/15/bin/postgres")
-	needMariaDB  = needs.File("/usr/sbin/mariadbd")
+	needPostgres = needs.Program("/usr/lib/postgresql/15/bin/postgres")
+	needMariaDB  = needs.ProgramVersion("/usr/sbin/mariadbd", "10.11")
 )
 
 // An sqlRun is a scenario of docs/examples, and the verdict that one of its checks must have.
@@ -42,12 +42,12 @@ func (r sqlRun) test(t *testing.T) {
 }
 
 // Without expect, each database is judged by the level that it documents.
-func TestSQLTransactions(t *testing.T) {
+func TestExternalSQLTransactions(t *testing.T) {
 	t.Parallel()
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}
 	for _, r := range []sqlRun{
 		{"postgres", "postgresql/txn", []needs.Need{needPostgres}, short, "snapshot isolation", run.Pass},
-		{"mariadb", "mariadb/txn", []needs.Need{needMariaDB}, short, "serializable", run.Pass},
+		{"mariadb", "mariadb/txn", []needs.Need{needMariaDB, needs.Program("mariadb-install-db")}, short, "serializable", run.Pass},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
@@ -56,7 +56,7 @@ func TestSQLTransactions(t *testing.T) {
 	}
 }
 
-func TestSQLGroundTruth(t *testing.T) {
+func TestExternalSQLGroundTruth(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes minutes; run make bugs")
 	}

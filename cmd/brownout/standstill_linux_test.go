@@ -53,6 +53,7 @@ func servers(t *testing.T, pid int) (found []int) {
 // TestNodesStoppedByHandAreNotTheFaultsDoing stops all nodes for a moment while a
 // fault is in force that does next to nothing.
 func TestNodesStoppedByHandAreNotTheFaultsDoing(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, mildScenario)
 	cmd := cli(t.Context(), dir, "run", file, "--out", "r", "-o", "json")

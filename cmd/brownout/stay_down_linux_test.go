@@ -9,6 +9,7 @@ import (
 )
 
 func TestARunJudgesTheNodesThatAreLeft(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: stay-down

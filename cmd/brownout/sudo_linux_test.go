@@ -12,6 +12,7 @@ import (
 )
 
 func TestOutputBelongsToTheUserOfSudo(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, `version: 1
 name: fails

@@ -17,6 +17,7 @@ import (
 // TestTestHasOneResultForAll runs two scenarios, of which one wants its store to be slower than
 // it is: a busy host is no excuse for that.
 func TestTestHasOneResultForAll(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()

@@ -23,12 +23,12 @@ done
 
 func TestTryShowsEachStepAndLeavesNothing(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"))
+	needs.Host(t, needs.Root)
 	hostNet, err := os.Readlink("/proc/self/ns/net")
 	if err != nil {
 		t.Fatal(err)
 	}
-	scenario := "target:\n  kind: exec\n  nodes: 1\n  command: /usr/bin/python3 -m http.server 7000\n  port: 7000\n" +
+	scenario := "target:\n  kind: exec\n  nodes: 1\n  command: serve-http :7000\n  port: 7000\n" +
 		"  leader: {command: echo primary}\n  client: [./client.sh, '" + hostNet + "']\n"
 	for _, tt := range []struct {
 		name, set string

@@ -43,7 +43,7 @@ func argumentsOf(t *testing.T, command string) (args []string) {
 	return args
 }
 
-// TestTutorial runs the README's commands, and .ci/install its install command.
+// TestExclusiveTutorial runs the README's commands, and .ci/install its install command.
 func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	for _, command := range commandsOf(t, "README.md") {
 		if !slices.Contains(commandsOf(t, tutorial), command) {
@@ -52,8 +52,9 @@ func TestReadmeCommandsAreInTheTutorial(t *testing.T) {
 	}
 }
 
-// TestTutorial runs the tutorial's commands in an empty directory. The first run passes, and the second fails.
-func TestTutorial(t *testing.T) {
+// TestExclusiveTutorial runs the tutorial's commands in an empty directory. The first run passes, and the second fails.
+func TestExclusiveTutorial(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()

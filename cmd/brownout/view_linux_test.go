@@ -196,6 +196,7 @@ func TestATerminalThatStandsStillHoldsNothingUp(t *testing.T) {
 
 // TestAPersonHealsAndEndsARun at a terminal.
 func TestAPersonHealsAndEndsARun(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir, file := writeScenario(t, shortScenario)
@@ -236,6 +237,7 @@ func recorded(t *testing.T, dir string, what run.EventType) {
 // TestAPersonHoldsAPhase for longer than planned: its fault stays, the next phase comes later,
 // and the figures are those of the phases as they were.
 func TestAPersonHoldsAPhase(t *testing.T) {
+	t.Parallel()
 	needs.Host(t, needs.Root)
 	dir, file := writeScenario(t, shortScenario)
 	person, end := runAt(t, dir, "TERM=xterm", "run", file, "--out", "r")

@@ -9,10 +9,10 @@ import (
 	"brownout/internal/run"
 )
 
-// TestWatchWithAClientProgram runs the example of docs/write/workloads.md, with and without its planted bug.
-func TestWatchWithAClientProgram(t *testing.T) {
+// TestExternalWatchWithAClientProgram runs the example of docs/write/workloads.md, with and without its planted bug.
+func TestExternalWatchWithAClientProgram(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, needs.Program("python3"))
+	needs.Host(t, needs.Root, needs.Python)
 	scenario, err := filepath.Abs("../../docs/examples/watch/scenario.yaml")
 	if err != nil {
 		t.Fatal(err)

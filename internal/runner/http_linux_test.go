@@ -1,6 +1,7 @@
 package runner_test
 
 import (
+	"net/http"
 	"os"
 	"path/filepath"
 	"strings"
@@ -11,13 +12,21 @@ import (
 	"brownout/scenarios/scenariotest"
 )
 
+// serveHTTP is the target of the test below. It has a page at /, and implements no PUT.
+func serveHTTP(addr string) error {
+	mux := http.NewServeMux()
+	mux.HandleFunc("GET /{$}", func(http.ResponseWriter, *http.Request) {})
+	mux.HandleFunc("PUT /", func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotImplemented) })
+	return http.ListenAndServe(addr, mux)
+}
+
 func TestAnHTTPLoadCountsEachRequestByName(t *testing.T) {
-	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"))
+	needs.Host(t, needs.Root)
 	t.Parallel()
 	file := filepath.Join(t.TempDir(), "s.yaml")
 	if err := os.WriteFile(file, []byte(`version: 1
 name: http
-target: {kind: exec, nodes: 1, port: 7000, command: "/usr/bin/python3 -m http.server -d {data} 7000"}
+target: {kind: exec, nodes: 1, port: 7000, command: [sh, -c, "exec /brownout http-server :7000"]}
 workload:
   load: {rate: 40/s, clients: 4}
   timeout: 1m

@@ -38,14 +38,18 @@ target:
   nodes: 1
   port: 6379
   client: redis
-  command: redis-server --protected-mode no --dir /data
+  command: [sh, -c, exec /brownout kvserver -config /run/kv.json]
+  files:
+    run/kv.json: |
+      {"id": "n1", "dir": "/data/kv", "client": ":6379", "raft": "127.0.0.1:7000", "kick": true,
+       "peers": [{"id": "n1", "client": "127.0.0.1:6379", "raft": "127.0.0.1:7000"}]}
   init: sleep 1.5 && touch /notes/init /data/a && ln /data/a /data/b && %s
   setup: [{command: "test /data/a -ef /data/b -a -O /data/a && touch /notes/setup && %s"}]
 workload: {keys: {count: 2}, load: {rate: 100/s, clients: 1}}
 `
 
 func TestASeriesStartsFromSavedDisks(t *testing.T) {
-	needs.Host(t, needs.Root, needs.Program("redis-server"))
+	needs.Host(t, needs.Root)
 	t.Parallel()
 	for _, tt := range []struct {
 		name, init, setup string

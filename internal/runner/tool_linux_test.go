@@ -20,6 +20,10 @@ func TestMain(m *testing.M) {
 		fmt.Println(ping(os.Args[2]))
 		os.Exit(1)
 	}
+	if len(os.Args) == 3 && os.Args[1] == "http-server" {
+		fmt.Println(serveHTTP(os.Args[2]))
+		os.Exit(1)
+	}
 	scenariotest.Main(m)
 }
 

@@ -19,9 +19,9 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-// TestLoginAndTLS runs one node of each real store. The right client is served, and a client
+// TestExternalLoginAndTLS runs one node of each real store. The right client is served, and a client
 // without the login is refused.
-func TestLoginAndTLS(t *testing.T) {
+func TestExternalLoginAndTLS(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, name := range []string{"redis", "etcd", "nats", "zookeeper"} {
 		t.Run(name, func(t *testing.T) {

@@ -197,7 +197,7 @@ func TestAnOlderComparisonGetsItsSummaries(t *testing.T) {
 	}
 }
 
-func TestPagesInABrowser(t *testing.T) {
+func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

@@ -170,7 +170,7 @@ func publish(t *testing.T) string {
 	return h.path("www")
 }
 
-func TestActionDownloadsOrBuilds(t *testing.T) {
+func TestExternalActionDownloadsOrBuilds(t *testing.T) {
 	needs.Host(t, needs.Program("curl"), needs.Program("tar"), needs.Program("gzip"))
 	t.Parallel()
 	server := publish(t)

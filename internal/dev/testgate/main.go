@@ -1,13 +1,15 @@
 // Command testgate runs each test once, and prints failures, slow tests and the reason of every skip.
 //
-//	testgate PACKAGES        run the tests of packages
-//	testgate -race PACKAGES  run their short tests under the race detector
-//	testgate -summary        print a summary of the stream of `go test -json` on standard input
+//	testgate PACKAGES          run the tests that need no third-party program
+//	testgate -stores PACKAGES  run the tests that need one
+//	testgate -race PACKAGES    run the short tests under the race detector
+//	testgate -summary          print a summary of the stream of `go test -json` on standard input
 //
 // The exit code is 1 if a test failed, a package did not build, or no test ran.
 package main
 
 import (
+	"bufio"
 	"cmp"
 	"flag"
 	"fmt"
@@ -15,6 +17,7 @@ import (
 	"os"
 	"os/exec"
 	"slices"
+	"sync"
 	"sync/atomic"
 )
 
@@ -26,21 +29,26 @@ const (
 
 func main() {
 	race := flag.Bool("race", false, "run go test -race -short")
+	stores := flag.Bool("stores", false, "run the tests that need third-party programs")
 	only := flag.Bool("summary", false, "summarize standard input")
 	flag.Parse()
 	if *only {
 		os.Exit(exitCode(summarize(os.Stdin, os.Stdout)))
 	}
 	flags := []string{"test", "-count=1", "-vet=off", "-timeout", "20m", "-json"} // make lint runs vet
-	if *race {
-		flags = append(flags, "-race", "-short")
+	selected := ownSuite
+	switch {
+	case *race:
+		selected = raceSuite
+	case *stores:
+		selected = storesSuite
 	}
 	packages, err := listTested(flag.Args())
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "testgate:", err)
 		os.Exit(exitFailed)
 	}
-	os.Exit(exitCode(goTest(os.Stdout, flags, schedule(packages, *race))))
+	os.Exit(exitCode(goTest(os.Stdout, flags, schedule(packages, selected))))
 }
 
 func goCommand(args []string) *exec.Cmd {
@@ -49,24 +57,46 @@ func goCommand(args []string) *exec.Cmd {
 	return cmd
 }
 
-// goTest runs go once for each of the calls, in order, and summarizes all their output.
-func goTest(out io.Writer, flags []string, calls [][]string) (summary, error) {
+// goTest runs the stages in order, and summarizes the output of all their calls.
+func goTest(out io.Writer, flags []string, stages []stage) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()
 	var failed atomic.Bool
 	go func() {
 		defer w.Close()
-		for _, args := range calls {
-			cmd := goCommand(slices.Concat(flags, args))
-			cmd.Stdout = w
-			if cmd.Run() != nil {
-				failed.Store(true)
+		for _, calls := range stages {
+			var running sync.WaitGroup
+			for _, args := range calls {
+				running.Go(func() {
+					if runByLines(goCommand(slices.Concat(flags, args)), w) != nil {
+						failed.Store(true)
+					}
+				})
 			}
+			running.Wait()
 		}
 	}()
 	sum, err := summarize(stream, out)
 	sum.broken = sum.broken || failed.Load()
 	return sum, err
+}
+
+// runByLines runs a command, and passes each line of its output to w in one write. The pipe does not interleave
+// writes, so the lines of concurrent commands stay whole.
+func runByLines(cmd *exec.Cmd, w *io.PipeWriter) error {
+	stdout, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	for lines := bufio.NewReader(stdout); err == nil; {
+		var line []byte
+		line, err = lines.ReadBytes('\n')
+		_, _ = w.Write(line) // fails only after the summary has failed
+	}
+	return cmd.Wait()
 }
 
 // exitCode returns the gate's verdict on a run of tests.

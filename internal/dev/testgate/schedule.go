@@ -1,84 +1,73 @@
 package main
 
 import (
-	"bytes"
-	"encoding/json"
-	"fmt"
-	"os"
-	"path/filepath"
-	"regexp"
+	"runtime"
 	"slices"
+	"strconv"
 	"strings"
+
+	"brownout/internal/dev/needs"
 )
 
-// exclusive are the packages whose tests verify faults by their timing, or compare the state of the whole host.
-var exclusive = []string{
-	"brownout/cluster", "brownout/cmd/brownout", "brownout/faults", "brownout/internal/faultfs",
-	"brownout/internal/dev/brokenstore", "brownout/scenarios/scenariotest",
-}
+// A suite is a set of tests that one make target runs.
+type suite int
 
-// concurrency matches Go source that starts goroutines or locks against them.
-var concurrency = regexp.MustCompile(`(?m)^\s*go \w|\.Go\(|sync\.(RW)?Mutex|"sync/atomic"`)
+const (
+	ownSuite    suite = iota // make test: the tests that need no third-party program
+	storesSuite              // make test-stores: the tests that need one
+	raceSuite                // make race: the short tests of concurrent packages
+)
 
-// A testedPackage is a package that has tests.
-type testedPackage struct {
-	path       string
-	concurrent bool // the race detector can find something in it
-}
+// A call holds the arguments of one `go test`.
+type call []string
 
-// schedule returns the arguments of each call of go test, in order. Exclusive packages run one at a time, after all
-// others. The race detector runs only concurrent packages.
-func schedule(packages []testedPackage, race bool) (calls [][]string) {
+// A stage is a set of calls that run at the same time. A stage starts when the previous one has ended.
+type stage []call
+
+// clusterPackages each run several clusters at once, and mostly wait. They run one after another, while the other
+// packages keep the CPUs busy.
+var clusterPackages = []string{"brownout/cmd/brownout", "brownout/faults", "brownout/internal/dev/brokenstore"}
+
+// schedule returns the stages that run each test of a suite once.
+func schedule(packages []testedPackage, s suite) []stage {
 	// Top-level packages have the longest tests, so they start first.
 	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
 		return strings.Count(a.path, "/") - strings.Count(b.path, "/")
 	})
-	add := func(want func(testedPackage) bool, flags ...string) {
+	// calls returns the call for the packages that match, or none if no package does.
+	calls := func(match func(testedPackage) bool, flags ...string) []call {
 		args := slices.Clone(flags)
 		for _, p := range packages {
-			if want(p) {
+			if match(p) {
 				args = append(args, p.path)
 			}
 		}
-		if len(args) > len(flags) {
-			calls = append(calls, args)
+		if len(args) == len(flags) {
+			return nil
 		}
+		return []call{args}
 	}
-	if race {
-		add(func(p testedPackage) bool { return p.concurrent })
-		return calls
+	external, exclusive := "^"+needs.ExternalPrefix, "^"+needs.ExclusivePrefix
+	switch s {
+	case raceSuite:
+		concurrent := func(p testedPackage) bool { return p.concurrent }
+		return []stage{calls(concurrent, "-race", "-short", "-skip", external)}
+	case storesSuite:
+		hasExternal := func(p testedPackage) bool { return p.hasExternal }
+		return []stage{calls(hasExternal, "-p", "3", "-run", external)}
 	}
-	add(func(p testedPackage) bool { return !slices.Contains(exclusive, p.path) }, "-p", "3") // many tests only wait
-	add(func(p testedPackage) bool { return slices.Contains(exclusive, p.path) }, "-p", "1")
-	return calls
+	runsClusters := func(p testedPackage) bool { return slices.Contains(clusterPackages, p.path) }
+	isOrdinary := func(p testedPackage) bool { return !runsClusters(p) }
+	hasExclusive := func(p testedPackage) bool { return p.hasExclusive }
+	return []stage{
+		slices.Concat(
+			calls(runsClusters, "-p", "1", "-skip", external+"|"+exclusive),
+			calls(isOrdinary, "-p", strconv.Itoa(ordinaryJobs()), "-skip", external+"|"+exclusive),
+		),
+		calls(hasExclusive, "-p", "1", "-run", exclusive),
+	}
 }
 
-// listTested returns the packages that match the patterns and have tests.
-func listTested(patterns []string) (tested []testedPackage, err error) {
-	list := []string{"list", "-json=ImportPath,Dir,GoFiles,TestGoFiles,XTestGoFiles"}
-	out, err := goCommand(append(list, patterns...)).Output()
-	if err != nil {
-		return nil, fmt.Errorf("go list: %w", err)
-	}
-	for dec := json.NewDecoder(bytes.NewReader(out)); dec.More(); {
-		var p struct {
-			ImportPath, Dir                    string
-			GoFiles, TestGoFiles, XTestGoFiles []string
-		}
-		if err := dec.Decode(&p); err != nil {
-			return nil, fmt.Errorf("go list: %w", err)
-		}
-		t := testedPackage{path: p.ImportPath}
-		for _, name := range p.GoFiles {
-			src, err := os.ReadFile(filepath.Join(p.Dir, name))
-			if err != nil {
-				return nil, err
-			}
-			t.concurrent = t.concurrent || concurrency.Match(src)
-		}
-		if len(p.TestGoFiles)+len(p.XTestGoFiles) > 0 {
-			tested = append(tested, t)
-		}
-	}
-	return tested, nil
-}
+// ordinaryJobs is the number of ordinary packages that run at once. Many of their tests wait, so it exceeds the
+// CPUs of a small host. On a large host, it leaves half of them to the cluster packages.
+func ordinaryJobs() int { return max(3, runtime.GOMAXPROCS(0)/2) }

@@ -76,8 +76,8 @@ var (
 	}
 )
 
-// TestDocsExamplesWork runs what docs/reference/files.md shows for each program that is installed.
-func TestDocsExamplesWork(t *testing.T) {
+// TestExternalDocsExamplesWork runs what docs/reference/files.md shows for each program that is installed.
+func TestExternalDocsExamplesWork(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts other programs")
 	}

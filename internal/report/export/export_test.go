@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/parquet-go/parquet-go"
 
+	"brownout/internal/dev/needs"
 	"brownout/internal/run"
 	"brownout/kvserver/stages/stagefile"
 )
@@ -212,9 +213,17 @@ brownout_fault{run="r1",fault="f1",kind="disk.delay"} 0 1767323045.253
 `, string(got)); d != "" {
 		t.Errorf("-want +got:\n%s", d)
 	}
-	if tool, err := exec.LookPath("promtool"); err != nil {
-		t.Log("promtool is not installed: nothing else reads the file")
-	} else if out, err := exec.CommandContext(t.Context(), tool, "tsdb", "create-blocks-from", "openmetrics", filepath.Join(dir, "r1.openmetrics"), filepath.Join(dir, "db")).CombinedOutput(); err != nil {
+}
+
+func TestExternalPromtoolReadsOpenMetrics(t *testing.T) {
+	needs.Host(t, needs.ProgramVersion("promtool", "2.24"))
+	dir := t.TempDir()
+	if _, err := Write(dir, OpenMetrics, runsOf(recorded(t))); err != nil {
+		t.Fatal(err)
+	}
+	promtool := exec.CommandContext(t.Context(), "promtool", "tsdb", "create-blocks-from", "openmetrics",
+		filepath.Join(dir, "r1.openmetrics"), filepath.Join(dir, "db"))
+	if out, err := promtool.CombinedOutput(); err != nil {
 		t.Errorf("promtool: %v\n%s", err, out)
 	}
 }

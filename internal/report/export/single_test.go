@@ -12,6 +12,7 @@ import (
 
 	"brownout/checker"
 	"brownout/internal/analysis/foreign"
+	"brownout/internal/dev/needs"
 	"brownout/internal/history"
 	"brownout/internal/run"
 )
@@ -89,13 +90,17 @@ func TestResponseLog(t *testing.T) {
 			t.Errorf("%+v, %v; want %+v", h, err, want)
 		}
 	}
-	t.Run("by HdrHistogram's own tool", func(t *testing.T) {
-		if _, err := os.Stat(javaTools); os.IsNotExist(err) {
-			t.Skip("not installed: apt install libhdrhistogram-java")
-		}
-		out, err := exec.CommandContext(t.Context(), "java", "-cp", javaTools, "org.HdrHistogram.HistogramLogProcessor", "-i", written[0].File, "-tag", "baseline-put").CombinedOutput()
-		if err != nil || !strings.Contains(string(out), "#[Max     =        1.000") {
-			t.Errorf("%v\n%s", err, out)
-		}
-	})
+}
+
+func TestExternalHdrHistogramReadsTheResponseLog(t *testing.T) {
+	needs.Host(t, needs.Program("java"), needs.File(javaTools))
+	written, err := Write(t.TempDir(), HDR, runsOf(recorded(t)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	java := exec.CommandContext(t.Context(), "java", "-cp", javaTools, "org.HdrHistogram.HistogramLogProcessor",
+		"-i", written[0].File, "-tag", "baseline-put")
+	if out, err := java.CombinedOutput(); err != nil || !strings.Contains(string(out), "#[Max     =        1.000") {
+		t.Errorf("%v\n%s", err, out)
+	}
 }

@@ -17,8 +17,8 @@ import (
 // markup is text of users that must stay text, wherever it stands.
 const markup = `</script></div><img src="x" onerror="alert(1)"><b>&amp;`
 
-// TestPagesInABrowser looks at pages as their readers do; web/test/browser.js says how.
-func TestPagesInABrowser(t *testing.T) {
+// TestExternalPagesInABrowser looks at pages as their readers do; web/test/browser.js says how.
+func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

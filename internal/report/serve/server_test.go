@@ -182,8 +182,8 @@ func TestWhoMayAsk(t *testing.T) {
 	}
 }
 
-// TestInABrowser uses the list as people do; serve.js in internal/report/html/web/test says how.
-func TestInABrowser(t *testing.T) {
+// TestExternalPagesInABrowser uses the list as people do; serve.js in internal/report/html/web/test says how.
+func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-func TestEachCallPassesOneEntryOnce(t *testing.T) {
+func TestExternalEachCallPassesOneEntryOnce(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("gcc"))
 	needs.Supported(t, uprobe.Probe())
 	for name, flags := range map[string][]string{

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestUnwind(t *testing.T) {
+func TestExternalUnwind(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("gcc"))
 	if runtime.GOARCH != "amd64" {
 		t.Skip("needs amd64")

@@ -129,7 +129,7 @@ func compile(t *testing.T, compiler string) string {
 	return program
 }
 
-func TestClocksAndDeadlinesOfC(t *testing.T) {
+func TestExternalClocksAndDeadlinesOfC(t *testing.T) {
 	for _, compiler := range []string{"gcc", "gcc -static", "musl-gcc -static"} {
 		t.Run(compiler, func(t *testing.T) {
 			s := start(t, compile(t, compiler))
@@ -153,7 +153,7 @@ func TestClocksAndDeadlinesOfC(t *testing.T) {
 	}
 }
 
-func TestAStepEndsAWaitInProgress(t *testing.T) {
+func TestExternalStepEndsAWaitInProgress(t *testing.T) {
 	s := start(t, compile(t, "gcc"))
 	for _, step := range []time.Duration{time.Hour, 2 * time.Hour} {
 		s.ask("long")

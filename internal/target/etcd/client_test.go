@@ -20,9 +20,12 @@ import (
 )
 
 // program is a need: an etcd that was built or is installed.
-var program = needs.Need{Name: "etcd", Probe: func() error {
-	_, _, err := Recipe.Find("")
-	return err
+var program = needs.Need{Name: "etcd", External: true, Probe: func() error {
+	path, version, err := Recipe.Find("")
+	if err != nil {
+		return err
+	}
+	return needs.AtLeast(path, version, "3.5")
 }}
 
 // A member is an etcd of the test's own, on this host's loopback.
@@ -106,7 +109,7 @@ func do(t *testing.T, c workload.Client, within time.Duration, req history.Reque
 	return c.Do(ctx, req)
 }
 
-func TestOperationsOnARealEtcd(t *testing.T) {
+func TestExternalOperations(t *testing.T) {
 	members := startMembers(t, 1)
 	text := func(s string) *string { return &s }
 	const get, put, cas, add, del = history.Get, history.Put, history.CAS, history.Append, history.Delete
@@ -147,7 +150,7 @@ func TestOperationsOnARealEtcd(t *testing.T) {
 }
 
 // Appends at the same time must each be there, once.
-func TestAppendsOfManyClients(t *testing.T) {
+func TestExternalAppendsOfManyClients(t *testing.T) {
 	members := startMembers(t, 1)
 	const clients, each = 4, 10
 	var wg sync.WaitGroup
@@ -184,7 +187,7 @@ func TestAnEtcdThatIsNotThere(t *testing.T) {
 }
 
 // A server that takes the connection and says nothing may have done anything.
-func TestAnEtcdThatStands(t *testing.T) {
+func TestExternalPausedEtcd(t *testing.T) {
 	members := startMembers(t, 1)
 	c := newClient(t, "leader", nil, members...)
 	if r := do(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
@@ -197,7 +200,7 @@ func TestAnEtcdThatStands(t *testing.T) {
 	}
 }
 
-func TestClientsFollowTheLeader(t *testing.T) {
+func TestExternalClientsFollowTheLeader(t *testing.T) {
 	members := startMembers(t, 3)
 	c := newClient(t, "leader", nil, members...)
 	ask := func() string {

@@ -42,7 +42,7 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 }
 
 // A leader is killed under load. What clients saw must be linearizable, and all replicas equal.
-func TestAClusterThatLosesItsLeader(t *testing.T) {
+func TestExternalClusterLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	c, target := up(t, cluster.Config{})
 	targettest.Conform(t, c)
@@ -60,7 +60,7 @@ func TestAClusterThatLosesItsLeader(t *testing.T) {
 }
 
 // A follower whose disk is gone comes back as a new member, and gets all that the others have.
-func TestANodeThatLostItsData(t *testing.T) {
+func TestExternalNodeLosesItsData(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()

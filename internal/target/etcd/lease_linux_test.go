@@ -6,7 +6,7 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-func TestLeasesOnARealEtcd(t *testing.T) {
+func TestExternalLeases(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
 	targettest.Leases(t, newClient(t, "leader", nil, members...), newClient(t, "leader", nil, members...))

@@ -13,7 +13,7 @@ import (
 )
 
 // Each client reads the key that the next one appends to, which is a write skew unless reads are validated.
-func TestTransactionsOnARealEtcd(t *testing.T) {
+func TestExternalTransactions(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
 	const clients, each = 4, 10

@@ -26,9 +26,12 @@ var _ interface {
 	cluster.Configured
 } = (*Server)(nil)
 
-var built = needs.Need{Name: "nats", Probe: func() error {
-	_, _, err := Recipe.Find("")
-	return err
+var built = needs.Need{Name: "nats", External: true, Probe: func() error {
+	path, version, err := Recipe.Find("")
+	if err != nil {
+		return err
+	}
+	return needs.AtLeast(path, version, "2.15")
 }}
 
 func TestWrongSettingsAreRefused(t *testing.T) {
@@ -84,8 +87,8 @@ func TestStatusIsThatOfTheBucketsGroup(t *testing.T) {
 	}
 }
 
-// TestClientsOfARealCluster does each operation, also while the leader is gone.
-func TestClientsOfARealCluster(t *testing.T) {
+// TestExternalKeyValueClients does each operation, also while the leader is gone.
+func TestExternalKeyValueClients(t *testing.T) {
 	needs.Host(t, needs.Root, built)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
@@ -141,7 +144,7 @@ func TestClientsOfARealCluster(t *testing.T) {
 	}
 }
 
-func TestStreamsOfARealCluster(t *testing.T) {
+func TestExternalStreams(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, built)
 	target, err := Open(plan.Target{Nodes: 3}, "")
@@ -152,7 +155,7 @@ func TestStreamsOfARealCluster(t *testing.T) {
 	targettest.Streams(t, dial(t, targettest.Clients(targettest.Up(t, target, cluster.Config{}))))
 }
 
-func TestQueuesOfARealServer(t *testing.T) {
+func TestExternalQueues(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, built)
 	target, err := Open(plan.Target{Nodes: 1}, "")

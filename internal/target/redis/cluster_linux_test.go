@@ -14,9 +14,9 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-// TestClientsFollowAFailover kills the primary, goes on writing, and has the old one come back
+// TestExternalClientsFollowAFailover kills the primary, goes on writing, and has the old one come back
 // as a replica that has it all.
-func TestClientsFollowAFailover(t *testing.T) {
+func TestExternalClientsFollowAFailover(t *testing.T) {
 	for _, k := range []kind.Kind{Kind, ValkeyKind} {
 		t.Run(k.Name, func(t *testing.T) {
 			needs.Host(t, needs.Root, installed(flavours[k.Name]))

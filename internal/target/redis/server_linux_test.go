@@ -31,7 +31,7 @@ var _ interface {
 
 // installed is the program of a kind of target.
 func installed(f flavour) needs.Need {
-	return needs.Need{Name: f.kind.Name, Probe: func() error {
+	return needs.Need{Name: f.kind.Name, External: true, Probe: func() error {
 		_, _, err := f.find()
 		return err
 	}}
@@ -163,7 +163,7 @@ func startServer(t *testing.T, f flavour, args ...string) string {
 	}
 }
 
-func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
+func TestExternalClientAgainstAServer(t *testing.T) {
 	for _, f := range flavours {
 		t.Run(f.kind.Name, func(t *testing.T) {
 			needs.Host(t, installed(f))
@@ -221,7 +221,7 @@ func refused(t *testing.T, c workload.Client, req history.Request, word string) 
 	}
 }
 
-func TestSettingsInForceHaveDefaults(t *testing.T) {
+func TestExternalSettingsHaveDefaults(t *testing.T) {
 	needs.Host(t, installed(flavours[Kind.Name]))
 	target, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{"wait": "1"}}, "")
 	if err != nil {

@@ -16,8 +16,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-func TestClientsFollowAMigratingSlot(t *testing.T) {
-	needs.Host(t, needs.Root, needs.Program("redis-server"))
+func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
+	needs.Host(t, needs.Root, needs.ProgramVersion("redis-server", "7"))
 	t.Parallel()
 	server, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{setShards: "3", setDownAfter: "1m"}}, "")
 	needs.Supported(t, err)

@@ -15,9 +15,9 @@ import (
 	"brownout/internal/workload"
 )
 
-// TestWorkloads runs the built-in client and the manual's client program, each against a server on loopback.
-func TestWorkloads(t *testing.T) {
-	needs.Host(t, needs.Program("redis-server"), needs.Program("python3"))
+// TestExternalWorkloads runs the built-in client and the manual's client program, each against a server on loopback.
+func TestExternalWorkloads(t *testing.T) {
+	needs.Host(t, needs.ProgramVersion("redis-server", "7"), needs.Python)
 	dialers := map[string]workload.Dialer{"built-in": redis.NewDialer(), "example": program.NewDialer()}
 	for name, dialer := range dialers {
 		t.Run(name, func(t *testing.T) {

@@ -15,7 +15,7 @@ func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
 // A real ensemble loses its leader under load. What its clients saw must be linearizable, and
 // the collector's log of every life must have been read.
-func TestEnsembleThatLosesItsLeader(t *testing.T) {
+func TestExternalEnsembleLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, installed)
 	opened, err := Open(plan.Target{Config: map[string]string{"heap": "67108864", "gc": "serial"}}, "")

@@ -26,7 +26,7 @@ var _ interface {
 } = (*Target)(nil)
 
 // installed is the host's ZooKeeper with a Java that can run it.
-var installed = needs.Need{Name: "zookeeper", Probe: func() error {
+var installed = needs.Need{Name: "zookeeper", External: true, Probe: func() error {
 	_, err := find("")
 	return err
 }}
@@ -64,7 +64,7 @@ func TestSettingsInForce(t *testing.T) {
 	}
 }
 
-func TestAnotherZooKeeper(t *testing.T) {
+func TestExternalCustomHome(t *testing.T) {
 	needs.Host(t, installed)
 	for _, tt := range []struct{ home, jar, want string }{
 		{"/opt/no such directory", "", "has 0 files"},
@@ -112,10 +112,10 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	}
 }
 
-// TestGarbageIsCompiledFromItsSource: with the same compiler it has the same bytes.
-func TestGarbageIsCompiledFromItsSource(t *testing.T) {
+// TestExternalGarbageIsCompiledFromItsSource: with the same compiler it has the same bytes.
+func TestExternalGarbageIsCompiledFromItsSource(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Need{Name: "javac", Check: func() string {
+	needs.Host(t, needs.Need{Name: "javac", External: true, Check: func() string {
 		if out, _ := exec.Command("javac", "-version").CombinedOutput(); !strings.HasPrefix(string(out), "javac 17.") {
 			return "no javac 17: apt-get install openjdk-17-jdk-headless"
 		}

@@ -98,8 +98,8 @@ func ask(ctx context.Context, c net.Conn) {
 
 // Each server's known wait must be the longest part of its requests. Time in the run queue depends on the host and is
 // left out. The connections are older than the tracer.
-func TestKnownWaitsAreFound(t *testing.T) {
-	needs.Host(t, needs.Root, needs.File("/usr/bin/python3"), needs.Program("awk"))
+func TestExternalKnownWaitsAreFound(t *testing.T) {
+	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"), needs.Program("awk"))
 	upstream, tcp := server(t, "upstream sleep", "")
 	udp := udpPeer(t, true)
 	silent := udpPeer(t, false)
@@ -175,8 +175,8 @@ func TestKnownWaitsAreFound(t *testing.T) {
 	}
 }
 
-func TestTracingResumesUnderHeavyLoad(t *testing.T) {
-	needs.Host(t, needs.Root, needs.File("/usr/bin/python3"))
+func TestExternalTracingResumesUnderHeavyLoad(t *testing.T) {
+	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"))
 	n, port := server(t, "thread nothing", "")
 	tracer, err := Open()
 	needs.Supported(t, err)

@@ -107,7 +107,7 @@ func TestPage(t *testing.T) {
 	}
 }
 
-func TestPagesInABrowser(t *testing.T) {
+func TestExternalPagesInABrowser(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts a browser")
 	}

@@ -1,0 +1,40 @@
+package main
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+)
+
+func TestSchedule(t *testing.T) {
+	const (
+		seed, etcd, faults = "brownout/internal/seed", "brownout/internal/target/etcd", "brownout/faults"
+		special            = "^TestExternal|^TestExclusive"
+	)
+	all, err := listTested([]string{faults, seed, etcd, "brownout/internal/run/runtest"}) // the last has no tests
+	if err != nil {
+		t.Fatal(err)
+	}
+	jobs := strconv.Itoa(ordinaryJobs())
+	for _, tt := range []struct {
+		name     string
+		packages []testedPackage
+		suite    suite
+		want     []stage
+	}{
+		{"exclusive tests run last and alone", all, ownSuite, []stage{
+			{{"-p", "1", "-skip", special, faults}, {"-p", jobs, "-skip", special, seed, etcd}},
+			{{"-p", "1", "-run", "^TestExclusive", faults}},
+		}},
+		{"no call without packages", all[1:2], ownSuite, []stage{{{"-p", jobs, "-skip", special, seed}}, nil}},
+		{"only packages with external tests", all, storesSuite, []stage{{{"-p", "3", "-run", "^TestExternal", etcd}}}},
+		{"the race detector skips sequential packages", all[1:], raceSuite, []stage{
+			{{"-race", "-short", "-skip", "^TestExternal", etcd}},
+		}},
+	} {
+		if diff := cmp.Diff(tt.want, schedule(tt.packages, tt.suite)); diff != "" {
+			t.Errorf("%s (-want +got):\n%s", tt.name, diff)
+		}
+	}
+}
