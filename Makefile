@@ -42,6 +42,9 @@ test: ## the tests that need only Go; without root, kernel tests are skipped and
 test-stores: ## the tests that need third-party programs: stores, client libraries, a browser, C compilers (root)
 	@GO="$(GO)" .ci/test -stores
 
+test-examples: build ## every example on Debian's and conda-forge's builds; SOURCE and EXAMPLE select (root, apt, micromamba)
+	@.ci/test-examples
+
 unit: ## the quick tests, without root
 	@$(GO) test -short -skip '^TestExternal' ./...
 
