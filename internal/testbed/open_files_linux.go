@@ -63,7 +63,7 @@ func (d fileDemand) check(limit int) error {
 	}
 	return &unsupported.Error{
 		What: "open files",
-		Why:  fmt.Sprintf("this run needs a limit of %d, and the hard limit is %d", d.limit(), limit),
+		Why:  fmt.Sprintf("this run needs a limit of %d, and brownout has %d", d.limit(), limit),
 		Cure: fmt.Sprintf("run ulimit -n %d in a root shell or give the container --ulimit nofile=%[1]d; "+
 			"or use fewer nodes or clients", d.limit()),
 	}

@@ -16,11 +16,15 @@ import (
 // relay signals and job control. Instead, the runtime is told to end a crash with SIGABRT, whose handler executes the
 // program again. The process keeps its pid and its standard files, and chooses its exit code.
 
-// stackFD is the file that receives the stacks. Helpers and the successor inherit it under this number.
-const (
-	stackFD   = 1000
-	stackName = "brownout-crash"
-)
+const stackName = "brownout-crash"
+
+// stackFD is the file that receives the stacks. Helpers and the successor inherit it under this number, and derive the
+// same one from the hard limit of open files.
+var stackFD = func() int {
+	limit := syscall.Rlimit{Max: 1024}
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // the resource is valid
+	return int(min(1000, limit.Max-2))                   // Go's soft limit is one below the hard one
+}()
 
 // A successor holds the arguments of execve, because a signal handler cannot allocate.
 type successor struct {
@@ -89,7 +93,7 @@ func onAbort() {
 
 // Collect starts to record the stack of this process and of each child that calls [Join], if they crash.
 func Collect() error {
-	if _, err := unix.FcntlInt(stackFD, unix.F_GETFD, 0); err == nil && !collecting() {
+	if _, err := unix.FcntlInt(uintptr(stackFD), unix.F_GETFD, 0); err == nil && !collecting() {
 		return fmt.Errorf("file descriptor %d is in use", stackFD)
 	}
 	fd, err := unix.MemfdCreate(stackName, unix.MFD_CLOEXEC)
@@ -114,7 +118,7 @@ func collecting() bool {
 // Join sends this process's stack to its parent, if that collects them. Its own children do not inherit the file.
 func Join() {
 	if collecting() {
-		f := os.NewFile(stackFD, stackName)
+		f := os.NewFile(uintptr(stackFD), stackName)
 		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // standard error gets the stack anyway
 		f.Close()
 	}
