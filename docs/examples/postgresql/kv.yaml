@@ -1,3 +1,4 @@
+# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-kv
 description: The primary loses power under a checked key-value load. With synchronous_commit=on, no write is lost.
@@ -18,8 +19,8 @@ target:
       host all,replication all all trust
   command: postgres -c config_file=/run/postgresql.conf -c synchronous_commit=on
   groups:
-    primary: {nodes: 1, init: initdb -U postgres --no-sync}
-    standby: {nodes: 2, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
+    primary: {nodes: 1, init: initdb -U postgres}
+    standby: {nodes: 2, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast"}
 workload:
   keys: {count: 1000}
   mix: {put: 70%, get: 30%}

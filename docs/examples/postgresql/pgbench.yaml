@@ -1,3 +1,4 @@
+# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-pgbench
 target:
@@ -10,8 +11,8 @@ target:
   command: postgres -c listen_addresses=* -c hba_file=/run/hba.conf -c wal_keep_size=256MB -c synchronous_standby_names='ANY 1 (*)'
   ready: {command: pg_isready}
   groups:
-    primary: {nodes: 1, init: initdb -U postgres --no-sync}
-    standby: {nodes: 2, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
+    primary: {nodes: 1, init: initdb -U postgres}
+    standby: {nodes: 2, after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast"}
   setup: [{on: primary, command: pgbench -i}]
 workload:
   command: pgbench -h {leader} -U postgres -c 4 -R 100 -T {duration} -P 1 postgres

@@ -1,4 +1,5 @@
-# For brownout crashtest and brownout hunt. Debian: apt install postgresql-15
+# For brownout crashtest and brownout hunt.
+# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-search
 description: Small log segments, checkpoints and table rewrites make PostgreSQL's rare file operations frequent.
@@ -10,7 +11,7 @@ target:
   start_timeout: 2m
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg", PGUSER: postgres}
   init: >-
-    initdb -U postgres --no-sync --data-checksums --wal-segsize=1 &&
+    initdb -U postgres --data-checksums --wal-segsize=1 &&
     echo 'host all all all trust' >> {data}/pg/pg_hba.conf
   command: >-
     postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs -c shared_buffers=16MB

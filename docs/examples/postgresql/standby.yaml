@@ -1,4 +1,4 @@
-# Debian: apt install postgresql-15
+# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-standby
 description: Half of the clients read from a standby that falls behind. Then the primary loses power.
@@ -11,8 +11,8 @@ target:
   command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs -c wal_keep_size=256MB
   groups:
     primary:
-      init: initdb -U postgres --no-sync && echo 'host all,replication all all trust' >> {data}/pg/pg_hba.conf
-    standby: {after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast --no-sync"}
+      init: initdb -U postgres && echo 'host all,replication all all trust' >> {data}/pg/pg_hba.conf
+    standby: {after: primary, init: "pg_basebackup -h {primary.ip} -D {data}/pg -R -c fast"}
 workload: {kind: txn, isolation: repeatable read, endpoints: any, load: {rate: 200/s, clients: 12}}
 timeline:
   baseline: 3s

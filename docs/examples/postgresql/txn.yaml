@@ -1,4 +1,4 @@
-# Debian: apt install postgresql-15
+# Debian: apt install postgresql-15. For another build: --set target.env.PATH=DIR/bin
 version: 1
 name: postgresql-txn
 description: PostgreSQL's repeatable read is snapshot isolation, and its commits survive a power loss.
@@ -10,7 +10,7 @@ target:
   auth: {user: postgres}
   start_timeout: 2m
   env: {PATH: /usr/lib/postgresql/15/bin, PGDATA: "{data}/pg"}
-  init: initdb -U postgres --no-sync && echo 'host all all all trust' >> {data}/pg/pg_hba.conf
+  init: initdb -U postgres && echo 'host all all all trust' >> {data}/pg/pg_hba.conf
   command: postgres -c listen_addresses=* -c recovery_init_sync_method=syncfs
 workload: {kind: txn, isolation: repeatable read, load: {rate: 300/s, clients: 12}}
 timeline:

@@ -1,3 +1,4 @@
+# Debian: apt install redis-server python3
 version: 1
 name: redis-stream
 description: One Redis server loses power under a stream load. With appendfsync always, no message is lost.
