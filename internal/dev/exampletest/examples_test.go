@@ -94,10 +94,10 @@ var examples = []example{
 
 	// At least one built-in scenario for each store of a third party.
 	{file: "etcd-replace-member", uses: "etcd"},
-	{file: "galera-unsynced-copy", uses: "galera", want: run.Fail, reason: run.NotRecovered},
+	{file: "galera-unsynced-copy", uses: "galera", want: run.Fail, reason: run.NodeEnded},
 	{file: "mariadb-failed-update", uses: "mariadb", want: run.Violation, reason: run.WriteLost},
 	{file: "nats-power-loss-synced", uses: "nats"},
-	{file: "postgresql-empty-lock", uses: "postgresql", want: run.Fail, reason: run.NotRecovered},
+	{file: "postgresql-empty-lock", uses: "postgresql", want: run.Fail, reason: run.NodeEnded},
 	{file: "redis-failover", uses: "redis", want: run.Violation, reason: run.WriteLost},
 	{
 		file: "redis-failover", variant: "valkey", uses: "valkey", flags: []string{"--target", "valkey"},
