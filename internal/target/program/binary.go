@@ -111,5 +111,5 @@ func unknownFormat(path string, head []byte) error {
 	case bytes.HasPrefix(head, []byte{0xcf, 0xfa, 0xed, 0xfe}), bytes.HasPrefix(head, []byte{0xca, 0xfe, 0xba, 0xbe}):
 		return fmt.Errorf("%s is a program for macOS, or a Java class; build one for linux/%s", path, runtime.GOARCH)
 	}
-	return fmt.Errorf("%s is neither a program nor a script that begins with #!", path)
+	return fmt.Errorf("%s is neither a program nor a script with a #! line", path)
 }
