@@ -9,7 +9,6 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -84,10 +83,7 @@ func Probe() error {
 	no := func(why, cure string) error {
 		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: cure}
 	}
-	if b, err := os.ReadFile("/proc/filesystems"); err == nil && !strings.Contains(string(b), "\tfuse\n") {
-		return no("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
-	}
-	f, err := os.OpenFile("/dev/fuse", os.O_RDWR|unix.O_CLOEXEC, 0)
+	f, err := os.OpenFile("/dev/fuse", os.O_RDWR|unix.O_CLOEXEC, 0) // loads the module
 	switch {
 	case err == nil:
 		defer f.Close()
@@ -96,7 +92,7 @@ func Probe() error {
 	case errors.Is(err, os.ErrPermission): // EACCES by its mode, EPERM by the devices cgroup
 		return no(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, unix.ENODEV), errors.Is(err, unix.ENXIO):
-		return no("/dev/fuse has no driver", "modprobe fuse")
+		return no("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
 	default:
 		return fmt.Errorf("probe FUSE: %w", err)
 	}

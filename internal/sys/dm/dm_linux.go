@@ -40,6 +40,7 @@ const (
 	cmdLoad     = 9
 	cmdStatus   = 12
 	cmdVersions = 13
+	cmdVersion  = 17 // of one target; Linux 5.4
 
 	flagSuspend     = 1 << 1
 	flagStatusTable = 1 << 4
@@ -188,6 +189,9 @@ func text(b []byte) string {
 
 // Probe checks that the kernel has the targets; [errors.ErrUnsupported] names the first missing one.
 func Probe(targets ...string) error {
+	for _, t := range targets {
+		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether it did
+	}
 	_, b, err := ioctl(cmdVersions, "", 0, nil)
 	if err != nil {
 		return &unsupported.Error{What: "device mapper", Why: err.Error(), Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root"}
@@ -196,7 +200,10 @@ func Probe(targets ...string) error {
 	have := entries(b, 0, nameAt)
 	for _, t := range targets {
 		if !slices.Contains(have, t) {
-			return &unsupported.Error{What: "device mapper", Why: "the kernel has no target " + t, Cure: "modprobe dm-" + t}
+			return &unsupported.Error{
+				What: "device mapper", Why: "the kernel has no target " + t,
+				Cure: "install the kernel's module dm-" + t + " (CONFIG_DM_" + strings.ToUpper(t) + ")",
+			}
 		}
 	}
 	return nil
