@@ -286,7 +286,7 @@ func (g *Group) createUnified(d dir) (err error) {
 			return &unsupported.Error{
 				What: c + " controller",
 				Why:  fmt.Sprintf("%s was enabled for %s, but is not listed there", c, d.path),
-				Cure: "make sure that nothing else manages " + d.h.dir + " (systemd: Delegate=yes)",
+				Cure: "run it again: another program has just changed " + d.h.dir + "/cgroup.subtree_control",
 			}
 		}
 	}
@@ -302,7 +302,7 @@ func enableError(parent string, err error) error {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers (%v)", parent, err),
-			Cure: "systemd-run -p Delegate=yes --scope …; or a container of its own",
+			Cure: ownContainer,
 		}
 	case errors.Is(err, syscall.EOPNOTSUPP):
 		return &unsupported.Error{

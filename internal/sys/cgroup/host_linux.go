@@ -140,7 +140,7 @@ func (h *Host) Controller(name string) (Controller, error) {
 		e.Cure = "mount cgroup2 on /sys/fs/cgroup"
 	case V2:
 		e.Why = "not among the controllers of " + h.v2().dir
-		e.Cure = "in a container: --privileged --cgroupns=host, or delegate it (systemd: Delegate=yes); on a host: boot without cgroup_disable=" + name
+		e.Cure = "in a container: --privileged --cgroupns=host; on a host: boot without cgroup_disable=" + name
 	default:
 		e.Why = "in no mounted hierarchy of cgroup v1 or v2"
 		e.Cure = "mount -t cgroup -o " + name + " cgroup /sys/fs/cgroup/" + name

@@ -53,7 +53,7 @@ func TestEnableError(t *testing.T) {
 		unsupported bool
 		cure        string
 	}{
-		{syscall.EBUSY, true, "systemd-run -p Delegate=yes --scope"},
+		{syscall.EBUSY, true, "--cgroupns=private"},
 		{syscall.EROFS, true, "--privileged"},
 		{syscall.EOPNOTSUPP, true, "threaded"},
 		{syscall.EIO, false, "input/output error"},

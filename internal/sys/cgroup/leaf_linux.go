@@ -24,6 +24,9 @@ import (
 // created, and back after the last one is deleted.
 const Leaf = Prefix + "init"
 
+// ownContainer is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
+const ownContainer = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
+
 // moveWithin bounds the wait until a group is empty: its processes may start others while they are moved.
 const moveWithin = 2 * time.Second
 
@@ -65,7 +68,7 @@ func (h *hierarchy) makeRoom() error {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers, and %s", h.dir, why),
-			Cure: "systemd-run -p Delegate=yes --scope …; or a container with a cgroup namespace of its own (--cgroupns=private)",
+			Cure: ownContainer,
 		}
 	}
 	leaf := filepath.Join(h.dir, Leaf)
