@@ -247,10 +247,16 @@ func writeFile(name string, content []byte, uid int, slow bool) error {
 			return fmt.Errorf("write %s: %w", name, err)
 		}
 	}
-	if err := os.WriteFile(p, content, 0o640); err != nil {
+	// In /tmp, fs.protected_regular denies even root O_CREAT on the node's file from an earlier start.
+	f, err := os.OpenFile(p, os.O_WRONLY|os.O_TRUNC, 0)
+	if errors.Is(err, os.ErrNotExist) {
+		f, err = os.OpenFile(p, os.O_WRONLY|os.O_CREATE, 0o640)
+	}
+	if err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
-	if err := os.Lchown(p, uid, uid); err != nil {
+	_, err = f.Write(content)
+	if err := errors.Join(err, f.Close(), os.Lchown(p, uid, uid)); err != nil {
 		return fmt.Errorf("write %s: %w", name, err)
 	}
 	return nil

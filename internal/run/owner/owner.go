@@ -5,9 +5,12 @@
 package owner
 
 import (
+	"errors"
+	"fmt"
 	"io/fs"
 	"math"
 	"os"
+	"path/filepath"
 	"strconv"
 )
 
@@ -35,13 +38,29 @@ func giveName(path string) {
 }
 
 // OpenFile is [os.OpenFile] with O_CREATE. It hands the file over only if it is new.
+//
+// In a sticky directory such as /tmp, fs.protected_regular, fs.protected_fifos and fs.protected_symlinks keep root from
+// using a name that another user has planted. OpenFile makes one exception: a file of the user who ran sudo.
 func OpenFile(path string, flag int, perm fs.FileMode) (*os.File, error) {
 	f, err := os.OpenFile(path, flag|os.O_CREATE|os.O_EXCL, perm)
-	if err != nil {
-		return os.OpenFile(path, flag|os.O_CREATE, perm)
+	if err == nil {
+		Give(f)
+		return f, nil
 	}
-	Give(f)
-	return f, nil
+	f, err = os.OpenFile(path, flag|os.O_CREATE, perm)
+	if !errors.Is(err, fs.ErrPermission) || os.Geteuid() != 0 {
+		return f, err
+	}
+	dir, dirErr := os.Stat(filepath.Dir(path))
+	file, fileErr := os.Lstat(path)
+	if dirErr != nil || fileErr != nil || dir.Mode()&fs.ModeSticky == 0 {
+		return nil, err
+	}
+	if u, ok := invoker(); ok && uidOf(file) == u.uid && file.Mode()&fs.ModeSymlink == 0 {
+		return os.OpenFile(path, flag&^os.O_CREATE, perm) // in a sticky directory, no other user can replace it
+	}
+	return nil, fmt.Errorf("%w: it belongs to user %d and is in a sticky directory, which the host's fs.protected_* "+
+		"sysctls guard even against root; remove it, or choose another path", err, uidOf(file))
 }
 
 // Symlink is [os.Symlink], and hands over the link.
