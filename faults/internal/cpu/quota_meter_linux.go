@@ -29,7 +29,7 @@ const (
 // A quotaMeter checks that a busy loop gets exactly the quota, and that the node itself was throttled. A quota that the
 // node never reached had no effect.
 //
-// The busy loop runs in the node's cgroup and shares its quota, for at most half a second after the injection. The
+// The busy loop runs in the node's cgroup and shares its quota, for [quotaMeter.probeLength] after the injection. The
 // node's throttling is nr_throttled outside that time.
 type quotaMeter struct {
 	b      *Bench
@@ -111,7 +111,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		m.dose = d
 		m.asked = nil
-		length := spinLength
+		length := m.probeLength()
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)/3)
 		}
@@ -167,6 +167,10 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	}
 	return m.judge()
 }
+
+// probeLength returns how long the busy loop runs. It skips two periods and measures at least two whole ones: in a part
+// of a period, it may get the whole quota or none of it.
+func (m *quotaMeter) probeLength() time.Duration { return max(spinLength, 5*m.period) }
 
 // timeToSpin is how long the fault has to last for a probe on each node, which has to start within the quota.
 func (m *quotaMeter) timeToSpin() time.Duration {
