@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -34,6 +35,7 @@ func buildRoot(s *sandboxSpec) error {
 	if err := mount.Private(); err != nil {
 		return err
 	}
+	mount.AllowExec(r) // the node's disk and a container's scripts may be in a /tmp with noexec
 	var layer *os.File
 	if s.Container != nil {
 		var err error
@@ -172,10 +174,40 @@ func attachSelf(at string) error {
 	if err := os.WriteFile(at, nil, 0o555); err != nil {
 		return err
 	}
+	defer unix.Close(fdExe)
+	var st unix.Stat_t
+	if err := unix.Fstat(fdExe, &st); err != nil {
+		return fmt.Errorf("mount this binary: %w", err)
+	}
+	if st.Mode&0o005 != 0o005 { // as after a build with a umask of 027
+		return attachCopy(at, st.Size)
+	}
 	if err := unix.MoveMount(fdExe, "", unix.AT_FDCWD, at, unix.MOVE_MOUNT_F_EMPTY_PATH); err != nil {
 		return fmt.Errorf("mount this binary: %w", err)
 	}
-	return unix.Close(fdExe)
+	return nil
+}
+
+// attachCopy mounts a copy of this binary, which the node's user may execute.
+func attachCopy(at string, size int64) error {
+	dir := filepath.Join(filepath.Dir(at), private, "bin")
+	if err := errors.Join(os.Mkdir(dir, 0o700), mount.Tmpfs(dir, size, 0o700)); err != nil {
+		return err
+	}
+	from, err := os.Open(fmt.Sprintf("/proc/self/fd/%d", fdExe))
+	if err != nil {
+		return err
+	}
+	defer from.Close()
+	to, err := os.OpenFile(filepath.Join(dir, "brownout"), os.O_WRONLY|os.O_CREATE, 0o555)
+	if err != nil {
+		return err
+	}
+	_, err = io.Copy(to, from)
+	if err := errors.Join(err, to.Close()); err != nil {
+		return fmt.Errorf("copy this binary for the node's user: %w", err)
+	}
+	return mount.BindReadOnly(to.Name(), at)
 }
 
 // detached returns a mount of path that is nowhere yet, for a child to attach.
@@ -184,7 +216,8 @@ func detached(path string) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("detach a mount of %s: %w", path, err)
 	}
-	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID}
+	// Under systemd the clone is a peer of the host's mount, to which a mount on top of it would propagate.
+	attr := unix.MountAttr{Attr_set: unix.MOUNT_ATTR_RDONLY | unix.MOUNT_ATTR_NOSUID, Propagation: unix.MS_PRIVATE}
 	if err := unix.MountSetattr(fd, "", unix.AT_EMPTY_PATH, &attr); err != nil && !errors.Is(err, unix.ENOSYS) {
 		unix.Close(fd)
 		return nil, fmt.Errorf("make the mount of %s read-only: %w", path, err)

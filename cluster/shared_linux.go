@@ -34,6 +34,7 @@ func (c *containerSpec) makeShared() error {
 
 // attachShared mounts the host's file or directory at a new path.
 func attachShared(host, at string) error {
+	mount.AllowExec(host)
 	tree, err := mount.Clone(host)
 	if err != nil {
 		return err

@@ -45,6 +45,20 @@ func BindReadOnly(from, to string) error {
 	return nil
 }
 
+// NoExec reports whether path is on a mount that forbids executing its files.
+func NoExec(path string) bool {
+	var st unix.Statfs_t
+	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
+}
+
+// AllowExec lifts noexec from a file or directory in this mount namespace, by mounting it over itself. It needs Linux
+// 5.12, and a kernel or container that refuses leaves noexec in place.
+func AllowExec(path string) {
+	if NoExec(path) && Bind(path, path) == nil {
+		_ = unix.MountSetattr(-1, path, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_NOEXEC})
+	}
+}
+
 // Tmpfs mounts a tmpfs of at most size bytes, whose root gets mode.
 func Tmpfs(at string, size int64, mode os.FileMode) error {
 	if err := unix.Mount("brownout", at, "tmpfs", unix.MS_NOSUID, fmt.Sprintf("mode=%o,size=%d", mode.Perm(), size)); err != nil {
