@@ -17,6 +17,7 @@ import (
 	"brownout/internal/faultfs"
 	"brownout/internal/run"
 	"brownout/internal/sys/cgroup"
+	"brownout/internal/sys/lsm"
 	"brownout/internal/sys/seccomp"
 	"brownout/internal/undo"
 )
@@ -36,7 +37,8 @@ type Cluster struct {
 	client *os.File
 	parent *parentThread
 	reaper *reaper
-	mark   int // in the journal: what was recorded since is ours
+	audit  *lsm.AuditLog // nil if denials are not watched
+	mark   int           // in the journal: what was recorded since is ours
 	stages []stage
 
 	placement run.Placement
@@ -199,6 +201,8 @@ func (c *Cluster) build(ctx context.Context) (err error) {
 		return fmt.Errorf("make cgroups: %w", err)
 	}
 	lap("cgroups")
+	c.watchDenials(c.leaveAppArmor())
+	c.reportUnusableFiles()
 	names := hosts(c.all, numbered(c.cfg.Groups))
 	started := map[*Node]chan struct{}{}
 	for _, n := range c.all {

@@ -23,6 +23,9 @@ func (c *Cluster) takeDown(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, downWithin)
 	defer cancel()
 	c.goOnce.Do(func() { close(c.going) })
+	if c.audit != nil {
+		c.audit.Stop()
+	}
 	var errs []error
 	for _, n := range c.all {
 		n.sandbox.thaw(ctx)

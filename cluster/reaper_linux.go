@@ -15,8 +15,8 @@ import (
 )
 
 // A reaper outlives its supervisor's kill -9: it notices by the end of a pipe,
-// and removes the run's cgroups, which is all that the kernel does not take
-// away by itself.
+// and removes the run's cgroups and AppArmor namespace, which the kernel does
+// not take away by itself.
 type reaper struct {
 	cmd  *exec.Cmd
 	life *os.File // its other end is the reaper's; closed by us or by our death
@@ -68,7 +68,8 @@ func ReaperMain(args []string) int {
 		return 2
 	}
 	_, _ = io.Copy(io.Discard, os.NewFile(3, "supervisor"))
-	const tries, pause = 40, 50 * time.Millisecond // a process may take its time to die
+	defer undo.Revert(undo.Record{Kind: undo.AppArmor, Name: args[0]}) // most hosts have none
+	const tries, pause = 40, 50 * time.Millisecond                     // a process may take its time to die
 	for range tries {
 		err := undo.Revert(undo.Record{Kind: undo.Cgroup, Name: args[0]})
 		if err == nil || errors.Is(err, os.ErrNotExist) {

@@ -379,13 +379,18 @@ func newParentThread() *parentThread {
 	return p
 }
 
-func (p *parentThread) start(cmd *exec.Cmd) error {
+// do runs f on the thread.
+func (p *parentThread) do(f func() error) error {
 	err := make(chan error, 1)
-	p.calls <- func() {
-		proc.UsualSlack()
-		err <- cmd.Start()
-	}
+	p.calls <- func() { err <- f() }
 	return <-err
+}
+
+func (p *parentThread) start(cmd *exec.Cmd) error {
+	return p.do(func() error {
+		proc.UsualSlack()
+		return cmd.Start()
+	})
 }
 
 // end lets the thread go. Children that are left are killed by the kernel.

@@ -99,6 +99,9 @@ func doctor(ctx context.Context, format string, measure bool) error {
 	} else if events.Close() == nil {
 		fmt.Fprintln(o.out, "Request tracing is available.")
 	}
+	for _, line := range hostPolicies() {
+		fmt.Fprintln(o.out, line)
+	}
 	if available == 0 && os.Geteuid() != 0 {
 		fmt.Fprintln(o.out, "Only root can test which faults this host has: run sudo brownout doctor")
 		return &silent{exitUnsupported}

@@ -13,6 +13,7 @@ var dataOf = map[EventType]reflect.Type{
 	SliceStarted: reflect.TypeFor[SliceData](),
 	NodeOOM:      reflect.TypeFor[OOMData](),
 	SpaceShort:   reflect.TypeFor[SpaceData](),
+	PolicyDenied: reflect.TypeFor[DenialData](),
 	LoadStarted:  reflect.TypeFor[LoadStartData](), LoadEnded: reflect.TypeFor[LoadData](),
 	TrialStarted: reflect.TypeFor[TrialData](),
 

@@ -116,7 +116,7 @@ var eventTypes = []EventType{
 	Violated, FinalReads, HostNoise, CacheReport, WireReport, Interrupted, RunEnded, Note,
 	OverheadReport,
 	NonReplica, StepDone, StepFailed, ToolExited, ToolFailed, ToolReport, CheckRan,
-	NodeOOM, SpaceShort, ResourceMeasured,
+	NodeOOM, SpaceShort, PolicyDenied, ResourceMeasured,
 	ActionStarted, ActionEnded, MemberChanged,
 	TriggerFired, TriggerExpired,
 }

@@ -24,6 +24,7 @@ const (
 	TestbedBroken   Reason = "testbed_failed"  // a component of brownout failed
 	DiskFull        Reason = "host_disk_full"  // the file system of the run directory ran out of space
 	FileLimit       Reason = "host_file_limit" // a process reached the limit of open files that brownout inherited
+	HostPolicy      Reason = "host_policy"     // the host's security policy denied a process of the run an access
 	NodeEnded       Reason = "node_ended"      // a node exited unexpectedly
 	EndedEarly      Reason = "ended_early"
 	TestbedLate     Reason = "testbed_starved"
@@ -61,7 +62,7 @@ func Reasons() []Reason {
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
-		LoginRefused, FileLimit,
+		LoginRefused, FileLimit, HostPolicy,
 		RequestFailing,
 	}
 }

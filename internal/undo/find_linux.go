@@ -15,6 +15,7 @@ import (
 
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
+	"brownout/internal/sys/lsm"
 )
 
 var nativeEndian = binary.NativeEndian
@@ -23,7 +24,8 @@ var nativeEndian = binary.NativeEndian
 var helpers = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
 
 // Find returns the leftovers of dead runs in revert order, without a journal: orphaned helper processes, and cgroups,
-// mounts, loop devices and links with brownout's names. Resources of live runs are included only if all is true.
+// AppArmor namespaces, mounts, devices and links with brownout's names. Resources of live runs are included only if all
+// is true.
 //
 // Mounts, loop devices and links do not identify their run, and no run creates them in the host's namespaces on
 // purpose: they are reported only while no run is alive.
@@ -78,6 +80,11 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	for _, name := range mapped {
 		if o, ok := mappedOwner(name); ok && wanted(o) {
 			found = append(found, Record{Kind: Mapped, Name: name, Run: o.String()})
+		}
+	}
+	for _, name := range lsm.Namespaces() {
+		if o, ok := ParseOwner(name); ok && wanted(o) {
+			found = append(found, Record{Kind: AppArmor, Name: name, Run: name})
 		}
 	}
 	if live && !all {

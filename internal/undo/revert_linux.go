@@ -18,6 +18,7 @@ import (
 
 	"brownout/internal/sys/cgroup"
 	"brownout/internal/sys/dm"
+	"brownout/internal/sys/lsm"
 	"brownout/internal/sys/proc"
 )
 
@@ -37,6 +38,11 @@ func Revert(r Record) error {
 		return revertMapped(r.Name)
 	case Link:
 		return revertLink(r.Name)
+	case AppArmor:
+		if _, ok := ParseOwner(r.Name); !ok {
+			return fmt.Errorf("the AppArmor namespace %q is not named after a run", r.Name)
+		}
+		return lsm.RemoveNamespace(r.Name)
 	}
 	return fmt.Errorf("unknown kind %q", r.Kind)
 }

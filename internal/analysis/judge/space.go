@@ -64,7 +64,7 @@ func (j *judgement) excuseFullDisk() {
 	}
 }
 
-// excuse makes a verdict and its failures inconclusive, because a shortage on the host may explain them.
+// excuse makes a verdict and its failures inconclusive, because something on the host may explain them.
 func (j *judgement) excuse(cause finding) {
 	res := j.res
 	for i := range res.Expectations {
@@ -72,8 +72,8 @@ func (j *judgement) excuse(cause finding) {
 			doubtful(e, cause)
 		}
 	}
-	for i := range j.commands {
-		if c := &j.commands[i]; c.Verdict == run.Fail {
+	for i := range res.Checks {
+		if c := &res.Checks[i]; c.Verdict == run.Fail {
 			c.Verdict = run.Inconclusive
 			c.Reason = cause.kind
 			c.Why = c.Why + "; but " + cause.why

@@ -119,6 +119,7 @@ func (j *judgement) decide() {
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
 	j.excuseFullDisk()
 	j.excuseFileLimit()
+	j.excuseHostPolicy()
 }
 
 // excusedSilence says why writes that were silent for as long as a hang may not be one; empty if there were none.

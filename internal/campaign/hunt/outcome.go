@@ -189,7 +189,9 @@ func (c Case) safe(res run.Result) bool {
 		return passed
 	}
 	// Without a history to check, the run must have served requests and reached its end.
-	unfinished := []run.Reason{run.WasInterrupted, run.SetupFailed, run.DiskFull, run.FileLimit, run.RequestFailing}
+	unfinished := []run.Reason{
+		run.WasInterrupted, run.SetupFailed, run.DiskFull, run.FileLimit, run.HostPolicy, run.RequestFailing,
+	}
 	served := slices.ContainsFunc(res.Phases, func(p run.Phase) bool { return p.Ops["all"].OK > 0 })
 	return served && !slices.Contains(unfinished, res.Reason)
 }

@@ -46,6 +46,7 @@ var eventLabels = map[run.EventType]struct {
 	run.StoreFailed:      {"store failed", alarm},
 	run.TestbedFailed:    {"brownout failed", alarm},
 	run.NodesNotBack:     {"nodes did not recover", alarm},
+	run.PolicyDenied:     {"denied by the host's policy", alarm},
 	run.SpaceShort:       {"host disk short of space", alarm},
 	run.Interrupted:      {"interrupted", alarm},
 	run.FaultFailed:      {"failed", alarm},

@@ -61,6 +61,7 @@ var reasonTexts = map[run.Reason]string{
 	run.NodeEnded:       "a node exited, and no fault explains it",
 	run.FileLimit:       "a process ran out of open files",
 	run.DiskFull:        "the host's disk ran out of space",
+	run.HostPolicy:      "the host's security policy denied an access",
 	run.EndedEarly:      "it ended early",
 	run.TestbedLate:     "brownout fell behind its schedule",
 	run.HostBusy:        "other processes kept the host busy",

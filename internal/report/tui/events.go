@@ -79,6 +79,8 @@ func Line(e run.Event) string {
 		return fmt.Sprintf("resource   %s on %s  %s: %s", e.Kind, nodes, text.Effect(e.Bit), e.Text)
 	case run.SpaceShort:
 		return "! disk     " + e.Text
+	case run.PolicyDenied:
+		return "! policy   " + e.Text
 	case run.TestbedFailed:
 		return "! testbed  " + e.Text
 	case run.StoreFailed:

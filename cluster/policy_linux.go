@@ -1,0 +1,109 @@
+package cluster
+
+import (
+	"fmt"
+	"os"
+	"time"
+
+	"brownout/internal/run"
+	"brownout/internal/sys/lsm"
+	"brownout/internal/sys/mount"
+	"brownout/internal/sys/proc"
+	"brownout/internal/undo"
+)
+
+// This file keeps the host's security policy from the nodes where it can. Elsewhere it records what the policy denies,
+// so that the judge does not blame the store.
+
+// leaveAppArmor makes the sandboxes start in an AppArmor namespace of the run, where the host's profiles do not attach.
+// It reports whether they will.
+//
+// Load tools, client programs and check commands stay under the host's profiles: they run as root on the host's files,
+// for which those profiles were written.
+func (c *Cluster) leaveAppArmor() bool {
+	if !lsm.AppArmorEnabled() {
+		return false
+	}
+	name := c.owner.String()
+	err := c.cfg.Journal.Do(undo.Record{Kind: undo.AppArmor, Name: name, Run: name}, func() error {
+		return lsm.CreateNamespace(name)
+	})
+	if err == nil {
+		err = c.parent.do(func() error { return lsm.ExecIn(name) })
+	}
+	if err != nil {
+		c.note("apparmor", "the host's profiles apply: "+err.Error())
+		return false
+	}
+	c.note("apparmor", "namespace")
+	return true
+}
+
+// watchDenials records the accesses that AppArmor or SELinux denies the run's processes, until the cluster goes down.
+// nodesExempt means that AppArmor does not confine the nodes.
+func (c *Cluster) watchDenials(nodesExempt bool) {
+	if !lsm.AppArmorEnabled() && !lsm.SELinuxEnforcing() {
+		return
+	}
+	var err error
+	if c.audit, err = lsm.OpenAuditLog(); err != nil {
+		c.note("denials", err.Error())
+		return
+	}
+	c.background.Go(func() {
+		const minInterval = time.Second // between two events about one profile
+		recorded := map[string]time.Time{}
+		c.audit.Watch(func(d lsm.Denial) {
+			if time.Since(recorded[d.Profile]) < minInterval || !mayBeDescendant(d.PID) {
+				return
+			}
+			recorded[d.Profile] = time.Now()
+			data := run.DenialData{Policy: d.Module, Nodes: !nodesExempt}
+			c.emit(run.Event{Type: run.PolicyDenied, Text: d.String(), Data: run.Pack(data)})
+		})
+	})
+}
+
+// mayBeDescendant reports whether a process descends from this one, or has already exited, as many do after a denial.
+func mayBeDescendant(pid int) bool {
+	for pid != os.Getpid() {
+		if pid <= 1 {
+			return false
+		}
+		st, err := proc.ReadStat(pid)
+		if err != nil {
+			return true
+		}
+		pid = st.PPID
+	}
+	return true
+}
+
+// reportUnusableFiles records the host's files that a node is shown but may not read or execute.
+func (c *Cluster) reportUnusableFiles() {
+	seen := map[string]bool{}
+	for _, n := range c.all {
+		f, _ := n.furniture()
+		for _, path := range f.Show {
+			if why := whyUnusable(path); why != "" && !seen[path] {
+				seen[path] = true
+				data := run.DenialData{Policy: "permissions", Nodes: true}
+				c.emit(run.Event{Type: run.PolicyDenied, Text: why, Data: run.Pack(data)})
+			}
+		}
+	}
+}
+
+// whyUnusable returns why a node cannot use a file of the host, and the remedy; "" if it can.
+func whyUnusable(path string) string {
+	st, err := os.Stat(path)
+	switch {
+	case err != nil:
+		return "" // mounting it reports that
+	case st.Mode()&0o004 == 0: // as with a umask of 027
+		return fmt.Sprintf("the nodes' users may not read %s (chmod -R a+rX %[1]s)", path)
+	case st.Mode().IsRegular() && st.Mode()&0o111 != 0 && mount.NoExec(path):
+		return path + " is on a file system that is mounted with noexec (move it to another one)"
+	}
+	return ""
+}

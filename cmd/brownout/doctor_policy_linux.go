@@ -1,0 +1,43 @@
+package main
+
+import (
+	"fmt"
+	"os"
+	"strings"
+
+	"brownout/internal/sys/lsm"
+	"brownout/internal/undo"
+)
+
+// hostPolicies describes each of the host's security policies that affects a run.
+func hostPolicies() (lines []string) {
+	if lsm.AppArmorEnabled() && os.Geteuid() == 0 {
+		if err := probeAppArmorNamespace(); err != nil {
+			lines = append(lines, fmt.Sprintf("AppArmor is enabled, and its profiles attach to nodes: %v. "+
+				"Unload a store's profile with apparmor_parser -R /etc/apparmor.d/FILE.", err))
+		} else {
+			lines = append(lines, "AppArmor is enabled. Its profiles apply to load tools, client programs and checks, "+
+				"but not to nodes.")
+		}
+	}
+	if lsm.SELinuxEnforcing() {
+		lines = append(lines, "SELinux is enforcing, and brownout is not tested under it. "+
+			"A run that fails after a denial is inconclusive; see ausearch -m avc.")
+	}
+	if limit, _ := os.ReadFile("/proc/sys/user/max_user_namespaces"); strings.TrimSpace(string(limit)) == "0" {
+		lines = append(lines, "User namespaces are disabled, and compose targets need them: "+
+			"sysctl -w user.max_user_namespaces=16384")
+	}
+	return lines
+}
+
+func probeAppArmorNamespace() error {
+	owner, err := undo.Self("probe")
+	if err != nil {
+		return err
+	}
+	if err := lsm.CreateNamespace(owner.String()); err != nil {
+		return err
+	}
+	return lsm.RemoveNamespace(owner.String())
+}

@@ -1,0 +1,51 @@
+package judge
+
+import (
+	"slices"
+
+	"brownout/internal/run"
+)
+
+// excuseHostPolicy makes a run inconclusive if an access that the host's security policy denied may explain why it did
+// not pass. Otherwise the first denial is a warning.
+func (j *judgement) excuseHostPolicy() {
+	var denials []run.Event
+	for _, e := range j.rec.events {
+		if e.Type == run.PolicyDenied {
+			denials = append(denials, e)
+		}
+	}
+	if len(denials) == 0 {
+		return
+	}
+	res := j.res
+	i := slices.IndexFunc(denials, j.mayExplainVerdict)
+	if i < 0 {
+		res.Warnings = append(res.Warnings, oneLine(denials[0].Text))
+		return
+	}
+	denial := finding{run.HostPolicy, oneLine(denials[i].Text)}
+	if res.Progress.Verdict == hang {
+		res.Progress.Verdict = unknown
+		res.Progress.Why = join(res.Progress.Why, "but "+denial.why)
+	}
+	j.excuse(denial)
+}
+
+// mayExplainVerdict reports whether a denial hit the party that the verdict blames, at a time when it could matter.
+// Programs often tolerate a denial, so one at a node's start does not excuse a failure under load.
+func (j *judgement) mayExplainVerdict(denial run.Event) bool {
+	d, _ := run.Unpack[run.DenialData](denial) // validated when it was read
+	switch j.res.Reason {
+	case run.ToolBroken, run.ClientBroken, run.CheckNotRun, run.SetupFailed, run.TestbedBroken:
+		return true
+	case run.CheckFailed:
+		return j.res.Verdict == run.Fail && denial.T >= j.rec.end()
+	case run.NeverReady, run.NodeEnded, run.NotRecovered, run.Hang, run.RequestFailing:
+		load, started := j.rec.last(run.LoadStarted)
+		return d.Nodes && (!started || denial.T >= load.T)
+	case run.Missed:
+		return d.Nodes && denial.T >= 0 && len(j.res.ClientErrors) > 0
+	}
+	return false
+}

@@ -1,0 +1,114 @@
+package lsm
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"runtime"
+	"strings"
+
+	"golang.org/x/sys/unix"
+)
+
+// AppArmorEnabled reports whether the kernel enforces AppArmor profiles.
+func AppArmorEnabled() bool { return readWord("/sys/module/apparmor/parameters/enabled") == "Y" }
+
+// SELinuxEnforcing reports whether the kernel enforces an SELinux policy.
+func SELinuxEnforcing() bool { return readWord("/sys/fs/selinux/enforce") == "1" }
+
+// readWord returns the content of a small file, or "" if it cannot be read.
+func readWord(path string) string {
+	b, _ := os.ReadFile(path)
+	return strings.TrimSpace(string(b))
+}
+
+// attribute returns the path of one of the calling thread's AppArmor attributes.
+func attribute(name string) string {
+	const dir = "/proc/thread-self/attr/"
+	if _, err := os.Stat(dir + "apparmor"); err != nil { // before Linux 5.8
+		return dir + name
+	}
+	return dir + "apparmor/" + name
+}
+
+// CreateNamespace creates an AppArmor policy namespace, which has no profiles.
+//
+// AppArmor attaches a profile by a program's path, even below another root. A profile that describes the host's MySQL
+// thus denies a container's MySQL its own files. Profiles do not attach in another namespace; see [ExecIn].
+//
+// It fails if a profile confines this process: the host's administrator then wants its children confined, too.
+func CreateNamespace(name string) error {
+	if label := readWord(attribute("current")); label != "unconfined" {
+		return fmt.Errorf("brownout itself runs under the AppArmor profile %s", label)
+	}
+	dir, err := openNamespaces()
+	if err != nil {
+		return err
+	}
+	defer dir.Close()
+	if err := unix.Mkdirat(int(dir.Fd()), name, 0o755); err != nil {
+		return fmt.Errorf("create AppArmor namespace %s: %w", name, err)
+	}
+	return nil
+}
+
+// RemoveNamespace removes an AppArmor namespace. The error matches [os.ErrNotExist] if there is none of that name.
+func RemoveNamespace(name string) error {
+	dir, err := openNamespaces()
+	if err != nil {
+		return os.ErrNotExist // then none could be created
+	}
+	defer dir.Close()
+	if err := unix.Unlinkat(int(dir.Fd()), name, unix.AT_REMOVEDIR); err != nil {
+		return fmt.Errorf("remove AppArmor namespace %s: %w", name, err)
+	}
+	return nil
+}
+
+// Namespaces returns the names of the AppArmor namespaces that this process can see.
+func Namespaces() []string {
+	dir, err := openNamespaces()
+	if err != nil {
+		return nil
+	}
+	defer dir.Close()
+	names, _ := dir.Readdirnames(0)
+	return names
+}
+
+// ExecIn makes the calling thread's children execute their programs unconfined, in an AppArmor namespace. Their own
+// children stay there. The setting cannot be cleared, so ExecIn locks the goroutine to its thread for good.
+func ExecIn(namespace string) error {
+	runtime.LockOSThread()
+	if err := os.WriteFile(attribute("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {
+		return fmt.Errorf("enter AppArmor namespace %s: %w", namespace, err)
+	}
+	return nil
+}
+
+// openNamespaces opens the directory of the AppArmor namespaces. Containers have no securityfs, so it uses a mount of
+// its own, which is attached nowhere.
+func openNamespaces() (*os.File, error) {
+	const path = "apparmor/policy/namespaces"
+	if !AppArmorEnabled() {
+		return nil, errors.New("AppArmor is not enabled")
+	}
+	config, err := unix.Fsopen("securityfs", unix.FSOPEN_CLOEXEC)
+	if err != nil {
+		return nil, fmt.Errorf("mount securityfs: %w", err)
+	}
+	defer unix.Close(config)
+	if err := unix.FsconfigCreate(config); err != nil {
+		return nil, fmt.Errorf("mount securityfs: %w", err)
+	}
+	mount, err := unix.Fsmount(config, unix.FSMOUNT_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("mount securityfs: %w", err)
+	}
+	defer unix.Close(mount)
+	fd, err := unix.Openat(mount, path, unix.O_RDONLY|unix.O_DIRECTORY|unix.O_CLOEXEC, 0)
+	if err != nil {
+		return nil, fmt.Errorf("open %s in securityfs: %w", path, err)
+	}
+	return os.NewFile(uintptr(fd), path), nil
+}
