@@ -1,7 +1,7 @@
 # The io controller of cgroup v2, which hosts with hybrid cgroups do not have: a node
 # on a device of its own, and a limit that the small load of an emulated machine reaches.
 version: 1
-name: device
+name: io-limit
 target: {kind: kvserver, nodes: 1, config: {heartbeat: 3s, election: 3s}}
 workload:
   keys: {count: 20}

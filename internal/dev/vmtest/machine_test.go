@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -85,34 +84,8 @@ func TestASilentMachineIsEndedEarly(t *testing.T) {
 	}
 }
 
-// What cpio(1) lists is what the kernel will unpack.
-func TestArchive(t *testing.T) {
-	needs.Host(t, needs.Program("cpio"))
-	var image bytes.Buffer
-	a := &archive{w: &image, dirs: map[string]bool{}}
-	for _, content := range []string{"", "a", "four", "12345"} {
-		if err := a.add("d/e/"+content+"x", 0o100644, []byte(content)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := a.close(); err != nil {
-		t.Fatal(err)
-	}
-	dir := t.TempDir()
-	cmd := exec.Command("cpio", "-id", "--quiet")
-	cmd.Dir, cmd.Stdin = dir, &image
-	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	for _, content := range []string{"", "a", "four", "12345"} {
-		if b, err := os.ReadFile(filepath.Join(dir, "d/e", content+"x")); err != nil || string(b) != content {
-			t.Errorf("%q unpacked as %q, %v", content, b, err)
-		}
-	}
-}
-
 func bootFor(t *testing.T, within time.Duration, console string) error {
 	ctx, cancel := context.WithTimeout(t.Context(), within)
 	defer cancel()
-	return boot(ctx, "kernel", "image", "", console, new(bytes.Buffer))
+	return machine{console: console}.run(ctx, new(bytes.Buffer))
 }

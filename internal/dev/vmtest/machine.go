@@ -1,0 +1,190 @@
+package main
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"strings"
+	"time"
+)
+
+// A machine names the files of one virtual machine.
+type machine struct {
+	kernel  string
+	root    string // the system's disk, which stays unchanged
+	home    string // the disk at /home; see writeHome
+	console string // receives the kernel's log
+}
+
+// cpuModel omits features that an emulator has to do in software: fast string instructions and five-level page tables.
+const cpuModel = "max,-erms,-la57"
+
+// virtualTime derives the machine's clock from the instructions that it has executed, 2 ns for each, and skips idle
+// time. A busy host then makes the machine take longer, but does not change what a test measures in it. The machine has
+// one CPU: QEMU 7 cannot start a second one on this clock, and on the host's clock two can lock up.
+const virtualTime = "shift=1,sleep=off"
+
+var kernelParameters = []string{
+	"root=/dev/nvme0n1 rootwait rw console=ttyS0 quiet systemd.show_status=error",
+	// A panic, a reboot or a CPU that spins for good ends QEMU.
+	"panic=-1 reboot=t softlockup_panic=1",
+	// Less work for the emulator.
+	"mitigations=off init_on_alloc=0 transparent_hugepage=madvise cryptomgr.notests",
+	"modprobe.blacklist=kvm_amd,ata_piix,ata_generic,aesni_intel,sha1_ssse3,sha256_ssse3,sha512_ssse3," +
+		"ghash_clmulni_intel,crct10dif_pclmul,crc32_pclmul,evdev,button,serio_raw,qemu_fw_cfg,dax_pmem",
+	// This mount would keep the module fuse loaded.
+	"systemd.mask=sys-fs-fuse-connections.mount",
+	// The virtual clock races ahead while the machine waits for the system's disk, so nothing may time out.
+	"tsc=nowatchdog no_timer_check nvme_core.io_timeout=86400 nvme_core.admin_timeout=86400",
+	"systemd.default_timeout_start_sec=infinity systemd.default_device_timeout_sec=infinity",
+	"systemd.service_watchdogs=0 udev.event_timeout=86400",
+}
+
+// qemuArgs describes the machine to QEMU. The home disk is persistent memory, which completes each request at once, so
+// its latency does not depend on the host.
+func (m machine) qemuArgs() []string {
+	return []string{
+		// Not microvm: its clock is wrong or does not start without KVM.
+		"-M", "pc,nvdimm=on", "-accel", "tcg", "-icount", virtualTime, "-cpu", cpuModel, "-smp", "1",
+		"-m", "2G,slots=1,maxmem=8G",
+		"-nodefaults", "-no-user-config", "-display", "none", "-monitor", "none", "-no-reboot",
+		"-kernel", m.kernel, "-append", strings.Join(kernelParameters, " "),
+		"-drive", "if=none,id=root,format=raw,snapshot=on,file=" + m.root, "-device", "nvme,drive=root,serial=root",
+		"-object", "memory-backend-file,id=home,share=on,size=" + homeSize + ",mem-path=" + m.home,
+		"-device", "nvdimm,memdev=home",
+		"-serial", "file:" + m.console, "-serial", "stdio",
+	}
+}
+
+// run boots the machine, and converts the output of its second serial port to the events of `go test -json`.
+func (m machine) run(ctx context.Context, out io.Writer) error {
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	heard := listener{watchdog: time.AfterFunc(longestSilence, func() {
+		cancel(fmt.Errorf("printed nothing for %v", longestSilence))
+	})}
+	defer heard.watchdog.Stop()
+	cmd := exec.CommandContext(ctx, "qemu-system-x86_64", m.qemuArgs()...)
+	cmd.Stderr = os.Stderr
+	serial, err := cmd.StdoutPipe()
+	if err != nil {
+		return err
+	}
+	if err := cmd.Start(); err != nil {
+		return err
+	}
+	ended, failed, parseErr := report(ctx, io.TeeReader(serial, &heard), out)
+	if parseErr != nil {
+		cancel(parseErr)
+	}
+	err = cmd.Wait()
+	switch {
+	case parseErr != nil:
+		return parseErr
+	case heard.bytes == 0:
+		return fmt.Errorf("the machine never started (%v); its console:\n%s", err, tail(m.console))
+	case context.Cause(ctx) != nil && !ended:
+		return fmt.Errorf("the machine did not end in time (%v); its console:\n%s", context.Cause(ctx), tail(m.console))
+	case !ended:
+		return fmt.Errorf("the machine died (%v); its console:\n%s", err, tail(m.console))
+	case len(failed) > 0:
+		return fmt.Errorf("failed: %s", strings.Join(failed, ", "))
+	}
+	return nil
+}
+
+// longestSilence ends a machine that locked up with interrupts off, which its own kernel cannot detect.
+var longestSilence = 10 * time.Minute
+
+// A listener counts the bytes written to it, and restarts its watchdog with each.
+type listener struct {
+	bytes    int
+	watchdog *time.Timer
+}
+
+func (l *listener) Write(b []byte) (int, error) {
+	l.bytes += len(b)
+	l.watchdog.Reset(longestSilence)
+	return len(b), nil
+}
+
+// Marks of the guest's report, each a line of its own before and after what a
+// suite prints.
+const (
+	markBegin = "\x01begin "
+	markEnd   = "\x01end "
+	markOver  = "\x01over"
+)
+
+// report reads the guest's report to its end. It says whether it had one, and
+// which suites failed.
+func report(ctx context.Context, said io.Reader, out io.Writer) (ended bool, failed []string, err error) {
+	in := bufio.NewReader(said)
+	var (
+		pkg  string
+		conv *exec.Cmd
+		to   io.WriteCloser
+	)
+	finish := func(ok bool) error {
+		if conv == nil {
+			return nil
+		}
+		if !ok {
+			failed = append(failed, pkg)
+			fmt.Fprint(to, "\n\x16FAIL\n") // a suite that died did not say so
+		}
+		err := errors.Join(to.Close(), conv.Wait())
+		conv = nil
+		return err
+	}
+	for {
+		line, rerr := in.ReadString('\n')
+		line = strings.ReplaceAll(line, "\r", "")
+		switch {
+		case strings.HasPrefix(line, markBegin):
+			pkg = strings.TrimSpace(line[len(markBegin):])
+			conv = exec.Command("go", "tool", "test2json", "-t", "-p", pkg)
+			conv.Stdout = out
+			conv.Stderr = os.Stderr
+			if to, err = conv.StdinPipe(); err != nil {
+				return false, failed, err
+			}
+			if err := conv.Start(); err != nil {
+				return false, failed, fmt.Errorf("test2json: %w", err)
+			}
+		case strings.HasPrefix(line, markEnd):
+			if err := finish(strings.TrimSpace(line[len(markEnd):]) == "ok"); err != nil {
+				return false, failed, err
+			}
+		case strings.HasPrefix(line, markOver):
+			ended = true
+		case conv != nil:
+			if _, err := io.WriteString(to, line); err != nil {
+				return false, failed, err
+			}
+		}
+		if rerr != nil {
+			if conv != nil {
+				fmt.Fprintf(to, "\nvmtest: the machine ended in the middle of %s (%v)\n", pkg, context.Cause(ctx))
+				err := finish(false)
+				return false, failed, err
+			}
+			return ended, failed, nil
+		}
+	}
+}
+
+// tail is the end of a file, for an error.
+func tail(path string) string {
+	b, err := os.ReadFile(path)
+	if err != nil {
+		return err.Error()
+	}
+	lines := bytes.Split(b, []byte("\n"))
+	return string(bytes.Join(lines[max(0, len(lines)-40):], []byte("\n")))
+}

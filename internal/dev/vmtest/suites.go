@@ -1,0 +1,96 @@
+package main
+
+import (
+	"fmt"
+	"path"
+	"strings"
+)
+
+const module = "brownout/"
+
+// A suite is some tests of one package.
+type suite struct {
+	pkg       string // import path
+	run, skip string // patterns of test names
+	asUser    bool   // the tests call sudo themselves
+}
+
+// kernelSuites need mechanisms that developers' hosts often lack: netem, the device mapper and cgroup v2 alone.
+var kernelSuites = []suite{
+	{pkg: module + "internal/sys/cgroup", run: "."},
+	{pkg: module + "internal/sys/link", run: "."},
+	{pkg: module + "internal/sys/qdisc", run: "."},
+	{pkg: module + "internal/sys/dm", run: "."},
+	{pkg: module + "internal/sys/tracepoint", run: "Verifier"},
+	{pkg: module + "cluster", run: "World|KilledNode|Trains|FindsItsCgroup"},
+	// Burners keep the probe from starting on an emulated CPU, pinning needs two CPUs, and the freezer's quota is the
+	// same on every host. TestGuestScenarios covers the io controller.
+	{
+		pkg:  module + "faults",
+		run:  "^TestNetem|^TestBlockProviders|CPUFaultsConform|MemoryFaultsConform",
+		skip: "CPUFaultsConform/^cpu$",
+	},
+}
+
+// A selection is the flags that choose tests.
+type selection struct {
+	only, run   string
+	runs, quick bool
+}
+
+// suites returns the selected tests. Those of this package, in guest_*_test.go, run brownout as a user would.
+func (sel selection) suites() []suite {
+	guest := suite{pkg: module + "internal/dev/vmtest", run: "^TestGuest", asUser: true}
+	switch {
+	case !sel.runs:
+		guest.run = "^TestGuestDoctor"
+	case sel.quick:
+		guest.run = "^TestGuestDoctor|^TestGuestScenarios$/^readme$"
+	}
+	var chosen []suite
+	for _, s := range append([]suite{guest}, kernelSuites...) {
+		if sel.run != "" {
+			s.run = sel.run
+			s.skip = ""
+		}
+		if strings.Contains(s.pkg, sel.only) {
+			chosen = append(chosen, s)
+		}
+	}
+	return chosen
+}
+
+// dir returns the directory of the suite's binary and testdata, relative to the user's home.
+func (s suite) dir() string { return "tests/" + path.Base(s.pkg) }
+
+// command returns the shell command that runs the suite. Tests must not skip what the machine is for.
+func (s suite) command() string {
+	env := "env TMPDIR=/home/tmp BROWNOUT_VMTEST=1 BROWNOUT_REQUIRE=root,netem,dm,cgroup2,vmtest"
+	if !s.asUser {
+		env = "sudo " + env
+	}
+	return fmt.Sprintf("cd %s && %s ./test -test.v=test2json -test.paniconexit0 -test.timeout=30m -test.short %s %s",
+		s.dir(), env, quote("-test.run="+s.run), quote("-test.skip="+s.skip))
+}
+
+// testScript returns the shell script that runs suites in the machine.
+func testScript(kernel string, suites []suite) string {
+	var script strings.Builder
+	for _, s := range suites {
+		script.WriteString(marked(s.pkg+"@"+kernel, s.command()))
+	}
+	return script.String() + "sync; echo " + quote(markOver) + "\n"
+}
+
+// userScript returns a shell script that runs text and then reports a failure, so that the summary prints the output.
+func userScript(kernel, text string) string {
+	return marked("script@"+kernel, "sh -c "+quote(text)+"; false") + "sync; echo " + quote(markOver) + "\n"
+}
+
+// marked returns shell code that runs a command between the marks that [report] reads.
+func marked(name, command string) string {
+	return fmt.Sprintf("echo %s\nif (%s); then result=ok; else result=fail; fi\necho\necho %s$result\n",
+		quote(markBegin+name), command, quote(markEnd))
+}
+
+func quote(word string) string { return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'" }

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// A test that is renamed must not drop out of the machine's suites unnoticed.
+func TestEveryPatternMatchesATest(t *testing.T) {
+	all := slices.Concat(selection{}.suites(), selection{runs: true, quick: true}.suites()[:1])
+	for _, s := range all {
+		names := testNames(t, filepath.Join("../../..", strings.TrimPrefix(s.pkg, module)))
+		for pattern := range strings.SplitSeq(s.run+"|"+s.skip, "|") {
+			top, _, _ := strings.Cut(pattern, "/")
+			if !slices.ContainsFunc(names, regexp.MustCompile(top).MatchString) {
+				t.Errorf("%s has no test that matches %q", s.pkg, top)
+			}
+		}
+	}
+}
+
+func testNames(t *testing.T, dir string) (names []string) {
+	files, _ := filepath.Glob(filepath.Join(dir, "*_test.go"))
+	for _, file := range files {
+		source, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, match := range regexp.MustCompile(`(?m)^func (Test\w+)`).FindAllSubmatch(source, -1) {
+			names = append(names, string(match[1]))
+		}
+	}
+	return names
+}

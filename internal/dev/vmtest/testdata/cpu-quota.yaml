@@ -1,0 +1,13 @@
+# The quota is relative, so that the node reaches it on any emulated CPU. The period is not the default one.
+version: 1
+name: cpu-quota
+target: {kind: kvserver, nodes: 1, config: {heartbeat: 3s, election: 3s}}
+workload: {keys: {count: 10}, load: {rate: 30/s, clients: 8}, timeout: 5s}
+timeline:
+  warmup: 1s
+  baseline: 3s
+  faults:
+    - {at: 0s, for: 8s, cpu.quota: {on: n1, of_demand: 70%, period: 200ms, provider: cgroup2}}
+  recovery: 3s
+expect: [linearizable, no acknowledged write is lost]
+seed: 42
