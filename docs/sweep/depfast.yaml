@@ -22,7 +22,8 @@ vary:
   timeline.faults[0]:
     - '{at: 0s, for: 4s, cpu.quota: {on: one follower, percent: 5%}}'
     - '{at: 0s, for: 4s, cpu.contend: {on: one follower, burners: 2, weight: 1600}}'
-    - '{at: 0s, for: 4s, disk.rate: {on: one follower, op: write, limit: 128KiB/s}}'
+    # The probe waits behind etcd's large writes, so it needs longer to verify this limit.
+    - '{at: 0s, for: 20s, disk.rate: {on: one follower, op: write, limit: 128KiB/s}}'
     - '{at: 0s, for: 4s, net.delay: {from: one follower, add: 40ms, plane: both}}'
 standing: true
 repeats: 3
