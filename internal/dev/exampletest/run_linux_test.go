@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"crypto/sha256"
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -77,10 +78,7 @@ func status(t *testing.T) string {
 }
 
 func runExample(t *testing.T, e example, b build) {
-	out, err := filepath.Abs(filepath.Join(repo, "runs", "examples", b.source, e.name()))
-	if err != nil {
-		t.Fatal(err)
-	}
+	out := inRepo(t, "runs", "examples", b.source, e.name())
 	if err := os.RemoveAll(out); err != nil { // a campaign would resume
 		t.Fatal(err)
 	}
@@ -100,9 +98,29 @@ func runExample(t *testing.T, e example, b build) {
 	if want := cmp.Or(e.want, run.Pass); code != want.ExitCode() {
 		t.Fatalf("exit code %d, want %d (%s):\n%s", code, want.ExitCode(), want, output)
 	}
-	if command != "run" {
-		return
+	switch command {
+	case "run":
+		checkRun(t, e, b, out, output)
+	case "crashtest", "hunt":
+		checkSearch(t, filepath.Join(out, command+".json"), output)
 	}
+}
+
+// checkSearch verifies that a search which found nothing has tested something.
+func checkSearch(t *testing.T, reportFile, output string) {
+	var report struct {
+		Points int `json:"points_tested"` // of a crashtest
+		Plans  int `json:"plans"`         // of a hunt
+	}
+	if err := json.Unmarshal(readFile(t, reportFile), &report); err != nil {
+		t.Fatal(err)
+	}
+	if report.Points+report.Plans == 0 {
+		t.Errorf("the search tested nothing within its budget:\n%s", output)
+	}
+}
+
+func checkRun(t *testing.T, e example, b build, out, output string) {
 	result, err := run.ReadResult(run.FS(out))
 	if err != nil {
 		t.Fatal(err)
@@ -119,6 +137,15 @@ func runExample(t *testing.T, e example, b build) {
 	}
 }
 
+// inRepo returns an absolute path, so that the commands which brownout prints work in any directory.
+func inRepo(t *testing.T, elements ...string) string {
+	path, err := filepath.Abs(filepath.Join(repo, filepath.Join(elements...)))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
+}
+
 func isExec(t *testing.T, scenario string) bool {
 	s, _, err := scenarios.Load(scenario, nil)
 	if err != nil {
@@ -131,7 +158,7 @@ func isExec(t *testing.T, scenario string) bool {
 func brownout(t *testing.T, b build, args []string) (output string, code int) {
 	ctx, cancel := context.WithTimeout(t.Context(), commandTimeout)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(repo, "bin", "brownout"), args...)
+	cmd := exec.CommandContext(ctx, inRepo(t, "bin", "brownout"), args...)
 	cmd.Env = append(b.environ(), image.DirEnv+"="+t.TempDir())
 	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = cleanupTimeout
