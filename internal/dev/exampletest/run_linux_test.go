@@ -38,7 +38,10 @@ func TestExamples(t *testing.T) {
 	selected := 0
 	for _, source := range []string{debian, condaForge, built} {
 		if !slices.ContainsFunc(builds, func(b build) bool { return b.source == source }) {
-			t.Run(source, func(t *testing.T) { t.Skipf("nothing from %s is installed", source) })
+			t.Run(source, func(t *testing.T) {
+				selected++
+				t.Skipf("nothing from %s is installed", source)
+			})
 			continue
 		}
 		for _, e := range examples {
