@@ -24,11 +24,21 @@ func hostPolicies() (lines []string) {
 		lines = append(lines, "SELinux is enforcing, and brownout is not tested under it. "+
 			"A run that fails after a denial is inconclusive; see ausearch -m avc.")
 	}
-	if limit, _ := os.ReadFile("/proc/sys/user/max_user_namespaces"); strings.TrimSpace(string(limit)) == "0" {
+	if sysctl("user/max_user_namespaces") == "0" {
 		lines = append(lines, "User namespaces are disabled, and compose targets need them: "+
 			"sysctl -w user.max_user_namespaces=16384")
 	}
+	if sysctl("kernel/yama/ptrace_scope") == "3" {
+		lines = append(lines, "Yama forbids ptrace, so brownout cannot read the nodes' system calls and memory. "+
+			"Boot with a kernel.yama.ptrace_scope below 3.")
+	}
 	return lines
+}
+
+// sysctl returns a setting of the kernel, or "" if it has no such setting.
+func sysctl(path string) string {
+	value, _ := os.ReadFile("/proc/sys/" + path)
+	return strings.TrimSpace(string(value))
 }
 
 func probeAppArmorNamespace() error {

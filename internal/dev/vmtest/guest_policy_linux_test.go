@@ -145,7 +145,8 @@ func TestGuestPolicies(t *testing.T) {
 		}
 		g.mustRun("sudo sysctl -q kernel.yama.ptrace_scope=3 kernel.unprivileged_bpf_disabled=1")
 		g.mustPass("sudo ~/brownout run --out out readme.yaml", "wire")
-		g.mustPass("rm -r out; "+runScenario+"exec.yaml", "signal")
+		g.mustPass("rm -r out; "+runScenario+"container.yaml", "fuse", "cgroup2")
+		g.mustRun("sudo ~/brownout doctor --measure=false >doctor; grep Yama doctor; grep max_user_namespaces doctor")
 	})
 }
 
