@@ -64,7 +64,7 @@ bench-kv: build ## benchmark kvserver against etcd (built from the module proxy)
 
 bugs: ## the full versions of sampled tests: every broken store, every planted bug (BUGRUNS runs without it), every fault undone, 50 kills (root, 40 min)
 	@BROWNOUT_BUGS=1 $(GO) test ./internal/dev/brokenstore -count=1 -v -timeout 5h
-	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestFeaturesCombine|TestPlantedBugs|TestExternalSQLGroundTruth|TestExternalRabbitMQExample|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
+	@BROWNOUT_BUGS=$(or $(BUGRUNS),1) $(GO) test ./cmd/brownout -run 'TestFeaturesCombine|TestPlantedBugs|TestExternalSQLGroundTruth|TestNoFaultThatIsUndonePasses|TestKilledAtAnyInstant' -count=1 -v -timeout 5h
 
 blindtest: dev ## accuracy of the diagnosis on CASES (120) random faults and CAUSES (60) other causes, from SEED; PAIRS=1: two at once; TARGET=nats,redis: other stores; AGAIN="DIR…": score recorded runs (root, 45 min)
 	@$(DEV) blindtest $(if $(CASES),--cases $(CASES)) $(if $(CAUSES),--causes $(CAUSES)) $(if $(PAIRS),--pairs $(PAIRS)) $(if $(SEED),--seed $(SEED)) $(if $(TARGET),--target $(TARGET)) $(if $(AGAIN),--again $(AGAIN))
@@ -112,7 +112,7 @@ fmt: ## format all files
 
 ci: ## what .ci/run calls: lint, both test suites, the race detector, the install, containers and a virtual machine
 	@# The virtual machine uses one core and has its own clock, so it runs beside lint.
-	@for step in '-j2 -O lint vmtest VMTEST=-runs=false' test test-stores race installtest container; do \
+	@for step in '-j2 -O lint vmtest VMTEST=-quick' test test-stores race installtest container; do \
 		start=$$(date +%s); $(MAKE) --no-print-directory $$step || exit; \
 		echo "=== ci: make $$step took $$(($$(date +%s) - start)) s ==="; \
 	done

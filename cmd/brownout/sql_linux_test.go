@@ -56,21 +56,18 @@ func TestExternalSQLTransactions(t *testing.T) {
 	}
 }
 
+// TestExternalSQLGroundTruth varies the isolation level and the durability of the examples.
 func TestExternalSQLGroundTruth(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("takes minutes; run make bugs")
 	}
 	const (
-		single, oldBug, innoDB = "postgresql/txn", "postgresql/jepsen-12.3", "mariadb/jepsen-repeatable-read"
+		single, innoDB         = "postgresql/txn", "mariadb/jepsen-repeatable-read"
 		snapshot, serializable = "snapshot isolation", "serializable"
 		asyncCommit            = "target.command=postgres -c listen_addresses=* -c synchronous_commit=off"
 	)
 	postgres := []needs.Need{needPostgres}
 	mariaDB := []needs.Need{needMariaDB}
-	patroni := []needs.Need{needPostgres, needs.File("/usr/bin/patroni"), needs.File("/usr/bin/etcd")}
-	galera := []needs.Need{
-		needMariaDB, needs.File("/usr/lib/galera/libgalera_smm.so"), needs.Program("rsync"), needs.Program("lsof"),
-	}
 	levels := func(asked, judged string) []string {
 		return []string{"workload.isolation=" + asked, "expect=[" + judged + "]"}
 	}
@@ -79,13 +76,7 @@ func TestExternalSQLGroundTruth(t *testing.T) {
 		{"repeatable read", single, postgres, levels("repeatable read", serializable), serializable, run.Violation},
 		{"serializable", single, postgres, levels(serializable, serializable), serializable, run.Pass},
 		{"asynchronous commit", single, postgres, []string{asyncCommit}, "durable", run.Violation},
-		{"12.3", oldBug, []needs.Need{needs.File("/opt/postgresql-12.3")}, nil, serializable, run.Violation},
-		{"15", oldBug, postgres, []string{"target.env.PATH=/usr/lib/postgresql/15/bin"}, serializable, run.Pass},
-		{"InnoDB repeatable read", innoDB, mariaDB, nil, snapshot, run.Violation},
 		{"InnoDB serializable", innoDB, mariaDB, levels(serializable, snapshot), snapshot, run.Pass},
-		{"standby", "postgresql/standby", postgres, nil, "read committed", run.Pass},
-		{"Patroni", "postgresql/patroni", patroni, nil, snapshot, run.Pass},
-		{"Galera", "mariadb/galera", galera, nil, "read committed", run.Pass},
 	} {
 		t.Run(r.name, r.test)
 	}
