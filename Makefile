@@ -51,7 +51,7 @@ unit: ## the quick tests, without root
 race: ## the quick tests of concurrent packages under the race detector (needs a C compiler)
 	@GO="$(GO)" CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 BROWNOUT_REQUIRE= .ci/test -race
 
-vmtest: ## tests on a stock kernel in QEMU: netem, device mapper, cgroup v2 alone (apt; root the first time)
+vmtest: ## scenarios and kernel tests on Debian's kernels 6.1 and 6.12 in QEMU; VMTEST=-quick is the gate's part (root)
 	@GO="$(GO)" .ci/vmtest $(VMTEST)
 
 bench: build ## benchmarks as ratios within one run, then a table of goals and measurements (root)
