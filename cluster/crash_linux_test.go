@@ -206,7 +206,7 @@ func hostView() []string {
 	return append(view, loops...)
 }
 
-func TestKilledSupervisorLeavesNothing(t *testing.T) {
+func TestExclusiveKilledSupervisorLeavesNothing(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if probeContainers() == nil {
 		t.Setenv(imageEnv, testImage(t))
