@@ -26,10 +26,15 @@ type filtered struct {
 	without        string
 }
 
-func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site) (heal func()) {
+// inject injects the fault. As in a run, it notifies the meter, if there is one, just before: the meter of a bandwidth
+// trace starts its clock then.
+func (f filtered) inject(t *testing.T, bench faults.Bench, site faults.Site, meter faults.Meter) (heal func()) {
 	t.Helper()
 	p := bench.Source(f.kind, f.provider)
 	needs.Supported(t, p.Probe(t.Context()))
+	if m, ok := meter.(fault.Firing); ok {
+		m.Fires()
+	}
 	inj, err := p.Inject(t.Context(), site, f.dose)
 	needs.Supported(t, err)
 	return func() {
@@ -52,10 +57,7 @@ func verifyTogether(t *testing.T, bench faults.Bench, site faults.Site, all ...f
 		meters = append(meters, readyMeter(t.Context(), t, bench, f.kind, site, f.dose))
 	}
 	for i, f := range all {
-		if m, ok := meters[i].(fault.Firing); ok {
-			m.Fires()
-		}
-		heals = append(heals, f.inject(t, bench, site))
+		heals = append(heals, f.inject(t, bench, site, meters[i]))
 	}
 	for i, f := range all {
 		awaitReading(t, meters[i], f.dose, 700*time.Millisecond, reading.verified)
@@ -132,7 +134,7 @@ func TestAFilterMustSelectTheRightTraffic(t *testing.T) {
 		start("nothing of the target", func(t *testing.T, site faults.Site) {
 			readyMeter(t.Context(), t, bench, "net.partition", site, nil) // its probes are not the target's
 			m := readyMeter(t.Context(), t, bench, f.kind, site, f.dose)
-			defer f.inject(t, bench, site)()
+			defer f.inject(t, bench, site, nil)()
 			r := awaitReading(t, m, f.dose, 400*time.Millisecond, func(r reading) bool {
 				return r.Yes || run.CauseOf(r.Values) == run.NotCalled
 			})
@@ -172,7 +174,7 @@ func TestTCPCrossesASmallMTUWithICMP(t *testing.T) {
 		defer ln.Close()
 		port := uint16(ln.Addr().(*net.TCPAddr).Port)
 		dose := faults.Dose{"size_bytes": int64(1300), "icmp": true, "port": fmt.Sprint(port)}
-		heal := filtered{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site)
+		heal := filtered{kind: "net.mtu", provider: "ebpf", dose: dose}.inject(t, bench, site, nil)
 		near, err := netns.Dial(t.Context(), c.ClientNetNS(), "tcp", ln.Addr().String())
 		needs.Supported(t, err)
 		defer near.Close()

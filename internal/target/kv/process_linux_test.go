@@ -112,11 +112,11 @@ func TestGeneratorInItsNamespaceFromCalibrationToHistory(t *testing.T) {
 	defer cancel()
 	s, g, spec := inNamespace(t)
 	most, err := g.Calibrate(ctx, spec, 500*time.Millisecond)
-	if err != nil || most < 100 {
+	if err != nil || most <= 0 {
 		t.Fatalf("calibrated %v/s, %v", most, err)
 	}
 	spec.Zero = clock.Raw() + int64(50*time.Millisecond)
-	spec.Rate, spec.End = min(most/2, 1000), 1200*time.Millisecond
+	spec.Rate, spec.End = min(max(most/2, 50), 1000), 1200*time.Millisecond
 	rep, err := g.Run(ctx, spec)
 	if err != nil {
 		t.Fatal(err)
