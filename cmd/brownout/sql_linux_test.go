@@ -11,7 +11,10 @@ import (
 
 var (
 	needPostgres = needs.Program("/usr/lib/postgresql/15/bin/postgres")
-	needMariaDB  = needs.ProgramVersion("/usr/sbin/mariadbd", "10.11")
+	needsMariaDB = []needs.Need{
+		needs.ProgramVersion("/usr/sbin/mariadbd", "10.11"),
+		needs.Program("mariadb-install-db"), needs.Program("mariadb"),
+	}
 )
 
 // An sqlRun is a scenario of docs/examples, and the verdict that one of its checks must have.
@@ -47,7 +50,7 @@ func TestExternalSQLTransactions(t *testing.T) {
 	short := []string{"timeline.baseline=2s", "timeline.recovery=3s", "workload.load.rate=100/s", "expect=[]"}
 	for _, r := range []sqlRun{
 		{"postgres", "postgresql/txn", []needs.Need{needPostgres}, short, "snapshot isolation", run.Pass},
-		{"mariadb", "mariadb/txn", []needs.Need{needMariaDB, needs.Program("mariadb-install-db")}, short, "serializable", run.Pass},
+		{"mariadb", "mariadb/txn", needsMariaDB, short, "serializable", run.Pass},
 	} {
 		t.Run(r.name, func(t *testing.T) {
 			t.Parallel()
@@ -67,7 +70,6 @@ func TestExternalSQLGroundTruth(t *testing.T) {
 		asyncCommit            = "target.command=postgres -c listen_addresses=* -c synchronous_commit=off"
 	)
 	postgres := []needs.Need{needPostgres}
-	mariaDB := []needs.Need{needMariaDB}
 	levels := func(asked, judged string) []string {
 		return []string{"workload.isolation=" + asked, "expect=[" + judged + "]"}
 	}
@@ -76,7 +78,7 @@ func TestExternalSQLGroundTruth(t *testing.T) {
 		{"repeatable read", single, postgres, levels("repeatable read", serializable), serializable, run.Violation},
 		{"serializable", single, postgres, levels(serializable, serializable), serializable, run.Pass},
 		{"asynchronous commit", single, postgres, []string{asyncCommit}, "durable", run.Violation},
-		{"InnoDB serializable", innoDB, mariaDB, levels(serializable, snapshot), snapshot, run.Pass},
+		{"InnoDB serializable", innoDB, needsMariaDB, levels(serializable, snapshot), snapshot, run.Pass},
 	} {
 		t.Run(r.name, r.test)
 	}

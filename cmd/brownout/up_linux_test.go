@@ -64,16 +64,19 @@ func TestUpServesRedisClientsUntilDown(t *testing.T) {
 		"during h1 net.delay") || strings.Contains(out, "is not covered by any trace record") {
 		t.Errorf("trace --live: exit %d\n%s%s", code, out, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "trace", "--live", "GET key1", "-o", "json"); code != 0 || !strings.Contains(out, "confirm leadership") || !strings.Contains(stderr, `"value 1"`) {
+	if out, stderr, code := c.brownout(t, "trace", "--live", "GET key1", "-o", "json"); code != 0 ||
+		!strings.Contains(out, "confirm leadership") || !strings.Contains(stderr, `"value 1"`) {
 		t.Errorf("trace --live of a read: exit %d\n%s%s", code, out, stderr)
 	}
-	if _, stderr, code := c.brownout(t, "trace", "--live", "PING"); code != 2 || !strings.Contains(stderr, "CAS key old new") {
+	if _, stderr, code := c.brownout(t, "trace", "--live", "PING"); code != 2 ||
+		!strings.Contains(stderr, "CAS key old new") {
 		t.Errorf("trace --live PING: exit %d %s", code, stderr)
 	}
 	if _, stderr, code := c.brownout(t, "fault", "rm", strings.TrimSpace(id)); code != 0 {
 		t.Errorf("fault rm: exit %d %s", code, stderr)
 	}
-	if out, stderr, code := c.brownout(t, "enter", "n2", "--", "/bin/hostname"); code != 0 || strings.TrimSpace(out) != "n2" {
+	if out, stderr, code := c.brownout(t, "enter", "n2", "--", "/bin/hostname"); code != 0 ||
+		strings.TrimSpace(out) != "n2" {
 		t.Errorf("enter n2: exit %d %q %s", code, out, stderr)
 	}
 	if _, _, code := c.brownout(t, "enter", "n2", "--", "/bin/sh", "-c", "exit 7"); code != 7 {
@@ -135,7 +138,8 @@ func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	c := startCluster(t, "downstream-slow")
-	if out, stderr, code := c.brownout(t, "enter", "cache", "--", "/bin/hostname"); code != 0 || strings.TrimSpace(out) != "cache" {
+	if out, stderr, code := c.brownout(t, "enter", "cache", "--", "/bin/hostname"); code != 0 ||
+		strings.TrimSpace(out) != "cache" {
 		t.Errorf("enter cache: exit %d %q %s", code, out, stderr)
 	}
 	if _, stderr, code := c.brownout(t, "fault", "add", "net.delay", "from=n2", "to=cache", "add=20ms"); code != 0 {
@@ -177,7 +181,8 @@ func TestTheCacheIsAPlaceOfAStandingCluster(t *testing.T) {
 	if err := <-captured; err != nil || strings.HasPrefix(talk.String(), "0 frames") {
 		t.Errorf("pcap n2-cache: %v %s", err, talk.String())
 	}
-	if _, stderr, code := c.brownout(t, "probe", "n2", "cash"); code != 2 || !strings.Contains(stderr, "n1, n2, n3, cache and client") {
+	if _, stderr, code := c.brownout(t, "probe", "n2", "cash"); code != 2 ||
+		!strings.Contains(stderr, "n1, n2, n3, cache and client") {
 		t.Errorf("probe n2 cash: exit %d %s", code, stderr)
 	}
 	if _, stderr, code := c.brownout(t, "down"); code != 0 {
