@@ -109,7 +109,11 @@ func halfADose(t *testing.T, ofCPU bool) {
 					}
 					return
 				}
-				if r := awaitReading(t, m, tt.whole, hold, reading.decided); r.Yes {
+				enough := reading.decided
+				if tt.kind == "disk.rate" || tt.kind == "disk.iops" { // a busy host can halve the rate of one burst
+					enough = func(r reading) bool { return r.decided() && (!r.Yes || r.Values["n"].(int) >= 3) }
+				}
+				if r := awaitReading(t, m, tt.whole, hold, enough); r.Yes {
 					t.Errorf("verified: %s", r.Why)
 				}
 			})

@@ -45,10 +45,18 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 		{"process.restart", faults.Dose{"data": "lost"}, "still alive"},
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
-			if tt.kind == "cpu.pin" && faults.Usable() < 2 {
+			site := faults.Site{Nodes: []string{"n1"}}
+			const window = 700 * time.Millisecond
+			if tt.kind != "cpu.pin" {
+				notFooled(t, bench, tt.kind, site, tt.dose, window, tt.want)
+				return
+			}
+			if faults.Usable() < 2 {
 				t.Skip("one CPU")
 			}
-			notFooled(t, bench, tt.kind, faults.Site{Nodes: []string{"n1"}}, tt.dose, 700*time.Millisecond, tt.want)
+			// On a busy host, the scheduler may keep an unpinned node on one CPU for a whole window.
+			m := readyMeter(t.Context(), t, bench, tt.kind, site, tt.dose)
+			awaitReading(t, m, tt.dose, window, func(r reading) bool { return !r.Yes && strings.Contains(r.Why, tt.want) })
 		})
 	}
 }

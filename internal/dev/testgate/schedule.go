@@ -26,7 +26,10 @@ type stage []call
 
 // clusterPackages each run several clusters at once, and mostly wait. They run one after another, while the other
 // packages keep the CPUs busy.
-var clusterPackages = []string{"brownout/cmd/brownout", "brownout/faults", "brownout/internal/dev/brokenstore"}
+var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
+
+// probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so all of it runs alone.
+const probesPackage = "brownout/faults"
 
 // schedule returns the stages that run each test of a suite once.
 func schedule(packages []testedPackage, s suite) []stage {
@@ -57,13 +60,15 @@ func schedule(packages []testedPackage, s suite) []stage {
 		return []stage{calls(hasExternal, "-p", "3", "-run", external)}
 	}
 	runsClusters := func(p testedPackage) bool { return slices.Contains(clusterPackages, p.path) }
-	isOrdinary := func(p testedPackage) bool { return !runsClusters(p) }
-	hasExclusive := func(p testedPackage) bool { return p.hasExclusive }
+	testsProbes := func(p testedPackage) bool { return p.path == probesPackage }
+	isOrdinary := func(p testedPackage) bool { return !runsClusters(p) && !testsProbes(p) }
+	hasExclusive := func(p testedPackage) bool { return p.hasExclusive && !testsProbes(p) }
 	return []stage{
 		slices.Concat(
 			calls(runsClusters, "-p", "1", "-skip", external+"|"+exclusive),
 			calls(isOrdinary, "-p", strconv.Itoa(ordinaryJobs()), "-skip", external+"|"+exclusive),
 		),
+		calls(testsProbes, "-skip", external),
 		calls(hasExclusive, "-p", "1", "-run", exclusive),
 	}
 }

@@ -10,9 +10,11 @@ import (
 func TestSchedule(t *testing.T) {
 	const (
 		seed, etcd, faults = "brownout/internal/seed", "brownout/internal/target/etcd", "brownout/faults"
+		untested           = "brownout/internal/run/runtest"
+		command            = "brownout/cmd/brownout"
 		special            = "^TestExternal|^TestExclusive"
 	)
-	all, err := listTested([]string{faults, seed, etcd, "brownout/internal/run/runtest"}) // the last has no tests
+	all, err := listTested([]string{faults, seed, etcd, command, untested})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -24,12 +26,13 @@ func TestSchedule(t *testing.T) {
 		want     []stage
 	}{
 		{"exclusive tests run last and alone", all, ownSuite, []stage{
-			{{"-p", "1", "-skip", special, faults}, {"-p", jobs, "-skip", special, seed, etcd}},
-			{{"-p", "1", "-run", "^TestExclusive", faults}},
+			{{"-p", "1", "-skip", special, command}, {"-p", jobs, "-skip", special, seed, etcd}},
+			{{"-skip", "^TestExternal", faults}},
+			{{"-p", "1", "-run", "^TestExclusive", command}},
 		}},
-		{"no call without packages", all[1:2], ownSuite, []stage{{{"-p", jobs, "-skip", special, seed}}, nil}},
-		{"only packages with external tests", all, storesSuite, []stage{{{"-p", "3", "-run", "^TestExternal", etcd}}}},
-		{"the race detector skips sequential packages", all[1:], raceSuite, []stage{
+		{"no call without packages", all[1:2], ownSuite, []stage{{{"-p", jobs, "-skip", special, seed}}, nil, nil}},
+		{"only packages with external tests", all[:3], storesSuite, []stage{{{"-p", "3", "-run", "^TestExternal", etcd}}}},
+		{"the race detector skips sequential packages", all[1:3], raceSuite, []stage{
 			{{"-race", "-short", "-skip", "^TestExternal", etcd}},
 		}},
 	} {
