@@ -244,16 +244,19 @@ func TestACodecIsANodesOwn(t *testing.T) {
 		}
 	}
 	for i := range k.nodes {
+		var m Metrics
 		eventually(t, k.conf[i].ID+" that leads", func() bool {
 			if lead := k.leader(); lead != i { // on a busy host somebody else may be elected right after a transfer
 				var out any
 				k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[i].ID), &out)
 			}
-			return k.nodes[i].s.status().Readable
+			if !k.nodes[i].s.status().Readable {
+				return false
+			}
+			write()
+			k.admin(i, "GET", "/metrics", "", &m)
+			return m.Codec.Encode.Commands >= 20 // fewer if it lost the leadership during the writes
 		})
-		write()
-		var m Metrics
-		k.admin(i, "GET", "/metrics", "", &m)
 		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 || m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
 			t.Errorf("%s's account: %+v", k.conf[i].ID, m.Codec)
 		}

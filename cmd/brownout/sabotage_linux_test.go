@@ -229,10 +229,11 @@ func TestNoWireThatCannotKeepUpPasses(t *testing.T) {
 		why    string        // a regular expression of the reason
 	}{
 		// Lateness matters where it can turn an expectation: here all writes wait for the wire. The reason
-		// names the longest disturbance, which may be one of the host.
+		// names the longest disturbance, which may be one of the host. If the host delays this test, the stop lasts so
+		// long that the probe rejects the fault.
 		{"stopped for 200 ms", "net.delay: {from: leader, to: followers, add: 30ms}", "expect:\n  - p99 during net.delay < 120ms\n", func(p prey) error {
 			return p.stall(func() error { time.Sleep(200 * time.Millisecond); return nil })
-		}, 100 * time.Millisecond, `the link emulator stalled for|; but .*(host|hypervisor|stalled|saturated)`},
+		}, 100 * time.Millisecond, `the link emulator stalled for|p75 .*, expected 30ms|; but .*(host|hypervisor|stalled|saturated)`},
 		{"offered more than its queue has room for", fault, "expect:\n", func(p prey) error {
 			return p.stall(func() error { return p.flood(target, 30_000) })
 		}, 0, `testbed starved: the link emulator was overloaded and dropped \d+ packets`},

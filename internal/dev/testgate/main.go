@@ -9,7 +9,6 @@
 package main
 
 import (
-	"bufio"
 	"cmp"
 	"flag"
 	"fmt"
@@ -17,7 +16,6 @@ import (
 	"os"
 	"os/exec"
 	"slices"
-	"sync"
 	"sync/atomic"
 )
 
@@ -57,46 +55,24 @@ func goCommand(args []string) *exec.Cmd {
 	return cmd
 }
 
-// goTest runs the stages in order, and summarizes the output of all their calls.
-func goTest(out io.Writer, flags []string, stages []stage) (summary, error) {
+// goTest runs go once for each of the calls, in order, and summarizes all their output.
+func goTest(out io.Writer, flags []string, calls []call) (summary, error) {
 	stream, w := io.Pipe()
 	defer stream.Close()
 	var failed atomic.Bool
 	go func() {
 		defer w.Close()
-		for _, calls := range stages {
-			var running sync.WaitGroup
-			for _, args := range calls {
-				running.Go(func() {
-					if runByLines(goCommand(slices.Concat(flags, args)), w) != nil {
-						failed.Store(true)
-					}
-				})
+		for _, args := range calls {
+			cmd := goCommand(slices.Concat(flags, args))
+			cmd.Stdout = w
+			if cmd.Run() != nil {
+				failed.Store(true)
 			}
-			running.Wait()
 		}
 	}()
 	sum, err := summarize(stream, out)
 	sum.broken = sum.broken || failed.Load()
 	return sum, err
-}
-
-// runByLines runs a command, and passes each line of its output to w in one write. The pipe does not interleave
-// writes, so the lines of concurrent commands stay whole.
-func runByLines(cmd *exec.Cmd, w *io.PipeWriter) error {
-	stdout, err := cmd.StdoutPipe()
-	if err != nil {
-		return err
-	}
-	if err := cmd.Start(); err != nil {
-		return err
-	}
-	for lines := bufio.NewReader(stdout); err == nil; {
-		var line []byte
-		line, err = lines.ReadBytes('\n')
-		_, _ = w.Write(line) // fails only after the summary has failed
-	}
-	return cmd.Wait()
 }
 
 // exitCode returns the gate's verdict on a run of tests.

@@ -19,7 +19,7 @@ echo "$1" >>"$0.calls"
 		t.Fatal(err)
 	}
 	t.Setenv("GO", fake)
-	if got := exitCode(goTest(io.Discard, nil, []stage{{{"a"}}, {{"b"}}})); got != exitFailed {
+	if got := exitCode(goTest(io.Discard, nil, []call{{"a"}, {"b"}})); got != exitFailed {
 		t.Errorf("exit code %d, want %d", got, exitFailed)
 	}
 	if calls, err := os.ReadFile(fake + ".calls"); string(calls) != "a\nb\n" {

@@ -21,18 +21,15 @@ const (
 // A call holds the arguments of one `go test`.
 type call []string
 
-// A stage is a set of calls that run at the same time. A stage starts when the previous one has ended.
-type stage []call
-
-// clusterPackages each run several clusters at once, and mostly wait. They run one after another, while the other
-// packages keep the CPUs busy.
+// clusterPackages each run several clusters at once. They run one after another, because their nodes would starve
+// the tests of other packages.
 var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
 
 // probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so all of it runs alone.
 const probesPackage = "brownout/faults"
 
-// schedule returns the stages that run each test of a suite once.
-func schedule(packages []testedPackage, s suite) []stage {
+// schedule returns the calls that run each test of a suite once, in order.
+func schedule(packages []testedPackage, s suite) []call {
 	// Top-level packages have the longest tests, so they start first.
 	packages = slices.SortedStableFunc(slices.Values(packages), func(a, b testedPackage) int {
 		return strings.Count(a.path, "/") - strings.Count(b.path, "/")
@@ -54,25 +51,23 @@ func schedule(packages []testedPackage, s suite) []stage {
 	switch s {
 	case raceSuite:
 		concurrent := func(p testedPackage) bool { return p.concurrent }
-		return []stage{calls(concurrent, "-race", "-short", "-skip", external)}
+		return calls(concurrent, "-race", "-short", "-skip", external)
 	case storesSuite:
 		hasExternal := func(p testedPackage) bool { return p.hasExternal }
-		return []stage{calls(hasExternal, "-p", "3", "-run", external)}
+		return calls(hasExternal, "-p", "3", "-run", external)
 	}
 	runsClusters := func(p testedPackage) bool { return slices.Contains(clusterPackages, p.path) }
 	testsProbes := func(p testedPackage) bool { return p.path == probesPackage }
 	isOrdinary := func(p testedPackage) bool { return !runsClusters(p) && !testsProbes(p) }
 	hasExclusive := func(p testedPackage) bool { return p.hasExclusive && !testsProbes(p) }
-	return []stage{
-		slices.Concat(
-			calls(runsClusters, "-p", "1", "-skip", external+"|"+exclusive),
-			calls(isOrdinary, "-p", strconv.Itoa(ordinaryJobs()), "-skip", external+"|"+exclusive),
-		),
+	return slices.Concat(
+		calls(isOrdinary, "-p", strconv.Itoa(ordinaryJobs()), "-skip", external+"|"+exclusive),
+		calls(runsClusters, "-p", "1", "-skip", external+"|"+exclusive),
 		calls(testsProbes, "-skip", external),
 		calls(hasExclusive, "-p", "1", "-run", exclusive),
-	}
+	)
 }
 
 // ordinaryJobs is the number of ordinary packages that run at once. Many of their tests wait, so it exceeds the
-// CPUs of a small host. On a large host, it leaves half of them to the cluster packages.
+// CPUs of a small host.
 func ordinaryJobs() int { return max(3, runtime.GOMAXPROCS(0)/2) }

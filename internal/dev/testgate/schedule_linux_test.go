@@ -23,17 +23,18 @@ func TestSchedule(t *testing.T) {
 		name     string
 		packages []testedPackage
 		suite    suite
-		want     []stage
+		want     []call
 	}{
-		{"exclusive tests run last and alone", all, ownSuite, []stage{
-			{{"-p", "1", "-skip", special, command}, {"-p", jobs, "-skip", special, seed, etcd}},
-			{{"-skip", "^TestExternal", faults}},
-			{{"-p", "1", "-run", "^TestExclusive", command}},
+		{"exclusive tests run last and alone", all, ownSuite, []call{
+			{"-p", jobs, "-skip", special, seed, etcd},
+			{"-p", "1", "-skip", special, command},
+			{"-skip", "^TestExternal", faults},
+			{"-p", "1", "-run", "^TestExclusive", command},
 		}},
-		{"no call without packages", all[1:2], ownSuite, []stage{{{"-p", jobs, "-skip", special, seed}}, nil, nil}},
-		{"only packages with external tests", all[:3], storesSuite, []stage{{{"-p", "3", "-run", "^TestExternal", etcd}}}},
-		{"the race detector skips sequential packages", all[1:3], raceSuite, []stage{
-			{{"-race", "-short", "-skip", "^TestExternal", etcd}},
+		{"no call without packages", all[1:2], ownSuite, []call{{"-p", jobs, "-skip", special, seed}}},
+		{"only packages with external tests", all[:3], storesSuite, []call{{"-p", "3", "-run", "^TestExternal", etcd}}},
+		{"the race detector skips sequential packages", all[1:3], raceSuite, []call{
+			{"-race", "-short", "-skip", "^TestExternal", etcd},
 		}},
 	} {
 		if diff := cmp.Diff(tt.want, schedule(tt.packages, tt.suite)); diff != "" {
