@@ -1,6 +1,8 @@
 package liveness
 
 import (
+	"fmt"
+	"os"
 	"os/exec"
 	"syscall"
 	"testing"
@@ -21,6 +23,7 @@ func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 		pids = append(pids, cmd.Process.Pid)
 	}
 	idle, busy := pids[0], pids[1]
+	awaitSleep(t, idle)
 	w := &threadWatch{list: func() ([]int, error) { return pids, nil }}
 	for _, step := range []struct {
 		name   string
@@ -52,6 +55,21 @@ func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 			if w.runs() != step.runs {
 				t.Fatalf("%s: runs changed to %t", step.name, !step.runs)
 			}
+		}
+	}
+}
+
+// awaitSleep waits until a process is inside the program sleep. While it loads that program it may wait for the disk,
+// which looks like a frozen thread.
+func awaitSleep(t *testing.T, pid int) {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
+		name, _ := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
+		if string(name) == "sleep\n" && stateOf(pid, pid) == asleep {
+			return
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("process %d did not start to sleep", pid)
 		}
 	}
 }
