@@ -37,7 +37,7 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 		dose faults.Dose
 		want string // part of the reason
 	}{
-		{"cpu.pin", faults.Dose{"cpus": "0"}, "ran on CPU 1 in"},
+		{"cpu.pin", faults.Dose{"cpus": "0"}, "n1 may run on CPUs"},
 		{"memory.limit", faults.Dose{"limit_bytes": int64(64 << 20)}, "tolerance"},
 		{"memory.oom", faults.Dose{}, "still alive"},
 		{"memory.stall", faults.Dose{"length_ns": 200 * ms}, "tolerance"},
@@ -46,17 +46,10 @@ func TestSystemMetersSeeThroughFaultsThatDoNothing(t *testing.T) {
 	} {
 		t.Run(tt.kind, func(t *testing.T) {
 			site := faults.Site{Nodes: []string{"n1"}}
-			const window = 700 * time.Millisecond
-			if tt.kind != "cpu.pin" {
-				notFooled(t, bench, tt.kind, site, tt.dose, window, tt.want)
-				return
-			}
-			if faults.Usable() < 2 {
+			if tt.kind == "cpu.pin" && faults.Usable() < 2 {
 				t.Skip("one CPU")
 			}
-			// On a busy host, the scheduler may keep an unpinned node on one CPU for a whole window.
-			m := readyMeter(t.Context(), t, bench, tt.kind, site, tt.dose)
-			awaitReading(t, m, tt.dose, window, func(r reading) bool { return !r.Yes && strings.Contains(r.Why, tt.want) })
+			notFooled(t, bench, tt.kind, site, tt.dose, 700*time.Millisecond, tt.want)
 		})
 	}
 }

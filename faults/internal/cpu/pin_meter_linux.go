@@ -167,6 +167,10 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 			bad = append(bad, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
 				l.percent, len(want)))
 		}
+		// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
+		if why := m.unpinned(node, want); why != "" {
+			bad = append(bad, why)
+		}
 		if len(l.spinner) == 0 {
 			bad = append(bad, node.Name()+": the probe's threads never ran")
 		}
@@ -212,9 +216,18 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 		return why
 	}
 	for _, n := range m.nodes {
-		if list := tenant.StrayCPUs(n, want); list != "" && m.b.pins.Alone(n.Name()) {
-			return fmt.Sprintf("%s may run on CPUs %s", n.Name(), list)
+		if why := m.unpinned(n, want); why != "" {
+			return why
 		}
+	}
+	return ""
+}
+
+// unpinned returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other pin
+// explains that.
+func (m *pinMeter) unpinned(n *cluster.Node, want []int) string {
+	if list := tenant.StrayCPUs(n, want); list != "" && m.b.pins.Alone(n.Name()) {
+		return fmt.Sprintf("%s may run on CPUs %s", n.Name(), list)
 	}
 	return ""
 }
