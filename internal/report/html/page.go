@@ -17,6 +17,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 
 	"brownout/internal/escape"
 	"brownout/internal/report/text"
@@ -93,7 +94,7 @@ func render(v *view, charts Charts) ([]byte, error) {
 	v.Policy = fmt.Sprintf("default-src 'none'; base-uri 'none'; form-action 'none'; style-src %s; script-src %s %s", hash(style), hash(library), hash(program))
 	for budget := logBudget / 2; ; budget /= 2 {
 		var b bytes.Buffer
-		if err := page.Execute(&b, v); err != nil {
+		if err := pageTemplate().Execute(&b, v); err != nil {
 			return nil, fmt.Errorf("render %s: %w", File, err)
 		}
 		out := escape.Visible(b.String()) // the template escapes markup, but not control characters
@@ -109,8 +110,11 @@ func render(v *view, charts Charts) ([]byte, error) {
 // maxSize is the size in bytes above which a page gives up log lines.
 const maxSize = 950_000
 
-var page = template.Must(
-	template.Must(template.New("page.html").Funcs(funcs).Parse(text.DiagramTemplates)).ParseFS(web, "web/page.html"))
+// pageTemplate is parsed at its first use, because every helper process of a run would otherwise pay for that.
+var pageTemplate = sync.OnceValue(func() *template.Template {
+	diagrams := template.Must(template.New("page.html").Funcs(funcs).Parse(text.DiagramTemplates))
+	return template.Must(diagrams.ParseFS(web, "web/page.html"))
+})
 
 // embedded returns an embedded file, which is always there.
 func embedded(name string) string {
