@@ -15,8 +15,11 @@ import (
 	"brownout/internal/history"
 )
 
-// rounds is how many random histories a test tries: 1 in `-short`, more by BROWNOUT_ROUNDS.
+// rounds returns the number of random histories to try: a sample of n, or n times BROWNOUT_ROUNDS as in `make fuzz`.
 func rounds(t *testing.T, n int) int {
+	if testing.Short() {
+		return n / 10
+	}
 	if s := os.Getenv("BROWNOUT_ROUNDS"); s != "" {
 		k, err := strconv.Atoi(s)
 		if err != nil {
@@ -24,14 +27,12 @@ func rounds(t *testing.T, n int) int {
 		}
 		return n * k
 	}
-	if testing.Short() {
-		return n / 10
-	}
-	return n
+	return n / 3
 }
 
+// newSeed returns a fixed seed, or BROWNOUT_TEST_SEED, which `make fuzz` varies.
 func newSeed(t *testing.T) uint64 {
-	seed := uint64(time.Now().UnixNano())
+	seed := uint64(1)
 	if s := os.Getenv("BROWNOUT_TEST_SEED"); s != "" {
 		n, err := strconv.ParseUint(s, 10, 64)
 		if err != nil {

@@ -237,7 +237,7 @@ func failsWith(t *testing.T, binary string, m mutant, args ...string) bool {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, append(args, "-test.failfast")...)
-	cmd.Env = append(os.Environ(), "BROWNOUT_MUTANT="+strconv.Itoa(m.id), "BROWNOUT_TEST_SEED=1")
+	cmd.Env = append(os.Environ(), "BROWNOUT_MUTANT="+strconv.Itoa(m.id), "BROWNOUT_ROUNDS=1")
 	out, err := cmd.CombinedOutput()
 	if _, failed := errors.AsType[*exec.ExitError](err); err != nil && !failed && ctx.Err() == nil {
 		t.Errorf("run %v: %v", m, err)
