@@ -54,21 +54,29 @@ var diskDoses = []struct {
 
 func TestDiskProvidersConform(t *testing.T) {
 	t.Parallel()
-	c := up(t, 3)
-	bench := faults.NewBench(faults.Bed{Cluster: c})
-	for _, d := range diskDoses {
-		t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
-			provider := "fuse"
-			if d.kind == "disk.contend" {
-				provider = "tenant"
+	const dosesPerCluster = 8 // the clusters run in parallel
+	for doses := range slices.Chunk(diskDoses, dosesPerCluster) {
+		t.Run("cluster", func(t *testing.T) {
+			t.Parallel()
+			bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+			for _, d := range doses {
+				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) { conformDisk(t, bench, d.kind, d.dose, d.changed) })
 			}
-			faultstest.Conform(t, faultstest.Subject{
-				Provider: bench.Source(d.kind, provider), Site: faults.Site{Nodes: []string{"n3"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
-				Dose: d.dose, Changed: d.changed, Hold: time.Second, Residue: func() string { return "" },
-				Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) { return bench.Meter(d.kind, site, dose) },
-			})
 		})
 	}
+}
+
+func conformDisk(t *testing.T, bench faults.Bench, kind string, dose, changed faults.Dose) {
+	provider := "fuse"
+	if kind == "disk.contend" {
+		provider = "tenant"
+	}
+	faultstest.Conform(t, faultstest.Subject{
+		Provider: bench.Source(kind, provider),
+		Site:     faults.Site{Nodes: []string{"n1"}}, Nowhere: faults.Site{Nodes: []string{"n9"}},
+		Dose: dose, Changed: changed, Hold: time.Second, Residue: func() string { return "" },
+		Meter: func(site faults.Site, dose faults.Dose) (faults.Meter, error) { return bench.Meter(kind, site, dose) },
+	})
 }
 
 // TestTrapsConform: faults at the targets' own calls, on their plain disk.

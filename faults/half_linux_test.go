@@ -10,18 +10,24 @@ import (
 	"brownout/faults"
 )
 
-// TestHalfADoseIsNotTheWhole: each mechanism gives half of what was asked for, and
-// then all of it without an end. No meter may be content with the half, nor take the
-// place for healed while the whole is in force there.
+// Each mechanism injects half of the requested intensity, and then all of it without healing. No meter may verify the
+// half, or report a heal while the fault is active.
 func TestHalfADoseIsNotTheWhole(t *testing.T) {
 	t.Parallel()
-	halfADose(t, false)
+	for _, families := range [][]string{{"disk", "clock"}, {"process", "gc", "lock", "codec"}} {
+		t.Run(strings.Join(families, " "), func(t *testing.T) {
+			t.Parallel()
+			injectHalfIntensity(t, families...)
+		})
+	}
 }
 
-// TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified is apart, since others would take part in what it measures.
-func TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified(t *testing.T) { halfADose(t, true) }
+// These meters measure CPU time, which other tests would distort.
+func TestExclusiveHalfIntensityOfCPUFaultsIsNotVerified(t *testing.T) {
+	injectHalfIntensity(t, "cpu", "memory", "neighbour")
+}
 
-func halfADose(t *testing.T, ofCPU bool) {
+func injectHalfIntensity(t *testing.T, families ...string) {
 	c := up(t, 3)
 	bench := faults.NewBench(faults.Bed{Cluster: c})
 	n1, _ := c.Node("n1")
@@ -56,7 +62,7 @@ func halfADose(t *testing.T, ofCPU bool) {
 		{"codec.switch", "agent", faults.Dose{"bloat_bytes": int64(2 << 10)}, faults.Dose{"bloat_bytes": int64(1 << 10)}},
 		{"neighbour.noisy", "cgroup2 cgroup1", faults.Dose{"cpu": 60.0}, faults.Dose{"cpu": 30.0}},
 	} {
-		if family, _, _ := strings.Cut(tt.kind, "."); ofCPU != slices.Contains([]string{"cpu", "memory", "neighbour"}, family) {
+		if family, _, _ := strings.Cut(tt.kind, "."); !slices.Contains(families, family) {
 			continue
 		}
 		for _, place := range []struct {

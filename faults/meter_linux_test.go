@@ -60,7 +60,7 @@ func TestAWrongMechanismIsSeen(t *testing.T) {
 	}{
 		{"a frozen process", "process.pause", "freezer2", "gc.pause", pause, "no GC pause"},
 		{"a stopped world", "gc.pause", "agent", "process.pause", pause, "no full stop"},
-		{"a slow network", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 20 * ms}, "mean hold time"},
+		{"a slow network", "net.delay", "wire", "lock.hold", faults.Dose{"add_ns": 60 * ms}, "mean hold time"},
 		{
 			"too short a downtime", "process.restart", "signal", "process.kill",
 			faults.Dose{"down_ns": 100 * ms, "restart_ns": 5000 * ms},

@@ -17,7 +17,7 @@ func TestActionsAreVerifiedAndChecksFollowTheMembers(t *testing.T) {
 	dir, file := writeScenario(t, `version: 1
 name: actions
 target: {kind: kvserver, nodes: 3}
-workload: {keys: {count: 30}, load: {rate: 200/s}, endpoints: any}
+workload: {keys: {count: 30}, load: {rate: 100/s}, endpoints: any}
 timeline:
   baseline: 300ms
   actions:

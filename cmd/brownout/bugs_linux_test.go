@@ -68,14 +68,14 @@ func seen(res run.Result) (out []string) {
 
 // TestPlantedBugs finds every bug, and nothing in the same scenario without it.
 // BROWNOUT_BUGS=N seeks all bugs once, and runs without each N times, which must
-// pass; without it, the fastest few are sought once.
+// pass; without it, the fastest is sought once.
 func TestPlantedBugs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	clean, _ := strconv.Atoi(os.Getenv("BROWNOUT_BUGS"))
 	bugs := plantedBugs
 	if clean == 0 {
 		t.Parallel()
-		bugs = bugs[:2]
+		bugs = bugs[:1]
 	}
 	table := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
 	fmt.Fprintln(table, "BUG\tSCENARIO\tCAUGHT\tAS\tSEEN AFTER\tRUN TOOK\tCLEAN WITHOUT IT")

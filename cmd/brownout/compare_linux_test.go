@@ -16,7 +16,8 @@ func TestComparedTargetsTakeTurns(t *testing.T) {
 	needs.Host(t, needs.Root)
 	before := hostFootprint(t)
 	dir := t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "compare", "--pairs", "2", "--out", "c", "--set", "timeline.baseline=2s", "--b", "network.delay=20ms", "-o", "json")
+	stdout, stderr, code := brownoutIn(t, dir, "compare", "--pairs", "2", "--out", "c", "-o", "json",
+		"--set", "timeline.baseline=2s", "--set", "workload.load.rate=200/s", "--b", "network.delay=20ms")
 	var e compare.Experiment
 	if err := json.Unmarshal([]byte(stdout), &e); err != nil {
 		t.Fatalf("stdout is no comparison: %v\n%s\n%s", err, stdout, stderr)

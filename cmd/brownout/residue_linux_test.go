@@ -153,7 +153,7 @@ workload:
   keys: {count: 20}
   value: 64B
   mix: {get: 50%, put: 50%}
-  load: {rate: 200/s, clients: 8}
+  load: {rate: 100/s, clients: 8}
   timeout: 1s
 timeline:
   warmup: 200ms
@@ -219,7 +219,7 @@ workload:
   keys: {count: 20}
   value: 64B
   mix: {get: 50%, put: 50%}
-  load: {rate: 200/s, clients: 8}
+  load: {rate: 100/s, clients: 8}
   timeout: 500ms
 timeline:
   warmup: 200ms

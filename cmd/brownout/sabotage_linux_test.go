@@ -66,16 +66,14 @@ var (
 // TestNoFaultThatIsUndonePasses: somebody on this host undoes a fault in the
 // middle of its time, in one run for each family. No such run may pass, and
 // each must say which fault it was, and that it is the fault that is in doubt.
-// Each run takes 8 s, so four cases stand for all; `make bugs` tries all.
+// Each run takes 8 s, so two cases stand for all; `make bugs` tries all.
 func TestNoFaultThatIsUndonePasses(t *testing.T) {
 	sampled := os.Getenv("BROWNOUT_BUGS") == ""
 	if sampled { // the sampled cases barely use the CPUs
 		t.Parallel()
 	}
 	needs.Host(t, needs.Root)
-	stand := []string{
-		"network: no filters", "cpu: no quota", "disk: not slow", "server: lock let go",
-	}
+	stand := []string{"network: no filters", "cpu: no quota"}
 	for _, tt := range []struct {
 		name  string
 		fault string

@@ -19,7 +19,7 @@ workload:
   keys: {count: 60}
   value: 64B
   mix: {get: 50%, put: 40%, cas: 5%, append: 5%}
-  load: {rate: 300/s, clients: 16}
+  load: {rate: 120/s, clients: 16}
   timeout: 1s
 timeline:
   warmup: 500ms

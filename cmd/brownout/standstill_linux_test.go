@@ -22,7 +22,7 @@ target: {kind: kvserver, nodes: 3}
 workload:
   keys: {count: 30}
   value: 64B
-  load: {rate: 300/s, clients: 16}
+  load: {rate: 120/s, clients: 16}
   timeout: 1s
 timeline:
   warmup: 200ms

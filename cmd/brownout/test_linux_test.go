@@ -24,7 +24,7 @@ func TestTestHasOneResultForAll(t *testing.T) {
 	for name, least := range map[string]string{"held": "1us", "missed": "10s"} {
 		text := fmt.Sprintf(`version: 1
 name: %s
-workload: {keys: {count: 30}, load: {rate: 200/s}}
+workload: {keys: {count: 30}, load: {rate: 100/s}}
 timeline: {warmup: 500ms, baseline: 1s, recovery: 500ms}
 expect:
   - linearizable

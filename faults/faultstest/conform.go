@@ -105,7 +105,7 @@ func awaitVerified(ctx context.Context, t *testing.T, s Subject, m faults.Meter,
 	t.Helper()
 	ctx, stop := context.WithTimeout(ctx, 8*s.Hold+verifyWithin)
 	defer stop()
-	for window := max(s.Hold, time.Millisecond); ; window *= 2 {
+	for window := max(s.Hold/2, time.Millisecond); ; window *= 2 {
 		look, cancel := context.WithTimeout(ctx, window)
 		r, answer, err := m.Measure(look, d)
 		t.Logf("%-9s %v\n  %s", what, r.Values, answer.Why)

@@ -50,7 +50,7 @@ func TestBrokenStores(t *testing.T) {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	// A run mostly waits, so more fit on a host than t.Parallel would start.
-	slots := make(chan struct{}, 5)
+	slots := make(chan struct{}, 7)
 	var runs sync.WaitGroup
 	defer runs.Wait()
 	for workload, list := range variants {
@@ -87,7 +87,9 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 	for _, set := range v.set {
 		args = append(args, "--set", set)
 	}
-	printed, exit := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...).CombinedOutput()
+	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...)
+	cmd.Dir = dir // brownout links each run from runs/ in its working directory
+	printed, exit := cmd.CombinedOutput()
 	read := func(name string) []byte {
 		data, err := os.ReadFile(filepath.Join(out, name))
 		if err != nil {

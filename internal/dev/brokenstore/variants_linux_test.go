@@ -55,7 +55,7 @@ var variants = map[string][]variant{
 		{switches: "skips-one", fault: delay, verdict: "violation", reason: "missing event"},
 		{switches: "drops-deletes", fault: delay, verdict: "violation", reason: "missing event"}, // like etcd-18089
 		{switches: "resume-skips", fault: delay, verdict: "violation", reason: "missing event"},
-		{switches: "late-replies drops-timed-out", fault: delay, verdict: "violation", reason: "missing", gate: true},
+		{switches: "late-replies drops-timed-out", fault: delay, verdict: "violation", reason: "missing"},
 		{switches: "delivers-twice", fault: delay, verdict: "violation", reason: "duplicate event"},
 		{switches: "reorders", fault: delay, verdict: "violation", reason: "out of order"},
 		{switches: "early-progress", fault: delay, verdict: "violation", reason: "early progress"}, // like etcd-15220
@@ -70,7 +70,7 @@ var variants = map[string][]variant{
 		{switches: "expires-early", fault: delay, verdict: "violation", reason: "ended early|two holders"},
 		{switches: "drops-renewals", fault: delay, verdict: "violation", reason: "ended early|two holders"},
 		{switches: "racy-acquire", fault: delay, verdict: "violation", reason: "ended early|two holders"},
-		{switches: "anyone-releases", fault: delay, verdict: "violation", reason: "early|two holders", gate: true},
+		{switches: "anyone-releases", fault: delay, verdict: "violation", reason: "early|two holders"},
 		{switches: "anyone-renews", fault: delay, verdict: "violation", reason: "early|two holders|came back"},
 		{switches: "forgets-all", fault: kill, verdict: "violation", reason: "ended early|two holders|token"},
 		{switches: "forgets-tokens", fault: kill, verdict: "violation", reason: "token"},
@@ -138,7 +138,7 @@ var variants = map[string][]variant{
 
 		{fault: powerLoss, verdict: "pass"},
 		{switches: "slow-restart", fault: kill, verdict: "pass"},
-		{switches: "lags small-batches", fault: delay, verdict: "pass", gate: true},
+		{switches: "lags small-batches", fault: delay, verdict: "pass"},
 		{switches: "late-replies sheds-load", fault: kill, verdict: "pass"},
 	},
 }

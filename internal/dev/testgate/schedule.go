@@ -21,8 +21,8 @@ const (
 // A call holds the arguments of one `go test`.
 type call []string
 
-// clusterPackages each run several clusters at once. They run one after another, because their nodes would starve
-// the tests of other packages.
+// clusterPackages each run several clusters at once. They run apart from the others, whose tests their nodes would
+// starve. The suite of broken stores fits into the time in which cmd/brownout runs its sequential tests.
 var clusterPackages = []string{"brownout/cmd/brownout", "brownout/internal/dev/brokenstore"}
 
 // probesPackage tests the probes that verify faults. Saturated CPUs distort what they measure, so all of it runs alone.
@@ -62,7 +62,7 @@ func schedule(packages []testedPackage, s suite) []call {
 	hasExclusive := func(p testedPackage) bool { return p.hasExclusive && !testsProbes(p) }
 	return slices.Concat(
 		calls(isOrdinary, "-p", strconv.Itoa(ordinaryJobs()), "-skip", external+"|"+exclusive),
-		calls(runsClusters, "-p", "1", "-skip", external+"|"+exclusive),
+		calls(runsClusters, "-p", "2", "-skip", external+"|"+exclusive),
 		calls(testsProbes, "-skip", external),
 		calls(hasExclusive, "-p", "1", "-run", exclusive),
 	)

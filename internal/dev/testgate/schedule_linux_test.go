@@ -27,7 +27,7 @@ func TestSchedule(t *testing.T) {
 	}{
 		{"exclusive tests run last and alone", all, ownSuite, []call{
 			{"-p", jobs, "-skip", special, seed, etcd},
-			{"-p", "1", "-skip", special, command},
+			{"-p", "2", "-skip", special, command},
 			{"-skip", "^TestExternal", faults},
 			{"-p", "1", "-run", "^TestExclusive", command},
 		}},
