@@ -151,7 +151,7 @@ func TestReadModes(t *testing.T) {
 			}
 			follower := k.dial((lead + 1) % 3)
 			if mode == "lease" {
-				follower.must(movedReply("k", k.conf[lead].Client), "GET", "k")
+				follower.mustRedirect("k", k.conf[lead].Client)
 				return
 			}
 			eventually(t, "local read on a follower", func() bool { return follower.do("GET", "k") == `"w"` })

@@ -31,7 +31,7 @@ func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 	}
 	heir := k.leader(old)
 	k.dial(heir).must("OK", "SET", "k", "new")
-	c.must(movedReply("k", k.conf[heir].Client), "GET", "k") // no lease read
+	c.mustRedirect("k", k.conf[heir].Client) // no lease read
 	if st, d := k.nodes[old].s.status(), k.nodes[old].s.defences(); st.Role != "follower" || d.StepDowns != 1 {
 		t.Errorf("the old leader is a %s with %+v", st.Role, d)
 	}

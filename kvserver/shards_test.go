@@ -20,6 +20,19 @@ func movedReply(key, addr string) string {
 	return fmt.Sprintf("(error) MOVED %d %s", slots.Of(key), addr)
 }
 
+// mustRedirect requires that the node redirects a read of key to addr. The node may need time to learn of that leader,
+// since a quorum can elect one without it, but it must not serve the read meanwhile.
+func (c *testClient) mustRedirect(key, addr string) {
+	c.tb.Helper()
+	eventually(c.tb, "a redirect to "+addr, func() bool {
+		got := c.do("GET", key)
+		if !isError(got, "UNAVAIL", "MOVED") {
+			c.tb.Fatalf("GET %s = %s, want a redirect to %s", key, got, addr)
+		}
+		return got == movedReply(key, addr)
+	})
+}
+
 // startSharded starts nodes with several shards, each led by the node it prefers.
 func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testCluster {
 	t.Helper()
@@ -92,6 +105,7 @@ func TestShards(t *testing.T) {
 			for node, c := range clients {
 				want := "OK"
 				if node != lead {
+					c.mustRedirect(key, k.conf[lead].Client)
 					want = movedReply(key, k.conf[lead].Client)
 				}
 				c.must(want, "SET", key, "v"+key)

@@ -19,7 +19,7 @@ func TestThreeNodes(t *testing.T) {
 
 			other := k.dial((lead + 1) % 3)
 			moved := movedReply("k42", k.conf[lead].Client)
-			other.must(moved, "GET", "k42")
+			other.mustRedirect("k42", k.conf[lead].Client)
 			other.must(moved, "SET", "k42", "x")
 			other.must("OK", "READONLY")
 			eventually(t, "follower that caught up", func() bool { return other.do("GET", "k99") == `"v99"` })
