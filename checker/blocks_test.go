@@ -122,7 +122,7 @@ func TestBlocksAgreeWithPorcupine(t *testing.T) {
 			t.Logf("%d histories: %d keys not for blocks, %d illegal, of these %d with a core of at most 5 operations", n, unfit, illegal, small)
 		})
 	}
-	if judged < 10_000 && !testing.Short() {
+	if judged < min(rounds(t, 10_000), 10_000) && !testing.Short() {
 		t.Errorf("only %d keys were judged by blocks", judged)
 	}
 }

@@ -60,7 +60,7 @@ func TestMain(m *testing.M) {
 		}
 	}
 	// Tests that run side by side mostly wait, each with a cluster of its own.
-	if err := flag.Set("test.parallel", "9"); err != nil {
+	if err := flag.Set("test.parallel", "10"); err != nil {
 		panic(err)
 	}
 	os.Exit(m.Run())

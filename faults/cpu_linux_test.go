@@ -178,7 +178,7 @@ func cpuVersion(t *testing.T) string {
 // while the CPU time of another fault, wrongly added or subtracted, would double or cancel it.
 func wantTaken(t *testing.T, m faults.Meter, dose faults.Dose, percent float64) {
 	t.Helper()
-	r := awaitReading(t, m, dose, 2*time.Second, reading.decided)
+	r := awaitReading(t, m, dose, time.Second, reading.decided)
 	if got, _ := r.Values["percent"].(float64); got < percent/4 || got > percent+15 {
 		t.Errorf("%.1f %% taken, requested %v %%: %s", got, percent, r.Why)
 	}
@@ -338,7 +338,7 @@ func TestExclusiveBurnersDoNotStarveKernelThreads(t *testing.T) {
 		}
 		return n
 	}
-	const long = 2 * time.Second
+	const long = time.Second
 	before := syncs(long)
 	fault, err := bench.Source("cpu.contend", cpuVersion(t)).Inject(t.Context(), faults.Site{Nodes: []string{"n1"}}, dose)
 	if err != nil {

@@ -105,7 +105,6 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 		{"net.reset", "sock_diag", faults.Dose{"idle_ns": 700 * ms, "port": "6379"}, "survived"},
 		{"net.halfopen", "ebpf", faults.Dose{"new": "drop", "port": "6379"}, "still delivered"},
 		{"net.reset", "sock_diag", faults.Dose{"every_ns": 100 * ms, "port": "6379"}, "not reset"},
-		{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"},
 		{"net.rate", "wire", faults.Dose{"limit_bits_per_s": int64(1e6), "port": "6379"}, "tolerance"},
 		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400)}, "arrived"},
 		{"net.mtu", "ebpf", faults.Dose{"size_bytes": int64(1400), "icmp": true}, "arrived"},
@@ -118,6 +117,17 @@ func TestFilteredFaultsAreVerifiedOnlyIfInjected(t *testing.T) {
 			verifyTogether(t, bench, site, f)
 		})
 	}
+}
+
+// A step of the trace during which the host was busy is measured wrong for good, so no other test runs meanwhile.
+func TestExclusiveBandwidthTraceIsVerifiedOnlyIfInjected(t *testing.T) {
+	bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
+	site := faults.Site{Links: []faults.Link{{From: cluster.ClientName, To: "n1"}}}
+	f := filtered{"net.rate", "wire", faults.Dose{"trace": "0s 2Mbit/s, 400ms 0bit/s"}, "beyond the tolerance"}
+	t.Run("not injected", func(t *testing.T) {
+		notFooled(t, bench, f.kind, site, f.dose, 400*time.Millisecond, f.without)
+	})
+	verifyTogether(t, bench, site, f)
 }
 
 func TestAFilterMustSelectTheRightTraffic(t *testing.T) {

@@ -70,4 +70,4 @@ func schedule(packages []testedPackage, s suite) []call {
 
 // ordinaryJobs is the number of ordinary packages that run at once. Many of their tests wait, so it exceeds the
 // CPUs of a small host.
-func ordinaryJobs() int { return max(3, runtime.GOMAXPROCS(0)/2) }
+func ordinaryJobs() int { return max(4, runtime.GOMAXPROCS(0)/2) }
