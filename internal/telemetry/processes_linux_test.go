@@ -5,6 +5,9 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"slices"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 
@@ -54,15 +57,7 @@ func TestWhatThreadsWaitFor(t *testing.T) {
 			tt.wait()
 		}()
 		id := <-tid
-		for asleep := false; !asleep; {
-			states, err := proc.Tasks(os.Getpid())
-			if err != nil {
-				t.Fatal(err)
-			}
-			for _, s := range states {
-				asleep = asleep || s.TID == id && s.State == 'S'
-			}
-		}
+		awaitSystemCall(t, id, unix.SYS_READ, unix.SYS_PPOLL)
 		p := newProcesses(nil, thisProcess, nil)
 		p.pids = []int{os.Getpid()}
 		if err := p.listThreads(); err != nil {
@@ -181,4 +176,21 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 	if n := len(p.threads); n < lookAtMost+20 || seen != lookAtMost || callsAreTold() && p.census[run.ThreadsInFutex] < float64(n)*0.8 {
 		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, lookAtMost, p.census)
 	}
+}
+
+// awaitSystemCall waits until a thread of this process sleeps in one of some calls. Before that, Go's scheduler may
+// have put it to sleep on a futex.
+func awaitSystemCall(t *testing.T, tid int, calls ...int) {
+	t.Helper()
+	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {
+		text, err := os.ReadFile(fmt.Sprintf("/proc/self/task/%d/syscall", tid))
+		if err != nil {
+			t.Fatal(err)
+		}
+		number, _, _ := strings.Cut(string(text), " ")
+		if n, err := strconv.Atoi(number); err == nil && slices.Contains(calls, n) {
+			return
+		}
+	}
+	t.Fatalf("thread %d is in none of the system calls %v", tid, calls)
 }
