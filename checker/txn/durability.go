@@ -2,19 +2,55 @@ package txn
 
 import (
 	"fmt"
+	"slices"
 
 	"brownout/checker"
 )
 
-// losses compares the appends of committed transactions with the final reads.
+// losses compares the appends of committed transactions with the final reads. A transaction of unknown outcome counts
+// as committed once a read has returned one of its appends.
 type losses struct {
-	fates  []fate // by transaction
-	unread int    // keys
+	fates  []fate             // by transaction
+	seen   map[int32]sighting // by transaction of unknown outcome
+	unread int                // keys
 
 	// The loss that showed first.
 	key         *key
 	write, read access
 	at          int64
+}
+
+// A sighting is a read that returned an append.
+type sighting struct {
+	key         *key
+	write, read access
+}
+
+// noteSightings finds the transactions of unknown outcome whose appends to a key were read. At read uncommitted,
+// an ordinary read may return an append that is rolled back later, so only final reads count there.
+func (a *analysis) noteSightings(k *key) {
+	dirty := !slices.ContainsFunc(a.opt.Levels, func(l Level) bool { return l != ReadUncommitted })
+	for _, read := range k.accesses {
+		if read.write || !dirty || !a.txns[read.txn].final {
+			continue
+		}
+		for v := range k.backwards(read.version) {
+			a.noteSighting(k, v, read)
+		}
+	}
+	for at := 1; at < len(k.versions) && !dirty; at++ {
+		a.noteSighting(k, &k.versions[at], k.accesses[k.versions[at].reader])
+	}
+}
+
+func (a *analysis) noteSighting(k *key, v *version, read access) {
+	if v.write == none {
+		return
+	}
+	write := k.accesses[v.write]
+	if t := &a.txns[write.txn]; !t.ok && !t.failed {
+		a.losses.seen[write.txn] = sighting{k, write, read}
+	}
 }
 
 // A fate is the worst that happened to one of a commit's appends.
@@ -29,9 +65,6 @@ const (
 // checkFinalReads looks for the committed appends to a key. Of several final reads, one that has the value is enough.
 func (a *analysis) checkFinalReads(k *key) {
 	l := &a.losses
-	if l.fates == nil {
-		l.fates = make([]fate, len(a.txns))
-	}
 	found := a.zeros(len(k.accesses))
 	var final *access
 	for i, s := range k.accesses {
@@ -49,7 +82,7 @@ func (a *analysis) checkFinalReads(k *key) {
 	}
 	var worst fate
 	for i, w := range k.accesses {
-		if !w.write || !a.txns[w.txn].ok {
+		if _, seen := l.seen[w.txn]; !w.write || (!a.txns[w.txn].ok && !seen) {
 			continue
 		}
 		f := lost
@@ -97,22 +130,50 @@ func (a *analysis) durability() checker.Finding {
 	all := n[kept] + n[notReadBack] + n[lost]
 	f := checker.Finding{
 		Name: checker.Durable, Main: true, Verdict: checker.OK,
-		Why:      fmt.Sprintf("%d acknowledged commits kept", n[kept]),
+		Why:      fmt.Sprintf("%d %s commits kept", n[kept], l.basis()),
 		Evidence: checker.Evidence{N: n[kept] + n[lost], Unit: "commits read back"},
 	}
 	switch {
 	case n[lost] > 0:
-		c := a.explainSteps(l.key, "%s and committed, but at the end %s without it", []access{l.write, l.read})
-		c.Label = "lost commit"
+		c := a.explainLoss()
 		c.At = l.at
-		c.Text = fmt.Sprintf("%d of %d acknowledged commits lost: %s", n[lost], all, c.Text)
+		c.Text = fmt.Sprintf("%d of %d %s commits lost: %s", n[lost], all, l.basis(), c.Text)
 		f.Verdict = checker.Illegal
 		f.Why = c.Text
 		f.Conflicts = []checker.Conflict{c}
 	case n[notReadBack] > 0:
 		f.Verdict = checker.Unknown
-		f.Why = fmt.Sprintf("%d of %d acknowledged commits were not read back: %d keys have no final read",
-			n[notReadBack], all, l.unread)
+		f.Why = fmt.Sprintf("%d of %d %s commits were not read back: %d keys have no final read",
+			n[notReadBack], all, l.basis(), l.unread)
 	}
 	return f.RequireEvidence("no transaction with an append committed")
+}
+
+// explainLoss explains the loss that showed first.
+func (a *analysis) explainLoss() checker.Conflict {
+	l := &a.losses
+	seen, unknown := l.seen[l.write.txn]
+	if !unknown {
+		c := a.explainSteps(l.key, "%s and committed, but at the end %s without it", []access{l.write, l.read})
+		c.Label = "lost commit"
+		return c
+	}
+	c := a.explainSteps(seen.key, "%s without a reply, and %s", []access{seen.write, seen.read})
+	missing := a.explainSteps(l.key, "%s, but at the end %s without it", []access{l.write, l.read})
+	c.Label = "lost commit"
+	if seen.write != l.write {
+		c.Label = "partial commit"
+	}
+	c.Text += "; " + missing.Text
+	c.Steps = append(c.Steps, missing.Steps...)
+	c.Ops = slices.Compact(slices.Sorted(slices.Values(slices.Concat(c.Ops, missing.Ops))))
+	return c
+}
+
+// basis says how the commits are known.
+func (l *losses) basis() string {
+	if len(l.seen) > 0 {
+		return "acknowledged or observed"
+	}
+	return "acknowledged"
 }

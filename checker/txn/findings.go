@@ -67,6 +67,7 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 		return all, nil
 	}
 	a := &analysis{Checker: c, graph: graph{first: make([]int32, len(c.txns), 2*len(c.txns)+len(c.keys))}}
+	a.losses = losses{fates: make([]fate, len(c.txns)), seen: map[int32]sighting{}}
 	for _, k := range c.keys {
 		if err := cmp.Or(ctx.Err(), a.findWriters(k)); err != nil {
 			return nil, err
@@ -77,6 +78,9 @@ func (c *Checker) Findings(ctx context.Context, _ checker.Options) (all []checke
 		a.checkUpdates(k, ordered)
 		a.addDependencies(k, ordered)
 		a.markOverlaps(k)
+		a.noteSightings(k)
+	}
+	for _, k := range c.keys {
 		a.checkFinalReads(k)
 	}
 	if !c.opt.NoRealTime {

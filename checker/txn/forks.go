@@ -2,14 +2,14 @@ package txn
 
 // checkForks explains the lists of a key that continue in different ways.
 //
-// A store may buffer appends until the commit. A transaction then reads its own at the end of a list, and others later
-// read them at another position. Read committed allows that lost update, but no other fork.
+// A store may buffer appends until the commit. A transaction then reads its own at the end of a list, and the commit
+// installs them at another position, which no read need show. Read committed allows that lost update, but no other
+// fork.
 func (a *analysis) checkForks(k *key) {
 	if k.forks == nil {
 		return
 	}
-	shared := make([]bool, len(k.versions))    // it was read, other than as the reader's own latest appends
-	installed := make([]bool, len(k.accesses)) // a shared version has the append
+	shared := make([]bool, len(k.versions)) // it was read, other than as the reader's own latest appends
 	for _, read := range k.accesses {
 		if read.write {
 			continue
@@ -20,9 +20,6 @@ func (a *analysis) checkForks(k *key) {
 		}
 		for ; at != 0 && !shared[at]; at = k.versions[at].parent {
 			shared[at] = true
-			if w := k.versions[at].write; w != none {
-				installed[w] = true
-			}
 		}
 	}
 	for _, parent := range k.versions {
@@ -30,7 +27,8 @@ func (a *analysis) checkForks(k *key) {
 		for at := parent.child; at != 0; at = k.versions[at].sibling {
 			v := &k.versions[at]
 			switch {
-			case !shared[at] && installed[v.write]:
+			case !shared[at]:
+				a.txns[k.writer(at)].depends = true // its read could have shown the other append
 				other := parent.child
 				if other == at {
 					other = v.sibling

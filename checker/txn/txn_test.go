@@ -63,7 +63,9 @@ func TestAnomalies(t *testing.T) {
 		{"x+1 x+2 | x=1", "intermediate read", "G1b", ReadUncommitted},
 		{"x+1 y=1 | y+1 x=1", "circular information flow", "G1c", ReadUncommitted},
 		{"x+1 | x+2; x=1,2 | x=2,1", "incompatible reads", "incompatible-order", ReadUncommitted},
-		{"x+1 x=1 | x+2; x=2", "incompatible reads", "incompatible-order", ReadUncommitted},
+		{"x+1 x=1 | x+2; x=2", "lost update", "incompatible-order", ReadCommitted},
+		{"x+1 x=1 | x+2 x=2", "lost update", "incompatible-order", ReadCommitted},
+		{"x+1 | x+2; x=1 | x=2", "incompatible reads", "incompatible-order", ReadUncommitted},
 		{"x+1 x=1 | x+2; x=2,1", "lost update", "incompatible-order", ReadCommitted},
 		{"x+1 x+2; x=2", "appends out of order", "incompatible-order", ReadUncommitted},
 		{"x=1 x+1", "read of a later step", "future-read", ReadUncommitted},
@@ -132,6 +134,12 @@ func TestEvidenceAndDurability(t *testing.T) {
 		{"x+1 fail | x+2 unknown; x= final", "[serializable not_checked 0 durable not_checked 0]"},
 		{"x+1 | x+2; x=2 final", "[durable illegal 2 serializable ok 2]"},
 		{"x+1 | x+2 y+1; x=1,2 final | y= final fail", "[serializable ok 2 durable unknown 1]"},
+		{"x+1 y+1 unknown; x=1 final | y=1 final", "[serializable not_checked 0 durable ok 1]"},
+		{"x+1 y+1 unknown; x= final | y= final", "[serializable not_checked 0 durable not_checked 0]"},
+		{"x+1 y+1 unknown; x=1 final | y= final", "[durable illegal 1 serializable not_checked 0]"},
+		{"x+1 y+1 unknown; x=1 final | y= final; y=1 final", "[serializable not_checked 0 durable ok 1]"},
+		{"x+1 y+1 unknown; x=1 final", "[serializable not_checked 0 durable unknown 0]"},
+		{"x+1 unknown; x=1; x= final", "[durable illegal 1 serializable not_checked 0]"},
 		{"x+1 | x= final", "[serializable not_checked 0 durable unknown 0]"},
 	} {
 		found, err := Check(t.Context(), script(tt.history), Options{NeedOverlap: true})
