@@ -32,13 +32,15 @@ type BankOptions struct {
 // Bank checks that each read has the same total, and no negative or missing balance.
 func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 	var reads []BankOp
-	transfers := 0
+	var end tail
 	firstTransfer := Op{Call: math.MaxInt64}
+	firstCommit := int64(math.MaxInt64) // call of the first acknowledged transfer
 	for _, op := range ops {
+		end.add(op.Op, op.Read)
 		if op.Read && op.ok() {
 			reads = append(reads, op)
 		} else if op.ok() {
-			transfers++
+			firstCommit = min(firstCommit, op.Call)
 		}
 		if !op.Read && op.Call < firstTransfer.Call {
 			firstTransfer = op.Op
@@ -49,7 +51,12 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 		total = *opt.Total
 	}
 	var found anomaly.Set
+	evidence := 0
 	for _, r := range reads {
+		// Balances that moved prove a transfer whose outcome the history lacks.
+		if len(r.Accounts) > 0 && (r.Return > firstCommit || !sameBalances(r, reads[0])) {
+			evidence++
+		}
 		for _, a := range r.Accounts {
 			if a.Missing {
 				found.Add("missing balance", r.explain("", "a read found no balance in account %s", a.Name))
@@ -62,14 +69,18 @@ func Bank(ops []BankOp, opt BankOptions) checker.Finding {
 		}
 	}
 	check := anomaly.Check{
-		Name: "bank", Main: true, N: len(reads), Unit: "reads",
-		Passed: fmt.Sprintf("%d reads found the total of %d, with %d transfers", len(reads), total, transfers),
+		Name: "bank", Main: true, N: evidence, Unit: "reads",
+		Passed: fmt.Sprintf("%d reads found the total of %d, with %d transfers", evidence, total, len(end.writes)),
 	}
-	if !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }) {
-		check.N = 0
+	switch {
+	case !slices.ContainsFunc(reads, func(r BankOp) bool { return len(r.Accounts) > 0 }):
 		check.Missing = "no read returned an account"
-	} else if len(reads) == 1 && transfers > 0 && opt.Total == nil {
+	case evidence == 0:
+		check.Missing = "no read followed an acknowledged transfer"
+	case len(reads) == 1 && opt.Total == nil:
 		check.Undecided = "the history has only one read, and the initial total is unknown"
+	default:
+		check.Undecided = end.undecided("transfers", unreadTolerance)
 	}
 	return found.Finding(check)
 }
@@ -97,4 +108,9 @@ func (op BankOp) total() (sum int64) {
 		sum += a.Balance
 	}
 	return sum
+}
+
+func sameBalances(a, b BankOp) bool {
+	differs := func(x Account) bool { return !slices.Contains(b.Accounts, x) }
+	return !slices.ContainsFunc(a.Accounts, differs)
 }

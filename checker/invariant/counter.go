@@ -23,9 +23,12 @@ type CounterOp struct {
 func Counter(ops []CounterOp) checker.Finding {
 	var found anomaly.Set
 	reads := 0
+	undecided := ""
 	for _, ops := range byKey(ops, func(op CounterOp) string { return op.Key }) {
 		var sent, acknowledged sums
+		var end tail
 		for _, op := range ops {
+			end.add(op.Op, op.Read)
 			if !op.Read && op.Outcome != checker.OutcomeFail {
 				sent.add(op.Call, op.Value)
 			}
@@ -33,6 +36,7 @@ func Counter(ops []CounterOp) checker.Finding {
 				acknowledged.add(op.Return, op.Value)
 			}
 		}
+		undecided = cmp.Or(undecided, end.undecided("adds", unreadTolerance))
 		sent.accumulate()
 		acknowledged.accumulate()
 		for _, op := range ops {
@@ -41,7 +45,7 @@ func Counter(ops []CounterOp) checker.Finding {
 			}
 			certain := acknowledged.until(op.Call - 1)
 			possible := sent.until(op.Return)
-			if possible.up != 0 || possible.down != 0 {
+			if certain.up != 0 || certain.down != 0 {
 				reads++
 			}
 			if least := certain.up + possible.down; op.Value < least {
@@ -52,10 +56,14 @@ func Counter(ops []CounterOp) checker.Finding {
 			}
 		}
 	}
-	return found.Finding(anomaly.Check{
+	check := anomaly.Check{
 		Name: "counter", Main: true, N: reads, Unit: "reads",
-		Passed: fmt.Sprintf("%d reads within their bounds", reads), Missing: "no read followed an add",
-	})
+		Passed: fmt.Sprintf("%d reads within their bounds", reads), Missing: "no read followed an acknowledged add",
+	}
+	if reads > 0 {
+		check.Undecided = undecided
+	}
+	return found.Finding(check)
 }
 
 // sums are the positive and the negative adds up to each time.

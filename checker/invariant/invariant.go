@@ -44,3 +44,44 @@ func byKey[T any](ops []T, key func(T) string) (groups [][]T) {
 	}
 	return groups
 }
+
+// unreadTolerance is the share of acknowledged writes that may follow the last read in workloads without a final read.
+const unreadTolerance = 0.05
+
+// A tail finds the acknowledged writes at the end of a key's history that no read could have checked.
+type tail struct {
+	lastRead   *Op   // the successful read that ended last
+	lastFailed int64 // call of the last read that did not succeed
+	failed     bool
+	writes     []Op // acknowledged
+}
+
+func (t *tail) add(op Op, read bool) {
+	switch {
+	case !read && op.ok():
+		t.writes = append(t.writes, op)
+	case !read:
+	case !op.ok():
+		t.failed = true
+		t.lastFailed = max(t.lastFailed, op.Call)
+	case t.lastRead == nil || op.Return > t.lastRead.Return:
+		t.lastRead = &op
+	}
+}
+
+// undecided returns a reason if more than a tolerated share of the writes follow the last read, or if any do and the
+// store then stopped answering reads. what names the writes.
+func (t *tail) undecided(what string, tolerated float64) string {
+	unread := 0
+	for _, w := range t.writes {
+		if t.lastRead == nil || t.lastRead.before(w) {
+			unread++
+		}
+	}
+	dead := t.failed && (t.lastRead == nil || t.lastFailed > t.lastRead.Return)
+	if unread == 0 || (!dead && float64(unread) <= tolerated*float64(len(t.writes))) {
+		return ""
+	}
+	return fmt.Sprintf("the history has no final read: %d of %d acknowledged %s were not read back",
+		unread, len(t.writes), what)
+}

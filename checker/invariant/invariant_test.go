@@ -60,6 +60,13 @@ func TestInvariants(t *testing.T) {
 		{"counter", "ok add 1 | fail add 1; ok read 2", "illegal: counter too high"},
 		{"counter", "ok add 1; ok read 0", "illegal: counter too low"},
 		{"counter", "ok read 0; ok add 1", "not_checked"},
+		{"counter", "unknown add 1; ok read 0", "not_checked"},
+		{"counter", "ok add 1; ok read 1; ok add 1; ok add 1", "unknown"},
+		{"counter", strings.Repeat("ok add 1; ", 30) + "ok read 30; ok add 1", "ok"},
+		{"counter", strings.Repeat("ok add 1; ", 30) + "ok read 30; ok add 1; fail read", "unknown"},
+		{"set", "ok add 1; ok add 2; ok read 1 2; ok add 3", "unknown"},
+		{"bank", "fail transfer; ok read 5 5; fail transfer; ok read 5 5", "not_checked"},
+		{"bank", "ok read 5 5; ok transfer; ok read 1 9; ok transfer; unknown read", "unknown"},
 	} {
 		f := check(tt.model, tt.script)
 		if got := string(f.Verdict) + ": " + f.Why; !strings.HasPrefix(got, tt.want) {

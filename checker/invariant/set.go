@@ -1,6 +1,7 @@
 package invariant
 
 import (
+	"cmp"
 	"fmt"
 
 	"brownout/checker"
@@ -19,9 +20,15 @@ type SetOp struct {
 // no read has an element more often than it may have been added. Earlier reads may be stale.
 func Set(ops []SetOp) checker.Finding {
 	var c setCheck
+	undecided := ""
 	for _, ops := range byKey(ops, func(op SetOp) string { return op.Key }) {
 		c.findLost(ops)
 		c.findUnexpected(ops)
+		var end tail
+		for _, op := range ops {
+			end.add(op.Op, op.Read)
+		}
+		undecided = cmp.Or(undecided, end.undecided("adds", 0))
 	}
 	check := anomaly.Check{
 		Name: "set", Main: true, N: c.covered, Unit: "adds read back",
@@ -29,18 +36,17 @@ func Set(ops []SetOp) checker.Finding {
 		Missing: "no read began after an acknowledged add",
 	}
 	if c.uncovered > 0 {
-		check.Passed += fmt.Sprintf(", and %d after the last read not checked", c.uncovered)
+		check.Passed += fmt.Sprintf(", and %d during the last read not checked", c.uncovered)
 	}
-	if c.uncovered > c.covered && c.covered > 0 {
-		check.Undecided = fmt.Sprintf("the history has no final read: %d of %d acknowledged adds were not read back",
-			c.uncovered, c.covered+c.uncovered)
+	if c.covered > 0 {
+		check.Undecided = undecided
 	}
 	return c.found.Finding(check)
 }
 
 type setCheck struct {
 	found              anomaly.Set
-	covered, uncovered int // acknowledged adds before and after the last read began
+	covered, uncovered int // adds that were acknowledged before the last read began, and the others
 }
 
 func (c *setCheck) findLost(ops []SetOp) {
