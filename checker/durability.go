@@ -72,11 +72,14 @@ type durability struct {
 	unread, unclear keyList
 	crashes         []Crash
 	staleReads      bool
-	audited         map[int64]bool // the first writes that audit reads prove lost
+	audited         map[int64]bool  // the first writes that audit reads prove lost
+	witnessed       bool            // the history has audit reads or final reads
+	lostKeys        map[string]bool // the keys with a lost write
 }
 
 // addKept counts a key's writes. It reports whether the key has reads to compare.
 func (d *durability) addKept(c writeCount) bool {
+	d.witnessed = d.witnessed || c.final+c.audits > 0
 	switch {
 	case c.final+c.audits == 0 && c.acked == c.preloaded: // the final reads may take a sample of the preloaded keys
 		return false
@@ -200,7 +203,9 @@ func (d *durability) lose(lost []*op, r *op, p parse, told map[int64]bool) {
 		}
 		if d.audited == nil {
 			d.audited = map[int64]bool{}
+			d.lostKeys = map[string]bool{}
 		}
+		d.lostKeys[strings.Clone(x.Key)] = true
 		if r.Phase == history.Audit && len(d.audited) < maxLost {
 			d.audited[x.ID] = true
 		}

@@ -133,17 +133,23 @@ func (d *durability) countWrites(ops []op) writeCount {
 	return c
 }
 
-// relabel names a conflict after the loss that an audit read proves. By itself, that read looks merely stale.
+// relabel makes the labels of conflicts agree with the check of durability, if the history has reads for that check.
+// By itself, an audit read that proves a loss looks merely stale, and a stale final read can look like a loss.
 func (d *durability) relabel(conflicts []Conflict) {
 	for i := range conflicts {
 		c := &conflicts[i]
-		if rank(c.Label) == 0 {
-			continue
-		}
-		for j := range c.Core {
-			if o := (op{Op: &c.Core[j]}); o.completed() && d.audited[o.ID] {
-				c.Label = lostLabel(&o)
+		switch {
+		case rank(c.Label) > 0:
+			for j := range c.Core {
+				if o := (op{Op: &c.Core[j]}); o.completed() && d.audited[o.ID] {
+					c.Label = lostLabel(&o)
+				}
 			}
+		case !d.witnessed || d.lostKeys[c.Key]:
+		case c.Label == labelLostWrite:
+			c.Label = labelStale
+		case c.Label == labelLostAppend:
+			c.Label = labelMissingAppend
 		}
 	}
 }

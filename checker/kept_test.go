@@ -80,3 +80,26 @@ func TestFindingsAfterACrashAndWithStaleReads(t *testing.T) {
 		}
 	}
 }
+
+// Two puts overlap, and a read sees the first before the second begins. Either may be the last, so nothing is lost.
+func TestAStaleFinalReadIsNotCalledALoss(t *testing.T) {
+	a, b := "a", "b"
+	k := NewKeyValue()
+	defer k.Close()
+	for i, op := range []history.Op{
+		{Kind: history.Put, Value: &a, Call: 1, Return: 20},
+		{Kind: history.Get, Result: &a, Call: 2, Return: 3},
+		{Kind: history.Put, Value: &b, Call: 4, Return: 19},
+		{Kind: history.Get, Result: &a, Call: 30, Return: 31, Phase: history.Final},
+	} {
+		op.ID = int64(i + 1)
+		op.Client = i
+		op.Key = "k"
+		op.Outcome = history.OK
+		k.Add(&op)
+	}
+	found, err := k.Findings(t.Context(), Options{})
+	if err != nil || found[1].Verdict != OK || len(found[0].Conflicts) != 1 || found[0].Conflicts[0].Label != labelStale {
+		t.Errorf("%+v, %v; want a stale read and no loss", found, err)
+	}
+}

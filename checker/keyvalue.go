@@ -53,8 +53,8 @@ func (k *KeyValue) Findings(ctx context.Context, opt Options) (_ []Finding, err 
 // staleExplains reports whether a stale read can cause a conflict. The check of durability decides what is lost.
 func staleExplains(c Conflict) bool {
 	switch c.Label {
-	case labelStale, labelBackwards, "cas refused a match", "not linearizable", "lost acknowledged write",
-		"lost append", "resurrected value":
+	case labelStale, labelBackwards, "cas refused a match", "not linearizable", labelLostWrite, labelLostAppend,
+		labelMissingAppend, "resurrected value":
 		return true
 	}
 	return false

@@ -12,6 +12,13 @@ const (
 	labelBackwards = "non-monotonic read"
 )
 
+// Labels of other conflicts.
+const (
+	labelLostWrite     = "lost acknowledged write"
+	labelLostAppend    = "lost append"
+	labelMissingAppend = "missing append" // a read lacks it, but the check of durability finds nothing lost
+)
+
 // rank puts first what says that data is gone or wrong, and last what may only
 // have been late.
 func rank(label string) int {
@@ -24,9 +31,9 @@ func rank(label string) int {
 // lostLabel names the loss of an acknowledged write.
 func lostLabel(x *op) string {
 	if x.Kind == history.Append {
-		return "lost append"
+		return labelLostAppend
 	}
-	return "lost acknowledged write"
+	return labelLostWrite
 }
 
 // lose notes what the final reads do not find any more.

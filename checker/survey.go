@@ -58,6 +58,7 @@ func (s *Survey) Check(ctx context.Context, opt Options) (Result, error) {
 			return Result{}, cmp.Or(s.store.Err(), err)
 		}
 		s.durability.addAll(ctx, ops)
+		s.durability.relabel(res.Conflicts)
 		return res, cmp.Or(s.store.Err(), ctx.Err())
 	}
 	opt = opt.withDefaults()

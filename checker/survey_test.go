@@ -62,6 +62,9 @@ func TestASurveyJudgesAsCheckDoes(t *testing.T) {
 		if want.CPU = 0; err != nil {
 			t.Fatal(err)
 		}
+		var whole durability
+		whole.addAll(t.Context(), ops)
+		whole.relabel(want.Conflicts)
 		s, got := survey(t, ops, 60, len(ops))
 		levels, err := s.Levels(t.Context(), all)
 		if d := cmp.Diff([]any{want, Durability(ops), Levels(ops, all)}, []any{got, s.Durability(), levels}); d != "" {

@@ -81,7 +81,7 @@ func (rec *record) leadersIn(shard int, from, to int64) (out []string) {
 // leaders, and the one of the older term after the other had been seen to lead.
 func (rec *record) splitBrain(c *checker.Conflict, shard int, byID map[int64]*history.Op) bool {
 	switch c.Label {
-	case "lost update", "diverging appends", "lost append", "lost acknowledged write":
+	case "lost update", "diverging appends", "lost append", "missing append", "lost acknowledged write":
 	default:
 		return false
 	}

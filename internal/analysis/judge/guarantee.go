@@ -47,7 +47,7 @@ func (j *judgement) breach() *run.Breach {
 			all = append(all, j.ofReads(g, v.At))
 		case "phantom value", "read from the future":
 			all = append(all, j.ofInvented(g, v.At))
-		case "lost acknowledged write", "lost append", "resurrected value":
+		case "lost acknowledged write", "lost append", "missing append", "resurrected value":
 			all = append(all, j.ofMissing(g, v))
 		default:
 			all = append(all, j.against(g.Durability, v.At))

@@ -39,6 +39,7 @@ var anomalyTexts = map[string]string{
 	"stale read":                  "a read returned an old value after a newer one was acknowledged",
 	"non-monotonic read":          "a read returned an old value after a newer one was read",
 	"lost acknowledged write":     "an acknowledged write was lost",
+	"missing append":              "a read lacks an acknowledged append",
 	"lost append":                 "an acknowledged append was lost",
 	"lost update":                 "two updates applied to the same old value, so one was lost",
 	"diverging appends":           "reads saw diverging appends, as if the value had two copies",
