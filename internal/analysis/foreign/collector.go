@@ -99,6 +99,7 @@ type collector struct {
 	lastID   int64
 
 	completionsOnly bool // as in Elle's examples
+	oneProcess      bool // events name no process, so a completion belongs to the one open invocation
 	lists           *listAppend
 	calls           []*call // of the other models
 }
@@ -109,6 +110,10 @@ func newCollector(b *builder, opt Options, first []record) *collector {
 		c.completionsOnly = !slices.ContainsFunc(first, func(r record) bool {
 			d, _ := r.value.(dict)
 			return d[":type"] == keyword(":invoke") && d[":process"] != nemesis
+		})
+		c.oneProcess = !slices.ContainsFunc(first, func(r record) bool {
+			d, _ := r.value.(dict)
+			return d[":process"] != nil
 		})
 		c.lists = newListAppend(opt.Isolation, c.completionsOnly)
 	}
@@ -124,6 +129,9 @@ func (c *collector) halfOf(r record) (*half, error) {
 	d, _ := r.value.(dict)
 	if c.lists != nil && d != nil && d[":f"] == nil {
 		d[":f"] = keyword(":txn")
+	}
+	if c.oneProcess && d != nil && d[":process"] == nil {
+		d[":process"] = int64(0)
 	}
 	e, err := eventHeader(r.line, r.value)
 	if e == nil {

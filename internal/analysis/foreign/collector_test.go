@@ -149,3 +149,27 @@ func BenchmarkListAppend(b *testing.B) {
 		})
 	}
 }
+
+func TestEllesShortFormsAreRead(t *testing.T) {
+	for _, tt := range []struct{ in, want string }{
+		{
+			`{:type :invoke, :value [[:append 1 1] [:r 2 nil]]} {:type :ok, :value [[:append 1 1] [:r 2 [1]]]}
+			{:type :invoke, :value [[:append 2 1] [:r 1 nil]]} {:type :ok, :value [[:append 2 1] [:r 1 [1]]]}`,
+			"list-append illegal",
+		},
+		{
+			`{:process 0, :type :invoke, :value [[:append 1 1]]} {:process 0, :type :ok, :value [[:append 1 1]]}
+			{:process 1, :type :invoke, :value [[:r 1]]} {:process 1, :type :ok, :value [[:r 1 [1]]]}`,
+			"list-append ok",
+		},
+		{
+			`{:process 0, :type :invoke, :value [[:append 1 1]]} {:process 0, :type :ok, :value [[:append 1 1]]}
+			{:process 1, :type :invoke, :value [[:r 1]]} {:process 1, :type :ok, :value [[:r 1]]}`,
+			"want [:append key value] or [:r key list]",
+		},
+	} {
+		if got := ownResult(t, tt.in, Options{}); !strings.Contains(got, tt.want) {
+			t.Errorf("%s: %s; want %s", tt.in, got, tt.want)
+		}
+	}
+}

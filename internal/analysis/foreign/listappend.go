@@ -63,6 +63,9 @@ func (l *listAppend) readSteps(h *half, value any) error {
 	}
 	for _, v := range steps {
 		parts, _ := v.([]any)
+		if len(parts) == 2 && h.typ != "ok" { // only a reply needs the list of a read
+			parts = []any{parts[0], parts[1], nil}
+		}
 		if len(parts) != 3 {
 			return h.errorf("step %s: %s", short([]byte(show(v))), want)
 		}
