@@ -3,6 +3,8 @@ package cluster
 import (
 	"fmt"
 	"strings"
+
+	"brownout/internal/escape/secret"
 )
 
 // An ExecResult is the outcome of a one-off command in a node; see [Node.Exec].
@@ -30,8 +32,13 @@ func (e *StepError) Error() string {
 	if e.Result.Tail != "" {
 		output = "; the end of its output:\n" + e.Result.Tail
 	}
-	command := strings.Join(strings.Fields(strings.Join(e.Argv, " ")), " ")
-	return fmt.Sprintf("%s failed on %s: %s (%.100s)%s", e.Step, e.Node, cause, command, output)
+	return fmt.Sprintf("%s failed on %s: %s (%s)%s", e.Step, e.Node, cause, shortCommand(e.Argv), output)
+}
+
+// shortCommand returns the start of a command on one line, without secrets.
+func shortCommand(argv []string) string {
+	masked := secret.Mask(strings.Join(argv, " ")) // first, since a secret may contain spaces
+	return fmt.Sprintf("%.100s", strings.Join(strings.Fields(masked), " "))
 }
 
 func (e *StepError) Unwrap() error { return e.Err }

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 	"brownout/internal/sys/beat"
 	"brownout/internal/telemetry/cost"
@@ -91,7 +92,7 @@ func (c *Cluster) awaited(st []Status) string {
 			first.Err = hinted.Err
 		}
 		why, _, _ := strings.Cut(whyNotReady(first), "\n")
-		text := fmt.Sprintf("%s to be ready: %.220s", strings.Join(nodesOf(st, unready), ", "), why)
+		text := fmt.Sprintf("%s to be ready: %s", strings.Join(nodesOf(st, unready), ", "), secret.Cut(why, 220))
 		if n, ok := c.Node(first.Node); ok {
 			if line := n.lastLogLine(); line != "" {
 				text += fmt.Sprintf("; %s last logged: %s", n.name, line)

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/plan"
@@ -138,8 +137,8 @@ func (n *Node) runStep(ctx context.Context, step Step) error {
 	if err != nil {
 		return err
 	}
-	n.emit(run.Event{Type: run.StepDone, Kind: step.Name, Text: fmt.Sprintf("%-10s on %s in %v: %.100s", step.Name,
-		n.name, time.Since(began).Round(time.Millisecond), strings.Join(strings.Fields(strings.Join(argv, " ")), " "))})
+	n.emit(run.Event{Type: run.StepDone, Kind: step.Name, Text: fmt.Sprintf("%-10s on %s in %v: %s", step.Name,
+		n.name, time.Since(began).Round(time.Millisecond), shortCommand(argv))})
 	return nil
 }
 

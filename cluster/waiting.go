@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 )
 
@@ -36,7 +37,7 @@ func StartWait(emit func(run.Event), what string) *Wait {
 			case <-time.After(pause):
 			}
 			line, _, _ := strings.Cut((*w.what.Load())(), "\n")
-			text := fmt.Sprintf("waiting    %v for %.400s", time.Since(began).Round(time.Second), line)
+			text := fmt.Sprintf("waiting    %v for %s", time.Since(began).Round(time.Second), secret.Cut(line, 400))
 			emit(run.Event{Type: run.Note, Text: text})
 		}
 	})

@@ -3,8 +3,10 @@ package scenarios
 import (
 	"encoding/json"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
+	"sync"
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
@@ -134,9 +136,38 @@ func registerSecrets(p *plan.Plan, names []string) {
 	// Plain data always encodes.
 	doc, _ := json.Marshal([]any{p.Target, p.Load, p.Checks, p.Fixes, actions})
 	s.LearnJSON(doc)
-	s.Public(p.Scenario)
-	for _, g := range p.Target.Groups {
-		s.Public(g.Name)
+	for _, name := range judgedNames(p) {
+		s.Public(name)
 	}
 	s.Register()
+}
+
+var quotedText = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`"[^"]*"`) })
+
+// judgedNames returns the words by which the judge connects a stored plan with the history and the telemetry. Masking
+// one would change the verdict, and would hide nothing.
+func judgedNames(p *plan.Plan) []string {
+	names := []string{p.Scenario, p.Load.Endpoints}
+	for _, g := range p.Target.Groups {
+		names = append(names, g.Name)
+	}
+	for _, node := range p.Layout() {
+		names = append(names, node.Name, node.Set)
+	}
+	names = append(names, p.Load.Kinds()...)
+	if p.Load.HTTP != nil {
+		for _, r := range p.Load.HTTP.Requests {
+			names = append(names, r.Name)
+		}
+	}
+	for _, e := range p.Load.Entries {
+		names = append(names, e.Name)
+	}
+	for _, c := range p.Checks {
+		names = append(names, c.Name)
+	}
+	for _, e := range p.Expect {
+		names = append(names, quotedText().ReplaceAllString(e.Text, "")) // a label's value may be a real secret
+	}
+	return names
 }

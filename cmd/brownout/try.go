@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/report/text"
 	"brownout/internal/standing"
 )
@@ -50,7 +51,7 @@ func printStep(w io.Writer, s standing.Step) {
 	if raw := strings.TrimRight(s.Raw, "\r\n"); raw != "" {
 		all := strings.Split(strings.ReplaceAll(raw, "\r\n", "\n"), "\n")
 		for _, line := range all[:min(len(all), rawLines)] {
-			lines = append(lines, fmt.Sprintf("| %.300s", line))
+			lines = append(lines, "| "+secret.Cut(line, 300))
 		}
 		if len(all) > rawLines {
 			lines = append(lines, fmt.Sprintf("| ... (%d more lines; -o json has all)", len(all)-rawLines))

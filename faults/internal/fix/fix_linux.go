@@ -14,6 +14,7 @@ import (
 	"brownout/cluster"
 	"brownout/faults/internal/admin"
 	"brownout/faults/internal/fault"
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 )
 
@@ -77,7 +78,7 @@ func inForce(ctx context.Context, nodes []*cluster.Node, asked map[string]string
 	}
 	var settings []string
 	for _, name := range slices.Sorted(maps.Keys(values)) {
-		settings = append(settings, fmt.Sprintf("%s: %.40s", name, values[name]))
+		settings = append(settings, fmt.Sprintf("%s: %s", name, secret.Cut(fmt.Sprintf("%s", values[name]), 40)))
 	}
 	return fault.Yes(values, "all selected nodes report the new settings (%s)", strings.Join(settings, ", "))
 }

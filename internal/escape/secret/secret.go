@@ -78,6 +78,10 @@ func stars(Span) string { return Masked }
 // Mask masks free text: a command, a program's output or an error message.
 func Mask(text string) string { return Replace(text, registered().inText(Field{Text: text}), stars) }
 
+// Cut masks free text and returns its first n characters. Text that is cut first may end in a part of a secret, which
+// no later masking recognizes.
+func Cut(text string, n int) string { return fmt.Sprintf("%.*s", n, Mask(text)) }
+
 // MaskOutput masks text that may have a structure. A secret that could be one of brownout's own words or numbers is
 // masked only where the text declares it.
 func MaskOutput(text string) string {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"brownout/cluster"
+	"brownout/internal/escape/secret"
 	"brownout/internal/sys/access"
 	"brownout/internal/sys/netns"
 )
@@ -49,7 +50,7 @@ type StatusError struct {
 }
 
 func (e *StatusError) Error() string {
-	return fmt.Sprintf("GET %s: %d %s: %.200s", e.URL, e.Code, http.StatusText(e.Code), e.Text)
+	return fmt.Sprintf("GET %s: %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), secret.Cut(e.Text, 200))
 }
 
 // longest answer that is read.

@@ -275,7 +275,7 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 		}
 	}
 	if l.pending == 0 && len(l.out) > 0 { // taken for the next reply, it would make the store look wrong
-		err := fmt.Errorf("%s %.100q without a request", run.ClientGarbled, <-l.out)
+		err := fmt.Errorf("%s %q without a request", run.ClientGarbled, secret.Cut(string(<-l.out), 100))
 		l.end(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
@@ -324,8 +324,8 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
-		return client.Attempt{}, fmt.Errorf("%s %.100q, which is not a JSON object of the protocol",
-			run.ClientGarbled, line)
+		return client.Attempt{}, fmt.Errorf("%s %q, which is not a JSON object of the protocol",
+			run.ClientGarbled, secret.Cut(string(line), 100))
 	}
 	why := errors.New(a.Error)
 	if a.Error == "" {

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"brownout/cluster"
+	"brownout/internal/escape/secret"
 	"brownout/internal/plan"
 	"brownout/internal/selector"
 )
@@ -98,15 +99,15 @@ func fieldOf(text []byte, field string) (string, error) {
 	}
 	var v any
 	if err := json.Unmarshal(text, &v); err != nil {
-		return "", fmt.Errorf("%.100q is not JSON: %w", text, err)
+		return "", fmt.Errorf("%q is not JSON: %w", secret.Cut(string(text), 100), err)
 	}
 	for name := range strings.SplitSeq(field, ".") {
 		object, ok := v.(map[string]any)
 		if !ok {
-			return "", fmt.Errorf("%.200q has no field %s", text, field)
+			return "", fmt.Errorf("%q has no field %s", secret.Cut(string(text), 200), field)
 		}
 		if v, ok = object[name]; !ok {
-			return "", fmt.Errorf("%.200q has no field %s", text, field)
+			return "", fmt.Errorf("%q has no field %s", secret.Cut(string(text), 200), field)
 		}
 	}
 	if v == nil {

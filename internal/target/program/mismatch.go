@@ -27,9 +27,9 @@ func unmatched(probe string, q plan.Question, response []byte) string {
 	case text == "":
 		return head + " an empty answer"
 	case !strings.Contains(text, "\n"):
-		return fmt.Sprintf("%s the answer %.200q", head, text)
+		return fmt.Sprintf("%s the answer %q", head, secret.Cut(text, 200))
 	}
-	return fmt.Sprintf("%s the answer, whose nearest line is %.200q", head, nearestLine(text, q.Match))
+	return fmt.Sprintf("%s the answer, whose nearest line is %q", head, secret.Cut(nearestLine(text, q.Match), 200))
 }
 
 // unreadRole describes a response to the leader probe that names no leader, unless it is a follower's usual answer.

@@ -15,6 +15,7 @@ import (
 	"sync"
 	"time"
 
+	"brownout/internal/escape/secret"
 	"brownout/internal/history"
 	"brownout/internal/nearest"
 	"brownout/internal/plan"
@@ -218,7 +219,7 @@ func failure(f map[string]string) string {
 	status, err := strconv.Atoi(f["status"])
 	switch {
 	case !slices.Contains([]string{"", "0", "false"}, f["error"]):
-		return strings.ToValidUTF8(fmt.Sprintf("%.200s", f["error"]), "")
+		return strings.ToValidUTF8(secret.Cut(string(f["error"]), 200), "")
 	case f["ok"] == "false" && status >= 300:
 		return "status " + f["status"]
 	case f["ok"] == "false" || f["ok"] == "0":
