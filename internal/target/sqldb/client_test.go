@@ -173,6 +173,9 @@ func TestMySQLOutcomes(t *testing.T) {
 		aborted bool
 	}{
 		{&mysql.MySQLError{Number: 1213}, committing, client.Refused, true},
+		{&mysql.MySQLError{Number: 3101}, committing, client.Refused, true},
+		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40001"))}, committing, client.Refused, true},
+		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40003"))}, committing, client.Maybe, false},
 		{&mysql.MySQLError{Number: 1020}, open, client.Refused, true},
 		{&mysql.MySQLError{Number: 1205}, open, client.Refused, true},
 		{&mysql.MySQLError{Number: 1205}, unsent, client.Never, false},

@@ -240,6 +240,10 @@ func (m *mySQL) demoted() (bool, error) {
 var mysqlClasses = map[uint16]class{
 	1213: conflict, // a deadlock, or a failed certification in Galera
 	1020: conflict, // the row has changed since the snapshot
+	3101: conflict, // a failed certification in Group Replication
+	8002: conflict, // TiDB: a row that was locked for update has changed
+	8022: conflict, // TiDB rolled the transaction back
+	9007: conflict, // TiDB: a write conflict
 	1205: lockTimeout,
 	1290: readOnly,
 	1792: readOnly,
@@ -256,7 +260,14 @@ var mysqlClasses = map[uint16]class{
 
 func (*mySQL) classify(err error) class {
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
-		return cmp.Or(mysqlClasses[e.Number], other)
+		if c, known := mysqlClasses[e.Number]; known {
+			return c
+		}
+		// The SQL standard reserves these states for a transaction that was rolled back.
+		if state := string(e.SQLState[:]); state == "40000" || state == "40001" {
+			return conflict
+		}
+		return other
 	}
 	return lost
 }
