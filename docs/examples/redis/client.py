@@ -36,9 +36,13 @@ def read(stream: BinaryIO) -> Any:
     return bulk[:-2].decode()
 
 
+# Entries for each millisecond of an id. While its clock is behind the newest id, Redis stays in that millisecond.
+PER_MS = 1_000_000
+
+
 def offset(entry_id: str) -> int:
     ms, sequence = entry_id.split("-")
-    return int(ms) * 1000 + int(sequence)
+    return int(ms) * PER_MS + int(sequence)
 
 
 def serve(conn: socket.socket, op: str, key: str, value: str | None, data: Any) -> dict[str, Any] | None:
@@ -52,7 +56,7 @@ def serve(conn: socket.socket, op: str, key: str, value: str | None, data: Any) 
     if op == "publish":
         return {"offset": offset(call("XADD", key, "*", "value", value))}
     if op == "consume":
-        entries = call("XRANGE", key, "%d-%d" % divmod(data["from"], 1000), "+", "COUNT", data["max"])
+        entries = call("XRANGE", key, "%d-%d" % divmod(data["from"], PER_MS), "+", "COUNT", data["max"])
         return {"messages": [{"offset": offset(e[0]), "value": e[1][1]} for e in entries]}
     if op == "enqueue":
         call("XADD", key, "*", "value", value)

@@ -10,8 +10,9 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// perMillisecond turns an entry's id, MILLISECONDS-SEQUENCE, into an offset that JavaScript still holds exactly.
-const perMillisecond = 1000
+// perMillisecond turns an entry's id, MILLISECONDS-SEQUENCE, into an offset. While Redis's clock is behind the newest
+// id, all new ids keep its time and only the sequence grows.
+const perMillisecond = 1_000_000
 
 // streamCommand returns the command of a publish or consume.
 func streamCommand(req history.Request) []string {
