@@ -114,6 +114,9 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	timedOut := !keep()
 	if timedOut && a.Err != nil {
 		a.Err = &client.NoAnswerError{Err: ctx.Err()}
+		if alarm := c.conn.alarm.Load(); alarm != nil && alarm.Active {
+			a.Err = fmt.Errorf("the broker blocks publishers (connection.blocked): %s", alarm.Reason)
+		}
 	}
 	if timedOut || a.Broken {
 		c.drop()

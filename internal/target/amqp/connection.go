@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"sync/atomic"
 	"time"
 
 	amqp091 "github.com/rabbitmq/amqp091-go"
@@ -19,6 +20,8 @@ const heartbeat = 10 * time.Second
 
 // A connection belongs to one goroutine. Only its socket may be closed from another.
 type connection struct {
+	alarm atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked
+
 	addr      string
 	queueType string
 	socket    net.Conn
@@ -65,6 +68,11 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 	if err != nil {
 		return err
 	}
+	go func(notices chan amqp091.Blocking) { // the library closes the channel with the connection
+		for notice := range notices {
+			c.alarm.Store(&notice)
+		}
+	}(c.broker.NotifyBlocked(make(chan amqp091.Blocking, 1)))
 	if c.channel, err = c.broker.Channel(); err != nil {
 		return err
 	}
