@@ -3,6 +3,7 @@ package faults_test
 import (
 	"context"
 	"encoding/json"
+	"math"
 	"net"
 	"net/http"
 	"testing"
@@ -74,7 +75,10 @@ func TestWhatAProgramIsAskedOutlivesIt(t *testing.T) {
 		t.Errorf("the clock of the next program shows %v, want %v or later", got, least)
 	}
 	var m kvserver.Metrics
-	if adminGet(t, n, "/metrics", &m); m.Runtime.GOGC != 7 {
+	for adminGet(t, n, "/metrics", &m); m.Runtime.GOGC == math.MaxUint64; adminGet(t, n, "/metrics", &m) {
+		time.Sleep(time.Millisecond) // the GC is off while the ballast grows
+	}
+	if m.Runtime.GOGC != 7 {
 		t.Errorf("the next program's GOGC is %v, want 7", m.Runtime.GOGC)
 	}
 	heal(storm)

@@ -28,7 +28,10 @@ type StormRequest struct {
 	LimitBytes int64 `json:"limit_bytes"` // GOMEMLIMIT; 0 keeps the current limit
 }
 
-const maxBallast = 64 << 30
+const (
+	maxBallast = 64 << 30
+	gcOff      = -1 // as a GOGC
+)
 
 func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	var req StormRequest
@@ -54,7 +57,8 @@ func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.end = cancel
 	g.over = make(chan struct{})
-	g.percent = debug.SetGCPercent(int(req.GOGC))
+	// Under the storm's GOGC, the collector would scan the growing ballast again and again.
+	g.percent = debug.SetGCPercent(gcOff)
 	g.limit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
 		debug.SetMemoryLimit(req.LimitBytes)
@@ -62,6 +66,9 @@ func (g *gcStorm) start(req StormRequest) {
 	go func() {
 		defer close(g.over)
 		ballast := growBallast(ctx, req.HeapBytes)
+		if meanwhile := debug.SetGCPercent(int(req.GOGC)); meanwhile != gcOff {
+			debug.SetGCPercent(meanwhile) // an operator's setting wins
+		}
 		makeGarbage(ctx, req.AllocPerS)
 		ballast.touch()
 	}()

@@ -63,8 +63,8 @@ var processKinds = []Kind{
 		Where: OnNodes, Params: []Param{
 			{
 				Name: "heap", Type: ByteSize, Default: "64MiB", Min: "1MiB", Max: "8GiB", Worse: Higher,
-				Doc: "ballast size, at most half of the available memory. Building it takes a few seconds per GiB, " +
-					"longer with a lower gogc: choose `for` long enough",
+				Doc: "ballast size, at most half of the available memory. Building and first scanning it takes " +
+					"several seconds per GiB: choose `for` long enough",
 			},
 			{
 				Name: "gogc", Type: Count, Default: "10", Min: "1", Max: "1000", Worse: Lower,

@@ -233,7 +233,8 @@ func onDisk(kind string, meter meterFunc) meterFunc {
 		}
 		nodes, err := b.Nodes(site.Nodes)
 		whole := &mountMeter{Meter: m, nodes: nodes}
-		if err != nil || !b.Played {
+		_, byStatfs := m.(*spaceMeter) // a store meets low space without a failed operation
+		if err != nil || !b.Played || byStatfs {
 			return whole, err
 		}
 		return b.meeting(kind, d, whole), nil

@@ -208,6 +208,10 @@ func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
 }
 
 func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
+	if free := int64(d.Float("free_bytes")); free > probeFills && d.String("file") == "" {
+		nodes, err := b.Nodes(site.Nodes)
+		return &spaceMeter{nodes: nodes, free: free}, err
+	}
 	m := &diskShareMeter{want: 1, after: true, what: "failed with ENOSPC"}
 	return m.with(b, site, grow, failsWith(syscall.ENOSPC))
 }

@@ -80,13 +80,15 @@ func lazyMatch(pattern string) func(string) bool {
 var (
 	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
 	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
-	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][\d._-]+)?$|/logs?/`)
+	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
+	isGlogName    = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`) // also contains the host's and the user's name
 	isDataName    = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
 	hasTimeOfDay  = lazyMatch(`\d\d:\d\d:\d\d`)
 )
 
 func roleOf(f cluster.OutsideFile) fileRole {
-	log := isLogName(f.Path) && !isDataName(path.Base(f.Path)) && !strings.Contains(f.Head, "\x00")
+	named := isGlogName(f.Path) || (isLogName(f.Path) && !isDataName(path.Base(f.Path)))
+	log := named && !strings.Contains(f.Head, "\x00")
 	switch {
 	case isRuntimeFile(f.Path), log && hasTimeOfDay(f.Head):
 		return holdsNoData

@@ -20,6 +20,8 @@ func TestDataOutsideTheDisk(t *testing.T) {
 		{"/tmp/store.log", "k=v", false, true},
 		{"/dev/shm/table", "\x00", false, true},
 		{"/var/log/db/server.log.1", "12:00:01 ready", false, false},
+		{"/tmp/data-server.n1.brownout.log.WARNING.20261229-002404.9", "Log file created at: 00:24:04", false, false},
+		{"/tmp/app.log.2026-12-29T00", "00:24:04 ready", false, false},
 		{"/tmp/hsperfdata_brownout/7", "\x00", false, false},
 		{"/tmp/.s.PGSQL.5432.lock", "7", false, false},
 		{"/tmp/db.pid", "7", false, false},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"os"
 	"slices"
@@ -142,6 +143,7 @@ const (
 	ballastLeast = 4 << 20
 	rssSlack     = 48 << 20 // after a heal: what the runtime has not given back yet
 	stormRate    = 1.0      // cycles a second
+	stormCPU     = 0.25     // share of a CPU that marks a storm whose cycles are too long for that rate
 )
 
 // stormAhead is how long before the end nodes are asked: under a storm they take
@@ -212,8 +214,9 @@ func (m *stormMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		}
 		// A storm that has ended must not live on in the mean.
 		lately := float64(now.cycles-m.last[i].cycles) / now.when.Sub(m.last[i].when).Seconds()
+		busy := (now.used - m.last[i].used).Seconds() / now.when.Sub(m.last[i].when).Seconds()
 		m.last[i] = now
-		if min(cycles, lately) < stormRate {
+		if min(cycles, lately) < stormRate && (cycles == 0 || busy < stormCPU) {
 			bad = append(bad, fmt.Sprintf("%s: too few GC cycles for a storm: %.1f/s overall, %.1f/s recently",
 				n.Name(), cycles, lately))
 		}
@@ -263,6 +266,8 @@ func stormLeft(ask kvserver.StormRequest, before, during, from, now stormSample)
 			fault.Short(now.when.Sub(from.when))), true
 	case now.rss-before.rss > rssSlack:
 		return fmt.Sprintf("RSS is still %d MiB above baseline", (now.rss-before.rss)>>20), true
+	case now.gogc == math.MaxUint64 && before.gogc != now.gogc: // the runtime's value for GOGC=off
+		return "the GC is still off while the ballast grows", true
 	case now.gogc != uint64(ask.GOGC):
 		return "", true
 	case before.gogc != now.gogc:
