@@ -42,13 +42,14 @@ const (
 	fNode
 	fPhase
 	fError
+	fResent
 	fData
 )
 
 // fieldNames is in the order of the bits.
 var fieldNames = []string{
 	"op", "client", "key", "kind", "value", "expect", "result", "swapped", "outcome",
-	"due_ns", "call_ns", "return_ns", "node", "phase", "error", "data",
+	"due_ns", "call_ns", "return_ns", "node", "phase", "error", "resent", "data",
 }
 
 // fieldHeads are how the fields of a line begin that [AppendJSON] wrote.
@@ -191,6 +192,13 @@ func (d *decoder) field(op *Op, bit int) (err error) {
 	case fError:
 		w, err = d.token()
 		op.Error = d.text.shared(w)
+	case fResent:
+		var resent *Resent
+		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))
+		in.DisallowUnknownFields()
+		err = in.Decode(&resent)
+		op.Resent = resent
+		d.pos += int(in.InputOffset())
 	case fData:
 		var data Data // decoding into op would move every operation to the heap
 		in := json.NewDecoder(strings.NewReader(d.in[d.pos:]))

@@ -78,7 +78,7 @@ func TestReadingCopiesLittle(t *testing.T) {
 		most float64 // times the operations' own room
 	}{
 		"of known size":       {size, 1.25},
-		"of unknown size":     {0, 2.2},
+		"of unknown size":     {0, 2.3},
 		"longer than it says": {size / 2, 2.7},
 	} {
 		t.Run(name, func(t *testing.T) {

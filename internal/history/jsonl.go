@@ -62,6 +62,11 @@ func AppendJSON(b []byte, op *Op) []byte {
 	if op.Error != "" {
 		b = appendString(append(b, `,"error":`...), op.Error)
 	}
+	if r := op.Resent; r != nil {
+		b = strconv.AppendInt(append(b, `,"resent":{"sends":`...), int64(r.Sends), 10)
+		b = strconv.AppendInt(append(b, `,"first_answer_ns":`...), r.FirstAnswer, 10)
+		b = append(appendString(append(b, `,"first_error":`...), r.FirstError), '}')
+	}
 	if op.Data != "" {
 		b = append(append(b, `,"data":`...), op.Data...)
 	}

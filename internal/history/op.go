@@ -1,6 +1,8 @@
 // Package history records client requests and their replies, and reads and writes history files.
 package history
 
+import "time"
+
 // An Outcome says what a client knows about its operation.
 type Outcome string
 
@@ -56,6 +58,24 @@ type Op struct {
 	Phase   string // [Preload], [Audit], [Background] or [Final]; empty for the measured load
 	Error   string // error message, if the outcome is not ok
 	Data    Data   `json:",omitempty"` // the workload's payload; see [Payload]
+
+	Resent *Resent `json:",omitempty"` // nil unless the request was refused and sent again
+}
+
+// Resent describes a request that a client repeated within its timeout, because it certainly had no effect. A redirect
+// is no repetition.
+type Resent struct {
+	Sends       int    `json:"sends"`
+	FirstAnswer int64  `json:"first_answer_ns"` // when the first refusal arrived
+	FirstError  string `json:"first_error"`
+}
+
+// FirstAnswer returns when the client first had a reply or an error, or else the time of the timeout.
+func (o *Op) FirstAnswer() int64 {
+	if o.Resent != nil {
+		return o.Resent.FirstAnswer
+	}
+	return o.Return
 }
 
 // Phases of operations that the checks know and no metric counts.
@@ -99,4 +119,9 @@ type Reply struct {
 	Data    Data
 	Node    string
 	Err     error // set if Outcome is not OK
+
+	// For a request that was refused and sent again: the number of sends, and the first refusal with its time.
+	Sends     int
+	Refusal   error
+	RefusedAt time.Time
 }

@@ -71,7 +71,7 @@ func (op *Op) trim() {
 // Fields that every line has, and those that any line may have.
 const (
 	always   = fOp | fClient | fKey | fKind | fOutcome | fDue | fCall | fReturn | fNode
-	optional = fPhase | fError | fData
+	optional = fPhase | fError | fResent | fData
 )
 
 // validate says what a line lacks or has too much; seen are its fields.

@@ -42,6 +42,7 @@ const (
 	hasExpect    = 1 << 13
 	hasFound     = 1 << 14
 	hasData      = 1 << 15
+	hasResent    = 1 << 16
 	literal      = -1
 )
 
@@ -103,6 +104,7 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	set(op.Expect != nil, hasExpect)
 	set(op.Result != nil, hasFound)
 	set(op.Data != "", hasData)
+	set(op.Resent != nil, hasResent)
 
 	b = binary.AppendUvarint(b, head)
 	if kind == literal {
@@ -145,6 +147,11 @@ func (d *delta) append(b []byte, op *Op) []byte {
 	}
 	if head&hasData != 0 {
 		b = appendText(b, string(op.Data))
+	}
+	if r := op.Resent; r != nil {
+		b = binary.AppendVarint(b, int64(r.Sends))
+		b = binary.AppendVarint(b, r.FirstAnswer-op.Call)
+		b = appendText(b, r.FirstError)
 	}
 	return b
 }
@@ -388,6 +395,9 @@ func (r *spoolReader) next(op *Op) bool {
 	}
 	if head&hasData != 0 {
 		op.Data = Data(r.text())
+	}
+	if head&hasResent != 0 {
+		op.Resent = &Resent{Sends: int(r.varint()), FirstAnswer: op.Call + r.varint(), FirstError: r.text()}
 	}
 	return !r.bad
 }

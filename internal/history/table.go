@@ -101,7 +101,7 @@ func (t *Table) Add(op *Op) {
 	if slices.ContainsFunc(numbers[:], func(n int64) bool { return n != int64(int32(n)) }) {
 		head |= rowWide
 	}
-	if op.Phase != "" || op.Error != "" {
+	if op.Phase != "" || op.Error != "" || op.Resent != nil {
 		head |= rowNotes
 	}
 	b := append(t.open, head)
@@ -127,6 +127,7 @@ func (t *Table) Add(op *Op) {
 			b = appendRowText(append(b, 1), op.Error)
 			t.last.err = append(t.last.err[:0], op.Error...)
 		}
+		b = appendRowResent(b, op.Resent)
 	}
 	t.open = b
 	t.n++
@@ -231,10 +232,33 @@ func (r *rowReader) next(op *Op) {
 			r.err = r.text()
 		}
 		op.Error = r.err
+		op.Resent = r.resent()
 	} else if changed&rowNotes != 0 {
 		op.Phase = ""
 		op.Error = ""
+		op.Resent = nil
 	}
+}
+
+// appendRowResent appends a 0 for nil, or else a 1 and the fields.
+func appendRowResent(b []byte, r *Resent) []byte {
+	if r == nil {
+		return append(b, 0)
+	}
+	b = binary.LittleEndian.AppendUint64(append(b, 1), uint64(r.Sends))
+	b = binary.LittleEndian.AppendUint64(b, uint64(r.FirstAnswer))
+	return appendRowText(b, r.FirstError)
+}
+
+func (r *rowReader) resent() *Resent {
+	r.at++
+	if r.in[r.at-1] == 0 {
+		return nil
+	}
+	sends := binary.LittleEndian.Uint64(r.in[r.at:])
+	first := binary.LittleEndian.Uint64(r.in[r.at+8:])
+	r.at += 16
+	return &Resent{Sends: int(sends), FirstAnswer: int64(first), FirstError: r.text()}
 }
 
 func narrow(b []byte) int64 { return int64(int32(binary.LittleEndian.Uint32(b))) }

@@ -96,6 +96,10 @@ func TestTablesHaveWhatWasRecorded(t *testing.T) {
 		{Run: "r1", Op: 8, Client: 1, Node: "n1", Kind: "get", Key: "k1", Result: &v7, Outcome: "ok", Due: 2e6, Call: 2005000, Return: 2.2e6, Response: 2e5, Phase: "fault", Faults: "f1"},
 		{Run: "r1", Op: 9, Client: 1, Node: "n1", Kind: "get", Key: "k2", Outcome: "ok", Due: 9e6, Call: 9005000, Return: 9.2e6, Response: 2e5, Phase: "final"},
 	}
+	for i := range want { // none was sent again
+		want[i].Sends = 1
+		want[i].FirstAnswer = want[i].Return
+	}
 	if d := cmp.Diff(want, ops[:len(ops)/2]); d != "" || len(ops) != 6 || ops[3].Run != "r2" {
 		t.Errorf("%d operations, -want +got:\n%s", len(ops), d)
 	}
@@ -154,8 +158,9 @@ func TestCSV(t *testing.T) {
 		t.Fatalf("%d lines, %v", len(lines), err)
 	}
 	for i, want := range []string{
-		"run,op,client,node,kind,key,value,expect,result,swapped,outcome,due_ns,call_ns,return_ns,response_ns,phase,faults,error",
-		"r1,7,1,n1,put,k1,v7,,,false,ok,0,50000,1000000,1000000,baseline,,",
+		"run,op,client,node,kind,key,value,expect,result,swapped,outcome,due_ns,call_ns,return_ns,response_ns,phase,faults,error," +
+			"sends,first_answer_ns",
+		"r1,7,1,n1,put,k1,v7,,,false,ok,0,50000,1000000,1000000,baseline,,,1,1000000",
 	} {
 		if got := strings.Join(lines[i], ","); got != want {
 			t.Errorf("line %d is %s, want %s", i+1, got, want)

@@ -103,11 +103,16 @@ func eachOp(fsys fs.FS, take func(*history.Op) error) (failed error) {
 func (t *tables) addOperations(r Run) error {
 	active := activityOf(&r.Result)
 	return eachOp(r.Files, func(o *history.Op) error {
+		sends := int64(1)
+		if o.Resent != nil {
+			sends = int64(o.Resent.Sends)
+		}
 		return t.operations.add(operationRow{
 			Run: r.Result.Run, Op: o.ID, Client: int64(o.Client), Node: o.Node, Kind: string(o.Kind), Key: o.Key,
 			Value: o.Value, Expect: o.Expect, Result: o.Result, Swapped: o.Swapped, Outcome: string(o.Outcome),
 			Due: o.Due, Call: o.Call, Return: o.Return, Response: o.Return - o.Due,
 			Phase: cmp.Or(o.Phase, phaseAt(r.Result.Phases, o.Due)), Faults: active.at(o.Due), Error: o.Error,
+			Sends: sends, FirstAnswer: o.FirstAnswer(),
 		})
 	})
 }

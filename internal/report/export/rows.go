@@ -42,24 +42,26 @@ type runRow struct {
 
 // An operationRow is one operation of a client.
 type operationRow struct {
-	Run      string  `parquet:"run" doc:"id of the run"`
-	Op       int64   `parquet:"op" doc:"number of the operation"`
-	Client   int64   `parquet:"client" doc:"number of the client; it changes after an operation whose outcome is unknown"`
-	Node     string  `parquet:"node" doc:"node that responded, or was tried last"`
-	Kind     string  `parquet:"kind" doc:"name of the operation, such as get or put"`
-	Key      string  `parquet:"key" doc:"key"`
-	Value    *string `parquet:"value" doc:"value written, as in history.jsonl"`
-	Expect   *string `parquet:"expect" doc:"value that a cas expected"`
-	Result   *string `parquet:"result" doc:"value that a get or cas found; null if the key was absent"`
-	Swapped  bool    `parquet:"swapped" doc:"whether a cas wrote"`
-	Outcome  string  `parquet:"outcome" doc:"ok, fail (it had no effect) or unknown"`
-	Due      int64   `parquet:"due_ns" doc:"scheduled send time"`
-	Call     int64   `parquet:"call_ns" doc:"actual send time"`
-	Return   int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
-	Response int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
-	Phase    string  `parquet:"phase" doc:"phase in which it was due; preload or final outside the measured load"`
-	Faults   string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
-	Error    string  `parquet:"error" doc:"error message, if the outcome is not ok"`
+	Run         string  `parquet:"run" doc:"id of the run"`
+	Op          int64   `parquet:"op" doc:"number of the operation"`
+	Client      int64   `parquet:"client" doc:"number of the client; it changes after an operation whose outcome is unknown"`
+	Node        string  `parquet:"node" doc:"node that responded, or was tried last"`
+	Kind        string  `parquet:"kind" doc:"name of the operation, such as get or put"`
+	Key         string  `parquet:"key" doc:"key"`
+	Value       *string `parquet:"value" doc:"value written, as in history.jsonl"`
+	Expect      *string `parquet:"expect" doc:"value that a cas expected"`
+	Result      *string `parquet:"result" doc:"value that a get or cas found; null if the key was absent"`
+	Swapped     bool    `parquet:"swapped" doc:"whether a cas wrote"`
+	Outcome     string  `parquet:"outcome" doc:"ok, fail (it had no effect) or unknown"`
+	Due         int64   `parquet:"due_ns" doc:"scheduled send time"`
+	Call        int64   `parquet:"call_ns" doc:"actual send time"`
+	Return      int64   `parquet:"return_ns" doc:"time of the response or the timeout"`
+	Response    int64   `parquet:"response_ns" doc:"latency: return_ns - due_ns"`
+	Phase       string  `parquet:"phase" doc:"phase in which it was due; preload or final outside the measured load"`
+	Faults      string  `parquet:"faults" doc:"ids of the faults, load entries and actions active when it was due, space-separated"`
+	Error       string  `parquet:"error" doc:"error message, if the outcome is not ok"`
+	Sends       int64   `parquet:"sends" doc:"number of sends; above 1 if the request was refused and repeated"`
+	FirstAnswer int64   `parquet:"first_answer_ns" doc:"time of the first reply or refusal, or else of the timeout"`
 }
 
 // A stageRow is one step of an operation's way.
