@@ -47,7 +47,10 @@ func (s Scenario) withDefaults() Scenario {
 	if w.Load.OfMax == 0 && !w.Load.Closed {
 		w.Load.Rate = cmp.Or(w.Load.Rate, row.Rate, 500)
 	}
-	w.Load.Clients = cmp.Or(w.Load.Clients, s.defaultClients())
+	if w.Load.Clients == 0 {
+		w.Load.Clients = s.defaultClients()
+		w.Load.MaxClients = cmp.Or(w.Load.MaxClients, s.maxClients())
+	}
 	if w.Retries > 0 {
 		w.Backoff = cmp.Or(w.Backoff, 20*time.Millisecond)
 	}

@@ -181,7 +181,7 @@ func workloadSpec(w *Workload) *spec {
 				return r, err
 			})},
 		{"clients", false, integer("number of client connections; the concurrency of a closed loop "+
-			"(default 16, more for the bursts of timeline.load)", "16",
+			"(default 16, and an open loop adds more as it needs them)", "16",
 			"%d clients", 1, maxClients, func(v int) { l.Clients = v })},
 		{"closed", false, yesNo("closed loop: each client waits for a response before its next request",
 			func(v bool) { l.Closed = v })},
@@ -220,7 +220,8 @@ func workloadSpec(w *Workload) *spec {
 			ratioPattern, &w.Compression, parseCompression)},
 		{"mix", false, mix},
 		{"load", false, load},
-		{"endpoints", false, lowered(text("request routing: leader (default), any, nearest, a node, a group, or client",
+		{"endpoints", false, lowered(text(
+			"request routing: leader (default), any, round_robin, nearest, a node, a group, or client",
 			"leader", &w.Endpoints))},
 		{"timeout", false, parsed("timeout per operation (default 1s)", "1s", durationPattern, &w.Timeout,
 			func(t string) (time.Duration, error) {

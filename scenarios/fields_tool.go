@@ -155,6 +155,7 @@ func (s *Scenario) toolProblems() (out []problem) {
 		out = append(out, problemAt("workload.output", err))
 	}
 	usual := Scenario{}.withDefaults().Workload
+	usual.Load.MaxClients = w.Load.MaxClients // no field of a file sets it
 	for _, f := range []struct {
 		name string
 		set  bool

@@ -140,6 +140,20 @@ func (s *Scenario) defaultClients() int {
 	return int(min(defaultClients*factor, maxBurstClients))
 }
 
+// ordinaryMaxClients leaves room below the default connection limits of ZooKeeper (60) and PostgreSQL (100).
+const ordinaryMaxClients = 48
+
+// maxClients returns the size to which the pool of a load without workload.load.clients grows, or 0 if it does not.
+func (s *Scenario) maxClients() int {
+	switch {
+	case s.Workload.Load.Closed || !s.Workload.Source().Adjustable:
+		return 0
+	case slices.Contains([]string{"kvserver", "redis", "valkey", "etcd", "nats"}, s.Target.protocol()):
+		return maxBurstClients // these accept thousands of connections
+	}
+	return max(ordinaryMaxClients, s.Workload.Load.Clients)
+}
+
 var validEntryName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[a-z][a-z0-9_-]{0,31}$`) })
 
 // loadProblems validates timeline.load.

@@ -107,7 +107,7 @@ func TestDefaultsAreFilledIn(t *testing.T) {
 		Name: "x", Target: Target{Kind: "kvserver", Nodes: 3}, Timeline: Timeline{Baseline: time.Second},
 		Workload: Workload{
 			Keys: Keys{Count: 100, Dist: "uniform"}, Value: 256, Mix: []plan.Share{{Kind: "get", P: .5}, {Kind: "put", P: .5}},
-			Load: Offer{Rate: 500, Clients: 16}, Endpoints: "leader", Timeout: time.Second,
+			Load: Offer{Rate: 500, Clients: 16, MaxClients: 256}, Endpoints: "leader", Timeout: time.Second,
 		},
 		File: "x.yaml", Hash: got.Hash,
 	}
@@ -518,7 +518,7 @@ many.yaml:12:3  unknown field "recovry" — did you mean "recovery"?
     11 |     - {at: 0s, for: 3s, disk.delay: {on: leader, op: fsync, add: 20}}
 >   12 |   recovry: 1s
            ^^^^^^^
-many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledged write is lost, diagnosis, recovers, recovery, p50, p95, p99, p99.9, median, mean, trimmed_mean, max, throughput, errors, unknown, fails, aborts, redeliveries, leader_changes, time_to_recover, time_to_catch_up, service, response, min, last, rate or increase — did you mean "linearizable"?
+many.yaml:14:5  unexpected "linearisable"; expected linearizable, no acknowledged write is lost, diagnosis, recovers, recovery, p50, p95, p99, p99.9, median, mean, trimmed_mean, max, throughput, errors, unknown, fails, aborts, redeliveries, leader_changes, time_to_recover, time_to_catch_up, service, response, first_answer, min, last, rate or increase — did you mean "linearizable"?
     13 | expect:
 >   14 |   - linearisable
              ^^^^^^^^^^^^`

@@ -176,8 +176,8 @@ func (s *Scenario) load() plan.Load {
 		Keys: int(w.Keys.Count), Dist: w.Keys.Dist, ValueSize: int(w.Value), Compression: cmp.Or(w.Compression, 1),
 		Closed: w.Load.Closed, Rate: w.Load.Rate, OfMax: w.Load.OfMax / 100, Clients: w.Load.Clients,
 		Kind: w.Kind, Endpoints: w.Endpoints, Timeout: w.Timeout, Retries: w.Retries, Backoff: w.Backoff,
-		Keepalive: w.Keepalive,
-		Jitter:    w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
+		Keepalive: w.Keepalive, MaxClients: w.Load.MaxClients,
+		Jitter: w.Load.Jitter / 100, RetryBudget: w.Load.RetryBudget / 100, Preload: w.Keys.Preload,
 	}
 	l.Zipf, l.Hot = w.Keys.parameters()
 	l.HTTP = w.httpLoad()

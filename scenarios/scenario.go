@@ -76,7 +76,7 @@ type Workload struct {
 	Value     int64         // size of a written value in bytes; default 256
 	Mix       []plan.Share  // shares that sum to 1; default half gets, half puts
 	Load      Offer         // default 500 operations per second
-	Endpoints string        // request routing: leader (default), any, nearest, a node, a group, or client
+	Endpoints string        // request routing: leader (default), any, round_robin, nearest, a node, a group, or client
 	Timeout   time.Duration // timeout per operation; default 1s
 	Retries   int           // retries of a failed operation; default 0
 	Backoff   time.Duration // delay before the first retry; default 20ms if Retries is set
@@ -108,6 +108,9 @@ type Offer struct {
 	OfMax   float64 // percent of the calibrated maximum throughput, open loop
 	Closed  bool    // closed loop: each client waits for a response before its next request
 	Clients int     // connections; default 16
+
+	// MaxClients is the size to which the pool of an open loop may grow. It has a default only if Clients is 0.
+	MaxClients int `json:"-"`
 
 	Jitter      float64 `json:",omitempty"` // percent by which each backoff varies, up or down
 	RetryBudget float64 `json:",omitempty"` // retries in percent of the operations; 0 for no limit

@@ -14,8 +14,14 @@ import (
 	"brownout/internal/target/program"
 )
 
-// routings are the values of workload.endpoints other than nodes and groups.
-var routings = []string{"leader", "any", "nearest", selector.Client}
+// routings are values of workload.endpoints that no group can be named after.
+var routings = []string{"leader", plan.RouteAny, "nearest", selector.Client}
+
+// isRouting reports whether a value of workload.endpoints is no node or group. A group called round_robin keeps its
+// meaning, since that name was free at first.
+func (t *Target) isRouting(endpoints string) bool {
+	return slices.Contains(routings, endpoints) || (endpoints == plan.RouteRoundRobin && t.groupIndex(endpoints) < 0)
+}
 
 // validateGroups checks the groups, their programs and the setup steps.
 func (t *Target) validateGroups() (out []problem) {
@@ -180,13 +186,13 @@ func (s *Scenario) validateEntry() []problem {
 	}
 	places := program.Planned(planned)
 	entry := slices.IndexFunc(places, func(p program.Place) bool { return p.Name == endpoints || p.Group == endpoints })
-	if slices.Contains(routings, endpoints) {
+	if t.isRouting(endpoints) {
 		entry = slices.IndexFunc(places, func(p program.Place) bool { return !p.Auxiliary })
 	} else if err := in.CheckNode(endpoints); err != nil {
 		return []problem{problemAt("workload.endpoints", err, inExtent...)}
 	} else if entry < 0 || len(t.Groups) == 0 && !strings.HasPrefix(endpoints, "n") {
 		names := slices.Sorted(slices.Values(append(in.Nodes.Groups(), in.Nodes.Example(0))))
-		known := slices.Concat(routings[:3], slices.Compact(names))
+		known := slices.Concat(routings[:3], []string{plan.RouteRoundRobin}, slices.Compact(names))
 		return at(nearest.Hint(endpoints, known), "%q is not one of %s", endpoints, strings.Join(known, ", "))
 	}
 	if entry < 0 {

@@ -255,7 +255,7 @@ func (s *Scenario) httpEntryProblems(of plan.Target) []problem {
 	case s.Workload.Endpoints == selector.Client:
 		p.msg = "endpoints: client needs a client program"
 		p.hint = "use leader, any, nearest, a node or a group"
-	case load.Port == 0 && of.Program != nil && of.Program.Port == 0 && !slices.Contains(routings, s.Workload.Endpoints):
+	case load.Port == 0 && of.Program != nil && of.Program.Port == 0 && !s.Target.isRouting(s.Workload.Endpoints):
 		p.msg = s.Workload.Endpoints + " has no client port"
 		p.hint = "write workload.port: 8080"
 	case load.Scheme == "https" && s.Target.planned().TLS == nil:

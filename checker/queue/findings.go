@@ -34,7 +34,7 @@ func (c *queueChecker) Findings(ctx context.Context, _ checker.Options) ([]check
 		t.checkDeliveries(c.queues[key])
 		t.checkLoss(c.queues[key], c.withIDs)
 	}
-	passed := fmt.Sprintf("%d confirmed messages delivered, %d redeliveries and %d more after a nack; "+
+	passed := fmt.Sprintf("%d confirmed messages delivered, %d redeliveries and %d more after a nack or a disconnect; "+
 		"%d messages waited for the drain", t.confirmed, t.repeated, t.afterNack, t.byDrain)
 	passed = strings.NewReplacer(" 1 redeliveries", " 1 redelivery", " 1 messages", " 1 message").Replace(passed)
 	return []checker.Finding{
@@ -61,7 +61,7 @@ func (t *tally) checkDeliveries(q *queueLog) {
 			})
 		}
 		switch {
-		case m.last != nil && m.last.returned:
+		case m.last != nil && (m.last.returned || (m.last.to != d.to && m.last.abandonedBefore(d.Returned))):
 			t.afterNack++
 		case m.last != nil:
 			d.repeated = true

@@ -24,10 +24,13 @@ import (
 )
 
 // New returns a checker without operations. It is a [checker.Deriver] of delivery latencies and redeliveries.
-func New() checker.Checker { return &queueChecker{queues: map[string]*queueLog{}} }
+func New() checker.Checker {
+	return &queueChecker{queues: map[string]*queueLog{}, consumers: map[int]*consumer{}}
+}
 
 type queueChecker struct {
 	queues    map[string]*queueLog
+	consumers map[int]*consumer // by client
 	malformed string
 	refusal   string // the error of the last enqueue that did not succeed
 	withIDs   bool   // some delivery needed an acknowledgement
@@ -64,9 +67,28 @@ type delivery struct {
 	anomaly.Ref
 	of       *message
 	client   int
+	to       *consumer
 	drain    bool
 	returned bool // the consumer may have sent a nack
-	repeated bool // it follows a delivery that was not returned
+	repeated bool // it follows a delivery that was neither returned nor abandoned
+}
+
+// A consumer is a client that dequeues.
+type consumer struct {
+	lastCall int64
+	drained  bool // it was still there for the drain
+}
+
+// abandonedBefore reports whether the consumer of a delivery had left for good by a time.
+func (d *delivery) abandonedBefore(t int64) bool { return !d.to.drained && d.to.lastCall < t }
+
+func (c *queueChecker) noteConsumer(op *history.Op, drain bool) {
+	if c.consumers[op.Client] == nil {
+		c.consumers[op.Client] = new(consumer)
+	}
+	consumer := c.consumers[op.Client]
+	consumer.lastCall = max(consumer.lastCall, op.Call)
+	consumer.drained = consumer.drained || drain
 }
 
 // A receipt identifies the latest delivery with an id to a client.
@@ -117,6 +139,7 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 	request := payload.Raw(op.Data).Field("request")
 	reply := payload.Raw(op.Data).Field("reply")
 	drain := op.Phase == history.Final || request.Field("drain") == "true"
+	c.noteConsumer(op, drain)
 	q.last = anomaly.WaitOf(op)
 	q.consumed = q.consumed || !drain
 	q.drained = q.drained || drain
@@ -139,6 +162,7 @@ func (c *queueChecker) addDequeue(q *queueLog, op *history.Op) (problem string) 
 			return anomaly.BadReply(op, want)
 		}
 		d := &delivery{Ref: q.last.Ref, of: q.message(unquote(item.Field("value"))), client: op.Client, drain: drain}
+		d.to = c.consumers[op.Client]
 		q.deliveries = append(q.deliveries, d)
 		id := item.Field("id")
 		needsAck := id != "null" && id.Text() != ""

@@ -92,7 +92,7 @@ func TestVerdicts(t *testing.T) {
 func TestRedeliveriesAreCountedApartFromNacks(t *testing.T) {
 	c := New()
 	report, _ := checktest.Judge(t, parse("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
-	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack; 1 message waited for the drain"
+	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; 1 message waited for the drain"
 	if report[0].Why != want || report[0].Evidence.N != 2 || report[1].Evidence.N != 4 {
 		t.Errorf("got %+v, want %q", report, want)
 	}
@@ -102,5 +102,20 @@ func TestRedeliveriesAreCountedApartFromNacks(t *testing.T) {
 	}
 	if want := "delivery 1-3;delivery 2-7;redelivery 7-7;"; derived != want {
 		t.Errorf("derived %s, want %s", derived, want)
+	}
+}
+
+func TestARedeliveryAfterADisconnectIsExpected(t *testing.T) {
+	for script, want := range map[string]string{
+		"enq a, deq a, deq a, ack a, empty":      "0 redeliveries and 1 more",
+		"enq a, deq a, deq a, ack a, deq, empty": "1 redelivery and 0 more", // the first consumer is still there
+	} {
+		ops := parse(script)
+		for _, i := range []int{2, 3, len(ops) - 1} {
+			ops[i].Client = ops[1].Client + 100
+		}
+		if report, _ := checktest.Judge(t, ops, New()); !strings.Contains(report[0].Why, want) {
+			t.Errorf("%s: %s; want %s", script, report[0].Why, want)
+		}
 	}
 }

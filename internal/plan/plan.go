@@ -234,12 +234,15 @@ type Load struct {
 	Rate      float64       `json:"rate_per_s,omitempty"`  // open loop, absolute
 	OfMax     float64       `json:"rate_of_max,omitempty"` // open loop, fraction of the calibrated maximum, 0..1
 	Clients   int           `json:"clients"`               // connections (open loop) or concurrent callers (closed loop)
-	Endpoints string        `json:"endpoints"`             // leader, any, nearest, or a node's name
+	Endpoints string        `json:"endpoints"`             // leader, any, round_robin, nearest, or a node's name
 	Timeout   time.Duration `json:"timeout_ns"`            // timeout of one operation, from its call
 	Retries   int           `json:"retries,omitempty"`     // retries of a failed operation
 	Backoff   time.Duration `json:"backoff_ns,omitempty"`  // delay before the first retry; doubles after each
 	Thin      []Thin        `json:"thin,omitempty"`        // load reductions by fixes, in order
 	Turns     *Turns        `json:"turns,omitempty"`       // time slices shared with another load; nil for a continuous load
+
+	// MaxClients is the size to which an open loop's pool grows when all clients are busy; 0 for a fixed pool.
+	MaxClients int `json:"max_clients,omitempty"`
 
 	Preload     bool    `json:"preload,omitempty"`      // write every key before the warm-up
 	Jitter      float64 `json:"jitter,omitempty"`       // share by which each backoff varies, up or down
@@ -262,6 +265,15 @@ type Load struct {
 
 	Settings map[string]string `json:"settings,omitempty"` // of the workload's kind, with defaults
 }
+
+// PoolSize returns the most clients that the load can have.
+func (l Load) PoolSize() int { return max(l.Clients, l.MaxClients) }
+
+// Routings that spread a load over all nodes.
+const (
+	RouteAny        = "any"         // each client has a node of its own
+	RouteRoundRobin = "round_robin" // each request goes to the next node
+)
 
 // Share is one kind of operation and its probability.
 type Share struct {

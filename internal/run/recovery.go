@@ -5,11 +5,12 @@ type RecoveryClass string
 
 // Recovery classes.
 const (
-	Recovered       RecoveryClass = "recovered"  // goodput and backlog are back at the baseline's level
-	Draining        RecoveryClass = "draining"   // not back yet, but improving
-	Metastable      RecoveryClass = "metastable" // down and not improving, under a load that the baseline served
-	Stuck           RecoveryClass = "stuck"      // down, also after the load had ended
-	Overloaded      RecoveryClass = "overloaded" // the baseline already did not keep up with the load
+	Recovered       RecoveryClass = "recovered"   // goodput and backlog are back at the baseline's level
+	Draining        RecoveryClass = "draining"    // not back yet, but improving
+	Metastable      RecoveryClass = "metastable"  // down and not improving, under a load that the baseline served
+	Unavailable     RecoveryClass = "unavailable" // serves nothing, without a sign of overload, and returns after the phase
+	Stuck           RecoveryClass = "stuck"       // down, also after the load had ended
+	Overloaded      RecoveryClass = "overloaded"  // the baseline already did not keep up with the load
 	RecoveryUnknown RecoveryClass = "unknown"
 )
 

@@ -117,6 +117,10 @@ type Ops struct {
 	Late   int64 `json:"late,omitempty"`   // those of OK that were not answered within the timeout of their due time
 	Queued int64 `json:"queued,omitempty"` // errors that only the wait for one of brownout's clients explains
 
+	// Resent counts the operations that were refused and repeated within their timeout, and ResentSends their sends.
+	Resent      int64 `json:"resent,omitempty"`
+	ResentSends int64 `json:"resent_sends,omitempty"`
+
 	Aborts int64 `json:"aborts,omitempty"` // transactions rolled back after a conflict; neither OK nor errors
 }
 

@@ -213,12 +213,17 @@ func (a *attempt) judge(ctx context.Context, held bool) (int, error) {
 	if a.Disposable != nil {
 		opt.SkipDiagnosis = func(res run.Result) bool {
 			a.disposable = a.Disposable(res)
-			return a.disposable
+			return a.disposable || a.Lean // without telemetry, any culprit would be a guess
 		}
 	}
 	res, err := judge.Judge(context.WithoutCancel(ctx), files, opt)
 	if err != nil {
 		return 0, &UnjudgedError{a.Dir, err}
+	}
+	if a.Lean && !a.disposable && res.Diagnosis.Answer == "" {
+		res.Diagnosis = run.Diagnosis{
+			Answer: run.NotChecked, Text: "not checked: the run of a search has no telemetry", Suspects: []run.Suspect{},
+		}
 	}
 	a.reserve.Release()
 	if held {

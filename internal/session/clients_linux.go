@@ -3,10 +3,14 @@ package session
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
+	"brownout/cluster"
+	"brownout/internal/escape/secret"
 	"brownout/internal/run"
 	"brownout/internal/target/program"
 	"brownout/internal/telemetry"
@@ -40,7 +44,9 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 	g.OnKeys(func(p workload.KeyProgress) {
 		s.note("%-10s %d of %d keys, %.0f/s", p.Phase, p.Done, p.Keys, float64(p.Done)/p.Took.Seconds())
 	})
-	if entry.Replicas {
+	// Without a leader, each of several replicas may hold only a part of the keys.
+	s.readsReplicas = entry.Behind != nil && (len(entry.Behind.Endpoints) == 1 || s.hasLeader())
+	if entry.Replicas || s.readsReplicas {
 		g.AnswerRoles(testbed.LeaderOf(s.cluster))
 	}
 	if g.programs || s.Plan.ChangesMembers() || s.Plan.ChangesAddresses() {
@@ -50,6 +56,12 @@ func newGeneratedLoad(ctx context.Context, s *session) (loadSource, error) {
 }
 
 func (g *generatedLoad) Prepare(ctx context.Context) error {
+	if err := g.Dial(ctx, g.s.spec()); err != nil {
+		return fmt.Errorf("create clients: %w", err)
+	}
+	if err := g.firstWrite(ctx); err != nil {
+		return err
+	}
 	if err := g.preload(ctx); err != nil {
 		return err
 	}
@@ -68,6 +80,46 @@ func (g *generatedLoad) CPUTime() time.Duration {
 		sum += g.ProgramsCPU()
 	}
 	return sum
+}
+
+// errNoFirstWrite ends a run before its timeline. The store or the scenario may be at fault.
+var errNoFirstWrite = errors.New("no write was acknowledged and read back")
+
+// firstWrite makes sure that the store serves the load, and decides where durability is read behind a proxy.
+func (g *generatedLoad) firstWrite(ctx context.Context) error {
+	s := g.s
+	within := cmp.Or(s.Plan.Target.StartTimeout, recoverWithin)
+	wait := cluster.StartWait(s.events.Emit, "the first write")
+	first, err := g.FirstWrite(ctx, s.spec(), within)
+	wait.End()
+	if err != nil {
+		return fmt.Errorf("first write: %w", err)
+	}
+	if r := first.Refusal; r != nil {
+		return fmt.Errorf("%w within %v (target.start_timeout): %s%s", errNoFirstWrite, within, r.Error,
+			s.lastLogLine(cmp.Or(r.Node, s.firstNode())))
+	}
+	s.readsReplicas = first.AtReplicas
+	if !testbed.EntryOf(s.Plan, s.cluster).Proxied || first.AtReplicas {
+		return nil
+	}
+	g.AnswerRoles(nil) // proxies have no roles
+	if g.workload.Final != nil {
+		s.events.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: fmt.Sprintf(
+			"durability was read only through %s, which may hide a loss: the clients cannot read the same data "+
+				"from one leader of the replicas", s.Plan.Load.Endpoints)})
+	}
+	return nil
+}
+
+// lastLogLine returns a clause with the end of a node's log, or "".
+func (s *session) lastLogLine(node string) string {
+	if n, ok := s.cluster.Node(node); ok {
+		if line := strings.TrimSpace(n.LogTail(1)); line != "" {
+			return fmt.Sprintf("; the log of %s ends: %s", node, secret.Cut(line, 300))
+		}
+	}
+	return ""
 }
 
 // preload writes every key if the plan requests it, and waits until the replicas have caught up.
@@ -95,7 +147,7 @@ func (g *generatedLoad) calibrate(ctx context.Context) error {
 	s.max = s.Calibrated
 	s.rate = cmp.Or(l.Rate, s.max*l.OfMax)
 	if !l.NeedsMax() || s.max > 0 {
-		return testbed.Wrap("create clients", g.Dial(ctx, s.spec()))
+		return nil
 	}
 	s.note("calibrate  closed loop for %v", calibrateFor)
 	max, err := g.Calibrate(ctx, s.spec(), calibrateFor)

@@ -139,7 +139,8 @@ func Run(ctx context.Context, o Options) (err error) {
 			return err
 		}
 	}
-	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || toolFailed(err) {
+	if err := s.setup(ctx); errors.Is(err, workload.ErrNoneSucceeded) || errors.Is(err, errNoFirstWrite) ||
+		toolFailed(err) {
 		s.cutShort = err
 		return nil
 	} else if err != nil {
@@ -184,6 +185,8 @@ type session struct {
 	holding  sync.Mutex       // while a phase is held
 	changed  atomic.Int64     // see [session.noteChange]
 	ended    atomic.Bool      // the record is closed
+
+	readsReplicas bool // durability is read behind the proxy that the load uses
 
 	audit    workload.AuditSpec
 	heals    *heals
@@ -410,6 +413,10 @@ func (s *session) spec() workload.Spec {
 	sp.Target = entry.Protocol
 	sp.Options = entry.Options
 	sp.Access = entry.Access
+	if s.readsReplicas {
+		sp.Replicas = entry.Behind
+	}
+	sp.Load.MaxClients = min(sp.Load.MaxClients, testbed.MaxClients(s.Plan))
 	if n := len(s.Plan.Phases); n > 0 {
 		sp.Start, sp.End = s.Plan.Phases[0].Start, s.Plan.Phases[n-1].End
 	}

@@ -20,6 +20,11 @@ type Entry struct {
 	Protocol  string // "" if brownout has no client for the nodes
 	Options   map[string]string
 	Access    *access.Access
+
+	// Proxied is set if the endpoints hold no data. Behind is then the route to the replicas, if the clients can use
+	// it: the replicas are one set, and speak the same protocol.
+	Proxied bool
+	Behind  *workload.Route
 }
 
 // EntryOf resolves workload.endpoints. A group's name stands for its nodes with the routing any, and an auxiliary
@@ -45,7 +50,7 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 		nodes = []*cluster.Node{n}
 	case !ok && len(members) > 0:
 		nodes = members
-		e.Routing = "any"
+		e.Routing = plan.RouteAny
 	}
 	e.Replicas = slices.Equal(nodes, replicas)
 	if e.Replicas && p.ChangesMembers() {
@@ -57,6 +62,12 @@ func EntryOf(p *plan.Plan, c *cluster.Cluster) Entry {
 	if e.Protocol == "" && p.Load.HTTP == nil { // a proxy speaks the protocol of the replicas
 		e.Protocol, e.Options = Protocol(p.Target.Kind, c.Target())
 		e.Options = redis.BehindProxy(e.Options)
+	}
+	e.Proxied = !nodes[0].Serves()
+	if e.Proxied && len(replicas) > 0 && len(p.Target.Layout().Sets()) == 1 {
+		if protocol, options := Protocol(p.Target.Kind, replicas[0].Target()); protocol == e.Protocol {
+			e.Behind = &workload.Route{Endpoints: EndpointsOf(replicas), Options: options, Access: replicas[0].Access()}
+		}
 	}
 	if h := p.Load.HTTP; h != nil {
 		options := httpload.Options(*h)

@@ -77,3 +77,11 @@ func (d fileDemand) maxClusters(limit int) int {
 
 // MaxClusters returns how many clusters of a plan's size this process can run at a time within its limit of open files.
 func MaxClusters(p *plan.Plan) int { return demandOf(p).maxClusters(proc.FileLimit()) }
+
+// MaxClients returns the size to which a pool of clients can grow within the limit of open files. A client may connect
+// to every node, and a client program has three pipes and a pidfd.
+func MaxClients(p *plan.Plan) int {
+	const programFiles = 4
+	nodes := len(p.Target.Layout())
+	return (proc.FileLimit() - childFiles - childFilesPerNode*nodes) / max(nodes, programFiles)
+}

@@ -50,7 +50,8 @@ func (p *pool) startActors() {
 		// a copy: later calls replace p's spec
 		s.all = p.actors
 		s.ledger = &p.ledger
-		s.pool = &pool{spec: p.spec, clock: p.clock}
+		s.pool = &pool{spec: p.spec, clock: p.clock, dialer: p.dialer}
+		s.newNumber = p.newNumber
 		p.actors.running.Go(func() {
 			if sleepUntil(ctx, s.pool.clock.Time(s.pool.spec.Start)) == nil {
 				s.actor(ctx, s)
@@ -142,6 +143,8 @@ type session struct {
 	pool   *pool
 	all    *actors
 	ledger *catalog.Ledger
+
+	newNumber func() int
 }
 
 func (s *session) Do(ctx context.Context, req history.Request, timeout time.Duration) (history.Op, history.Reply) {
@@ -182,6 +185,18 @@ func (s *session) Pin(node string) {
 	if p, ok := s.client.(Pinner); ok {
 		p.Pin(node)
 	}
+}
+
+func (s *session) Reconnect(ctx context.Context) error {
+	c, err := s.pool.dialer.Dial(ctx, s.pool.spec.cluster(s.pool.spec.Load.Endpoints))
+	if err != nil {
+		return err
+	}
+	_ = s.client.Close() // a connection that does not close well is closed all the same
+	s.client = c
+	s.number = s.newNumber()
+	_ = warm(ctx, []Client{c}) // the operations report a client that is not ready
+	return nil
 }
 
 func (s *session) Nodes() (names []string) {

@@ -73,7 +73,7 @@ const firstEpoch = 1
 
 func newAudit(s Spec, final func(string) history.Request) *audit {
 	a := &audit{
-		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.Clients), acked: map[string]bool{},
+		AuditSpec: s.Audit, slots: make([]auditSlot, s.Load.PoolSize()), acked: map[string]bool{},
 		toLeader: len(s.Endpoints) > 1 && s.Shards <= 1 && (s.Load.Endpoints == "leader" || s.Load.Endpoints == ""),
 	}
 	a.epoch.Store(firstEpoch)

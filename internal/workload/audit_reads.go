@@ -70,14 +70,19 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 	return history.Reply{}, true
 }
 
-// readKey sends an audit read with a client of the load, and records it if it is evidence.
+// readKey sends an audit read on behalf of a client of the load, and records it if it is evidence.
 func (l *load) readKey(slot int, key string, until time.Duration) history.Reply {
 	epoch := l.audit.epoch.Load()
 	req := l.workload.Final(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
 	ctx := &deadline{at: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()
-	rep := l.clients[slot].Do(ctx, req)
+	client := l.clients[slot]
+	if l.readers != nil {
+		client = <-l.readers
+		defer func() { l.readers <- client }()
+	}
+	rep := client.Do(ctx, req)
 	op.Due = op.Call
 	op.Return = int64(l.clock.Now())
 	l.fill(&op, req, &rep, new(string))
@@ -148,7 +153,7 @@ func (r *readAhead) read(n int, now time.Duration) {
 		if !l.audit.needs(history.Kind(row.Kind), row.Key) || l.audit.versions.behind(row.Key) {
 			continue
 		}
-		slot, ok := l.queue.borrow(now)
+		slot, ok := l.queue.borrow(l.shardOf(row.Key), now)
 		if !ok {
 			return
 		}

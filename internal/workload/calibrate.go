@@ -31,7 +31,7 @@ func (p *pool) calibrate(ctx context.Context, d time.Duration) (float64, error) 
 	var lastErr atomic.Pointer[error]
 	start := p.clock.Now()
 	var workers sync.WaitGroup
-	for _, c := range p.clients {
+	for _, c := range p.clients[:p.size] {
 		workers.Go(func() {
 			for ctx.Err() == nil {
 				call := p.clock.Now()

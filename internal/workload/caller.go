@@ -202,10 +202,16 @@ func (c *caller) unsend(a *attempt) {
 func (c *caller) record(a *attempt) {
 	op := c.describe(a)
 	sent := c.sent.Add(1)
-	if !op.Kind.IsRead() {
-		c.noteWrite(a.req)
-	}
 	c.fill(op, a.req, &a.rep, &c.result)
+	if rep := &a.rep; rep.Refusal != nil {
+		at := int64(rep.RefusedAt.Sub(c.clock.Time(0)))
+		op.Resent = &history.Resent{
+			Sends: rep.Sends, FirstAnswer: min(max(at, op.Call), op.Return), FirstError: reason(rep.Refusal),
+		}
+	}
+	if !op.Kind.IsRead() {
+		c.noteWrite(a.req, op.Outcome)
+	}
 	c.audit.ended(a, op)
 	c.streak.end(a.streak, a.call, !a.req.Kind.IsRead(), op.Served())
 	switch {

@@ -52,6 +52,12 @@ type Pinner interface {
 	Pin(node string)
 }
 
+// A Sharder is a client that knows the shard of each key.
+type Sharder interface {
+	// ShardOf returns a number below [Cluster.Shards]. It is safe for concurrent use.
+	ShardOf(key string) int
+}
+
 // An Endpoint is a node that clients can reach.
 type Endpoint struct {
 	Node string `json:"node"`
@@ -74,7 +80,7 @@ const ByClient = "client"
 type Cluster struct {
 	Endpoints []Endpoint
 	Shards    int               // each with a leader of its own; 0 means 1
-	Prefer    string            // node to send to: "leader", "any", "nearest", [ByClient] or a node's name
+	Prefer    string            // "leader", "any", "round_robin", "nearest", [ByClient] or a node's name
 	Options   map[string]string // target-specific client options; see cluster.Speaker
 	// Connect opens connections, for clients outside of the clients' namespace; nil for those in it.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)

@@ -33,7 +33,8 @@ type answer struct {
 	Health  Health  `json:"health,omitzero"`
 	News
 
-	Refusal *Refusal `json:"refusal,omitempty"` // of probe
+	Refusal *Refusal   `json:"refusal,omitempty"` // of probe
+	First   FirstWrite `json:"first,omitzero"`
 
 	RoleOf   string `json:"role_of,omitempty"` // the node that the supervisor shall ask for the leader
 	Question int64  `json:"question,omitempty"`

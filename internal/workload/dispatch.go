@@ -25,41 +25,63 @@ type item struct {
 	begun  *attempt      // in place of the other fields: an attempt to continue
 }
 
-// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it.
+// A dispatcher gives each due operation of an open loop to the client that has been free longest, or queues it. Each
+// shard may occupy only its share of a pool that can grow, so that a dead shard does not delay the others.
 //
-// mu guards the fields below it. At most one of free and queue has elements, so no operation waits while a client is
-// idle. busy mirrors the number of clients that are not in free, for readers without the lock.
+// mu guards the fields below it. No operation waits while a client is idle, unless its shard has used up its share.
+// busy mirrors the number of clients that are not in free, for readers without the lock.
 type dispatcher struct {
-	busy atomic.Int64 // clients
+	busy    atomic.Int64  // clients
+	starved chan struct{} // signals that one more client would have work
 
 	mu                 sync.Mutex
 	free               []int
-	queue              []item
+	size               int // clients so far
+	share              int // clients that one shard may occupy
+	shards             []shardQueue
+	shardOf            []int // by client: the shard of its operation
+	waiting            int   // operations in all queues
 	dropped, maxQueued int64
 	usage              usage
 }
 
-func newDispatcher(clients int) *dispatcher {
-	d := &dispatcher{usage: usage{clients: int64(clients), PoolData: run.PoolData{Step: int64(usageStep)}}}
+// A shardQueue is the state of one shard in a [dispatcher].
+type shardQueue struct {
+	busy  int // clients
+	queue []item
+}
+
+// newDispatcher returns a dispatcher for some clients, to which [dispatcher.add] can add until there are limit.
+func newDispatcher(clients, limit, shards int) *dispatcher {
+	d := &dispatcher{
+		starved: make(chan struct{}, 1), size: clients, share: max(limit/shards, 1),
+		shards: make([]shardQueue, shards), shardOf: make([]int, limit),
+		usage: usage{clients: int64(limit), PoolData: run.PoolData{Step: int64(usageStep)}},
+	}
 	for slot := range clients {
 		d.free = append(d.free, slot)
 	}
 	return d
 }
 
-// offer returns the client that shall do an operation now. If none is free, the operation is queued or dropped.
-func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
+// offer returns the client that shall do an operation now. If there is none, the operation is queued or dropped.
+func (d *dispatcher) offer(it item, shard int, now time.Duration) (slot int, free bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	free = len(d.free) > 0
+	s := &d.shards[shard]
+	free = len(d.free) > 0 && s.busy < d.share
 	switch {
 	case free:
-		slot = d.free[0]
-		d.free = d.free[1:]
-	case len(d.queue) < queueSize:
+		slot = d.takeFree(shard)
+	case len(s.queue) < queueSize/len(d.shards):
 		it.wire = "" // a full queue of padded values would be large
-		d.queue = append(d.queue, it)
-		d.maxQueued = max(d.maxQueued, int64(len(d.queue)))
+		s.queue = append(s.queue, it)
+		d.waiting++
+		d.maxQueued = max(d.maxQueued, int64(d.waiting))
+		select {
+		case d.starved <- struct{}{}:
+		default:
+		}
 	default:
 		d.dropped++
 	}
@@ -67,15 +89,22 @@ func (d *dispatcher) offer(it item, now time.Duration) (slot int, free bool) {
 	return slot, free
 }
 
-// borrow returns a client for an audit read if more than half of them are free.
-func (d *dispatcher) borrow(now time.Duration) (slot int, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if 2*int64(len(d.free)-1) < d.usage.clients {
-		return 0, false
-	}
+func (d *dispatcher) takeFree(shard int) (slot int) {
 	slot = d.free[0]
 	d.free = d.free[1:]
+	d.shards[shard].busy++
+	d.shardOf[slot] = shard
+	return slot
+}
+
+// borrow returns a client for an audit read if more than half of them are free, and half of the shard's share.
+func (d *dispatcher) borrow(shard int, now time.Duration) (slot int, ok bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if 2*(len(d.free)-1) < d.size || 2*d.shards[shard].busy >= d.share {
+		return 0, false
+	}
+	slot = d.takeFree(shard)
 	d.record(now)
 	return slot, true
 }
@@ -84,27 +113,63 @@ func (d *dispatcher) borrow(now time.Duration) (slot int, ok bool) {
 func (d *dispatcher) release(slot int, now time.Duration) (it item, queued bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	queued = len(d.queue) > 0
-	if queued {
-		it = d.queue[0]
-		d.queue = d.queue[1:]
-	} else {
+	d.shards[d.shardOf[slot]].busy--
+	return d.employ(slot, now)
+}
+
+// add is [dispatcher.release] for a new client.
+func (d *dispatcher) add(slot int, now time.Duration) (it item, queued bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.size++
+	return d.employ(slot, now)
+}
+
+func (d *dispatcher) employ(slot int, now time.Duration) (it item, queued bool) {
+	defer d.record(now)
+	shard := d.nextShard()
+	if shard < 0 {
 		d.free = append(d.free, slot)
+		return it, false
 	}
-	d.record(now)
-	return it, queued
+	s := &d.shards[shard]
+	it = s.queue[0]
+	s.queue = s.queue[1:]
+	s.busy++
+	d.shardOf[slot] = shard
+	d.waiting--
+	return it, true
+}
+
+// nextShard returns the shard with the oldest queued operation among those below their share, or -1.
+func (d *dispatcher) nextShard() int {
+	next := -1
+	for i := 0; i < len(d.shards) && d.waiting > 0; i++ {
+		s := &d.shards[i]
+		if len(s.queue) > 0 && s.busy < d.share && (next < 0 || s.queue[0].due < d.shards[next].queue[0].due) {
+			next = i
+		}
+	}
+	return next
+}
+
+// needsClient reports whether one more client would have work.
+func (d *dispatcher) needsClient() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.nextShard() >= 0
 }
 
 func (d *dispatcher) record(now time.Duration) {
-	busy := d.usage.clients - int64(len(d.free))
+	busy := int64(d.size - len(d.free))
 	d.busy.Store(busy)
-	d.usage.set(now, busy, int64(len(d.queue)))
+	d.usage.set(now, busy, int64(d.waiting))
 }
 
 func (d *dispatcher) queued() int64 {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return int64(len(d.queue))
+	return int64(d.waiting)
 }
 
 // deny counts a retry that the budget denied.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -20,6 +21,8 @@ const (
 	finalTimeout = time.Second
 	// convergeWithin is how long the final reads of a store with stale reads may return old values.
 	convergeWithin = 10 * time.Second
+	// maxRereads bounds the further rounds for the keys of transactions of unknown outcome.
+	maxRereads = 5
 )
 
 // Written are the keys that a load sent a write of, whatever came of it: a bit for
@@ -46,13 +49,16 @@ func (w written) keys() (keys []string) {
 }
 
 // noteWrite marks the keys of a write for the final reads.
-func (p *pool) noteWrite(req history.Request) {
+func (p *pool) noteWrite(req history.Request, outcome history.Outcome) {
 	if p.workload.Writes == nil {
 		p.written.add(req.Key)
 		return
 	}
 	for _, key := range p.workload.Writes(req) {
 		p.composed.Store(key, nil)
+		if outcome == history.Unknown {
+			p.inDoubt.Store(key, nil)
+		}
 	}
 }
 
@@ -77,11 +83,31 @@ func (p *pool) finalReads(
 	if p.workload.Final == nil {
 		return nil, nil
 	}
+	var seen sync.Map // by key: the payload of its latest final read
+	missing, _, err = p.readKeys(ctx, d, keys, within, news, &seen)
+	// A transaction of unknown outcome may commit between the reads of two of its keys. Reading those keys until none
+	// changes keeps that from looking like half a commit.
+	inDoubt := slices.DeleteFunc(slices.Clone(keys), func(key string) bool {
+		_, doubted := p.inDoubt.Load(key)
+		return !doubted
+	})
+	changed := len(inDoubt) > 0
+	for round := 0; changed && round < maxRereads && len(missing) == 0 && err == nil; round++ {
+		missing, changed, err = p.readKeys(ctx, d, inDoubt, within, nil, &seen)
+	}
+	return missing, err
+}
+
+// readKeys is one round of the final reads. changed reports whether a key's payload differs from that in seen.
+func (p *pool) readKeys(
+	ctx context.Context, d Dialer, keys []string, within time.Duration, news func(News), seen *sync.Map,
+) (missing []string, changed bool, err error) {
+	var differs atomic.Bool
 	ctx, cancel := context.WithTimeout(ctx, within+time.Duration(len(keys))*finalEach)
 	defer cancel()
 	pass := keyPass{
 		name: "final", keys: len(keys), clients: min(max(finalReaders, len(keys)/keysEach), preloaders),
-		patience: within, news: news,
+		patience: within, news: news, atReplicas: true,
 	}
 	if p.alone {
 		pass.clients = 1
@@ -103,6 +129,11 @@ func (p *pool) finalReads(
 			if op.Outcome != history.OK {
 				return false
 			}
+			if _, doubted := p.inDoubt.Load(op.Key); doubted {
+				if before, _ := seen.Swap(op.Key, op.Data); before != op.Data {
+					differs.Store(true)
+				}
+			}
 			return !p.audit.Converge || op.Call >= int64(converged) || p.audit.versions.current(&op)
 		})
 	})
@@ -110,5 +141,5 @@ func (p *pool) finalReads(
 		missing = append(missing, keys[n])
 	}
 	slices.Sort(missing)
-	return missing, err
+	return missing, differs.Load(), err
 }

@@ -273,6 +273,12 @@ func (g *Generator) Dial(ctx context.Context, s Spec) error {
 	return err
 }
 
+// FirstWrite creates the load's clients if necessary, and has one write acknowledged and read back within a time.
+func (g *Generator) FirstWrite(ctx context.Context, s Spec, within time.Duration) (FirstWrite, error) {
+	a, err := g.askWithin(ctx, within+2*dialWithin, call{Verb: "first", Spec: &s, Within: within})
+	return a.First, err
+}
+
 // dialWithin bounds the start of all clients.
 const dialWithin = time.Minute
 
@@ -417,7 +423,7 @@ type Back struct {
 // ReadBack is [Generator.FinalReads] that also returns the number of keys and the duration.
 func (g *Generator) ReadBack(ctx context.Context, s Spec, keys []string, within time.Duration) (Back, error) {
 	late := 2*within + time.Duration(max(len(keys), s.Load.Keys))*finalEach + s.Load.Timeout + 5*time.Second
-	late += drainExtra(s.Load)
+	late += drainExtra(s.Load) + time.Duration(len(s.Endpoints))*(revisitKeys*s.Load.Timeout+dialWithin)
 	a, err := g.askWithin(ctx, late, call{Verb: "final", Spec: &s, Keys: keys, Within: within})
 	if a.Back == nil {
 		return Back{}, err

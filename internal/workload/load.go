@@ -28,13 +28,17 @@ const flushEvery = 200 * time.Millisecond
 // of: no operation has number 0, so it does not swap, and tells what is there.
 const neverWritten = "v0"
 
-// A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy, due
-// operations queue. Latency includes that wait, but a stalled target sees at most that many operations at once.
+// A pool holds the clients of a load. Their number is the only limit of the open loop: when all are busy and the pool
+// cannot grow, due operations queue. Latency includes that wait, but a stalled target sees at most that many operations
+// at once.
 type pool struct {
 	spec     Spec
 	workload catalog.Workload
 	clock    clock.Clock
-	clients  []Client
+	dialer   Dialer
+	clients  []Client     // by slot; nil from index size on
+	size     int          // during a load, only [load.grow] uses it
+	readers  chan Client  // for audit reads behind a proxy; nil if the load's clients send them
 	numbers  atomic.Int64 // next client number
 	op       atomic.Int64 // highest operation number so far
 	end      atomic.Int64 // of the load that is offered, a time.Duration; 0: none is
@@ -45,6 +49,7 @@ type pool struct {
 	seen     seen
 	written  written
 	composed sync.Map // the written keys of requests with several; see [catalog.Workload.Writes]
+	inDoubt  sync.Map // those of them that a request of unknown outcome wrote
 	ledger   catalog.Ledger
 	audit    *audit
 	streak   streak
@@ -83,7 +88,10 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	if err != nil {
 		return nil, err
 	}
-	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), rec: rec}
+	p := &pool{spec: spec, workload: w, clock: clock.At(spec.Zero), dialer: d, rec: rec}
+	p.clients = make([]Client, spec.Load.PoolSize())
+	p.logs = make([]*history.Log, len(p.clients))
+	p.names = make([]int, len(p.clients))
 	p.written = newWritten(2 * spec.Load.Keys) // each key has a spare; see [versions]
 	p.audit = newAudit(spec, w.Final)
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
@@ -95,11 +103,9 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 			p.close()
 			return nil, fmt.Errorf("create client %d: %w", i, err)
 		}
-		p.clients = append(p.clients, c)
-		p.logs = append(p.logs, rec.Log())
-		p.names = append(p.names, i)
+		p.enlist(c, i)
 	}
-	if err := warm(ctx, p.clients); err != nil {
+	if err := warm(ctx, p.clients[:p.size]); err != nil {
 		p.close()
 		return nil, fmt.Errorf("start clients: %w", err)
 	}
@@ -122,7 +128,7 @@ func (p *pool) newNumber() int { return int(p.numbers.Add(1) - 1) }
 func (p *pool) close() {
 	p.actors.stop()
 	for _, s := range p.sessions {
-		p.clients = append(p.clients, s.client)
+		_ = s.client.Close() // as in hangUp
 	}
 	p.sessions = nil
 	p.hangUp()
@@ -130,22 +136,26 @@ func (p *pool) close() {
 
 // hangUp closes the clients of the scheduled operations, whose connections may be all that the store accepts.
 func (p *pool) hangUp() {
-	for _, c := range p.clients {
+	for _, c := range p.clients[:p.size] {
 		_ = c.Close() // a connection that does not close well is closed all the same
 	}
-	p.clients = nil
+	p.size = 0
+	for len(p.readers) > 0 {
+		_ = (<-p.readers).Close()
+	}
 }
 
 // A load is one run of a pool.
 type load struct {
 	*pool
-	stream *Stream
-	mu     sync.Mutex // of stream in a closed loop
-	queue  *dispatcher
-	retry  *retryPolicy
-	jobs   chan job  // to idle goroutines
-	spawn  func(job) // starts one more
-	timer  func(ctx context.Context, until time.Time) error
+	stream  *Stream
+	mu      sync.Mutex // of stream in a closed loop
+	queue   *dispatcher
+	sharder Sharder // nil if all keys share one queue
+	retry   *retryPolicy
+	jobs    chan job  // to idle goroutines
+	spawn   func(job) // starts one more
+	timer   func(ctx context.Context, until time.Time) error
 
 	watcher                         *watcher // nil: nobody looks
 	meter                           Meter
@@ -165,8 +175,15 @@ type load struct {
 func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
 	l := &load{
 		pool: p, stream: NewStream(p.spec.Load, p.spec.Seed), timer: sleep,
-		queue: newDispatcher(len(p.clients)), retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
+		retry: newRetryPolicy(p.spec.Load, p.spec.Seed),
 	}
+	limit := max(p.size, min(p.spec.poolLimit(), len(p.clients)))
+	shards := 1
+	if s, ok := p.clients[0].(Sharder); ok && p.spec.Shards > 1 && limit > p.spec.Load.Clients {
+		l.sharder = s
+		shards = p.spec.Shards
+	}
+	l.queue = newDispatcher(p.size, limit, shards)
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	if p.spec.Watch && !p.audit.Converge && p.workload.Online != nil {
@@ -186,7 +203,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	l.over.Store(0)
 	l.end.Store(int64(l.spec.End))
 	if l.spec.Load.Closed {
-		l.queue.usage.set(l.spec.Start, int64(len(l.clients)), 0)
+		l.queue.usage.set(l.spec.Start, int64(l.size), 0)
 		flusher.Go(func() { l.beats(ctx) })
 	}
 
@@ -195,12 +212,16 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 	defer cut()
 	var workers sync.WaitGroup
 	if l.spec.Load.Closed {
-		for slot := range l.clients {
+		for slot := range l.size {
 			workers.Go(func() { l.closedLoop(begin, slot) })
 		}
 	} else {
 		l.jobs, l.spawn = make(chan job), func(j job) { workers.Go(func() { l.work(begin, j) }) }
-		l.pace(ctx, newDriver(l))
+		driver := newDriver(l)
+		growing, stopGrowing := context.WithCancel(ctx)
+		workers.Go(func() { l.grow(growing, limit) })
+		l.pace(ctx, driver)
+		stopGrowing()
 		close(l.jobs)
 		// What waits in the queue gets as long as an operation that was sent at the end.
 		grace := time.AfterFunc(l.spec.Load.Timeout, cut)
@@ -329,7 +350,7 @@ func (l *load) pace(ctx context.Context, inner driver) {
 			}
 			l.offered++
 			it.queued = now - it.due
-			if slot, free := l.queue.offer(it, now); free {
+			if slot, free := l.queue.offer(it, l.shardOf(it.row.Key), now); free {
 				it.idle = true
 				d.start(slot, it)
 			}

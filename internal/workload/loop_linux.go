@@ -46,10 +46,10 @@ type eventLoop struct {
 
 // A lane is a client as the loop sees it.
 type lane struct {
-	direct  Direct
-	watched []int // its sockets in the poller; none while a goroutine has the client
-	skip    int   // operations that go to a goroutine
-	fd      int   // of the attempt in flight, or -1
+	direct  Direct // nil until its first operation
+	watched []int  // its sockets in the poller; none while a goroutine has the client
+	skip    int    // operations that go to a goroutine
+	fd      int    // of the attempt in flight, or -1
 	attempt attempt
 }
 
@@ -61,12 +61,11 @@ type flight struct {
 // newDriver returns an event loop if the load's clients allow one.
 func newDriver(l *load) driver {
 	e := &eventLoop{caller: caller{load: l}, lanes: make([]lane, len(l.clients)), in: make([]byte, 64<<10)}
-	for slot, c := range l.clients {
-		d, ok := c.(Director)
-		if !ok || d.Direct() == nil {
-			return goroutines{l}
-		}
-		e.lanes[slot] = lane{direct: d.Direct(), fd: -1, attempt: attempt{slot: slot}}
+	if d, ok := l.clients[0].(Director); !ok || d.Direct() == nil {
+		return goroutines{l}
+	}
+	for slot := range e.lanes {
+		e.lanes[slot] = lane{fd: -1, attempt: attempt{slot: slot}}
 	}
 	var err error
 	if e.poller, err = epoll.New(); err != nil {
@@ -109,6 +108,9 @@ func (e *eventLoop) start(slot int, it item) {
 		ln.skip = max(ln.skip-1, 0)
 		e.handOver(slot, it)
 		return
+	}
+	if ln.direct == nil {
+		ln.direct = e.clients[slot].(Director).Direct() // all clients of a pool are alike
 	}
 	a := &ln.attempt
 	e.prepare(a, it)

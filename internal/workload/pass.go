@@ -29,6 +29,7 @@ type keyPass struct {
 	keys, clients int
 	patience      time.Duration // the pass ends if no key succeeds for so long
 	news          func(News)    // may be nil
+	atReplicas    bool          // it bypasses a proxy; see [Spec.Replicas]
 }
 
 // A passClient is a client of a [keyPass].
@@ -48,8 +49,10 @@ func (k keyPass) run(
 	if c, ok := d.(Costly); ok && c.MostClients() > 0 {
 		k.clients = min(k.clients, c.MostClients())
 	}
-	to := p.spec.cluster("leader")
-	to.Final = true
+	to := p.spec.leader()
+	if k.atReplicas {
+		to = p.spec.atReplicas().leader()
+	}
 	var workers sync.WaitGroup
 	var next, done atomic.Int64
 	failed := make([][]int, min(k.keys, k.clients))

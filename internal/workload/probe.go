@@ -22,9 +22,7 @@ type Refusal struct {
 
 // send returns nil if the request succeeded in time. Each attempt gets a third of that time, or the load's timeout.
 func (p Probe) send(ctx context.Context, d Dialer, s Spec) (*Refusal, error) {
-	to := s.cluster("leader")
-	to.Final = true
-	c, err := d.Dial(ctx, to)
+	c, err := d.Dial(ctx, s.leader())
 	if err != nil {
 		return nil, fmt.Errorf("create client: %w", err)
 	}

@@ -44,7 +44,7 @@ func (s Spec) lost(known spooled, last int64, until time.Duration) iter.Seq[hist
 			if s.Load.Closed {
 				// Operations begin in their order: what the last flush missed follows the last known ones.
 				missed := int64(float64(last) * 2 * float64(flushEvery) / float64(max(until-s.Start, flushEvery)))
-				if row.Op > last+missed+int64(s.Load.Clients) {
+				if row.Op > last+missed+int64(s.Load.PoolSize()) {
 					return
 				}
 				due = s.Start

@@ -66,9 +66,9 @@ func TestRetryBudgetSavesOnlyABucketful(t *testing.T) {
 
 func TestUsageRecordsWhenThePoolWasFull(t *testing.T) {
 	for _, start := range []time.Duration{time.Second, time.Hour} {
-		d := newDispatcher(2)
+		d := newDispatcher(2, 2, 1)
 		for range 5 {
-			d.offer(item{}, start)
+			d.offer(item{}, 0, start)
 		}
 		end := start + start/2
 		for range 4 {

@@ -234,6 +234,8 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 	news := func(n News) { s.send(answer{News: n}) }
 	switch c.Verb {
 	case "dial": // open has done it
+	case "first":
+		a.First, err = s.pool.firstWrite(ctx, c.Within)
 	case "preload":
 		err = s.pool.preload(ctx, d, news)
 	case "calibrate":
@@ -274,6 +276,9 @@ func (s *service) do(ctx context.Context, c call, a *answer) (err error) {
 		a.Back = &Back{Keys: len(keys)}
 		a.Back.Missing, err = s.pool.finalReads(ctx, d, keys, c.Within, news)
 		a.Back.Took = time.Since(began)
+		if err == nil && a.Back.Missing == nil && !s.pool.alone {
+			err = s.pool.revisit(ctx, d, keys)
+		}
 		return err
 	default:
 		err = errors.New("unknown verb")

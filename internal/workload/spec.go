@@ -33,10 +33,40 @@ type Spec struct {
 	Audit  AuditSpec      `json:"audit,omitzero"`
 	Access *access.Access `json:"access,omitempty"`
 
+	// Replicas is set if the endpoints are proxies, and the replicas behind them speak the same protocol. The reads
+	// that check durability then go there.
+	Replicas *Route `json:"replicas,omitempty"`
+
 	NewAddresses bool `json:"new_addresses,omitempty"` // nodes may return with another address
 
 	leaderOf LeaderOf      // see [Cluster.LeaderOf]; set in the load generator's process
 	nodes    func() []Node // see [Cluster.Nodes]; likewise
+}
+
+// A Route leads to other nodes than the endpoints of a load.
+type Route struct {
+	Endpoints []Endpoint        `json:"endpoints"`
+	Options   map[string]string `json:"options,omitempty"`
+	Access    *access.Access    `json:"access,omitempty"`
+}
+
+// atReplicas returns the spec of the reads that check durability.
+func (s Spec) atReplicas() Spec {
+	if r := s.Replicas; r != nil {
+		s.Endpoints = r.Endpoints
+		s.Options = r.Options
+		s.Access = r.Access
+		s.Replicas = nil
+		s.Load.Endpoints = "leader"
+	}
+	return s
+}
+
+// leader returns what the clients outside the measured load are told. They use the leader, whatever the load prefers.
+func (s Spec) leader() Cluster {
+	to := s.cluster("leader")
+	to.Final = true
+	return to
 }
 
 // cluster is what clients are told that prefer some nodes.
@@ -47,6 +77,9 @@ func (s Spec) cluster(prefer string) Cluster {
 	c := Cluster{
 		Endpoints: s.Endpoints, Shards: s.Shards, Prefer: prefer, Options: s.Options, LeaderOf: s.leaderOf,
 		Nodes: s.nodes, Workload: s.Load.Kind, Settings: s.Load.Settings, Keys: s.Load.Keys, Access: s.Access,
+	}
+	if s.Replicas != nil {
+		c.LeaderOf = nil // it knows only the replicas
 	}
 	if every := s.Load.Keepalive; every != 0 {
 		keepalive := net.KeepAliveConfig{Enable: every > 0, Idle: every, Interval: every}

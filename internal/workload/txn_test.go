@@ -47,7 +47,7 @@ func TestTransactionStream(t *testing.T) {
 			for _, list := range lists {
 				lengths[list]++
 			}
-			p.noteWrite(first)
+			p.noteWrite(first, history.OK)
 		}
 		for list, n := range lengths {
 			if n > 32 || !slices.Contains(p.writtenKeys(), list) {

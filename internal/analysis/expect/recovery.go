@@ -41,7 +41,7 @@ func (p *parser) recovery() (Sentence, error) {
 	if w := p.Peek(); !p.Accept("is", "=") {
 		return s, p.Wrong(w, `"is", as in "recovery is metastable"`, "is", "before")
 	}
-	classes := []string{string(run.Recovered), string(run.Draining), string(run.Metastable)}
+	classes := []string{string(run.Recovered), string(run.Draining), string(run.Metastable), string(run.Unavailable)}
 	w := p.Take()
 	if !slices.Contains(classes, w.Text) {
 		return s, p.Wrong(w, metric.OneOf(classes), classes...)

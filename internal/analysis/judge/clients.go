@@ -22,46 +22,27 @@ const (
 	between  = int64(2e6) // that a client may take from an answer to its next operation
 )
 
-// waiting returns the times in which every client of an open loop waited for an
-// answer, in order and apart.
-func (rec *record) waiting() []span {
-	clients := rec.plan.Load.Clients
-	if rec.plan.Load.Closed || clients < 1 || !rec.bed.byPeriod() {
+// waiting returns the times in which a request of an open loop waited in brownout's queue, in order and apart. A stall
+// of the load generator itself does not count.
+func (rec *record) waiting() (out []span) {
+	if rec.plan.Load.Closed || rec.plan.Load.Clients < 1 || !rec.bed.byPeriod() {
 		return nil
 	}
-	var out []span
-	var calls, returns []int64 // sorted, and not yet paired
-	skip := clients - 1
-	for part := range rec.parts(always) {
-		for o := range rec.during(part.start, part.end) {
-			if o.Return <= o.Call { // never sent
-				continue
-			}
-			if part.has(o.Call) {
-				calls = append(calls, o.Call)
-			}
-			if part.has(o.Return) || o.Return == always.end && part.end == always.end {
-				returns = append(returns, o.Return)
-			}
+	var stalls []metric.Span
+	for _, s := range rec.bed.load.Still {
+		stalls = append(stalls, metric.Span{Start: s.Start, End: s.End})
+	}
+	stalled := united(stalls)
+	for o := range rec.byCall() {
+		if o.ID >= history.Again || o.Call-o.Due-within(stalled, o.Due, o.Call) <= between {
+			continue
 		}
-		slices.Sort(calls)
-		slices.Sort(returns)
-		n := min(skip, len(calls))
-		calls = slices.Delete(calls, 0, n)
-		skip -= n
-		// Call number i makes all clients busy until answer number i-clients+1.
-		n = min(len(calls), len(returns))
-		for i, free := range returns[:n] {
-			switch last := len(out) - 1; {
-			case free <= calls[i]:
-			case last >= 0 && calls[i] <= out[last].end+between:
-				out[last].end = max(out[last].end, free)
-			default:
-				out = append(out, span{calls[i], free})
-			}
+		wait := span{o.Due, o.Call}
+		for n := len(out); n > 0 && wait.start <= out[n-1].end+between; n-- {
+			wait.start = min(wait.start, out[n-1].start)
+			out = out[:n-1]
 		}
-		calls = slices.Delete(calls, 0, n)
-		returns = slices.Delete(returns, 0, n)
+		out = append(out, wait)
 	}
 	return out
 }
@@ -124,8 +105,8 @@ func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 		p, _ := phase(phases, w.Phase)
 		spans = append(spans, span{p.Start, p.End})
 		text := fmt.Sprintf("in %s, %.0f/s were scheduled and %.0f/s were sent: "+
-			"all %d clients were busy for %.0f %% of the phase",
-			w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.Clients, w.Share*100)
+			"requests waited for one of the %d clients for %.0f %% of the phase",
+			w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.PoolSize(), w.Share*100)
 		if w.NeverSent > 0 {
 			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
 		}
@@ -198,9 +179,27 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 				what = "service times were measured at a lower concurrency than requested"
 			}
 			return fmt.Sprintf("all %d clients were busy for %.0f %% of the time from %s to %s: %s; %s",
-				j.rec.plan.Load.Clients, share*100, quantity.At(periods[0].start),
+				j.rec.plan.Load.PoolSize(), share*100, quantity.At(periods[0].start),
 				quantity.At(periods[len(periods)-1].end), what, j.rec.moreLoadAdvice(periods))
 		}
 	}
 	return ""
+}
+
+// queuedBehindOthers returns a reason if a shard missed a latency limit only by the time that its requests waited for
+// clients, which the requests of other shards may have held.
+func (j *judgement) queuedBehindOthers(p expectation, v run.Verdict) string {
+	if p.err != nil || v != run.Fail || p.Metric.Shard == "" || !p.Metric.IsLatency() || p.Metric.Service {
+		return ""
+	}
+	own, _ := expect.Periods(p.Sentence, j.numbersOf())
+	periods := united(own)
+	waited := slices.ContainsFunc(periods, func(s span) bool { return within(j.rec.index().waiting(), s.start, s.end) > 0 })
+	shared := j.rec.plan.Load.MaxClients == 0 // in a pool that grows, each shard has its own share
+	p.Metric.Service = true
+	if !waited || !shared || j.as(p, func(*record) {}) != run.Pass {
+		return ""
+	}
+	return fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
+		"all shards share; %s", j.rec.plan.Load.Clients, j.rec.moreLoadAdvice(periods))
 }

@@ -4,16 +4,23 @@ import (
 	"math"
 	"sort"
 	"sync"
-	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 )
 
 // A Deadline counts errors as an application would, which sends each operation when it is due and gives it up after the
 // timeout. It changes no outcome in the history.
 type Deadline struct {
 	timeout int64
-	outages func() map[bool][]outage // by whether they are of reads; no key if none of those was sent
+	shardOf func(key string) int
+	outages func() map[service][]outage // no key if no such operation was sent
+}
+
+// A service is a part of the store that can be down by itself: the reads or the writes of a shard.
+type service struct {
+	shard int
+	reads bool
 }
 
 // An outage is a period in which operations did not succeed, and their outcome. Outages are in order and apart.
@@ -23,9 +30,9 @@ type outage struct {
 }
 
 // NewDeadline returns the deadline of the measured operations in ops. With a timeout of 0, none is late.
-func NewDeadline(ops *history.Table, timeout time.Duration) Deadline {
-	d := Deadline{timeout: int64(timeout)}
-	d.outages = sync.OnceValue(func() map[bool][]outage { return d.findOutages(ops) })
+func NewDeadline(ops *history.Table, p *plan.Plan) Deadline {
+	d := Deadline{timeout: int64(p.Load.Timeout), shardOf: func(key string) int { return shardOf(&p.Target, key) }}
+	d.outages = sync.OnceValue(func() map[service][]outage { return d.findOutages(ops) })
 	return d
 }
 
@@ -49,7 +56,7 @@ func (d Deadline) heldBack(o *history.Op) bool {
 func (d Deadline) ifSent(o *history.Op) history.Outcome {
 	outcome := history.OK
 	for _, reads := range []bool{true, false} {
-		all, sent := d.outages()[reads]
+		all, sent := d.outages()[service{d.shardOf(o.Key), reads}]
 		if !sent || o.Kind != "" && o.Kind.IsRead() != reads { // a dropped operation may have been either
 			continue
 		}
@@ -64,36 +71,36 @@ func (d Deadline) ifSent(o *history.Op) history.Outcome {
 
 // findOutages takes the operations that were sent as samples of the store. A time is in an outage if the sample before
 // it failed, and the one after it failed too or was still unanswered a timeout after that time.
-func (d Deadline) findOutages(ops *history.Table) map[bool][]outage {
-	out := map[bool][]outage{}
-	open := map[bool]outage{} // from the latest sample on, if it failed
-	keep := func(reads bool, o outage) {
-		all := out[reads]
+func (d Deadline) findOutages(ops *history.Table) map[service][]outage {
+	out := map[service][]outage{}
+	open := map[service]outage{} // from the latest sample on, if it failed
+	keep := func(of service, o outage) {
+		all := out[of]
 		if n := len(all) - 1; n >= 0 && all[n].end == o.start && all[n].outcome == o.outcome {
 			all[n].end = o.end
 		} else if o.outcome != "" && o.start < o.end {
 			all = append(all, o)
 		}
-		out[reads] = all
+		out[of] = all
 	}
 	for o := range (&record{table: ops, history: recorded{unsorted: true}}).byCall() {
 		if unsent(o) {
 			continue
 		}
-		reads := o.Kind.IsRead()
-		before := open[reads]
+		of := service{d.shardOf(o.Key), o.Kind.IsRead()}
+		before := open[of]
 		before.end = o.Call
 		if o.Outcome == history.OK {
 			before.start = max(before.start, o.Call-d.timeout)
 			before.end = max(before.start, min(o.Call, o.Return-d.timeout))
-			delete(open, reads)
+			delete(open, of)
 		} else {
-			open[reads] = outage{span{o.Call, math.MaxInt64}, o.Outcome}
+			open[of] = outage{span{o.Call, math.MaxInt64}, o.Outcome}
 		}
-		keep(reads, before)
+		keep(of, before)
 	}
-	for reads, o := range open {
-		keep(reads, o)
+	for of, o := range open {
+		keep(of, o)
 	}
 	return out
 }

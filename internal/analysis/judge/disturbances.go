@@ -436,7 +436,8 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		doubtful(e, finding{run.TestbedLate, "testbed starved: " + n.why})
 		return true
 	}
-	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict)); why != "" {
+	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict), j.queuedBehindOthers(p, e.Verdict),
+		j.toolWasDown(p, e.Verdict)); why != "" {
 		doubtful(e, finding{run.LoadNotSent, why})
 		return true
 	}

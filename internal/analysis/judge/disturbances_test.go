@@ -219,7 +219,7 @@ func TestALoadThatWaitedForItsClientsSaysSo(t *testing.T) {
 	st.queued(4, 200*ms, 5*s, 8*s)
 	got := judged(t, st.files(t)).Load
 	if got.Verdict != loadWaited || !strings.Contains(got.Why, "in fault, 50/s were scheduled and 20/s were sent: "+
-		"all 4 clients were busy") || strings.Contains(got.Why, "baseline") {
+		"requests waited for one of the 4 clients") || strings.Contains(got.Why, "baseline") {
 		t.Errorf("load = %s: %s", got.Verdict, got.Why)
 	}
 	if w := got.Waited; len(w) != 2 || w[0].Phase != "fault" || w[0].DuePerS != 50 || w[0].SentPerS > 21 || w[0].Share < 0.9 || w[0].NeverSent != 0 {

@@ -41,7 +41,7 @@ func (rec *record) index() *index {
 		waiting: sync.OnceValue(rec.waiting), disturbances: sync.OnceValue(rec.disturbances),
 		starvation: sync.OnceValue(rec.findStarvation), intervals: sync.OnceValue(rec.intervals),
 	}
-	x.deadline = NewDeadline(rec.table, rec.plan.Load.Timeout)
+	x.deadline = NewDeadline(rec.table, &rec.plan)
 	slices.SortStableFunc(x.sorted, func(a, b run.Event) int { return cmp.Compare(a.T, b.T) })
 	for _, e := range x.sorted {
 		if e.Fault != "" {

@@ -66,7 +66,12 @@ func (rec *record) latencies(ops metric.Ops, service bool, spans []metric.Span) 
 			if service {
 				from = rec.crowd.sentFrom(o, rec.lens.called(o))
 			}
-			ns := max(rec.lens.returned(o)-from, 0)
+			until := rec.lens.returned(o)
+			if ops.Answer {
+				from = rec.lens.called(o) // more clients would not change how soon the store answers one
+				until = min(until, o.FirstAnswer())
+			}
+			ns := max(until-from, 0)
 			if rec.never == asSlowest && unsent(o) {
 				ns = math.MaxInt64
 			}

@@ -138,6 +138,7 @@ func (rec *record) findEnd() int64 {
 type tally struct {
 	ok, fail, unknown, done int64
 	late, queued, aborts    int64
+	resent, sends           int64
 	response, service       stats.Hist
 	means, meanSum          int64 // of requests from interval summaries
 }
@@ -148,6 +149,10 @@ func (t *tally) add(o *history.Op, d Deadline) {
 	}
 	if d.Queued(o) {
 		t.queued++
+	}
+	if o.Resent != nil {
+		t.resent++
+		t.sends += int64(o.Resent.Sends)
 	}
 	switch {
 	case o.Aborted():
@@ -173,6 +178,8 @@ func (t *tally) ops(seconds float64) run.Ops {
 	out.Late = t.late
 	out.Aborts = t.aborts
 	out.Queued = t.queued
+	out.Resent = t.resent
+	out.ResentSends = t.sends
 	out.Mean = t.meanSum / max(t.means, 1)
 	if seconds > 0 {
 		out.Rate = float64(t.done) / seconds

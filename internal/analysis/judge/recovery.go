@@ -2,12 +2,14 @@ package judge
 
 import (
 	"cmp"
+	"fmt"
 	"io/fs"
 	"slices"
 
 	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/recovery"
 	"brownout/internal/history"
+	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
 
@@ -29,7 +31,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	r := recovery.Run{
 		Baseline: [2]int64{base.Start, base.End}, Start: after.Start, End: after.End,
-		Closed: !load.Source().Scheduled, Clients: load.Clients, Queue: storeQueue(rec.fsys, after),
+		Closed: !load.Source().Scheduled, Clients: load.PoolSize(), Queue: storeQueue(rec.fsys, after),
 		Busy: rec.busyAfterLoad(),
 	}
 	var beforeFix *run.Recovery
@@ -50,6 +52,9 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	}
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
+	if res.Recovery.Class == run.Unavailable {
+		res.Recovery.Why += rec.explainOutage(r)
+	}
 	if f := rec.bed.failure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
 	}
@@ -68,6 +73,43 @@ func (rec *record) classifyRecovery(res *run.Result) {
 		}
 	}
 	rec.explainHang(res)
+}
+
+// explainOutage says how clients saw an outage that outlasted the recovery phase, and when it ended.
+func (rec *record) explainOutage(r recovery.Run) (why string) {
+	late := span{(r.Start + r.End) / 2, r.End}
+	var tally errorTally
+	for o := range rec.during(late.start, late.end) {
+		if !unsent(o) {
+			tally.add(o)
+		}
+	}
+	if common := tally.common(); len(common) > 0 {
+		why += fmt.Sprintf(" (commonest error: %.200s)", headline(common[0].Text))
+	}
+	leaders := map[int]leader{} // by shard, at the end
+	for _, l := range rec.bed.leaders {
+		if l.at <= r.End {
+			leaders[l.shard] = l
+		}
+	}
+	if l, known := leaders[0]; known && len(leaders) == 1 && l.node == "" && l.many == nil && l.at > 0 {
+		why += "; it had no leader since " + quantity.At(l.at)
+	}
+	back := always.end
+	if r.Busy > 0 {
+		back = r.End + r.Busy
+	}
+	for o := range rec.during(r.End, always.end) {
+		if o.Outcome == history.OK && o.Return >= r.End {
+			back = min(back, o.Return)
+		}
+	}
+	if back == always.end {
+		return why + "; lengthen timeline.recovery"
+	}
+	return why + fmt.Sprintf("; it served again %s after the trigger ended: lengthen timeline.recovery",
+		quantity.Time(back-r.Start))
 }
 
 // firstTrigger returns the start of the first fault, load entry or action, or latest if that is earlier.
@@ -109,7 +151,7 @@ func (rec *record) explainHang(res *run.Result) {
 	if fixed {
 		r = r.BeforeFix
 	}
-	if p.Verdict == hang && r.Class == run.Overloaded {
+	if p.Verdict == hang && (r.Class == run.Overloaded || r.Class == run.Unavailable) {
 		p.Why += "; " + r.Why
 	}
 	if p.Verdict == hang && r.Abandoned > 0 && p.End >= r.End && 2*rec.abandoned(span{p.Start, p.End}) > p.Tried {
@@ -120,7 +162,7 @@ func (rec *record) explainHang(res *run.Result) {
 		}
 	}
 	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||
-		r.Class != run.Metastable && r.Class != run.Draining {
+		(r.Class != run.Metastable && r.Class != run.Draining && !(fixed && r.Class == run.Unavailable)) {
 		return
 	}
 	expected := slices.ContainsFunc(rec.expected, func(e expectation) bool {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"brownout/checker"
+	"brownout/internal/analysis/expect"
 	"brownout/internal/analysis/metric"
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -260,6 +261,31 @@ func (j *judgement) assessTool() {
 		warn("no line of the load tool's output matched workload.output during the timeline (see %s); "+
 			"latency and throughput come from the clients' link%s", run.LoadLogFile, needs)
 	}
+}
+
+// toolWasDown returns a reason if an expectation on errors or latency held in a period in which the load tool failed.
+// The tool's output has no record of the requests that it then could not send.
+func (j *judgement) toolWasDown(p expectation, v run.Verdict) string {
+	t := j.res.Load.Tool
+	if t == nil || t.Source == run.FromLink || p.err != nil || v != run.Pass || !wantsFast(p.Sentence) ||
+		!(p.countsErrors() || p.Metric.IsLatency()) {
+		return ""
+	}
+	own, _ := expect.Periods(p.Sentence, j.numbersOf())
+	for _, e := range j.rec.bed.exits {
+		if e.Code == 0 {
+			continue
+		}
+		back := j.rec.end()
+		if o := j.rec.find(span{e.at, back}, func(o *history.Op) bool { return o.Served() && o.Call > e.at }); o != nil {
+			back = o.Call
+		}
+		if within(united(own), e.at, max(back, e.at+1)) > 0 {
+			return fmt.Sprintf("the load tool exited with code %d at %s and completed nothing until %s, "+
+				"which its output does not count as errors", e.Code, quantity.At(e.at), quantity.At(back))
+		}
+	}
+	return ""
 }
 
 // toolProgress reports whether a load tool's requests succeeded up to the end. It never finds a hang: the tool may be

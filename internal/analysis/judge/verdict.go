@@ -80,7 +80,14 @@ func (j *judgement) decide() {
 	note(run.Inconclusive, finding{run.NothingSeen, j.unread()})
 	note(run.Inconclusive, j.rec.unverifiedResource())
 	for i := range res.Faults {
-		note(run.Inconclusive, unverifiedFault(&res.Faults[i]))
+		f := res.Faults[i]
+		// A restart that the host delayed changes latencies, but the checks still have their crash.
+		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.timed {
+			res.Warnings = append(res.Warnings, oneLine(fmt.Sprintf("fault %s %s took effect, but the restart was late: %s",
+				f.ID, f.Kind, f.Why)))
+			f.Bit = run.BitYes
+		}
+		note(run.Inconclusive, unverifiedFault(&f))
 	}
 	note(run.Inconclusive, unverifiedLoad(j.rec.entries))
 	note(run.Inconclusive, unverifiedAction(res.Actions))
@@ -113,6 +120,11 @@ func (j *judgement) decide() {
 	j.rec.countRestarts(res)
 	if verdict == run.Violation {
 		res.Guarantee = j.breach()
+		if warning := j.rec.suspectClientProgram(); warning != "" {
+			res.Warnings = append(res.Warnings, oneLine(warning))
+		}
+	} else if verdict == run.Pass {
+		res.Warnings = append(res.Warnings, j.rec.unaskedReplicas(res.Faults)...)
 	}
 	found = withPowerModel(verdict, found, beforeViolation(res))
 	found = j.rec.withIgnoredKeys(found)

@@ -156,7 +156,7 @@ func (m Metric) outcomes(src Source, policy Policy, spans []Span, words string) 
 		out.Value = float64(c.Aborts)
 		what = "abort"
 	case Redeliveries:
-		out.Value = float64(src.Count(Ops{string(history.Redelivery), m.Shard}, spans).All())
+		out.Value = float64(src.Count(Ops{Kind: string(history.Redelivery), Shard: m.Shard}, spans).All())
 		what = "repeated message"
 	case Fails:
 		out.Value = float64(c.Fail)

@@ -73,14 +73,16 @@ func isName(word string) bool {
 		strings.Trim(word, "abcdefghijklmnopqrstuvwxyz0123456789_-") == ""
 }
 
-// metric = [ "service" | "response" ] quantile [ "(" op ")" ] { "of" ( "service" | "response" | shard ) }
+// metric = [ "service" | "response" | "first_answer" ] quantile [ "(" op ")" ]
+// { "of" ( "service" | "response" | shard ) }
 // | counter [ "(" op ")" ] [ "of" shard ] | "leader_changes" [ "of" shard ] | "time_to_recover" "(" fault ")".
 // shard = "shard" number.
 func (p *Parser) metric() (Metric, error) {
 	var m Metric
 	clock := p.Peek()
-	timed := p.Accept("service", "response")
-	m.Service = timed && clock.Text == "service"
+	timed := p.Accept("service", "response", firstAnswer)
+	m.Answer = timed && clock.Text == firstAnswer
+	m.Service = m.Answer || (timed && clock.Text == "service")
 	w := p.Take()
 	m.Name = canonical(w.Text)
 	switch {

@@ -80,6 +80,7 @@ type Metric struct {
 	Name    string // p95, mean, max, throughput, errors, unknown, fails, leader_changes, time_to_recover
 	Op      string // get, put, ..., all; "" where it has no meaning
 	Service bool   // latency counts from the send time instead of the due time
+	Answer  bool   // with Service: latency ends at the first answer, even if that is a refusal that the client repeats
 	Shard   string // only operations on keys of this shard, or its leaders; "" for all
 	Fault   string // fault kind or id, for time_to_recover
 }
@@ -120,7 +121,9 @@ func join(words ...string) string {
 
 func (m Metric) String() string {
 	var b strings.Builder
-	if m.Service {
+	if m.Answer {
+		b.WriteString(firstAnswer + " ")
+	} else if m.Service {
 		b.WriteString("service ")
 	}
 	b.WriteString(m.Name)
@@ -141,7 +144,7 @@ func (m Metric) ofShard() string {
 }
 
 // Ops returns the operations that the metric selects.
-func (m Metric) Ops() Ops { return Ops{m.Op, m.Shard} }
+func (m Metric) Ops() Ops { return Ops{Kind: m.Op, Shard: m.Shard, Answer: m.Answer} }
 
 func (p Period) String() string {
 	if p.Name == "" {

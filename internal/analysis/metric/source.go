@@ -10,7 +10,10 @@ import (
 )
 
 // Ops selects operations by kind (or "all") and by the shard of their key ("" for all shards).
-type Ops struct{ Kind, Shard string }
+type Ops struct {
+	Kind, Shard string
+	Answer      bool // their latency ends at the first answer
+}
 
 // A Source supplies what a run recorded, for queries and expectations. Times are ns since the run's start. The
 // functions select operations by their due time and exclude the final reads; spans do not overlap.

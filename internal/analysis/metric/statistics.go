@@ -21,6 +21,10 @@ type Statistic struct {
 var Statistics = []Statistic{
 	{"pNN", "any percentile of latency, from the due time; median is p50", "p95", "< 20ms"},
 	{"service pNN", "latency from the send time; also with mean, trimmed_mean and max", "service p50", "< 20ms"},
+	{
+		firstAnswer + " pNN", "time from the send to the first reply or error, or else to the timeout",
+		firstAnswer + " p99", "< 500ms",
+	},
 	{Mean, "arithmetic mean of latency", "mean", "< 3x baseline"},
 	{TrimmedMean, "mean latency without the slowest 5 %", "trimmed_mean", "< 20ms"},
 	{Max, "highest latency", "max", "< 1s"},
@@ -72,9 +76,12 @@ var (
 	statistics = []string{Min, Last, RateOf, Increase}
 )
 
+// firstAnswer precedes a statistic of the time to a request's first answer.
+const firstAnswer = "first_answer"
+
 // FirstWords returns the words that a query can begin with.
 func FirstWords() []string {
-	others := []string{LeaderChanges, Recover, CatchUp, "service", "response"}
+	others := []string{LeaderChanges, Recover, CatchUp, "service", "response", firstAnswer}
 	return slices.Concat(latencies, []string{Throughput}, outcomes, others, statistics)
 }
 

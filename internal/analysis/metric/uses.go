@@ -32,7 +32,7 @@ func (q Query) Refusal(use Use, load plan.Load) string {
 		return ""
 	case q.FromHeal():
 		return "whatif keeps its faults active, so there is no heal to count from; use sweep or compare"
-	case !q.IsLatency() && q.Name != Throughput:
+	case (!q.IsLatency() && q.Name != Throughput) || q.Answer:
 		return "whatif divides the time of a request among resources, and " + q.Subject() +
 			" is not the time of a request; use a latency or throughput, or use sweep or compare"
 	case otherPhase:

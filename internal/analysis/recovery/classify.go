@@ -77,7 +77,7 @@ func (m *Meter) Classify(r Run) run.Recovery {
 	default:
 		c.stillDown(since)
 	}
-	if c.out.PoolFull && c.out.Class != run.Stuck {
+	if c.out.PoolFull && c.out.Class != run.Stuck && c.out.Class != run.Unavailable {
 		c.out.Why += fmt.Sprintf("; brownout's own client pool was full: requests waited for one of its %d clients "+
 			"and not in the store (raise workload.load.clients to pass the whole load on)", r.Clients)
 	}
@@ -167,6 +167,10 @@ func (c *classifier) stillDown(down window) {
 			perSecond(c.out.GoodputPerS), perSecond(c.base.good))
 	}
 	switch left, trend := c.improvement(down); {
+	case c.Stuck == "" && len(down.bins) >= shortest && unavailable(now):
+		c.out.GoodputPerS = 0 // requests that were due then may have been answered after the end
+		c.say(run.Unavailable, "the store served nothing for the last %s of the recovery phase",
+			quantity.Time(c.silence()))
 	case trend != "":
 		c.out.Time = c.End - c.Start + int64(left)
 		c.say(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
@@ -192,6 +196,19 @@ func (c *classifier) stillDown(down window) {
 	default:
 		c.sustained(down, state)
 	}
+}
+
+// unavailable reports an outage: nothing succeeds, and the store refuses the requests, or holds them and answers them
+// later within their timeout. An overloaded store accepts requests and lets them time out.
+func unavailable(r rates) bool { return r.ok == 0 && (r.unanswered <= r.ended/2 || r.good > 0) }
+
+// silence returns the time from the last success to the end.
+func (c *classifier) silence() int64 {
+	n := len(c.all.bins)
+	for n > 0 && c.all.bins[n-1].ok == 0 {
+		n--
+	}
+	return int64(len(c.all.bins)-n) * bin
 }
 
 // improvement extrapolates when the service will be healthy. trend is "" unless it improves steadily.

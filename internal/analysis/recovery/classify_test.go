@@ -245,3 +245,34 @@ func TestAbortsAreNoGoodput(t *testing.T) {
 		}
 	}
 }
+
+func TestAnOutageIsNoOverload(t *testing.T) {
+	const (
+		timeout = int64(time.Second)
+		down    = int64(5 * time.Second)
+		end     = int64(12 * time.Second)
+	)
+	for _, tt := range []struct {
+		name    string
+		outcome history.Outcome
+		ret     func(due int64) int64
+		want    bool
+	}{
+		{"requests are refused until their timeout", history.Fail, func(due int64) int64 { return due + timeout }, true},
+		{"requests are held until after the end", history.OK, func(int64) int64 { return end + timeout }, true},
+		{"requests are accepted and time out", history.Unknown, func(due int64) int64 { return due + timeout }, false},
+	} {
+		m := NewMeter(time.Duration(timeout), end)
+		for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
+			o := history.Op{Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
+			if due >= down {
+				o.Return = tt.ret(due)
+				o.Outcome = tt.outcome
+			}
+			m.Add(&o)
+		}
+		if r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end}); (r.Class == run.Unavailable) != tt.want {
+			t.Errorf("%s: %s: %s", tt.name, r.Class, r.Why)
+		}
+	}
+}

@@ -1,4 +1,5 @@
-// Package recovery classifies what a service did after a trigger was gone: recovered, draining or metastable.
+// Package recovery classifies what a service did after a trigger was gone: recovered, draining, unavailable
+// or metastable.
 //
 // It uses what clients saw (goodput, backlog, retries) and, if the store reports it, the length of the store's queue.
 package recovery
@@ -25,9 +26,10 @@ type counts struct {
 	// By send time:
 	sent, retries int32 // attempts, and those of them that are retries
 	// By return time:
-	ended    int32 // attempts
-	ok       int32 // attempts that succeeded, however late
-	timedOut int32 // attempts that the client gave up, and that the store may still hold
+	ended      int32 // attempts
+	ok         int32 // attempts that succeeded, however late
+	timedOut   int32 // attempts that the client gave up, and that the store may still hold
+	unanswered int32 // of those, the ones with an unknown outcome: no node refused them
 }
 
 // A Meter counts operations in bins of 100 ms.
@@ -90,6 +92,9 @@ func (m *Meter) Add(o *history.Op) {
 		ended.ok++
 	} else if 2*(o.Return-o.Call) >= m.timeout {
 		ended.timedOut++
+		if o.Outcome == history.Unknown {
+			ended.unanswered++
+		}
 	}
 }
 
@@ -135,7 +140,7 @@ func (w window) end() int64    { return w.start() + w.length() }
 // rates are the means of a window: [counts] per second, and the backlog.
 type rates struct {
 	due, good, queued, sent, retries, ended, ok, timedOut float64
-	aborted, backlog                                      float64
+	unanswered, aborted, backlog                          float64
 }
 
 func (w window) rates() (r rates) {
@@ -150,6 +155,7 @@ func (w window) rates() (r rates) {
 		r.ended += each * float64(c.ended)
 		r.ok += each * float64(c.ok)
 		r.timedOut += each * float64(c.timedOut)
+		r.unanswered += each * float64(c.unanswered)
 		r.backlog += w.backlog[i] / float64(len(w.bins))
 	}
 	return r

@@ -145,7 +145,7 @@ func (d *Design) boundary(c Curve, trials []Trial) Boundary {
 	if b.split < len(b.Cells) {
 		cell := b.Cells[b.split]
 		b.Unsafe = cell.Load
-		b.Beyond = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded},
+		b.Beyond = slices.MaxFunc([]run.RecoveryClass{run.Metastable, run.Stuck, run.Overloaded, run.Unavailable},
 			func(x, y run.RecoveryClass) int { return cmp.Compare(cell.Classes[x], cell.Classes[y]) })
 	}
 	return b

@@ -344,7 +344,7 @@ const restless = 1.5
 
 func (j Job) measureTurns(rec *judge.Recording, res run.Result, others turns.Others, trials []Trial) {
 	ops := rec.Scheduled()
-	deadline := judge.NewDeadline(ops, j.Plan.Load.Timeout)
+	deadline := judge.NewDeadline(ops, j.Plan)
 	var baseline []float64
 	for i := range trials {
 		v := &trials[i]

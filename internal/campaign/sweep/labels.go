@@ -158,7 +158,9 @@ func (f Metric) Title() string {
 		return f.Query.String()
 	}
 	latency := " latency"
-	if f.Service {
+	if f.Answer {
+		latency = " time to the first answer"
+	} else if f.Service {
 		latency = " service time"
 	}
 	name := map[string]string{

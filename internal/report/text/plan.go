@@ -161,8 +161,12 @@ func loadLines(l plan.Load) []string {
 	if l.Preload {
 		preloaded = ", preloaded"
 	}
+	clients := counted(l.Clients, "client")
+	if l.PoolSize() > l.Clients {
+		clients += fmt.Sprintf(" (up to %d)", l.PoolSize())
+	}
 	return append([]string{
-		joined(", ", labelled("workload ", l.Kind), settings(l.Settings), rate, counted(l.Clients, "client"),
+		joined(", ", labelled("workload ", l.Kind), settings(l.Settings), rate, clients,
 			"endpoints "+l.Endpoints, "timeout "+quantity.Duration(l.Timeout), retries),
 		fmt.Sprintf("%s; %s (%s), %s values",
 			strings.Join(mix, ", "), counted(l.Keys, "key"), l.Dist+preloaded, quantity.Size(int64(l.ValueSize))),

@@ -79,6 +79,15 @@ func (s *screen) latencyRemarks() {
 	if s.density >= clippedNotes {
 		return
 	}
+	var resent, sends int64
+	for _, p := range s.r.Phases {
+		resent += p.Ops["all"].Resent
+		sends += p.Ops["all"].ResentSends
+	}
+	if resent > 0 {
+		s.line("  ", fmt.Sprintf("%s refused and repeated, in %d sends; latency spans them all",
+			counted(int(resent), "request"), sends), rows)
+	}
 	if requests := byRequest(s.r); requests != "" {
 		s.line("  ", requests, rows)
 	}

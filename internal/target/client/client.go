@@ -109,6 +109,7 @@ type Client struct {
 	shardOf   func(key string) int
 
 	home      int  // endpoint to ask first
+	rotates   bool // endpoints: round_robin
 	sticky    bool // endpoints: leader
 	driven    bool // endpoints: client
 	fixed     bool // never leave home but by redirect
@@ -116,6 +117,8 @@ type Client struct {
 	recheck   bool // see recheckEvery
 	lingers   bool // stays for one more timeout with a replaced leader that still claims to lead
 	lingering bool // and does so now
+
+	failed []time.Time // by endpoint: when it last did not reply; nil until one does not
 
 	leaders  []string  // by shard: the address in use, "" for none
 	suspects []suspect // by shard: the leader that failed last
@@ -134,9 +137,13 @@ func (c *Client) Pin(node string) {
 		c.home = i
 		c.fixed = true
 		c.sticky = false
+		c.rotates = false
 		c.roster.place = -1
 	}
 }
+
+// ShardOf implements [workload.Sharder].
+func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 
 // Warm implements [workload.Warmer]: it finds the leaders and connects to the nodes that the
 // client will use. A node that cannot be reached is left for the operations to report.
@@ -145,6 +152,11 @@ func (c *Client) Warm(ctx context.Context) error {
 	var addrs []string
 	if !c.sticky {
 		addrs = append(addrs, c.endpoints[c.home].Addr)
+	}
+	for i := 0; c.rotates && i < len(c.endpoints); i++ {
+		if c.roster.has(i) {
+			addrs = append(addrs, c.endpoints[i].Addr)
+		}
 	}
 	for shard := range c.leaders {
 		switch {
@@ -183,6 +195,18 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	if c.driven {
 		return c.delegate(ctx, deadline, req)
 	}
+	var tries history.Reply
+	reply := c.repeat(ctx, deadline, req, &tries)
+	if tries.Refusal != nil {
+		reply.Sends = tries.Sends
+		reply.Refusal = tries.Refusal
+		reply.RefusedAt = tries.RefusedAt
+	}
+	return reply
+}
+
+// repeat sends a request until the outcome is final. It notes the sends and the first refusal in tries.
+func (c *Client) repeat(ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply) history.Reply {
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {
@@ -191,6 +215,7 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 		if err != nil { // the error of a node that was asked says more than that there is no leader
 			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
 		}
+		tries.Sends++
 		if a.Result == Answered {
 			a.Reply.Node = c.node(a.From)
 			return a.Reply
@@ -199,8 +224,13 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 			a = last // a retry that had no time to connect says less than the attempt before it
 		}
 		last = a
+		answered := time.Now()
 		if a.Result != Never || !wait(ctx, deadline, &pause) {
 			return failed(a.Result, c.node(a.From), a.Err)
+		}
+		if tries.Refusal == nil {
+			tries.Refusal = a.Err
+			tries.RefusedAt = answered
 		}
 	}
 }
@@ -221,7 +251,7 @@ func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.R
 func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
 	c.followMembers()
 	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
-		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.home].Addr)
+		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.next()].Addr)
 		a := c.call.Call(ctx, addr, deadline, req)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result == Moved {
@@ -317,5 +347,5 @@ func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 
 // unknownNode is the error of a preference that names no node.
 func unknownNode(prefer string) error {
-	return fmt.Errorf("endpoints: %q is not leader, any, nearest or a node", prefer)
+	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"brownout/internal/plan"
 	"brownout/internal/workload"
 )
 
@@ -35,8 +36,9 @@ type Dialer struct {
 // Dial implements [workload.Dialer]. It connects to no node, except to find the nearest one.
 //
 // A "leader" client sends only to a node that claims to lead or that a redirect names, and stays while the connection
-// lasts and the node serves. An "any" client stays with its own node while that replies, and a client of a named node
-// stays forever. Both try their node first every time, since it may have become the leader.
+// lasts and the node serves. An "any" client has a node of its own, and leaves it only for a moment when it does not
+// reply. A client of a named node stays forever. Both try their node first even after a redirect, since it may have
+// become the leader. A "round_robin" client moves on after each request.
 func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client, error) {
 	if len(to.Endpoints) == 0 {
 		return nil, errors.New("no endpoints")
@@ -51,7 +53,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	case "leader", "":
 		c.sticky = true
 		c.lingers = d.leaderClients.Add(1)%2 == 0
-	case "any":
+	case plan.RouteAny, plan.RouteRoundRobin:
+		c.rotates = to.Prefer == plan.RouteRoundRobin
 		c.roster.place = int(d.clients.Add(1) - 1)
 		c.home = c.roster.place % len(to.Endpoints)
 	case "nearest":

@@ -15,6 +15,11 @@ type roster struct {
 	place   int   // of an "any" client among the members
 }
 
+// has reports whether an endpoint is a member.
+func (r *roster) has(endpoint int) bool {
+	return r.members == nil || slices.Contains(r.members, endpoint)
+}
+
 // update reports whether the members have changed.
 func (r *roster) update(endpoints []workload.Endpoint) bool {
 	now := r.nodes()

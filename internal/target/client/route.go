@@ -21,7 +21,7 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 	d := c.discovery
 	switch {
 	case !c.sticky:
-		return c.endpoints[c.home].Addr
+		return c.endpoints[c.next()].Addr
 	case d == nil:
 		return c.guess(shard, req)
 	case c.redirects && addr == "" && c.suspects[shard].addr == "":
@@ -86,9 +86,7 @@ func (c *Client) guess(shard int, req history.Request) string {
 // learn updates the routing with the result of an attempt at addr.
 func (c *Client) learn(shard int, addr string, sent time.Time, req history.Request, a Attempt) {
 	if !c.sticky {
-		if a.Broken && !c.fixed && addr == c.endpoints[c.home].Addr {
-			c.home = (c.home + 1) % len(c.endpoints)
-		}
+		c.learnNode(addr, a)
 		return
 	}
 	d := c.discovery

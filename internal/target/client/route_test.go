@@ -339,3 +339,57 @@ func TestReconnectsBackOffTogether(t *testing.T) {
 		}
 	})
 }
+
+func TestAnyClientsReturnToTheirNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n1")
+		clients := s.dial(t, "client", "any", 3)
+		s.with(func() { s.down["n2"] = true; s.life["n2"]++ })
+		if got := all(clients, history.Get); got["ok"] != 3 || got["ok n2"] != 0 {
+			t.Errorf("while n2 is down: %v, want 3 reads from the other nodes", got)
+		}
+		s.with(func() { s.down["n2"] = false })
+		time.Sleep(avoidFor)
+		if got := all(clients, history.Get); got["ok n1"] != 1 || got["ok n2"] != 1 || got["ok n3"] != 1 {
+			t.Errorf("after n2 is back: %v, want one read from each node", got)
+		}
+	})
+}
+
+func TestRoundRobinRotatesOverTheNodesThatReply(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n1")
+		clients := s.dial(t, "client", "round_robin", 1)
+		served := func() (got []string) {
+			for range 6 {
+				got = append(got, clients[0].Do(t.Context(), history.Request{Kind: history.Get, Key: "k"}).Node)
+			}
+			return got
+		}
+		if got := fmt.Sprint(served()); got != "[n1 n2 n3 n1 n2 n3]" {
+			t.Errorf("reads went to %s", got)
+		}
+		s.with(func() { s.down["n2"] = true; s.life["n2"]++ })
+		if got := fmt.Sprint(served()); got != "[n1 n3 n1 n3 n1 n3]" {
+			t.Errorf("while n2 is down, reads went to %s", got)
+		}
+	})
+}
+
+func TestARepeatedRequestReportsItsSendsAndFirstRefusal(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newStore("n1")
+		c := s.dial(t, "program", "n1", 1)[0]
+		get := history.Request{Kind: history.Get, Key: "k"}
+		if rep := c.Do(t.Context(), get); rep.Refusal != nil || rep.Sends != 0 {
+			t.Errorf("a request that was sent once: %+v", rep)
+		}
+		s.with(func() { s.down["n1"] = true })
+		began := time.Now()
+		time.AfterFunc(12*time.Millisecond, func() { s.with(func() { s.down["n1"] = false }) })
+		rep := c.Do(t.Context(), get) // at 0, 5 and 15 ms
+		if rep.Outcome != history.OK || rep.Sends != 3 || !rep.RefusedAt.Equal(began) || rep.Refusal == nil {
+			t.Errorf("%+v, want success at the third send, and a refusal at once", rep)
+		}
+	})
+}

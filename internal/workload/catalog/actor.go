@@ -31,6 +31,8 @@ type Session interface {
 	Record(op *history.Op)
 	// Pin sends all further requests to a node. Until then they follow workload.endpoints.
 	Pin(node string)
+	// Reconnect closes the client and continues as a new one, as after a crash of the application.
+	Reconnect(ctx context.Context) error
 	// Nodes returns the members that clients can reach.
 	Nodes() []string
 	// Ledger returns the one that all clients of the load share.

@@ -30,10 +30,12 @@ type job struct {
 	due        time.Duration
 }
 
-func (b *broker) has(quirk string) bool { return strings.Contains(b.quirks, quirk) }
-func (b *broker) Record(op *history.Op) { b.Add(op) }
-func (b *broker) Ledger() *Ledger       { return &b.ledger }
-func (b *broker) Now() time.Duration    { return b.now }
+func (b *broker) has(quirk string) bool           { return strings.Contains(b.quirks, quirk) }
+func (b *broker) Record(op *history.Op)           { b.Add(op) }
+func (b *broker) Reconnect(context.Context) error { return nil }
+
+func (b *broker) Ledger() *Ledger    { return &b.ledger }
+func (b *broker) Now() time.Duration { return b.now }
 
 func (b *broker) Sleep(_ context.Context, d time.Duration) bool {
 	b.now += max(d, 0)

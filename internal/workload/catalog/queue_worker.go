@@ -24,6 +24,8 @@ type worker struct {
 
 	holds []hold // oldest first
 	held  int    // messages in holds
+
+	crashAt time.Duration // from then on, the worker abandons what it holds
 }
 
 // A hold is the part of a batch that a worker will return. Until then the store must keep it, through any fault, which
@@ -33,6 +35,12 @@ type hold struct {
 	items []payload.Raw
 	until time.Duration
 }
+
+// When a worker crashes. The workers take turns, so that the others can receive what one has abandoned.
+const (
+	firstCrash    = time.Second
+	crashInterval = 5 // ack timeouts
+)
 
 func workers(l plan.Load, seedOf uint64) (actors []Actor) {
 	settings := Settings(l.Settings)
@@ -52,6 +60,7 @@ func workers(l plan.Load, seedOf uint64) (actors []Actor) {
 				Session: s, ledger: s.Ledger(), pull: pullFor(l), timeout: l.Timeout, nack: settings.Share("nack"),
 				rng: seed.Stream(seedOf, "nack"+strconv.Itoa(i)),
 			}
+			w.crashAt = s.Now() + firstCrash + time.Duration(i)*w.ackTimeout()
 			w.consume(ctx, live)
 			w.drain(ctx, all)
 		})
@@ -79,8 +88,20 @@ func (w *worker) consume(ctx context.Context, keys []string) {
 				next = 0
 			}
 		}
+		w.crash(ctx)
 		w.Sleep(ctx, next-w.Now())
 	}
+}
+
+// crash drops the connection without an ack or a nack for the held messages, if that is due. The store must deliver
+// them again by itself, which is what acknowledgements are for.
+func (w *worker) crash(ctx context.Context) {
+	if len(w.holds) == 0 || w.Now() < w.crashAt || w.Stage() != Loading || w.Reconnect(ctx) != nil {
+		return
+	}
+	w.holds = nil
+	w.held = 0
+	w.crashAt = w.Now() + crashInterval*w.ackTimeout()
 }
 
 // drain takes messages from each queue until it owes none, is proven empty, or has stalled.

@@ -29,13 +29,14 @@ func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 	}
 	var size float64
 	c.Y, size = sweep.AxisLabel(d.FactorName(d.Dose), r.DoseUnit, slices.Min(loads), slices.Max(loads))
-	classes := []run.RecoveryClass{run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded}
+	classes := []run.RecoveryClass{run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded, run.Unavailable}
 	marks := []plot.Line{
 		{Mark: plot.Dot, Colour: plot.Blue},
 		{Mark: plot.Square, Colour: plot.Green},
 		{Mark: plot.Cross, Colour: plot.Red},
 		{Mark: plot.Square, Colour: plot.Purple},
 		{Mark: plot.Cross, Colour: plot.Grey},
+		{Mark: plot.Cross, Colour: plot.Purple},
 	}
 	edge := plot.Line{Name: "highest safe load for the trigger", Joined: true, Mark: plot.NoMark, Colour: plot.Blue}
 	for i, b := range r.Map.Boundaries {

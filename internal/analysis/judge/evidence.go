@@ -1,0 +1,50 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+	"brownout/internal/run"
+)
+
+// unaskedReplicas returns a warning for each node that served a load which is spread over all nodes, but served nothing
+// after its last fault. The checks then say nothing about the state in which the fault left it.
+func (rec *record) unaskedReplicas(faults []run.Fault) (warnings []string) {
+	load := rec.plan.Load
+	if !load.Source().Keyed || (load.Endpoints != plan.RouteAny && load.Endpoints != plan.RouteRoundRobin) {
+		return nil
+	}
+	for _, n := range rec.nodes.Replicas() {
+		last := lastFault(faults, []run.FailedNode{{Node: n.Name}})
+		served := func(o *history.Op) bool { return o.Node == n.Name && o.Outcome == history.OK }
+		if last == nil || rec.find(span{0, last.Start}, served) == nil {
+			continue
+		}
+		after := func(o *history.Op) bool { return served(o) && o.Call >= last.End }
+		asked := rec.find(span{last.End, always.end}, after) != nil
+		for o := range rec.beside.During(last.End, always.end) {
+			asked = asked || after(o)
+		}
+		if !asked {
+			warnings = append(warnings, fmt.Sprintf("%s served no request after %s %s was healed, so the checks say "+
+				"nothing about its state; lengthen timeline.recovery", n.Name, last.ID, last.Kind))
+		}
+	}
+	return warnings
+}
+
+// suspectClientProgram returns a warning for a violation that a client program reported before any fault.
+func (rec *record) suspectClientProgram() string {
+	faulted := slices.ContainsFunc(rec.events, func(e run.Event) bool {
+		return e.Type == run.FaultFired || e.Type == run.ActionStarted
+	})
+	program := rec.plan.Target.Program
+	if faulted || program == nil || len(program.Client) == 0 || plan.ProtocolOf(program.Client...).Name != "" {
+		return ""
+	}
+	return fmt.Sprintf("no fault was injected, so check the outcomes of the client program (%s): "+
+		"it may report ok only for a request that the store acknowledged", strings.Join(program.Client, " "))
+}

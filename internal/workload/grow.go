@@ -1,0 +1,71 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"time"
+)
+
+// startPause is the pause after the start of a client program, as a multiple of the time that the start took.
+const startPause = 3
+
+// poolLimit returns the size to which the pool may grow. A hurried load measures no latency, and keeps its size.
+func (s Spec) poolLimit() int {
+	if s.Load.Closed || s.Hurry {
+		return s.Load.Clients
+	}
+	return s.Load.PoolSize()
+}
+
+// shardOf returns the queue of a key's operations in the dispatcher.
+func (l *load) shardOf(key string) int {
+	if l.sharder == nil {
+		return 0
+	}
+	return l.sharder.ShardOf(key)
+}
+
+// grow adds clients to the pool while operations wait for one, until ctx ends or the pool has its limit. It adds them
+// one at a time. Client programs start before they get work, and with pauses, so that their starts do not starve the
+// nodes of CPU time.
+func (l *load) grow(ctx context.Context, limit int) {
+	costly, _ := l.dialer.(Costly)
+	programs := costly != nil && costly.MostClients() > 0
+	for l.size < limit && ctx.Err() == nil {
+		if !l.queue.needsClient() {
+			select {
+			case <-ctx.Done():
+				return
+			case <-l.queue.starved:
+				continue
+			}
+		}
+		began := time.Now()
+		c, err := l.dialer.Dial(ctx, l.spec.cluster(l.spec.Load.Endpoints))
+		if err != nil {
+			warn(fmt.Errorf("add client %d: %w", l.size, err))
+			return
+		}
+		if programs && warm(ctx, []Client{c}) != nil {
+			_ = c.Close() // the load goes on with the clients that work
+			return
+		}
+		slot := l.enlist(c, l.newNumber())
+		if it, queued := l.queue.add(slot, l.clock.Now()); queued {
+			l.spawn(job{slot, it})
+		}
+		if programs && sleepUntil(ctx, time.Now().Add(startPause*time.Since(began))) != nil {
+			return
+		}
+	}
+}
+
+// enlist gives a client the next slot of the pool.
+func (p *pool) enlist(c Client, number int) (slot int) {
+	slot = p.size
+	p.size++
+	p.clients[slot] = c
+	p.logs[slot] = p.rec.Log()
+	p.names[slot] = number
+	return slot
+}

@@ -1,0 +1,47 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"slices"
+
+	"brownout/internal/history"
+	"brownout/internal/plan"
+)
+
+// revisitKeys is the number of keys that each node is asked for after the load.
+const revisitKeys = 20
+
+// revisit reads some written keys from every node of a load that may use them all. Its clients may have missed a node
+// since the last fault, and a node that is wrong after a restart shows that only to its own readers. The reads are
+// ordinary ones for the check of linearizability, and no evidence of a loss.
+func (p *pool) revisit(ctx context.Context, d Dialer, keys []string) error {
+	spread := p.spec.Load.Endpoints == plan.RouteAny || p.spec.Load.Endpoints == plan.RouteRoundRobin
+	if !spread || len(p.spec.Endpoints) < 2 || p.spec.Load.Kind != "" || p.audit.Converge ||
+		!slices.Contains(p.spec.Load.Kinds(), string(history.Get)) {
+		return nil
+	}
+	for _, node := range (&session{pool: p}).Nodes() {
+		client, err := d.Dial(ctx, p.spec.cluster(node))
+		if err != nil {
+			return fmt.Errorf("create client: %w", err)
+		}
+		_ = warm(ctx, []Client{client}) // the first read reports a client that is not ready
+		c := &passClient{client, p, p.rec.Log(), p.newNumber()}
+		for _, key := range keys[:min(len(keys), revisitKeys)] {
+			req := p.workload.Final(key)
+			op := history.Op{ID: p.op.Add(1), Client: c.number, Key: key, Kind: req.Kind, Phase: history.Background}
+			op.Call = int64(p.clock.Now())
+			rep := c.within(ctx, p.spec.Load.Timeout, req)
+			op.Due = op.Call
+			op.Return = int64(p.clock.Now())
+			p.fill(&op, req, &rep, new(string))
+			if op.Outcome != history.OK {
+				break
+			}
+			c.record(&op)
+		}
+		_ = client.Close() // nothing was written through it
+	}
+	return p.rec.Flush()
+}
