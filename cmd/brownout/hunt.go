@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"brownout/internal/analysis/judge"
 	"brownout/internal/campaign/hunt"
 	"brownout/internal/report/text"
 	"brownout/internal/run"
@@ -32,7 +33,7 @@ A finding that involves a power loss with names: synced
 is repeated with the default model, to show whether it is only a POSIX compliance gap.
 Run the command again with the same --out to continue a hunt.
 
-Exit code: 3 if a guarantee was violated, 1 if a node did not recover from faults on a minority,
+Exit code: 3 if a guarantee was violated, 1 if a node did not recover after the heal,
 4 if a failure did not reproduce or the hunt could not continue, 0 otherwise.`,
 		Example: `  sudo brownout hunt --for 30m
   sudo brownout hunt --for 5m --set target.config.bug=dirty-read --set target.config.allow_bugs=true
@@ -71,7 +72,7 @@ func runHunt(ctx context.Context, file string, opt searchOptions) error {
 	if !opt.seedSet {
 		h.Campaign.Seed = h.Report.Campaign.Seed
 		opt.seed = h.Report.Seed
-		if h.Report.Runs == 0 {
+		if h.Report.Runs == 0 && !h.Report.Begun() {
 			opt.seed = uint64(time.Now().UnixNano()) % 1e6
 		}
 	}
@@ -169,6 +170,10 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 		return res, done.Err
 	}
 	return done.Result, nil
+}
+
+func (huntTestbed) Judge(ctx context.Context, dir string) (run.Result, error) {
+	return runner.Judge(ctx, dir, judge.Options{SkipDiagnosis: func(run.Result) bool { return true }})
 }
 
 // disposable reports whether a search removes the directory of a run with this result.

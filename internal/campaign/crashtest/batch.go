@@ -102,7 +102,7 @@ func (b batch) end(slot int) int64 {
 
 // reading returns the event that verifies the fault of a slot that has passed.
 func (b batch) reading(slot int, events []run.Event) run.Event {
-	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.ids[slot] && verified(e) })]
+	return events[slices.IndexFunc(events, func(e run.Event) bool { return e.Fault == b.ids[slot] && hunt.Verified(e) })]
 }
 
 // crashAfter returns the slot in which a node first exited after a time; -1 if there is none or the time is 0.
@@ -130,7 +130,7 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 		switch {
 		case has(func(e run.Event) bool { return e.Type == run.TriggerExpired }):
 			c.Missed = 1
-		case has(verified):
+		case has(hunt.Verified):
 			c.Passed = 1
 		case has(func(e run.Event) bool { return e.Type == run.TriggerFired || e.Type == run.FaultFailed }):
 			c.Unverified = 1
@@ -145,14 +145,6 @@ func (b batch) results(events []run.Event, until int64) (counts []Count, culprit
 		counts = append(counts, c)
 	}
 	return counts, culprit
-}
-
-// verified reports whether a probe saw a fault. It is enough that the call of one node met a disk fault on all, and the
-// length of a downtime is no part of a crash point.
-func verified(e run.Event) bool {
-	hits, _ := e.Measured["node_hits"].(float64)
-	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
-		run.CauseOf(e.Measured) == run.NotCalled && hits > 0)
 }
 
 // causes returns the parts of the run. Only a crash of a serving node has a recovery that is worth recording: after a

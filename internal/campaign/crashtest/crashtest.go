@@ -196,7 +196,5 @@ func (t *Tester) sum() {
 // Store implements [hunt.Search].
 func (t *Tester) Store() {
 	t.sum()
-	if t.Report.Runs > 0 {
-		t.Save(ReportFile, t.Report)
-	}
+	t.Save(ReportFile, t.Report, t.Report.Runs > 0 || t.Report.Begun())
 }

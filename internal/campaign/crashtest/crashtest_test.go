@@ -279,3 +279,5 @@ func TestAFailureBecomesAScenarioOfItsPoint(t *testing.T) {
 		}
 	})
 }
+
+func (*model) Judge(context.Context, string) (run.Result, error) { return run.Result{}, os.ErrNotExist }

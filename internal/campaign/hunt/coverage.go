@@ -13,14 +13,17 @@ import (
 
 // A Tally holds a hunt's coverage so far.
 type Tally struct {
-	Plans     int
-	Compared  int      // plans after which all replicas were found equal
-	Played    Coverage // number of plans whose main fault was injected
-	Reached   Coverage // number of those plans in which the targeted moment occurred
-	Moments   []Met
-	Actions   map[string]ActionCount // by kind
-	Triggers  TriggerCount
-	Workloads map[string]int // plans by [Case.Workload], except for the scenario's own
+	Plans      int
+	Compared   int               // plans after which all replicas were found equal
+	Played     Coverage          // number of plans whose main fault was injected
+	Reached    Coverage          // number of those plans in which the targeted moment occurred
+	Doubted    Coverage          // number of those plans whose main fault was not verified; they reach no moment
+	Verified   map[string]int    // faults by kind
+	Unverified map[string]string // by kind of fault: why one was not verified
+	Moments    []Met
+	Actions    map[string]ActionCount // by kind
+	Triggers   TriggerCount
+	Workloads  map[string]int // plans by [Case.Workload], except for the scenario's own
 }
 
 // TriggerCount counts a hunt's triggers.
@@ -39,18 +42,22 @@ type Met struct {
 
 // NewTally returns an empty tally.
 func NewTally() *Tally {
-	t := &Tally{Played: Coverage{}, Reached: Coverage{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{}}
+	t := &Tally{
+		Played: Coverage{}, Reached: Coverage{}, Doubted: Coverage{}, Verified: map[string]int{},
+		Unverified: map[string]string{}, Actions: map[string]ActionCount{}, Workloads: map[string]int{},
+	}
 	for _, m := range moments {
 		t.Moments = append(t.Moments, Met{Moment: m.name})
 	}
 	return t
 }
 
-// Never returns the cells in which no plan reached its moment or, if that cannot be observed, no plan ran.
+// Never returns the cells in which no plan reached its moment or, if that cannot be observed, no plan had its
+// fault verified.
 func (t *Tally) Never(of []Cell) []Cell {
 	return slices.DeleteFunc(slices.Clone(of), func(c Cell) bool {
 		known := slices.ContainsFunc(t.Moments, func(m Met) bool { return m.Moment == c.Moment && m.Known })
-		return t.Reached[c] > 0 || t.Played[c] > 0 && !known
+		return t.Reached[c] > 0 || (t.Played[c] > t.Doubted[c] && !known)
 	})
 }
 
@@ -65,6 +72,7 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		return err
 	}
 	t.addActions(events)
+	verified := t.addFaults(events)
 	for _, e := range events {
 		if e.Type == run.TriggerFired || e.Type == run.TriggerExpired {
 			t.Triggers.Armed++
@@ -96,6 +104,10 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 			continue // the fault of its combination came too late, or found no node in its role
 		}
 		t.Played[p.Cell]++
+		if !verified[s.mains[i]] {
+			t.Doubted[p.Cell]++
+			continue
+		}
 		at := slices.IndexFunc(moments, func(m moment) bool { return m.name == p.Cell.Moment })
 		m := moments[at]
 		met := &t.Moments[at]
@@ -107,6 +119,37 @@ func (t *Tally) Add(s Session, fsys fs.FS) error {
 		}
 	}
 	return nil
+}
+
+// Verified reports whether an event shows that a probe saw a fault. It is enough that the call of one node met a disk
+// fault on all, and the length of a downtime is no part of what a search covers.
+func Verified(e run.Event) bool {
+	hits, _ := e.Measured["node_hits"].(float64)
+	return e.Type == run.FaultMeasured && (e.Bit == run.BitYes || e.Measured[run.OnlyLate] == true ||
+		(run.CauseOf(e.Measured) == run.NotCalled && hits > 0))
+}
+
+// addFaults counts the verified faults of a run, and returns their ids.
+func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
+	latest := map[string]run.Event{}
+	var ids []string
+	for _, e := range events {
+		if e.Type == run.FaultMeasured {
+			latest[e.Fault] = e
+			ids = append(ids, e.Fault)
+		}
+	}
+	verified = map[string]bool{}
+	for _, id := range slices.Compact(slices.Sorted(slices.Values(ids))) {
+		e := latest[id]
+		verified[id] = Verified(e)
+		if verified[id] {
+			t.Verified[e.Kind]++
+		} else if t.Unverified[e.Kind] == "" || e.Bit == run.BitNo {
+			t.Unverified[e.Kind] = Headline(e.Text)
+		}
+	}
+	return verified
 }
 
 // readLogs returns the lines about moments in the nodes' logs as notes.

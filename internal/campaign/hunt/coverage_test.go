@@ -1,6 +1,7 @@
 package hunt
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 	"strings"
@@ -28,6 +29,8 @@ func TestTally(t *testing.T) {
 		{Type: run.ReplicasEqual, T: s.starts[1].Nanoseconds() - 1},
 		{Type: run.FaultFired, Fault: "f2", T: s.starts[1].Nanoseconds() + 1},
 		{Type: run.LeaderChanged, T: s.starts[1].Nanoseconds() + 2, Data: run.Pack(run.LeaderData{Term: 2})}, // not in the first plan
+		{Type: run.FaultMeasured, Fault: "f1", Kind: "disk.delay", Bit: run.BitYes},
+		{Type: run.FaultMeasured, Fault: "f2", Kind: "net.delay", Bit: run.BitYes},
 		{Type: run.FaultFired, Fault: "f3", T: s.starts[2].Nanoseconds() + 1},
 	} {
 		b, err := json.Marshal(e)
@@ -56,6 +59,33 @@ func TestTally(t *testing.T) {
 		}
 		if m != want {
 			t.Errorf("%+v, want %+v", m, want)
+		}
+	}
+}
+
+func TestAFaultThatWasNotVerifiedCoversNothing(t *testing.T) {
+	cell := Cell{"power", leader, "snapshot install"} // a moment that this store's logs do not show
+	s := NewSession(Case{Nodes: Numbered(3)}, []Plan{{Cell: cell, Faults: []Fault{{For: time.Second}}}})
+	for bit, covered := range map[run.Bit]bool{run.BitYes: true, run.BitNo: false} {
+		var events bytes.Buffer
+		for _, e := range []run.Event{
+			{Type: run.FaultFired, Fault: "f1", T: s.starts[0].Nanoseconds()},
+			{Type: run.FaultMeasured, Fault: "f1", Kind: "power.loss", Bit: bit, Text: "it cannot reach n1:/tmp/db"},
+		} {
+			if err := json.NewEncoder(&events).Encode(e); err != nil {
+				t.Fatal(err)
+			}
+		}
+		tally := NewTally()
+		if err := tally.Add(s, fstest.MapFS{run.EventsFile: {Data: events.Bytes()}}); err != nil {
+			t.Fatal(err)
+		}
+		var r Report
+		tally.store(&r, []Cell{cell})
+		var text strings.Builder
+		r.WriteText(&text)
+		if (len(r.Never) == 0) != covered || strings.Contains(text.String(), "cannot reach n1:/tmp/db") == covered {
+			t.Errorf("verified %s:\n%s", bit, &text)
 		}
 	}
 }

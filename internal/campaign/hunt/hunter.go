@@ -167,9 +167,7 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 			h.Logf("%s: ended early: %s", r.Label, o.EndedEarly)
 		}
 		return os.RemoveAll(r.Dir)
-	case o.Unrecovered() && !survivable:
-		return h.AddStuck(&h.Report.Findings, Stuck{Run: r.Dir, Why: o.Why}, s.last(1), r.Seed)
-	case o.Stuck, o.Excused && survivable:
+	case o.Stuck, o.Excused, o.Unrecovered() && !survivable: // all faults have healed, so any store must return
 		f.Stuck = true
 		f.Excused = o.Excused
 		f.Cases = []Case{s.last(1), s.last(len(s.Plans))}
@@ -205,7 +203,5 @@ func (h *Hunter) sum() {
 // Store implements [Search].
 func (h *Hunter) Store() {
 	h.sum()
-	if h.Report.Runs > 0 {
-		h.Save(ReportFile, h.Report)
-	}
+	h.Save(ReportFile, h.Report, h.Report.Runs > 0 || h.Report.Begun())
 }

@@ -23,6 +23,13 @@ func (model) Source(c Case, _ ...string) ([]byte, error) {
 	return []byte("timeline: " + c.timeline()), nil
 }
 
+// Judge returns the result that a test has stored in a run's directory.
+func (model) Judge(_ context.Context, dir string) (res run.Result, err error) {
+	return res, run.ReadJSON(run.FS(dir), recordedVerdict, &res)
+}
+
+const recordedVerdict = "verdict.json"
+
 func (m model) Run(_ context.Context, r Round) (run.Result, error) {
 	began := time.Now()
 	length := r.Length()

@@ -3,6 +3,7 @@ package hunt
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -14,6 +15,7 @@ import (
 	"brownout/internal/escape"
 	"brownout/internal/plan"
 	"brownout/internal/run"
+	"brownout/internal/run/owner"
 )
 
 // A Testbed runs cases.
@@ -22,6 +24,8 @@ type Testbed interface {
 	Source(c Case, more ...string) ([]byte, error)
 	// Run is safe for concurrent use. A result without a verdict has only Why; an error ends the search.
 	Run(ctx context.Context, r Round) (run.Result, error)
+	// Judge returns the result of a recorded run, which may have been killed.
+	Judge(ctx context.Context, dir string) (run.Result, error)
 }
 
 // A Round is one run that a search requests.
@@ -161,9 +165,15 @@ func (l *Lab) Write(c Case, name string, seed uint64, comment string) (string, e
 	return path, nil
 }
 
-// Save writes a report into the output directory, so that a search that is killed can resume.
-func (l *Lab) Save(file string, report any) {
-	if err := run.WriteDocument(filepath.Join(l.Dir, file), report); err != nil {
+// Save writes a report into the output directory, so that a search that is killed can resume. A search that has not
+// begun leaves no report, which would reserve the directory for its scenario.
+func (l *Lab) Save(file string, report any, begun bool) {
+	path := filepath.Join(l.Dir, file)
+	if !begun {
+		_ = os.Remove(path) // there is one only if the first runs could not start
+		return
+	}
+	if err := errors.Join(owner.MkdirAll(l.Dir, 0o755), run.WriteDocument(path, report)); err != nil {
 		l.Logf("%v", err) // the report is printed all the same
 	}
 }

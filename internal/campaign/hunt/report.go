@@ -36,6 +36,10 @@ type Report struct {
 	Covered []CellCount            `json:"covered,omitempty"`
 	Actions map[string]ActionCount `json:"actions,omitempty"` // by kind
 
+	// Unverified has an example for each kind of fault that was injected, but never verified.
+	Unverified map[string]string `json:"unverified,omitempty"`
+	Verified   map[string]int    `json:"verified,omitempty"` // faults by kind
+
 	Triggers  TriggerCount   `json:"triggers,omitzero"`
 	Workloads map[string]int `json:"workloads,omitempty"` // plans of each other workload than the scenario's
 	FileOps   []FileOp       `json:"file_ops,omitempty"`
@@ -53,14 +57,26 @@ type Findings struct {
 	Pending     []Failure `json:"pending,omitempty"`     // not repeated yet
 	Unconfirmed []Finding `json:"unconfirmed,omitempty"` // no ordinary run reproduced them
 	NotChecked  string    `json:"not_checked,omitempty"` // what the search could not have found
+
+	Started []Started `json:"started,omitempty"` // the runs in progress, or those of a search that was killed
 }
+
+// Started holds what is needed to reproduce a run that the search has not taken into its report.
+type Started struct {
+	Run  string `json:"run"` // the name of its directory
+	Case Case   `json:"case"`
+	Seed uint64 `json:"seed"`
+}
+
+// Begun reports whether a search has a run in progress or a failure, even if no run has ended.
+func (f Findings) Begun() bool { return len(f.Started)+len(f.Found)+len(f.Suspected()) > 0 }
 
 // Resume prepares the findings for a search that starts or continues. Empty lists are [] in JSON.
 func (f *Findings) Resume() {
 	*f = Findings{
 		Found: append([]Finding{}, f.Found...), Stuck: append([]Stuck{}, f.Stuck...),
 		Unjudged: append([]Unjudged{}, f.Unjudged...), NotChecked: f.NotChecked,
-		Pending: f.Pending, Unconfirmed: f.Unconfirmed,
+		Pending: f.Pending, Unconfirmed: f.Unconfirmed, Started: f.Started,
 	}
 }
 
@@ -118,7 +134,7 @@ type Stuck struct {
 	Why        string `json:"why"`
 	Point      string `json:"point,omitempty"`      // the crash point, in a crashtest
 	File       string `json:"file,omitempty"`       // the plan as a scenario
-	Survivable bool   `json:"survivable"`           // see [Plan.Survivable]
+	Survivable bool   `json:"survivable"`           // only older reports have false, for faults on a majority
 	Reproduced bool   `json:"reproduced,omitempty"` // in an ordinary run of File
 }
 
@@ -128,7 +144,7 @@ type Unjudged struct {
 	Why string `json:"why"`
 }
 
-// Verdict returns a pass only if some run had no violation and the store recovered from every survivable plan.
+// Verdict returns a pass only if some run had no violation and the store recovered from every plan.
 func (r Report) Verdict() run.Verdict { return r.VerdictOf(r.Runs, r.Plans) }
 
 // VerdictOf returns the verdict of a search with so many runs and tested plans.
@@ -136,9 +152,9 @@ func (f Findings) VerdictOf(runs, plans int) run.Verdict {
 	switch {
 	case len(f.Found) > 0:
 		return run.Violation
-	case slices.ContainsFunc(f.Stuck, func(s Stuck) bool { return s.Survivable }):
+	case len(f.Stuck) > 0:
 		return run.Fail
-	case f.Stopped != "", len(f.Suspected()) > 0, plans == 0, runs == len(f.Stuck)+len(f.Unjudged):
+	case f.Stopped != "", len(f.Suspected()) > 0, plans == 0, runs == len(f.Unjudged):
 		return run.Inconclusive
 	}
 	return run.Pass
@@ -223,6 +239,9 @@ func (r Report) WriteText(w io.Writer) {
 		}
 	} else if r.Runs > 0 {
 		line("Missed", "%d combinations, listed in %s", len(r.Never), ReportFile)
+	}
+	for i, kind := range slices.Sorted(maps.Keys(r.Unverified)) {
+		line(First(i, "Scope"), "%s was never verified, and covers nothing: %s", kind, r.Unverified[kind])
 	}
 	r.Print(line, "plan")
 }

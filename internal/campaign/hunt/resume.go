@@ -2,9 +2,11 @@ package hunt
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -20,6 +22,7 @@ type CellCount struct {
 	Cell
 	Plans   int `json:"plans"`
 	Reached int `json:"reached"`
+	Doubted int `json:"unverified,omitempty"` // plans whose fault was not verified
 }
 
 // Read returns the report in a hunt's directory, with paths that are valid from the working directory.
@@ -52,19 +55,64 @@ func Resumable[T any](dir string, want shard.Identity, read func(string) (T, sha
 // runDir matches the directories of a search's runs and reproductions.
 var runDir = regexp.MustCompile(`^(run|try)-\d+$`)
 
-// removeUnfinished removes the runs that a killed search has left without a result.
-func (l *Lab) removeUnfinished(all *Findings) error {
+// judgeUnfinished judges the runs that a killed search has left. One with a violation becomes a pending failure, and
+// the others are removed.
+func (l *Lab) judgeUnfinished(ctx context.Context, all *Findings) error {
 	entries, _ := os.ReadDir(l.Dir) // the first run reports a directory that cannot be used
-	var errs []error
 	for _, e := range entries {
 		dir := filepath.Join(l.Dir, e.Name())
 		_, err := os.Stat(filepath.Join(dir, run.ResultFile))
 		listed := slices.ContainsFunc(all.Unjudged, func(u Unjudged) bool { return filepath.Base(u.Run) == e.Name() })
-		if runDir.MatchString(e.Name()) && errors.Is(err, fs.ErrNotExist) && !listed {
-			errs = append(errs, os.RemoveAll(dir))
+		i := slices.IndexFunc(all.Started, func(s Started) bool { return s.Run == e.Name() })
+		if !runDir.MatchString(e.Name()) || listed || (i < 0 && !errors.Is(err, fs.ErrNotExist)) {
+			continue
+		}
+		res, err := l.Testbed.Judge(ctx, dir)
+		switch {
+		case ctx.Err() != nil:
+			return nil
+		case err != nil || res.Verdict != run.Violation: // a run that recorded nothing cannot be judged
+			err = os.RemoveAll(dir)
+		case i < 0:
+			err = l.keepViolation(all, dir, res, nil)
+		default:
+			err = l.keepViolation(all, dir, res, &all.Started[i])
+		}
+		if err != nil {
+			return err
 		}
 	}
-	return errors.Join(errs...)
+	all.Started = nil
+	return nil
+}
+
+// keepViolation moves a killed run out of the way of the run that repeats its number, and records its violation.
+// Without started, as for a reproduction or a search of an older version, the search cannot confirm it.
+func (l *Lab) keepViolation(all *Findings, dir string, res run.Result, started *Started) error {
+	kept := dir + "-killed"
+	for n := 2; exists(kept); n++ {
+		kept = fmt.Sprint(dir, "-killed-", n)
+	}
+	if err := os.Rename(dir, kept); err != nil {
+		return err
+	}
+	events, err := run.ReadEvents(run.FS(kept))
+	if err != nil {
+		return err
+	}
+	found := l.Like.OutcomeOf(res, events).Finding(kept, l.Took(), len(Begun(events)))
+	if started != nil {
+		return l.Suspect(all, Failure{Finding: found, Cases: []Case{started.Case}, Seed: started.Seed})
+	}
+	found.Shrunk = "the search was killed during this run"
+	all.Unconfirmed = append(all.Unconfirmed, found)
+	l.Logf("violation in a run that was killed: %s; saved in %s", found.Why, kept)
+	return nil
+}
+
+func exists(path string) bool {
+	_, err := os.Lstat(path)
+	return err == nil
 }
 
 // tallyOf returns the coverage of a stored report. Older versions stored only the cells that were never reached.
@@ -73,7 +121,7 @@ func tallyOf(r Report, cells []Cell) *Tally {
 	if r.Covered == nil && r.Plans > 0 {
 		for _, c := range cells {
 			if !slices.Contains(r.Never, c) {
-				r.Covered = append(r.Covered, CellCount{c, 1, 1})
+				r.Covered = append(r.Covered, CellCount{Cell: c, Plans: 1, Reached: 1})
 			}
 		}
 	}
@@ -92,7 +140,12 @@ func (t *Tally) add(r Report) {
 	for _, c := range r.Covered {
 		t.Played[c.Cell] += c.Plans
 		t.Reached[c.Cell] += c.Reached
+		t.Doubted[c.Cell] += c.Doubted
 	}
+	for kind, n := range r.Verified {
+		t.Verified[kind] += n
+	}
+	maps.Copy(t.Unverified, r.Unverified)
 	for _, m := range r.Moments {
 		if i := slices.IndexFunc(t.Moments, func(o Met) bool { return o.Moment == m.Moment }); i >= 0 {
 			sum := &t.Moments[i]
@@ -113,10 +166,13 @@ func (t *Tally) store(r *Report, cells []Cell) {
 	r.Actions = t.Actions
 	r.Triggers = t.Triggers
 	r.Workloads = t.Workloads
+	r.Verified = t.Verified
+	r.Unverified = maps.Clone(t.Unverified)
+	maps.DeleteFunc(r.Unverified, func(kind, _ string) bool { return t.Verified[kind] > 0 })
 	r.Moments, r.Cells, r.Never, r.Covered = t.Moments, len(cells), t.Never(cells), nil
 	for _, c := range cells {
 		if t.Played[c] > 0 {
-			r.Covered = append(r.Covered, CellCount{c, t.Played[c], t.Reached[c]})
+			r.Covered = append(r.Covered, CellCount{c, t.Played[c], t.Reached[c], t.Doubted[c]})
 		}
 	}
 }

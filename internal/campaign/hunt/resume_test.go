@@ -2,6 +2,7 @@ package hunt
 
 import (
 	"context"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -31,7 +32,7 @@ func TestResume(t *testing.T) {
 			}
 			if old {
 				first.Campaign, first.Covered = shard.Identity{}, nil
-				h.Save(ReportFile, first)
+				h.Save(ReportFile, first, true)
 			}
 			h = hunterOn(bed, dir)
 			if h.Report, err = Resumable(dir, id, Read); err != nil {
@@ -46,9 +47,54 @@ func TestResume(t *testing.T) {
 	}
 }
 
+func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
+	lost := run.Result{Verdict: run.Violation, Reason: run.WriteLost}
+	for _, tt := range []struct {
+		name     string
+		recorded run.Result
+		stored   bool // the report names the run
+		want     run.Verdict
+	}{
+		{"a violation is reproduced", lost, true, run.Violation},
+		{"a violation without its plan stays suspected", lost, false, run.Inconclusive},
+		{"a run without one is removed", run.Result{Verdict: run.Inconclusive}, true, run.Pass},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			dir := t.TempDir()
+			var stored Report
+			h := hunterOn(model(func(r Round) (run.Result, []run.Event, error) {
+				if r.Again {
+					return lost, nil, nil
+				}
+				if stored.Started == nil { // what a kill during the first run would leave
+					stored, _, _ = Read(dir)
+				}
+				return sound, nil, nil
+			}), dir)
+			if _, err := h.Run(t.Context()); err != nil || stored.Seed != 1 || len(stored.Started) != 1 {
+				t.Fatalf("%v; the report during the first run: %+v", err, stored)
+			}
+			killed := filepath.Join(dir, stored.Started[0].Run)
+			err := errors.Join(os.Mkdir(killed, 0o755), os.WriteFile(filepath.Join(killed, run.EventsFile), nil, 0o644),
+				run.WriteDocument(filepath.Join(killed, recordedVerdict), tt.recorded))
+			if err != nil {
+				t.Fatal(err)
+			}
+			h = hunterOn(h.Testbed, dir)
+			if tt.stored {
+				h.Report = stored
+			}
+			r, err := h.Run(t.Context())
+			if kept := exists(killed + "-killed"); err != nil || r.Verdict() != tt.want || kept != (tt.want != run.Pass) {
+				t.Errorf("%s: %s, %v, kept %t; want %s", tt.name, r.Verdict(), err, kept, tt.want)
+			}
+		})
+	}
+}
+
 func TestResumableRefusesAnotherCampaign(t *testing.T) {
 	dir := t.TempDir()
-	hunterOn(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}})
+	hunterOn(nil, dir).Save(ReportFile, Report{Campaign: shard.Identity{Name: "a", Version: "v1"}}, true)
 	if _, err := Resumable(dir, shard.Identity{Name: "a", Version: "v2"}, Read); err != nil {
 		t.Errorf("a newer version: %v", err)
 	}

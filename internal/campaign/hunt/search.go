@@ -5,6 +5,8 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"path/filepath"
+	"slices"
 	"sync/atomic"
 	"time"
 )
@@ -73,21 +75,23 @@ type endedJob struct {
 // Drive runs at most limit jobs at a time, until the search has none left or has a finding. Without [Options.Jobs], it
 // adds a run only while the host has room. Failures are examined when no run is active.
 func (l *Lab) Drive(ctx context.Context, s Search, all *Findings, limit int) error {
-	if err := l.removeUnfinished(all); err != nil {
+	l.search = s
+	if err := l.judgeUnfinished(ctx, all); err != nil {
 		return err
 	}
 	if fit := l.fitting(l.Jobs); fit < l.Jobs {
 		l.Logf("the limit of open files (ulimit -n) allows only %s at a time", Counted(fit, "cluster"))
 	}
 	limit = l.fitting(limit)
-	l.search = s
 	d := &driver{Lab: l, all: all, ended: make(chan endedJob), logged: time.Now()}
 	ctx, abort := context.WithCancel(ctx)
 	defer func() {
 		abort()
 		l.awaitEarly()
 		for ; d.running > 0; d.running-- {
-			_ = os.RemoveAll((<-d.ended).Dir) // the search has failed already
+			e := <-d.ended
+			d.forget(e.Job)
+			_ = os.RemoveAll(e.Dir) // the search has failed already
 		}
 		l.status("")
 	}()
@@ -147,6 +151,8 @@ func (d *driver) launch(ctx context.Context) bool {
 		return !retired && begin(trial)
 	}
 	d.running++
+	d.all.Started = append(d.all.Started, Started{Run: filepath.Base(job.Dir), Case: job.Case, Seed: job.Seed})
+	d.search.Store()
 	go func() {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
@@ -162,7 +168,13 @@ func (d *driver) launch(ctx context.Context) bool {
 // done reports whether a finding has ended the search.
 func (l *Lab) done(all *Findings) bool { return !l.Collect && len(all.Found) > 0 }
 
+// forget removes a job from the runs in progress.
+func (d *driver) forget(job *Job) {
+	d.all.Started = slices.DeleteFunc(d.all.Started, func(s Started) bool { return s.Run == filepath.Base(job.Dir) })
+}
+
 func (d *driver) take(e endedJob) error {
+	d.forget(e.Job)
 	if e.err != nil {
 		return e.err
 	}
