@@ -68,12 +68,17 @@ func relay(in io.Reader, out io.Writer) error {
 
 // A client holds one connection, and never sends a request twice.
 type client struct {
+	addr    string
 	conn    net.Conn
 	replies *json.Decoder
 }
 
 func (c *client) call(req request) reply {
 	deadline := time.Now().Add(milliseconds(req.TimeoutMS))
+	if req.Addr != c.addr {
+		c.close()
+		c.addr = req.Addr
+	}
 	if c.conn == nil {
 		dialer := net.Dialer{Deadline: deadline}
 		conn, err := dialer.Dial("tcp", req.Addr)
@@ -92,8 +97,14 @@ func (c *client) call(req request) reply {
 		r = reply{Outcome: "unknown", Error: err.Error()}
 	}
 	if r.Outcome != "ok" && r.Outcome != "abort" {
+		c.close()
+	}
+	return r
+}
+
+func (c *client) close() {
+	if c.conn != nil {
 		c.conn.Close()
 		c.conn = nil
 	}
-	return r
 }

@@ -17,6 +17,7 @@ type record struct {
 	Value string        // of a lease: the holder, or empty after a release
 	TTL   time.Duration `json:",omitempty"`
 	Token int           `json:",omitempty"`
+	More  bool          `json:",omitempty"` // the next record belongs to the same transaction
 	Time  time.Time
 
 	revision int
@@ -62,6 +63,8 @@ func (s *store) replay(records []record) {
 		records = records[:acknowledged]
 	case s.on("forgets-one"):
 		records = withoutOne(records, acknowledged)
+	case s.on("keeps-half"):
+		records = withHalfTheLastTransaction(records)
 	}
 	for _, r := range records {
 		s.apply(r)
@@ -88,6 +91,16 @@ func withoutOne(records []record, n int) []record {
 	}
 	i := slices.Index(gaps, slices.Max(gaps))
 	return slices.Delete(records, i, i+1)
+}
+
+// withHalfTheLastTransaction removes the last record of the last transaction that wrote to several keys.
+func withHalfTheLastTransaction(records []record) []record {
+	for i := len(records) - 1; i > 0; i-- {
+		if records[i-1].More && !records[i].More && records[i-1].Key != records[i].Key {
+			return slices.Delete(records, i, i+1)
+		}
+	}
+	return records
 }
 
 // commit applies a record. The reply that shows it waits for sync.
@@ -119,6 +132,9 @@ func (s *store) sync() {
 	}
 	if err != nil {
 		log.Fatal(err)
+	}
+	if s.on("slow-acks") { // a crash then finds the last batch on the disk, but not acknowledged
+		time.Sleep(50 * time.Millisecond)
 	}
 	s.synced += int64(len(batch))
 }

@@ -1,8 +1,11 @@
-// Brokenstore is a single-node store for every workload, with a switch for each defect and for each behaviour that
+// Brokenstore is a store for every workload, with a switch for each defect and for each behaviour that
 // is awkward but correct. Its test runs it as an exec target, and requires the right verdict for each switch.
 //
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
+//	brokenstore forward ADDRESS DIRECTORY UPSTREAM [SWITCH...]
 //	brokenstore client
+//
+// One node serves the data. Followers and proxies forward to it.
 //
 // It imports nothing from brownout, so that it depends on the documented client protocol alone.
 package main
@@ -19,8 +22,11 @@ func main() {
 		err = relay(os.Stdin, os.Stdout)
 	case len(args) >= 3 && args[0] == "serve":
 		err = serve(args[1], args[2], newSwitches(args[3:]))
+	case len(args) >= 4 && args[0] == "forward":
+		err = forward(args[1], args[2], args[3], newSwitches(args[4:]))
 	default:
-		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | brokenstore client")
+		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | " +
+			"forward ADDRESS DIRECTORY UPSTREAM [SWITCH...] | client")
 	}
 	if err != nil {
 		log.Fatal(err)

@@ -48,6 +48,10 @@ func (s *store) jobs(req request) []fields {
 		if time.Now().Before(j.heldUntil) || s.withheld(j.record) {
 			continue
 		}
+		if !j.heldUntil.IsZero() && s.on("drops-unacknowledged") {
+			s.remove(req.Key, j.Value)
+			continue
+		}
 		j.heldUntil = time.Now().Add(milliseconds(req.Data.AckTimeoutMS))
 		if s.on("deletes-on-delivery") {
 			s.remove(req.Key, j.Value)

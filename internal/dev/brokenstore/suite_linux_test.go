@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -40,17 +41,39 @@ var hostReasons = []string{
 	"fault_not_fired", "fault_not_seen", "fault_not_measured", "fault_not_healed",
 }
 
+// binDir holds the programs that the tests run.
+var binDir string
+
+func TestMain(m *testing.M) {
+	var err error
+	if binDir, err = os.MkdirTemp("", "brokenstore"); err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(binDir)
+	m.Run()
+}
+
+var build = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command("go", "build", "-ldflags=-w", "-o", binDir, ".", "brownout/cmd/brownout").CombinedOutput()
+})
+
+// binaries returns the directory with brokenstore and brownout.
+func binaries(t *testing.T) string {
+	if out, err := build(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	return binDir
+}
+
+// slots bounds the clusters of all tests. A run mostly waits, so more fit on a host than t.Parallel would start.
+var slots = make(chan struct{}, 4)
+
 // TestBrokenStores runs a sample of the variants, and with BROWNOUT_BUGS all of them with three seeds.
 func TestBrokenStores(t *testing.T) {
 	needs.Host(t, needs.Root)
 	all := os.Getenv("BROWNOUT_BUGS") != ""
-	bin := t.TempDir()
-	build := exec.Command("go", "build", "-ldflags=-w", "-o", bin, ".", "brownout/cmd/brownout")
-	if out, err := build.CombinedOutput(); err != nil {
-		t.Fatalf("%v\n%s", err, out)
-	}
-	// A run mostly waits, so more fit on a host than t.Parallel would start.
-	slots := make(chan struct{}, 7)
+	t.Parallel()
+	bin := binaries(t)
 	var runs sync.WaitGroup
 	defer runs.Wait()
 	for workload, list := range variants {
@@ -107,9 +130,9 @@ func (v variant) run(t *testing.T, bin, workload string, seed int) {
 	case result.Verdict != v.verdict || !regexp.MustCompile(v.reason).MatchString(result.Why):
 		t.Errorf("want %s with a reason that matches %q:\n%s", v.verdict, v.reason, printed)
 	}
-	log := read("nodes/n1/stdout.log")
+	output := read("nodes/n1/stdout.log")
 	for name := range strings.FieldsSeq(v.switches) {
-		if !bytes.Contains(log, fmt.Appendf(nil, tookEffect, name)) {
+		if !bytes.Contains(output, fmt.Appendf(nil, tookEffect, name)) {
 			t.Errorf("the load never made the switch %s take effect", name)
 		}
 	}

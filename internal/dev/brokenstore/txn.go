@@ -83,7 +83,7 @@ func (s *store) conflicts(steps []step, snapshot int) bool {
 // commitAppends is atomic, also on disk: the journal takes all unsynced records as one batch.
 func (s *store) commitAppends(appends []step) {
 	s.beforeCommit = len(s.changes)
-	for _, st := range appends {
-		s.commit(record{Op: "put", Key: st.Key, Value: st.Value.String()})
+	for i, st := range appends {
+		s.commit(record{Op: "put", Key: st.Key, Value: st.Value.String(), More: i < len(appends)-1})
 	}
 }

@@ -33,7 +33,7 @@ var variants = map[string][]variant{
 	"kv": {
 		{switches: "no-fsync", fault: powerLoss, verdict: "violation", reason: "lost"},
 		{switches: "forgets-all", fault: kill, verdict: "violation", reason: "lost"},
-		{switches: "forgets-one", fault: kill, verdict: "violation", reason: "lost", gate: true},
+		{switches: "forgets-one", fault: kill, verdict: "violation", reason: "lost"},
 		{switches: "drops-writes", fault: delay, verdict: "violation", reason: "not linearizable"},
 		{switches: "stale-reads", fault: delay, verdict: "violation", reason: "not linearizable"},
 		{switches: "wrong-key", fault: delay, verdict: "violation", reason: "not linearizable"},
@@ -47,7 +47,7 @@ var variants = map[string][]variant{
 		{switches: "slow-restart", fault: kill, verdict: "pass"},
 		{switches: "few-connections", fault: kill, verdict: "pass"},
 		{switches: "late-replies sheds-load", fault: kill, verdict: "pass"},
-		{switches: "stale-reads", fault: powerLoss, set: declaredStale, verdict: "pass", gate: true},
+		{switches: "stale-reads", fault: powerLoss, set: declaredStale, verdict: "pass"},
 	},
 	"watch": {
 		{switches: "watch-stalls", fault: delay, verdict: "violation", reason: "stall"},
@@ -92,6 +92,7 @@ var variants = map[string][]variant{
 		{switches: "drops-oldest", fault: delay, verdict: "violation", reason: "never delivered", gate: true},
 		{switches: "acks-one-more", fault: delay, verdict: "violation", reason: "lost message|missing redelivery"},
 		{switches: "deletes-on-delivery", fault: delay, verdict: "violation", reason: "missing redelivery|lost"},
+		{switches: "drops-unacknowledged", fault: delay, verdict: "violation", reason: "missing redelivery"},
 		{switches: "truncates", fault: delay, verdict: "violation", reason: "lost message|phantom message"},
 		{switches: "misroutes", fault: delay, verdict: "violation", reason: "phantom message"},
 		{switches: "applies-refused", fault: delay, verdict: "violation", reason: "refused message"},

@@ -1,0 +1,91 @@
+package main
+
+import (
+	"encoding/json"
+	"net"
+	"os"
+	"path/filepath"
+	"sync"
+)
+
+// A forwarder is a follower or a proxy. Without switches, it passes each request on and holds no data.
+type forwarder struct {
+	*switches
+	upstream  string
+	restarted bool
+	entries   sync.Map // by key: *entry
+}
+
+// An entry is what a forwarder remembers of a key.
+type entry struct {
+	sync.Mutex        // held during a request for the key, if the forwarder caches
+	value      *reply // nil if unknown
+	uncertain  bool   // a write of unknown outcome may still take effect
+}
+
+func forward(address, dir, upstream string, sw *switches) error {
+	marker := filepath.Join(dir, "started")
+	_, err := os.Stat(marker)
+	f := &forwarder{switches: sw, upstream: upstream, restarted: err == nil}
+	if err := os.WriteFile(marker, nil, 0o644); err != nil {
+		return err
+	}
+	listener, err := net.Listen("tcp", address)
+	if err != nil {
+		return err
+	}
+	for {
+		conn, err := listener.Accept()
+		if err != nil {
+			return err
+		}
+		go f.serveConnection(conn)
+	}
+}
+
+func (f *forwarder) serveConnection(conn net.Conn) {
+	defer conn.Close()
+	var upstream client
+	defer upstream.close()
+	requests := json.NewDecoder(conn)
+	replies := json.NewEncoder(conn)
+	for {
+		var req request
+		if requests.Decode(&req) != nil {
+			return
+		}
+		req.Addr = f.upstream
+		if replies.Encode(f.answer(&upstream, req)) != nil {
+			return
+		}
+	}
+}
+
+func (f *forwarder) answer(upstream *client, req request) reply {
+	switch {
+	case req.Op == "get" && f.restarted && f.on("empty-after-restart"), req.Op == "get" && f.on("empty-follower"):
+		return success(nil)
+	case (req.Op == "get" || req.Op == "put") && f.on("caches"):
+		return f.cached(upstream, req)
+	}
+	return upstream.call(req)
+}
+
+// cached is a write-through cache. It is correct as long as all writes pass through it and the store loses none.
+func (f *forwarder) cached(upstream *client, req request) reply {
+	stored, _ := f.entries.LoadOrStore(req.Key, new(entry))
+	e := stored.(*entry)
+	e.Lock()
+	defer e.Unlock()
+	if req.Op == "get" && e.value != nil && !e.uncertain {
+		return *e.value
+	}
+	r := upstream.call(req)
+	switch {
+	case req.Op == "put" && r.Outcome == "ok":
+		e.value = &reply{Outcome: "ok", Result: &req.Value}
+	case req.Op == "put" && r.Outcome == "unknown":
+		e.uncertain = true
+	}
+	return r
+}

@@ -1,0 +1,214 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+
+	"brownout/internal/dev/needs"
+)
+
+// A defect is a broken store and its correct twin, which differ in one switch.
+type defect struct {
+	name       string // the switch
+	both       string // switches that the twin has too
+	workload   string
+	fault      string
+	onFollower bool     // only the readers of the last follower can see it
+	commands   []string // those that are certain to inject the fault that it needs
+}
+
+var defects = []defect{
+	{name: "drops-writes", workload: "kv", fault: delay, commands: []string{"run", "hunt", "crashtest"}},
+	{name: "forgets-all", workload: "kv", fault: kill, commands: []string{"run", "crashtest"}},
+	{name: "no-fsync", workload: "kv", fault: powerLoss, commands: []string{"run"}},
+	{name: "keeps-half", both: "slow-acks", workload: "txn", fault: kill, commands: []string{"run"}},
+	{name: "empty-follower", workload: "kv", fault: delay, onFollower: true, commands: []string{"run", "hunt"}},
+	{
+		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
+		commands: []string{"run"},
+	},
+}
+
+// A setup is a defect in circumstances that must not change its verdict.
+type setup struct {
+	*defect
+	command   string
+	clients   int    // 0 for the default
+	endpoints string // a routing, or what is in front of the store: proxy or cache
+	nodes     int
+	password  string // a word of the scenario, or ""
+}
+
+// coordinates returns the values that a setup combines.
+func (s setup) coordinates() []string {
+	return []string{
+		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
+		"password=" + s.password,
+	}
+}
+
+// observable reports whether the load can see the defect at all.
+func (s setup) observable() bool {
+	spread := s.endpoints == "any" || s.endpoints == "round_robin"
+	return !s.onFollower || (spread && s.nodes == 3)
+}
+
+func allSetups() (all []setup) {
+	for i := range defects {
+		for _, command := range defects[i].commands {
+			for _, clients := range []int{0, 2, 32} {
+				for _, endpoints := range []string{"leader", "any", "round_robin", "nearest", "proxy", "cache"} {
+					for _, nodes := range []int{1, 3} {
+						for _, password := range []string{"", "acknowledged"} {
+							all = append(all, setup{&defects[i], command, clients, endpoints, nodes, password})
+						}
+					}
+				}
+			}
+		}
+	}
+	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() })
+}
+
+// pairwise returns few setups that cover every pair of coordinates, in an order that depends only on the seed.
+func pairwise(all []setup, seed uint64) (sample []setup) {
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	covered := map[[2]string]bool{}
+	uncovered := func(s setup) (pairs [][2]string) {
+		at := s.coordinates()
+		for i, a := range at {
+			for _, b := range at[:i] {
+				if !covered[[2]string{a, b}] {
+					pairs = append(pairs, [2]string{a, b})
+				}
+			}
+		}
+		return pairs
+	}
+	for {
+		best := slices.MaxFunc(all, func(a, b setup) int { return cmp.Compare(len(uncovered(a)), len(uncovered(b))) })
+		pairs := uncovered(best)
+		if pairs == nil {
+			return sample
+		}
+		for _, p := range pairs {
+			covered[p] = true
+		}
+		sample = append(sample, best)
+	}
+}
+
+// scenario returns the scenario of the broken store, or of its twin.
+func (s setup) scenario(broken bool) string {
+	store := s.both
+	follower := ""
+	if broken && s.onFollower {
+		follower = s.name
+	} else if broken {
+		store += " " + s.name
+	}
+	const forward = "./brokenstore forward {ip}:7000 {data} {store.addr}"
+	groups := []string{fmt.Sprintf("store: {command: './brokenstore serve {ip}:7000 {data} %s'}", store)}
+	if s.nodes == 3 {
+		groups = append(groups, "second: {command: '"+forward+"'}", "third: {command: '"+forward+" "+follower+"'}")
+	}
+	endpoints := s.endpoints
+	if front, ok := map[string]string{"proxy": "", "cache": "caches"}[endpoints]; ok {
+		endpoints = "front"
+		groups = append(groups, "front: {replica: false, command: '"+forward+" "+front+"'}")
+	}
+	load := "rate: 200/s"
+	if s.clients > 0 {
+		load += fmt.Sprint(", clients: ", s.clients)
+	}
+	mix := map[string]string{"kv": "mix: {get: 50%, put: 50%}, "}[s.workload]
+	return fmt.Sprintf(`version: 1
+name: variation
+target:
+  kind: exec
+  port: 7000
+  client: ./brokenstore client
+  leader: store
+  env: {DB_PASSWORD: '%s'}
+  guarantees: {durability: always, consistency: linearizable}
+  groups: {%s}
+workload: {kind: %s, %sendpoints: %s, load: {%s}}
+timeline:
+  baseline: 1s
+  faults: [{at: 0s, %s}]
+  recovery: 2s
+expect: [no acknowledged write is lost]
+`, s.password, strings.Join(groups, ", "), s.workload, mix, endpoints, load, s.fault)
+}
+
+// Exit codes of brownout.
+const (
+	exitPass         = 0
+	exitViolation    = 3
+	exitInconclusive = 4
+)
+
+// run returns the exit code and the output of the setup's command.
+func (s setup) run(t *testing.T, bin string, broken bool) (int, []byte) {
+	dir := t.TempDir()
+	if err := os.Link(filepath.Join(bin, "brokenstore"), filepath.Join(dir, "brokenstore")); err != nil {
+		t.Fatal(err)
+	}
+	if err := os.WriteFile(filepath.Join(dir, "scenario.yaml"), []byte(s.scenario(broken)), 0o644); err != nil {
+		t.Fatal(err)
+	}
+	args := []string{s.command, "scenario.yaml", "--seed", "1", "--out", filepath.Join(t.ArtifactDir(), "out")}
+	if s.command != "run" {
+		args = append(args, "--for", "15s", "--jobs", "1", "--shrink", "0", "--tries", "1")
+	}
+	cmd := exec.CommandContext(t.Context(), filepath.Join(bin, "brownout"), args...)
+	cmd.Dir = dir
+	printed, _ := cmd.CombinedOutput() // the exit code is the result
+	return cmd.ProcessState.ExitCode(), printed
+}
+
+// TestVerdictsDoNotDependOnTheSetup runs one setup, and with BROWNOUT_BUGS enough to cover every pair of coordinates.
+func TestVerdictsDoNotDependOnTheSetup(t *testing.T) {
+	needs.Host(t, needs.Root)
+	t.Parallel()
+	bin := binaries(t)
+	all := os.Getenv("BROWNOUT_BUGS") != ""
+	setups := pairwise(allSetups(), 1)
+	if !all { // a search takes too long
+		i := slices.IndexFunc(setups, func(s setup) bool { return s.command == "run" && s.endpoints == "cache" })
+		setups = setups[i : i+1]
+	}
+	var inconclusive atomic.Int64
+	var runs sync.WaitGroup
+	for _, s := range setups {
+		for kind, want := range map[string]int{"broken": exitViolation, "correct": exitPass} {
+			runs.Go(func() {
+				slots <- struct{}{}
+				defer func() { <-slots }()
+				t.Run(strings.Join(append(s.coordinates(), kind), "/"), func(t *testing.T) {
+					code, printed := s.run(t, bin, want == exitViolation)
+					if code == exitInconclusive && want == exitPass {
+						inconclusive.Add(1)
+						t.Logf("inconclusive:\n%s", printed)
+					} else if code != want {
+						t.Errorf("exit %d, want %d:\n%s", code, want, printed)
+					}
+				})
+			})
+		}
+	}
+	runs.Wait()
+	t.Logf("%d of %d correct stores were inconclusive", inconclusive.Load(), len(setups))
+	if all && 20*int(inconclusive.Load()) > len(setups) {
+		t.Error("more than 5 % of the correct stores were inconclusive; is the host idle?")
+	}
+}
