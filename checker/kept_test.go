@@ -99,7 +99,8 @@ func TestAStaleFinalReadIsNotCalledALoss(t *testing.T) {
 		k.Add(&op)
 	}
 	found, err := k.Findings(t.Context(), Options{})
-	if err != nil || found[1].Verdict != OK || len(found[0].Conflicts) != 1 || found[0].Conflicts[0].Label != labelStale {
+	if err != nil || found[1].Verdict != OK ||
+		len(found[0].Conflicts) != 1 || found[0].Conflicts[0].Label != labelStale {
 		t.Errorf("%+v, %v; want a stale read and no loss", found, err)
 	}
 }

@@ -60,7 +60,9 @@ func TestDiskProvidersConform(t *testing.T) {
 			t.Parallel()
 			bench := faults.NewBench(faults.Bed{Cluster: up(t, 1)})
 			for _, d := range doses {
-				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) { conformDisk(t, bench, d.kind, d.dose, d.changed) })
+				t.Run(fmt.Sprint(d.kind, " ", d.dose), func(t *testing.T) {
+					conformDisk(t, bench, d.kind, d.dose, d.changed)
+				})
 			}
 		})
 	}

@@ -92,7 +92,8 @@ func TestVerdicts(t *testing.T) {
 func TestRedeliveriesAreCountedApartFromNacks(t *testing.T) {
 	c := New()
 	report, _ := checktest.Judge(t, parse("enq a, enq b, deq a, nack a, deq a, ack a, drain a b"), c)
-	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; 1 message waited for the drain"
+	want := "2 confirmed messages delivered, 1 redelivery and 1 more after a nack or a disconnect; " +
+		"1 message waited for the drain"
 	if report[0].Why != want || report[0].Evidence.N != 2 || report[1].Evidence.N != 4 {
 		t.Errorf("got %+v, want %q", report, want)
 	}

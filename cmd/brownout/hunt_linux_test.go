@@ -20,7 +20,8 @@ func TestHuntFindsAPlantedBug(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	before, dir := hostFootprint(t), t.TempDir()
-	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1", "--shrink", "5s", "--jobs", "2", "-o", "json",
+	stdout, stderr, code := brownoutIn(t, dir, "hunt", "--for", "1m", "--seed", "1", "--out", "h", "--tries", "1",
+		"--shrink", "5s", "--jobs", "2", "-o", "json",
 		"--set", "target.config.bug=cas-ignores-expected", "--set", "target.config.allow_bugs=true")
 	var got hunt.Report
 	if err := json.Unmarshal([]byte(stdout), &got); err != nil || code != 3 || len(got.Found) != 1 {

@@ -151,7 +151,8 @@ var diskKinds = []Kind{
 		Name: "disk.full", Doc: "fill a node's disk: operations that grow a file fail with ENOSPC",
 		Providers: []string{"fuse"},
 		Mechanism: slowfs,
-		Probe:     "appends to a small file in the node's data directory; above 32KiB, the free space that statfs reports",
+		Probe: "appends to a small file in the node's data directory; " +
+			"above 32KiB, the free space that statfs reports",
 		Met: "the target allocates new space. kvserver preallocates each log segment " +
 			"(`target.config.segment_bytes`), so it needs new space only when a segment is full",
 		Where: OnNodes, Params: []Param{

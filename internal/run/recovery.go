@@ -8,7 +8,7 @@ const (
 	Recovered       RecoveryClass = "recovered"   // goodput and backlog are back at the baseline's level
 	Draining        RecoveryClass = "draining"    // not back yet, but improving
 	Metastable      RecoveryClass = "metastable"  // down and not improving, under a load that the baseline served
-	Unavailable     RecoveryClass = "unavailable" // serves nothing, without a sign of overload, and returns after the phase
+	Unavailable     RecoveryClass = "unavailable" // serves nothing until after the phase, without overload
 	Stuck           RecoveryClass = "stuck"       // down, also after the load had ended
 	Overloaded      RecoveryClass = "overloaded"  // the baseline already did not keep up with the load
 	RecoveryUnknown RecoveryClass = "unknown"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -478,6 +479,13 @@ func (p *pool) fill(op *history.Op, req history.Request, rep *history.Reply, res
 		if rep.Err != nil {
 			op.Error = reason(rep.Err)
 		}
+	}
+}
+
+// warn logs an error that does not stop the load.
+func warn(err error) {
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "load (warning):", err)
 	}
 }
 

@@ -52,13 +52,6 @@ func Serve(dialers Dialers) int {
 	return 0
 }
 
-// warn logs an error that does not stop the load.
-func warn(err error) {
-	if err != nil {
-		fmt.Fprintln(os.Stderr, "load (warning):", err)
-	}
-}
-
 // keepTime gives this process a real-time priority until the end of an open loop:
 // its clients stand for machines of their own, which nodes and their neighbours do
 // not slow down, and what is sent late is no open loop. Where that is not allowed, or

@@ -66,7 +66,8 @@ func (l *load) rest(ctx context.Context, slot int) {
 			}
 		}
 		share, until := shareAt(now, l.spec.Load.Thin, l.spec.End)
-		if now >= l.spec.End || slot < max(1, int(share*float64(l.spec.Load.Clients))) || sleepUntil(ctx, l.clock.Time(until)) != nil {
+		active := max(1, int(share*float64(l.spec.Load.Clients)))
+		if now >= l.spec.End || slot < active || sleepUntil(ctx, l.clock.Time(until)) != nil {
 			return
 		}
 	}

@@ -81,7 +81,7 @@ var (
 	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
 	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
 	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
-	isGlogName    = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`) // also contains the host's and the user's name
+	isGlogName    = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`) // after a host's and a user's name
 	isDataName    = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
 	hasTimeOfDay  = lazyMatch(`\d\d:\d\d:\d\d`)
 )

@@ -194,7 +194,8 @@ func (j *judgement) queuedBehindOthers(p expectation, v run.Verdict) string {
 	}
 	own, _ := expect.Periods(p.Sentence, j.numbersOf())
 	periods := united(own)
-	waited := slices.ContainsFunc(periods, func(s span) bool { return within(j.rec.index().waiting(), s.start, s.end) > 0 })
+	waiting := j.rec.index().waiting()
+	waited := slices.ContainsFunc(periods, func(s span) bool { return within(waiting, s.start, s.end) > 0 })
 	shared := j.rec.plan.Load.MaxClients == 0 // in a pool that grows, each shard has its own share
 	p.Metric.Service = true
 	if !waited || !shared || j.as(p, func(*record) {}) != run.Pass {

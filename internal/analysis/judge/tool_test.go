@@ -76,6 +76,14 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"a stall", toolStory(summaries, "throughput > 10/s").silent(5*s, 8*s+3*ms), run.Missed, "0/s"},
 		{"dropped packets", toolStory(lossy, "p50 > 10ms"), run.TestbedLate, "dropped 50"},
 		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
+		{
+			"an outage that the summaries omit",
+			toolStory(summaries, "errors in run = 0").silent(6*s, 8*s).exits(6 * s), run.LoadNotSent, "exited with code 2",
+		},
+		{
+			"an outage in another period",
+			toolStory(summaries, "errors in baseline = 0").silent(6*s, 8*s).exits(6 * s), run.Held, "",
+		},
 		{"never works", never, run.ToolBroken, "bad option"},
 		{"fails without a fault", toolStory(link, "p50 < 1ms").exits(s, 2*s, 3*s), run.ToolBroken, "no such table"},
 		{"keeps failing", toolStory(link).exits(9*s, 10*s, 11*s), run.ToolBroken, "kept failing"},

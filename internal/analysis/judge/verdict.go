@@ -83,8 +83,8 @@ func (j *judgement) decide() {
 		f := res.Faults[i]
 		// A restart that the host delayed changes latencies, but the checks still have their crash.
 		if f.Bit != run.BitYes && f.Measured[run.OnlyLate] == true && !j.timed {
-			res.Warnings = append(res.Warnings, oneLine(fmt.Sprintf("fault %s %s took effect, but the restart was late: %s",
-				f.ID, f.Kind, f.Why)))
+			warning := fmt.Sprintf("fault %s %s took effect, but the restart was late: %s", f.ID, f.Kind, f.Why)
+			res.Warnings = append(res.Warnings, oneLine(warning))
 			f.Bit = run.BitYes
 		}
 		note(run.Inconclusive, unverifiedFault(&f))

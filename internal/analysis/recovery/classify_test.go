@@ -271,7 +271,8 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 			}
 			m.Add(&o)
 		}
-		if r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end}); (r.Class == run.Unavailable) != tt.want {
+		r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end})
+		if (r.Class == run.Unavailable) != tt.want {
 			t.Errorf("%s: %s: %s", tt.name, r.Class, r.Why)
 		}
 	}

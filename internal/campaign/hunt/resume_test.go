@@ -85,7 +85,8 @@ func TestResumeJudgesTheRunsOfAKilledSearch(t *testing.T) {
 				h.Report = stored
 			}
 			r, err := h.Run(t.Context())
-			if kept := exists(killed + "-killed"); err != nil || r.Verdict() != tt.want || kept != (tt.want != run.Pass) {
+			kept := exists(killed + "-killed")
+			if err != nil || r.Verdict() != tt.want || kept != (tt.want != run.Pass) {
 				t.Errorf("%s: %s, %v, kept %t; want %s", tt.name, r.Verdict(), err, kept, tt.want)
 			}
 		})

@@ -206,7 +206,9 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 }
 
 // repeat sends a request until the outcome is final. It notes the sends and the first refusal in tries.
-func (c *Client) repeat(ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply) history.Reply {
+func (c *Client) repeat(
+	ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply,
+) history.Reply {
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {

@@ -34,8 +34,8 @@ var queueWorkload = Workload{
 		},
 		{
 			Name: "nack", Form: Percent, Default: "5%",
-			Doc: "share of deliveries that consumers hold for up to half of ack_timeout, and then return to the queue; " +
-				"now and then a consumer drops its connection instead",
+			Doc: "share of deliveries that consumers hold for up to half of ack_timeout, " +
+				"and then return to the queue; now and then a consumer drops its connection instead",
 		},
 		{
 			Name: "queue_type", Form: Word, Default: "quorum", Words: []string{"quorum", "classic"},

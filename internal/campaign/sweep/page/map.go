@@ -29,7 +29,9 @@ func mapOf(d *sweep.Design, r sweep.Results) (plot.Chart, bool) {
 	}
 	var size float64
 	c.Y, size = sweep.AxisLabel(d.FactorName(d.Dose), r.DoseUnit, slices.Min(loads), slices.Max(loads))
-	classes := []run.RecoveryClass{run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded, run.Unavailable}
+	classes := []run.RecoveryClass{
+		run.Recovered, run.Draining, run.Metastable, run.Stuck, run.Overloaded, run.Unavailable,
+	}
 	marks := []plot.Line{
 		{Mark: plot.Dot, Colour: plot.Blue},
 		{Mark: plot.Square, Colour: plot.Green},
