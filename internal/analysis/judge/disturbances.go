@@ -436,9 +436,13 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		doubtful(e, finding{run.TestbedLate, "testbed starved: " + n.why})
 		return true
 	}
-	if why := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict), j.queuedBehindOthers(p, e.Verdict),
-		j.toolWasDown(p, e.Verdict)); why != "" {
-		doubtful(e, finding{run.LoadNotSent, why})
+	queued := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict), j.queuedBehindOthers(p, e.Verdict))
+	if queued != "" {
+		doubtful(e, finding{run.LoadNotSent, queued})
+		return true
+	}
+	if why := j.toolWasDown(p, e.Verdict); why != "" {
+		doubtful(e, finding{run.NoPercentiles, why})
 		return true
 	}
 	d := j.shaken(p, e.Verdict)

@@ -78,7 +78,7 @@ func TestLoadToolVerdicts(t *testing.T) {
 		{"restarts during a fault", toolStory(link).exits(5500*ms, 6*s, 7*s), run.Held, ""},
 		{
 			"an outage that the summaries omit",
-			toolStory(summaries, "errors in run = 0").silent(6*s, 8*s).exits(6 * s), run.LoadNotSent, "exited with code 2",
+			toolStory(summaries, "errors in run = 0").silent(6*s, 8*s).exits(6 * s), run.NoPercentiles, "exited with code 2",
 		},
 		{
 			"an outage in another period",
