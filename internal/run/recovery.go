@@ -8,7 +8,7 @@ const (
 	Recovered       RecoveryClass = "recovered"   // goodput and backlog are back at the baseline's level
 	Draining        RecoveryClass = "draining"    // not back yet, but improving
 	Metastable      RecoveryClass = "metastable"  // down and not improving, under a load that the baseline served
-	Unavailable     RecoveryClass = "unavailable" // serves nothing until after the phase, without overload
+	Unavailable     RecoveryClass = "unavailable" // served nothing for too long, without overload
 	Stuck           RecoveryClass = "stuck"       // down, also after the load had ended
 	Overloaded      RecoveryClass = "overloaded"  // the baseline already did not keep up with the load
 	RecoveryUnknown RecoveryClass = "unknown"
@@ -28,7 +28,8 @@ type Recovery struct {
 	Start int64         `json:"start_ns"`
 	End   int64         `json:"end_ns"`
 
-	// Time is the time from Start to recovery: measured if recovered, extrapolated if draining.
+	// Time is the time from Start to recovery: measured if recovered, extrapolated if draining. If unavailable, it is
+	// the time to the end of the outage or of the phase.
 	Time        int64  `json:"time_ns,omitempty"`
 	SustainedBy string `json:"sustained_by,omitempty"` // [ByRetries] or [ByLostCapacity], if metastable
 

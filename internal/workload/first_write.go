@@ -86,6 +86,9 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 			continue
 		}
 		write = p.calibrationRequest(row)
+		if load.Kind == "" { // a client program may parse the number of a key
+			write.Key = keyName(2 * load.Keys) // the first beyond the load's keys and their spares
+		}
 		key = write.Key
 		if p.workload.Writes != nil {
 			key = p.workload.Writes(write)[0]

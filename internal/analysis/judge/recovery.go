@@ -53,7 +53,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	if res.Recovery.Class == run.Unavailable {
-		res.Recovery.Why += rec.explainOutage(r)
+		res.Recovery.Why += rec.explainOutage(r, r.Start+res.Recovery.Time)
 	}
 	if f := rec.bed.failure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
@@ -75,9 +75,9 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	rec.explainHang(res)
 }
 
-// explainOutage says how clients saw an outage that outlasted the recovery phase, and when it ended.
-func (rec *record) explainOutage(r recovery.Run) (why string) {
-	late := span{(r.Start + r.End) / 2, r.End}
+// explainOutage says how clients saw an outage that lasted at least until a time, and when it ended.
+func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
+	late := span{(r.Start + until) / 2, until}
 	var tally errorTally
 	for o := range rec.during(late.start, late.end) {
 		if !unsent(o) {
@@ -87,9 +87,9 @@ func (rec *record) explainOutage(r recovery.Run) (why string) {
 	if common := tally.common(); len(common) > 0 {
 		why += fmt.Sprintf(" (commonest error: %.200s)", headline(common[0].Text))
 	}
-	leaders := map[int]leader{} // by shard, at the end
+	leaders := map[int]leader{} // by shard, in the middle of the outage
 	for _, l := range rec.bed.leaders {
-		if l.at <= r.End {
+		if l.at <= late.start {
 			leaders[l.shard] = l
 		}
 	}
@@ -100,8 +100,8 @@ func (rec *record) explainOutage(r recovery.Run) (why string) {
 	if r.Busy > 0 {
 		back = r.End + r.Busy
 	}
-	for o := range rec.during(r.End, always.end) {
-		if o.Outcome == history.OK && o.Return >= r.End {
+	for o := range rec.during(until, always.end) {
+		if o.Outcome == history.OK && o.Return >= until {
 			back = min(back, o.Return)
 		}
 	}

@@ -168,9 +168,7 @@ func (c *classifier) stillDown(down window) {
 	}
 	switch left, trend := c.improvement(down); {
 	case c.Stuck == "" && len(down.bins) >= shortest && unavailable(now):
-		c.out.GoodputPerS = 0 // requests that were due then may have been answered after the end
-		c.say(run.Unavailable, "the store served nothing for the last %s of the recovery phase",
-			quantity.Time(c.silence()))
+		c.sayUnavailable()
 	case trend != "":
 		c.out.Time = c.End - c.Start + int64(left)
 		c.say(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
@@ -179,6 +177,8 @@ func (c *classifier) stillDown(down window) {
 	case len(down.bins) < shortest:
 		c.say(run.RecoveryUnknown, "%s; %s is too short to show a trend: lengthen timeline.recovery", state,
 			quantity.Time(down.length()))
+	case c.resumed():
+		c.sayUnavailable()
 	case c.aborting(now):
 		c.out.SustainedBy = run.ByLostCapacity
 		if now.amplification() >= amplified {
@@ -202,13 +202,36 @@ func (c *classifier) stillDown(down window) {
 // later within their timeout. An overloaded store accepts requests and lets them time out.
 func unavailable(r rates) bool { return r.ok == 0 && (r.unanswered <= r.ended/2 || r.good > 0) }
 
-// silence returns the time from the last success to the end.
-func (c *classifier) silence() int64 {
-	n := len(c.all.bins)
-	for n > 0 && c.all.bins[n-1].ok == 0 {
-		n--
+// silence returns the longest time since the trigger in which nothing succeeded, and the time after it.
+func (c *classifier) silence() (silent, after window) {
+	silent = c.all.cut(0, 0)
+	after = c.all
+	from := 0
+	for i, counts := range c.all.bins {
+		if counts.ok > 0 {
+			from = i + 1
+		} else if i+1-from > len(silent.bins) {
+			silent = c.all.cut(from, i+1)
+			after = c.all.cut(i+1, len(c.all.bins))
+		}
 	}
-	return int64(len(c.all.bins)-n) * bin
+	return silent, after
+}
+
+// resumed reports a store that served nothing for most of the time, and then at once as much as in the baseline.
+func (c *classifier) resumed() bool {
+	silent, after := c.silence()
+	return len(silent.bins) >= shortest && len(silent.bins) > len(after.bins) && len(after.bins) > 0 &&
+		after.rates().ok >= enough*c.base.ok
+}
+
+func (c *classifier) sayUnavailable() {
+	silent, after := c.silence()
+	if len(after.bins) == 0 {
+		c.out.GoodputPerS = 0 // requests that were due then may have been answered after the end
+	}
+	c.out.Time = silent.end() - c.Start
+	c.say(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()), quantity.At(silent.end()))
 }
 
 // improvement extrapolates when the service will be healthy. trend is "" unless it improves steadily.
@@ -287,6 +310,10 @@ func (c *classifier) sustained(down window, state string) {
 		c.out.SustainedBy = run.ByRetries
 		c.say(run.Metastable, "%s and does not improve; retries sustain the overload: %s attempts for each request",
 			state, quantity.Digits(c.out.Amplification))
+		return
+	}
+	if now.ok == 0 && now.sent < c.base.ok/2 { // a fraction of its usual load does not overload a store
+		c.sayUnavailable()
 		return
 	}
 	c.out.SustainedBy = run.ByLostCapacity

@@ -260,7 +260,11 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 	}{
 		{"requests are refused until their timeout", history.Fail, func(due int64) int64 { return due + timeout }, true},
 		{"requests are held until after the end", history.OK, func(int64) int64 { return end + timeout }, true},
-		{"requests are accepted and time out", history.Unknown, func(due int64) int64 { return due + timeout }, false},
+		{"a backlog of requests that timed out", history.Unknown, func(due int64) int64 { return due + timeout }, false},
+		{
+			"requests are held, and then served at the usual rate", history.OK,
+			func(due int64) int64 { return due + 6*timeout }, true,
+		},
 	} {
 		m := NewMeter(time.Duration(timeout), end)
 		for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
