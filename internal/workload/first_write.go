@@ -9,9 +9,7 @@ import (
 )
 
 const (
-	// replicateWithin is how long the replicas behind a proxy get to show the first write.
-	replicateWithin = 2 * time.Second
-	// proxyReaders is the number of clients for the audit reads at those replicas.
+	// proxyReaders is the number of clients for the audit reads at the replicas behind a proxy.
 	proxyReaders = 8
 	// writeWithinRows is the number of planned operations in which a load that writes at all has a write.
 	writeWithinRows = 10_000
@@ -51,22 +49,28 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 	limited, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	read := p.workload.Final(key)
-	var before history.Reply
+	var readers []Client
+	var before, direct, after history.Reply
 	if p.spec.Replicas != nil {
+		readers = p.dialReaders(ctx)
 		before, _ = w.repeat(limited, read) // the requests below report an error
 	}
 	_, ok := w.repeat(limited, write)
-	var after history.Reply
+	if ok && readers != nil {
+		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
+		once, cancel := context.WithTimeout(ctx, w.timeout)
+		defer cancel()
+		direct = readers[0].Do(once, read)
+	}
 	if ok {
 		after, ok = w.repeat(limited, read)
 	}
+	out.AtReplicas = ok && sameReply(direct, after) && !sameReply(before, after)
+	p.keepReaders(readers, out.AtReplicas)
 	if !ok {
-		return FirstWrite{Refusal: w.commonest()}, context.Cause(ctx)
+		out.Refusal = w.commonest()
 	}
-	if p.spec.Replicas != nil && !sameReply(before, after) {
-		out.AtReplicas, err = p.dialReaders(ctx, read, after)
-	}
-	return out, err
+	return out, context.Cause(ctx)
 }
 
 // firstRequest returns a write like the load's own, and a key that it writes. The key is "" if the load does not write,
@@ -124,35 +128,34 @@ func (w *firstWriter) commonest() *Refusal {
 	return &best
 }
 
-// dialReaders creates the clients of the audit reads if the replicas give a read the same reply as the proxy did.
-func (p *pool) dialReaders(ctx context.Context, read history.Request, want history.Reply) (agree bool, err error) {
-	var readers []Client
-	defer func() {
-		for _, c := range readers {
-			if agree {
-				p.readers <- c
-			} else {
-				_ = c.Close() // nothing was written through it
-			}
-		}
-	}()
+// dialReaders returns clients for the audit reads at the replicas, or nil if they cannot connect.
+func (p *pool) dialReaders(ctx context.Context) (readers []Client) {
 	for range proxyReaders {
 		c, err := p.dialer.Dial(ctx, p.spec.atReplicas().leader())
 		if err != nil {
-			return false, fmt.Errorf("create client: %w", err)
+			break
 		}
 		readers = append(readers, c)
 	}
-	if warm(ctx, readers) != nil {
-		return false, nil
+	if len(readers) < proxyReaders || warm(ctx, readers) != nil {
+		p.keepReaders(readers, false)
+		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, replicateWithin)
-	defer cancel()
-	if !untilDone(ctx, func() bool { return sameReply(readers[0].Do(ctx, read), want) }) {
-		return false, nil
+	return readers
+}
+
+// keepReaders hands the clients to the audit, or closes them.
+func (p *pool) keepReaders(readers []Client, keep bool) {
+	if keep {
+		p.readers = make(chan Client, len(readers))
 	}
-	p.readers = make(chan Client, proxyReaders)
-	return true, nil
+	for _, c := range readers {
+		if keep {
+			p.readers <- c
+		} else {
+			_ = c.Close() // nothing was written through it
+		}
+	}
 }
 
 // sameReply reports whether two reads succeeded with the same result.

@@ -118,7 +118,8 @@ type Client struct {
 	lingers   bool // stays for one more timeout with a replaced leader that still claims to lead
 	lingering bool // and does so now
 
-	failed []time.Time // by endpoint: when it last did not reply; nil until one does not
+	redirected bool        // for a client that rotates: the latest attempt ended in a redirect
+	failed     []time.Time // by endpoint: when it last did not reply; nil until one does not
 
 	leaders  []string  // by shard: the address in use, "" for none
 	suspects []suspect // by shard: the leader that failed last

@@ -369,6 +369,13 @@ func TestRoundRobinRotatesOverTheNodesThatReply(t *testing.T) {
 		if got := fmt.Sprint(served()); got != "[n1 n2 n3 n1 n2 n3]" {
 			t.Errorf("reads went to %s", got)
 		}
+		s.with(func() { s.atFollower = 0 })
+		for range 6 {
+			all(clients, history.Put)
+		}
+		if s.atFollower != 4 {
+			t.Errorf("followers redirected %d of 6 writes, want 4", s.atFollower)
+		}
 		s.with(func() { s.down["n2"] = true; s.life["n2"]++ })
 		if got := fmt.Sprint(served()); got != "[n1 n3 n1 n3 n1 n3]" {
 			t.Errorf("while n2 is down, reads went to %s", got)

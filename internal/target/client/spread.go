@@ -46,7 +46,8 @@ func (c *Client) learnNode(addr string, a Attempt) {
 		}
 		c.failed[at] = time.Now()
 	}
-	if c.rotates && a.Result != Moved { // a redirect is followed within the same request
+	if c.rotates && !c.redirected { // the target of a redirect has not had its turn
 		c.home = (at + 1) % len(c.endpoints)
 	}
+	c.redirected = a.Result == Moved
 }
