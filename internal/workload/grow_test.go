@@ -1,30 +1,34 @@
 package workload
 
 import (
+	"io"
 	"testing"
-	"time"
+	"testing/synctest"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
 )
 
-func TestThePoolGrowsOnlyUpToItsLimit(t *testing.T) {
-	for _, tt := range []struct{ maxClients, want int }{{0, 2}, {6, 6}} {
-		// The store answers nothing until the load has ended.
-		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
-			if n <= tt.want {
-				time.Sleep(400 * time.Millisecond)
+func TestThePoolGrowsWhileOperationsWaitUpToItsLimit(t *testing.T) {
+	const clients, limit = 2, 6
+	for due, want := range map[int]int{2: clients, 5: 5, 20: limit} {
+		synctest.Test(t, func(t *testing.T) {
+			spec := Spec{Load: plan.Load{Keys: 1, Clients: clients, MaxClients: limit}}
+			p, err := newPool(t.Context(), spec, &store{}, history.NewRecorder(io.Discard))
+			if err != nil {
+				t.Fatal(err)
 			}
-			return history.Reply{}, false
-		}}
-		l := plan.Load{
-			Keys: 2, Dist: "uniform", ValueSize: 16, Mix: []plan.Share{{Kind: "put", P: 1}}, Rate: 500,
-			Clients: 2, MaxClients: tt.maxClients, Timeout: time.Minute,
-		}
-		if rep, _ := offer(t, s, l, 200*time.Millisecond); rep.MaxInFlight != int64(tt.want) || rep.OK != rep.Offered {
-			t.Errorf("limit %d: %d in flight, want %d; %d of %d succeeded", tt.maxClients, rep.MaxInFlight, tt.want,
-				rep.OK, rep.Offered)
-		}
+			started := 0
+			l := &load{pool: p, queue: newDispatcher(clients, limit, 1), spawn: func(job) { started++ }}
+			go l.grow(t.Context(), limit)
+			for range due {
+				l.queue.offer(item{}, 0, 0)
+			}
+			synctest.Wait()
+			if p.size != want || started != want-clients {
+				t.Errorf("%d operations: %d clients, of which %d new ones got work; want %d", due, p.size, started, want)
+			}
+		})
 	}
 }
 
