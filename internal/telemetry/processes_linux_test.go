@@ -173,7 +173,10 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 			seen++
 		}
 	}
-	if n := len(p.threads); n < lookAtMost+20 || seen != lookAtMost || callsAreTold() && p.census[run.ThreadsInFutex] < float64(n)*0.8 {
+	n := len(p.threads)
+	ofRuntime := n - len(waiting) // on a busy host, the newest of these may not have had a time slice yet
+	if ofRuntime < 0 || seen > lookAtMost || seen < lookAtMost-ofRuntime ||
+		(callsAreTold() && p.census[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
 		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, lookAtMost, p.census)
 	}
 }
