@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -231,19 +232,23 @@ func (t *through) run() error {
 				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].at.index, B: ds[len(ds)-1].at.index,
 				T: [9]int64{stages.ThroughBegun: begun, stages.ThroughDone: t.notes.Now()},
 			})
+			// Free the queue first, so that a client that has its answer finds room for its next write.
+			t.dequeue(ds)
 			for i := range ds {
 				t.answer(&ds[i], err)
 			}
-			t.mu.Lock()
-			for i := range ds {
-				t.queued -= ds[i].n
-			}
-			rest := copy(t.waiting, t.waiting[len(ds):])
-			clear(t.waiting[rest:])
-			t.waiting = t.waiting[:rest]
-			t.mu.Unlock()
 		}
 	}
+}
+
+// dequeue removes the deliveries that take returned from the head of the queue.
+func (t *through) dequeue(ds []delivery) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for i := range ds {
+		t.queued -= ds[i].n
+	}
+	t.waiting = slices.Delete(t.waiting, 0, len(ds))
 }
 
 // together is how many commands go downstream at once, unless one delivery is larger.
