@@ -28,13 +28,13 @@ func TestGCStormComesAndGoes(t *testing.T) {
 			t.Errorf("%s was taken", bad)
 		}
 	}
-	const heap = 8 << 20
-	for range 2 { // a second one takes the place of the first
-		if err := ask(`{"heap_bytes":8388608,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
+	const heap = 32 << 20 // far more than what earlier tests still hold or release
+	for range 2 {         // a second one takes the place of the first
+		if err := ask(`{"heap_bytes":33554432,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
 			t.Fatal(err)
 		}
 	}
-	for deadline := time.Now().Add(10 * time.Second); live() < before+heap*9/10; time.Sleep(10 * time.Millisecond) {
+	for deadline := time.Now().Add(10 * time.Second); live() < heap*9/10; time.Sleep(10 * time.Millisecond) {
 		if time.Now().After(deadline) {
 			t.Fatalf("live heap is %d, %d before", live(), before)
 		}

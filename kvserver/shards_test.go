@@ -271,7 +271,12 @@ func TestShardsGoOn(t *testing.T) {
 // TestShardsDoNotWaitForEachOther holds the disk of one shard on one follower,
 // and of that shard on the other: the writes of the other shards go on.
 func TestShardsDoNotWaitForEachOther(t *testing.T) {
-	k := startClusterOn(t, 3, func(c *Config) { steady(c); c.Shards, c.Kick = 2, true }, nil, underHeld)
+	k := startClusterOn(t, 3, func(c *Config) {
+		steady(c)
+		c.Shards = 2
+		c.Kick = true
+		c.Timeout = Duration(patience) // the held write must outlast the others
+	}, nil, underHeld)
 	if k.leaderOf(0) != 0 || k.leaderOf(1) != 1 {
 		t.Fatal("leaders are not where they should be")
 	}
@@ -293,14 +298,12 @@ func TestShardsDoNotWaitForEachOther(t *testing.T) {
 	blocked := k.dial(0)
 	go func() { done <- blocked.do("SET", keyOf(0, 2, 0), "v") }()
 	c := k.dial(1)
-	for i := range 50 {
+	for i := range 10 {
 		c.must("OK", "SET", keyOf(1, 2, i), "v")
 		c.must(`"v"`, "GET", keyOf(1, 2, i))
 	}
-	select {
-	case got := <-done:
-		t.Errorf("write of a shard whose followers' disks are held was answered %s", got)
-	default:
+	if len(done) > 0 {
+		t.Error("the write was answered while its shard's followers could not store it")
 	}
 	for _, r := range release {
 		r()

@@ -61,6 +61,7 @@ func TestReadFilesReadsEitherForm(t *testing.T) {
 // TestReadingCopiesLittle: a slice that grows as it may takes five times the room of what is
 // in it, and as many page faults.
 func TestReadingCopiesLittle(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(2)) // each worker has its own buffers
 	const n = 100_000
 	var lines bytes.Buffer
 	w := NewWriter(&lines)
