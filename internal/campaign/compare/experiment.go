@@ -51,8 +51,16 @@ type Pair struct {
 type Arm struct {
 	Dir     string               `json:"dir"` // relative to the experiment's directory
 	Verdict run.Verdict          `json:"verdict"`
+	Reason  run.Reason           `json:"reason,omitempty"`
 	Why     string               `json:"why"`
 	Figures []metric.Measurement `json:"figures"` // values for the answers, then for the details
+}
+
+// storeFailed reports whether the run failed for a crash, a hang or a failed recovery. A missed expectation does not
+// count, since the gates take the place of the scenario's expectations.
+func (a Arm) storeFailed() bool {
+	failures := []run.Reason{run.NodeEnded, run.MemoryExceeded, run.Hang, run.NotRecovered, run.NeverReady}
+	return a.Verdict == run.Fail && slices.Contains(failures, a.Reason)
 }
 
 // New starts an experiment on gates, or on the plan's default questions if there are none.
@@ -216,6 +224,9 @@ func (e *Experiment) conclude() {
 			if arm.Verdict == run.Violation {
 				note(run.Violation, fmt.Sprintf("pair %d, %s: %s", i+1, arm.Dir, arm.Why))
 			}
+		}
+		if p.B.storeFailed() && !p.A.storeFailed() {
+			note(run.Fail, fmt.Sprintf("pair %d, %s: %s", i+1, p.B.Dir, p.B.Why))
 		}
 	}
 	e.Verdict, e.ExitCode, e.Why = verdict, verdict.ExitCode(), why

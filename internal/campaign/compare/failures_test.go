@@ -133,3 +133,23 @@ func TestTwoRunsShowRefusalsAndNotTheirLatency(t *testing.T) {
 		t.Errorf("%+v", two.Rows)
 	}
 }
+
+func TestAComparisonFailsIfOnlyTheStoreOfBFailed(t *testing.T) {
+	passed := Arm{Verdict: run.Pass}
+	crashed := Arm{Verdict: run.Fail, Reason: run.NodeEnded}
+	for _, tt := range []struct {
+		name string
+		pair Pair
+		want run.Verdict
+	}{
+		{"b crashed", Pair{A: passed, B: crashed}, run.Fail},
+		{"a crashed", Pair{A: crashed, B: passed}, run.Pass},
+		{"both crashed", Pair{A: crashed, B: crashed}, run.Pass},
+		{"b missed an expectation", Pair{A: passed, B: Arm{Verdict: run.Fail, Reason: run.Missed}}, run.Pass},
+	} {
+		e := Experiment{Pairs: []Pair{tt.pair}}
+		if e.conclude(); e.Verdict != tt.want {
+			t.Errorf("%s: %s (%s), want %s", tt.name, e.Verdict, e.Why, tt.want)
+		}
+	}
+}

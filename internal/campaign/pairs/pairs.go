@@ -156,7 +156,10 @@ func (opt Options) Run(ctx context.Context, progress io.Writer, e *compare.Exper
 		return out, err
 	}
 	for i, arm := range []*compare.Arm{&out.A, &out.B} {
-		arm.Dir, arm.Verdict, arm.Why = filepath.Base(ran[i].Dir), ran[i].Result.Verdict, strings.TrimSpace(ran[i].Result.Why)
+		arm.Dir = filepath.Base(ran[i].Dir)
+		arm.Verdict = ran[i].Result.Verdict
+		arm.Reason = ran[i].Result.Reason
+		arm.Why = strings.TrimSpace(ran[i].Result.Why)
 		if err := e.Measure(ran[i].Dir, arm); err != nil {
 			return out, fmt.Errorf("%s: %w", ran[i].Dir, err)
 		}
