@@ -20,6 +20,9 @@ type Run struct {
 	// Stuck is why the store was still down after the load had ended; "" if it was not.
 	Stuck string
 
+	// Leaderless reports that the store had no leader in the second half of the time.
+	Leaderless bool
+
 	// Busy is how long the store took to answer again after the load had ended at End; 0 if that is unknown.
 	Busy int64
 
@@ -167,7 +170,7 @@ func (c *classifier) stillDown(down window) {
 			perSecond(c.out.GoodputPerS), perSecond(c.base.good))
 	}
 	switch left, trend := c.improvement(down); {
-	case c.Stuck == "" && len(down.bins) >= shortest && unavailable(now):
+	case c.Stuck == "" && len(down.bins) >= shortest && c.unavailable(now):
 		c.sayUnavailable()
 	case trend != "":
 		c.out.Time = c.End - c.Start + int64(left)
@@ -198,9 +201,14 @@ func (c *classifier) stillDown(down window) {
 	}
 }
 
-// unavailable reports an outage: nothing succeeds, and the store refuses the requests, or holds them and answers them
-// later within their timeout. An overloaded store accepts requests and lets them time out.
-func unavailable(r rates) bool { return r.ok == 0 && (r.unanswered <= r.ended/2 || r.good > 0) }
+// unavailable reports an outage: nothing succeeds, for a visible reason other than load. An overloaded store accepts
+// requests and lets them time out.
+func (c *classifier) unavailable(r rates) bool {
+	refuses := r.unanswered <= r.ended/2
+	answersLater := r.good > 0                                      // within their timeout
+	awaitsElection := c.Leaderless && r.amplification() < amplified // a retry storm can itself prevent one
+	return r.ok == 0 && (refuses || answersLater || awaitsElection)
+}
 
 // silence returns the longest time since the trigger in which nothing succeeded, and the time after it.
 func (c *classifier) silence() (silent, after window) {

@@ -253,17 +253,19 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 		end     = int64(12 * time.Second)
 	)
 	for _, tt := range []struct {
-		name    string
-		outcome history.Outcome
-		ret     func(due int64) int64
-		want    bool
+		name       string
+		outcome    history.Outcome
+		ret        func(due int64) int64
+		leaderless bool
+		want       bool
 	}{
-		{"requests are refused until their timeout", history.Fail, func(due int64) int64 { return due + timeout }, true},
-		{"requests are held until after the end", history.OK, func(int64) int64 { return end + timeout }, true},
-		{"a backlog of requests that timed out", history.Unknown, func(due int64) int64 { return due + timeout }, false},
+		{"requests are refused until their timeout", history.Fail, func(due int64) int64 { return due + timeout }, false, true},
+		{"requests are held until after the end", history.OK, func(int64) int64 { return end + timeout }, false, true},
+		{"a backlog of requests that timed out", history.Unknown, func(due int64) int64 { return due + timeout }, false, false},
+		{"requests time out without a leader", history.Unknown, func(due int64) int64 { return due + timeout }, true, true},
 		{
 			"requests are held, and then served at the usual rate", history.OK,
-			func(due int64) int64 { return due + 6*timeout }, true,
+			func(due int64) int64 { return due + 6*timeout }, false, true,
 		},
 	} {
 		m := NewMeter(time.Duration(timeout), end)
@@ -275,7 +277,7 @@ func TestAnOutageIsNoOverload(t *testing.T) {
 			}
 			m.Add(&o)
 		}
-		r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end})
+		r := m.Classify(Run{Baseline: [2]int64{0, down}, Start: down, End: end, Leaderless: tt.leaderless})
 		if (r.Class == run.Unavailable) != tt.want {
 			t.Errorf("%s: %s: %s", tt.name, r.Class, r.Why)
 		}
