@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"hash/crc32"
 	"net"
 	"os"
 	"path/filepath"
@@ -11,7 +12,7 @@ import (
 // A forwarder is a follower or a proxy. Without switches, it passes each request on and holds no data.
 type forwarder struct {
 	*switches
-	upstream  string
+	shards    []string // addresses of the stores; each has the keys that hash to it
 	restarted bool
 	entries   sync.Map // by key: *entry
 }
@@ -23,30 +24,22 @@ type entry struct {
 	uncertain  bool   // a write of unknown outcome may still take effect
 }
 
-func forward(address, dir, upstream string, sw *switches) error {
+func forward(address, dir string, shards []string, sw *switches) error {
 	marker := filepath.Join(dir, "started")
 	_, err := os.Stat(marker)
-	f := &forwarder{switches: sw, upstream: upstream, restarted: err == nil}
+	f := &forwarder{switches: sw, shards: shards, restarted: err == nil}
 	if err := os.WriteFile(marker, nil, 0o644); err != nil {
 		return err
 	}
-	listener, err := net.Listen("tcp", address)
-	if err != nil {
-		return err
-	}
-	for {
-		conn, err := listener.Accept()
-		if err != nil {
-			return err
-		}
-		go f.serveConnection(conn)
-	}
+	return listen(address, f.serveConnection)
 }
 
 func (f *forwarder) serveConnection(conn net.Conn) {
 	defer conn.Close()
-	var upstream client
-	defer upstream.close()
+	upstreams := make([]client, len(f.shards))
+	for i := range upstreams {
+		defer upstreams[i].close()
+	}
 	requests := json.NewDecoder(conn)
 	replies := json.NewEncoder(conn)
 	for {
@@ -54,8 +47,9 @@ func (f *forwarder) serveConnection(conn net.Conn) {
 		if requests.Decode(&req) != nil {
 			return
 		}
-		req.Addr = f.upstream
-		if replies.Encode(f.answer(&upstream, req)) != nil {
+		shard := int(crc32.ChecksumIEEE([]byte(req.Key))) % len(f.shards)
+		req.Addr = f.shards[shard]
+		if replies.Encode(f.answer(&upstreams[shard], req)) != nil {
 			return
 		}
 	}

@@ -2,10 +2,10 @@
 // is awkward but correct. Its test runs it as an exec target, and requires the right verdict for each switch.
 //
 //	brokenstore serve ADDRESS DIRECTORY [SWITCH...]
-//	brokenstore forward ADDRESS DIRECTORY UPSTREAM [SWITCH...]
+//	brokenstore forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...]
 //	brokenstore client
 //
-// One node serves the data. Followers and proxies forward to it.
+// One node serves the data. Followers and proxies forward to it. A proxy with several upstreams shards the keys.
 //
 // It imports nothing from brownout, so that it depends on the documented client protocol alone.
 package main
@@ -13,6 +13,7 @@ package main
 import (
 	"log"
 	"os"
+	"strings"
 )
 
 func main() {
@@ -23,10 +24,10 @@ func main() {
 	case len(args) >= 3 && args[0] == "serve":
 		err = serve(args[1], args[2], newSwitches(args[3:]))
 	case len(args) >= 4 && args[0] == "forward":
-		err = forward(args[1], args[2], args[3], newSwitches(args[4:]))
+		err = forward(args[1], args[2], strings.Split(args[3], ","), newSwitches(args[4:]))
 	default:
 		log.Fatal("usage: brokenstore serve ADDRESS DIRECTORY [SWITCH...] | " +
-			"forward ADDRESS DIRECTORY UPSTREAM [SWITCH...] | client")
+			"forward ADDRESS DIRECTORY UPSTREAM[,UPSTREAM...] [SWITCH...] | client")
 	}
 	if err != nil {
 		log.Fatal(err)

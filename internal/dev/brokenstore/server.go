@@ -58,6 +58,11 @@ func serve(address, dir string, sw *switches) error {
 	if err := s.open(dir); err != nil {
 		return err
 	}
+	return listen(address, s.serveConnection)
+}
+
+// listen serves each connection to an address in a goroutine of its own.
+func listen(address string, serveConnection func(net.Conn)) error {
 	listener, err := net.Listen("tcp", address)
 	if err != nil {
 		return err
@@ -67,7 +72,7 @@ func serve(address, dir string, sw *switches) error {
 		if err != nil {
 			return err
 		}
-		go s.serveConnection(conn)
+		go serveConnection(conn)
 	}
 }
 

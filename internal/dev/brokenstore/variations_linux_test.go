@@ -23,6 +23,7 @@ type defect struct {
 	workload   string
 	fault      string
 	onFollower bool     // only the readers of the last follower can see it
+	planted    bool     // name is a bug of kvserver, whose shards brownout's own clients route to
 	commands   []string // those that are certain to inject the fault that it needs
 }
 
@@ -36,6 +37,7 @@ var defects = []defect{
 		name: "empty-after-restart", workload: "kv", fault: "process.kill: {on: n3, restart: 300ms}", onFollower: true,
 		commands: []string{"run"},
 	},
+	{name: "cas-ignores-expected", planted: true, workload: "kv", fault: delay, commands: []string{"run", "hunt"}},
 }
 
 // A setup is a defect in circumstances that must not change its verdict.
@@ -45,6 +47,7 @@ type setup struct {
 	clients   int    // 0 for the default
 	endpoints string // a routing, or what is in front of the store: proxy or cache
 	nodes     int
+	shards    int
 	password  string // a word of the scenario, or ""
 }
 
@@ -52,7 +55,7 @@ type setup struct {
 func (s setup) coordinates() []string {
 	return []string{
 		s.name, s.command, fmt.Sprint("clients=", s.clients), s.endpoints, fmt.Sprint("nodes=", s.nodes),
-		"password=" + s.password,
+		fmt.Sprint("shards=", s.shards), "password=" + s.password,
 	}
 }
 
@@ -62,6 +65,15 @@ func (s setup) observable() bool {
 	return !s.onFollower || (spread && s.nodes == 3)
 }
 
+// possible reports whether the store can be set up that way. brokenstore has shards only behind its proxy, and no
+// transaction spans two of them. kvserver has neither a proxy nor an environment.
+func (s setup) possible() bool {
+	if s.planted {
+		return s.endpoints != "proxy" && s.endpoints != "cache" && s.password == ""
+	}
+	return s.shards == 1 || (s.endpoints == "proxy" && s.workload == "kv" && s.nodes == 3)
+}
+
 func allSetups() (all []setup) {
 	for i := range defects {
 		for _, command := range defects[i].commands {
@@ -69,14 +81,16 @@ func allSetups() (all []setup) {
 				for _, endpoints := range []string{"leader", "any", "round_robin", "nearest", "proxy", "cache"} {
 					for _, nodes := range []int{1, 3} {
 						for _, password := range []string{"", "acknowledged"} {
-							all = append(all, setup{&defects[i], command, clients, endpoints, nodes, password})
+							for _, shards := range []int{1, 3} {
+								all = append(all, setup{&defects[i], command, clients, endpoints, nodes, shards, password})
+							}
 						}
 					}
 				}
 			}
 		}
 	}
-	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() })
+	return slices.DeleteFunc(all, func(s setup) bool { return !s.observable() || !s.possible() })
 }
 
 // pairwise returns few setups that cover every pair of coordinates, in an order that depends only on the seed.
@@ -107,47 +121,69 @@ func pairwise(all []setup, seed uint64) (sample []setup) {
 	}
 }
 
-// scenario returns the scenario of the broken store, or of its twin.
-func (s setup) scenario(broken bool) string {
-	store := s.both
+// plantedTarget returns the target of a kvserver with the bug, or without it.
+func (s setup) plantedTarget(broken bool) string {
+	bug := "none"
+	if broken {
+		bug = s.name
+	}
+	return fmt.Sprintf("{kind: kvserver, nodes: %d, config: {shards: %d, bug: %s, allow_bugs: true}}",
+		s.nodes, s.shards, bug)
+}
+
+// execTarget returns the target of the broken store or of its twin, and the endpoints of its load.
+func (s setup) execTarget(broken bool) (target, endpoints string) {
+	switches := s.both
 	follower := ""
 	if broken && s.onFollower {
 		follower = s.name
 	} else if broken {
-		store += " " + s.name
+		switches += " " + s.name
 	}
-	const forward = "./brokenstore forward {ip}:7000 {data} {store.addr}"
-	groups := []string{fmt.Sprintf("store: {command: './brokenstore serve {ip}:7000 {data} %s'}", store)}
-	if s.nodes == 3 {
+	store := fmt.Sprintf("{command: './brokenstore serve {ip}:7000 {data} %s'}", switches)
+	forward := "./brokenstore forward {ip}:7000 {data} {store.addr}"
+	leader := "leader: store, "
+	groups := []string{"store: " + store}
+	switch {
+	case s.shards == 3:
+		groups = append(groups, "second: "+store, "third: "+store)
+		forward += ",{second.addr},{third.addr}"
+		leader = ""
+	case s.nodes == 3:
 		groups = append(groups, "second: {command: '"+forward+"'}", "third: {command: '"+forward+" "+follower+"'}")
 	}
-	endpoints := s.endpoints
+	endpoints = s.endpoints
 	if front, ok := map[string]string{"proxy": "", "cache": "caches"}[endpoints]; ok {
 		endpoints = "front"
 		groups = append(groups, "front: {replica: false, command: '"+forward+" "+front+"'}")
+	}
+	return fmt.Sprintf("{kind: exec, port: 7000, client: ./brokenstore client, %senv: {DB_PASSWORD: '%s'}, "+
+		"guarantees: {durability: always, consistency: linearizable}, groups: {%s}}",
+		leader, s.password, strings.Join(groups, ", ")), endpoints
+}
+
+// scenario returns the scenario of the broken store, or of its twin.
+func (s setup) scenario(broken bool) string {
+	target, endpoints := s.execTarget(broken)
+	mix := map[string]string{"kv": "mix: {get: 50%, put: 50%}, "}[s.workload]
+	if s.planted {
+		target = s.plantedTarget(broken)
+		mix = "mix: {get: 40%, put: 30%, cas: 30%}, "
 	}
 	load := "rate: 200/s"
 	if s.clients > 0 {
 		load += fmt.Sprint(", clients: ", s.clients)
 	}
-	mix := map[string]string{"kv": "mix: {get: 50%, put: 50%}, "}[s.workload]
 	return fmt.Sprintf(`version: 1
 name: variation
-target:
-  kind: exec
-  port: 7000
-  client: ./brokenstore client
-  leader: store
-  env: {DB_PASSWORD: '%s'}
-  guarantees: {durability: always, consistency: linearizable}
-  groups: {%s}
+target: %s
 workload: {kind: %s, %sendpoints: %s, load: {%s}}
 timeline:
   baseline: 1s
   faults: [{at: 0s, %s}]
   recovery: 2s
 expect: [no acknowledged write is lost]
-`, s.password, strings.Join(groups, ", "), s.workload, mix, endpoints, load, s.fault)
+`, target, s.workload, mix, endpoints, load, s.fault)
 }
 
 // Exit codes of brownout.
