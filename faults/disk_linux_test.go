@@ -41,6 +41,7 @@ var diskDoses = []struct {
 	{"disk.error", faults.Dose{"op": "fsync", "errno": "EIO", "percent": 20.0}, nil, "none of"},
 	{"disk.error", faults.Dose{"op": "open", "errno": "EROFS", "after": int64(3)}, nil, "none of"},
 	{"disk.full", faults.Dose{"free_bytes": int64(8192)}, nil, "none of"},
+	{"disk.full", faults.Dose{"free_bytes": int64(20e6)}, nil, "more space is free"},
 	{"disk.torn", faults.Dose{"prefix": 50.0, "restart_ns": 100 * ms}, nil, "still alive"},
 	{"disk.corrupt", faults.Dose{"percent": 30.0, "bits": int64(3)}, nil, "none of"},
 	{"power.loss", faults.Dose{"restart_ns": 100 * ms}, nil, "still alive"},

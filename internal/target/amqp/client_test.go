@@ -64,7 +64,11 @@ func (s script) serve(conn net.Conn, published *atomic.Int64) {
 			if f == hangUp {
 				return
 			}
-			out := binary.BigEndian.AppendUint32([]byte{f.kind, head[1], head[2]}, uint32(len(f.body)))
+			channel := head[1:3]
+			if f.kind == 1 && f.body[1] == 10 { // methods of the connection use channel 0
+				channel = []byte{0, 0}
+			}
+			out := binary.BigEndian.AppendUint32([]byte{f.kind, channel[0], channel[1]}, uint32(len(f.body)))
 			_, _ = conn.Write(append(out, f.body+"\xce"...)) // the next read fails too
 		}
 		if _, err := io.ReadFull(conn, head); err != nil {
@@ -138,6 +142,23 @@ func TestOutcomes(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestABlockedPublishNamesTheAlarm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		broker := script{"body": {method(10, 60, "\x0blow on disk")}} // connection.blocked
+		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+		defer cancel()
+		c, err := NewDialer().Dial(ctx, broker.cluster(new(atomic.Int64)))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer c.Close()
+		rep := c.Do(ctx, history.Request{Kind: history.Enqueue, Key: "q", Value: "v1"})
+		if rep.Outcome != history.Unknown || !strings.Contains(fmt.Sprint(rep.Err), "low on disk") {
+			t.Errorf("outcome %s, error %v; want unknown, with the reason of the alarm", rep.Outcome, rep.Err)
+		}
+	})
 }
 
 func TestRefusals(t *testing.T) {
