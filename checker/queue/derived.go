@@ -31,7 +31,7 @@ func (q *queueLog) derive(yield func(*history.Op) bool) bool {
 	for _, m := range q.messages {
 		more := true
 		switch {
-		case !q.consumed:
+		case !q.consumed, m.preloaded:
 		case m.first != nil:
 			more = emit(history.Delivery, m.Sent, m.first, history.OK)
 		case m.outcome == history.OK:

@@ -59,6 +59,7 @@ type message struct {
 	anomaly.Ref // of the enqueue
 	value       string
 	outcome     history.Outcome // of the enqueue; "" if there was none
+	preloaded   bool            // it was enqueued before the load
 	settled     bool            // the queue no longer owes it
 	first, last *delivery       // set by Findings
 }
@@ -127,6 +128,10 @@ func (c *queueChecker) addEnqueue(q *queueLog, op *history.Op) (problem string) 
 	}
 	m.Ref = anomaly.RefOf(op)
 	m.outcome = history.Outcome(strings.Clone(string(op.Outcome)))
+	if op.Phase == history.Preload { // it does not show that the store served the load
+		m.outcome = history.Unknown
+		m.preloaded = true
+	}
 	if op.Outcome != history.OK && op.Error != c.refusal {
 		c.refusal = strings.Clone(op.Error)
 	}

@@ -28,6 +28,10 @@ func parse(script string) (ops []history.Op) {
 			now += 30_000
 		case "enq":
 			add(Enqueue, nil, nil).Value = &words[1]
+		case "first": // the enqueue before the load
+			op := add(Enqueue, nil, nil)
+			op.Value = &words[1]
+			op.Phase = history.Preload
 		case "ack", "nack":
 			add(history.Kind(verb), Receipt{IDs: words[1:]}, nil)
 		case "garbled":
@@ -56,6 +60,8 @@ func TestVerdicts(t *testing.T) {
 		{"an unknown ack may have removed it", "enq a, deq a, ack? a, empty, empty", ""},
 		{"no id needs no ack", "enq a, pop a, empty, empty", ""},
 		{"late after a claim of emptiness", "enq a, empty, empty, drain a", ""},
+		{"the first write may arrive", "first x, enq a, drain x a, empty, empty", ""},
+		{"or be gone", "first x, enq a, drain a, empty, empty", ""},
 
 		{"lost", "enq a, empty, empty", "lost message"},
 		{"lost by silence", "enq a, drain, wait, drain", "lost message"},
@@ -68,6 +74,7 @@ func TestVerdicts(t *testing.T) {
 		{"refused", "enq a, enq! b, drain a b", "refused message"},
 
 		{"nothing confirmed", "enq? a, drain a", "undecided"},
+		{"only the first write", "first x, drain x, empty, empty", "undecided"},
 		{"no drain", "enq a, deq, wait, deq", "undecided"},
 		{"empty for less than the ack timeout", "enq a, empty", "undecided"},
 		{"short silence", "enq a, drain, drain", "undecided"},

@@ -78,7 +78,7 @@ type published struct {
 	seenAt   int64    // its offset in that batch
 	latest   *fetched // scratch: the batch or final read that is being checked has it
 	final    bool     // a final read had it
-	marker   bool     // it was published after the load
+	marker   bool     // it was published before or after the load
 	lost     bool     // a final read did not have it
 	repeated bool     // it was delivered at two offsets
 }
@@ -113,7 +113,7 @@ func (c *streamChecker) Add(op *history.Op) {
 	switch {
 	case op.Kind == Publish && op.Value != nil:
 		m := published{Ref: anomaly.RefOf(op), number: c.number(*op.Value), offset: -1, outcome: history.Unknown}
-		m.marker = final
+		m.marker = final || op.Phase == history.Preload
 		if m.number < 0 {
 			m.text = new(c.texts[^m.number])
 		}
@@ -126,6 +126,7 @@ func (c *streamChecker) Add(op *history.Op) {
 		case history.Unknown:
 		}
 		switch {
+		case op.Phase == history.Preload: // it does not show that the store served the load
 		case ok && final:
 			if s.markers == nil {
 				s.markers = map[int]int64{}

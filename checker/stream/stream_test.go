@@ -57,6 +57,10 @@ func TestStreamAnomalies(t *testing.T) {
 			s.publish(6, 4, history.Unknown, 0)
 			s.finalRead(90, 9, 1, 1, 2, 2, 3, 4)
 		}},
+		{"the write before the load", "", func(s *script) {
+			s.publish(0, 3, history.OK, 0).Phase = history.Preload
+			s.finalRead(90, 9, 0, 3, 1, 1, 2, 2)
+		}},
 		{"a hole", "lost message", func(s *script) { s.finalRead(90, 9, 2, 2) }},
 		{"one replica has a hole", "lost message", func(s *script) {
 			s.finalRead(90, 9, 1, 1, 2, 2)

@@ -60,9 +60,8 @@ type audit struct {
 }
 
 type auditSlot struct {
-	// Audit reads overlap the write that waits for them, so they have their own log and client number.
-	log    *history.Log
-	number int
+	// An audit read overlaps the write that waits for it, so it has its own log and client number.
+	reader reader
 
 	wrote string // the node that acknowledged the client's last write; "" after the client has left it
 	epoch uint32 // of that acknowledgement

@@ -1,6 +1,7 @@
 package workload
 
 import (
+	"context"
 	"errors"
 	"time"
 
@@ -54,7 +55,7 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 	key := a.req.Key
 	v := c.audit.versions
 	if v.rereadDue(key, c.clock.Now()) {
-		if rep := c.readKey(a.slot, key, until); rep.Outcome != history.OK && !v.behind(key) {
+		if rep := c.readBeforeWrite(a.slot, key, until); rep.Outcome != history.OK && !v.behind(key) {
 			if c.audit.unsettled() {
 				return rep, false
 			}
@@ -70,19 +71,27 @@ func (c *caller) clear(a *attempt, until time.Duration) (history.Reply, bool) {
 	return history.Reply{}, true
 }
 
-// readKey sends an audit read on behalf of a client of the load, and records it if it is evidence.
-func (l *load) readKey(slot int, key string, until time.Duration) history.Reply {
+// readBeforeWrite sends the audit read that a write waits for. The write's client is idle meanwhile, and reaches the
+// node that will get the write, so it sends the read unless that must bypass a proxy.
+func (l *load) readBeforeWrite(slot int, key string, until time.Duration) history.Reply {
+	if l.bypassProxy {
+		r := <-l.readers.idle
+		defer func() { l.readers.idle <- r }()
+		return l.readKey(r, key, until)
+	}
+	r := &l.audit.slots[slot].reader
+	r.Client = l.clients[slot]
+	return l.readKey(r, key, until)
+}
+
+// readKey sends an audit read, and records it if it is evidence.
+func (l *load) readKey(r *reader, key string, until time.Duration) history.Reply {
 	epoch := l.audit.epoch.Load()
 	req := l.workload.Final(key)
 	op := history.Op{Key: key, Kind: req.Kind, Phase: history.Audit, Call: int64(l.clock.Now())}
 	ctx := &deadline{at: l.clock.Time(until), audit: l.audit}
 	defer ctx.stop()
-	client := l.clients[slot]
-	if l.readers != nil {
-		client = <-l.readers
-		defer func() { l.readers <- client }()
-	}
-	rep := client.Do(ctx, req)
+	rep := r.Do(ctx, req)
 	op.Due = op.Call
 	op.Return = int64(l.clock.Now())
 	l.fill(&op, req, &rep, new(string))
@@ -91,17 +100,16 @@ func (l *load) readKey(slot int, key string, until time.Duration) history.Reply 
 		return rep
 	}
 	l.audit.stamp(key).Store(epoch)
-	s := &l.audit.slots[slot]
-	if s.log == nil {
-		s.log = l.rec.Log()
-		s.number = l.newNumber()
+	if r.log == nil {
+		r.log = l.rec.Log()
+		r.number = l.newNumber()
 	}
 	op.ID = history.AuditIDs + l.audit.ids.Add(1)
-	op.Client = s.number
+	op.Client = r.number
 	if l.audit.Lagging {
 		op.Data = "" // a replica's revision may be old even if the value is not
 	}
-	s.log.Add(&op)
+	r.log.Add(&op)
 	if l.watcher != nil {
 		l.watcher.look(&op, l.clock.Now)
 	}
@@ -114,12 +122,13 @@ const (
 	mostAhead  = 1024
 )
 
-// A readAhead has idle clients audit the keys of an open loop's next writes, so that these need not wait.
+// A readAhead has the readers audit the keys of an open loop's next writes, so that these need not wait.
 type readAhead struct {
 	driver
 	load    *load
-	planned []item // taken from the driver, and not yet due
-	looked  int    // how many of them were considered in the epoch
+	goRead  func(func()) // starts a goroutine that the load waits for
+	planned []item       // taken from the driver, and not yet due
+	looked  int          // how many of them were considered in the epoch
 	epoch   uint32
 }
 
@@ -133,8 +142,8 @@ func (r *readAhead) next() item {
 	return it
 }
 
-// read starts at most n audit reads. It leaves half of the clients to the load, and adds nothing to an outage.
-func (r *readAhead) read(n int, now time.Duration) {
+// read starts at most n audit reads. It adds nothing to an outage.
+func (r *readAhead) read(ctx context.Context, n int) {
 	l := r.load
 	epoch := l.audit.epoch.Load()
 	if epoch == firstEpoch || l.audit.EveryWrite || l.audit.failing.Load() || l.spec.Load.Turns != nil {
@@ -153,11 +162,16 @@ func (r *readAhead) read(n int, now time.Duration) {
 		if !l.audit.needs(history.Kind(row.Kind), row.Key) || l.audit.versions.behind(row.Key) {
 			continue
 		}
-		slot, ok := l.queue.borrow(l.shardOf(row.Key), now)
+		reader, ok := l.readers.tryAcquire(ctx, r.goRead)
 		if !ok {
 			return
 		}
-		r.start(slot, item{row: row, audit: true})
+		l.readingAhead.Add(1)
+		r.goRead(func() {
+			defer l.readingAhead.Add(-1)
+			l.readKey(reader, row.Key, l.clock.Now()+l.spec.Load.Timeout)
+			l.readers.idle <- reader
+		})
 		n--
 	}
 }

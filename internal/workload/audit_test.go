@@ -180,3 +180,29 @@ func TestAuditReadsHardlyShowInLatency(t *testing.T) {
 		})
 	}
 }
+
+func TestAuditReadsOccupyNoClientOfTheLoad(t *testing.T) {
+	l := writesOnly
+	l.Keys = 200
+	l.Clients = 1
+	l.Rate = 400
+	// waited returns the time that all writes waited for the only client, and the number of audit reads.
+	waited := func(loss bool) (sum time.Duration, reads int) {
+		synctest.Test(t, func(t *testing.T) {
+			for _, op := range audited(t, l, AuditSpec{}, func(s *crasher, a *audit) {
+				s.at(2*time.Second, func() { a.notice(Notice{Loss: loss}) })
+			}) {
+				sum += time.Duration(op.Call - op.Due)
+				if op.Phase == history.Audit {
+					reads++
+				}
+			}
+		})
+		return sum, reads
+	}
+	without, _ := waited(false)
+	with, reads := waited(true)
+	if reads < l.Keys || with-without > 20*crasherTakes {
+		t.Errorf("with %d audit reads the writes waited %v, and %v without", reads, with, without)
+	}
+}

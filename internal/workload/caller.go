@@ -57,10 +57,6 @@ func (l *load) work(ctx context.Context, first job) {
 }
 
 func (c *caller) do(ctx context.Context, a *attempt, it item) {
-	if it.audit {
-		c.readKey(a.slot, it.row.Key, c.clock.Now()+c.spec.Load.Timeout)
-		return
-	}
 	if it.begun != nil {
 		*a = *it.begun
 	} else {

@@ -21,7 +21,6 @@ type item struct {
 	queued time.Duration // lateness when it was queued
 	idle   bool          // a client was free then
 	wire   string        // the padded value; "" if it is not padded yet
-	audit  bool          // only the audit read of the key
 	begun  *attempt      // in place of the other fields: an attempt to continue
 }
 
@@ -95,18 +94,6 @@ func (d *dispatcher) takeFree(shard int) (slot int) {
 	d.shards[shard].busy++
 	d.shardOf[slot] = shard
 	return slot
-}
-
-// borrow returns a client for an audit read if more than half of them are free, and half of the shard's share.
-func (d *dispatcher) borrow(shard int, now time.Duration) (slot int, ok bool) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	if 2*(len(d.free)-1) < d.size || 2*d.shards[shard].busy >= d.share {
-		return 0, false
-	}
-	slot = d.takeFree(shard)
-	d.record(now)
-	return slot, true
 }
 
 // release returns a queued operation for a client that has finished one, or else notes that the client is free.

@@ -1,21 +1,20 @@
 package workload
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"brownout/internal/history"
+	"brownout/internal/plan"
 )
 
-const (
-	// proxyReaders is the number of clients for the audit reads at the replicas behind a proxy.
-	proxyReaders = 8
-	// writeWithinRows is the number of planned operations in which a load that writes at all has a write.
-	writeWithinRows = 10_000
-)
+// writeWithinRows is the number of planned operations in which a load that writes at all has a write.
+const writeWithinRows = 10_000
 
-// A FirstWrite is the result of the write that precedes the timeline. It goes to a key that no check reads.
+// A FirstWrite is the result of the write that precedes the timeline. No check relies on it.
 type FirstWrite struct {
 	// Refusal is the commonest error if no write was acknowledged and read back in time.
 	Refusal *Refusal `json:"refusal,omitempty"`
@@ -34,7 +33,9 @@ type firstWriter struct {
 // firstWrite has one write acknowledged and read back within a time. It does not judge the value: the checks do.
 func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstWrite, err error) {
 	write, key := p.firstRequest()
-	if key == "" {
+	// A load that begins idle lets its scenario empty the disks first, which would lose a recorded message.
+	beginsIdle := slices.ContainsFunc(p.spec.Load.Entries, func(e plan.LoadEntry) bool { return e.Idle && e.Start == 0 })
+	if key == "" && (p.workload.First == nil || beginsIdle) {
 		return out, nil
 	}
 	// A server may accept no further connection, so a client of the load serves if it reaches the leader.
@@ -45,32 +46,89 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 		}
 		defer entry.Close()
 	}
-	w := firstWriter{client: entry, timeout: max(finalTimeout, p.spec.Load.Timeout), errors: map[Refusal]int{}}
+	w := &firstWriter{client: entry, timeout: max(finalTimeout, p.spec.Load.Timeout), errors: map[Refusal]int{}}
 	limited, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
-	read := p.workload.Final(key)
-	var readers []Client
-	var before, direct, after history.Reply
-	if p.spec.Replicas != nil {
-		readers = p.dialReaders(ctx)
-		before, _ = w.repeat(limited, read) // the requests below report an error
+	var ok bool
+	switch {
+	case p.workload.First != nil:
+		ok = p.firstExchange(limited, w)
+	case p.spec.Replicas != nil:
+		ok = p.writeThroughProxy(limited, w, write, p.workload.Final(key))
+		out.AtReplicas = p.bypassProxy
+	default:
+		if _, ok = w.repeat(limited, write); ok {
+			_, ok = w.repeat(limited, p.workload.Final(key))
+		}
 	}
-	_, ok := w.repeat(limited, write)
-	if ok && readers != nil {
-		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
-		once, cancel := context.WithTimeout(ctx, w.timeout)
-		defer cancel()
-		direct = readers[0].Do(once, read)
-	}
-	if ok {
-		after, ok = w.repeat(limited, read)
-	}
-	out.AtReplicas = ok && sameReply(direct, after) && !sameReply(before, after)
-	p.keepReaders(readers, out.AtReplicas)
 	if !ok {
 		out.Refusal = w.commonest()
 	}
-	return out, context.Cause(ctx)
+	return out, cmp.Or(context.Cause(ctx), p.rec.Flush())
+}
+
+// writeThroughProxy writes and reads back through a proxy. If the replicas return the same, the audit reads go to them.
+func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
+	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leader() })
+	connected := readers.fill(ctx) == nil // the replicas may not speak the clients' protocol
+	defer func() {
+		if !p.bypassProxy {
+			readers.close()
+		}
+	}()
+	before, _ := w.repeat(ctx, read) // the requests below report an error
+	if _, ok := w.repeat(ctx, write); !ok {
+		return false
+	}
+	var direct history.Reply
+	if connected {
+		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
+		once, cancel := context.WithTimeout(ctx, w.timeout)
+		defer cancel()
+		r := <-readers.idle
+		direct = r.Do(once, read)
+		readers.idle <- r
+	}
+	after, ok := w.repeat(ctx, read)
+	if p.bypassProxy = sameReply(direct, after) && !sameReply(before, after); p.bypassProxy {
+		p.readers = readers
+	}
+	return ok
+}
+
+// firstExchange is the first write of a workload without final reads. The history gets each message that the store may
+// have accepted, since the load's consumers will receive it. Times are a counter, as in [pool.preload].
+func (p *pool) firstExchange(ctx context.Context, w *firstWriter) bool {
+	log := p.rec.Log()
+	tick := -int64(time.Second)
+	id := int64(history.Preloaded)
+	var req history.Request
+	var rep history.Reply
+	acknowledged := untilDone(ctx, func() bool {
+		id--
+		tick += 2
+		req = p.workload.First(p.spec.Load, id)
+		if req.Value == "" {
+			rep = w.send(ctx, req)
+			return rep.Outcome == history.OK
+		}
+		op := history.Op{
+			ID: id, Client: p.newNumber(), Key: req.Key, Kind: req.Kind, Value: new(req.Value), Phase: history.Preload,
+			Data: history.Payload(req.Kind, req.Data, ""), Due: tick, Call: tick, Return: tick + 1,
+		}
+		req.Value = p.spec.padding().OnWire(req.Kind, req.Value)
+		rep = w.send(ctx, req)
+		p.fill(&op, req, &rep, new(string))
+		if op.Outcome != history.Fail {
+			log.Add(&op)
+		}
+		return op.Outcome == history.OK
+	})
+	if !acknowledged || p.workload.ReadFirst == nil {
+		return acknowledged
+	}
+	_, ok := w.repeat(ctx, p.workload.ReadFirst(req, rep))
+	return ok
 }
 
 // firstRequest returns a write like the load's own, and a key that it writes. The key is "" if the load does not write,
@@ -107,15 +165,21 @@ func (p *pool) firstRequest() (write history.Request, key string) {
 // repeat sends a request until it succeeds or ctx ends.
 func (w *firstWriter) repeat(ctx context.Context, req history.Request) (rep history.Reply, ok bool) {
 	ok = untilDone(ctx, func() bool {
-		once, cancel := context.WithTimeout(ctx, w.timeout)
-		defer cancel()
-		rep = w.client.Do(once, req)
-		if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errors) == 0) {
-			w.errors[Refusal{rep.Node, reason(rep.Err)}]++
-		}
+		rep = w.send(ctx, req)
 		return rep.Outcome == history.OK
 	})
 	return rep, ok
+}
+
+// send sends a request once, and counts its error. One that ctx cut short counts only if there is no other.
+func (w *firstWriter) send(ctx context.Context, req history.Request) history.Reply {
+	once, cancel := context.WithTimeout(ctx, w.timeout)
+	defer cancel()
+	rep := w.client.Do(once, req)
+	if rep.Outcome != history.OK && rep.Err != nil && (ctx.Err() == nil || len(w.errors) == 0) {
+		w.errors[Refusal{rep.Node, reason(rep.Err)}]++
+	}
+	return rep
 }
 
 func (w *firstWriter) commonest() *Refusal {
@@ -126,36 +190,6 @@ func (w *firstWriter) commonest() *Refusal {
 		}
 	}
 	return &best
-}
-
-// dialReaders returns clients for the audit reads at the replicas, or nil if they cannot connect.
-func (p *pool) dialReaders(ctx context.Context) (readers []Client) {
-	for range proxyReaders {
-		c, err := p.dialer.Dial(ctx, p.spec.atReplicas().leader())
-		if err != nil {
-			break
-		}
-		readers = append(readers, c)
-	}
-	if len(readers) < proxyReaders || warm(ctx, readers) != nil {
-		p.keepReaders(readers, false)
-		return nil
-	}
-	return readers
-}
-
-// keepReaders hands the clients to the audit, or closes them.
-func (p *pool) keepReaders(readers []Client, keep bool) {
-	if keep {
-		p.readers = make(chan Client, len(readers))
-	}
-	for _, c := range readers {
-		if keep {
-			p.readers <- c
-		} else {
-			_ = c.Close() // nothing was written through it
-		}
-	}
 }
 
 // sameReply reports whether two reads succeeded with the same result.

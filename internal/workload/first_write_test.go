@@ -1,15 +1,18 @@
 package workload
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"io"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
+	"brownout/internal/workload/catalog"
 )
 
 // A proxied is a proxy and the replica behind it, each with the data that its clients see.
@@ -63,6 +66,50 @@ func TestFirstWrite(t *testing.T) {
 			}
 			if err != nil || refusal != tt.refusal || got.AtReplicas != tt.atReplicas {
 				t.Errorf("%s: refusal %q, at the replicas %t, %v", tt.name, refusal, got.AtReplicas, err)
+			}
+		})
+	}
+}
+
+func TestFirstWriteOfAWorkloadWithActors(t *testing.T) {
+	for _, tt := range []struct {
+		kind     string
+		sent     []history.Kind
+		recorded int // messages that a consumer may receive
+	}{
+		{catalog.Stream, []history.Kind{catalog.Publish, catalog.Consume}, 2},
+		{catalog.Queue, []history.Kind{history.Enqueue}, 2},
+		{catalog.Lease, []history.Kind{catalog.Acquire, catalog.Inspect}, 0},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var sent []history.Kind
+			s := &store{before: func(n int, req history.Request) (history.Reply, bool) {
+				if n > 2 {
+					sent = append(sent, req.Kind)
+					return history.Reply{Outcome: history.OK}, true
+				}
+				return history.Reply{Outcome: []history.Outcome{history.Fail, history.Unknown}[n-1]}, true
+			}}
+			w, _ := catalog.Named(tt.kind)
+			load := plan.Load{Kind: tt.kind, Keys: 2, Dist: "uniform", Clients: 1, Settings: w.WithDefaults(nil)}
+			var spool bytes.Buffer
+			p, err := newPool(t.Context(), Spec{Load: load}, s, history.NewRecorder(&spool))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer p.close()
+			if got, err := p.firstWrite(t.Context(), time.Minute); err != nil || got.Refusal != nil {
+				t.Fatalf("%s: %+v, %v", tt.kind, got.Refusal, err)
+			}
+			values := map[string]bool{}
+			for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
+				if err != nil || op.Phase != history.Preload {
+					t.Fatalf("%s: recorded %+v, %v", tt.kind, op, err)
+				}
+				values[*op.Value] = true
+			}
+			if !slices.Equal(sent, tt.sent) || len(values) != tt.recorded {
+				t.Errorf("%s: sent %v and recorded %v, want %v and %d values", tt.kind, sent, values, tt.sent, tt.recorded)
 			}
 		})
 	}

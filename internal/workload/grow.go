@@ -29,8 +29,7 @@ func (l *load) shardOf(key string) int {
 // one at a time. Client programs start before they get work, and with pauses, so that their starts do not starve the
 // nodes of CPU time.
 func (l *load) grow(ctx context.Context, limit int) {
-	costly, _ := l.dialer.(Costly)
-	programs := costly != nil && costly.MostClients() > 0
+	programs := l.dialsPrograms()
 	for l.size < limit && ctx.Err() == nil {
 		if !l.queue.needsClient() {
 			select {

@@ -37,9 +37,9 @@ type pool struct {
 	workload catalog.Workload
 	clock    clock.Clock
 	dialer   Dialer
-	clients  []Client     // by slot; nil from index size on
-	size     int          // during a load, only [load.grow] uses it
-	readers  chan Client  // for audit reads behind a proxy; nil if the load's clients send them
+	clients  []Client // by slot; nil from index size on
+	size     int      // during a load, only [load.grow] uses it
+	readers  *readerPool
 	numbers  atomic.Int64 // next client number
 	op       atomic.Int64 // highest operation number so far
 	end      atomic.Int64 // of the load that is offered, a time.Duration; 0: none is
@@ -57,8 +57,9 @@ type pool struct {
 	sessions []*session // of the actors
 	actors   *actors    // nil until the load starts
 
-	preloaded bool // every key has a value
-	alone     bool // the final reads use one client
+	bypassProxy bool // the readers go to the replicas behind a proxy
+	preloaded   bool // every key has a value
+	alone       bool // the final reads use one client
 }
 
 // seen is the value of each key that a client saw last. What a cas expects
@@ -95,6 +96,7 @@ func newPool(ctx context.Context, spec Spec, d Dialer, rec *history.Recorder) (*
 	p.names = make([]int, len(p.clients))
 	p.written = newWritten(2 * spec.Load.Keys) // each key has a spare; see [versions]
 	p.audit = newAudit(spec, w.Final)
+	p.readers = p.newReaderPool(func() Cluster { return p.spec.cluster(p.spec.Load.Endpoints) })
 	if slices.Contains(spec.Load.Kinds(), string(history.CAS)) {
 		p.seen.values = map[string]*string{}
 	}
@@ -141,9 +143,7 @@ func (p *pool) hangUp() {
 		_ = c.Close() // a connection that does not close well is closed all the same
 	}
 	p.size = 0
-	for len(p.readers) > 0 {
-		_ = (<-p.readers).Close()
-	}
+	p.readers.close()
 }
 
 // A load is one run of a pool.
@@ -162,6 +162,7 @@ type load struct {
 	meter                           Meter
 	inFlight, maxInFlight, retries  atomic.Int64
 	ok, fail, unknown, sent, unsent atomic.Int64
+	readingAhead                    atomic.Int64 // audit reads of [readAhead] in flight
 	historyCPU, checkerCPU          cputime.Account
 	offered                         int64         // the pacer's
 	allGetsUntil                    time.Duration // see omits
@@ -221,7 +222,7 @@ func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) e
 		driver := newDriver(l)
 		growing, stopGrowing := context.WithCancel(ctx)
 		workers.Go(func() { l.grow(growing, limit) })
-		l.pace(ctx, driver)
+		l.pace(growing, &readAhead{driver: driver, load: l, goRead: workers.Go})
 		stopGrowing()
 		close(l.jobs)
 		// What waits in the queue gets as long as an operation that was sent at the end.
@@ -332,8 +333,7 @@ func (g goroutines) start(slot int, it item) { g.assign(slot, it) }
 func (goroutines) stop()                     {}
 
 // pace offers every operation when it is due, late ones at once, until the end.
-func (l *load) pace(ctx context.Context, inner driver) {
-	d := &readAhead{driver: inner, load: l}
+func (l *load) pace(ctx context.Context, d *readAhead) {
 	defer d.stop()
 	now := l.clock.Now()
 	for it := d.next(); l.offers(it.due); {
@@ -356,7 +356,7 @@ func (l *load) pace(ctx context.Context, inner driver) {
 				d.start(slot, it)
 			}
 		}
-		d.read(int(l.offered-offered)+1, now)
+		d.read(ctx, int(l.offered-offered)+1)
 	}
 }
 

@@ -104,7 +104,7 @@ func (e *eventLoop) start(slot int, it item) {
 	}
 	ln := &e.lanes[slot]
 	epoch := e.audit.epoch.Load()
-	if ln.skip > 0 || processors.many.Load() || it.audit || e.audit.suspects(slot, it.row) {
+	if ln.skip > 0 || processors.many.Load() || e.audit.suspects(slot, it.row) {
 		ln.skip = max(ln.skip-1, 0)
 		e.handOver(slot, it)
 		return
@@ -262,7 +262,7 @@ func (e *eventLoop) sleep(ctx context.Context, until time.Duration) error {
 		}
 		var err error
 		var events []epoll.Event
-		keep := e.queue.busy.Load() == int64(e.active) && now-e.yielded < yieldEvery
+		keep := e.queue.busy.Load() == int64(e.active) && e.readingAhead.Load() == 0 && now-e.yielded < yieldEvery
 		switch {
 		case keep && (wait <= yieldEvery || e.active > 0):
 			events, err = e.poller.Wait(min(wait, yieldEvery))

@@ -1,9 +1,11 @@
 package workload
 
 import (
+	"io"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
@@ -53,6 +55,27 @@ func TestTransactionStream(t *testing.T) {
 			if n > 32 || !slices.Contains(p.writtenKeys(), list) {
 				t.Errorf("%s: %s has %d appends; final reads: %v", dist, list, n, p.writtenKeys())
 			}
+		}
+	}
+}
+
+func TestFinalReadsRepeatTheKeysOfAnUnknownTransactionUntilNoneChanges(t *testing.T) {
+	for outcome, wantReads := range map[history.Outcome]int{history.OK: 2, history.Unknown: 6} {
+		// The transaction commits after the first read of one of its two lists.
+		s := &store{before: func(n int, _ history.Request) (history.Reply, bool) {
+			list := []int64{10}[:min(n-1, 1)]
+			return history.Reply{Outcome: history.OK, Data: catalog.Encode(payload.Committed{Reads: [][]int64{list}})}, true
+		}}
+		spec := Spec{Load: plan.Load{Kind: catalog.Transactions, Keys: 2}}
+		p, err := newPool(t.Context(), spec, s, history.NewRecorder(io.Discard))
+		if err != nil {
+			t.Fatal(err)
+		}
+		steps := []payload.Step{{Op: payload.StepAppend, Key: "k0-0"}, {Op: payload.StepAppend, Key: "k1-0"}}
+		p.noteWrite(history.Request{Data: catalog.Encode(payload.Transaction{Steps: steps})}, outcome)
+		missing, err := p.finalReads(t.Context(), s, p.writtenKeys(), time.Minute, nil)
+		if err != nil || missing != nil || s.calls != wantReads {
+			t.Errorf("outcome %s: %d reads, missing %v, %v; want %d reads", outcome, s.calls, missing, err, wantReads)
 		}
 	}
 }

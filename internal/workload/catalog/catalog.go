@@ -53,6 +53,10 @@ type Workload struct {
 	Writes func(req history.Request) []string
 	// Final returns the request that reads a written key after all faults are healed; it may be nil.
 	Final func(key string) history.Request
+	// First returns the write before the timeline of a workload without Final. Each try has another id. It may be nil.
+	First func(l plan.Load, id int64) history.Request
+	// ReadFirst returns the request that reads First back. It is nil if a read would remove what it returns.
+	ReadFirst func(write history.Request, reply history.Reply) history.Request
 	// Marker returns one try of the write that follows the final reads, and that the Actors wait for; it may be nil.
 	Marker func(l plan.Load, try int) history.Request
 	// Exchange sends the operations of [Workload.Try] that depend on each other; it may be nil.

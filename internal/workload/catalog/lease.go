@@ -1,10 +1,13 @@
 package catalog
 
 import (
+	"fmt"
+	"strconv"
 	"time"
 
 	"brownout/internal/history"
 	"brownout/internal/history/payload"
+	"brownout/internal/plan"
 )
 
 // Lease is the name of the workload of lease holders. Each key is a lock that one lease at a time may hold.
@@ -42,9 +45,20 @@ var leaseWorkload = Workload{
 		},
 		{Name: "abandon", Form: Percent, Default: "30%", Doc: "share of leases that are left to expire, not released"},
 	},
-	Stream:   func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
-	Exchange: acquireAndRelease,
-	Actors:   holders,
+	Stream:    func(_ int64, _ history.Kind, key string) history.Request { return inspectRequest(key) },
+	First:     acquireUnusedKey,
+	ReadFirst: func(acquire history.Request, _ history.Reply) history.Request { return inspectRequest(acquire.Key) },
+	Exchange:  acquireAndRelease,
+	Actors:    holders,
 }
 
 func inspectRequest(key string) history.Request { return history.Request{Kind: Inspect, Key: key} }
+
+// acquireUnusedKey acquires the first key beyond those of the load, as a holder that the load does not have.
+func acquireUnusedKey(l plan.Load, _ int64) history.Request {
+	settings := Settings(l.Settings)
+	lease := LeaseRequest{
+		Holder: fmt.Sprintf("h%d-1", settings.Count("holders")), TTLMS: settings.Duration("ttl").Milliseconds(),
+	}
+	return history.Request{Kind: Acquire, Key: "k" + strconv.Itoa(l.Keys), Data: Encode(lease)}
+}

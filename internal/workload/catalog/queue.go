@@ -48,6 +48,7 @@ var queueWorkload = Workload{
 		},
 	},
 	Stream:   enqueueRequest,
+	First:    func(_ plan.Load, id int64) history.Request { return enqueueRequest(id, history.Enqueue, FirstKey) },
 	Exchange: enqueueAndDequeue,
 	Actors:   workers,
 }

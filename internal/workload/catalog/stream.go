@@ -31,13 +31,22 @@ var streamWorkload = Workload{
 		Name: "consumers", Form: Count, Default: "4", Most: 256,
 		Doc: "clients that each follow one stream from its start; they take the keys in turn",
 	}},
-	Stream:   publishRequest,
-	Exchange: publishAndConsume,
-	Actors:   consumers,
+	Stream:    publishRequest,
+	First:     func(_ plan.Load, id int64) history.Request { return publishRequest(id, Publish, FirstKey) },
+	ReadFirst: consumePublished,
+	Exchange:  publishAndConsume,
+	Actors:    consumers,
 }
 
 func publishRequest(id int64, _ history.Kind, key string) history.Request {
 	return history.Request{Kind: Publish, Key: key, Value: "v" + strconv.FormatInt(id, 10)}
+}
+
+// consumePublished returns the consume that starts at a message which was just published.
+func consumePublished(publish history.Request, reply history.Reply) history.Request {
+	offset := payload.Raw(reply.Data).Field("offset").Number(0)
+	fetch := Fetch{From: offset, Max: batchMessages, WaitMS: fetchWait.Milliseconds()}
+	return history.Request{Kind: Consume, Key: publish.Key, Data: Encode(fetch)}
 }
 
 // Limits of a consumer.

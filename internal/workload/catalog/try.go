@@ -91,7 +91,5 @@ func acquireAndRelease(l plan.Load, send Send) {
 
 func publishAndConsume(_ plan.Load, send Send) {
 	publish := publishRequest(probeID, Publish, FirstKey)
-	offset := payload.Raw(send(publish, "").Data).Field("offset").Number(0)
-	fetch := Fetch{From: offset, Max: batchMessages, WaitMS: fetchWait.Milliseconds()}
-	send(history.Request{Kind: Consume, Key: FirstKey, Data: Encode(fetch)}, publish.Value)
+	send(consumePublished(publish, send(publish, "")), publish.Value)
 }

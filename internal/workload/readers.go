@@ -1,0 +1,114 @@
+package workload
+
+import (
+	"context"
+	"fmt"
+	"sync"
+
+	"brownout/internal/history"
+)
+
+// Limits of the clients for audit reads.
+const (
+	minReaders        = 8 // with the default pool, fewer connections than ZooKeeper accepts from one address
+	maxReaders        = 32
+	clientsPerReader  = 8
+	maxProgramReaders = 4 // each is a process
+)
+
+// A reader is a client that sends audit reads, with its part of the history. One goroutine uses it at a time.
+type reader struct {
+	Client
+	log    *history.Log // nil until it records a read
+	number int
+}
+
+// A readerPool holds brownout's own clients for audit reads, so that these occupy no client of the load. It connects
+// them when they are first needed, one at a time.
+type readerPool struct {
+	dial func(context.Context) (Client, error)
+	idle chan *reader
+
+	mu      sync.Mutex
+	size    int
+	dialing bool // stays set after a failure, since the store may accept no further connection
+}
+
+// newReaderPool returns an empty pool whose clients connect to a cluster.
+func (p *pool) newReaderPool(to func() Cluster) *readerPool {
+	limit := min(max(len(p.clients)/clientsPerReader, minReaders), maxReaders)
+	if p.dialsPrograms() {
+		limit = min(limit, maxProgramReaders)
+	}
+	dial := func(ctx context.Context) (Client, error) {
+		c, err := p.dialer.Dial(ctx, to())
+		if err != nil {
+			return nil, fmt.Errorf("create a client for audit reads: %w", err)
+		}
+		if err := warm(ctx, []Client{c}); err != nil {
+			_ = c.Close() // nothing was written through it
+			return nil, fmt.Errorf("start a client for audit reads: %w", err)
+		}
+		return c, nil
+	}
+	return &readerPool{dial: dial, idle: make(chan *reader, limit)}
+}
+
+// dialsPrograms reports whether each client is a process.
+func (p *pool) dialsPrograms() bool {
+	costly, ok := p.dialer.(Costly)
+	return ok && costly.MostClients() > 0
+}
+
+// tryAcquire returns an idle reader. If there is none, it has start connect one more in the background.
+func (r *readerPool) tryAcquire(ctx context.Context, start func(func())) (*reader, bool) {
+	select {
+	case idle := <-r.idle:
+		return idle, true
+	default:
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !r.dialing && r.size < cap(r.idle) {
+		r.dialing = true
+		start(func() {
+			if err := r.add(ctx); ctx.Err() == nil {
+				warn(err)
+			}
+		})
+	}
+	return nil, false
+}
+
+// add connects one more reader.
+func (r *readerPool) add(ctx context.Context) error {
+	c, err := r.dial(ctx)
+	if err != nil {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.size++
+	r.dialing = false
+	r.idle <- &reader{Client: c}
+	return nil
+}
+
+// fill connects all readers.
+func (r *readerPool) fill(ctx context.Context) error {
+	for range cap(r.idle) {
+		if err := r.add(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// close closes the readers, which must all be idle.
+func (r *readerPool) close() {
+	for len(r.idle) > 0 {
+		_ = (<-r.idle).Close() // nothing was written through it
+	}
+	r.size = 0
+	r.dialing = false
+}
