@@ -135,6 +135,7 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	if err != nil {
 		return run.Result{}, err
 	}
+	p.Search = r.Limits()
 	opt := runner.Options{Plan: p, Source: source, Locate: scenarios.Locate, Dir: r.Dir, ID: runner.NewID(p.Scenario)}
 	opt.Watch = true
 	opt.Lean = !r.Again

@@ -35,6 +35,7 @@ type Plan struct {
 	Fixes       []Fix         `json:"fixes,omitempty"`
 	Repeat      *Repeat       `json:"repeat,omitempty"`
 	WhatIf      *WhatIf       `json:"whatif,omitempty"`
+	Search      *Search       `json:"search,omitempty"`
 	Expect      []Expectation `json:"expect"`
 	Checks      []Check       `json:"checks,omitempty"`
 	Ops         Ops           `json:"ops"`

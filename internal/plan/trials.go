@@ -6,6 +6,13 @@ import (
 	"time"
 )
 
+// Search holds the limits by which a run of a hunt or a crashtest is judged. In such a run, a node may also exit after
+// a disk.error.
+type Search struct {
+	Recover  time.Duration `json:"recover_ns"`   // a shorter time without an acknowledged write is no hang
+	MaxStall time.Duration `json:"max_stall_ns"` // a longer one fails the run, even if a node was not ready
+}
+
 // Trials divides a timeline into parts that a run starts on evidence, not at their planned times: each as soon as the
 // store has recovered from the one before. The run ends after the last, or after one without a recovery.
 type Trials struct {

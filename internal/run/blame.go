@@ -11,6 +11,7 @@ type FailedNode struct {
 	FirstError string   `json:"first_error,omitempty"` // the line of its log that is most likely the cause
 	Log        string   `json:"log,omitempty"`         // the file with that line, relative to the run's directory
 	LogTail    []string `json:"log_tail,omitempty"`    // the last lines of its log
+	Exited     int64    `json:"exited_ns,omitempty"`   // when its process ended unexpectedly; 0 if it did not
 }
 
 // Guarantees are what a store documents for the settings of a run.

@@ -49,6 +49,7 @@ const (
 	ToolBroken      Reason = "load_tool_failed"    // the load tool never worked, or did not resume
 	RequestFailing  Reason = "request_failing"     // a request of an HTTP load never succeeded, or not at the end
 	ClientBroken    Reason = "client_failed"       // the client program exited or broke its protocol
+	ReplyUnreadable Reason = "unreadable_reply"    // a built-in client cannot represent a reply of the store
 	CheckNotRun     Reason = "check_not_run"       // a check command could not start, or timed out
 	NoPercentiles   Reason = "not_in_summaries"    // the load tool's interval summaries lack a metric
 	NotUnderstood   Reason = "not_understood"      // an expectation from another version
@@ -62,6 +63,7 @@ func Reasons() []Reason {
 		NodesStood, LoadNotSent, FaultNotFired, FaultNotSeen, FaultUnmeasured, FaultNotMet, FaultNotHealed,
 		FixNotSeen, ActionNotSeen, ActionRejected, Unsteady, Undecided, NothingSeen, TooLittle, NotUnderstood,
 		SetupFailed, ToolBroken, CheckNotRun, NoPercentiles, DiskFull, ResourceNotSeen, MemoryExceeded, ClientBroken,
+		ReplyUnreadable,
 		LoginRefused, FileLimit, HostPolicy,
 		RequestFailing,
 	}

@@ -18,10 +18,9 @@ type Wait struct {
 func WaitOf(op *history.Op) Wait { return Wait{RefOf(op), strings.Clone(op.Error)} }
 
 // Stalled reports whether the request, which made no progress, proves a stall of the store that began at a time. It
-// compares the request's call, so a client that did not ask proves nothing. Neither does a broken client program.
+// compares the request's call, so a client that did not ask proves nothing. Neither does a client that failed.
 func (w Wait) Stalled(since int64) bool {
-	broken := strings.Contains(w.Error, "client program") && !strings.Contains(w.Error, "client program reported")
-	return w.Sent-since >= int64(payload.StallAfter) && !broken
+	return w.Sent-since >= int64(payload.StallAfter) && history.ClientFailureOf(w.Error) == history.NoClientFailure
 }
 
 // Length returns the time from since to the request's return, rounded for a message.

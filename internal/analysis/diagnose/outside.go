@@ -26,13 +26,13 @@ func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
 	var all, lost, crashes int64
 	for op := range o.table.During(f.from, f.to) {
 		all += op.Return - op.Call
-		if run.IsClientCrash(op.Error) {
+		if op.ClientFailure().Certain() {
 			crashes++
 			lost += op.Return - op.Call + clientRestart
 		}
 	}
 	if crashes > 0 && float64(lost) > outsideShare*float64(all) {
-		return "the client program crashed, so the latencies are not the store's"
+		return "the client failed, so the latencies are not the store's"
 	}
 	return ""
 }

@@ -109,7 +109,7 @@ func clientExits(op int) func(*story) {
 	return func(st *story) {
 		st.ops[op].Outcome = history.Unknown
 		st.ops[op].Client = 999
-		st.ops[op].Error = run.ClientExited + ": KeyError"
+		st.ops[op].Error = string(history.ClientExited) + ": KeyError"
 	}
 }
 
@@ -176,7 +176,7 @@ func TestWhatIsDiagnosed(t *testing.T) {
 	}{
 		{"clients were slowed down", "", func(*story) {}},
 		{"not checked: an outer CPU quota", throttled, func(*story) {}},
-		{"not checked: the client program", "", clientExits(301)},
+		{"not checked: the client failed", "", clientExits(301)},
 		{"memory on n2", "", oomKill("disk.delay", 5*s, 48<<20)},
 	} {
 		st := healthy()

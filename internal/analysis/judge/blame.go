@@ -30,8 +30,9 @@ func (rec *record) readFailure(fsys fs.FS) {
 		switch {
 		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
 			how, reason, _ := strings.Cut(headline(e.Text), ": ")
-			rec.failed = append(rec.failed,
-				nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason))
+			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason)
+			node.Exited = e.T
+			rec.failed = append(rec.failed, node)
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
 			rec.bed.failure = rec.unsettled(fsys, e)
 		}
@@ -128,11 +129,11 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
 		return finding{}, broken
 	}
-	if len(f.Nodes) > 0 && run.IsClientCrash(f.Nodes[0].State) {
+	if len(f.Nodes) > 0 && history.ClientFailureOf(f.Nodes[0].State).Certain() {
 		_, why, _ := strings.Cut(f.Nodes[0].State, ": ")
 		crash, _ := j.rec.clientCrash()
 		j.res.FailedNodes = nil
-		return finding{}, cmp.Or(crash, finding{run.ClientBroken, why})
+		return finding{}, cmp.Or(crash, finding{clientReason(history.ClientFailureOf(why)), why})
 	}
 	failed = j.describeFailure(f)
 	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive(), j.rec.leftDown())
@@ -252,7 +253,8 @@ func (j *judgement) stillActive() finding {
 			return e.Type == run.NodeStarted && e.T >= f.Start-slack && slices.Contains(f.Nodes, e.Node)
 		})
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
-		if !restarted || probed && !matches(f.Kind, "process", "power", "disk.torn", plan.DiskDamage, "memory.oom") {
+		endsProcess := matches(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage, "memory.oom")
+		if !restarted || (probed && !endsProcess) {
 			return finding{run.FaultNotHealed, fmt.Sprintf("fault %s %s was not verified as healed", f.ID, f.Kind)}
 		}
 	}

@@ -9,20 +9,23 @@ import (
 	"brownout/internal/run"
 )
 
-// clientCrashes are the operations, of any phase, on which the user's client program exited or broke its protocol.
+// clientCrashes are the operations, of any phase, on which the client failed: the user's program exited or broke its
+// protocol, or a built-in client could not represent the reply.
 type clientCrashes struct {
 	n     int
 	at    int64 // end of the first
 	first string
+	kind  history.ClientFailure // of the first
 }
 
 func (c *clientCrashes) add(o *history.Op) {
-	if !run.IsClientCrash(o.Error) {
+	if !o.ClientFailure().Certain() {
 		return
 	}
 	c.n++
 	if c.n == 1 || o.Return < c.at {
 		c.at = o.Return
+		c.kind = o.ClientFailure()
 		c.first = fmt.Sprintf("%s; the request was %s %s at %s", o.Error, o.Kind, o.Key, quantity.At(o.Call))
 	}
 }
@@ -32,22 +35,30 @@ func (c *clientCrashes) add(o *history.Op) {
 func (rec *record) clientCrash() (f finding, voids bool) {
 	if c := rec.history.crashes; c.n > 0 {
 		why := fmt.Sprintf("%s (%d of %d requests ended that way)", c.first, c.n, rec.history.n)
-		return finding{run.ClientBroken, why}, c.at < rec.firstDisruption()
+		return finding{clientReason(c.kind), why}, c.at < rec.firstDisruption()
 	}
 	for _, t := range []run.EventType{run.TestbedFailed, run.RunEnded} {
-		if e, ok := rec.last(t); ok && run.IsClientCrash(e.Text) {
-			text := e.Text[strings.Index(e.Text, "the client program"):]
-			return finding{run.ClientBroken, headline(text) + "; the run ended early"}, true
+		e, _ := rec.last(t)
+		if kind := history.ClientFailureOf(e.Text); kind.Certain() {
+			text := e.Text[strings.Index(e.Text, string(kind)):]
+			return finding{clientReason(kind), headline(text) + "; the run ended early"}, true
 		}
 	}
 	return finding{}, false
 }
 
-// crashedWrites reports whether the client program crashed on most writes of a silence.
+func clientReason(f history.ClientFailure) run.Reason {
+	if f == history.ReplyUnreadable {
+		return run.ReplyUnreadable
+	}
+	return run.ClientBroken
+}
+
+// crashedWrites reports whether the client failed on most writes of a silence.
 func (rec *record) crashedWrites(p run.Progress) bool {
 	n := 0
 	for o := range rec.during(p.Start, p.End) {
-		if !o.Kind.IsRead() && run.IsClientCrash(o.Error) {
+		if !o.Kind.IsRead() && o.ClientFailure().Certain() {
 			n++
 		}
 	}

@@ -125,6 +125,9 @@ func (rec *record) read() (err error) {
 	if rec.events, err = run.ReadEvents(fsys); err != nil {
 		return missing(err)
 	}
+	if rec.plan.Search != nil {
+		expectFailStops(rec.events)
+	}
 	if rec.bed, err = testbedOf(rec.events); err != nil {
 		return err
 	}
@@ -205,6 +208,7 @@ func (rec *record) result(ctx context.Context, checks []run.Check, diagnosis fun
 	rec.addChecks(ctx, &res, checks)
 	res.Progress = rec.progress(res.Faults)
 	rec.classifyRecovery(&res)
+	rec.applySearchLimits(&res.Progress)
 	res.Replicas = rec.replicas()
 	for _, e := range rec.events {
 		res.Interrupted = res.Interrupted || e.Type == run.Interrupted

@@ -102,7 +102,7 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 		if rec.crashedWrites(p) {
 			excused = p
 			excused.Verdict = unknown
-			excused.Why = "the client program crashed on most writes " + fromTo(span{p.Start, p.End})
+			excused.Why = "the client failed on most writes " + fromTo(span{p.Start, p.End})
 			continue
 		}
 		stood := rec.stood(span{p.Start, p.End})

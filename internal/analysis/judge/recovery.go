@@ -50,6 +50,7 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if _, failed := rec.last(run.StoreFailed); failed || rec.bed.failure != nil || rec.failed != nil {
 		r.Stuck = "it was not serving when the run ended"
 	}
+	_, r.Leaderless = rec.leaderlessSince(span{(r.Start + r.End) / 2, r.End})
 	res.Recovery = rec.unlessHostBusy(meter.Classify(r), base)
 	res.Recovery.BeforeFix = beforeFix
 	if res.Recovery.Class == run.Unavailable {
@@ -58,10 +59,10 @@ func (rec *record) classifyRecovery(res *run.Result) {
 	if f := rec.bed.failure; f != nil && run.Rivals(f.Nodes) != nil && res.Recovery.Class == run.Recovered {
 		res.Recovery.Why += ", but " + run.RivalClaims(run.Rivals(f.Nodes))
 	}
-	crashed := func(o *history.Op) bool { return run.IsClientCrash(o.Error) }
+	crashed := func(o *history.Op) bool { return o.ClientFailure().Certain() }
 	if res.Recovery.Class != run.Recovered && rec.find(span{(r.Start + r.End) / 2, r.End}, crashed) != nil {
 		res.Recovery = &run.Recovery{
-			Class: run.RecoveryUnknown, Why: "the client program kept crashing", Start: r.Start, End: r.End,
+			Class: run.RecoveryUnknown, Why: "the client kept failing", Start: r.Start, End: r.End,
 		}
 	}
 	if p := &res.Progress; p.Verdict == hang && res.Recovery.Class == run.Recovered && p.End > after.Start {
@@ -87,14 +88,8 @@ func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 	if common := tally.common(); len(common) > 0 {
 		why += fmt.Sprintf(" (commonest error: %.200s)", headline(common[0].Text))
 	}
-	leaders := map[int]leader{} // by shard, in the middle of the outage
-	for _, l := range rec.bed.leaders {
-		if l.at <= late.start {
-			leaders[l.shard] = l
-		}
-	}
-	if l, known := leaders[0]; known && len(leaders) == 1 && l.node == "" && l.many == nil && l.at > 0 {
-		why += "; it had no leader since " + quantity.At(l.at)
+	if since, leaderless := rec.leaderlessSince(span{late.start, late.start}); leaderless {
+		why += "; it had no leader since " + quantity.At(since)
 	}
 	back := always.end
 	if r.Busy > 0 {
@@ -110,6 +105,17 @@ func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 	}
 	return why + fmt.Sprintf("; it served again %s after the trigger ended: lengthen timeline.recovery",
 		quantity.Time(back-r.Start))
+}
+
+// leaderlessSince reports whether a store with one shard had no leader during all of s, and since when.
+func (rec *record) leaderlessSince(s span) (since int64, leaderless bool) {
+	for _, l := range rec.bed.leaders {
+		if l.at <= s.end {
+			since = l.at
+			leaderless = l.node == "" && l.many == nil && l.at > 0
+		}
+	}
+	return since, leaderless && since <= s.start && rec.bed.shards == 1
 }
 
 // firstTrigger returns the start of the first fault, load entry or action, or latest if that is earlier.

@@ -8,7 +8,6 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
-	"brownout/internal/run"
 )
 
 // fewWrites is the number of writes below which a share of them says nothing.
@@ -20,7 +19,7 @@ func (rec *record) refusedWrites() string {
 	// A cas that found another value was answered like a read.
 	isWrite := func(o *history.Op) bool {
 		return (o.Outcome != history.OK || acknowledged(o)) && !o.Kind.IsRead() && !unsent(o) &&
-			!run.IsClientCrash(o.Error)
+			!o.ClientFailure().Certain()
 	}
 	// The onset is the write from which failed writes outnumber acknowledged ones by most.
 	var onset struct {

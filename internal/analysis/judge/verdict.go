@@ -70,6 +70,9 @@ func (j *judgement) decide() {
 	}
 	note(run.Fail, j.crashed())
 	note(run.Fail, failed)
+	if broken.why == "" {
+		note(j.longStall())
+	}
 	note(run.Fail, j.command(run.Fail, j.broken()))
 	note(run.Fail, j.missed(run.Fail))
 	note(run.Inconclusive, doubt)
@@ -103,7 +106,7 @@ func (j *judgement) decide() {
 		res.Warnings = append(res.Warnings, oneLine(also.why))
 		res.HiddenReason = also.kind
 	}
-	if crash.why != "" && found.kind != run.ClientBroken {
+	if crash.why != "" && found.kind != crash.kind {
 		res.Warnings = append(res.Warnings, oneLine(crash.why))
 	}
 	if c := res.Host.Cause; c != nil && c.Metric == run.OuterQuota && !strings.Contains(found.why, res.Host.Why) {

@@ -88,7 +88,8 @@ func TestOneFactDecides(t *testing.T) {
 		noRequests = func(st *story) { st.silent(0, 12*s) }
 		oneExit    = func(st *story) { st.exits(s) }
 		slow       = expects("p99(put) during f1 < 10ms")
-		clientGone = run.ClientExited + ": KeyError"
+		clientGone = string(history.ClientExited) + ": KeyError"
+		unreadable = history.ErrUnreadable.Error() + ": entry id"
 	)
 	stood := run.StoodData{Still: run.Still{Start: 5500 * ms, End: 5700 * ms}, How: run.NodeStopped}
 	stopped := records(run.Event{T: stood.End, Type: run.NodeStood, Node: "n2", Data: run.Pack(stood)})
@@ -117,6 +118,7 @@ func TestOneFactDecides(t *testing.T) {
 		{"silence", []edit{earlyFault, silentFrom(5*s, "timeout")}, run.Hang},
 		{"silence on a full host disk", []edit{earlyFault, silentFrom(5*s, "timeout"), hostDiskFull(5 * s)}, run.DiskFull},
 		{"silence of a crashing client", []edit{earlyFault, silentFrom(5*s, clientGone)}, run.ClientBroken},
+		{"silence of unreadable replies", []edit{earlyFault, silentFrom(5*s, unreadable)}, run.ReplyUnreadable},
 
 		{"the load failed", []edit{failed("load: killed")}, run.TestbedBroken},
 		{"its client program failed", []edit{failed("load: " + clientGone)}, run.ClientBroken},

@@ -76,6 +76,11 @@ func (c Case) recoveryTimeout() time.Duration { return max(c.Recover, MinRecover
 // quiet is the time without faults after each plan.
 func (c Case) quiet() time.Duration { return c.recoveryTimeout() + checkTime }
 
+// Limits returns the limits by which the judge decides whether the store recovered in a run of the case.
+func (c Case) Limits() *plan.Search {
+	return &plan.Search{Recover: c.recoveryTimeout(), MaxStall: 2*longest + c.quiet()}
+}
+
 // A Session is one run that injects several plans in sequence.
 type Session struct {
 	Case

@@ -130,7 +130,8 @@ func TestHunter(t *testing.T) {
 		},
 		{
 			"a store that never comes back", func(Round) (run.Result, []run.Event, error) {
-				return sound, []run.Event{exit(2*second, true), {T: 90 * second, Type: run.RunEnded}}, nil
+				failed := run.Result{Verdict: run.Fail, Reason: run.NotRecovered}
+				return failed, []run.Event{exit(2*second, true), unrecovered[1], {T: 90 * second, Type: run.RunEnded}}, nil
 			},
 			run.Fail, 6, "hunt.json run-1 run-2 run-3 run-4", "stuck-5.yaml",
 		},

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"brownout/internal/campaign/turns"
 	"brownout/internal/quantity"
 	"brownout/internal/run"
 )
@@ -57,15 +56,12 @@ func (o Outcome) Finding(dir string, after time.Duration, plans int) Finding {
 // atEnd is the time of what shows only when a run is over.
 const atEnd = math.MaxInt64
 
-// OutcomeOf classifies a run of the case. It ignores whether the faults reached their requested intensity.
+// OutcomeOf says what the judge's verdict on a run means for a search. Only a run that failed, or has a violation, is
+// Broken or Stuck. An inconclusive run is Kept if its checks have their evidence: the coverage leaves out the faults
+// that were not verified.
 func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if c.wiping() && !c.wipedInTime(events) {
 		return Outcome{Why: "the nodes' disks were emptied too late, after the load had begun"}
-	}
-	res, events = withoutFailStop(res, events)
-	stall := time.Duration(res.Progress.End - res.Progress.Start)
-	if res.Reason == run.Hang && stall < c.Recover {
-		res = rejudged(res, events)
 	}
 	o := Outcome{Kind: kindOf(res.Reason), Why: res.Why, At: atEnd}
 	if res.Guarantee != nil {
@@ -74,100 +70,134 @@ func (c Case) OutcomeOf(res run.Result, events []run.Event) Outcome {
 	if losses := res.Durability.Losses; len(losses) > 0 {
 		o.LostFrom = losses[0].First
 	}
-	when := func(is func(run.Event) bool) int64 {
-		if i := slices.IndexFunc(events, is); i >= 0 {
-			return events[i].T
-		}
-		return atEnd
-	}
-	wentDown := downForGood(events, c.quiet())
-	oomKill := killedByPressure(events)
-	// This is more than a plan and the time to come back from it. No write for so long is no hang to
-	// the judge if a node was not ready meanwhile, or a fault was not seen to be gone.
-	longestStall := 2*longest + c.quiet()
-	safe := c.safe(res)
-	// A check command may fail because the testbed did.
-	disturbed := slices.Contains([]run.Reason{run.TestbedBroken, run.WasInterrupted, run.DiskFull, run.FileLimit},
-		res.Reason)
-	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool {
-		return c.Verdict == run.Violation || c.Verdict == run.Fail && !disturbed
-	})
-	// The judge saw a store that did not recover, but the host or a fault that is still active may be why.
-	excused := res.Verdict == run.Inconclusive && slices.ContainsFunc(events, storeFailed)
-	switch v := res.Consistency.Violations; {
-	case res.Reason == run.TestbedBroken && strings.Contains(res.Why, run.CrashFile): // its checks prove nothing
-	case res.Verdict == run.Violation && len(v) > 0:
-		o.Broken = Safety
-		o.Kind = v[0].Label
-		if v[0].At > 0 {
-			o.At = v[0].At
-		}
-	case failed >= 0:
-		check := res.Checks[failed]
-		o.Broken = Safety
-		o.Kind = check.Name
-		o.Why = check.Why
-		if len(check.Violations) > 0 {
-			o.Kind = check.Violations[0].Label
-			o.At = firstViolation(res.Checks)
-		}
-	case res.Verdict == run.Violation:
-		o.Broken, o.At = Safety, when(func(e run.Event) bool { return e.Type == run.ReplicaState })
-	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
-		killed := events[oomKill]
-		o.Kept = safe
-		o.At = killed.T
-		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node, quantity.At(killed.T))
-		if safe {
-			o.EndedEarly = o.Why
-		}
-	case res.Verdict == run.Fail && res.Reason == run.Hang:
-		o.Broken = Liveness
-		o.At = res.Progress.Start
-	case res.Verdict == run.Fail && res.Reason == run.NodeEnded:
-		o.Broken, o.At = Uptime, when(exitedUnexpectedly)
-	case res.Reason == run.MemoryExceeded:
-		o.Broken = Uptime
-		o.At = when(func(e run.Event) bool { return e.Type == run.NodeOOM })
-	case res.Reason == run.NeverReady, res.Reason == run.ClientBroken:
-	case excused:
-		o.Excused = !disturbed && Begun(events) != nil
-	case wentDown >= 0:
-		gone := events[wentDown]
-		o.Stuck, o.At, o.Why = true, gone.T, fmt.Sprintf("%s went down at %s and never became ready again",
-			gone.Node, quantity.At(gone.T))
-	case res.Reason == run.NotRecovered:
-		o.Broken = Liveness
-		o.Kind = "node stays behind"
-		if run.Rivals(res.FailedNodes) != nil {
-			o.Kind = "several leaders"
-		} else if res.Load.HTTP && strings.Contains(res.Why, " serves no ") {
-			o.Kind = "request keeps failing"
-		}
-	case !c.Load.Adjustable && res.Progress.Verdict == "stalled": // the user's tool may be what is stuck
-		o.Kept = safe && stall-heldDown(events, res.Progress) <= longestStall
-	case res.Reason == run.ToolBroken:
-	case res.Load.HTTP && res.Progress.Verdict == "stalled": // the scenario's request may be wrong
-	case res.Progress.Verdict == "stalled" && stall-heldDown(events, res.Progress) > longestStall:
-		o.Stuck = true
-		o.At = res.Progress.Start + int64(heldDown(events, res.Progress)) // a stall begins just before its crash
-		o.Why = res.Progress.Why
-	case res.Reason == run.TestbedBroken, res.Reason == run.NothingSeen: // a history that was lost has no conflicts either
+	switch res.Verdict {
+	case run.Violation:
+		o.describeViolation(res, events)
+	case run.Fail:
+		c.describeFailure(&o, res, events)
 	default:
-		o.Kept = safe
+		c.describeEvidence(&o, res, events)
 	}
-	if late := when(func(e run.Event) bool { return e.Type == run.NodesNotBack }); late < o.At { // no plan followed
+	if late := timeOf(events, run.NodesNotBack); late < o.At { // no plan followed
 		o.At = late
 		if o.Kept && o.EndedEarly == "" {
 			o.EndedEarly = fmt.Sprintf("the nodes did not recover within %s; if that is normal for this store, "+
 				"raise --recover", quantity.Duration(c.recoveryTimeout()))
 		}
 	}
-	if taken := takenByOthers(events, o.At, c.quiet()); (o.Broken == Liveness || o.Stuck) && taken > maxForeignCPU {
-		return Outcome{At: o.At, Excused: Begun(events) != nil, Why: fmt.Sprintf(
-			"other processes used %.0f %% of the host's CPU time, which may be the cause: %s", 100*taken, o.Why)}
-	}
 	return o
+}
+
+// describeViolation names and dates a wrong answer, a failed check or a difference between replicas.
+func (o *Outcome) describeViolation(res run.Result, events []run.Event) {
+	o.Broken = Safety
+	failed := slices.IndexFunc(res.Checks, func(c run.Check) bool { return c.Verdict == res.Verdict })
+	switch v := res.Consistency.Violations; {
+	case len(v) > 0:
+		o.Kind = v[0].Label
+		if v[0].At > 0 {
+			o.At = v[0].At
+		}
+	case failed >= 0:
+		check := res.Checks[failed]
+		o.Kind = check.Name
+		o.Why = check.Why
+		if len(check.Violations) > 0 {
+			o.Kind = check.Violations[0].Label
+			o.At = firstViolation(res.Checks)
+		}
+	default:
+		o.At = timeOf(events, run.ReplicaState)
+	}
+}
+
+// describeFailure names and dates the failure of a run.
+func (c Case) describeFailure(o *Outcome, res run.Result, events []run.Event) {
+	switch res.Reason {
+	case run.NeverReady: // no plan was tested
+	case run.Hang:
+		o.Broken = Liveness
+		o.At = res.Progress.Start
+	case run.NodeEnded:
+		o.Broken = Uptime
+		if len(res.FailedNodes) > 0 {
+			o.At = res.FailedNodes[0].Exited
+		}
+	case run.MemoryExceeded:
+		o.Broken = Uptime
+		o.At = timeOf(events, run.NodeOOM)
+	case run.NotRecovered:
+		c.describeNoRecovery(o, res, events)
+	default: // a check command
+		o.describeViolation(res, events)
+	}
+}
+
+// describeNoRecovery tells a store that is down (Stuck) from one that serves, but not as before.
+func (c Case) describeNoRecovery(o *Outcome, res run.Result, events []run.Event) {
+	switch down := downForGood(events, c.quiet()); {
+	case down >= 0:
+		o.Stuck = true
+		o.At = events[down].T
+		o.Why = fmt.Sprintf("%s went down at %s and never became ready again", events[down].Node, quantity.At(o.At))
+	case !slices.ContainsFunc(events, storeFailed): // it served again, but too late
+		o.Stuck = true
+		o.At = lastStart(events, res.Progress)
+	case run.Rivals(res.FailedNodes) != nil:
+		o.Broken = Liveness
+		o.Kind = "several leaders"
+	case res.Load.HTTP && failedAt(events, run.AtWrites):
+		o.Broken = Liveness
+		o.Kind = "request keeps failing"
+	default:
+		o.Broken = Liveness
+		o.Kind = "node stays behind"
+	}
+}
+
+// describeEvidence decides whether a run that passed or was inconclusive counts as coverage, or is worth repeating.
+func (c Case) describeEvidence(o *Outcome, res run.Result, events []run.Event) {
+	excusedHang := res.Progress.Verdict == "unknown" && res.Progress.End > res.Progress.Start
+	switch oomKill := killedByPressure(events); {
+	case res.Reason == run.TestbedBroken, res.Reason == run.ClientBroken, res.Reason == run.ReplyUnreadable:
+		// The history may be incomplete.
+	case oomKill >= 0: // nothing starts that node again, so only what clients saw can be judged
+		killed := events[oomKill]
+		o.Kept = c.safe(res)
+		o.At = killed.T
+		o.Why = fmt.Sprintf("%s ran out of memory under memory.pressure and was killed at %s", killed.Node,
+			quantity.At(killed.T))
+		if o.Kept {
+			o.EndedEarly = o.Why
+		}
+	case res.Reason == run.NodeEnded: // something outside the run killed a node
+	case res.Verdict == run.Inconclusive && (excusedHang || slices.ContainsFunc(events, storeFailed)):
+		disturbed := slices.Contains([]run.Reason{run.WasInterrupted, run.DiskFull, run.FileLimit}, res.Reason)
+		o.Excused = !disturbed && Begun(events) != nil
+		if excusedHang {
+			o.At = res.Progress.Start
+		}
+	case res.Reason == run.ToolBroken && res.Progress.Verdict != "stalled", res.Reason == run.NothingSeen:
+	case res.Progress.Verdict == "stalled" && (res.Load.HTTP || res.Reason == run.TooLittle): // the load may be at fault
+	default:
+		o.Kept = c.safe(res)
+	}
+}
+
+// timeOf returns the time of the first event of a type, or atEnd.
+func timeOf(events []run.Event, t run.EventType) int64 {
+	if i := slices.IndexFunc(events, func(e run.Event) bool { return e.Type == t }); i >= 0 {
+		return events[i].T
+	}
+	return atEnd
+}
+
+// failedAt reports whether the store failed at a stage of the wait after the load.
+func failedAt(events []run.Event, stage run.Stage) bool {
+	return slices.ContainsFunc(events, func(e run.Event) bool {
+		d, err := run.Unpack[run.FailureData](e)
+		return storeFailed(e) && err == nil && d.Stage == stage
+	})
 }
 
 func kindOf(r run.Reason) string { return strings.ReplaceAll(string(r), "_", " ") }
@@ -196,35 +226,6 @@ func (c Case) safe(res run.Result) bool {
 	return served && !slices.Contains(unfinished, res.Reason)
 }
 
-// rejudged removes the reason from a result, such as a hang shorter than the time to recover. A result has only one
-// reason, so it checks the events for a crash or a testbed failure and reports that instead.
-func rejudged(res run.Result, events []run.Event) run.Result {
-	res.Verdict = run.Inconclusive
-	res.Reason = ""
-	for _, e := range events {
-		switch {
-		case e.Type == run.TestbedFailed:
-			res.Reason = run.TestbedBroken
-			res.Why = "the testbed failed: " + Headline(e.Text)
-			return res
-		case exitedUnexpectedly(e):
-			if d, err := run.Unpack[run.ExitData](e); err == nil && d.Crashed() {
-				res.Verdict = run.Fail
-			}
-			res.Reason = run.NodeEnded
-			res.Why = fmt.Sprintf("%s exited unexpectedly at %s: %s",
-				e.Node, quantity.At(e.T), Headline(e.Text))
-			return res
-		}
-	}
-	if res.HiddenReason == run.NotRecovered {
-		res.Verdict = run.Fail
-		res.Reason = run.NotRecovered
-		res.Why = res.Warnings[0]
-	}
-	return res
-}
-
 func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
 
 // Headline returns the first line of a message, without a last clause that introduces a quoted log.
@@ -234,19 +235,6 @@ func Headline(text string) string {
 		return text[:i]
 	}
 	return text
-}
-
-// maxForeignCPU is the share of the host's CPU time that others may have while a store has to come back.
-const maxForeignCPU = 0.75
-
-// takenByOthers returns that share for the quiet time from at on, or for the last one of the load.
-func takenByOthers(events []run.Event, at int64, quiet time.Duration) float64 {
-	others, _ := turns.ReadOthers(events) // their data were checked when they were read
-	if len(others) == 0 {
-		return 0
-	}
-	at = min(at, others[len(others)-1].End-int64(quiet))
-	return others.Share(at, at+int64(quiet))
 }
 
 func exitedUnexpectedly(e run.Event) bool {
@@ -289,18 +277,19 @@ func downForGood(events []run.Event, quiet time.Duration) int {
 	return -1
 }
 
-// heldDown returns the part of a stall until the testbed last started a node. A node that exits after a failed call
-// stays down until the plan's next restart, and a crash in a recovery makes the recovery begin again.
-func heldDown(events []run.Event, stall run.Progress) (held time.Duration) {
+// lastStart returns when a node last started in the plan that a stall belongs to, or else when the stall began. A
+// stall begins just before its crash, so its own start may lie in the plan before.
+func lastStart(events []run.Event, stall run.Progress) int64 {
+	at := stall.Start
 	for _, e := range events {
 		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > MinRecover {
-			break // the store was to recover before this trial
+			break
 		}
 		if e.Type == run.NodeStarted && e.T <= stall.End {
-			held = max(held, time.Duration(e.T-stall.Start))
+			at = max(at, e.T)
 		}
 	}
-	return held
+	return at
 }
 
 // firstViolation returns the time of the earliest violation of any check. A loss shows only in the final reads, but

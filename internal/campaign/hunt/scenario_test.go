@@ -79,14 +79,14 @@ func TestOutcomeUnderALoadTool(t *testing.T) {
 	}{
 		"no check":          {res: run.Result{Phases: served}, kept: true},
 		"a check passed":    {res: run.Result{Phases: served, Checks: check(run.Pass)}, kept: true},
-		"a check failed":    {res: run.Result{Phases: served, Checks: check(run.Fail)}, broken: Safety},
-		"no recovery":       {res: run.Result{Phases: served, Reason: run.NotRecovered}, broken: Liveness},
+		"a check failed":    {res: run.Result{Verdict: run.Fail, Phases: served, Checks: check(run.Fail)}, broken: Safety},
+		"a hang":            {res: run.Result{Verdict: run.Fail, Phases: served, Reason: run.Hang}, broken: Liveness},
 		"no request":        {res: run.Result{Checks: check(run.Pass)}},
 		"a check timed out": {res: run.Result{Phases: served, Checks: check(run.Inconclusive)}},
 		"a broken testbed":  {res: run.Result{Phases: served, Checks: check(run.Fail), Reason: run.TestbedBroken}},
 		"a broken tool":     {res: run.Result{Phases: served, Reason: run.ToolBroken}},
 		"a stuck tool": {res: run.Result{
-			Phases: served, Reason: run.ToolBroken, Progress: run.Progress{Verdict: "stalled", End: 60 * second},
+			Phases: served, Reason: run.TooLittle, Progress: run.Progress{Verdict: "stalled", End: 60 * second},
 		}},
 	} {
 		o := CaseOf(&plan.Plan{Load: plan.Load{Tool: &plan.Tool{}}}, 0).OutcomeOf(tt.res, nil)

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	"brownout/internal/run"
 	"brownout/scenarios"
@@ -48,36 +47,6 @@ func TestTriggersChangeOnlyTheMainFault(t *testing.T) {
 	}
 	if strings.Contains(fmt.Sprint(drawn), "rare") {
 		t.Error("a trigger waits for a rare operation")
-	}
-}
-
-func TestAnExitUnderDiskErrorIsNoCrash(t *testing.T) {
-	fired := func(at int64, kind string) run.Event {
-		return run.Event{T: at * second, Type: run.FaultFired, Kind: kind, Nodes: []string{"n2"}}
-	}
-	crashed, failing := sound, fired(1, "disk.error")
-	crashed.Verdict, crashed.Reason = run.Fail, run.NodeEnded
-	healed := run.Event{T: 2 * second, Type: run.FaultHealed, Kind: "disk.error"}
-	restarted := run.Event{T: 3*second + 1, Type: run.NodeStarted, Node: "n2"}
-	notBack := run.Event{Type: run.StoreFailed, Data: run.Pack(run.FailureData{})}
-	for _, tt := range []struct {
-		name   string
-		events []run.Event
-		want   Property
-	}{
-		{"fail-stop", []run.Event{failing, exit(2*second, false), fired(3, "power.loss")}, ""},
-		{"exit before the error", []run.Event{exit(second/2, false), failing}, Uptime},
-		{"exit after the restart", []run.Event{
-			failing, exit(2*second, false),
-			healed, fired(3, "power.loss"), restarted, exit(4*second, false),
-		}, Uptime},
-		{"exit during the power loss", []run.Event{failing, healed, fired(3, "power.loss"), exit(3*second, false)}, ""},
-		{"no recovery", []run.Event{failing, exit(2*second, false), fired(3, "power.loss"), notBack}, Liveness},
-	} {
-		if o := (Case{Load: clients, Expect: keyValue, Recover: 5 * time.Second}).OutcomeOf(crashed, tt.events); o.Broken != tt.want ||
-			o.Kept != (tt.want == "") {
-			t.Errorf("%s: %+v, want %q", tt.name, o, tt.want)
-		}
 	}
 }
 

@@ -40,6 +40,7 @@ var inconclusive = map[run.Reason]string{
 	run.SetupFailed:     "an `init` or `setup` step, or a non-replica, failed",
 	run.ToolBroken:      "the load tool never worked or did not resume",
 	run.ClientBroken:    "the client program exited or broke its protocol",
+	run.ReplyUnreadable: "a reply was malformed, or beyond a limit of the built-in client",
 	run.CheckNotRun:     "a check command did not start or timed out",
 	run.NoPercentiles:   "the load tool's summaries lack the metric",
 	run.NotUnderstood:   "an expectation is from another version",

@@ -85,6 +85,7 @@ var reasonTexts = map[run.Reason]string{
 	run.LoginRefused:    "a login or a certificate was refused",
 	run.SetupFailed:     "a step of the scenario failed",
 	run.ClientBroken:    "the client program crashed",
+	run.ReplyUnreadable: "brownout cannot represent a reply",
 	run.MemoryExceeded:  "a node exceeded its memory limit",
 	run.ToolBroken:      "the load tool did not work, or did not resume",
 	run.RequestFailing:  "a request of the load did not succeed",

@@ -49,8 +49,9 @@ var advice = map[run.Reason]string{
 		"/; if the store or the tool needs longer to recover, lengthen timeline.recovery",
 	run.RequestFailing: "brownout try sends each request once: check its path and status, workload.endpoints and " +
 		"workload.port; if the application needs longer to recover, lengthen timeline.recovery",
-	run.ClientBroken: "correct the client program (target.client); its standard error is in " + run.LoadLogFile,
-	run.CheckNotRun:  "correct the check's command, or raise its timeout",
+	run.ClientBroken:    "correct the client program (target.client); its standard error is in " + run.LoadLogFile,
+	run.ReplyUnreadable: "check that the port speaks the client's protocol; if it does, report this limit of brownout",
+	run.CheckNotRun:     "correct the check's command, or raise its timeout",
 	run.NoPercentiles: "expect mean or throughput over a longer period, or measure each request: " +
 		"print one line for each, or set workload.output: ignore to measure on the clients' link",
 	run.NotUnderstood: "check it with the version of brownout that recorded it",

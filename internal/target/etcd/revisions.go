@@ -2,20 +2,15 @@ package etcd
 
 import (
 	"context"
-	"math"
 
 	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
 	"go.etcd.io/etcd/api/v3/mvccpb"
 	"go.etcd.io/etcd/api/v3/v3rpc/rpctypes"
-	"google.golang.org/grpc"
 	"google.golang.org/grpc/status"
 
 	"brownout/internal/history"
 	"brownout/internal/workload/catalog"
 )
-
-// anySize lifts gRPC's limit of 4 MiB from a response with many values.
-var anySize = grpc.MaxCallRecvMsgSize(math.MaxInt32)
 
 func entry(kv *mvccpb.KeyValue) catalog.Entry {
 	return catalog.Entry{Key: string(kv.GetKey()), Value: string(kv.GetValue()), Revision: kv.GetModRevision()}
@@ -27,7 +22,7 @@ func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Requ
 	q := catalog.QueryOf(req)
 	r, err := kv.Range(ctx, &pb.RangeRequest{
 		Key: []byte(req.Key), RangeEnd: []byte(q.End), Limit: int64(q.Limit), Serializable: c.stale,
-	}, anySize)
+	})
 	for _, kv := range r.GetKvs() {
 		a.Keys = append(a.Keys, entry(kv))
 	}

@@ -42,7 +42,7 @@ func (c *caller) openWatch(ctx context.Context, addr string, req history.Request
 }
 
 func (w *watchStream) create(ctx context.Context, conn *conn, req history.Request) (r *pb.WatchResponse, err error) {
-	if w.stream, err = pb.NewWatchClient(conn.ClientConn).Watch(ctx, anySize); err != nil {
+	if w.stream, err = pb.NewWatchClient(conn.ClientConn).Watch(ctx); err != nil {
 		return nil, err
 	}
 	end := []byte(req.Key)

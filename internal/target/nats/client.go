@@ -215,13 +215,13 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 	switch err := json.Unmarshal(m.data, &answer); {
 	case err != nil:
 		c.Drop(at.addr)
-		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("get: %w", err)}
+		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
 	case answer.Error != nil && answer.Error.ErrCode == noMessage:
 		return e, nil
 	case answer.Error != nil:
 		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // a read has no effect
 	case answer.Message == nil:
-		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("get: no message in %.100q", m.data)}
+		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data)}
 	}
 	e.revision = answer.Message.Seq
 	if (message{header: string(answer.Message.Hdrs)}).field(operation) == "" {
@@ -251,14 +251,15 @@ func (c *caller) publish(at place, key, header, value string) (seq uint64, a cli
 		Seq   uint64    `json:"seq"`
 	}
 	if err := json.Unmarshal(m.data, &ack); err != nil {
-		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: %w", err)}, false
+		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to put: %w", history.ErrUnreadable, err)}, false
 	}
 	if ack.Error != nil {
 		result, changed := outcome(ack.Error.ErrCode)
 		return 0, client.Attempt{Result: result, Err: ack.Error}, changed
 	}
 	if ack.Seq == 0 {
-		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("put: no acknowledgement in %.100q", m.data)}, false
+		err := fmt.Errorf("%w to put: %.100q", history.ErrUnreadable, m.data)
+		return 0, client.Attempt{Result: client.Maybe, Err: err}, false
 	}
 	return ack.Seq, client.Attempt{Reply: written(ack.Seq)}, false
 }

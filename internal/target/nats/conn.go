@@ -4,7 +4,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -12,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"brownout/internal/history"
 	"brownout/internal/sys/access"
 	"brownout/internal/target/client"
 )
@@ -44,7 +44,7 @@ const noResponders = 503
 // maxMessage bounds what is read.
 const maxMessage = 64 << 20
 
-var errProtocol = errors.New("not the NATS protocol")
+var errProtocol = fmt.Errorf("%w: not the NATS protocol", history.ErrUnreadable)
 
 func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
 	c := &conn{inbox: "_INBOX." + inbox + ".", access: a, login: a.Login()}

@@ -73,7 +73,7 @@ func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
 		Error *apiError `json:"error"`
 	}
 	if err := errors.Join(json.Unmarshal(m.data, &answer), json.Unmarshal(m.data, result)); err != nil {
-		return err
+		return fmt.Errorf("%w: %w", history.ErrUnreadable, err)
 	}
 	if answer.Error != nil {
 		return answer.Error

@@ -16,7 +16,6 @@ import (
 
 	"brownout/internal/escape/secret"
 	"brownout/internal/history"
-	"brownout/internal/run"
 	"brownout/internal/target/client"
 	"brownout/internal/workload"
 	"brownout/internal/workload/catalog"
@@ -127,7 +126,7 @@ func (l *execClient) start() error {
 		return err
 	}
 	if err := l.launch(cmd); err != nil {
-		return fmt.Errorf("start the client program: %w", err)
+		return fmt.Errorf("%s: %w", history.ClientUnstarted, err)
 	}
 	ordinary(cmd.Process.Pid)
 	answers := make(chan []byte, 16)
@@ -249,7 +248,9 @@ func (l *execClient) end(within time.Duration) string {
 	return text
 }
 
-func (l *execClient) exited() error { return fmt.Errorf("%s: %s", run.ClientExited, l.end(exitGrace)) }
+func (l *execClient) exited() error {
+	return fmt.Errorf("%s: %s", history.ClientExited, l.end(exitGrace))
+}
 
 // Supports implements [client.Extender]: the program receives every operation.
 func (*execClient) Supports(history.Kind) bool { return true }
@@ -271,11 +272,11 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 		l.end(0)
 		return client.Attempt{
 			Result: client.Never,
-			Err:    fmt.Errorf("the client program did not reply for %v and is restarted", hungAfter), Broken: true,
+			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientSilent, hungAfter), Broken: true,
 		}
 	}
 	if l.pending == 0 && len(l.out) > 0 { // taken for the next reply, it would make the store look wrong
-		err := fmt.Errorf("%s %q without a request", run.ClientGarbled, secret.Cut(string(<-l.out), 100))
+		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.out), 100))
 		l.end(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
@@ -325,7 +326,7 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
 		return client.Attempt{}, fmt.Errorf("%s %q, which is not a JSON object of the protocol",
-			run.ClientGarbled, secret.Cut(string(line), 100))
+			history.ClientGarbled, secret.Cut(string(line), 100))
 	}
 	why := errors.New(a.Error)
 	if a.Error == "" {
@@ -359,7 +360,7 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Result: client.Never, Reply: rep, Err: why}, nil
 	}
-	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", run.ClientGarbled, a.Outcome)
+	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", history.ClientGarbled, a.Outcome)
 }
 
 // lastLines passes a program's standard error on and remembers its end.

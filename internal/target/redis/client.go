@@ -218,6 +218,15 @@ func decode(req history.Request, r resp.Reply) (history.Reply, error) {
 	if req.Kind.KeyValue() || r.Kind == '-' {
 		return resp.Decode(req, r)
 	}
+	rep, err := decodePayload(req, r)
+	if err != nil {
+		return rep, fmt.Errorf("%w: %w", history.ErrUnreadable, err)
+	}
+	return rep, nil
+}
+
+// decodePayload returns the reply to an operation of a queue, a lease or a stream.
+func decodePayload(req history.Request, r resp.Reply) (history.Reply, error) {
 	if req.Kind.In(catalog.Queue) {
 		return queueReply(req, r)
 	}

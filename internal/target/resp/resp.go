@@ -41,7 +41,7 @@ func AppendCommand(b []byte, args ...string) []byte {
 }
 
 // ErrProtocol means that the peer does not speak RESP.
-var ErrProtocol = errors.New("not the Redis protocol")
+var ErrProtocol = fmt.Errorf("%w: not the Redis protocol", history.ErrUnreadable)
 
 // Read reads one reply. After an error the stream is unusable.
 func Read(in *bufio.Reader) (Reply, error) { return read(in, 0) }
@@ -197,7 +197,7 @@ func Decode(req history.Request, r Reply) (history.Reply, error) {
 		rep.Swapped = r.List[0].N == 1
 		r = r.List[1]
 	default:
-		return rep, fmt.Errorf("unexpected reply of type %q to %s", r.Kind, req.Kind)
+		return rep, fmt.Errorf("%w: type %q for %s", history.ErrUnreadable, r.Kind, req.Kind)
 	}
 	if r.Kind == '$' && !r.Null {
 		rep.Found = new(r.Text)

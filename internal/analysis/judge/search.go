@@ -1,0 +1,118 @@
+package judge
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"brownout/internal/plan"
+	"brownout/internal/quantity"
+	"brownout/internal/run"
+)
+
+// This file applies [plan.Search], the limits that a hunt or a crashtest declares for its runs.
+
+const (
+	// diskError is the fault that fails a system call.
+	diskError = "disk.error"
+	// maxSearchForeignCPU is the share of the host's CPU time that other programs may use while a store has to recover.
+	maxSearchForeignCPU = 0.75
+)
+
+// expectFailStops marks each exit under disk.error as expected. A store that exits after a failed call is correct, if
+// it starts again and has kept what it acknowledged.
+func expectFailStops(events []run.Event) {
+	for i, e := range events {
+		if e.Type != run.NodeExited || !unexpected(e) || !underDiskError(events, e) {
+			continue
+		}
+		d, _ := run.Unpack[run.ExitData](e) // unexpected has checked it
+		d.Expected = true
+		events[i].Data = run.Pack(d)
+	}
+}
+
+// underDiskError reports whether a process exited that a disk.error may have reached.
+func underDiskError(events []run.Event, exit run.Event) bool {
+	reaches := map[string]bool{} // by fault
+	for _, e := range events {
+		if e.Kind == diskError && (e.Node == exit.Node || slices.Contains(e.Nodes, exit.Node)) {
+			reaches[e.Fault] = true
+		}
+	}
+	var failing, healed, started int64
+	for _, e := range events {
+		switch {
+		case e.T > exit.T:
+		case e.Type == run.NodeStarted && e.Node == exit.Node:
+			started = max(started, e.T)
+		case e.Kind != diskError || !reaches[e.Fault]:
+		// A failed call can end a process before its fault is recorded, but not before its trigger.
+		case e.Type == run.TriggerFired, e.Type == run.FaultFired:
+			failing = max(failing, e.T)
+		case e.Type == run.FaultHealed, e.Type == run.FaultFailed:
+			healed = max(healed, e.T)
+		}
+	}
+	return failing > 0 && (healed < failing || started <= healed)
+}
+
+// applySearchLimits corrects the progress of a search's run. A hang that is shorter than the search's recovery timeout
+// is only a stall. A stall that would fail the run is unknown if other programs had the CPUs: these runs share the
+// host, and record no telemetry that would show whether the nodes waited.
+func (rec *record) applySearchLimits(p *run.Progress) {
+	limits := rec.plan.Search
+	if limits == nil {
+		return
+	}
+	if p.Verdict == hang && time.Duration(p.End-p.Start) < limits.Recover {
+		p.Verdict = stalled
+		p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End})
+	}
+	if p.Verdict != hang && !rec.stalledTooLong(*p) {
+		return
+	}
+	from := p.Start + rec.heldDown(*p)
+	if n, _ := rec.crowded([]span{{from, from + int64(limits.Recover)}}); n.Share > maxSearchForeignCPU {
+		p.Verdict = unknown
+		p.Why += "; but " + n.why
+	}
+}
+
+// stalledTooLong reports whether a stall exceeds the limit of a search. Unlike a hang, it includes the time in which a
+// node was not ready. An HTTP request may never succeed because it is wrong, so only the probe after the load judges it.
+func (rec *record) stalledTooLong(p run.Progress) bool {
+	limits := rec.plan.Search
+	if limits == nil || p.Verdict != stalled || rec.plan.Load.Kind == plan.HTTPKind {
+		return false
+	}
+	return time.Duration(p.End-p.Start-rec.heldDown(p)) > limits.MaxStall
+}
+
+// heldDown returns the part of a stall until the testbed last started a node. A node that exits after a failed call
+// stays down until the plan's next restart, and a crash in a recovery makes the recovery begin again.
+func (rec *record) heldDown(stall run.Progress) (held int64) {
+	for _, e := range rec.events {
+		if e.Type == run.TrialStarted && time.Duration(e.T-stall.Start) > hangAfter {
+			break // the store had to recover before this trial
+		}
+		if e.Type == run.NodeStarted && e.T <= stall.End {
+			held = max(held, e.T-stall.Start)
+		}
+	}
+	return held
+}
+
+// longStall returns the verdict on a stall that exceeds the limit of a search. A load tool may be stuck itself.
+func (j *judgement) longStall() (run.Verdict, finding) {
+	p := j.res.Progress
+	if !j.rec.stalledTooLong(p) {
+		return run.Pass, finding{}
+	}
+	why := fmt.Sprintf("%s, longer than any plan and its recovery timeout of %s", p.Why,
+		quantity.Duration(j.rec.plan.Search.Recover))
+	if !j.rec.plan.Load.Source().Adjustable {
+		return run.Inconclusive, finding{run.TooLittle, why}
+	}
+	return run.Fail, finding{run.NotRecovered, why}
+}
