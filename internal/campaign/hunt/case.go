@@ -119,6 +119,14 @@ func (s Session) Until(at int64) []Plan {
 	return s.Plans[:n]
 }
 
+// endOfPlanAt returns the last moment before the plan that follows a time of the run, in ns.
+func (s Session) endOfPlanAt(at int64) int64 {
+	if next := len(s.Until(at)); next < len(s.starts) {
+		return int64(s.starts[next]) - 1
+	}
+	return atEnd
+}
+
 // begun returns the session with the plans that its run has started, at their real times.
 func (s Session) begun(events []run.Event) Session {
 	out := Session{Case: s.Case}

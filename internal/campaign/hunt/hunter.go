@@ -155,7 +155,11 @@ func (h *Hunter) take(s Session, r Round, o Played) error {
 			return err
 		}
 	}
-	s = s.AsPlayed(o.Events, o.At)
+	until := o.At
+	if o.Unrecovered() || o.Excused { // an outage begins with one fault, but a later one may be why it does not end
+		until = s.endOfPlanAt(o.At)
+	}
+	s = s.AsPlayed(o.Events, until)
 	survivable := len(s.Plans) == 0 || s.Plans[len(s.Plans)-1].Survivable
 	f := Failure{Finding: o.Finding(r.Dir, h.Took(), h.tally.Plans), Cases: s.Suspects(), Seed: r.Seed}
 	switch {

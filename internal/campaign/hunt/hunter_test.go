@@ -237,3 +237,16 @@ func TestRareFailuresDoNotHideOneThatReproduces(t *testing.T) {
 		}
 	})
 }
+
+func TestAStoreThatStaysDownIsRepeatedWithItsWholePlan(t *testing.T) {
+	h := &Hunter{Lab: Lab{Log: func(time.Duration, string) {}}, tally: NewTally()}
+	kill := Fault{Kind: "process.kill"}
+	terminate := Fault{At: time.Second, Kind: "process.stop"}
+	s := NewSession(Case{}, []Plan{{Faults: []Fault{kill, terminate}}, {Faults: []Fault{kill}}})
+	if err := h.take(s, Round{}, Played{Outcome: Outcome{Excused: true, At: int64(before) + 1}}); err != nil {
+		t.Fatal(err)
+	}
+	if got := h.Report.Pending[0].Cases[0].Faults; len(got) != 2 {
+		t.Errorf("the reproduction has %v, want both faults of the first plan", got)
+	}
+}
