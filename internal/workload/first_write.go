@@ -70,7 +70,12 @@ func (p *pool) firstWrite(ctx context.Context, within time.Duration) (out FirstW
 // writeThroughProxy writes and reads back through a proxy. If the replicas return the same, the audit reads go to them.
 func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, read history.Request) bool {
 	readers := p.newReaderPool(func() Cluster { return p.spec.atReplicas().leader() })
-	connected := readers.fill(ctx) == nil // the replicas may not speak the clients' protocol
+	var replica *reader
+	if readers.fill(ctx) == nil { // the replicas may not speak the clients' protocol
+		replica = <-readers.idle
+		readers.idle <- replica                 // the load has not started, so nothing else takes it
+		_ = warm(ctx, []Client{replica.Client}) // its read reports a failure
+	}
 	defer func() {
 		if !p.bypassProxy {
 			readers.close()
@@ -81,13 +86,11 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		return false
 	}
 	var direct history.Reply
-	if connected {
+	if replica != nil {
 		// At once: behind a proxy that acknowledges before it writes, the replicas would look as if they lost writes.
 		once, cancel := context.WithTimeout(ctx, w.timeout)
 		defer cancel()
-		r := <-readers.idle
-		direct = r.Do(once, read)
-		readers.idle <- r
+		direct = replica.Do(once, read)
 	}
 	after, ok := w.repeat(ctx, read)
 	if p.bypassProxy = sameReply(direct, after) && !sameReply(before, after); p.bypassProxy {

@@ -23,7 +23,7 @@ type reader struct {
 	number int
 }
 
-// A readerPool holds brownout's own clients for audit reads, so that these occupy no client of the load. It connects
+// A readerPool holds brownout's own clients for audit reads, so that these occupy no client of the load. It creates
 // them when they are first needed, one at a time.
 type readerPool struct {
 	dial func(context.Context) (Client, error)
@@ -31,7 +31,7 @@ type readerPool struct {
 
 	mu      sync.Mutex
 	size    int
-	dialing bool // stays set after a failure, since the store may accept no further connection
+	dialing bool // stays set after a failure, which would only repeat
 }
 
 // newReaderPool returns an empty pool whose clients connect to a cluster.
@@ -44,6 +44,9 @@ func (p *pool) newReaderPool(to func() Cluster) *readerPool {
 		c, err := p.dialer.Dial(ctx, to())
 		if err != nil {
 			return nil, fmt.Errorf("create a client for audit reads: %w", err)
+		}
+		if !p.dialsPrograms() { // it connects with its first read, so that a slow link does not delay the next reader
+			return c, nil
 		}
 		if err := warm(ctx, []Client{c}); err != nil {
 			_ = c.Close() // nothing was written through it

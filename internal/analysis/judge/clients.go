@@ -104,13 +104,19 @@ func (rec *record) waitedWhy(all []run.Waited, phases []run.Phase) string {
 	for _, w := range all {
 		p, _ := phase(phases, w.Phase)
 		spans = append(spans, span{p.Start, p.End})
+		awaited := fmt.Sprintf("one of the %d clients", rec.plan.Load.PoolSize())
+		if rec.poolHadRoom(spans[len(spans)-1:]) {
+			awaited = ownWaits + ","
+		}
 		text := fmt.Sprintf("in %s, %.0f/s were scheduled and %.0f/s were sent: "+
-			"requests waited for one of the %d clients for %.0f %% of the phase",
-			w.Phase, w.DuePerS, w.SentPerS, rec.plan.Load.PoolSize(), w.Share*100)
+			"requests waited for %s for %.0f %% of the phase", w.Phase, w.DuePerS, w.SentPerS, awaited, w.Share*100)
 		if w.NeverSent > 0 {
 			text += fmt.Sprintf(" (%d operations were never sent)", w.NeverSent)
 		}
 		where = append(where, text)
+	}
+	if rec.poolHadRoom(spans) {
+		return strings.Join(where, "; ") + ". Latency includes that wait, and service times do not"
 	}
 	advice := rec.moreLoadAdvice(spans)
 	return strings.Join(where, "; ") + ". Latency counts from the scheduled time and stays valid; " +
@@ -186,21 +192,43 @@ func (j *judgement) fewClients(p expectation, v run.Verdict) string {
 	return ""
 }
 
-// queuedBehindOthers returns a reason if a shard missed a latency limit only by the time that its requests waited for
-// clients, which the requests of other shards may have held.
-func (j *judgement) queuedBehindOthers(p expectation, v run.Verdict) string {
-	if p.err != nil || v != run.Fail || p.Metric.Shard == "" || !p.Metric.IsLatency() || p.Metric.Service {
+// missedByOwnQueue returns a reason if a latency limit was missed only by time in brownout's queue that the store did
+// not cause: the clients were held by other shards, or the pool had room.
+func (j *judgement) missedByOwnQueue(p expectation, v run.Verdict) string {
+	if p.err != nil || v != run.Fail || !p.Metric.IsLatency() || p.Metric.Service {
 		return ""
 	}
 	own, _ := expect.Periods(p.Sentence, j.numbersOf())
 	periods := united(own)
 	waiting := j.rec.index().waiting()
-	waited := slices.ContainsFunc(periods, func(s span) bool { return within(waiting, s.start, s.end) > 0 })
-	shared := j.rec.plan.Load.MaxClients == 0 // in a pool that grows, each shard has its own share
-	p.Metric.Service = true
-	if !waited || !shared || j.as(p, func(*record) {}) != run.Pass {
+	if !slices.ContainsFunc(periods, func(s span) bool { return within(waiting, s.start, s.end) > 0 }) {
 		return ""
 	}
-	return fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
-		"all shards share; %s", j.rec.plan.Load.Clients, j.rec.moreLoadAdvice(periods))
+	var why string
+	switch load := j.rec.plan.Load; {
+	case p.Metric.Shard != "" && load.MaxClients == 0: // in a pool that grows, each shard has its own share
+		why = fmt.Sprintf("the shard's service times meet the limit, and its requests waited for the %d clients that "+
+			"all shards share; %s", load.Clients, j.rec.moreLoadAdvice(periods))
+	case load.Retries == 0 && j.rec.poolHadRoom(periods): // service times leave out the earlier attempts
+		why = "the service times meet the limit, and requests waited for " + ownWaits + "; expect the service time"
+	default:
+		return ""
+	}
+	p.Metric.Service = true
+	if j.as(p, func(*record) {}) != run.Pass {
+		return ""
+	}
+	return why
+}
+
+// ownWaits names what a request can wait for while the pool has room.
+const ownWaits = "brownout's audit read of their key, or for a new client"
+
+// poolHadRoom reports whether the pool was never full in some periods. It is false for several shards, each of which
+// may have used up its share.
+func (rec *record) poolHadRoom(periods []span) bool {
+	if rec.bed.load == nil || rec.bed.load.Pool == nil || rec.plan.Target.Shards() > 1 {
+		return false
+	}
+	return !slices.ContainsFunc(periods, func(s span) bool { return rec.bed.load.Pool.FullShare(s.start, s.end) > 0 })
 }

@@ -436,7 +436,7 @@ func (j *judgement) disturbed(p expectation, e *run.Expectation) bool {
 		doubtful(e, finding{run.TestbedLate, "testbed starved: " + n.why})
 		return true
 	}
-	queued := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict), j.queuedBehindOthers(p, e.Verdict))
+	queued := cmp.Or(j.fewClients(p, e.Verdict), j.notSent(p, e.Verdict), j.missedByOwnQueue(p, e.Verdict))
 	if queued != "" {
 		doubtful(e, finding{run.LoadNotSent, queued})
 		return true

@@ -68,6 +68,24 @@ func TestAHealthyShardIsNotChargedWithTheQueueOfADeadOne(t *testing.T) {
 	}
 }
 
+func TestAStoreIsNotChargedWithAWaitWhileThePoolHadRoom(t *testing.T) {
+	for fullFor, want := range map[int64]run.Verdict{0: run.Inconclusive, s: run.Fail} {
+		st := healthy()
+		st.watched()
+		st.plan.Load.Clients = 8
+		st.event(run.LoadEnded).Data["pool"] = run.Pack(run.PoolData{Step: 12 * s, FullFor: []int64{fullFor}})
+		for i := range st.ops {
+			if o := &st.ops[i]; o.Due >= 5500*ms && o.Due < 8*s && o.Phase == "" {
+				o.Due -= 100 * ms
+			}
+		}
+		st.expect("p50 during f1 < 50ms")
+		if e := judged(t, st.files(t)).Expectations[0]; e.Verdict != want {
+			t.Errorf("pool full for %d ns: %s (%s), want %s", fullFor, e.Verdict, e.Why, want)
+		}
+	}
+}
+
 func TestAReplicaThatWasNotAskedAfterItsFaultIsNamed(t *testing.T) {
 	for returned, want := range map[bool]bool{true: false, false: true} {
 		st := healthy()

@@ -95,7 +95,7 @@ func (s *screen) latencyRemarks() {
 		s.line("  ", "source: "+origin, rows)
 	}
 	if s.r.Load.Verdict == "waited" {
-		s.line("  ", "latency includes waits for a free client (workload.load.clients)", rows)
+		s.line("  ", "latency includes waits in brownout, for a client (workload.load.clients) or an audit read", rows)
 	}
 }
 
