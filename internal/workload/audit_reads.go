@@ -8,8 +8,8 @@ import (
 	"brownout/internal/history"
 )
 
-// send has the client do an attempt that has begun. A write first waits for the audit of its key, within the same
-// timeout.
+// send has the client do an attempt that has begun. A write first waits for the audit of its key. A read that
+// succeeds does not use up the write's timeout, but the attempt takes at most two timeouts.
 func (c *caller) send(a *attempt) {
 	if a.req.Kind.IsRead() {
 		c.end(a, c.ask(c.clients[a.slot], a.call, a.req))
@@ -28,6 +28,7 @@ func (c *caller) send(a *attempt) {
 				return
 			}
 			reading += c.clock.Now() - began
+			until = a.call + c.spec.Load.Timeout + min(reading, c.spec.Load.Timeout)
 		}
 		a.onWire = false
 		ctx := &deadline{at: c.clock.Time(until), audit: c.audit, write: a}
@@ -37,9 +38,6 @@ func (c *caller) send(a *attempt) {
 			c.end(a, rep)
 			break
 		}
-	}
-	if reading == 0 || a.rep.Outcome != history.OK {
-		return
 	}
 	// The read is no part of the write's service time. What it took beyond the time of the write is an outage, which
 	// the write would have waited for. The call stays before the moment at which the write was sent.
@@ -130,6 +128,7 @@ type readAhead struct {
 	planned []item       // taken from the driver, and not yet due
 	looked  int          // how many of them were considered in the epoch
 	epoch   uint32
+	reading map[string]bool // the keys of planned whose read was started in the epoch
 }
 
 func (r *readAhead) next() item {
@@ -139,6 +138,7 @@ func (r *readAhead) next() item {
 	it := r.planned[0]
 	r.planned = r.planned[1:]
 	r.looked = max(r.looked-1, 0)
+	delete(r.reading, it.row.Key)
 	return it
 }
 
@@ -152,6 +152,7 @@ func (r *readAhead) read(ctx context.Context, n int) {
 	if epoch != r.epoch {
 		r.epoch = epoch
 		r.looked = 0
+		r.reading = map[string]bool{}
 	}
 	ahead := min(max(leastAhead, int(l.spec.Rate*l.spec.Load.Timeout.Seconds())), mostAhead)
 	for ; n > 0 && r.looked < ahead; r.looked++ {
@@ -159,13 +160,14 @@ func (r *readAhead) read(ctx context.Context, n int) {
 			r.planned = append(r.planned, r.driver.next())
 		}
 		row := r.planned[r.looked].row
-		if !l.audit.needs(history.Kind(row.Kind), row.Key) || l.audit.versions.behind(row.Key) {
+		if r.reading[row.Key] || !l.audit.needs(history.Kind(row.Kind), row.Key) || l.audit.versions.behind(row.Key) {
 			continue
 		}
 		reader, ok := l.readers.tryAcquire(ctx, r.goRead)
 		if !ok {
 			return
 		}
+		r.reading[row.Key] = true
 		l.readingAhead.Add(1)
 		r.goRead(func() {
 			defer l.readingAhead.Add(-1)

@@ -23,6 +23,7 @@ type crasher struct {
 	undo         func() // of the last write
 	down         bool
 	leader       string
+	slowBy       time.Duration // added to each request
 }
 
 const crasherTakes = time.Millisecond
@@ -32,7 +33,10 @@ func (s *crasher) Close() error                                  { return nil }
 
 func (s *crasher) Do(ctx context.Context, req history.Request) history.Reply {
 	for ctx.Err() == nil {
-		time.Sleep(crasherTakes)
+		time.Sleep(crasherTakes + s.slowBy)
+		if ctx.Err() != nil {
+			break
+		}
 		if rep, ok := s.try(ctx, req); ok {
 			return rep
 		}
@@ -205,4 +209,19 @@ func TestAuditReadsOccupyNoClientOfTheLoad(t *testing.T) {
 	if reads < l.Keys || with-without > 20*crasherTakes {
 		t.Errorf("with %d audit reads the writes waited %v, and %v without", reads, with, without)
 	}
+}
+
+func TestAnAuditReadDoesNotUseUpTheTimeoutOfItsWrite(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := writesOnly
+		l.Closed = true
+		for _, op := range audited(t, l, AuditSpec{EveryWrite: true}, func(s *crasher, a *audit) {
+			s.slowBy = l.Timeout * 2 / 3
+			a.notice(Notice{Loss: true})
+		}) {
+			if op.Outcome != history.OK {
+				t.Errorf("%s %s: %s", op.Kind, op.Key, op.Error)
+			}
+		}
+	})
 }

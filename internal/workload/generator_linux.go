@@ -350,7 +350,7 @@ func (g *Generator) Run(ctx context.Context, s Spec) (Report, error) {
 }
 
 // late is after how long a load has surely ended, also if it is only about to begin.
-func (s Spec) late() time.Duration { return s.End + 2*s.Load.Timeout + 30*time.Second }
+func (s Spec) late() time.Duration { return s.End + 3*s.Load.Timeout + 30*time.Second }
 
 // EndAt changes the end time of the running load.
 func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {

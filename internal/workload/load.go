@@ -172,7 +172,7 @@ type load struct {
 }
 
 // run offers the load until spec.End, ctx's end or a failing recorder. It
-// returns when no operation is in flight any more, at most twice the
+// returns when no operation is in flight any more, at most three times the
 // operations' timeout later.
 func (p *pool) run(ctx context.Context, sleep func(context.Context, time.Time) error, news func(News)) (Report, error) {
 	l := &load{
