@@ -1,8 +1,10 @@
 package main
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
+	"io"
 	"log"
 	"os"
 	"path/filepath"
@@ -31,9 +33,13 @@ func (s *store) open(dir string) error {
 		return err
 	}
 	s.journal = file
+	content, err := io.ReadAll(file) // first, so that a failed read does not look like an incomplete batch
+	if err != nil {
+		return err
+	}
 	var records []record
 	var end int64
-	for decoder := json.NewDecoder(file); ; end = decoder.InputOffset() {
+	for decoder := json.NewDecoder(bytes.NewReader(content)); ; end = decoder.InputOffset() {
 		var batch []record
 		if decoder.Decode(&batch) != nil {
 			break
