@@ -73,8 +73,10 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 	var replica *reader
 	if readers.fill(ctx) == nil { // the replicas may not speak the clients' protocol
 		replica = <-readers.idle
-		readers.idle <- replica                 // the load has not started, so nothing else takes it
-		_ = warm(ctx, []Client{replica.Client}) // its read reports a failure
+		readers.idle <- replica // the load has not started, so nothing else takes it
+		if !p.dialsPrograms() { // a program has been started already
+			_ = warm(ctx, []Client{replica.Client}) // its read reports a failure
+		}
 	}
 	defer func() {
 		if !p.bypassProxy {
