@@ -91,6 +91,10 @@ func (l *load) closedLoop(ctx context.Context, slot int) {
 	}
 }
 
+// One cas in mismatchInterval expects a value that its key does not have. Without contention all others match, and a
+// store that never compares would pass.
+const mismatchInterval = 16
+
 // prepare makes the request of a planned operation.
 func (c *caller) prepare(a *attempt, it item) {
 	kind := history.Kind(it.row.Kind)
@@ -104,6 +108,9 @@ func (c *caller) prepare(a *attempt, it item) {
 		a.req.Expect, there = c.seen.get(it.row.Key)
 		if !there {
 			a.req.Expect = c.spec.padding().Pad(c.initial(it.row.Key))
+		}
+		if it.row.Op%mismatchInterval == 0 {
+			a.req.Expect = c.spec.padding().Pad(neverWritten)
 		}
 	}
 }

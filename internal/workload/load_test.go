@@ -696,3 +696,17 @@ func TestALoadCanGoOnForLonger(t *testing.T) {
 		})
 	}
 }
+
+func TestSomeCompareAndSwapsMismatchWithoutContention(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l := plan.Load{
+			Keys: 1, Dist: "uniform", ValueSize: 16, Rate: 200, Clients: 1, Timeout: time.Second,
+			Mix: []plan.Share{{Kind: "put", P: 0.5}, {Kind: "cas", P: 0.5}},
+		}
+		_, ops := offer(t, &store{}, l, time.Second)
+		mismatch := func(op history.Op) bool { return op.Kind == history.CAS && op.Result != nil && !op.Swapped }
+		if !slices.ContainsFunc(ops, mismatch) {
+			t.Error("every cas of an existing key swapped")
+		}
+	})
+}

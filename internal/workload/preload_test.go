@@ -58,7 +58,7 @@ func TestPreloadedKeysAreChecked(t *testing.T) {
 			checks := checker.NewKeyValue()
 			defer checks.Close()
 			for op, err := range history.ReadSpool(bytes.NewReader(spool.Bytes()), int64(spool.Len())) {
-				if err != nil || op.Kind == history.CAS && !op.Swapped {
+				if err != nil || (op.Kind == history.CAS && !op.Swapped && op.ID%mismatchInterval != 0) {
 					t.Fatalf("%s: %+v, %v", tt.name, op, err)
 				}
 				checks.Add(&op)
