@@ -107,6 +107,8 @@ type Conflict struct {
 	At    int64   // earliest time at which it was detectable, in ns since the run's start
 	More  int     // further conflicts on the same key
 
+	Overtaken *Overtaken // set if an operation missed an acknowledged write
+
 	Arrows []string     // the ordering constraints that form the cycle
 	Core   []history.Op // Ops and the writes that they read, in call order
 
@@ -115,6 +117,10 @@ type Conflict struct {
 	Anomaly string       // formal name of an isolation anomaly, such as G2-item
 	Cycle   []Dependency // one for each of Steps, if they form a cycle of transactions
 }
+
+// Overtaken has the ids of an operation that saw an old state, and of the write that had been acknowledged before its
+// call.
+type Overtaken struct{ Op, Write int64 }
 
 // An InvalidError reports a malformed history, which gets no verdict.
 type InvalidError struct {

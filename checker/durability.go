@@ -39,9 +39,10 @@ type DurabilityResult struct {
 
 // A LostWrite is an acknowledged write that a later read proves lost, or one of unknown outcome that was read before.
 type LostWrite struct {
-	Op   int64
-	Key  string
-	Text string
+	Op    int64
+	Key   string
+	Text  string
+	Brief string // Text with short names for the operations
 }
 
 // Durability returns the acknowledged writes that the reads of the phases "audit" and "final" prove lost. It has no
@@ -299,15 +300,14 @@ func tellLost(x, r *op, p parse) LostWrite {
 	if !x.completed() {
 		known = "returned by a read"
 	}
-	return LostWrite{x.ID, x.Key, fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, what(x), known,
-		formatter{}.who(r), show(r.Result), why)}
-}
-
-func what(o *op) string {
-	if o.Value == nil {
-		return formatter{}.who(o)
+	describe := func(t formatter) string {
+		write := t.who(x)
+		if x.Value != nil {
+			write = show(x.Value) + " of " + write
+		}
+		return fmt.Sprintf("%s: %s was %s, but %s found %s, %s", x.Key, write, known, t.who(r), show(r.Result), why)
 	}
-	return show(o.Value) + " of " + formatter{}.who(o)
+	return LostWrite{Op: x.ID, Key: x.Key, Text: describe(formatter{}), Brief: describe(formatter{brief: true})}
 }
 
 // A keyList counts keys, and names the first few in the order of their names.

@@ -25,12 +25,13 @@ func (k *KeyValue) durable(d DurabilityResult) Finding {
 	case Unknown:
 		f.Why = "durability undecided: " + d.Why
 	default:
-		f.Why = fmt.Sprintf("%d acknowledged writes kept", d.Kept)
 		if crashed && k.Unaudited {
-			f.Why += " (keys were read only at the end, so a loss that was overwritten is not visible)"
+			f.Caveat = "a loss that was overwritten is not visible"
+			f.Note = "keys were read only at the end, so " + f.Caveat
 		} else if crashed {
-			f.Why += fmt.Sprintf(" (%d across a crash or failover)", d.Survived)
+			f.Note = fmt.Sprintf("%d across a crash or failover", d.Survived)
 		}
+		f.Why = f.WithNote(fmt.Sprintf("%d acknowledged writes kept", d.Kept))
 	}
 	return f.RequireEvidence(missing)
 }

@@ -95,6 +95,13 @@ func (f *finder) conflict(label, text string, at int64, ops ...*op) {
 	f.found = append(f.found, c)
 }
 
+// markOvertaken adds to the last conflict that o missed an acknowledged write.
+func (f *finder) markOvertaken(o, write *op) {
+	if write.Client >= 0 { // the initial state is no write
+		f.found[len(f.found)-1].Overtaken = &Overtaken{Op: o.ID, Write: write.ID}
+	}
+}
+
 // casAnswers finds compare-and-set answers that contradict themselves.
 func (f *finder) casAnswers() {
 	for i := range f.ops {
@@ -516,6 +523,9 @@ func (f *finder) late(a, b *block, z *op, because string, more ...*op) {
 		}
 	}
 	f.conflict(f.lateLabel(a, b, z), text, at, append(more, z, shown, a.writer, b.writer)...)
+	if shown == b.writer && b.writer.completed() {
+		f.markOvertaken(z, shown)
+	}
 	f.arrows(fmt.Sprintf("%s before %s: %s", f.madeBy(a), f.madeBy(b), because),
 		fmt.Sprintf("%s before %s: operation %d returned at %s, before operation %d was called at %s", f.madeBy(b), f.madeBy(a), shown.ID, f.sec(shown.ret), z.ID, f.sec(z.Call)))
 	last := len(f.found) - 1

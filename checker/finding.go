@@ -34,9 +34,17 @@ type Finding struct {
 	Main      bool    // the history proves nothing unless this guarantee was checked
 	Evidence  Evidence
 	Why       string // a phrase that can stand alone
+	Code      string // refines an Unknown verdict: [NeedsMonitoring], or ""
+	Missing   string // for NotChecked: the end of Why, which says what evidence is missing
+	Note      string // for OK: the remark in parentheses at the end of Why
+	Caveat    string // for OK: the violation that the history could not have shown
 	Conflicts []Conflict
 	Strongest string // the strongest isolation level that held, or "none"; only for transactions
 }
+
+// NeedsMonitoring is the [Finding.Code] of an anomaly that a fault or an election would explain. The check can decide
+// only if it knows when those happened.
+const NeedsMonitoring = "needs_monitoring"
 
 // Evidence counts the observations that could have shown a violation.
 type Evidence struct {
@@ -67,9 +75,18 @@ type Span struct{ Start, End int64 }
 func (f Finding) RequireEvidence(missing string) Finding {
 	if f.Verdict == OK && f.Evidence.N <= 0 {
 		f.Verdict = NotChecked
-		f.Why = "nothing observed: " + cmp.Or(missing, "no "+cmp.Or(f.Evidence.Unit, "evidence"))
+		f.Missing = cmp.Or(missing, "no "+cmp.Or(f.Evidence.Unit, "evidence"))
+		f.Why = "nothing observed: " + f.Missing
 	}
 	return f
+}
+
+// WithNote returns a text followed by the finding's note in parentheses, if it has one.
+func (f Finding) WithNote(text string) string {
+	if f.Note == "" {
+		return text
+	}
+	return text + " (" + f.Note + ")"
 }
 
 // Summary returns the conflict's text, and counts the others like it.

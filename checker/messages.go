@@ -13,6 +13,7 @@ type formatter struct {
 	untimed bool // times are places in a file
 	names   Names
 	isLock  bool
+	brief   bool   // operations get short names
 	clock   *clock // of the operations' times, if it is not the history's
 }
 
@@ -46,11 +47,28 @@ func (t formatter) who(o *op) string {
 		node = ", " + o.Node
 	}
 	h := unrelaxed(*o.Op)
+	if t.brief {
+		return fmt.Sprintf("%s %d (%s)", h.Kind, o.ID, strings.TrimPrefix(node+", "+from+"s", ", "))
+	}
 	name := fmt.Sprintf("client %d's %s", o.Client, h.Kind)
 	if t.names != nil {
 		name = t.names.Name(&h)
 	}
 	return fmt.Sprintf("%s (op %d%s, %s to %s)", name, o.ID, node, from, to)
+}
+
+// Brief returns Summary with short names for the operations: "get 23 (n2, 1.204000s)". It returns "" if the text has no
+// names to shorten, as for another tool's history.
+func (c Conflict) Brief() string {
+	var pairs []string
+	for i := range c.Core {
+		o := &op{Op: &c.Core[i]}
+		pairs = append(pairs, formatter{}.who(o), formatter{brief: true}.who(o))
+	}
+	if brief := strings.NewReplacer(pairs...).Replace(c.Summary()); brief != c.Summary() {
+		return brief
+	}
+	return ""
 }
 
 func (t formatter) sec(at int64) string {

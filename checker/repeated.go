@@ -179,6 +179,9 @@ func (f *finder) over(z, since, b *op, n int) {
 			"the last, op %d, at %s", n, past, since.ID, f.sec(since.ret))
 	}
 	f.conflict(label, fmt.Sprintf("%s found %s %s %s; %s", f.who(z), f.saw(z.Result), f.later(b.ret, z.Call), what, before), z.Return, z, since, b)
+	if !b.Blind && b.writes() {
+		f.markOvertaken(z, b)
+	}
 	f.arrows(fmt.Sprintf("an operation that %s before operation %d: %s", wrote, b.ID, before),
 		fmt.Sprintf("operation %d before operation %d: it returned at %s, and the other was called at %s", b.ID, z.ID, f.sec(b.ret), f.sec(z.Call)))
 }

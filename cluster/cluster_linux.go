@@ -27,6 +27,7 @@ import (
 // Its methods are safe for concurrent use, and it calls Config.Emit for one event at a time.
 type Cluster struct {
 	restartHooks atomic.Pointer[RestartHooks]
+	layerKind    atomic.Pointer[layerKind] // see [Cluster.containerLayer]
 
 	cfg    Config
 	owner  undo.Owner

@@ -171,12 +171,12 @@ func (c *containerSpec) diskPaths() diskPaths {
 }
 
 // build fills the directory layer, in init's mount namespace. It returns how the writable layer is stored.
-func (c *containerSpec) build(layer string) (how string, err error) {
+func (c *containerSpec) build(layer string) (how rootLayer, err error) {
 	if err := makeOwned(layer, 0o700, ContainerIDBase, ContainerIDBase); err != nil {
-		return "", err
+		return how, err
 	}
 	if how, err = c.mountRoot(layer); err != nil {
-		return "", err
+		return how, err
 	}
 	for _, m := range c.Mounts {
 		name, inLayer := strings.CutPrefix(m.From, containerDir)
@@ -198,7 +198,7 @@ func (c *containerSpec) build(layer string) (how string, err error) {
 			err = c.fill(m, at)
 		}
 		if err != nil {
-			return "", fmt.Errorf("mount at %s: %w", m.Target, err)
+			return how, fmt.Errorf("mount at %s: %w", m.Target, err)
 		}
 	}
 	for name, limit := range c.Ulimits { // only the host's root can raise a hard limit
@@ -211,13 +211,43 @@ func (c *containerSpec) build(layer string) (how string, err error) {
 	return how, nil
 }
 
+// A layerKind is how a container's writable layer is stored.
+type layerKind string
+
+const (
+	overlayOnDisk   layerKind = "overlay"
+	overlayInMemory layerKind = "overlay in memory"
+	imageCopy       layerKind = "copy of the image"
+)
+
+// A rootLayer describes the writable layer of a container.
+type rootLayer struct {
+	Kind     layerKind `json:"kind"`
+	Fallback string    `json:"fallback,omitempty"` // why an overlay on disk was not possible
+}
+
+func (l rootLayer) String() string {
+	if l.Fallback == "" {
+		return string(l.Kind)
+	}
+	return fmt.Sprintf("%s (%s)", l.Kind, l.Fallback)
+}
+
+// containerLayer returns the kind of the containers' writable layers; "" until a container has started.
+func (c *Cluster) containerLayer() layerKind {
+	if kind := c.layerKind.Load(); kind != nil {
+		return *kind
+	}
+	return ""
+}
+
 // mountRoot makes layer/root a writable view of the image. Overlayfs refuses some file systems for the upper
 // directory, itself among them; the layer is then in memory. Without overlayfs the image is copied.
-func (c *containerSpec) mountRoot(layer string) (how string, err error) {
+func (c *containerSpec) mountRoot(layer string) (how rootLayer, err error) {
 	root := filepath.Join(layer, "root")
 	memory := filepath.Join(layer, "memory")
 	if err := errors.Join(os.Mkdir(root, 0o700), os.Mkdir(memory, 0o700)); err != nil {
-		return "", err
+		return how, err
 	}
 	overlay := func(dir string) error {
 		upper := filepath.Join(dir, "upper")
@@ -229,14 +259,14 @@ func (c *containerSpec) mountRoot(layer string) (how string, err error) {
 		return mount.Overlay(c.Root, upper, work, root)
 	}
 	if err = overlay(layer); err == nil {
-		return "overlay", nil
+		return rootLayer{Kind: overlayOnDisk}, nil
 	}
 	if mount.Tmpfs(memory, memoryLayerBytes, 0o700) == nil && overlay(memory) == nil {
-		return fmt.Sprintf("overlay in memory (%v)", err), nil
+		return rootLayer{overlayInMemory, err.Error()}, nil
 	}
-	how = fmt.Sprintf("copy of the image (%v)", err)
+	how = rootLayer{imageCopy, err.Error()}
 	if err := os.Remove(root); err != nil {
-		return "", err
+		return how, err
 	}
 	return how, (&copier{}).copy(c.Root, root)
 }

@@ -256,7 +256,7 @@ func TestContainerRootFallsBack(t *testing.T) {
 			file := filepath.Join(dir, tt.layer, "root/f")
 			text, _ := os.ReadFile(file)
 			err = errors.Join(err, os.WriteFile(file, []byte("changed"), 0))
-			if original, _ := os.ReadFile(at(tt.image) + "/f"); err != nil || !strings.HasPrefix(how, tt.want) ||
+			if original, _ := os.ReadFile(at(tt.image) + "/f"); err != nil || string(how.Kind) != tt.want ||
 				string(text)+string(original) != "xx" {
 				t.Errorf("%s: got %q, %v, with %q and %q in the image", tt.want, how, err, text, original)
 			}

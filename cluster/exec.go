@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/run"
 )
 
 // An ExecResult is the outcome of a one-off command in a node; see [Node.Exec].
@@ -28,11 +29,12 @@ func (e *StepError) Error() string {
 	if e.Err != nil {
 		cause = e.Err.Error()
 	}
-	output := "; it printed nothing"
-	if e.Result.Tail != "" {
-		output = "; the end of its output:\n" + e.Result.Tail
-	}
-	return fmt.Sprintf("%s failed on %s: %s (%s)%s", e.Step, e.Node, cause, shortCommand(e.Argv), output)
+	return fmt.Sprintf("%s failed on %s: %s (%s)%v", e.Step, e.Node, cause, shortCommand(e.Argv), e.Excerpt())
+}
+
+// Excerpt returns the end of the command's output, which the message quotes.
+func (e *StepError) Excerpt() run.Excerpt {
+	return run.Excerpt{Source: run.Output, Tail: e.Result.Tail}
 }
 
 // shortCommand returns the start of a command on one line, without secrets.

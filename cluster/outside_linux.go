@@ -56,10 +56,10 @@ func (n *Node) writablePlaces() map[string]string {
 		return map[string]string{".": "/", "tmp": "/tmp", "var": "/var", "dev/shm": "/dev/shm", notesDir: "/notes"}
 	}
 	layer := containerRoot // a copy of the image
-	switch how := n.sandbox.c.Mechanisms()["container root"]; {
-	case how == "overlay":
+	switch n.sandbox.c.containerLayer() {
+	case overlayOnDisk:
 		layer = containerDir + "/upper"
-	case strings.HasPrefix(how, "overlay in memory"):
+	case overlayInMemory:
 		layer = containerDir + "/memory/upper"
 	}
 	places := map[string]string{layer[1:]: "/"}

@@ -30,9 +30,11 @@ func (n *Node) targetEnded(e exit, cause string) {
 	b.mu.Unlock()
 	faulted := b.c.faulted(n)
 	n.checkOOM()
+	t.outOfMemory = false
 	if e.Signal == syscall.SIGKILL {
 		if ooms, err := b.group.OOMKills(); err == nil && ooms > oomsBefore {
-			cause += " " + run.OutOfMemory
+			cause += " (out of memory)"
+			t.outOfMemory = true
 		}
 	}
 	if n.outlive(t, e, cause) {
@@ -66,20 +68,23 @@ func (n *Node) targetEnded(e exit, cause string) {
 	close(t.done)
 }
 
-func (n *Node) emitExit(t *process, text string, expected, restarted bool) {
-	d := run.ExitData{Expected: expected, Code: t.exit.Code, Restarted: restarted}
+func (n *Node) emitExit(t *process, cause string, expected, restarted bool) {
+	d := run.ExitData{
+		Expected: expected, Code: t.exit.Code, Restarted: restarted, Cause: cause, OutOfMemory: t.outOfMemory,
+	}
 	if t.exit.Signal != 0 {
 		d.Signal = signalName(t.exit.Signal)
 	}
+	e := run.Event{Type: run.NodeExited, Text: cause}
 	if !expected {
-		if why := n.lastError(t); why != "" {
-			text += ": " + why
-		}
-		if tail := n.LogTail(10); tail != "" {
-			text += "\n" + tail
-		}
+		d.LogError = n.lastError(t)
+		e.Tail = run.Lines(n.LogTail(10))
 	}
-	n.emit(run.Event{Type: run.NodeExited, Text: text, Data: run.Pack(d)})
+	if d.LogError != "" {
+		e.Text += ": " + d.LogError
+	}
+	e.Data = run.Pack(d)
+	n.emit(e)
 }
 
 // Running reports whether the target's process exists. It may be hung or frozen. A node also counts as running
@@ -179,8 +184,9 @@ func (n *Node) execute(ctx context.Context, t *process) error {
 	for _, note := range r.Notes {
 		b.c.note("uid", note)
 	}
-	if r.Layer != "" {
-		b.c.note("container root", r.Layer)
+	if r.Layer.Kind != "" {
+		b.c.note("container root", r.Layer.String())
+		b.c.layerKind.Store(&r.Layer.Kind)
 	}
 	n.emit(run.Event{Type: run.NodeStarted})
 	if t.isEnding() { // the signal may have come before the process existed

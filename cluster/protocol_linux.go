@@ -97,8 +97,8 @@ type sandboxSpec struct {
 	Cgroups   []cgroup.View  `json:"cgroups,omitempty"` // to show in /sys/fs/cgroup
 	Container *containerSpec `json:"container,omitempty"`
 
-	layer string   // how the container's writable layer is stored; init's own
-	loop  *dm.Loop // device of its disk; init's own
+	layer rootLayer // how the container's writable layer is stored; init's own
+	loop  *dm.Loop  // device of its disk; init's own
 }
 
 // Files that init inherits.
@@ -120,7 +120,7 @@ type response struct {
 	Own    map[faultfs.Op]faultfs.Own `json:"own,omitempty"`
 	Loss   *faultfs.Loss              `json:"loss,omitempty"`
 	Result *ExecResult                `json:"result,omitempty"`
-	Layer  string                     `json:"layer,omitempty"` // of start: how a container's writable layer is stored
+	Layer  rootLayer                  `json:"layer,omitzero"`  // of start: how a container's writable layer is stored
 	Exit   *exit                      `json:"exit,omitempty"`  // notification: the target ended
 	Disk   string                     `json:"disk,omitempty"`  // notification: the disk's server ended, and why
 	Notes  []string                   `json:"notes,omitempty"` // of setup: what could not be had

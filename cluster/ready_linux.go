@@ -312,7 +312,7 @@ func (n *Node) exitError() error {
 	if why := n.lastError(n.sandbox.last); why != "" {
 		cause += ": " + why
 	}
-	return fmt.Errorf("%s exited before it was ready: %s%s", n.name, cause, n.quoteLog())
+	return n.withLog(fmt.Errorf("%s exited before it was ready: %s", n.name, cause))
 }
 
 func whyNotReady(st Status) string {
@@ -336,17 +336,14 @@ func (n *Node) notReadyCause(ctx context.Context, st Status) error {
 	why := whyNotReady(st)
 	cause := context.Cause(ctx)
 	if cause != nil && why == cause.Error() {
-		return fmt.Errorf("%s is not ready: %w%s", n.name, cause, n.quoteLog())
+		return n.withLog(fmt.Errorf("%s is not ready: %w", n.name, cause))
 	}
-	return fmt.Errorf("%s is not ready: %s: %w%s", n.name, why, cause, n.quoteLog())
+	return n.withLog(fmt.Errorf("%s is not ready: %s: %w", n.name, why, cause))
 }
 
-func (n *Node) quoteLog() string {
-	tail := n.LogTail(20)
-	if tail == "" {
-		return "; its log is empty"
-	}
-	return "; the end of its log:\n" + tail
+// withLog adds the end of the node's log to an error.
+func (n *Node) withLog(err error) error {
+	return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: n.LogTail(20)}}
 }
 
 // statusWithin bounds the question to one node.

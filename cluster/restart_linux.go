@@ -87,7 +87,7 @@ func (n *Node) restart(t *process, wait time.Duration) bool {
 	b.mu.Unlock()
 	if err := n.execute(context.Background(), t); err != nil { // it returns when init is gone
 		if !b.c.goingDown() {
-			n.emit(run.Event{Type: run.TestbedFailed, Text: fmt.Sprintf("restart %s: %v", n.name, err)})
+			n.emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("restart %s: %w", n.name, err)))
 		}
 		n.abandon(t)
 	} else if b.up.Load() {

@@ -73,6 +73,9 @@ type process struct {
 	done   chan struct{} // closed when it has ended
 	ending chan struct{} // closed when a signal is to end it
 
+	// outOfMemory is set if the kernel killed the latest process for memory. Only the handler of its exit uses it.
+	outOfMemory bool
+
 	// These change only with sandbox.mu held.
 	exit     exit   // the latest
 	cause    string // of exit

@@ -101,7 +101,8 @@ func (c *Cluster) stopInReverse(ctx context.Context) error {
 
 // filesOffDisks returns the sorted NODE:PATH of all files that nodes can have created outside their disks.
 func (c *Cluster) filesOffDisks() (files []string) {
-	inOverlay := strings.HasPrefix(c.Mechanisms()["container root"], "overlay") // its upper directory has the changes
+	layer := c.containerLayer()
+	inOverlay := layer == overlayOnDisk || layer == overlayInMemory // its upper directory has the changes
 	for _, n := range c.all {
 		f, _ := n.furniture()
 		skipped := append([]string{containerDir + "/work", containerDir + "/memory/work"}, f.Show...)

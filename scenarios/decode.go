@@ -114,9 +114,11 @@ type level struct {
 }
 
 // fail records a mistake at a place.
-func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) {
+func (d *decoder) fail(path string, at yamldoc.Position, width int, msg, hint string) *Error {
+	e := &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint}
 	d.failed = append(d.failed, path)
-	d.errs = append(d.errs, &Error{Path: path, Line: at.Line, Col: at.Col, Width: width, Msg: msg, Hint: hint})
+	d.errs = append(d.errs, e)
+	return e
 }
 
 // bad reports whether something at, above or below path could not be decoded.
@@ -268,7 +270,7 @@ func (d *decoder) mapping(n *yamldoc.Node, s *spec, path string) {
 		}
 		if first, twice := seen[e.Key]; twice {
 			d.fail(join(path, e.Key), e.At, len([]rune(e.Key)),
-				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line), "")
+				fmt.Sprintf("duplicate field %s; first defined on line %d", e.Key, first.At.Line), "").Code = DuplicateField
 			continue
 		}
 		seen[e.Key] = e

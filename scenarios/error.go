@@ -21,9 +21,16 @@ type Error struct {
 	Width   int    // length of the offending text in characters, at least 1
 	Excerpt string // source lines with a caret under the error; may be empty
 	Msg     string // description of the problem
+	Code    string // [UnknownField], [DuplicateField], or "" for any other problem
 	Hint    string // suggested fix; may be empty
 	Err     error  // underlying error, if the cause is outside the scenario
 }
+
+// Values of [Error.Code].
+const (
+	UnknownField   = "unknown_field"
+	DuplicateField = "duplicate_field"
+)
 
 // Error returns the position, message, hint and excerpt.
 func (e *Error) Error() string {

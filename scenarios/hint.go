@@ -165,7 +165,7 @@ func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 		case !ok:
 		case len(fresh) == 0:
 			return c.hint, left, true
-		case c.name == "" || fresh[0].Path == c.to.path() && strings.HasPrefix(fresh[0].Msg, unknownField):
+		case c.name == "" || fresh[0].Path == c.to.path() && fresh[0].Code == UnknownField:
 		case least == 0 || distance(fresh) < least:
 			least = distance(fresh)
 			hint = notEnough(c.name, fresh[0])
@@ -178,7 +178,7 @@ func (v *verifier) choose(o offer) (hint string, left Errors, works bool) {
 func distance(errs Errors) int {
 	n := len(errs)
 	for _, e := range errs {
-		if strings.HasPrefix(e.Msg, unknownField) {
+		if e.Code == UnknownField {
 			n++
 		}
 	}
@@ -187,7 +187,7 @@ func distance(errs Errors) int {
 
 // notEnough names a correction together with the error that it leads to.
 func notEnough(name string, then *Error) string {
-	if strings.HasPrefix(then.Msg, "duplicate field") {
+	if then.Code == DuplicateField {
 		return "the closest is " + name + ", which is set already; merge the two, or remove one"
 	}
 	msg, _, _ := strings.Cut(then.Msg, "; write ") // that remedy was not tried

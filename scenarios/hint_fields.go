@@ -12,8 +12,6 @@ import (
 	"brownout/scenarios/internal/yamldoc"
 )
 
-const unknownField = "unknown field"
-
 // otherNames maps a field of other tools, or of other faults, to those that may be meant. The value decides.
 var otherNames = map[string][]string{
 	"on": {"from"}, "from": {"on"}, "node": {"on", "from"}, "nodes": {"on", "from"}, "target": {"on", "from"},
@@ -33,7 +31,10 @@ func (d *decoder) unknown(n *yamldoc.Node, e yamldoc.Entry, s *spec, path string
 	from := location{path, e.Key}
 	key := strings.ToLower(e.Key)
 	why, known := s.absent[e.Key]
-	d.fail(from.path(), e.At, len([]rune(e.Key)), cmp.Or(why, fmt.Sprintf("%s %q", unknownField, e.Key)), "")
+	err := d.fail(from.path(), e.At, len([]rune(e.Key)), cmp.Or(why, fmt.Sprintf("unknown field %q", e.Key)), "")
+	if why == "" {
+		err.Code = UnknownField
+	}
 	words := nearest.Words(key, s.names())
 	if words != nil {
 		d.failed = append(d.failed, join(path, words[0])) // it is there, misspelt

@@ -228,7 +228,10 @@ func (doc *document) place(e *Error) *Error {
 	e.File, e.Line, e.Excerpt = from.name, from.shown(line), excerpt(lines, from.shown, line, e.Col, e.Width)
 	if line <= len(lines) {
 		if _, hint := lookalikeIn(lines[line-1]); hint != "" {
-			e.Hint = strings.TrimSuffix(hint+"; "+e.Hint, "; ")
+			if e.Hint != "" {
+				hint += "; " + e.Hint
+			}
+			e.Hint = hint
 		}
 	}
 	return e

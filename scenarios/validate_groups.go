@@ -105,7 +105,9 @@ func (t *Target) validateGroup(g plan.Group, of plan.Target, places []program.Pl
 		at := problemsOf(path, []kind.Mistake{m})[0]
 		at.needs = []string{"target." + m.Setting}
 		if slices.Contains(missing, m) {
-			at.msg = strings.Replace(at.msg, "target exec", "the group "+g.Name, 1)
+			if what, required := map[string]string{"command": "command", "port": "client port"}[m.Setting]; required {
+				at.msg = "the group " + g.Name + " has no " + what
+			}
 		} else if slices.Contains(inherited, m) {
 			at.path = "target." + m.Setting
 		}

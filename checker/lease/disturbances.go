@@ -20,9 +20,6 @@ type Options struct {
 	ClockFaults []checker.Span
 }
 
-// unmonitored ends the reason of a finding that is undecided for want of [Options.Monitored].
-const unmonitored = "which a fault or an election would explain"
-
 // mayBeDeposed reports whether any reply may have come from a deposed leader.
 func (c *leaseChecker) mayBeDeposed() bool { return !c.opt.Monitored && c.slack > 0 }
 

@@ -56,12 +56,29 @@ type guarantee struct {
 	anomaly.Set
 	evidence int
 	doubt    string // an anomaly that a disturbance may explain
+	code     string // of doubt; see [checker.Finding]
+}
+
+// doubtUnmonitored records an anomaly that is undecided for want of [Options.Monitored].
+func (g *guarantee) doubtUnmonitored(anomaly string) {
+	g.doubt = anomaly + ", which a fault or an election would explain"
+	g.code = checker.NeedsMonitoring
+}
+
+// doubtOtherwise records an anomaly that is undecided for any other reason.
+func (g *guarantee) doubtOtherwise(why string) {
+	g.doubt = why
+	g.code = ""
 }
 
 func (g *guarantee) finding(c anomaly.Check) checker.Finding {
 	c.N = g.evidence
 	c.Undecided = g.doubt
-	return g.Finding(c)
+	f := g.Finding(c)
+	if f.Verdict == checker.Unknown {
+		f.Code = g.code
+	}
+	return f
 }
 
 // A lockLog is the history of one lock.
@@ -319,8 +336,8 @@ func (c *leaseChecker) checkEarly(k *lockLog, l *lease, gone *sighting) {
 		return
 	}
 	if c.mayBeDeposed() && ended >= l.acquire.Sent+ttl {
-		c.exclusive.doubt = fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal, %s", l.name,
-			k.key, quantity.At(ended), unmonitored)
+		c.exclusive.doubtUnmonitored(fmt.Sprintf("exclusion undecided: %s lost %s at %s in spite of a renewal", l.name,
+			k.key, quantity.At(ended)))
 		return
 	}
 	label := "lease ended early"
@@ -378,11 +395,11 @@ func (c *leaseChecker) checkLate(k *lockLog, l *lease, gone *sighting) {
 		})
 	case seen.Sent-idle <= need:
 	case !c.opt.Monitored:
-		c.expires.doubt = fmt.Sprintf("expiry undecided: %s still held %s at %s, %s", l.name, k.key,
-			quantity.At(seen.Sent), unmonitored)
+		c.expires.doubtUnmonitored(fmt.Sprintf("expiry undecided: %s still held %s at %s", l.name, k.key,
+			quantity.At(seen.Sent)))
 	case gone == nil && l.released == nil:
-		c.expires.doubt = fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
-			"TTL in which to expire it", l.name, k.key, quantity.At(seen.Sent))
+		c.expires.doubtOtherwise(fmt.Sprintf("expiry undecided: %s still held %s at %s, but the store had no undisturbed "+
+			"TTL in which to expire it", l.name, k.key, quantity.At(seen.Sent)))
 	}
 }
 
@@ -405,7 +422,7 @@ func (c *leaseChecker) checkRenewals(k *lockLog, l *lease) {
 		case c.clocks.overlap(l.acquire.Sent, r.Returned):
 		case c.slack > 0 && c.disturbed.overlap(r.Sent-2*c.slack, r.Returned): // by a deposed leader
 		case c.mayBeDeposed():
-			c.expires.doubt = "expiry undecided: " + text + ", " + unmonitored
+			c.expires.doubtUnmonitored("expiry undecided: " + text)
 		default:
 			c.expires.Add("lease came back", func() (string, []checker.Step) {
 				return text, []checker.Step{end, r.Step(r.Returned, "renew of %s acknowledged", l.name)}

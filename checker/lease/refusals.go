@@ -55,7 +55,7 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 		text := fmt.Sprintf("%s was refused %s at %s, although no lease held it", a.lease.name, k.key,
 			quantity.At(a.Sent))
 		if c.mayBeDeposed() {
-			c.available.doubt = "availability undecided: " + text + ", " + unmonitored
+			c.available.doubtUnmonitored("availability undecided: " + text)
 			continue
 		}
 		c.available.evidence++
@@ -65,8 +65,8 @@ func (c *leaseChecker) checkRefusals(k *lockLog) {
 	}
 	// Each failure may have an excuse, but a lock that is never granted again is no pass.
 	if n := len(starved); n > 0 && starved[n-1].Sent-starved[0].Sent > expiryGrace {
-		c.available.doubt = fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
-			"failed or were refused", k.key, n, quantity.At(starved[0].Sent))
+		c.available.doubtOtherwise(fmt.Sprintf("availability undecided: %s was free, but its last %d acquires, from %s on, "+
+			"failed or were refused", k.key, n, quantity.At(starved[0].Sent)))
 		if !starved[n-1].answered {
 			c.available.doubt += anomaly.LastError(c.refusal)
 		}

@@ -123,7 +123,8 @@ Host:
 		fmt.Fprintf(w, "| %s | %s | %s | %s | %s | %s | %d | %s | %.0f %% | %s | %s |\n", r.Kind, r.Provider, cell(r.Requested), cell(r.MeasuredP50), cell(r.MeasuredP99),
 			cell(r.Sigma), r.N, errorOf(r), r.StolenPct, change(r.InjectNS, r.InjectUpNS), change(r.HealNS, r.HealUpNS))
 		if why := r.Missed(); why != "" {
-			missed = append(missed, strings.TrimSuffix(fmt.Sprintf("- %s %s: %s. %s", r.Kind, cell(r.Requested), why, cell(r.Why)), " "))
+			line := fmt.Sprintf("- %s %s: %s. %s", r.Kind, cell(r.Requested), why, cell(r.Why))
+			missed = append(missed, strings.TrimSpace(line))
 		}
 		if why := r.Unshown(); why != "" {
 			unshown = append(unshown, fmt.Sprintf("- %s %s: %s.", r.Kind, cell(r.Requested), why))

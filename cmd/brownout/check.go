@@ -9,7 +9,6 @@ import (
 	"io"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
 	"time"
 
@@ -133,7 +132,7 @@ func check(ctx context.Context, args []string, opt checkOptions) error {
 		}
 		if err != nil {
 			fmt.Fprintln(o.talk, "brownout:", plainly(err))
-			if !strings.Contains(err.Error(), " brownout ") && i == len(sources)-1 {
+			if i == len(sources)-1 {
 				fmt.Fprintln(o.talk, "See: brownout check --help")
 			}
 			one = checkResult{code: exitUsage}

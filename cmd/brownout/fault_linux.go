@@ -55,7 +55,10 @@ func faultList(ctx context.Context, name, format string) error {
 		return o.print(list)
 	}
 	for _, f := range list {
-		effect := strings.TrimSuffix(text.Effect(run.Bit(f.Bit))+": "+f.Why, ": ")
+		effect := text.Effect(run.Bit(f.Bit))
+		if f.Why != "" {
+			effect += ": " + f.Why
+		}
 		fmt.Fprintf(o.out, "%-4s %-14s %-24s by %-9s %s  %s\n", f.ID, f.Kind, strings.Join(f.Nodes, " "), f.Provider,
 			tui.Dose(f.Requested), effect)
 	}

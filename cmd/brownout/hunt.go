@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -16,6 +15,7 @@ import (
 	"brownout/internal/report/text"
 	"brownout/internal/run"
 	"brownout/internal/runner"
+	"brownout/internal/sys/nospace"
 	"brownout/internal/target"
 	"brownout/scenarios"
 )
@@ -149,9 +149,9 @@ func (b huntTestbed) Run(ctx context.Context, r hunt.Round) (run.Result, error) 
 	}
 	full := false
 	opt.Warn = func(err error) {
-		full = full || strings.Contains(err.Error(), syscall.ENOSPC.Error()) // helper processes send their errors as text
-		if !r.Again {                                                        // else it was told the first time
-			fmt.Fprintln(b.o.talk, "brownout:", hunt.Headline(err.Error()))
+		full = full || nospace.Is(err)
+		if !r.Again { // else it was told the first time
+			fmt.Fprintln(b.o.talk, "brownout:", run.FirstLine(run.Summary(err)))
 		}
 	}
 	var done text.Outcome

@@ -222,7 +222,7 @@ func (s *search) execute(ctx context.Context, o *output, search func() (searchRe
 	defer lock.Close()
 	s.series.Dir = s.Dir
 	s.series.Logf = func(format string, a ...any) {
-		fmt.Fprintln(o.talk, wrapRows(hunt.Headline(fmt.Sprintf(format, a...)), o.talkWidth))
+		fmt.Fprintln(o.talk, wrapRows(run.FirstLine(fmt.Sprintf(format, a...)), o.talkWidth))
 	}
 	if err := s.series.Close(); err != nil { // a search that was killed has left its saved disks
 		return &usageError{err}

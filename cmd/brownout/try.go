@@ -59,8 +59,7 @@ func printStep(w io.Writer, s standing.Step) {
 	}
 	result := s.Reading
 	if s.Error != "" {
-		result, _, _ = strings.Cut(s.Error, "\n")
-		result = strings.TrimSuffix(result, "; the end of its output:")
+		result = s.Summary
 	}
 	if result != "" && len(lines) > 0 {
 		result = "→ " + result

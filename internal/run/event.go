@@ -24,7 +24,7 @@ const (
 	LeaderChanged EventType = "leader"         // Node = new leader ("" for none), Data: [LeaderData]
 	NodeStarted   EventType = "node.started"   // Node
 	NodeReady     EventType = "node.ready"     // Node
-	NodeExited    EventType = "node.exited"    // Node, Text = cause, Data: [ExitData]
+	NodeExited    EventType = "node.exited"    // Node, Text = cause, Tail, Data: [ExitData]
 	TestbedFailed EventType = "testbed.failed" // Text: a part of brownout itself failed (wire died, slowfs died, ...), or Kind is [Unsettled]
 	ReplicaState  EventType = "replica.state"  // Node, Data: [ReplicaData]; Text = why it is unknown
 	TrialStarted  EventType = "trial.started"  // Data: [TrialData]; a search begins a plan or a crash point
@@ -41,7 +41,14 @@ const (
 	Note          EventType = "note"           // Text
 )
 
-// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed].
+// Kinds of a [Note]; see also [WarningNote].
+const (
+	ClusterNote = "cluster" // the cluster is up, and its setup has run
+	DetailNote  = "detail"  // a fact about the testbed that the live view leaves out
+)
+
+// Unsettled is the Kind of the [TestbedFailed] event that older runs have in place of [StoreFailed]. Once it is read,
+// Node is the node that was furthest behind, and Text is its state.
 const Unsettled = "unsettled"
 
 // An Event is one line of events.jsonl.
@@ -61,7 +68,9 @@ type Event struct {
 	Bit       Bit            `json:"bit,omitempty"`
 	Healed    Healed         `json:"healed,omitempty"`
 	Text      string         `json:"text,omitempty"`
-	Data      map[string]any `json:"data,omitempty"` // written by [Pack], read by [Unpack]
+	Tail      []string       `json:"tail,omitempty"`   // the end of the log or the output that explains a failure
+	Remedy    string         `json:"remedy,omitempty"` // of a [FaultFailed] event: what to change in the scenario
+	Data      map[string]any `json:"data,omitempty"`   // written by [Pack], read by [Unpack]
 }
 
 // Bit records whether an independent probe verified that a fault took effect.

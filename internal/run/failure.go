@@ -5,6 +5,8 @@ type FailureData struct {
 	Still              // when brownout waited for the store; zero for [AtStart], which has no clock yet
 	Stage Stage        `json:"stage"`
 	Nodes []FailedNode `json:"nodes,omitempty"`
+	// RequestError is the error of the request that the store did not serve, for [AtReads] and [AtWrites].
+	RequestError string `json:"request_error,omitempty"`
 	// Advancing means that every replica that was behind still applied entries when the wait ended.
 	Advancing bool `json:"advancing,omitempty"`
 	// Contested is since when the nodes have claimed one leadership, if that is known; see [Rivals].

@@ -84,6 +84,7 @@ func ReadResult(fsys fs.FS) (Result, error) {
 	if err == nil && r.Schema != ResultSchema {
 		err = fmt.Errorf("%s: schema %q, this program reads %q", ResultFile, r.Schema, ResultSchema)
 	}
+	r.Upgrade()
 	return r, err
 }
 
@@ -134,6 +135,7 @@ func ReadEvents(fsys fs.FS) ([]Event, error) {
 		if err := checkData(e); err != nil {
 			return nil, fmt.Errorf("%s:%d: %w", EventsFile, len(events)+1, err)
 		}
+		upgradeEvent(&e)
 		events = append(events, e)
 	}
 	return events, nil

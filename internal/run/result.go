@@ -21,6 +21,7 @@ type Result struct {
 	Why           string        `json:"why"`
 	Warnings      []string      `json:"warnings,omitempty"`      // sentences shown directly under the verdict
 	HiddenReason  Reason        `json:"hidden_reason,omitempty"` // code of a failure in Warnings[0]
+	FailedStep    string        `json:"failed_step,omitempty"`   // Kind of the [StepFailed] event, for [SetupFailed]
 	Guarantee     *Breach       `json:"guarantee,omitempty"`     // set for a violation
 	FailedNodes   []FailedNode  `json:"failed_nodes,omitempty"`  // the node that Why names comes first
 	Target        Target        `json:"target"`
@@ -150,6 +151,7 @@ type Fault struct {
 	Measured  map[string]any `json:"measured"`
 	Bit       Bit            `json:"bit"`
 	Why       string         `json:"why,omitempty"`
+	Remedy    string         `json:"remedy,omitempty"` // what to change in the scenario, if the fault was refused
 	Start     int64          `json:"start_ns"`
 	End       int64          `json:"end_ns"`
 	Healed    Healed         `json:"healed"`
@@ -167,6 +169,17 @@ type Fault struct {
 	At       *int64 `json:"at_ns,omitempty"`    // planned start, from the end of the baseline; nil with a trigger
 }
 
+// NeverInjected is [Fault.Why] for a fault that did not start, if no reason is known. Stored results contain it.
+const NeverInjected = "it was never injected"
+
+// Explanation returns Why, or "" if that says only that the fault did not start.
+func (f Fault) Explanation() string {
+	if f.Why == NeverInjected || f.Why == "it never fired" { // the latter is in older results
+		return ""
+	}
+	return f.Why
+}
+
 // Expectation is the result of one expectation.
 type Expectation struct {
 	Text     string   `json:"text"`
@@ -178,6 +191,7 @@ type Expectation struct {
 	Unit     string   `json:"unit,omitempty"`   // x, %, ns, per_s, count, bytes, bytes_per_s
 	Reason   Reason   `json:"reason,omitempty"` // set if the verdict is inconclusive
 	Why      string   `json:"why"`
+	Caveat   string   `json:"caveat,omitempty"` // the end of Why: what may have caused the result instead of the store
 }
 
 // A Check is the result of one of a workload's correctness checks, or of a check command.
@@ -186,6 +200,8 @@ type Check struct {
 	Verdict Verdict  `json:"verdict"`          // pass, violation (fail for a command), inconclusive or not_checked
 	Reason  Reason   `json:"reason,omitempty"` // unless it passed; the default is check_failed or undecided
 	Why     string   `json:"why"`              // a phrase that can stand alone as the run's reason
+	Code    string   `json:"code,omitempty"`   // refines Reason, such as needs_monitoring
+	Brief   string   `json:"brief,omitempty"`  // of a command that did not pass: Why without its name and output
 	Ops     []int64  `json:"ops,omitempty"`    // ids of the operations that show a violation
 	Output  []string `json:"output,omitempty"` // last lines of a command that did not pass
 
@@ -229,7 +245,8 @@ type Consistency struct {
 	Evidence   Evidence   `json:"evidence,omitzero"`
 	Checks     []Check    `json:"checks,omitempty"` // of a history checked on its own, other than linearizability
 
-	Conflicts int `json:"conflicts,omitempty"` // all that were found; Violations has the clearest of some keys
+	Conflicts   int `json:"conflicts,omitempty"`    // all that were found; Violations has the clearest of some keys
+	IllegalKeys int `json:"illegal_keys,omitempty"` // keys that are not linearizable
 }
 
 // Counts show how much evidence a history holds.
@@ -271,6 +288,9 @@ type Conflict struct {
 	Label string  `json:"label"` // stale read, lost update, ...
 	Ops   []int64 `json:"ops"`
 	Text  string  `json:"text"`
+	Brief string  `json:"brief,omitempty"` // Text with short names for the operations; "" if it has none to shorten
+
+	Overtaken *Overtaken `json:"overtaken,omitempty"` // set if an operation missed an acknowledged write
 
 	At      int64             `json:"at_ns"`             // earliest time at which it was detectable
 	Untimed bool              `json:"untimed,omitempty"` // times are line numbers: the file has no timestamps
@@ -282,6 +302,12 @@ type Conflict struct {
 
 	Anomaly string       `json:"anomaly,omitempty"` // formal name of an isolation anomaly, such as G2-item
 	Cycle   []Dependency `json:"cycle,omitempty"`   // one for each of Steps, if they form a cycle of transactions
+}
+
+// Overtaken names an operation that saw an old state, and the write that had been acknowledged before its call.
+type Overtaken struct {
+	Op    int64 `json:"op"`
+	Write int64 `json:"write"`
 }
 
 // A Dependency is a transaction in a cycle, with the reason why it precedes the next one.
@@ -309,6 +335,8 @@ type Durability struct {
 	Losses       []Loss      `json:"losses,omitempty"`   // the load's writes in Lost by node, the largest group first
 	Evidence     Evidence    `json:"evidence,omitzero"`
 	Why          string      `json:"why,omitempty"`
+	Brief        string      `json:"brief,omitempty"`  // for ok: the start of Why, with the number of writes read back
+	Caveat       string      `json:"caveat,omitempty"` // for ok: the loss that the reads could not have shown
 }
 
 // A Loss groups the lost writes that one node acknowledged.
@@ -321,9 +349,10 @@ type Loss struct {
 
 // LostWrite is an acknowledged write that the final read cannot explain.
 type LostWrite struct {
-	Op   int64  `json:"op"`
-	Key  string `json:"key"`
-	Text string `json:"text"`
+	Op    int64  `json:"op"`
+	Key   string `json:"key"`
+	Text  string `json:"text"`
+	Brief string `json:"brief,omitempty"` // as in [Conflict]; only the first lost write has it
 }
 
 // Replicas compares the nodes' states after the run.
@@ -345,7 +374,8 @@ type Replica struct {
 type Progress struct {
 	Verdict string `json:"verdict"` // ok, stalled (a fault was active), hang (none was), unknown, not_checked
 	Why     string `json:"why,omitempty"`
-	Start   int64  `json:"start_ns"` // start of the longest period in which writes were sent and none acknowledged
+	Reason  Reason `json:"reason,omitempty"` // for unknown: what may explain the silence
+	Start   int64  `json:"start_ns"`         // start of the longest period in which writes were sent and none acknowledged
 	End     int64  `json:"end_ns"`
 	Tried   int    `json:"tried"`           // writes sent in that period
 	Shard   int    `json:"shard,omitempty"` // shard of those writes
@@ -443,9 +473,10 @@ type Load struct {
 	Verdict     string    `json:"verdict"`             // ok, waited (all clients were busy), starved, not_checked
 	Why         string    `json:"why,omitempty"`
 	Waited      []Waited  `json:"waited,omitempty"`
-	Tool        *Tool     `json:"tool,omitempty"`   // set for workload.command
-	HTTP        bool      `json:"http,omitempty"`   // set for workload.kind: http
-	Output      []string  `json:"output,omitempty"` // last lines of a load tool that failed
+	MoreClients bool      `json:"more_clients,omitempty"` // for [LoadNotSent]: the host has CPU time for more clients
+	Tool        *Tool     `json:"tool,omitempty"`         // set for workload.command
+	HTTP        bool      `json:"http,omitempty"`         // set for workload.kind: http
+	Output      []string  `json:"output,omitempty"`       // last lines of a load tool that failed
 
 	Retries       int64 `json:"retries,omitempty"`        // retries sent
 	RetriesDenied int64 `json:"retries_denied,omitempty"` // retries that the retry budget denied

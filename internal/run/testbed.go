@@ -67,6 +67,10 @@ type ExitData struct {
 	// Restarted is set if the process exited by itself and its restart policy starts it again. Such an exit is expected
 	// while the cluster starts, and under a fault on the node.
 	Restarted bool `json:"restarted,omitempty"`
+
+	Cause       string `json:"cause,omitempty"`     // such as "exit code 1" or "killed by SIGKILL"
+	LogError    string `json:"log_error,omitempty"` // the line of its log that most likely explains an unexpected exit
+	OutOfMemory bool   `json:"out_of_memory,omitempty"`
 }
 
 // Crashed reports whether the process ended itself: with an exit code, or by a signal such as SIGSEGV or SIGABRT.
@@ -77,9 +81,6 @@ func (d ExitData) Crashed() bool {
 	}
 	return false
 }
-
-// OutOfMemory is in the text of a [NodeExited] event after an out-of-memory kill.
-const OutOfMemory = "(out of memory)"
 
 // ChangeData is the data of a [FaultChanged] event.
 type ChangeData struct {

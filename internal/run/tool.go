@@ -6,7 +6,7 @@ const LoadLogFile = "load.log"
 // Event types of load tools and check commands.
 const (
 	ToolExited EventType = "tool.exited" // Text, Data: [ToolExitData]: the load tool exited early and is restarted
-	ToolFailed EventType = "tool.failed" // Text: the load tool never worked, and the end of its output
+	ToolFailed EventType = "tool.failed" // Text, Tail: the load tool never worked
 	ToolReport EventType = "tool.report" // Data: [Tool]
 	CheckRan   EventType = "check.ran"   // Node if it ran on one, Text, Data: [CheckData]
 )

@@ -20,15 +20,20 @@ import (
 // A failure is a store that did not start or did not recover. The judge decides whether it is to blame.
 type failure struct{ run.FailureData }
 
+// add records the state of a node, unless it has one.
 func (f *failure) add(node, state string) {
 	if !slices.ContainsFunc(f.Nodes, func(n run.FailedNode) bool { return n.Node == node }) {
-		if first, output, ok := strings.Cut(state, "; the end of its output:\n"); ok { // of a probe's command
-			output, _, _ = strings.Cut(output, "; the end of its log:")
-			state = first + "; its output ends: " + output[strings.LastIndex(output, "\n")+1:]
-		}
-		state, _, _ = strings.Cut(state, "\n")
-		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: strings.TrimSuffix(state, "; the end of its log:")})
+		f.Nodes = append(f.Nodes, run.FailedNode{Node: node, State: run.FirstLine(state)})
 	}
+}
+
+// errorLine returns an error on one line, with the last line of the probe's output if it quotes that.
+func errorLine(err error) string {
+	summary := run.FirstLine(run.Summary(err))
+	if output := run.TailOf(err, run.Output); len(output) > 0 {
+		return summary + "; its output ends: " + output[len(output)-1]
+	}
+	return summary
 }
 
 // byStore reports whether an error means only that nodes of the store are not ready. Auxiliary nodes are the testbed's.
@@ -49,11 +54,11 @@ func (s *session) start(ctx context.Context, cfg cluster.Config) error {
 	if e, _ := errors.AsType[*cluster.NotReadyError](err); byStore(err) && !e.Unmatched && ctx.Err() == nil {
 		f := &failure{run.FailureData{Stage: run.AtStart}}
 		if e.Node != "" {
-			f.add(e.Node, strings.TrimPrefix(e.Error(), e.Node+" "))
+			f.add(e.Node, strings.TrimPrefix(errorLine(e), e.Node+" "))
 		} else if e.Group != nil && e.Group.Rivals() != nil {
 			f.addDisagreement(*e.Group)
 		} else {
-			f.add(s.firstNode(), "runs, but "+e.Error())
+			f.add(s.firstNode(), "runs, but "+errorLine(e))
 		}
 		measured(&f.FailureData)
 		s.recordFailure(f)
@@ -118,7 +123,7 @@ func notReady(st []cluster.Status) *failure {
 		case errors.Is(s.Err, cluster.ErrNotRunning):
 			f.add(s.Node, "is not running")
 		case s.Err != nil:
-			f.add(s.Node, "is not ready: "+s.Err.Error())
+			f.add(s.Node, "is not ready: "+errorLine(s.Err))
 		case !s.Ready:
 			f.add(s.Node, "is not ready")
 		}
@@ -182,7 +187,7 @@ func (c catchUp) behind(st []cluster.Status, now time.Time) (f *failure, stuckFo
 			case same:
 				continue
 			case s.Err != nil:
-				f.add(s.Node, "is not ready: "+s.Err.Error())
+				f.add(s.Node, "is not ready: "+errorLine(s.Err))
 			default:
 				f.add(s.Node, fmt.Sprintf("has not caught up%s: applied index %d, %s has %d",
 					g.In(), s.Applied, ahead.Node, ahead.Applied))

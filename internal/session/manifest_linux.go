@@ -62,7 +62,7 @@ func (s *session) describe() {
 		for _, n := range s.cluster.Boxes() {
 			nodes = append(nodes, n.Name()+" on "+p.Nodes[n.Name()])
 		}
-		s.note("CPUs       testbed on %s; %s", p.Testbed, strings.Join(nodes, "; "))
+		s.noteAs(run.DetailNote, "CPUs       testbed on %s; %s", p.Testbed, strings.Join(nodes, "; "))
 	}
 }
 

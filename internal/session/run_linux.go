@@ -245,8 +245,11 @@ func (s *session) open() error {
 	return nil
 }
 
-func (s *session) note(format string, a ...any) {
-	s.events.Emit(run.Event{Type: run.Note, Text: fmt.Sprintf(format, a...)})
+func (s *session) note(format string, a ...any) { s.noteAs("", format, a...) }
+
+// noteAs emits a note of a kind, such as [run.DetailNote].
+func (s *session) noteAs(kind, format string, a ...any) {
+	s.events.Emit(run.Event{Type: run.Note, Kind: kind, Text: fmt.Sprintf(format, a...)})
 }
 
 // setup brings the cluster and the load generator up, chooses the faults'
@@ -301,7 +304,7 @@ func (s *session) setup(ctx context.Context) error {
 	if s.Plan.Target.Nodes == 1 {
 		nodes = "1 node"
 	}
-	s.note("cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
+	s.noteAs(run.ClusterNote, "cluster    %s up in %s, %s", nodes, quantity.Time(int64(time.Since(began))),
 		s.led())
 	if s.load, err = s.openLoad(ctx); err != nil {
 		return err
@@ -379,12 +382,14 @@ func (s *session) arm(ctx context.Context) (err error) {
 // measureDiskCost records the latency that the means of disk fault injection add.
 func (s *session) measureDiskCost(ctx context.Context) {
 	cost, err := faults.DiskCost(ctx, s.cluster)
+	kind := run.DetailNote
 	if err != nil {
 		cost = "not measured: " + err.Error()
+		kind = ""
 	}
 	if cost != "" {
 		s.manifest.Mechanisms["disk idle cost"] = cost
-		s.note("disk       %s", cost)
+		s.noteAs(kind, "disk       %s", cost)
 	}
 }
 

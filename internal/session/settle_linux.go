@@ -208,7 +208,7 @@ func (s *session) quiesce(ctx context.Context) *failure {
 		if e, ok := testbed.StepFailure(s.Plan.Target, err); ok && ctx.Err() == nil {
 			s.events.Emit(e)
 		} else if ctx.Err() == nil {
-			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: "wait for the nodes after the run: " + err.Error()})
+			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(fmt.Errorf("wait for the nodes after the run: %w", err)))
 		}
 		return nil
 	} else if err != nil {

@@ -20,7 +20,7 @@ func (s *session) close(ctx context.Context, cause error, interrupted bool) erro
 	ctx = context.WithoutCancel(ctx)
 	failed := func(err error) {
 		if !s.space.Check(err) && err != nil && !interrupted && !errors.Is(err, errors.ErrUnsupported) && !byStore(err) {
-			s.events.Emit(run.Event{Type: run.TestbedFailed, Text: err.Error()})
+			s.events.Emit(run.Event{Type: run.TestbedFailed}.WithError(err))
 		}
 	}
 	if e, refused := testbed.Refusal(cause); refused && !s.stepFailed {
@@ -75,7 +75,7 @@ func (s *session) end(ctx context.Context, cause error) {
 	cause = errors.Join(s.cutShort, cause)
 	e := run.Event{Type: run.RunEnded}
 	if cause != nil {
-		e.Text = cause.Error()
+		e = e.WithError(cause)
 	}
 	s.events.Emit(e)
 	s.events.Seal()

@@ -38,7 +38,7 @@ func (t *toolLoad) Prepare(ctx context.Context) error {
 	o.Emit = s.events.Emit
 	t.Load, err = tool.Start(ctx, o)
 	if toolFailed(err) {
-		s.events.Emit(run.Event{Type: run.ToolFailed, Text: err.Error()})
+		s.events.Emit(run.Event{Type: run.ToolFailed}.WithError(err))
 	}
 	return err
 }

@@ -151,6 +151,7 @@ func (g *generatedLoad) confirm(
 	}
 	f := &failure{run.FailureData{Stage: stage}}
 	why := strings.TrimPrefix(refusal.Error, string(req.Kind)+": ")
+	f.RequestError = why
 	f.add(cmp.Or(refusal.Node, s.firstNode()), fmt.Sprintf("serves no %s: %s", req.Kind, why))
 	return f, nil
 }

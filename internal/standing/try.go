@@ -35,6 +35,7 @@ type Step struct {
 	Raw     string        `json:"raw,omitempty"`     // its output or response
 	Reading string        `json:"reading,omitempty"` // how brownout read it
 	Error   string        `json:"error,omitempty"`
+	Summary string        `json:"-"` // Error on one line, without the output that it quotes
 }
 
 // Tried is the result of "brownout try".

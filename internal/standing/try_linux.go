@@ -94,6 +94,7 @@ func (t *tryout) add(s Step, err error) {
 	s.At = time.Since(t.began)
 	if err != nil {
 		s.Error = err.Error()
+		s.Summary = run.FirstLine(run.Summary(err))
 	}
 	key := [2]string{s.Kind, s.Node}
 	for _, last := range slices.Backward(t.steps) {
@@ -131,7 +132,7 @@ func (t *tryout) showEvent(e run.Event) {
 	case run.NodeStarted:
 		t.add(Step{Kind: StepNode, Node: e.Node, Reading: "started"}, nil)
 	case run.NodeExited:
-		cause, _, _ := strings.Cut(e.Text, "\n")
+		cause := e.Text
 		if d, err := run.Unpack[run.ExitData](e); err == nil && d.Expected {
 			t.add(Step{Kind: StepNode, Node: e.Node, Reading: "exited: " + cause}, nil)
 		} else {
@@ -274,8 +275,7 @@ func (t *tryout) runTool(ctx context.Context, c *cluster.Cluster) (err error) {
 		err = errors.Join(err, load.Finish(ctx))
 	}
 	if err != nil {
-		first, _, _ := strings.Cut(err.Error(), ";")
-		t.add(s, errors.New(first))
+		t.add(s, errors.New(run.FirstLine(run.Summary(err))))
 		return err
 	}
 	var output tool.Tail

@@ -9,14 +9,13 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 	"sync"
-	"syscall"
 	"time"
 
 	"brownout/internal/plan"
 	"brownout/internal/run"
 	"brownout/internal/sys/beat"
+	"brownout/internal/sys/nospace"
 )
 
 // spaceCheck is the environment variable that disables [CheckSpace] with the value "off".
@@ -62,7 +61,7 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 	if r.file == nil {
 		f, err := os.CreateTemp(dir, ".reserve-")
 		if err != nil {
-			return noSpace(err)
+			return nospace.Is(err)
 		}
 		r.file, _ = f, os.Remove(f.Name())
 	}
@@ -73,7 +72,7 @@ func (r *Reserve) Grow(dir string, size int64) (full bool) {
 	if err == nil {
 		r.size = size
 	}
-	return noSpace(err)
+	return nospace.Is(err)
 }
 
 // Release frees the space.
@@ -82,12 +81,6 @@ func (r *Reserve) Release() {
 		_ = r.file.Close() // it has no content
 		*r = Reserve{}
 	}
-}
-
-// noSpace reports whether an error is a full disk or quota. Errors of other processes arrive as text.
-func noSpace(err error) bool {
-	return err != nil && (strings.Contains(err.Error(), syscall.ENOSPC.Error()) ||
-		strings.Contains(err.Error(), syscall.EDQUOT.Error()))
 }
 
 // Bounds of a [SpaceGuard].
@@ -156,7 +149,7 @@ func (g *SpaceGuard) Check(cause error) (full bool) {
 	free, err := freeBytes(g.dir)
 	low := err == nil && free < uint64(max(g.segment, leastFree))
 	// An injected disk.full has the same message, so an error counts only if it names a file of the record.
-	ours := noSpace(cause) && (low || strings.Contains(cause.Error(), g.dir+"/history."))
+	ours := (nospace.Is(cause) && low) || nospace.At(cause, g.dir+"/history.")
 	e := run.Event{Type: run.SpaceShort}
 	g.full = full || ours || low && free < leastFree
 	switch {
@@ -190,7 +183,7 @@ func (g *SpaceGuard) renew() (full bool) {
 			continue
 		}
 		g.allocated[name] = st.Size() + writeAhead
-		full = noSpace(allocate(f, st.Size(), writeAhead)) || full
+		full = nospace.Is(allocate(f, st.Size(), writeAhead)) || full
 		_ = f.Close() // nothing was written
 		if name == run.SpoolFile && !g.written {
 			full = g.history.Grow(g.dir, historyRatio*(st.Size()+writeAhead/2)) || full

@@ -2,7 +2,7 @@ package testbed
 
 import (
 	"errors"
-	"strings"
+	"fmt"
 
 	"brownout/cluster"
 	"brownout/internal/plan"
@@ -16,16 +16,15 @@ func StepFailure(t plan.Target, err error) (_ run.Event, ok bool) {
 		return e, true
 	}
 	if e, ok := errors.AsType[*cluster.StepError](err); ok {
-		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step, Text: e.Error()}, true
+		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: e.Step}.WithError(e), true
 	}
 	e, ok := errors.AsType[*cluster.NotReadyError](err)
 	if ok && e.Unmatched {
-		text, _, _ := strings.Cut(e.Error(), "; the end of its log:")
-		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "probe", Text: run.ProbeUnmatched + text}, true
+		text := "a probe did not match: " + run.Summary(e)
+		return run.Event{Type: run.StepFailed, Node: e.Node, Kind: run.ProbeStep, Text: text}, true
 	}
 	if !ok || !e.Auxiliary || t.Downstream != nil && e.Node == cluster.CacheName {
 		return run.Event{}, false
 	}
-	text := strings.Replace(e.Error(), "; the end of its log:\n", "; the end of its output:\n", 1)
-	return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "ready", Text: "the non-replica " + text}, true
+	return run.Event{Type: run.StepFailed, Node: e.Node, Kind: "ready"}.WithError(fmt.Errorf("the non-replica %w", e)), true
 }

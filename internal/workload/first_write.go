@@ -95,7 +95,8 @@ func (p *pool) writeThroughProxy(ctx context.Context, w *firstWriter, write, rea
 		direct = replica.Do(once, read)
 	}
 	after, ok := w.repeat(ctx, read)
-	if p.bypassProxy = sameReply(direct, after) && !sameReply(before, after); p.bypassProxy {
+	p.bypassProxy = sameReply(direct, after) && !sameReply(before, after)
+	if p.bypassProxy {
 		p.readers = readers
 	}
 	return ok

@@ -10,12 +10,12 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"brownout/internal/escape/secret"
+	"brownout/internal/run"
 	"brownout/internal/sys/link"
 	"brownout/internal/sys/netns"
 	"brownout/internal/sys/proc"
@@ -198,7 +198,7 @@ func (g *Generator) await(ctx context.Context, id int64, ch chan answer) (answer
 		case !ok:
 			return a, g.gone()
 		case a.Error != "":
-			return a, errors.New(a.Error)
+			return a, a.err()
 		}
 		return a, nil
 	case <-ctx.Done():
@@ -238,10 +238,11 @@ func (g *Generator) gone() error {
 	if g.waitErr != nil {
 		how = g.waitErr.Error()
 	}
+	err := fmt.Errorf("%w: %s", ErrGone, how)
 	if tail := logTail(g.logPath); tail != "" {
-		how += "; the end of its log:\n" + tail
+		return &run.OutputError{Err: err, Quoted: run.Excerpt{Source: run.Log, Tail: tail}}
 	}
-	return fmt.Errorf("%w: %s", ErrGone, how)
+	return err
 }
 
 func logTail(path string) string {
@@ -287,18 +288,7 @@ const dialWithin = time.Minute
 func (g *Generator) Calibrate(ctx context.Context, s Spec, d time.Duration) (maxPerS float64, err error) {
 	late := d + 2*s.Load.Timeout + 30*time.Second
 	a, err := g.askWithin(ctx, late, call{Verb: "calibrate", Spec: &s, Within: d})
-	return a.MaxPerS, restore(err, ErrNoneSucceeded)
-}
-
-// restore makes an error that arrived as text match the sentinel whose text it contains.
-func restore(err, sentinel error) error {
-	if err == nil {
-		return nil
-	}
-	if before, after, ok := strings.Cut(err.Error(), sentinel.Error()); ok {
-		return fmt.Errorf("%s%w%s", before, sentinel, after)
-	}
-	return err
+	return a.MaxPerS, err
 }
 
 // OnKeys sets the receiver of the progress of the preload and the final reads.
@@ -312,7 +302,7 @@ func (g *Generator) OnKeys(f func(KeyProgress)) {
 func (g *Generator) Preload(ctx context.Context, s Spec) error {
 	const slowest = 100 * time.Millisecond // for each key
 	_, err := g.askWithin(ctx, 2*dialWithin+time.Duration(s.Load.Keys)*slowest, call{Verb: "preload", Spec: &s})
-	return restore(err, ErrPreload)
+	return err
 }
 
 // Run runs the load until its planned end, Stop, the end of ctx or the death of the process. Every request sent has
@@ -355,7 +345,7 @@ func (s Spec) late() time.Duration { return s.End + 3*s.Load.Timeout + 30*time.S
 // EndAt changes the end time of the running load.
 func (g *Generator) EndAt(ctx context.Context, end time.Duration) error {
 	if _, err := g.ask(ctx, call{Verb: "end", End: end}); err != nil {
-		return restore(err, ErrNotRunning)
+		return err
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -149,7 +149,7 @@ func (s *service) serve() error {
 		s.jobs.Go(func() {
 			a := answer{ID: c.ID}
 			if err := s.do(job, c, &a); err != nil {
-				a.Error = c.Verb + ": " + err.Error()
+				a.fail(fmt.Errorf("%s: %w", c.Verb, err))
 			}
 			s.mu.Lock()
 			s.stop = nil
@@ -184,7 +184,7 @@ func (s *service) control(c call) (a answer, ok bool) {
 		s.stopJob()
 	case c.Verb == "end":
 		if err := s.endAt(c.End); err != nil {
-			a.Error = err.Error()
+			a.fail(err)
 		}
 	default:
 		return a, false

@@ -49,7 +49,7 @@ func stealOf(d fault.Dose) (burning, error) {
 		w.burst = 10 * time.Millisecond
 	}
 	if w.percent <= 0 || w.percent > 95 {
-		return w, fmt.Errorf("steal of %v%% is out of range: use 1%% to 95%%", w.percent)
+		return w, fault.Refuse("use 1% to 95%", "steal of %v%% is out of range", w.percent)
 	}
 	// A long wish at a small share would take a longer period than the kernel has.
 	if most := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > most {

@@ -61,7 +61,7 @@ func readImage(data fs.FS, glob string) (image, error) {
 				c.size += int64(len(block))
 			}
 			if total > mostImage {
-				return fmt.Errorf("the files that match %s hold more than %d MiB; select fewer", glob, mostImage>>20)
+				return fault.Refuse("select fewer", "the files that match %s hold more than %d MiB", glob, mostImage>>20)
 			}
 		}
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -111,7 +111,7 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 	switch {
 	case len(names) > 0:
 	case len(now) > 0 && d.String("how") == "stale":
-		return nil, fmt.Errorf("no block of a file that matches %s changed within the age; raise age or the load",
+		return nil, fault.Refuse("raise age or the load", "no block of a file that matches %s changed within the age",
 			d.String("file"))
 	default:
 		return nil, fmt.Errorf("no file with data matches %s", d.String("file"))

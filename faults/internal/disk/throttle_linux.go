@@ -90,7 +90,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	}
 	switch {
 	case f.kind == "disk.rate" && bytes < 4096:
-		return l, fmt.Errorf("limit of %d bytes/s is too low: use 4KiB/s or more", bytes)
+		return l, fault.Refuse("use 4KiB/s or more", "limit of %d bytes/s is too low", bytes)
 	case f.kind == "disk.rate" && op == faultfs.Read:
 		l.ReadBytes = bytes
 	case f.kind == "disk.rate":

@@ -37,8 +37,7 @@ func until(ctx context.Context, what string, try func() error) error {
 			last = err
 		}
 		if !fault.Sleep(ctx, pause) {
-			why, _, _ := strings.Cut(last.Error(), "\n")
-			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), why)}
+			return &fault.UnsureError{Why: fmt.Sprintf("%s: %v: %s", what, context.Cause(ctx), firstLine(last))}
 		}
 	}
 }

@@ -5,12 +5,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strings"
 	"time"
 
 	"brownout/cluster"
 	"brownout/faults/internal/fault"
 	"brownout/internal/plan"
+	"brownout/internal/run"
 )
 
 // Bounds of a leadership transfer.
@@ -122,8 +122,5 @@ func stepDown(ctx context.Context, b *fault.Bench, n *cluster.Node) {
 	_, _ = handOver(ctx, b, t, n, nil, led(b.Statuses(ctx), n.Name()))
 }
 
-// firstLine drops the log that an error quotes.
-func firstLine(err error) string {
-	line, _, _ := strings.Cut(err.Error(), "\n")
-	return strings.TrimSuffix(line, "; the end of its log:")
-}
+// firstLine returns an error on one line, without the log that it quotes.
+func firstLine(err error) string { return run.FirstLine(run.Summary(err)) }

@@ -98,9 +98,9 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 			return err
 		}
 		if least := held(m) + limitSlack; low < least {
-			return fmt.Errorf("limit of %d MiB: %s uses %.1f MiB without page cache, so use %d MiB or more; "+
-				"a lower limit would kill the node (use memory.oom for that)",
-				low>>20, n.Name(), float64(held(m))/(1<<20), least>>20+1)
+			return fault.Refuse(fmt.Sprintf("use %d MiB or more, or memory.oom to kill it", least>>20+1),
+				"limit of %d MiB would kill %s, which uses %.1f MiB without page cache",
+				low>>20, n.Name(), float64(held(m))/(1<<20))
 		}
 	}
 	if err := g.SetMemoryLimit(low); err != nil {
@@ -213,7 +213,7 @@ func (b *Bench) injectLimit(ctx context.Context, site fault.Site, d fault.Dose) 
 func roomOf(d fault.Dose) (memoryRequest, error) {
 	room := int64(d.Float("limit_bytes"))
 	if room < 1<<20 {
-		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
+		return memoryRequest{}, fault.Refuse("use 1MiB or more", "limit of %d bytes is too low", room)
 	}
 	_, err := limitOf(d) // no more than the host has
 	return memoryRequest{room: max(room, limitSlack)}, err
@@ -489,7 +489,8 @@ func canStall(version int, length time.Duration) error {
 	if version == 1 || plan.HighStall(length) {
 		return nil
 	}
-	return fmt.Errorf("length: %s: cgroup v2 can only stall in steps of %s; use length: %[2]s or a multiple of it, or provider: cgroup1", fault.Short(length), fault.Short(highSleep))
+	return fault.Refuse(fmt.Sprintf("use length: %s or a multiple of it, or provider: cgroup1", fault.Short(highSleep)),
+		"length: %s: cgroup v2 can only stall in steps of %s", fault.Short(length), fault.Short(highSleep))
 }
 
 func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {

@@ -100,7 +100,8 @@ func (n *Nemesis) fail(l *faultRun, err error) {
 		n.errs = append(n.errs, fmt.Errorf("%s %s: %w", l.ID, l.Kind, err))
 	}
 	n.mu.Unlock()
-	n.emit(run.Event{Type: run.FaultFailed, Fault: l.ID, Kind: l.Kind, Provider: l.by.Name, Text: err.Error()})
+	e := run.Event{Type: run.FaultFailed, Fault: l.ID, Kind: l.Kind, Provider: l.by.Name, Remedy: fault.RemedyOf(err)}
+	n.emit(e.WithError(err))
 }
 
 // A placement is the site of a fault, with a meter that has taken its baseline there.
@@ -110,7 +111,7 @@ type placement struct {
 	meter fault.Meter // nil if it cannot be measured
 	why   string      // then
 	// Faults in force at the baseline that the meter sees as well.
-	beside []string
+	beside []activeFault
 }
 
 func (a *placement) close() {

@@ -92,7 +92,7 @@ func aimFrom(fs []plan.Fault) []time.Duration {
 // mayDisturb reports whether the meter of a fault might see another one, as far as
 // selectors tell before they are resolved.
 func mayDisturb(f, g plan.Fault) bool {
-	if accounted(f.Kind, []string{" " + g.Kind}, nil) {
+	if accounted(f.Kind, []activeFault{{kind: g.Kind}}, nil) {
 		return false
 	}
 	if f.On != "" && g.On != "" && !roleBound(f) && !roleBound(g) {

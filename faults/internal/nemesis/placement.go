@@ -87,7 +87,7 @@ func splitLinks(f plan.Fault, pick picker) ([]fault.Link, error) {
 	}
 	parts := selector.ParseSplit(f.Split).Groups
 	if len(parts) < 2 {
-		return nil, fmt.Errorf("split %q has one group; write A | B", f.Split)
+		return nil, fault.Refuse("write A | B", "split %q has one group", f.Split)
 	}
 	var groups [][]string
 	named := false

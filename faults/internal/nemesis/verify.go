@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -56,7 +57,7 @@ func (n *Nemesis) measure(ctx context.Context, l *faultRun, a *placement, c *pro
 	} else {
 		fault.Sleep(ctx, settle)
 	}
-	var others []string
+	var others []activeFault
 	var note string
 	dose := l.dose
 	var between turns
@@ -155,33 +156,54 @@ func (n *Nemesis) see(l *faultRun, seen *observation) {
 }
 
 // beside says in words which other faults are part of a reading of a kind.
-func beside(kind string, base, now []string) string {
+func beside(kind string, base, now []activeFault) string {
 	if slices.Equal(base, now) {
 		if now == nil {
 			return ""
 		}
-		return "; on top of " + strings.Join(now, ", ") + ", already active at baseline"
+		return "; on top of " + listFaults(now) + ", already active at baseline"
 	}
 	if accounted(kind, base, now) {
 		return fmt.Sprintf("; other active faults: %s (at baseline: %s); their effect is subtracted",
-			cmp.Or(strings.Join(now, ", "), "none"), cmp.Or(strings.Join(base, ", "), "none"))
+			cmp.Or(listFaults(now), "none"), cmp.Or(listFaults(base), "none"))
 	}
 	return fmt.Sprintf("; note: other active faults changed between the baseline (%s) and the measurement (%s)",
-		cmp.Or(strings.Join(base, ", "), "none"), cmp.Or(strings.Join(now, ", "), "none"))
+		cmp.Or(listFaults(base), "none"), cmp.Or(listFaults(now), "none"))
 }
 
 // accounted reports whether a meter of a kind knows what the faults do that came
 // or went since its baseline: on links it does, but for real traffic.
-func accounted(kind string, base, now []string) bool {
-	known := func(words string) bool {
-		return strings.Contains(words, " net.") && !strings.Contains(words, " net.flood")
-	}
-	for _, one := range slices.Concat(base, now) {
-		if !(slices.Contains(base, one) && slices.Contains(now, one)) && !known(one) {
+func accounted(kind string, base, now []activeFault) bool {
+	predictable := func(kind string) bool { return strings.HasPrefix(kind, "net.") && kind != "net.flood" }
+	for _, f := range slices.Concat(base, now) {
+		unchanged := slices.Contains(base, f) && slices.Contains(now, f)
+		if !unchanged && !predictable(f.kind) {
 			return false
 		}
 	}
-	return known(" " + kind)
+	return predictable(kind)
+}
+
+// An activeFault is another fault that a probe would see.
+type activeFault struct {
+	id, kind string
+	profiled bool
+	percent  int // of its full intensity, if it has a profile
+}
+
+func (f activeFault) String() string {
+	if f.profiled {
+		return fmt.Sprintf("%s %s at %d%%", f.id, f.kind, f.percent)
+	}
+	return f.id + " " + f.kind
+}
+
+func listFaults(faults []activeFault) string {
+	var names []string
+	for _, f := range faults {
+		names = append(names, f.String())
+	}
+	return strings.Join(names, ", ")
 }
 
 // active notes where a fault is in force, or that it is no longer.
@@ -225,36 +247,36 @@ func nodesAt(site fault.Site) (nodes []string) {
 }
 
 // disturbing returns the other faults in force that a meter of l at site would see.
-func (n *Nemesis) disturbing(l *faultRun, site fault.Site) []string {
+func (n *Nemesis) disturbing(l *faultRun, site fault.Site) []activeFault {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.disturbingLocked(l, site)
 }
 
-func (n *Nemesis) disturbingLocked(l *faultRun, site fault.Site) (ids []string) {
+func (n *Nemesis) disturbingLocked(l *faultRun, site fault.Site) (others []activeFault) {
 	for _, o := range n.lives {
 		if o != l && o.active && disturbs(l.Kind, site, o.Kind, o.site) {
-			id := o.ID + " " + o.Kind
-			if o.Profile != nil {
-				id += fmt.Sprintf(" at %.0f%%", o.severity*100)
+			f := activeFault{id: o.ID, kind: o.Kind, profiled: o.Profile != nil}
+			if f.profiled {
+				f.percent = int(math.Round(o.severity * 100))
 			}
-			ids = append(ids, id)
+			others = append(others, f)
 		}
 	}
-	slices.Sort(ids)
-	return ids
+	slices.SortFunc(others, func(a, b activeFault) int { return cmp.Compare(a.id, b.id) })
+	return others
 }
 
 // undisturbed waits until the faults that disturb l are just these, and
 // returns a context that ends when they no longer are.
 func (n *Nemesis) undisturbed(
-	ctx context.Context, l *faultRun, site fault.Site, others []string,
+	ctx context.Context, l *faultRun, site fault.Site, others []activeFault,
 ) (context.Context, context.CancelFunc) {
-	are := func(now []string) bool { return slices.Equal(now, others) }
+	are := func(now []activeFault) bool { return slices.Equal(now, others) }
 	n.await(ctx, l, site, are)
 	ctx, cancel := context.WithCancel(ctx)
 	go func() {
-		n.await(ctx, l, site, func(now []string) bool { return !are(now) })
+		n.await(ctx, l, site, func(now []activeFault) bool { return !are(now) })
 		cancel()
 	}()
 	return ctx, cancel
@@ -262,7 +284,7 @@ func (n *Nemesis) undisturbed(
 
 // await waits until the faults that disturb l at site are as wanted, or for the
 // end of ctx, and returns them.
-func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wanted func(now []string) bool) []string {
+func (n *Nemesis) await(ctx context.Context, l *faultRun, site fault.Site, wanted func(now []activeFault) bool) []activeFault {
 	for {
 		n.mu.Lock()
 		now := n.disturbingLocked(l, site)
@@ -326,13 +348,13 @@ func (n *Nemesis) verify(ctx context.Context, l *faultRun, a *placement) {
 		patience, stop = context.WithTimeout(ctx, verifyHasty)
 		defer stop()
 	}
-	known := func(now []string) bool {
-		return !slices.ContainsFunc(now, func(o string) bool { return !slices.Contains(a.beside, o) })
+	known := func(now []activeFault) bool {
+		return !slices.ContainsFunc(now, func(o activeFault) bool { return !slices.Contains(a.beside, o) })
 	}
 	others := n.await(patience, l, a.site, known)
 	if ctx.Err() == nil && !known(others) {
 		e.T = n.now()
-		e.Text = "not checked: other faults are still active here (" + strings.Join(others, ", ") + ")"
+		e.Text = "not checked: other faults are still active here (" + listFaults(others) + ")"
 		e.Measured = run.Overlapped.Mark(nil)
 		return
 	}

@@ -83,7 +83,7 @@ func (c *profiled) Undone(ctx context.Context, d fault.Dose) string {
 // relapse lets a meter look for a turn whether a healed fault comes again, as long as
 // no other that it would see as well begins or ends. A turn that is not seen whole
 // says what the one before did.
-func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *placement, others []string, before string) string {
+func (n *Nemesis) relapse(ctx context.Context, l *faultRun, a *placement, others []activeFault, before string) string {
 	m, ok := a.meter.(fault.Recurring)
 	if !ok {
 		return ""

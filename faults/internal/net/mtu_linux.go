@@ -54,7 +54,7 @@ func meterMTU(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		return nil, err
 	}
 	if m.filter.Above >= b.linkMTU() {
-		return nil, fmt.Errorf("no packet is above %dB, since network.mtu is %d; lower size",
+		return nil, fault.Refuse("lower size", "no packet is above %dB, since network.mtu is %d",
 			m.filter.Above, b.linkMTU())
 	}
 	m.ask = dropOf

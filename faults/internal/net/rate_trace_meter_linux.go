@@ -191,7 +191,9 @@ func (t *traceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		"bits_per_s": measured / float64(max(steps, 1)), "asked_bits_per_s": requested / float64(max(steps, 1)),
 		"steps": steps, "steps_off": missed, "n": trains,
 	}
-	why := fmt.Sprintf("bandwidth follows the trace in %d of %s; %s; %d probe trains%s", steps-missed,
-		fault.Plural(steps, "measured step"), strings.Join(shown, ", "), trains, t.rate.tcp.measured(values))
-	return found.Answer(values, strings.Replace(why, "; ;", ";", 1))
+	why := fmt.Sprintf("bandwidth follows the trace in %d of %s", steps-missed, fault.Plural(steps, "measured step"))
+	if len(shown) > 0 {
+		why += "; " + strings.Join(shown, ", ")
+	}
+	return found.Answer(values, fmt.Sprintf("%s; %d probe trains%s", why, trains, t.rate.tcp.measured(values)))
 }

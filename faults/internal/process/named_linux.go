@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"brownout/cluster"
+	"brownout/faults/internal/fault"
 	"brownout/faults/internal/tenant"
 	"brownout/internal/sys/proc"
 )
@@ -77,7 +78,8 @@ func named(n *cluster.Node, name string) (pids []int, err error) {
 		return nil, fmt.Errorf("%s has no process %q: the node is down", n.Name(), name)
 	}
 	slices.Sort(others)
-	return nil, fmt.Errorf("%s has no process %q; set process to one of %q", n.Name(), name, slices.Compact(others))
+	return nil, fault.Refuse(fmt.Sprintf("set process to one of %q", slices.Compact(others)),
+		"%s has no process %q", n.Name(), name)
 }
 
 // pidfds are processes that a reused pid cannot be mistaken for.

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 
 	"brownout/internal/history"
 	"brownout/internal/plan"
@@ -29,8 +26,8 @@ func (rec *record) readFailure(fsys fs.FS) {
 	for _, e := range rec.events {
 		switch {
 		case e.Type == run.NodeExited && unexpected(e) && !rec.names(e.Node):
-			how, reason, _ := strings.Cut(headline(e.Text), ": ")
-			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+how, reason)
+			d, _ := run.Unpack[run.ExitData](e) // unexpected has checked it
+			node := nodelog.Of(fsys, e.Node).Exited(e.Node, "exited unexpectedly: "+d.Cause, d.LogError)
 			node.Exited = e.T
 			rec.failed = append(rec.failed, node)
 		case e.Type == run.TestbedFailed && e.Kind == run.Unsettled:
@@ -62,8 +59,6 @@ func unexpected(e run.Event) bool {
 	return err == nil && !d.Expected
 }
 
-var nodeAndIndex = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
-
 // unsettled reads the event that older runs have for a store that did not recover. They did not measure the host
 // while they waited, so the end of the load stands in.
 func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
@@ -75,21 +70,9 @@ func (rec *record) unsettled(fsys fs.FS, e run.Event) *run.FailureData {
 		d.StolenCPU = or0(h.StolenCPU)
 		d.DiskStalled = or0(h.DiskStalled)
 	}
-	text := strings.TrimPrefix(headline(e.Text), "the nodes did not settle after the run: ")
-	named := nodeAndIndex().FindAllStringSubmatch(text, -1)
-	if len(named) == 0 {
-		return d
+	if e.Node != "" {
+		d.Nodes = []run.FailedNode{nodelog.Of(fsys, e.Node).Failed(e.Node, e.Text, nil)}
 	}
-	node := slices.MinFunc(named, func(a, b []string) int { // the first that has no index, or the lowest
-		x, _ := strconv.Atoi(a[2])
-		y, _ := strconv.Atoi(b[2])
-		return cmp.Compare(x, y)
-	})[1]
-	state, ok := strings.CutPrefix(strings.TrimSuffix(text, ": not within 15s"), node+" ")
-	if !ok {
-		state = "did not rejoin: " + text
-	}
-	d.Nodes = []run.FailedNode{nodelog.Of(fsys, node).Failed(node, state, nil)}
 	return d
 }
 
@@ -129,11 +112,10 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 	case run.WasInterrupted, run.ChangedByHand, run.TestbedBroken, run.NodeEnded:
 		return finding{}, broken
 	}
-	if len(f.Nodes) > 0 && history.ClientFailureOf(f.Nodes[0].State).Certain() {
-		_, why, _ := strings.Cut(f.Nodes[0].State, ": ")
+	if failure := history.ClientFailureOf(f.RequestError); failure.Certain() {
 		crash, _ := j.rec.clientCrash()
 		j.res.FailedNodes = nil
-		return finding{}, cmp.Or(crash, finding{clientReason(history.ClientFailureOf(why)), why})
+		return finding{}, cmp.Or(crash, finding{clientReason(failure), f.RequestError})
 	}
 	failed = j.describeFailure(f)
 	excuse := cmp.Or(j.refusedDamage(f), starvedWait(f), j.stillActive(), j.rec.leftDown())
@@ -141,7 +123,7 @@ func (j *judgement) storeFailed(broken finding) (failed, doubt finding) {
 		excuse = cmp.Or(excuse, finding{run.TooLittle, "it was still catching up"})
 	}
 	if excuse.why != "" {
-		return finding{}, finding{excuse.kind, failed.why + "; but " + excuse.why}
+		return finding{}, finding{excuse.kind, run.WithCaveat(failed.why, excuse.why)}
 	}
 	return failed, finding{}
 }
@@ -255,7 +237,10 @@ func (j *judgement) stillActive() finding {
 		probed := j.rec.hasEvent(f.ID, run.FaultVerified)
 		endsProcess := matches(f.Kind, "process", "power", "disk.torn", diskError, plan.DiskDamage, "memory.oom")
 		if !restarted || (probed && !endsProcess) {
-			return finding{run.FaultNotHealed, fmt.Sprintf("fault %s %s was not verified as healed", f.ID, f.Kind)}
+			return finding{
+				run.FaultNotHealed,
+				fmt.Sprintf("fault %s %s was not verified as healed%s", f.ID, f.Kind, explanation(f)),
+			}
 		}
 	}
 	return finding{}

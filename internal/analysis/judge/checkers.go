@@ -132,7 +132,7 @@ func checkOf(f checker.Finding) run.Check { return checkWithTimes(f, true) }
 // checkWithTimes is checkOf for a history whose times may be line numbers.
 func checkWithTimes(f checker.Finding, timed bool) run.Check {
 	f = f.RequireEvidence("")
-	c := run.Check{Name: f.Name, Why: f.Why, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}
+	c := run.Check{Name: f.Name, Why: f.Why, Code: f.Code, Evidence: run.Evidence(f.Evidence), Strongest: f.Strongest}
 	switch f.Verdict {
 	case checker.OK:
 		c.Verdict = run.Pass

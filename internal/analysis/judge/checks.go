@@ -27,6 +27,9 @@ func (rec *record) check(ctx context.Context, opt Options) (checks []run.Check, 
 		}
 	}
 	for _, f := range findings {
+		if f.Name == checker.Durable {
+			rec.durable = f
+		}
 		checks = append(checks, checkOf(f))
 	}
 	return checks, nil
@@ -67,11 +70,13 @@ func (rec *record) addChecks(ctx context.Context, res *run.Result, checks []run.
 		case checker.Durable:
 			res.Durability.Evidence = check.Evidence
 			if check.Verdict == run.Pass {
-				res.Durability.Why = strings.Replace(check.Why, " acknowledged writes kept", " read back", 1)
+				res.Durability.Brief = fmt.Sprintf("%d read back", res.Durability.Kept)
+				res.Durability.Why = rec.durable.WithNote(res.Durability.Brief)
+				res.Durability.Caveat = rec.durable.Caveat
 			}
 			if check.Reason == run.NothingSeen {
 				res.Durability.Verdict = run.NotChecked
-				res.Durability.Why = strings.TrimPrefix(check.Why, "nothing observed: ")
+				res.Durability.Why = rec.durable.Missing
 			}
 		default:
 			res.Checks = append(res.Checks, check)
@@ -105,12 +110,16 @@ func consistencyOf(c checker.Result) run.Consistency {
 	}
 	if c.Verdict == checker.Illegal {
 		out.Conflicts = c.Found
+		out.IllegalKeys = c.Illegal
 		out.Why = fmt.Sprintf("%d of %d keys are not linearizable, %d conflicts", c.Illegal, c.Keys, c.Found)
 	}
 	for _, v := range c.Conflicts {
 		c := run.Conflict{
 			Key: v.Key, Label: v.Label, Ops: v.Ops, Text: v.Summary(), At: v.At,
-			Arrows: v.Arrows,
+			Arrows: v.Arrows, Brief: v.Brief(),
+		}
+		if c.Brief != "" { // another tool's history keeps that tool's terms
+			c.Overtaken = (*run.Overtaken)(v.Overtaken)
 		}
 		for i := range v.Core {
 			c.Core = append(c.Core, history.AppendJSON(nil, &v.Core[i]))
@@ -179,6 +188,9 @@ func durabilityOf(d checker.DurabilityResult) run.Durability {
 	out.Unlisted = d.Unlisted
 	for _, l := range d.Lost {
 		out.Lost = append(out.Lost, run.LostWrite{Op: l.Op, Key: l.Key, Text: l.Text})
+	}
+	if len(d.Lost) > 0 {
+		out.Lost[0].Brief = d.Lost[0].Brief
 	}
 	return out
 }

@@ -41,7 +41,7 @@ func (rec *record) clientCrash() (f finding, voids bool) {
 		e, _ := rec.last(t)
 		if kind := history.ClientFailureOf(e.Text); kind.Certain() {
 			text := e.Text[strings.Index(e.Text, string(kind)):]
-			return finding{clientReason(kind), headline(text) + "; the run ended early"}, true
+			return finding{clientReason(kind), run.FirstLine(text) + "; the run ended early"}, true
 		}
 	}
 	return finding{}, false

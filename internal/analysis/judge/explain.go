@@ -41,7 +41,12 @@ func (rec *record) explain(out *run.Conflict, c *checker.Conflict, faults []run.
 	}
 	out.Context = append(out.Context, rec.leadersIn(shard, from, to)...)
 	if rec.splitBrain(c, shard, byID) {
-		out.Text = strings.Replace(out.Text, ": ", ": two leaders acknowledged writes at the same time: ", 1)
+		const twoLeaders = "two leaders acknowledged writes at the same time: "
+		key := c.Key + ": "
+		out.Text = key + twoLeaders + strings.TrimPrefix(out.Text, key)
+		if out.Brief != "" {
+			out.Brief = key + twoLeaders + strings.TrimPrefix(out.Brief, key)
+		}
 		out.Label = "split brain"
 	}
 	out.Again = rec.again()

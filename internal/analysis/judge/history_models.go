@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"brownout/checker"
 	"brownout/checker/lease"
@@ -168,7 +167,7 @@ func consistencyOfChecks(checks []run.Check) run.Consistency {
 		verdict = checker.Illegal
 	case worst.Reason == run.NothingSeen:
 		verdict = checker.NotChecked
-	case strings.HasSuffix(worst.Why, "an election would explain"):
+	case worst.Code == checker.NeedsMonitoring:
 		worst.Why += "; if there was none, add --assume no-faults"
 	}
 	return run.Consistency{Verdict: string(verdict), Why: worst.Why, Violations: []run.Conflict{}, Checks: checks}

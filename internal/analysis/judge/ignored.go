@@ -12,12 +12,13 @@ import (
 const maxIgnored = 4
 
 // withIgnoredKeys adds to a failed start the keys of a compose file that did not take effect. Those of the services
-// that the finding names come first.
+// that failed come first.
 func (rec *record) withIgnoredKeys(found finding) finding {
 	if !slices.Contains([]run.Reason{run.NeverReady, run.SetupFailed, run.NodeEnded, run.RequestFailing}, found.kind) &&
 		(rec.bed.failure == nil || rec.bed.failure.Stage != run.AtStart) {
 		return found
 	}
+	failed := rec.failedGroups()
 	var named, others []string
 	for _, g := range rec.plan.Target.Groups {
 		if g.Program == nil || g.Program.Container == nil {
@@ -25,7 +26,7 @@ func (rec *record) withIgnoredKeys(found finding) finding {
 		}
 		for _, key := range g.Program.Container.Ignored {
 			key += " of " + g.Program.Container.Service
-			if strings.Contains(" "+found.why, " "+g.Name) {
+			if failed[g.Name] {
 				named = append(named, key)
 			} else {
 				others = append(others, key)
@@ -40,4 +41,16 @@ func (rec *record) withIgnoredKeys(found finding) finding {
 		found.why += "; possible cause: brownout ignores " + strings.Join(keys, ", ")
 	}
 	return found
+}
+
+// failedGroups returns the groups with a node that failed, or on which a step failed.
+func (rec *record) failedGroups() map[string]bool {
+	step, _ := rec.last(run.StepFailed)
+	groups := map[string]bool{}
+	for _, n := range rec.nodes {
+		if n.Name == step.Node || rec.names(n.Name) {
+			groups[n.Group] = true
+		}
+	}
+	return groups
 }

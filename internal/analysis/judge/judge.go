@@ -48,6 +48,7 @@ type record struct {
 	expected []expectation // the plan's
 	history  recorded
 	checker  checker.Checker // of the workload
+	durable  checker.Finding // its finding on durability, if it has one
 	table    *history.Table  // the measured operations
 	beside   *history.Table  // the background operations, and the derived latencies
 	indexed  *index

@@ -264,7 +264,7 @@ func (rec *record) faults(phases []run.Phase) []run.Fault {
 		fired, healed := rec.follow(&f)
 		switch {
 		case !fired:
-			f.Why = cmp.Or(f.Why, neverFired)
+			f.Why = cmp.Or(f.Why, run.NeverInjected)
 		case !healed:
 			f.End = max(rec.end(), f.Start)
 		}
@@ -338,6 +338,7 @@ func (rec *record) follow(f *run.Fault) (fired, healed bool) {
 			}
 		case run.FaultFailed:
 			f.Why = join(f.Why, e.Text)
+			f.Remedy = cmp.Or(f.Remedy, e.Remedy)
 		case run.RoleMoved:
 			f.RoleMoved = join(f.RoleMoved, e.Text)
 		case run.FaultChanged:

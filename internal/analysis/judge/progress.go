@@ -60,11 +60,12 @@ func (rec *record) progress(faults []run.Fault) run.Progress {
 			continue
 		}
 		s.acked = s.acked || rec.findWrite(shard, acknowledged) != nil
-		p := rec.progressOf(s, inQuiet[shard])
-		p.Shard = shard
-		if shard > 0 || rec.plan.Target.Shards() > 1 {
-			p.Why = strings.Replace(p.Why, "no write was", fmt.Sprintf("no write to shard %d was", shard), 1)
+		noWrite := "no write"
+		if rec.plan.Target.Shards() > 1 {
+			noWrite = fmt.Sprint("no write to shard ", shard)
 		}
+		p := rec.progressOf(s, inQuiet[shard], noWrite)
+		p.Shard = shard
 		graver := cmp.Or(slices.Index(severity, p.Verdict)-slices.Index(severity, worst.Verdict), int(p.End-p.Start-(worst.End-worst.Start)))
 		if !any || graver > 0 {
 			worst = p
@@ -86,8 +87,9 @@ func (rec *record) findWrite(shard int, match func(*history.Op) bool) *history.O
 	})
 }
 
-// progressOf judges a shard by its silences in the whole run and in the fault-free periods.
-func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
+// progressOf judges a shard by its silences in the whole run and in the fault-free periods. noWrite is
+// the subject of its reasons.
+func (rec *record) progressOf(whole silence, inQuiet []silence, noWrite string) run.Progress {
 	var longest, excused, drained run.Progress
 	for _, s := range inQuiet {
 		p := s.longest
@@ -115,8 +117,7 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 				excuse = "the testbed starved the nodes of CPU time"
 			}
 			p.Verdict = unknown
-			p.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s, "+
-				"but %s for %s of that time",
+			p.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s, but %s for %s of that time", noWrite,
 				quantity.Time(silent), quantity.At(p.Start), excuse, quantity.Time(max(stood, starved)))
 			if silent > excused.End-excused.Start {
 				excused = p
@@ -130,22 +131,22 @@ func (rec *record) progressOf(whole silence, inQuiet []silence) run.Progress {
 	switch {
 	case longest.End > longest.Start:
 		longest.Verdict = hang
-		longest.Why = fmt.Sprintf("hang: no write was acknowledged for %s starting at %s (%d attempted), "+
-			"with no fault active and a quorum up",
+		longest.Why = fmt.Sprintf("hang: %s was acknowledged for %s starting at %s (%d attempted), "+
+			"with no fault active and a quorum up", noWrite,
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start), longest.Tried)
 		return longest
 	case excused.End > excused.Start:
 		return excused
 	case drained.End > drained.Start && drained.End == whole.longest.End:
 		drained.Verdict = stalled
-		drained.Why = "no write was acknowledged " + fromTo(span{drained.Start, drained.End}) + ", while a backlog drained"
+		drained.Why = noWrite + " was acknowledged " + fromTo(span{drained.Start, drained.End}) + ", while a backlog drained"
 		return drained
 	}
 	longest = whole.longest
 	longest.Verdict = progressOK
 	if longest.End-longest.Start >= int64(hangAfter) && longest.Tried >= hangTried || !whole.acked {
 		longest.Verdict = stalled
-		longest.Why = fmt.Sprintf("no write was acknowledged for %s starting at %s",
+		longest.Why = fmt.Sprintf("%s was acknowledged for %s starting at %s", noWrite,
 			quantity.Time(longest.End-longest.Start), quantity.At(longest.Start))
 	}
 	return longest

@@ -86,7 +86,7 @@ func (rec *record) explainOutage(r recovery.Run, until int64) (why string) {
 		}
 	}
 	if common := tally.common(); len(common) > 0 {
-		why += fmt.Sprintf(" (commonest error: %.200s)", headline(common[0].Text))
+		why += fmt.Sprintf(" (commonest error: %.200s)", run.FirstLine(common[0].Text))
 	}
 	if since, leaderless := rec.leaderlessSince(span{late.start, late.start}); leaderless {
 		why += "; it had no leader since " + quantity.At(since)
@@ -143,7 +143,7 @@ func (rec *record) unlessHostBusy(r run.Recovery, base run.Phase) *run.Recovery 
 	if crowded && (!was || now.Share > before.Share+busyForeignCPU) {
 		r.Class = run.RecoveryUnknown
 		r.SustainedBy = ""
-		r.Why = r.Why + "; but " + now.why
+		r.Why = run.WithCaveat(r.Why, now.why)
 	}
 	return &r
 }
@@ -165,6 +165,8 @@ func (rec *record) explainHang(res *run.Result) {
 		p.Why = "no write was acknowledged " + fromTo(span{p.Start, p.End}) + ": " + r.Why
 		if fixed {
 			p.Verdict = stalled
+		} else {
+			p.Reason = run.TooLittle
 		}
 	}
 	if p.Verdict != hang && p.Verdict != unknown || p.End <= r.Start ||

@@ -8,6 +8,7 @@ import (
 
 	"brownout/internal/history"
 	"brownout/internal/quantity"
+	"brownout/internal/run"
 )
 
 // fewWrites is the number of writes below which a share of them says nothing.
@@ -72,7 +73,7 @@ func (rec *record) refusedWrites() string {
 	verb := "refused"
 	said := ""
 	if errs := tally.common(); len(errs) > 0 {
-		said = fmt.Sprintf(": %.200s", headline(errs[0].Text))
+		said = fmt.Sprintf(": %.200s", run.FirstLine(errs[0].Text))
 		if errs[0].Outcome != string(history.Fail) {
 			verb = "did not acknowledge"
 		}

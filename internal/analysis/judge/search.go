@@ -75,7 +75,8 @@ func (rec *record) applySearchLimits(p *run.Progress) {
 	from := p.Start + rec.heldDown(*p)
 	if n, _ := rec.crowded([]span{{from, from + int64(limits.Recover)}}); n.Share > maxSearchForeignCPU {
 		p.Verdict = unknown
-		p.Why += "; but " + n.why
+		p.Reason = run.HostBusy
+		p.Why = run.WithCaveat(p.Why, n.why)
 	}
 }
 

@@ -42,7 +42,7 @@ func TestSearchLimitsDecideAStall(t *testing.T) {
 		{"a hang", short, long, nil, hang, run.Hang},
 		{"a hang within the recovery timeout", long, long, nil, stalled, run.Undecided},
 		{"a short hang hides no crash", long, long, []run.Event{exitOfN2(15500*ms, false)}, stalled, run.NodeEnded},
-		{"a hang on a busy host", short, long, []run.Event{busyHost}, unknown, run.TestbedLate},
+		{"a hang on a busy host", short, long, []run.Event{busyHost}, unknown, run.HostBusy},
 		{"a slow restart", short, long, []run.Event{down, started(9 * s), ready}, stalled, run.Undecided},
 		{"a restart beyond the limit", short, short, []run.Event{down, started(9 * s), ready}, stalled, run.NotRecovered},
 		{"the plan left the node down", short, short, []run.Event{down, started(14 * s), ready}, stalled, run.Undecided},

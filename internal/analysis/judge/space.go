@@ -47,7 +47,7 @@ func (j *judgement) excuseFullDisk() {
 	}
 	if res.Progress.Verdict == hang && !earlier(run.Hang) {
 		res.Progress.Verdict = unknown
-		res.Progress.Why = join(res.Progress.Why, "but "+s.why)
+		res.Progress.Why = run.WithCaveat(res.Progress.Why, s.why)
 	}
 	if !earlier(res.HiddenReason) {
 		res.HiddenReason = ""
@@ -76,7 +76,10 @@ func (j *judgement) excuse(cause finding) {
 		if c := &res.Checks[i]; c.Verdict == run.Fail {
 			c.Verdict = run.Inconclusive
 			c.Reason = cause.kind
-			c.Why = c.Why + "; but " + cause.why
+			c.Why = run.WithCaveat(c.Why, cause.why)
+			if c.Brief != "" && c.Output == nil {
+				c.Brief = run.WithCaveat(c.Brief, cause.why)
+			}
 		}
 	}
 	res.Verdict = run.Inconclusive

@@ -323,6 +323,24 @@ func starvedNoise(parts []usage) noise {
 // moreLoadAdvice is the remedy for operations that waited for a client in spans. More clients
 // help only if there is CPU time for them.
 func (rec *record) moreLoadAdvice(spans []span) string {
+	if m, spare := rec.cpuHeadroom(spans); !spare {
+		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpus(), (1-m.Idle)*100)
+	}
+	return "use more clients or a lower rate"
+}
+
+// moreClientsWouldHelp reports whether operations waited for a full pool while the host had CPU time to spare.
+func (rec *record) moreClientsWouldHelp() bool {
+	waiting := rec.index().waiting()
+	if (len(waiting) == 0 || rec.poolHadRoom(waiting)) && !rec.history.unsent && rec.dropped.Len() == 0 {
+		return false
+	}
+	_, spare := rec.cpuHeadroom(waiting)
+	return spare
+}
+
+// cpuHeadroom returns the use of the busier set of CPUs in spans, and whether that leaves room for more clients.
+func (rec *record) cpuHeadroom(spans []span) (_ usage, spare bool) {
 	var parts []usage
 	for _, h := range rec.bed.hosts {
 		for _, u := range rec.usages(h) {
@@ -335,8 +353,5 @@ func (rec *record) moreLoadAdvice(spans []span) string {
 	if m.host.Idle < m.Idle {
 		m = usage{CPUUse: m.host}
 	}
-	if parts != nil && m.Idle < spareCPU {
-		return fmt.Sprintf("use a lower rate, as %s were %.0f %% busy", m.cpus(), (1-m.Idle)*100)
-	}
-	return "use more clients or a lower rate"
+	return m, parts == nil || m.Idle >= spareCPU
 }

@@ -37,23 +37,12 @@ type checkRun struct {
 	run.CheckData
 }
 
-func lines(text string) []string {
-	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
-}
-
 // lastWords quotes the end of a command's output in a one-line reason.
-func lastWords(output string) string {
-	all := lines(output)
+func lastWords(all []string) string {
 	if len(all) == 0 {
 		return ""
 	}
 	return fmt.Sprintf("; its output ends: %.300s", strings.Join(all[max(len(all)-2, 0):], " | "))
-}
-
-// withLastWords shortens the error of a command to one line.
-func withLastWords(text string) string {
-	first, output, _ := strings.Cut(text, "; the end of its output:\n")
-	return first + lastWords(output)
 }
 
 // commandChecks judges the recorded outcomes of the plan's check commands.
@@ -66,9 +55,10 @@ func (rec *record) commandChecks() (out []run.Check) {
 			}
 		}
 		if len(out) == before {
+			const notRun = "did not run: the run did not reach a recovered cluster"
 			out = append(out, run.Check{
 				Name: p.Name, Verdict: run.Inconclusive, Reason: run.CheckNotRun,
-				Why: fmt.Sprintf("check %s did not run: the run did not reach a recovered cluster", p.Name),
+				Why: "check " + p.Name + " " + notRun, Brief: notRun,
 			})
 		}
 	}
@@ -79,24 +69,24 @@ func (r checkRun) judge(name string) run.Check {
 	if r.node != "" {
 		name += " on " + r.node
 	}
-	c := run.Check{Name: name, Verdict: run.Inconclusive, Reason: run.CheckNotRun, Output: lines(r.Output)}
+	c := run.Check{Name: name, Verdict: run.Inconclusive, Reason: run.CheckNotRun, Output: run.Lines(r.Output)}
 	ran := checker.Evidence{N: 1, Unit: "execution"}
 	switch {
 	case r.Error != "":
-		c.Why = "did not finish: " + r.Error
+		c.Brief = "did not finish: " + r.Error
 	case r.Code == 126 || r.Code == 127: // a shell's codes for a program that it cannot execute
-		c.Why = fmt.Sprintf("could not be started (exit code %d)", r.Code)
+		c.Brief = fmt.Sprintf("could not be started (exit code %d)", r.Code)
 	case r.Code != 0:
 		c.Evidence = run.Evidence(ran)
 		c.Verdict = run.Fail
 		c.Reason = run.CheckFailed
-		c.Why = fmt.Sprintf("failed with exit code %d", r.Code)
+		c.Brief = fmt.Sprintf("failed with exit code %d", r.Code)
 	default:
 		return checkOf(checker.Finding{
 			Name: name, Verdict: checker.OK, Evidence: ran, Why: "exit code 0 after " + quantity.Time(r.Took),
 		})
 	}
-	c.Why = "check " + name + " " + c.Why + lastWords(r.Output)
+	c.Why = "check " + name + " " + c.Brief + lastWords(run.Lines(r.Output))
 	return c
 }
 
@@ -226,7 +216,7 @@ func (j *judgement) assessTool() {
 	res.Load.Tool = t
 	res.Load.Lateness = run.Quantiles{}
 	if e, ok := rec.last(run.ToolFailed); ok {
-		res.Load.Output = lines(e.Text)[1:]
+		res.Load.Output = run.Lines(e.Text)[1:]
 		return
 	}
 	warn := func(format string, a ...any) { res.Warnings = append(res.Warnings, oneLine(fmt.Sprintf(format, a...))) }
@@ -234,15 +224,15 @@ func (j *judgement) assessTool() {
 	early := slices.DeleteFunc(slices.Clone(rec.bed.exits), func(e toolExit) bool { return e.at >= first })
 	switch n := len(early); {
 	case n >= toolFailures:
-		res.Load.Output = lines(early[n-1].Output)
+		res.Load.Output = run.Lines(early[n-1].Output)
 		j.tool = finding{run.ToolBroken, fmt.Sprintf(
 			"the load tool failed %d times before any fault, with exit code %d%s",
-			n, early[n-1].Code, lastWords(early[n-1].Output))}
+			n, early[n-1].Code, lastWords(run.Lines(early[n-1].Output)))}
 	case first == rec.end() && rec.find(always, acknowledged) == nil:
 		j.tool = finding{run.ToolBroken, "the load tool completed no request during the timeline"}
 	case n > 0:
 		warn("the load tool exited with code %d at %s, before any fault%s", early[0].Code, quantity.At(early[0].at),
-			lastWords(early[0].Output))
+			lastWords(run.Lines(early[0].Output)))
 	}
 	if float64(t.Dropped) > maxUncaptured*float64(t.Packets+t.Dropped) {
 		res.Load.Verdict = loadStarved
@@ -335,7 +325,7 @@ func (rec *record) toolProgress(faults []run.Fault) run.Progress {
 	case n >= 2 && end-failing[n-1].at < int64(resumeWithin)*3/5 && failing[n-1].at-failing[0].at >= int64(time.Second):
 		p.Start = failing[0].at
 		p.Why = fmt.Sprintf("the load tool kept failing from %s to the end, with no fault active%s",
-			quantity.At(p.Start), lastWords(failing[n-1].Output))
+			quantity.At(p.Start), lastWords(run.Lines(failing[n-1].Output)))
 	case silent:
 		p.Why = fmt.Sprintf("the load tool completed no request in the last %s, although no fault was active for %s",
 			quantity.Time(end-last), quantity.Time(end-since))

@@ -132,6 +132,10 @@ func (j *judgement) decide() {
 	found = withPowerModel(verdict, found, beforeViolation(res))
 	found = j.rec.withIgnoredKeys(found)
 	res.Verdict, res.ExitCode, res.Reason, res.Why = verdict, verdict.ExitCode(), found.kind, oneLine(found.why)
+	if e, _ := j.rec.last(run.StepFailed); found.kind == run.SetupFailed {
+		res.FailedStep = e.Kind
+	}
+	res.Load.MoreClients = found.kind == run.LoadNotSent && j.rec.moreClientsWouldHelp()
 	j.excuseFullDisk()
 	j.excuseFileLimit()
 	j.excuseHostPolicy()
@@ -140,22 +144,14 @@ func (j *judgement) decide() {
 // excusedSilence says why writes that were silent for as long as a hang may not be one; empty if there were none.
 func (j *judgement) excusedSilence() finding {
 	p := j.res.Progress
-	switch r := j.res.Recovery; {
+	switch {
 	case p.Verdict != unknown || p.End <= p.Start: // or nothing was tried
 		return finding{}
 	case j.rec.history.crashes.n > 0 && j.rec.crashedWrites(p):
 		crash, _ := j.rec.clientCrash()
 		return crash
-	case r != nil && r.Abandoned > 0 && strings.HasSuffix(p.Why, r.Why):
-		return finding{run.TooLittle, p.Why}
 	}
-	return finding{run.TestbedLate, p.Why}
-}
-
-// headline is the first line of a text that may quote a log, which the event keeps.
-func headline(s string) string {
-	s, _, _ = strings.Cut(s, "\n")
-	return strings.TrimSuffix(s, "; the end of its log:")
+	return finding{cmp.Or(p.Reason, run.TestbedLate), p.Why}
 }
 
 // oneLine keeps a reason on one line, whatever a part of it said.
@@ -165,7 +161,10 @@ func oneLine(s string) string { return strings.Join(strings.Fields(s), " ") }
 // it would have shown is not known.
 func (j *judgement) broken() finding {
 	if e, ok := j.rec.last(run.Interrupted); ok {
-		return finding{run.WasInterrupted, strings.TrimSuffix("interrupted: "+e.Text, ": ")}
+		if e.Text == "" {
+			return finding{run.WasInterrupted, "interrupted"}
+		}
+		return finding{run.WasInterrupted, "interrupted: " + e.Text}
 	}
 	if e, ok := j.rec.last(run.FaultRemoved); ok {
 		return finding{
@@ -180,12 +179,12 @@ func (j *judgement) broken() finding {
 		}
 	}
 	if e, ok := j.rec.last(run.ToolFailed); ok && j.rec.bed.ended == nil {
-		return finding{run.ToolBroken, withLastWords(e.Text)}
+		return finding{run.ToolBroken, e.Text + lastWords(e.Tail)}
 	}
 	if e, ok := j.rec.last(run.StepFailed); ok && e.Kind == string(run.LoginRefused) {
 		return finding{run.LoginRefused, e.Text}
 	} else if ok {
-		return finding{run.SetupFailed, withLastWords(e.Text)}
+		return finding{run.SetupFailed, e.Text + lastWords(e.Tail)}
 	}
 	if _, outside := j.oomKills(); outside.why != "" {
 		return outside
@@ -194,14 +193,14 @@ func (j *judgement) broken() finding {
 		return crash
 	}
 	if e := j.rec.bed.ended; e != nil && e.Type == run.TestbedFailed {
-		return finding{run.TestbedBroken, "the testbed failed: " + headline(e.Text)}
+		return finding{run.TestbedBroken, "the testbed failed: " + run.FirstLine(e.Text)}
 	} else if e != nil {
 		return finding{run.NodeEnded, ended(*e)}
 	}
 	if e, ok := j.rec.last(run.RunEnded); !ok {
 		return finding{run.EndedEarly, "the run did not finish: its event log has no end"}
 	} else if e.Text != "" {
-		return finding{run.EndedEarly, "the run ended early: " + headline(e.Text)}
+		return finding{run.EndedEarly, "the run ended early: " + run.FirstLine(e.Text)}
 	}
 	if lost := j.res.Wire.Lost; lost > 0 { // a fault that nobody asked for
 		return finding{
@@ -235,7 +234,7 @@ func (j *judgement) crashed() finding {
 // ended says how a node's program ended that was not asked to.
 func ended(e run.Event) string {
 	return fmt.Sprintf("%s exited unexpectedly at %s: %s; its log is in %s/%s/", e.Node, quantity.At(e.T),
-		headline(e.Text), run.NodesDir, e.Node)
+		run.FirstLine(e.Text), run.NodesDir, e.Node)
 }
 
 func (j *judgement) violated() finding {
@@ -297,30 +296,24 @@ func (j *judgement) withFault(doubt finding) finding {
 	if doubt.kind == run.SetupFailed || doubt.kind == run.ToolBroken || doubt.kind == run.LoginRefused {
 		return doubt // it ends with a command's output, or with its remedy
 	}
+	if doubt.kind == run.FaultNotHealed {
+		return doubt // it names its fault
+	}
 	if _, ended := j.rec.last(run.Interrupted); doubt.why == "" || ended {
 		return doubt // who interrupts a run knows why its faults are not done
 	}
 	for i := range j.res.Faults {
 		if f := unverifiedFault(&j.res.Faults[i]); f.why != "" {
-			if said, _, _ := strings.Cut(f.why, ": "); strings.HasSuffix(doubt.why, said) {
-				return finding{doubt.kind, strings.TrimSuffix(doubt.why, said) + f.why}
-			}
 			return finding{doubt.kind, doubt.why + "; " + f.why}
 		}
 	}
 	return doubt
 }
 
-// neverFired is the reason of a fault of which nothing else is known.
-const neverFired = "it was never injected"
-
 // unverifiedFault says why a fault may not have been what was asked for.
 func unverifiedFault(f *run.Fault) finding {
 	name := f.ID + " " + f.Kind
-	because := ""
-	if f.Why != "" && f.Why != neverFired {
-		because = ": " + f.Why
-	}
+	because := explanation(*f)
 	switch {
 	case f.Provider == "" && f.End == 0 && f.Start == 0:
 		return finding{run.FaultNotFired, fmt.Sprintf("fault %s was never injected%s", name, because)}
@@ -339,13 +332,21 @@ func unverifiedFault(f *run.Fault) finding {
 	return finding{}
 }
 
+// explanation returns the clause with what is known about a fault's problem, or "".
+func explanation(f run.Fault) string {
+	if f.Explanation() == "" {
+		return ""
+	}
+	return ": " + f.Explanation()
+}
+
 func (j *judgement) passed() string {
 	why := fmt.Sprintf("%d of %[1]d expectations met", len(j.res.Expectations))
 	if len(j.res.Expectations) == 0 {
 		why = "no expectations"
 	}
 	for _, c := range j.checks {
-		if strings.HasPrefix(c.Why, "nothing observed") {
+		if c.Reason == run.NothingSeen {
 			why += ", " + c.Name + " not checked"
 		} else {
 			why += ", " + c.Why
@@ -395,7 +396,7 @@ func (j *judgement) expectations(doubt finding) {
 func doubtful(e *run.Expectation, f finding) {
 	e.Verdict = run.Inconclusive
 	e.Reason = f.kind
-	e.Why = fmt.Sprintf("%s; but %s", e.Why, f.why)
+	e.AddCaveat(f.why)
 }
 
 // holdsByParts reports whether an expectation has the same verdict with each

@@ -64,7 +64,12 @@ type Problem struct {
 	Fields []string // of the scenario, that decide it
 }
 
-func (p Problem) Error() string { return strings.TrimSuffix(p.Msg+"; "+p.Hint, "; ") }
+func (p Problem) Error() string {
+	if p.Hint == "" {
+		return p.Msg
+	}
+	return p.Msg + "; " + p.Hint
+}
 
 var (
 	entryFields = []string{"timeline.faults", "timeline.load", "timeline.actions"}

@@ -32,13 +32,13 @@ func (q Query) Unproven(src Source) (r run.Reason, why string) {
 	for _, f := range faults {
 		switch {
 		case !f.Fired:
-			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotFired, fmt.Sprintf("%s %s was never injected%s", f.ID, f.Kind, because(f.Explanation()))
 		case f.Bit == run.BitNo:
-			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotSeen, fmt.Sprintf("%s %s had no verified effect%s", f.ID, f.Kind, because(f.Explanation()))
 		case f.Bit != run.BitYes:
-			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultUnmeasured, fmt.Sprintf("%s %s was not measured%s", f.ID, f.Kind, because(f.Explanation()))
 		case f.Healed == run.HealedNo && (q.FromHeal() || q.Period.Name == "recovery"):
-			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, because(f.Why))
+			return run.FaultNotHealed, fmt.Sprintf("%s %s was not verified as healed%s", f.ID, f.Kind, because(f.Explanation()))
 		}
 	}
 	if q.Period != Phase("fixed") {
@@ -110,7 +110,7 @@ func (src Source) end(f Fault) int64 {
 }
 
 func because(why string) string {
-	if why == "" || why == "it was never injected" {
+	if why == "" {
 		return ""
 	}
 	return ": " + why

@@ -64,7 +64,7 @@ func (t *Tester) control() *hunt.Job {
 	b := newBatch(t.Like, []slot{{entries: wipe(t.Like.Nodes.Replicas())}}, 2*t.Report.Settle)
 	b.After += checkTime
 	if _, err := t.Testbed.Source(b.Case); err != nil {
-		t.Report.FirstStart = "not repeatable: " + hunt.Headline(err.Error())
+		t.Report.FirstStart = "not repeatable: " + run.FirstLine(run.Summary(err))
 		return nil
 	}
 	t.controlling = true

@@ -146,7 +146,7 @@ func (t *Tally) addFaults(events []run.Event) (verified map[string]bool) {
 		if verified[id] {
 			t.Verified[e.Kind]++
 		} else if t.Unverified[e.Kind] == "" || e.Bit == run.BitNo {
-			t.Unverified[e.Kind] = Headline(e.Text)
+			t.Unverified[e.Kind] = run.FirstLine(e.Text)
 		}
 	}
 	return verified

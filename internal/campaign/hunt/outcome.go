@@ -228,15 +228,6 @@ func (c Case) safe(res run.Result) bool {
 
 func storeFailed(e run.Event) bool { return e.Type == run.StoreFailed }
 
-// Headline returns the first line of a message, without a last clause that introduces a quoted log.
-func Headline(text string) string {
-	text, _, _ = strings.Cut(text, "\n")
-	if i := strings.LastIndex(text, "; "); i >= 0 && strings.HasSuffix(text, ":") {
-		return text[:i]
-	}
-	return text
-}
-
 func exitedUnexpectedly(e run.Event) bool {
 	if e.Type != run.NodeExited {
 		return false
@@ -249,7 +240,10 @@ func exitedUnexpectedly(e run.Event) bool {
 // of a node under memory.pressure, and -1 otherwise. The fault causes such a kill, not the store.
 func killedByPressure(events []run.Event) int {
 	i := slices.IndexFunc(events, exitedUnexpectedly)
-	if i < 0 || !strings.Contains(events[i].Text, run.OutOfMemory) {
+	if i < 0 {
+		return -1
+	}
+	if d, _ := run.Unpack[run.ExitData](events[i]); !d.OutOfMemory { // exitedUnexpectedly has checked the data
 		return -1
 	}
 	// Times are compared, not the order: the kill can be recorded before the fault fired or after it was healed.

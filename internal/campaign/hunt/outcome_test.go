@@ -31,7 +31,7 @@ func TestOutcome(t *testing.T) {
 	excusedHang := sound
 	excusedHang.Progress = run.Progress{Verdict: "unknown", Start: 9, End: 6 * second}
 	trial := run.Event{Type: run.TrialStarted, Data: run.Pack(run.TrialData{})}
-	killed.Text = "killed by SIGKILL " + run.OutOfMemory
+	killed.Data = run.Pack(run.ExitData{OutOfMemory: true})
 	for _, tt := range []struct {
 		name   string
 		res    run.Result

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	"brownout/internal/run"
@@ -49,7 +48,7 @@ func splitTime(events []run.Event, began, ended int64) (s TimeSplit) {
 	}
 	for _, e := range events[:loads] {
 		// Setup commands have no event, but the note on the cluster follows them.
-		if e.Type == run.NodeReady || e.Type == run.Note && strings.HasPrefix(e.Text, "cluster ") {
+		if e.Type == run.NodeReady || e.Kind == run.ClusterNote {
 			spend(&s.Start, e.T)
 		}
 	}

@@ -20,7 +20,7 @@ func TestSplitTime(t *testing.T) {
 	crash.Requested = map[string]any{"restart_ns": 5}
 	before := []run.Event{
 		node(-40, run.NodeStarted), node(-30, run.NodeReady),
-		{T: -20, Type: run.Note, Text: "cluster    1 node up"},
+		{T: -20, Type: run.Note, Kind: run.ClusterNote},
 		{T: -5, Type: run.LoadStarted, Data: run.Pack(run.LoadStartData{Zero: zero})},
 	}
 	after := []run.Event{{T: 100, Type: run.LoadEnded}, {T: 107, Type: run.RunEnded}}

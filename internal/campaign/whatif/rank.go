@@ -124,8 +124,11 @@ func Analyze(fsys fs.FS, metricText string) (*Ranking, error) {
 		out.Violation = strings.TrimSpace(res.Why)
 		out.ExitCode = res.Verdict.ExitCode()
 	case len(r.slices) < len(w.Slices()):
-		out.Notes = append(out.Notes, strings.TrimSuffix(fmt.Sprintf("the run ended after %d of %d slices: %s",
-			len(r.slices), len(w.Slices()), strings.TrimSpace(res.Why)), ": "))
+		note := fmt.Sprintf("the run ended after %d of %d slices", len(r.slices), len(w.Slices()))
+		if why := strings.TrimSpace(res.Why); why != "" {
+			note += ": " + why
+		}
+		out.Notes = append(out.Notes, note)
 	}
 	return out, nil
 }

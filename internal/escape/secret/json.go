@@ -12,7 +12,8 @@ var (
 	inputs = strings.Fields(`command commands shell init setup checks env files content client ready leader metrics
 		auth config exec run node verify requests headers`)
 	// quotations are the other fields with free text.
-	quotations = strings.Fields("argv set a b description warnings text output error why first_error log reason requested")
+	quotations = strings.Fields(`argv set a b description warnings text output error why first_error log reason requested
+		tail brief caveat remedy log_error request_error`)
 	// identifiers are never masked: the files of a run refer to each other by them.
 	identifiers = strings.Fields("schema run scenario scenario_hash sweep_hash hash sha256 type kind node group phase verdict")
 )

@@ -117,6 +117,9 @@ func newEventRow(e run.Event) eventRow {
 	}
 	subject := cmp.Or(e.Fix, e.Fault, e.Node, e.Phase)
 	detail := e.Text
+	if e.Type != run.NodeExited { // the page shows that log in a section of its own
+		detail = strings.Join(append([]string{e.Text}, e.Tail...), "\n")
+	}
 	switch e.Type {
 	case run.FaultFired, run.FixApplied, run.ActionStarted:
 		detail = allOf(strings.TrimSpace(e.Kind+" "+placeOf(e.Nodes)), text.Params(e.Requested))
@@ -155,7 +158,6 @@ func newEventRow(e run.Event) eventRow {
 			detail = fmt.Sprintf("%s for %s from %s", d.How, quantity.Time(d.End-d.Start), quantity.At(d.Start))
 		}
 	case run.NodeExited:
-		detail, _, _ = strings.Cut(e.Text, "\n")
 		if crashed(e) {
 			kind.label = "exited unexpectedly"
 			kind.rank = alarm

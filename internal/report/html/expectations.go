@@ -74,10 +74,7 @@ type faultView struct {
 
 func newFaultView(f run.Fault) faultView {
 	b := faultView{Fault: f}
-	i := strings.IndexAny(f.Why, "(;") // the evidence begins there, or after the requested intensity
-	if i > 0 && strings.HasPrefix(f.Why[i:], "(requested") {
-		i += strings.Index(f.Why[i:], ")") + 1
-	}
+	measured := text.FirstClause(f.Why)
 	switch {
 	case !text.Injected(f):
 		b.Dose = allOf(strings.TrimSpace("requested "+text.Params(f.Requested)), "not injected", f.Why)
@@ -85,8 +82,8 @@ func newFaultView(f run.Fault) faultView {
 	case f.Why == "":
 		b.Dose = fmt.Sprintf("requested %s; measured %s",
 			cmp.Or(text.Params(f.Requested), f.Kind), cmp.Or(text.Params(f.Measured), "nothing"))
-	case i > 0:
-		b.Dose = text.Rounded(strings.TrimSpace(f.Why[:i]))
+	case measured != f.Why:
+		b.Dose = text.Rounded(measured)
 		b.Rest = f.Why
 	default:
 		b.Dose = f.Why

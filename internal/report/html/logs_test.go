@@ -162,7 +162,7 @@ func TestEventsAreBoundedAndKeepAlarms(t *testing.T) {
 		events = append(events, run.Event{T: 2 + i, Type: run.Note})
 	}
 	events = append(events, run.Event{
-		T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1\ntail",
+		T: 1e9, Type: run.NodeExited, Node: "n1", Text: "exit code 1", Tail: []string{"tail"},
 		Data: run.Pack(run.ExitData{Code: 1}),
 	})
 	rows, omitted := eventRows(events)

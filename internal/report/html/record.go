@@ -151,8 +151,7 @@ func (r *record) failedNodes() (nodes []run.FailedNode) {
 	}
 	for _, e := range r.events {
 		if crashed(e) && !slices.ContainsFunc(nodes, func(n run.FailedNode) bool { return n.Node == e.Node }) {
-			lines := strings.Split(e.Text, "\n")
-			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + lines[0], LogTail: lines[1:]})
+			nodes = append(nodes, run.FailedNode{Node: e.Node, State: "exited: " + e.Text, LogTail: e.Tail})
 		}
 	}
 	return nodes

@@ -137,7 +137,7 @@ var funcs = template.FuncMap{
 	"rounded":  text.Rounded,
 	"lost":     text.LossCount,
 	"losses":   text.LossGroups,
-	"example":  func(l run.LostWrite) string { return text.Sentence(run.Conflict{Text: l.Text}) },
+	"example":  text.LossExample,
 	"join":     func(s []string) string { return strings.Join(s, ", ") },
 	"upper":    func(v run.Verdict) string { return strings.ToUpper(string(v)) },
 	"length":   func(f run.Fault) string { return quantity.Time(f.End - f.Start) },

@@ -3,7 +3,6 @@ package text
 import (
 	"cmp"
 	"fmt"
-	"strings"
 
 	"brownout/internal/run"
 )
@@ -90,7 +89,7 @@ func Next(r run.Result) string {
 		}
 		return "node logs are in " + run.NodesDir + "/, metrics in " + run.TelemetryFile + ". Reproduce with: " + again
 	case run.Inconclusive:
-		if r.Reason == run.SetupFailed && strings.HasPrefix(r.Why, run.ProbeUnmatched) {
+		if r.FailedStep == run.ProbeStep && r.Reason == run.SetupFailed {
 			return "correct the probe; brownout try shows each answer in full. If the probe is right, read the " +
 				"node logs in " + run.NodesDir + "/"
 		}
@@ -101,13 +100,13 @@ func Next(r run.Result) string {
 		if r.Reason == run.TooLittle && r.Recovery != nil && r.Recovery.Abandoned > 0 {
 			return "a backlog may still have been draining; lengthen timeline.recovery"
 		}
-		if r.Reason == run.LoadNotSent && strings.Contains(strings.ToLower(r.Why+r.Load.Why), "more clients") {
+		if r.Reason == run.LoadNotSent && r.Load.MoreClients {
 			return "use more clients (workload.load.clients) or a lower rate (workload.load.rate)"
 		}
 		if r.Reason == run.TooLittle && len(r.FailedNodes) > 0 {
 			return "a replica was still catching up; lengthen timeline.recovery"
 		}
-		return cmp.Or(faultAdvice(r), advice[cmp.Or(r.Reason, legacyReason(r))],
+		return cmp.Or(faultAdvice(r), advice[r.Reason],
 			"the run proves neither success nor failure; see the verdict for what to change")
 	}
 	return ""
@@ -119,20 +118,4 @@ func failedLog(r run.Result) string {
 		return r.FailedNodes[0].Log
 	}
 	return "the node logs in " + run.NodesDir + "/"
-}
-
-// legacyReason derives the reason from the message of a stored result that has no reason field.
-func legacyReason(r run.Result) run.Reason {
-	if r.Interrupted {
-		return run.WasInterrupted
-	}
-	for _, old := range []struct {
-		words string
-		run.Reason
-	}{{"testbed starved", run.TestbedLate}, {"host too noisy", run.HostBusy}, {"linearizability undecided", run.Undecided}} {
-		if strings.HasPrefix(r.Why, old.words) {
-			return old.Reason
-		}
-	}
-	return ""
 }

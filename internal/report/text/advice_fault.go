@@ -2,7 +2,6 @@ package text
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -18,7 +17,7 @@ func faultAdvice(r run.Result) string {
 	i := slices.IndexFunc(r.Faults, func(f run.Fault) bool {
 		switch r.Reason {
 		case run.FaultNotFired:
-			return neverTriggered(f) || remedyIn(f.Why) != "" && strings.Contains(r.Why, f.Why)
+			return neverTriggered(f) || (f.Remedy != "" && !Injected(f))
 		case run.FaultNotSeen:
 			return f.Bit == run.BitNo
 		case run.FaultUnmeasured:
@@ -34,7 +33,7 @@ func faultAdvice(r run.Result) string {
 	f, cause := r.Faults[i], run.CauseOf(r.Faults[i].Measured)
 	if r.Reason == run.FaultNotFired {
 		if !neverTriggered(f) {
-			return fmt.Sprintf("change %s: %s", f.ID, remedyIn(f.Why))
+			return fmt.Sprintf("change %s: %s", f.ID, f.Remedy)
 		}
 		return fmt.Sprintf("change the when of %s to one of the similar events, add load or an action that causes "+
 			"the event, or raise when.within", f.ID)
@@ -77,16 +76,6 @@ func faultAdvice(r run.Result) string {
 }
 
 func neverTriggered(f run.Fault) bool { return f.Trigger != nil && f.Trigger.At == 0 }
-
-var remedyClause = regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
-
-// remedyIn returns the remedy that a provider gave when it refused a fault, or "".
-func remedyIn(why string) string {
-	if m := remedyClause.FindStringSubmatch(why); m != nil {
-		return m[1]
-	}
-	return ""
-}
 
 // busy reports whether other programs or the hypervisor took enough CPU time to distort a probe.
 func busy(host run.Noise) bool {

@@ -27,6 +27,7 @@ func TestOldResultsKeepTheirAdvice(t *testing.T) {
 		{run.Result{Why: "interrupted: Ctrl-C", Interrupted: true}, run.WasInterrupted},
 	} {
 		tt.old.Verdict = run.Inconclusive
+		tt.old.Upgrade()
 		if next := Next(tt.old); next != advice[tt.want] {
 			t.Errorf("%s: next %q", tt.old.Why, next)
 		}

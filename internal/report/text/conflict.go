@@ -3,9 +3,7 @@ package text
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
-	"strings"
 
 	"brownout/internal/analysis/foreign"
 	hist "brownout/internal/history"
@@ -21,33 +19,29 @@ func Conflicts(r run.Result) []run.Conflict {
 	return all
 }
 
-// mention matches an operation in the checker's explanation: its kind, id, node, call and return.
-var mention = regexp.MustCompile(`client \d+'s (\w+) \(op (\d+)(?:, ([^,()]+))?, (-?[\d.]+) to (-?[\d.]+ s|unknown)\)`)
-
 // Sentence returns a violation in one sentence. The checker's explanation has the proof, with exact times.
 func Sentence(v run.Conflict) string {
 	if s := overtaken(v); s != "" {
 		return s
 	}
-	if v.Core != nil && !mention.MatchString(v.Text) {
+	if v.Core != nil && v.Brief == "" {
 		return v.Text // another tool's history, whose times may be made up
 	}
-	return Rounded(mention.ReplaceAllStringFunc(v.Text, func(found string) string {
-		m := mention.FindStringSubmatch(found)
-		return fmt.Sprintf("%s %s (%s)", m[1], m[2], joined(", ", m[3], m[4]+"s"))
-	}))
+	return Rounded(cmp.Or(v.Brief, v.Text))
 }
+
+// LossExample returns a lost write in one sentence.
+func LossExample(l run.LostWrite) string { return Rounded(cmp.Or(l.Brief, l.Text)) }
 
 // overtaken describes a read that returned an older value than an acknowledged write's; "" for any other conflict.
 func overtaken(v run.Conflict) string {
 	core, err := coreOf(&v)
-	named := mention.FindAllStringSubmatch(v.Text, 2)
-	if err != nil || len(named) < 2 || !strings.Contains(v.Text, " had been acknowledged; ") {
+	if err != nil || v.Overtaken == nil {
 		return ""
 	}
 	var ops [2]*hist.Op
-	for i := range ops {
-		k := slices.IndexFunc(core, func(o hist.Op) bool { return fmt.Sprint(o.ID) == named[i][2] })
+	for i, id := range []int64{v.Overtaken.Op, v.Overtaken.Write} {
+		k := slices.IndexFunc(core, func(o hist.Op) bool { return o.ID == id })
 		if k < 0 {
 			return ""
 		}

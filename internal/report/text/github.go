@@ -53,7 +53,7 @@ func unmet(o Outcome) (all []Remark) {
 		if e.Verdict == run.Pass {
 			continue
 		}
-		text := strings.TrimSuffix(e.Text+": "+cmp.Or(e.Why, Observed(e)), ": ")
+		text := joined(": ", e.Text, cmp.Or(e.Why, Observed(e)))
 		r := Remark{e.Verdict != run.Inconclusive, e.File, e.Line, text}
 		all = append(all, r)
 		told = told || r.Broken == broken

@@ -96,6 +96,7 @@ func TestReports(t *testing.T) {
 		"colour": func(w io.Writer, _ fs.FS, r run.Result) error { return Text(w, r, true) },
 	}
 	for name, r := range results {
+		r.Upgrade() // they have the form of the first stored results
 		for ext, write := range forms {
 			t.Run(name+" as "+ext, func(t *testing.T) {
 				var b bytes.Buffer

@@ -2,7 +2,6 @@ package text
 
 import (
 	"bytes"
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -204,7 +203,7 @@ func briefDiagnosis(d run.Diagnosis) string {
 	case d.Answer == run.NotChecked:
 		return Why(d)
 	}
-	return Rounded(firstClause(d.Text))
+	return Rounded(FirstClause(d.Text))
 }
 
 // conclusion prints the verdict, its reason and its notes.
@@ -224,10 +223,12 @@ func (s *screen) conclusion() {
 	}
 }
 
-// roundedDoubt rounds only the doubt that follows an expectation's reason, so that the user's limit keeps its digits.
-func roundedDoubt(why string) string {
-	reason, _, _ := strings.Cut(why, "; but ")
-	return reason + Rounded(why[len(reason):])
+// roundCaveat rounds only the caveat in an expectation's reason, so that the user's limit keeps its digits.
+func roundCaveat(why string, e run.Expectation) string {
+	if finding, rest, found := strings.Cut(why, e.Caveat); found && e.Caveat != "" {
+		return finding + Rounded(e.Caveat+rest)
+	}
+	return why
 }
 
 // briefReason returns the reason of a verdict without what the lines above it have.
@@ -239,8 +240,10 @@ func briefReason(r run.Result) string {
 		if len(r.FailedNodes) > 0 || slices.Contains(quotingReasons, r.Reason) {
 			return r.Why
 		}
-		if slices.ContainsFunc(r.Expectations, func(e run.Expectation) bool { return strings.HasPrefix(r.Why, e.Text) }) {
-			return roundedDoubt(r.Why)
+		for _, e := range r.Expectations {
+			if e.Verdict != run.Pass && strings.HasPrefix(r.Why, e.Text) {
+				return roundCaveat(r.Why, e)
+			}
 		}
 		return Rounded(r.Why)
 	}
@@ -249,14 +252,19 @@ func briefReason(r run.Result) string {
 			return v.Label + ": " + Sentence(v) + rest
 		}
 	}
-	_, example, _ := strings.Cut(r.Why, "acknowledged writes lost: ")
-	return Sentence(run.Conflict{Text: cmp.Or(example, r.Why)})
+	if lost := r.Durability.Lost; len(lost) > 0 {
+		if _, rest, found := strings.Cut(r.Why, lost[0].Text); found {
+			return LossExample(lost[0]) + Rounded(rest)
+		}
+	}
+	return Rounded(r.Why)
 }
 
 // quotingReasons end with the output of a user's program.
 var quotingReasons = []run.Reason{run.SetupFailed, run.ToolBroken, run.ClientBroken, run.CheckFailed, run.CheckNotRun}
 
-func firstClause(s string) string {
+// FirstClause abbreviates a message to its first clause, for a line that has no room for more.
+func FirstClause(s string) string {
 	s, _, _ = strings.Cut(s, "; ")
 	return s
 }

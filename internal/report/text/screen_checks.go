@@ -121,14 +121,14 @@ func (s *screen) expectationRow(e run.Expectation) judgedRow {
 		return row
 	}
 	row.value = joined("  ", row.value, Where(e))
-	row.notes = []string{roundedDoubt(OwnReason(e, s.r))}
+	row.notes = []string{roundCaveat(OwnReason(e, s.r), e)}
 	return row
 }
 
 // OwnReason returns why an expectation was not met, without what the verdict, a fault or a violation already says.
 func OwnReason(e run.Expectation, r run.Result) string {
-	why, doubt, _ := strings.Cut(e.Why, "; but ")
-	if !strings.Contains(r.Why, doubt) {
+	why := e.Finding()
+	if !strings.Contains(r.Why, e.Caveat) {
 		why = e.Why
 	}
 	for _, f := range r.Faults {
@@ -169,7 +169,7 @@ func (s *screen) checkRow(name, verdict, why string) judgedRow {
 	row := judgedRow{verdict: verdict, name: name, value: Word(verdict)}
 	switch {
 	case Mark(verdict) == "✓":
-		row.value = Rounded(firstClause(why))
+		row.value = Rounded(FirstClause(why))
 	case why == "" || s.inVerdict(why):
 	default:
 		row.value += ": " + Rounded(why)
@@ -197,8 +197,9 @@ func (s *screen) consistencyRow() judgedRow {
 		row.value = counted(c.Ops, "operation") + ", " + counted(c.Keys, "key")
 	case "illegal":
 		row.value = c.Why
-		if keys, _, ok := strings.Cut(c.Why, " of "); ok && c.Conflicts > 0 {
-			row.value = fmt.Sprintf("%s on %s of %s", counted(c.Conflicts, "conflict"), keys, counted(c.Keys, "key"))
+		if c.IllegalKeys > 0 && c.Conflicts > 0 {
+			row.value = fmt.Sprintf("%s on %d of %s", counted(c.Conflicts, "conflict"), c.IllegalKeys,
+				counted(c.Keys, "key"))
 		}
 	}
 	return row
@@ -209,11 +210,8 @@ func (s *screen) durabilityRow() judgedRow {
 	row := s.checkRow("durable", d.Verdict, d.Why)
 	switch {
 	case d.Verdict == "ok":
-		evidence, _, _ := strings.Cut(d.Why, " (")
-		row.value = joined(", ", counted(d.Acknowledged, "write"), evidence)
-		if _, caveat, ok := strings.Cut(d.Why, "only at the end, so "); ok {
-			row.notes = []string{strings.TrimSuffix(caveat, ")")}
-		}
+		row.value = joined(", ", counted(d.Acknowledged, "write"), d.Brief)
+		row.notes = []string{d.Caveat}
 	case d.Verdict == "lost":
 		row.value = ""
 		row.notes = []string{LossCount(d), strings.Join(LossGroups(d), "; ")}

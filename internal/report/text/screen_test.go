@@ -126,6 +126,7 @@ func TestAResultFitsOnOneScreen(t *testing.T) {
 func TestAScreenHasEachFactOnce(t *testing.T) {
 	r := twoFaults()
 	loseWrites(&r)
+	r.Upgrade()
 	text := onScreen(t, r)
 	for fact, want := range map[string]int{
 		"f2 net.delay leader → followers at 20s (baseline + 7s) for 5s":                       1,
@@ -179,7 +180,7 @@ func TestRounded(t *testing.T) {
 
 func TestADoubtIsRoundedButNotTheLimit(t *testing.T) {
 	r := run.Result{
-		Verdict: run.Inconclusive, Expectations: []run.Expectation{{Text: "p99 < 1.125s"}},
+		Verdict: run.Inconclusive, Expectations: []run.Expectation{{Text: "p99 < 1.125s", Caveat: "the host was busy at 2.509s"}},
 		Why: "p99 < 1.125s: 2s; but the host was busy at 2.509s",
 	}
 	if got := briefReason(r); got != "p99 < 1.125s: 2s; but the host was busy at 2.51s" {

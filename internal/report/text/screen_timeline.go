@@ -99,9 +99,7 @@ func faultEntry(f run.Fault) entry {
 	if !Injected(f) {
 		e.verified = run.NotChecked
 		e.when = "was not injected"
-		if f.Why != "it was never injected" && f.Why != "it never fired" {
-			e.notes = []string{f.Why}
-		}
+		e.notes = []string{f.Explanation()}
 		return e
 	}
 	e.when = joined(" ", "at", At(f.Start), ScenarioTime(f), "for", Duration(f.End-f.Start))
@@ -114,9 +112,9 @@ func faultEntry(f run.Fault) entry {
 		e.when += ": " + Heal(f.Healed)
 		e.notes = []string{Rounded(f.Why)}
 	default:
-		measured := cmp.Or(Rounded(firstClause(f.Why)), labelled("measured ", Params(f.Measured)))
-		_, requested, _ := strings.Cut(measured, "(requested ")
-		words := strings.FieldsFunc(requested, func(r rune) bool { return strings.ContainsRune(" +,)", r) })
+		measured := cmp.Or(Rounded(FirstClause(f.Why)), labelled("measured ", Params(f.Measured)))
+		// The parameters follow, except those whose values the measurement shows already.
+		words := strings.FieldsFunc(measured, func(r rune) bool { return strings.ContainsRune(" +,()", r) })
 		rest := Chosen(f.Kind, f.Requested)
 		maps.DeleteFunc(rest, func(key string, v any) bool {
 			value := paramValue(key, v)
@@ -182,7 +180,7 @@ func paramValue(key string, v any) string {
 func otherEntries(r run.Result) (out []entry) {
 	measured := func(verified run.Bit, why string) []string {
 		if verified == run.BitYes {
-			why = firstClause(why)
+			why = FirstClause(why)
 		}
 		return []string{Rounded(why)}
 	}

@@ -163,10 +163,7 @@ func otherChecks(r run.Result) []check {
 		} else if c.Verdict == run.Pass && !strings.HasPrefix(why, fmt.Sprint(c.Evidence.N, " ")) {
 			why += c.Evidence.Note()
 		}
-		if c.Output != nil { // which is shown whole
-			why, _, _ = strings.Cut(why, "; its output ends: ")
-		}
-		all = append(all, check{c.Name, string(c.Verdict), strings.TrimPrefix(why, "check "+c.Name+" "), c.Output})
+		all = append(all, check{c.Name, string(c.Verdict), cmp.Or(c.Brief, why), c.Output})
 	}
 	return all
 }

@@ -122,7 +122,7 @@ func BriefLine(e run.Event) string {
 			return ""
 		}
 	case run.Note:
-		if strings.HasPrefix(e.Text, "CPUs ") || strings.HasPrefix(e.Text, "disk       4 KiB") {
+		if e.Kind == run.DetailNote {
 			return ""
 		}
 	}

@@ -60,12 +60,10 @@ type Options struct {
 // A FailedError reports a tool that never worked.
 type FailedError struct{ Why, Output string }
 
-func (e *FailedError) Error() string {
-	if e.Output == "" {
-		return "the load tool " + e.Why + "; it printed nothing"
-	}
-	return "the load tool " + e.Why + "; the end of its output:\n" + e.Output
-}
+func (e *FailedError) Error() string { return "the load tool " + e.Why + e.Excerpt().String() }
+
+// Excerpt returns the end of the tool's output, which the message quotes.
+func (e *FailedError) Excerpt() run.Excerpt { return run.Excerpt{Source: run.Output, Tail: e.Output} }
 
 // A Load keeps a tool running and measures it.
 type Load struct {

@@ -1,0 +1,161 @@
+package archtest
+
+import (
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"io/fs"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// foreignMessageReaders may search a message, because it is another program's or that of an older brownout. An entry
+// is a path prefix, or FILE:FUNCTION.
+var foreignMessageReaders = []string{
+	"internal/run/upgrade.go", // stored runs
+	"internal/target/",        // the stores
+	"internal/run/nodelog/",   // their logs
+	"internal/sys/nospace/",   // the kernel
+	"cmd/brownout/usage.go",   // cobra and the kernel
+
+	"internal/analysis/foreign/etcd_report.go", // encoding/json
+	"kvserver/config.go",                       // encoding/json
+}
+
+// sentenceParsers still search a message of brownout's own. The list only shrinks.
+var sentenceParsers = []string{
+	"scenarios/hint.go:notEnough",
+	"scenarios/hint.go:values",
+}
+
+// searchFunctions are the functions of package strings whose second argument is a pattern.
+var searchFunctions = []string{
+	"Contains", "HasPrefix", "HasSuffix", "Cut", "CutPrefix", "CutSuffix", "Replace", "ReplaceAll", "Index", "LastIndex",
+	"TrimPrefix", "TrimSuffix", "Split", "SplitN", "SplitSeq",
+}
+
+// isMessage reports whether an expression contains a message for people: a reason, a hint, the text of an event or of
+// an error.
+func isMessage(e ast.Expr, hasEvents bool) bool {
+	return contains(e, func(n ast.Node) bool {
+		switch n := n.(type) {
+		case *ast.CallExpr:
+			method, ok := n.Fun.(*ast.SelectorExpr)
+			return ok && method.Sel.Name == "Error" && len(n.Args) == 0
+		case *ast.SelectorExpr:
+			owner, _ := n.X.(*ast.Ident)
+			ofEvent := hasEvents && n.Sel.Name == "Text" && owner != nil && owner.Name == "e"
+			return ofEvent || slices.Contains([]string{"Why", "why", "Msg", "msg", "Hint", "hint"}, n.Sel.Name)
+		}
+		return false
+	})
+}
+
+// isWording reports whether a pattern depends on how a message is worded. Another field does not, even with punctuation
+// around it, and neither does a line break.
+func isWording(pattern ast.Expr) bool {
+	hasWords := contains(pattern, func(n ast.Node) bool {
+		literal, ok := n.(*ast.BasicLit)
+		if !ok || literal.Kind != token.STRING {
+			return false
+		}
+		text, _ := strconv.Unquote(literal.Value)
+		return strings.ToLower(text) != strings.ToUpper(text)
+	})
+	literal, onlyLiteral := pattern.(*ast.BasicLit)
+	return hasWords || (onlyLiteral && literal.Value != `"\n"`)
+}
+
+// parsesSentence reports whether a call searches a message for its wording.
+func parsesSentence(call *ast.CallExpr, hasEvents bool) bool {
+	fun, ok := call.Fun.(*ast.SelectorExpr)
+	if !ok || len(call.Args) == 0 || !isMessage(call.Args[0], hasEvents) {
+		return false
+	}
+	if pkg, ok := fun.X.(*ast.Ident); ok && pkg.Name == "strings" {
+		return slices.Contains(searchFunctions, fun.Sel.Name) && isWording(call.Args[1])
+	}
+	name := fun.Sel.Name // a method of a regular expression
+	return name == "MatchString" || strings.HasPrefix(name, "FindString") || strings.HasPrefix(name, "FindAllString") ||
+		strings.HasPrefix(name, "ReplaceAllString")
+}
+
+// sentencesParsedIn returns FILE:FUNCTION for each function of a file that parses a message.
+func sentencesParsedIn(name string, src []byte) (sites []string, err error) {
+	f, err := parser.ParseFile(token.NewFileSet(), name, src, parser.SkipObjectResolution)
+	if err != nil {
+		return nil, err
+	}
+	hasEvents := strings.Contains(string(src), "run.Event") || strings.Contains(string(src), "rec.events")
+	for _, decl := range f.Decls {
+		parses := contains(decl, func(n ast.Node) bool {
+			call, ok := n.(*ast.CallExpr)
+			return ok && parsesSentence(call, hasEvents)
+		})
+		if fn, ok := decl.(*ast.FuncDecl); ok && parses {
+			sites = append(sites, name+":"+fn.Name.Name)
+		} else if parses {
+			sites = append(sites, name+":")
+		}
+	}
+	return sites, nil
+}
+
+func TestNoCodeParsesAMessageOfBrownout(t *testing.T) {
+	tree := os.DirFS("../../..")
+	var found []string
+	err := fs.WalkDir(tree, ".", func(path string, d fs.DirEntry, err error) error {
+		switch {
+		case err != nil:
+			return err
+		case d.IsDir() && slices.Contains([]string{".git", "testdata", "node_modules"}, d.Name()):
+			return fs.SkipDir
+		case !strings.HasSuffix(path, ".go") || strings.HasSuffix(path, "_test.go") || strings.Contains(path, "test/"):
+			return nil
+		}
+		src, err := fs.ReadFile(tree, path)
+		if err != nil {
+			return err
+		}
+		sites, err := sentencesParsedIn(path, src)
+		found = append(found, sites...)
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, site := range found {
+		covers := func(prefix string) bool { return strings.HasPrefix(site, prefix) }
+		if !slices.ContainsFunc(foreignMessageReaders, covers) && !slices.Contains(sentenceParsers, site) {
+			t.Errorf("%s searches a message for its wording: add a field or a code, and read that", site)
+		}
+	}
+	for _, site := range sentenceParsers {
+		if !slices.Contains(found, site) {
+			t.Errorf("%s parses no message: remove it from sentenceParsers", site)
+		}
+	}
+}
+
+func TestSentenceRule(t *testing.T) {
+	for call, refused := range map[string]bool{
+		`strings.Contains(r.Why, "more clients")`:             true,
+		`strings.Contains(strings.ToLower(r.Why), "clients")`: true,
+		`strings.Cut(err.Error(), ": ")`:                      true,
+		`strings.HasPrefix(e.Text, "cluster ")`:               true,
+		`pattern.FindStringSubmatch(e.Hint)`:                  true,
+		`strings.Contains(r.Why, f.Why)`:                      false,
+		`strings.TrimSuffix(e.Why, ": "+f.Why)`:               false,
+		`strings.Cut(err.Error(), "\n")`:                      false,
+		`strings.HasPrefix(f.Kind, "net.")`:                   false,
+	} {
+		sites, err := sentencesParsedIn("a.go", fmt.Appendf(nil, "package a\nfunc f(e run.Event) { %s }", call))
+		if err != nil || (len(sites) > 0) != refused {
+			t.Errorf("%s: found %q, %v; want refused = %v", call, sites, err, refused)
+		}
+	}
+}

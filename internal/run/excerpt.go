@@ -1,0 +1,99 @@
+package run
+
+import (
+	"errors"
+	"strings"
+)
+
+// An Excerpt is the end of a log or of a command's output, which an error quotes after its summary.
+type Excerpt struct {
+	Source string // [Log] or [Output]
+	Tail   string // the last lines; "" if there are none
+}
+
+// Sources of an [Excerpt].
+const (
+	Log    = "log"
+	Output = "output"
+)
+
+// String returns the clause with which an error quotes the excerpt.
+func (e Excerpt) String() string {
+	switch {
+	case e.Tail != "":
+		return "; the end of its " + e.Source + ":\n" + e.Tail
+	case e.Source == Log:
+		return "; its log is empty"
+	}
+	return "; it printed nothing"
+}
+
+// A quotingError is an error whose message contains an excerpt.
+type quotingError interface {
+	error
+	Excerpt() Excerpt
+}
+
+// An OutputError is an error with the log or the output that may explain it.
+type OutputError struct {
+	Err    error
+	Quoted Excerpt
+}
+
+func (e *OutputError) Error() string { return e.Err.Error() + e.Quoted.String() }
+func (e *OutputError) Unwrap() error { return e.Err }
+
+// Excerpt returns what the error quotes.
+func (e *OutputError) Excerpt() Excerpt { return e.Quoted }
+
+// excerptsOf returns the non-empty excerpts in an error's tree, the outermost first.
+func excerptsOf(err error) (all []Excerpt) {
+	if q, ok := err.(quotingError); ok && q.Excerpt().Tail != "" {
+		all = append(all, q.Excerpt())
+	}
+	if joined, ok := err.(interface{ Unwrap() []error }); ok {
+		for _, inner := range joined.Unwrap() {
+			all = append(all, excerptsOf(inner)...)
+		}
+	} else if inner := errors.Unwrap(err); inner != nil {
+		all = append(all, excerptsOf(inner)...)
+	}
+	return all
+}
+
+// Summary returns the message of an error without the logs and output that it quotes.
+func Summary(err error) string {
+	message := err.Error()
+	for _, e := range excerptsOf(err) {
+		message = strings.Replace(message, e.String(), "", 1)
+	}
+	return message
+}
+
+// TailOf returns the lines that an error quotes from a source, or from any if source is "".
+func TailOf(err error, source string) []string {
+	for _, e := range excerptsOf(err) {
+		if source == "" || e.Source == source {
+			return Lines(e.Tail)
+		}
+	}
+	return nil
+}
+
+// Lines returns the lines of a text that are not empty.
+func Lines(text string) []string {
+	return strings.FieldsFunc(text, func(r rune) bool { return r == '\n' })
+}
+
+// FirstLine returns a text up to its first line break. [errors.Join] puts each further error on a line of its own.
+func FirstLine(text string) string {
+	first, _, _ := strings.Cut(text, "\n")
+	return first
+}
+
+// WithError returns the event with the summary of an error as its text, and what the error quotes as its tail.
+func (e Event) WithError(err error) Event {
+	e.Text = Summary(err)
+	e.Tail = TailOf(err, "")
+	return e
+}

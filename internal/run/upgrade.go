@@ -1,0 +1,200 @@
+package run
+
+import (
+	"cmp"
+	"fmt"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// This file fills the fields that older runs lack, from the sentences that those runs stored. It is the only code that
+// parses brownout's own messages. The wording here is that of the stored runs, so it never changes.
+
+// upgradeEvent fills the fields of an event that was read from a file.
+func upgradeEvent(e *Event) {
+	switch e.Type {
+	case NodeExited:
+		upgradeExit(e)
+	case TestbedFailed, RunEnded, StepFailed, ToolFailed, FaultFailed:
+		upgradeTail(e)
+	case StoreFailed:
+		upgradeFailure(e)
+	case Note:
+		if e.Kind == "" && strings.HasPrefix(e.Text, "cluster ") {
+			e.Kind = ClusterNote
+		}
+	}
+	if e.Type == FaultFailed && e.Remedy == "" {
+		e.Remedy = remedyIn(e.Text)
+	}
+	if e.Type == TestbedFailed && e.Kind == Unsettled {
+		upgradeUnsettled(e)
+	}
+}
+
+// upgradeTail moves a quoted log or output from the text to the tail.
+func upgradeTail(e *Event) {
+	for _, clause := range []string{"; the end of its output:\n", "; the end of its log:\n"} {
+		if summary, tail, ok := strings.Cut(e.Text, clause); ok && e.Tail == nil {
+			e.Text = summary
+			e.Tail = Lines(tail)
+		}
+	}
+}
+
+func upgradeExit(e *Event) {
+	d, err := Unpack[ExitData](*e)
+	if err != nil || d.Cause != "" || e.Text == "" {
+		return
+	}
+	text, tail, _ := strings.Cut(e.Text, "\n")
+	e.Text = text
+	if tail != "" {
+		e.Tail = strings.Split(tail, "\n")
+	}
+	d.Cause, d.LogError, _ = strings.Cut(text, ": ")
+	d.OutOfMemory = strings.Contains(d.Cause, "(out of memory)")
+	e.Data = Pack(d)
+}
+
+func upgradeFailure(e *Event) {
+	d, err := Unpack[FailureData](*e)
+	if err != nil || d.RequestError != "" || len(d.Nodes) == 0 || !strings.HasPrefix(d.Nodes[0].State, "serves no ") {
+		return
+	}
+	_, d.RequestError, _ = strings.Cut(d.Nodes[0].State, ": ")
+	e.Data = Pack(d)
+}
+
+var nodeAndIndex = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\b(n\d+) (\d*)`) })
+
+// upgradeUnsettled sets Node to the node that was furthest behind, and Text to its state.
+func upgradeUnsettled(e *Event) {
+	text := strings.TrimPrefix(FirstLine(e.Text), "the nodes did not settle after the run: ")
+	named := nodeAndIndex().FindAllStringSubmatch(text, -1)
+	if len(named) == 0 {
+		return
+	}
+	e.Node = slices.MinFunc(named, func(a, b []string) int { // the first that has no index, or the lowest
+		x, _ := strconv.Atoi(a[2])
+		y, _ := strconv.Atoi(b[2])
+		return cmp.Compare(x, y)
+	})[1]
+	state, ok := strings.CutPrefix(strings.TrimSuffix(text, ": not within 15s"), e.Node+" ")
+	if !ok {
+		state = "did not rejoin: " + text
+	}
+	e.Text = state
+}
+
+var remedyClause = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`(?:[;:]|, so) ((?:use|set|write|raise|lower|select|add) [^;]+)`)
+})
+
+// remedyIn returns the remedy in the message with which a provider refused a fault, or "".
+func remedyIn(why string) string {
+	if m := remedyClause().FindStringSubmatch(why); m != nil {
+		return m[1]
+	}
+	return ""
+}
+
+// Upgrade fills the fields that a result of an older version lacks. [ReadResult] calls it.
+func (r *Result) Upgrade() {
+	r.Reason = cmp.Or(r.Reason, reasonOfOldResult(r))
+	if r.Reason == SetupFailed && strings.HasPrefix(r.Why, "a probe did not match: ") {
+		r.FailedStep = ProbeStep
+	}
+	if r.Reason == LoadNotSent && strings.Contains(strings.ToLower(r.Why+r.Load.Why), "more clients") {
+		r.Load.MoreClients = true
+	}
+	for i := range r.Faults {
+		if f := &r.Faults[i]; f.Provider == "" && f.Remedy == "" {
+			f.Remedy = remedyIn(f.Why)
+		}
+	}
+	for i := range r.Expectations {
+		if e := &r.Expectations[i]; e.Caveat == "" && e.Verdict == Inconclusive {
+			_, e.Caveat, _ = strings.Cut(e.Why, "; but ")
+		}
+	}
+	for i := range r.Checks {
+		if c := &r.Checks[i]; c.Brief == "" && c.Output != nil {
+			if summary, _, quotes := strings.Cut(c.Why, "; its output ends: "); quotes {
+				c.Brief = strings.TrimPrefix(summary, "check "+c.Name+" ")
+			}
+		} else if brief, ok := strings.CutPrefix(c.Why, "check "+c.Name+" "); ok && c.Brief == "" {
+			c.Brief = brief
+		}
+	}
+	r.Consistency.upgrade()
+	r.Durability.upgrade()
+}
+
+// reasonOfOldResult returns the reason of a result from before reasons had codes, as far as advice depends on it.
+func reasonOfOldResult(r *Result) Reason {
+	switch {
+	case r.Verdict != Inconclusive:
+		return ""
+	case r.Interrupted:
+		return WasInterrupted
+	case strings.HasPrefix(r.Why, "testbed starved"):
+		return TestbedLate
+	case strings.HasPrefix(r.Why, "host too noisy"):
+		return HostBusy
+	case strings.HasPrefix(r.Why, "linearizability undecided"):
+		return Undecided
+	}
+	return ""
+}
+
+// mention matches an operation in the checker's explanation: its kind, id, node, call and return.
+var mention = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`client \d+'s (\w+) \(op (\d+)(?:, ([^,()]+))?, (-?[\d.]+) to (-?[\d.]+ s|unknown)\)`)
+})
+
+// briefOf returns an explanation with short names for its operations; "" if it names none.
+func briefOf(text string) string {
+	brief := mention().ReplaceAllStringFunc(text, func(found string) string {
+		m := mention().FindStringSubmatch(found)
+		return fmt.Sprintf("%s %s (%s)", m[1], m[2], strings.TrimPrefix(m[3]+", "+m[4]+"s", ", "))
+	})
+	if brief == text {
+		return ""
+	}
+	return brief
+}
+
+func (c *Consistency) upgrade() {
+	if keys, _, ok := strings.Cut(c.Why, " of "); ok && c.Verdict == "illegal" && c.IllegalKeys == 0 {
+		c.IllegalKeys, _ = strconv.Atoi(keys) // 0 for another wording
+	}
+	for i := range c.Violations {
+		v := &c.Violations[i]
+		if v.Brief != "" {
+			continue
+		}
+		v.Brief = briefOf(v.Text)
+		named := mention().FindAllStringSubmatch(v.Text, 2)
+		if len(named) == 2 && strings.Contains(v.Text, " had been acknowledged; ") {
+			v.Overtaken = new(Overtaken)
+			v.Overtaken.Op, _ = strconv.ParseInt(named[0][2], 10, 64) // the pattern allows only digits
+			v.Overtaken.Write, _ = strconv.ParseInt(named[1][2], 10, 64)
+		}
+	}
+}
+
+func (d *Durability) upgrade() {
+	if d.Verdict == "ok" && d.Brief == "" {
+		d.Brief, _, _ = strings.Cut(d.Why, " (")
+		if _, caveat, ok := strings.Cut(d.Why, "only at the end, so "); ok {
+			d.Caveat = strings.TrimSuffix(caveat, ")")
+		}
+	}
+	if len(d.Lost) > 0 && d.Lost[0].Brief == "" {
+		d.Lost[0].Brief = briefOf(d.Lost[0].Text)
+	}
+}
