@@ -10,21 +10,21 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// A Span is the interval [Start, End) in ns since the run's zero.
+// A Span is the time interval [Start, End), in ns since the run's time zero.
 type Span struct{ Start, End int64 }
 
 func (s Span) has(t int64) bool { return s.Start <= t && t < s.End }
 
-// A Breakdown says where the successful operations of one span spent their time.
+// A Breakdown shows in which stages the successful operations of one span spent their time.
 type Breakdown struct {
 	Classes map[Class]Path    // a class is left out if no operation of it was traced
-	Quorum  map[string]Closed // by node
+	Quorum  map[string]Closed // how often each node completed the quorum, by node name
 }
 
 // A Path is the mean critical path of a random sample of operations.
 type Path struct {
-	N       int     // traced operations in the sample
-	Latency float64 // their mean latency in ns, which the stages sum to
+	N       int     // number of traced operations in the sample
+	Latency float64 // mean latency of the sampled operations in ns; the values of Stages sum to it
 	Stages  map[Step]float64
 }
 
@@ -35,15 +35,16 @@ type Path struct {
 // attributed to what that entry waited for, and a late send during a stall of the node to that stall.
 type Step struct{ Stage, Node string }
 
-// Closed reports how often a node completed the quorum in one span: its acknowledgement, or a leader's own log write,
-// was the last one that a commit waited for.
+// Closed describes how often a node completed the quorum in one span. A node completes the quorum if its
+// acknowledgement, or its own log write as the leader, is the last one that a commit waited for.
 type Closed struct {
-	Share  float64 // share of the committed entries, 0..1
+	Share  float64 // fraction of the committed entries whose quorum the node completed, 0..1
 	Waited float64 // median time that the rest of the quorum waited for the node, in ns
 	Of     int     // number of committed entries examined
 }
 
-// Sizes of the samples for [Breakdowns]: of all spans together, and of one span and class.
+// Sample sizes for [Breakdowns], in operations. totalPathSamples is divided among all spans and classes, and the other
+// two constants bound the sample of one span and class.
 const (
 	allPaths   = 8000
 	mostPaths  = 500
@@ -81,7 +82,8 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 	return out, nil
 }
 
-// sampleSpans reads a random sample of each span and class into n.Ops, and returns their indexes there.
+// sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
+// n.Ops for each group.
 func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[group][]int, error) {
 	size := min(max(allPaths/max(len(classes)*len(spans), 1), leastPaths), mostPaths)
 	samples := map[group]*sample{}
@@ -114,7 +116,8 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 	})
 }
 
-// meanPath averages the operations at some indexes of n.Ops, without those that were recorded only for being slow.
+// meanPath averages the critical paths of the operations at the given indexes of n.Ops. It skips operations that were
+// recorded only because they were slow.
 func (n *Notes) meanPath(ops []int) Path {
 	out := Path{Stages: map[Step]float64{}}
 	for _, i := range ops {
@@ -139,7 +142,8 @@ func (n *Notes) meanPath(ops []int) Path {
 	return out
 }
 
-// step names a stage for a [Path]. follower is the one that the stages before it were of.
+// step returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
+// if any.
 func (st Stage) step(s *Story, follower string) Step {
 	p := Step{st.general(s), st.Node}
 	switch p.Stage {
@@ -151,9 +155,9 @@ func (st Stage) step(s *Story, follower string) Step {
 	return p
 }
 
-// causes are a story's stages, with those of the entry before it for the time in which the
-// request waited for that: one entry of a group is on its way at a time. And where a client sent it late,
-// since it had no answer to an earlier one, that is the node's doing as far as it could not run.
+// attributedStages returns a story's stages with queueing time attributed to its cause. Time in the proposal queue is
+// attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no response
+// yet, so the part of that delay in which the node was stalled is attributed to the stall.
 func (n *Notes) causes(s *Story) []Stage {
 	all := n.queued(s)
 	if len(all) == 0 || all[0].Name != "waits in the client" {
@@ -176,7 +180,8 @@ func (n *Notes) causes(s *Story) []Stage {
 	return append(t.stages, all[1:]...)
 }
 
-// queued are a story's stages, with what the entry before it waited for.
+// expandProposalQueue returns a story's stages with the proposal queue replaced by the stages of the previous log
+// entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
 func (n *Notes) queued(s *Story) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {

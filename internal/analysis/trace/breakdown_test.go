@@ -12,9 +12,9 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// observed is a run's directory with nothing of what was done to it: writes through n1, one every
-// ms, each its own entry. change may change the records of the one that is due at a time; its times are
-// µs since then.
+// syntheticRun returns a run directory that has no record of faults. It holds total writes through n1, one per ms, each
+// in its own log entry. If change is not nil, it is called with each write's due time and may modify the write and its
+// records.
 func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
 	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", zero)}}
 	members := []string{"n1", "n2", "n3"}
@@ -79,7 +79,7 @@ func tableOf(t testing.TB, files fstest.MapFS) *history.Table {
 	return table
 }
 
-// TestEachAgreesWithRead: the batches of Each cut no story.
+// TestEachAgreesWithRead checks that no story loses stages at a boundary between the batches of Each.
 func TestEachAgreesWithRead(t *testing.T) {
 	const total = 2*batchSize + 10
 	files := observed(total, nil)
@@ -103,7 +103,7 @@ func TestEachAgreesWithRead(t *testing.T) {
 	}
 }
 
-// later moves the times of a record from the given one on by so many µs.
+// delayRecord adds us microseconds to the nonzero timestamps of r, starting at index from.
 func later(r *stagefile.Record, from int, us int64) {
 	for i := from; i < len(r.T); i++ {
 		if r.T[i] != 0 {
@@ -112,13 +112,13 @@ func later(r *stagefile.Record, from int, us int64) {
 	}
 }
 
-// TestBreakdownsNameStageAndNode slows n2's disk by 300 µs from the 200th ms on. The quorum then waits
-// for n3 instead, and that it is a little later is all that clients see.
+// TestBreakdownsNameStageAndNode slows n2's disk by 300 µs from 200 ms on. The quorum then waits for n3 instead, so
+// clients see only that n3 is slightly slower than n2 was, unless n3's disk is slowed too.
 func TestBreakdownsNameStageAndNode(t *testing.T) {
 	before, slow := Span{0, 200e6}, Span{200e6, 400e6}
 	for _, tt := range []struct {
 		name        string
-		both        bool // followers are slow
+		both        bool // whether both followers are slow
 		growth      float64
 		stage, node string
 		closer      string
@@ -168,7 +168,7 @@ func TestBreakdownsNameStageAndNode(t *testing.T) {
 	}
 }
 
-// BenchmarkBreakdowns is of a minute with 1000 writes a second and 50 slowdowns.
+// BenchmarkBreakdowns analyzes a one-minute run with 1000 writes per second and 50 slowdowns.
 func BenchmarkBreakdowns(b *testing.B) {
 	files := observed(60_000, nil)
 	spans := []Span{{0, 10e9}}

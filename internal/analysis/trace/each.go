@@ -13,11 +13,11 @@ import (
 )
 
 const (
-	batchSize = 5000       // operations that [Each] joins with their records at a time
-	disorder  = int64(2e9) // how far a node may write its records out of time order, in ns
+	batchSize = 5000       // number of operations that [Each] joins with their records at a time
+	disorder  = int64(2e9) // how far out of time order a node may write its records, in ns
 )
 
-// Each calls take with the story of every successful operation that a node recorded. It reads each file once, and its
+// Each calls visit with the story of every successful operation that a node recorded. It reads each file once, and its
 // memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
 func Each(fsys fs.FS, take func(*Story) error) error {
 	n, zero, err := open(fsys)
@@ -32,7 +32,7 @@ func Each(fsys fs.FS, take func(*Story) error) error {
 		return err
 	}
 	byNode := map[string][]string{}
-	for _, name := range slices.Backward(files) { // a rotated file comes first
+	for _, name := range slices.Backward(files) { // read a node's rotated file before its current one
 		byNode[path.Dir(name)] = append(byNode[path.Dir(name)], name)
 	}
 	var feeds []*feed
@@ -61,7 +61,7 @@ func Each(fsys fs.FS, take func(*Story) error) error {
 	return cmp.Or(err, failed)
 }
 
-// tell passes on the stories of n.Ops.
+// visitBatch joins the operations in n.Ops with their records, and calls visit with each resulting story.
 func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 	from, to := int64(math.MaxInt64), int64(0)
 	for i := range n.Ops {
@@ -74,7 +74,7 @@ func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 		}
 	}
 	if err := n.collect(zero, func(each func(*stagefile.Header, *stagefile.Record)) error {
-		var r stagefile.Record // each changes it
+		var r stagefile.Record // a copy, because the callback modifies the record
 		for _, f := range feeds {
 			for i := range f.held {
 				r = f.held[i].Record
@@ -97,15 +97,15 @@ func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 	return nil
 }
 
-// A feed holds a sliding window of one node's records.
+// A recordWindow holds a sliding window of one node's records.
 type feed struct {
 	next func() (headed, bool)
 	held []headed
-	last int64 // the latest time that was read
+	last int64 // latest timestamp read so far
 	err  error
 }
 
-// headed is a record with the header of its file.
+// A recordWithHeader is a record together with the header of its file.
 type headed struct {
 	header *stagefile.Header
 	stagefile.Record
@@ -120,7 +120,8 @@ func newFeed(records source) (f *feed, stop func()) {
 	return f, stop
 }
 
-// advance moves the window to the records that ended between two host times. Terms stay.
+// advance drops the records that ended before the host time from, and reads on until a record ends after to. Term
+// records are never dropped.
 func (f *feed) advance(from, to int64) {
 	old := func(r headed) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
 	f.held = slices.DeleteFunc(f.held, old)

@@ -8,18 +8,18 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// spans are the times from call to return of operations with the same hash.
+// callIntervals holds the intervals from call to return of the operations that have the same hash.
 type spans struct {
-	calls, returns []int64 // by call; returns has the latest of all up to there
+	calls, returns []int64 // calls is ascending; returns[i] is the latest return among operations 0 to i
 }
 
-// has reports whether a request that was received and answered then can be of one of them.
+// covers reports whether some operation was in flight for the whole time from received to answered.
 func (s *spans) has(received, answered int64) bool {
 	i, _ := slices.BinarySearch(s.calls, received+1)
 	return i > 0 && s.returns[i-1] >= answered
 }
 
-// hash is the one under which nodes note an operation.
+// hash returns the hash by which the nodes' request records identify op.
 func (n *Notes) hash(op *history.Op) uint64 {
 	value := ""
 	if op.Value != nil {
@@ -28,9 +28,10 @@ func (n *Notes) hash(op *history.Op) uint64 {
 	return stagefile.Hash(op.Key, value)
 }
 
-// neededRequests says which notes of requests can be of the chosen operations, and when those were in flight.
+// neededRequests returns a filter for the request records that may belong to n.Ops. near is the time in which those
+// operations were in flight, plus a margin.
 func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near periods) {
-	const margin = 10e6 // ns, for the log entry before and the slower followers
+	const margin = 10e6 // in ns; covers the previous log entry and the slower followers
 	byHash := map[uint64]*spans{}
 	order := make([]int, len(n.Ops))
 	for i := range order {
@@ -59,8 +60,8 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near peri
 	}, near
 }
 
-// neededEntries says which notes are of the log entries that the found requests are in, or
-// of those right before, which requests wait for.
+// neededEntries returns a filter for the records of the log entries that hold the requests found so far. The filter
+// also accepts the entry before each of them, because requests queue behind that entry.
 func (n *Notes) neededEntries() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
 	for _, rs := range n.byHash {

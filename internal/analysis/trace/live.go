@@ -8,11 +8,12 @@ import (
 	"brownout/internal/run"
 )
 
-// Live reads a running cluster's trace records of one operation, which has monotonic host times and padded values.
-// due is its due time on the wall clock, from which times in the result count. active are the active faults.
+// Live reads the trace records of one operation from a running cluster. op has monotonic host times and padded values.
+// due is its due time on the wall clock, and times in the result are relative to it. active holds the events of the
+// active faults.
 func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes, error) {
 	n := &Notes{live: true}
-	zero := op.Due - 1 // a time of 0 is none
+	zero := op.Due - 1 // keep Due nonzero, because a time of 0 means "not recorded"
 	n.zero = due
 	op.Due = 1
 	op.Call -= zero
@@ -30,7 +31,7 @@ func Live(fsys fs.FS, op history.Op, due time.Time, active []run.Event) (*Notes,
 	return n, nil
 }
 
-// Whole reports whether the trace is complete: all stages, and the acknowledgements of all followers.
+// Whole reports whether the trace is complete: it has all stages, and an acknowledgement from every follower.
 func (s *Story) Whole() bool {
 	if s == nil || s.Unexplained() > 0 {
 		return false

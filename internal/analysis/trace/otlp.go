@@ -9,14 +9,14 @@ import (
 	"time"
 )
 
-// A lane is a part of a story whose stages follow each other.
+// A lane is a sequence of a story's stages that do not overlap in time. The critical path is the lane without a name.
 type lane struct {
 	name   string
 	node   string
 	stages []Stage
 }
 
-// within is the time from the first stage's start to the last one's end.
+// bounds returns the earliest start and the latest end of the lane's stages.
 func (l lane) within() (start, end int64) {
 	for i, st := range l.stages {
 		if i == 0 {
@@ -27,15 +27,16 @@ func (l lane) within() (start, end int64) {
 	return start, end
 }
 
-// lanes are the parts of a story: the way that the answer waited for, then what else the
-// leader's log and the followers did meanwhile. No stage is in two of them.
+// lanes splits a story into lanes: first the critical path, then the stages of the leader's log and of each follower
+// that are not on the critical path. No stage is in two lanes.
 func (s *Story) lanes() []lane {
 	out := []lane{{stages: s.Stages}}
 	rest := func(name, node, prefix string, stages []Stage) {
 		l := lane{name: name, node: node}
 		for _, st := range stages {
 			st.Name = prefix + st.Name
-			// On the way it may begin later, where the stage before it had not ended.
+			// Match by end time only: on the critical path a stage starts later if the previous stage had not ended
+			// yet.
 			waitedFor := slices.ContainsFunc(s.Stages, func(w Stage) bool { return w.Name == st.Name && w.Node == st.Node && w.End == st.End })
 			if !waitedFor && st.Length() > 0 {
 				l.stages = append(l.stages, st)
@@ -74,7 +75,7 @@ type otlpSpan struct {
 	SpanID     string          `json:"spanId"`
 	ParentID   string          `json:"parentSpanId,omitempty"`
 	Name       string          `json:"name"`
-	Kind       int             `json:"kind"` // 1 internal, 3 client
+	Kind       int             `json:"kind"` // OTLP span kind: 1 is internal, 3 is client
 	Start      string          `json:"startTimeUnixNano"`
 	End        string          `json:"endTimeUnixNano"`
 	Attributes []otlpAttribute `json:"attributes,omitempty"`

@@ -20,7 +20,7 @@ type PerfettoEvent struct {
 	Args  map[string]any `json:"args,omitempty"`
 }
 
-// most is more than the lanes of a story: its way, the leader's log, and the followers.
+// maxLanes is an upper bound on the lanes of one story: the critical path, the leader's log and the followers.
 const most = 1 << 8
 
 // NewPerfetto returns one trace with a process for each node and a track for each lane of a story. The slices of a
@@ -53,7 +53,7 @@ func NewPerfetto(stories []*Story) Perfetto {
 			name := fmt.Sprintf("op %d", s.Op.ID)
 			if l.name == "" {
 				_, end := l.within()
-				end = max(end, s.Op.Return) // notes may contradict the client by a little
+				end = max(end, s.Op.Return) // the nodes' timestamps may disagree slightly with the client's
 				slice("client", name, tid, Stage{Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Node: "client", Start: s.Op.Due, End: end},
 					map[string]any{"op": s.Op.ID, "outcome": s.Op.Outcome, "node": s.Node, "index": s.Index})
 			} else {

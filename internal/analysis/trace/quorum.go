@@ -8,33 +8,33 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// entriesLooked is about how many entries of one time are looked at: those whose mixed index has
-// enough zeros at its end, which halves them until there are no more than that.
+// entriesPerSpan is roughly how many log entries are sampled for each span. An entry is sampled if the low bits of its
+// hashed index are zero. Each additional bit halves the sample, until the sample is small enough.
 const entriesLooked = 20_000
 
-// Quorums finds who completed the quorum of entries, from the leaders' notes of their own logs
-// and of their followers' answers.
+// A quorumTracker finds the node that completed the quorum of each sampled log entry. It uses the leaders' records of
+// their own log writes and of their followers' acknowledgements.
 type quorums struct {
 	spans   []Span
 	entries map[entry]*acks
-	zeros   uint64 // entries are kept whose mixed index has no bit of it
+	zeros   uint64 // an entry is sampled if its hashed index has none of these bits set
 	most    int
 }
 
-// acks are when members had an entry, as its leader saw it.
+// ackTimes holds the time at which each member had stored one entry, as observed by the leader.
 type acks struct {
 	members []string
-	at      []int64 // by member, 0 if it did not tell
+	at      []int64 // indexed like members; 0 if no acknowledgement was recorded
 }
 
 func newQuorums(spans []Span) *quorums {
 	return &quorums{spans: spans, entries: map[entry]*acks{}, most: entriesLooked * max(1, min(len(spans), 4))}
 }
 
-// mix spreads indexes, so that a sample of them has no rhythm.
+// hashIndex scrambles a log index, so that the sampled indexes are not periodic.
 func mix(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
 
-// add takes in a note.
+// add records the acknowledgement or log write in r, and ignores other kinds of record.
 func (q *quorums) add(nd *node, r *stagefile.Record) {
 	member := int(r.Peer)
 	at := int64(0)
@@ -72,7 +72,7 @@ func (q *quorums) add(nd *node, r *stagefile.Record) {
 	}
 }
 
-// closed says for each time how often each node completed the quorum.
+// completions returns, for each span, how often each node completed the quorum.
 func (q *quorums) closed() []map[string]Closed {
 	waited := make([]map[string][]int64, len(q.spans))
 	of := make([]int, len(q.spans))
@@ -93,11 +93,12 @@ func (q *quorums) closed() []map[string]Closed {
 		}
 		own := slices.Index(a.members, e.node)
 		quorum := len(a.members)/2 + 1
-		// A follower's own log has only itself, and so has an entry whose quorum nobody noted.
+		// Skip entries without a recorded quorum. This includes entries seen in a follower's log, for which only the
+		// follower's own write is known.
 		if len(had) < quorum || quorum < 2 || a.at[own] == 0 {
 			continue
 		}
-		// The leader's log is always waited for: see [Notes.replicate].
+		// Sort the leader first, because a commit always waits for the leader's log: see [Notes.addReplication].
 		slices.SortFunc(had, func(x, y ack) int {
 			if (x.member == own) != (y.member == own) {
 				if x.member == own {

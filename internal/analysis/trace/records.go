@@ -26,41 +26,42 @@ const notesFiles = "nodes/*/notes/stages.bin"
 // ErrNoNotes means that a run has no trace records.
 var ErrNoNotes = errors.New("this run has no trace records")
 
-// Notes are the trace records of a sample of a run's operations, with times since the run's zero.
+// Notes holds the trace records of a sample of a run's operations. Times are in ns since the run's time zero.
 type Notes struct {
 	Ops       []history.Op // sampled operations, in history order
 	Events    []run.Event
 	periods   []Period
-	rows      []row              // of the overview
-	named     map[string]periods // by each word that selects them in a [Pick]
-	throttled map[string]periods // by node
+	rows      []row              // the phases and faults that [Notes.Summarize] reports on
+	named     map[string]periods // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
+	throttled map[string]periods // time spans in which each node's CPU quota was exhausted
 	chosen    chosen
 	nodes     map[string]*node
-	padding   history.Padding // of the workload's values on the wire
+	padding   history.Padding // how the workload padded its values before sending them
 	byHash    map[uint64][]request
-	entries   map[entry]int // how many requests were noted of it
+	entries   map[entry]int // number of recorded requests in each log entry
 	lost      uint64
-	host      []busy // by time
+	host      []busy // samples of the host's CPU usage, in time order
 	zero      time.Time
-	rough     bool                           // zero is a guess
-	live      bool                           // of one operation just now, see [Live]
-	sharded   bool                           // there are several Raft groups
-	each      func(*node, *stagefile.Record) // also gets every note, once; nil: nothing does
+	rough     bool // whether zero is only an estimate
+	// whether these are the records of one operation on a running cluster; see [Live]
+	live    bool
+	sharded bool                           // whether there are several Raft groups
+	each    func(*node, *stagefile.Record) // if not nil, called once with every record that is read
 }
 
-// A position is where an entry is: in the log of one Raft group.
+// A position identifies a log entry by its Raft group and index.
 type position struct {
 	group uint8
 	index uint64
 }
 
-// An entry of a leader's log.
+// An entry identifies a log entry on one leader.
 type entry struct {
 	node string
 	position
 }
 
-// A node's records, each kind in the order of its first time.
+// A node holds one node's records by kind. Each slice is sorted by the records' first timestamp.
 type node struct {
 	name          string
 	members       []string
@@ -68,11 +69,12 @@ type node struct {
 	store, apply  []stagefile.Record
 	through       []stagefile.Record
 	send, receive []stagefile.Record
-	still, terms  []stagefile.Record // of the whole run
-	lastStill     int                // see stillFrom
+	still, terms  []stagefile.Record // stall and term records, which are not tied to one request
+	lastStill     int                // cached result of firstStallFrom
 }
 
-// of is where records of a kind are kept, nil for those that are not a log entry's.
+// recordsOf returns the slice that holds the node's records of kind k, or nil if such records are not about a log
+// entry.
 func (nd *node) of(k stagefile.Kind) *[]stagefile.Record {
 	switch k {
 	case stagefile.Encode:
@@ -91,15 +93,17 @@ func (nd *node) of(k stagefile.Kind) *[]stagefile.Record {
 	return nil
 }
 
+// A request is a request record together with the node that wrote it.
 type request struct {
 	node *node
 	stagefile.Record
 }
 
-// entry is the one that the request's command is in.
+// entry returns the log entry that holds the request's command.
 func (r *request) entry() entry { return entry{r.node.name, position{r.Group, r.B}} }
 
-// Read reads the trace records of the operations that pick selects and, with overview, those for [Notes.Summarize].
+// Read reads the trace records of the operations that pick selects. If overview is set, it also reads the records that
+// [Notes.Summarize] needs.
 func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 	n, zero, err := open(fsys)
 	if err != nil {
@@ -116,14 +120,16 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 		if err := n.readTelemetry(fsys); err != nil {
 			return nil, err
 		}
-		// Nodes do not note all requests, and perhaps few of those that were chosen.
+		// Nodes record only a sample of the requests. If too few of the chosen operations were recorded, choose more
+		// and read again.
 		if n.chosen.picked.all() || len(n.noted(pick)) >= max(1, pick.Slowest) {
 			return n, nil
 		}
 	}
 }
 
-// open reads what a run's trace records are interpreted with, and returns the host's time at the run's zero.
+// open reads the events and the value padding, which are needed to interpret a run's trace records. It also returns the
+// host's monotonic time at the run's time zero.
 func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 	n = &Notes{}
 	if n.Events, err = run.ReadEvents(fsys); err != nil {
@@ -141,7 +147,7 @@ func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 	return n, load.Zero, err
 }
 
-// loadOf says how the load began.
+// loadStartData returns the data of the run's LoadStarted event.
 func loadOf(events []run.Event) (d run.LoadStartData, err error) {
 	for _, e := range events {
 		if e.Type == run.LoadStarted {
@@ -156,8 +162,9 @@ func loadOf(events []run.Event) (d run.LoadStartData, err error) {
 	return d, nil
 }
 
-// valueSize is what values were padded to. Events of older runs do not tell it, but the
-// plan does, of which nothing else is read: what uses this package may not know the faults.
+// valueSize returns the size to which the workload padded values. The events of older runs lack the size, so it falls
+// back to the plan. It reads nothing else from the plan, because users of this package must not know the injected
+// faults.
 func valueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 	if load.ValueSize > 0 {
 		return load.ValueSize, nil
@@ -180,15 +187,15 @@ func valueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 	return plan.Load.ValueSize, nil
 }
 
-// firstPicks is how many operations are chosen at first for a pick.
+// initialPickCount returns how many operations to choose for p in the first attempt.
 func firstPicks(p Pick) int {
 	if p.Slowest > 0 {
-		return 2*p.Slowest + leastSample // the slowest are noted, nearly all
+		return 2*p.Slowest + leastSample // nodes record nearly all of the slowest operations
 	}
 	return pickSample
 }
 
-// notesOf returns the files with the nodes' notes.
+// recordFiles returns the paths of the nodes' trace record files.
 func notesOf(fsys fs.FS) ([]string, error) {
 	var files []string
 	for _, pattern := range []string{notesFiles, stagefile.Old(notesFiles)} {
@@ -204,7 +211,7 @@ func notesOf(fsys fs.FS) ([]string, error) {
 	return files, nil
 }
 
-// readNodes reads what each node noted of the operations; times are counted from zero.
+// readNodes reads each node's records of the operations in n.Ops, and makes their times relative to zero.
 func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 	files, err := notesOf(fsys)
 	if err != nil {
@@ -213,7 +220,7 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 	return n.collect(zero, fromFiles(fsys, files))
 }
 
-// A source passes on trace records with host times. each may change them.
+// A recordSource calls each with every trace record. The records have host times, and each may modify them.
 type source func(each func(*stagefile.Header, *stagefile.Record)) error
 
 func fromFiles(fsys fs.FS, names []string) source {
@@ -224,7 +231,7 @@ func fromFiles(fsys fs.FS, names []string) source {
 				return err
 			}
 			err = stagefile.Read(f, each)
-			_ = f.Close() // it was only read
+			_ = f.Close() // closing a read-only file cannot lose data
 			if err != nil {
 				return fmt.Errorf("%s: %w", path.Clean(name), err)
 			}
@@ -233,7 +240,8 @@ func fromFiles(fsys fs.FS, names []string) source {
 	}
 }
 
-// allStalls is the number of a node's stalls beyond which only those near the chosen operations are kept.
+// keepAllStallsLimit is the number of stalls that are kept unconditionally for each node. Beyond it, only stalls near
+// the chosen operations are kept.
 const allStalls = 10_000
 
 // collect keeps the records that belong to n.Ops, in two passes.
@@ -291,8 +299,8 @@ func (n *Notes) collect(zero int64, records source) error {
 	return nil
 }
 
-// unreadable says which directory of the nodes may not be looked into: to a pattern
-// it is one that is empty.
+// permissionError returns the error of the first node directory that cannot be read for lack of permission, or nil.
+// fs.Glob treats such a directory as empty.
 func unreadable(fsys fs.FS) error {
 	dirs, _ := fs.Glob(fsys, "nodes/*")
 	for _, dir := range append([]string{"nodes"}, dirs...) {
@@ -303,7 +311,7 @@ func unreadable(fsys fs.FS) error {
 	return nil
 }
 
-// read passes on the records from after zero, with their times counted from it.
+// read calls each with the records from after zero, with their times made relative to zero.
 func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Record)) error {
 	var header *stagefile.Header
 	var nd *node
@@ -317,11 +325,12 @@ func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Rec
 			nd.members = h.Members
 		}
 		if r.Kind != stagefile.Lost && r.Kind != stagefile.Term && slices.Max(r.T[:]) < zero {
-			return // of before the run, or the operation
+			return // the record predates the run, or the operation in the case of [Live]
 		}
 		for i, t := range r.T {
 			if t != 0 {
-				r.T[i] = max(t-zero, 1) // 0 means that it did not happen; nothing of before the run is asked for
+				// clamp to 1, because 0 means "did not happen"; exact times before the run are not needed
+				r.T[i] = max(t-zero, 1)
 			}
 		}
 		n.sharded = n.sharded || r.Group > 0
@@ -332,8 +341,8 @@ func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Rec
 // Lost returns the number of records that the nodes dropped.
 func (n *Notes) Lost() uint64 { return n.lost }
 
-// term is that of an entry in the log of a leader, 0 if it is not known. Notes of
-// older versions have none, but the run's events tell who led when.
+// term returns the Raft term of an entry in a leader's log, or 0 if it is unknown. Older versions wrote no term
+// records, so it falls back to the run's leader change events up to time t.
 func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 	for i := range leader.terms {
 		if r := &leader.terms[i]; r.Group == at.group && r.A <= at.index {
@@ -354,8 +363,8 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 	return term
 }
 
-// find returns the first record that began at from or later, before until, and holds
-// an entry; nil if there is none.
+// find returns the first record that began between from and until, covers the log position at, and satisfies match if
+// match is not nil. It returns nil if there is none.
 func find(recs []stagefile.Record, at position, from, until int64, is func(*stagefile.Record) bool) *stagefile.Record {
 	i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] >= from })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
@@ -366,7 +375,8 @@ func find(recs []stagefile.Record, at position, from, until int64, is func(*stag
 	return nil
 }
 
-// findLast returns the last record that began until a time and holds an entry; nil if there is none.
+// findLast returns the last record that began no later than until and covers the log position at, or nil if there is
+// none.
 func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Record {
 	for i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] > until }) - 1; i >= 0; i-- {
 		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B {
@@ -376,17 +386,17 @@ func findLast(recs []stagefile.Record, at position, until int64) *stagefile.Reco
 	return nil
 }
 
-// request returns what the node that answered an operation noted of it.
+// request returns the request record of op from the node that responded to it, or nil if there is none.
 func (n *Notes) request(op *history.Op) *request {
-	// A read has no value of its own: of several of one key under way at once, any is as good
-	// if it was served between the call and the return.
+	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records will do if it
+	// lies between the call and the return.
 	var best *request
 	all := n.byHash[n.hash(op)]
 	for i := range all {
 		r := &all[i]
 		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return &&
 			(op.Node == "" || r.node.name == op.Node) {
-			// The last is the one that was answered; earlier ones were sent elsewhere by a redirect.
+			// The latest request is the one that was served; earlier ones were redirected.
 			if best == nil || r.T[stagefile.Received] > best.T[stagefile.Received] {
 				best = r
 			}
@@ -395,12 +405,12 @@ func (n *Notes) request(op *history.Op) *request {
 	return best
 }
 
-// Zero is the time of day at the run's zero, from which all times are counted. It is
-// rough if the run is of a version that did not note it: then it is some tenths of a
-// second early at most, and right among the run's own times.
+// Zero returns the wall-clock time of the run's time zero, to which all other times are relative. rough is true if the
+// run was recorded by a version that did not store this time. The result is then up to a few tenths of a second early,
+// but differences between the run's own times are still exact.
 func (n *Notes) Zero() (at time.Time, rough bool) { return n.zero, n.rough }
 
-// readZero finds the time of day at the run's zero.
+// readZero sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
 func (n *Notes) readZero(fsys fs.FS) {
 	for _, e := range n.Events {
 		if e.Type != run.LoadStarted {
@@ -416,13 +426,13 @@ func (n *Notes) readZero(fsys fs.FS) {
 	n.rough = true
 	m, err := run.ReadManifest(fsys)
 	if err != nil {
-		return // the traces are in 1970, and still right among themselves
+		return // without a start time the traces have the wrong date, but their relative times are correct
 	}
 	started, err := time.Parse(time.RFC3339, m.Started)
 	if err != nil {
 		return
 	}
-	// The manifest is made right before the cluster, whose first event has a time before zero.
+	// The manifest is created just before the cluster starts, and the cluster's first event has a negative time.
 	first := int64(0)
 	for _, e := range n.Events {
 		first = min(first, e.T)

@@ -17,7 +17,7 @@ type Stage struct {
 	End   int64  `json:"end_ns"`
 }
 
-// Unseen is the name of time that no record covers.
+// Unseen is the stage name for time that no record covers.
 const Unseen = "not seen"
 
 // Length returns the stage's duration in ns.
@@ -31,7 +31,7 @@ type Copy struct {
 	Quorum bool    `json:"quorum"`             // whether the commit waited for this follower
 }
 
-// A Story is the trace of one operation.
+// A Story is the trace of one operation: its critical path and, for a write, the replication of its log entry.
 type Story struct {
 	Op      history.Op `json:"-"`
 	Node    string     `json:"node"`                   // node that responded
@@ -92,12 +92,13 @@ func (n *Notes) Story(op *history.Op) *Story {
 	return s
 }
 
-// through tells how what an entry changed went downstream before the answer.
+// addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
+// them.
 func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
 	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
-		return d.T[stagefile.ThroughDone] <= until // else nobody waited for it
+		return d.T[stagefile.ThroughDone] <= until // otherwise the response did not wait for the write
 	})
 	if down == nil {
 		return
@@ -106,28 +107,30 @@ func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
 	t.to("downstream", s.Node, down.T[stagefile.ThroughDone])
 }
 
-// A pathBuilder appends stages to a request's critical path. A stage whose end is not known is merged into
-// the next that is, under the name Unseen.
+// A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
+// with a known end, and the result is named Unseen.
 type pathBuilder struct {
-	of     *Notes // to tell when nodes could not run; nil: stages are whole
+	of     *Notes // source of the stalls to split off each stage; if nil, stages are not split
 	at     int64
 	gap    bool
 	stages []Stage
 }
 
+// extendTo appends a stage that lasts until end, and splits off the time in which the node was stalled. An end of 0
+// means that the end is unknown.
 func (p *pathBuilder) to(name, node string, end int64) {
 	if end == 0 {
 		p.gap = true
 		return
 	}
-	end = max(end, p.at) // two threads may note the same instant the other way round
+	end = max(end, p.at) // two threads may timestamp the same instant in reverse order
 	if p.gap {
 		name = Unseen
 		p.gap = false
 	}
 	if end > p.at && p.of != nil && name != Unseen {
-		// What it was about first, then that the node could not run: one stage for each reason,
-		// however often it happened.
+		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
+		// reason.
 		waits := p.of.still(name, node, p.at, end)
 		for _, w := range waits {
 			end -= w.Length()
@@ -146,7 +149,7 @@ func (p *pathBuilder) add(name, node string, end int64) {
 		return
 	}
 	if k := len(p.stages) - 1; k >= 0 && p.stages[k].Name == name && p.stages[k].Node == node {
-		p.stages[k].End = end // as of a node that could not run for several stages
+		p.stages[k].End = end // merge, as when one stall spans several stages
 	} else {
 		if p.stages == nil {
 			p.stages = make([]Stage, 0, 6)
@@ -156,8 +159,8 @@ func (p *pathBuilder) add(name, node string, end int64) {
 	p.at = end
 }
 
-// replicate tells how an entry came into the logs of a quorum and into the
-// state, and takes the path along what the commit waited for.
+// addReplication fills in how the request's entry was replicated to a quorum and applied. It extends t along the stages
+// that the commit waited for.
 func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	leader := r.node
 	at := position{r.Group, r.B}
@@ -181,13 +184,13 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	}
 	slices.SortStableFunc(s.Copies, func(a, b Copy) int {
 		if (a.Acked == 0) != (b.Acked == 0) {
-			return cmp.Compare(b.Acked, a.Acked) // those that never answered last
+			return cmp.Compare(b.Acked, a.Acked) // followers that never acknowledged sort last
 		}
 		return cmp.Compare(a.Acked, b.Acked)
 	})
 	applied := find(leader.apply, at, own.T[stagefile.StoreBegun], until, nil)
-	// The leader's main loop writes its own log before it looks at answers: the
-	// commit waits for that, and for the slowest follower of the fastest quorum.
+	// The leader's main loop writes its own log before it processes acknowledgements. The commit therefore waits for
+	// that write, and for the slowest follower of the fastest quorum.
 	s.Commit = own.T[stagefile.StoreDone]
 	var last *Copy
 	for i := range min(s.Quorum-1, len(s.Copies)) {
@@ -206,7 +209,7 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	} else {
 		sent := last.Stages[0].Start
 		t.to("raft takes it", leader.name, min(begun, sent))
-		if sent > own.T[stagefile.StoreDone] { // first its own disk, then the others'
+		if sent > own.T[stagefile.StoreDone] { // the leader finished its own log write before sending the entry
 			t.follow("leader's log: ", s.Log)
 			t.to("to the senders", leader.name, sent)
 		} else {
@@ -219,13 +222,13 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 		return
 	}
 	if voters := 1 + quorum(s.Copies); voters < s.Quorum {
-		t.gap = true // who else made the quorum, nobody noted
+		t.gap = true // the records do not show which other nodes formed the quorum
 	} else {
 		t.to("commit", leader.name, s.Commit)
 	}
 	t.to("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
 	p := pathBuilder{of: n, at: applied.T[stagefile.ApplyBegun]}
-	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // else its node knew no such stage
+	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // zero if the node does not record this stage
 		p.to("decode commands", leader.name, decoded)
 	}
 	p.to("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
@@ -243,20 +246,20 @@ func quorum(copies []Copy) (n int) {
 	return n
 }
 
-// follow appends stages that are known.
+// appendStages appends stages that were already built, and adds prefix to their names.
 func (p *pathBuilder) follow(prefix string, stages []Stage) {
 	of := p.of
-	p.of = nil // they are split already
+	p.of = nil // stalls were already split off these stages
 	for _, st := range stages {
 		p.to(prefix+st.Name, st.Node, st.End)
 	}
 	p.of = of
 }
 
-// store are the stages of entries on their way into a node's log.
+// storeStages returns the stages of the log write that r records on the named node.
 func (n *Notes) store(name string, r *stagefile.Record) []Stage {
 	p := pathBuilder{of: n, at: r.T[stagefile.StoreBegun]}
-	if r.T[stagefile.StoreSynced] == 0 { // a store that does not tell more
+	if r.T[stagefile.StoreSynced] == 0 { // this log store does not record the individual steps
 		p.to("write and sync", name, r.T[stagefile.StoreDone])
 		return p.whole("write and sync")
 	}
@@ -267,7 +270,7 @@ func (n *Notes) store(name string, r *stagefile.Record) []Stage {
 	return p.whole("index")
 }
 
-// copy tells what became of an entry at a follower.
+// replicationTo returns the replication of the entry at a log position to one follower.
 func (n *Notes) copy(leader *node, peer uint8, name string, at position, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
@@ -281,7 +284,8 @@ func (n *Notes) copy(leader *node, peer uint8, name string, at position, from in
 	f := n.nodes[name]
 	var got, kept *stagefile.Record
 	if f != nil {
-		// It may arrive before the sender has noted that it is gone.
+		// Search from the start of the send, because the entry may arrive before the sender records the end of the
+		// send.
 		got = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
 		if got != nil {
 			kept = find(f.store, at, got.T[stagefile.ReceiveBegun], c.Acked, nil)
@@ -299,14 +303,14 @@ func (n *Notes) copy(leader *node, peer uint8, name string, at position, from in
 		p.to("raft takes it", name, kept.T[stagefile.StoreBegun])
 		p.follow("", n.store(name, kept))
 	}
-	// Whoever writes may note it only after the other side has read it.
+	// The follower may timestamp its response only after the leader has read it.
 	p.to("answer", name, earlier(got.T[stagefile.ReceiveAnswered], c.Acked))
 	p.to("network to "+leader.name, leader.name, c.Acked)
 	c.Stages = p.whole("send")
 	return c
 }
 
-// earlier is a, but no later than b; 0 if a is not known.
+// earlier returns the earlier of two times, where 0 means unknown. It returns a if either time is unknown.
 func earlier(a, b int64) int64 {
 	if a > b && b != 0 {
 		return b
@@ -314,7 +318,8 @@ func earlier(a, b int64) int64 {
 	return a
 }
 
-// whole returns the stages; if their times contradict each other so that there is none, one of no length.
+// nonEmptyStages returns the stages built so far. If contradictory timestamps left none, it returns one zero-length
+// stage with the given name.
 func (p *pathBuilder) whole(name string) []Stage {
 	if p.stages == nil {
 		return []Stage{{Name: name, Start: p.at, End: p.at}}

@@ -11,40 +11,40 @@ import (
 	"brownout/internal/run"
 )
 
-// A run may have millions of operations. Few are looked at: a fair sample of each class and
-// phase, and those that a [Pick] asks for. The history is read once to choose them, and the
-// nodes' notes twice to find what belongs to them, so that memory does not grow with the run.
+// A run may have millions of operations, so only a few are examined: a random sample of each class and phase, and the
+// operations that a [Pick] selects. The history is read once to choose them, and the nodes' records are read twice to
+// find the matching ones, so memory does not grow with the run.
 
-// Bounds of the samples: of all that the overview needs, together; of one of them, however
-// many there are; and of what a pick may take.
+// Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
+// minSampleSize. pickSampleSize is the initial sample for a [Pick].
 const (
 	samples     = 40_000
 	leastSample = 1000
 	pickSample  = 10_000
 )
 
-// A candidate is an operation that may be looked at.
+// A candidate is an operation that may be included in a sample.
 type candidate struct {
 	op   history.Op
-	seq  int    // its place in the history
-	rank uint64 // those with the lowest are kept
+	seq  int    // position in the history
+	rank uint64 // a sample keeps the candidates with the lowest ranks
 }
 
 func (c candidate) compare(o candidate) int {
 	return cmp.Or(cmp.Compare(c.rank, o.rank), cmp.Compare(c.seq, o.seq))
 }
 
-// A sample keeps so many candidates of all that are added.
+// A sample keeps the lowest-ranked of the candidates added to it, up to a limit.
 type sample struct {
 	keep  int
 	seen  int
 	kept  []candidate
-	worst uint64 // rank of the last that is kept, once some were dropped
+	worst uint64 // highest rank that is kept; math.MaxUint64 until a candidate is dropped
 }
 
 func newSample(keep int) *sample { return &sample{keep: keep, worst: math.MaxUint64} }
 
-// all reports whether nothing was dropped.
+// keptAll reports whether the sample is large enough to keep every candidate.
 func (s *sample) all() bool { return s.seen <= s.keep }
 
 func (s *sample) add(c candidate) {
@@ -68,8 +68,8 @@ func (s *sample) trim() {
 	s.worst = s.kept[s.keep-1].rank
 }
 
-// lot is an operation's place in a fair sample: a number that follows from its own alone, so
-// that a run has the same sample each time (the finaliser of SplitMix64).
+// sampleRank returns an operation's pseudo-random rank for sampling. The rank is a hash of the operation's ID (the
+// SplitMix64 finalizer), so a run always yields the same sample.
 func lot(op *history.Op) uint64 { return lotOf(op.ID) }
 
 func lotOf(id int64) uint64 {
@@ -79,21 +79,22 @@ func lotOf(id int64) uint64 {
 	return x ^ x>>31
 }
 
-// A group is what a [Summary] is of.
+// A group is the set of operations that one [Summary] covers: one class in one phase.
 type group struct {
 	class  Class
-	period int // its place in rows
+	period int // index into Notes.rows, or into the spans passed to [Breakdowns]
 }
 
-// chosen are the operations that are looked at.
+// A selection holds the samples of operations that are examined.
 type chosen struct {
-	groups  map[group]*sample // of the overview
+	groups  map[group]*sample // samples for [Notes.Summarize]
 	picked  *sample
-	slowest *sample // beside a pick that can be any
+	slowest *sample // the slowest matching operations, kept in addition if picked is a random sample
 }
 
-// choose reads the history and keeps what pick asks for, so many operations if it can be
-// any, with the slowest beside them, and samples for the overview.
+// choose reads the history and fills n.Ops. It keeps up to picks operations that match pick: the slowest if
+// pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is set, it also keeps a
+// sample of each class and phase.
 func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	n.chosen = chosen{map[group]*sample{}, newSample(picks), newSample(firstPicks(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
@@ -103,7 +104,7 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	err := eachOp(fsys, func(op *history.Op) {
 		last = max(last, op.Return)
 		seq++
-		op.Result = nil // is not told
+		op.Result = nil // traces do not show results
 		if n.asked(op, pick) {
 			any, slow := candidate{*op, seq, lot(op)}, candidate{*op, seq, math.MaxInt64 - uint64(response(op))}
 			switch {
@@ -157,7 +158,8 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 // eachOp calls f for each operation of a run's history. The operation is valid until f returns.
 func eachOp(fsys fs.FS, f func(*history.Op)) error {
 	given := false
-	first := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { given = true; f(op) }) // 5x faster
+	// the spool is 5x faster to read than the history file
+	first := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { given = true; f(op) })
 	if first == nil || given {
 		return first
 	}

@@ -16,10 +16,10 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// TestLongRunsAreSampled has more operations than are looked at: the slowest must be
-// exact, the overview close to what all of them give, and what is kept bounded.
+// TestLongRunsAreSampled uses more operations than Read examines. The slowest operations must be exact, the summary
+// must be close to that of all operations, and the number of operations kept must be bounded.
 func TestLongRunsAreSampled(t *testing.T) {
-	const total, every = 60_000, 1000 // ns between two
+	const total, every = 60_000, 1000 // interval is the time between two operations, in ns
 	rng := rand.New(rand.NewPCG(3, 4))
 	var ops []history.Op
 	var lines []byte
@@ -31,7 +31,7 @@ func TestLongRunsAreSampled(t *testing.T) {
 		ops = append(ops, op)
 		lines = append(history.AppendJSON(lines, &op), '\n')
 		r := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash(op.Key, "")}
-		if i%4 == 3 { // too many to note them all
+		if i%4 == 3 { // the node samples: it records every fourth request only if it is slow
 			if response(&op) < 4e5 {
 				continue
 			}

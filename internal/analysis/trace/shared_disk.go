@@ -9,15 +9,15 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// Bounds of what is said of all nodes' disks together.
+// Thresholds for reporting that the disks of all nodes slowed down together.
 const (
-	slower     = 2.0 // times as long as in the baseline
-	leastSyncs = 5   // that were noted of a node
-	allBusy    = 0.9 // of the host's CPU time
+	slower     = 2.0 // minimum ratio of fsync latency to that in the baseline
+	leastSyncs = 5   // minimum number of recorded fsyncs per node
+	allBusy    = 0.9 // fraction of the host's CPU time from which its CPUs count as saturated
 )
 
-// everywhere tells if fsync became slow on all nodes at once, which no node's own disk
-// does: then the host is short of something that they share.
+// sharedDiskMessage returns a message if fsync became slow on all nodes at once, and "" otherwise. One node's disk
+// cannot cause that, so the host must be short of a shared resource.
 func (n *Notes) everywhere(now, before Period) string {
 	low, high := 0.0, 0.0
 	for _, name := range slices.Sorted(maps.Keys(n.nodes)) {
@@ -42,7 +42,7 @@ func (n *Notes) everywhere(now, before Period) string {
 	return text + " but the shared one"
 }
 
-// fsync is its median length on a node in a period, 0 if too few were noted.
+// medianFsync returns the node's median fsync latency in p, in ns, or 0 if too few fsyncs were recorded.
 func (nd *node) fsync(p Period) float64 {
 	var took []int64
 	for i := range nd.store {
@@ -57,7 +57,7 @@ func (nd *node) fsync(p Period) float64 {
 	return stats.UpperQuantile(took, 0.5)
 }
 
-// busy is the share of the host's CPU time that was used in a period, 0 if it is not known.
+// hostCPUUsage returns the fraction of the host's CPU time that was used in p, or 0 if it is unknown.
 func (n *Notes) busy(p Period) float64 {
 	var in []busy
 	for _, b := range n.host {

@@ -17,18 +17,18 @@ const (
 	WaitsForGo  = "waits for Go's scheduler"
 )
 
-// stillNames are those of the codes of a [stagefile.Still].
+// stallNames maps the code of a [stagefile.Still] record to its stage name.
 var stillNames = map[uint8]string{
 	stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped,
 	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttled: Throttled,
 }
 
-// onDisk are stages in the kernel, which need no processor of Go's. They may even keep it from
-// other goroutines for a while.
+// diskStages are the stages that run in the kernel, so they do not wait for Go's scheduler. They may even keep a Go
+// processor from other goroutines for a while.
 var onDisk = []string{"write", "fsync", "write and sync"}
 
-// stillFrom returns the index of the first stall that ends at t or later. The stages of a request are close in time,
-// so the previous answer is usually right.
+// firstStallFrom returns the index of the first stall that ends at t or later. The stages of a request are close in
+// time, so the previous result is usually still right.
 func (nd *node) stillFrom(t int64) int {
 	ends := func(i int) bool { return i == len(nd.still) || nd.still[i].T[stagefile.StillUntil] >= t }
 	if i := nd.lastStill; i > len(nd.still) || !ends(i) || i > 0 && ends(i-1) {
@@ -37,9 +37,11 @@ func (nd *node) stillFrom(t int64) int {
 	return nd.lastStill
 }
 
-// still returns how much of a stage its node could not run, by the name of the reason.
+// stallsDuring returns how long the node was stalled during the named stage, as one Stage for each reason. Only the
+// lengths of the returned stages are meaningful, not their start times.
 func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
-	if to, ok := strings.CutPrefix(name, "network to "); ok { // it ends when that node has read it
+	// a network stage ends when the receiver has read the message, so the receiver's stalls count
+	if to, ok := strings.CutPrefix(name, "network to "); ok {
 		node = to
 	}
 	nd := n.nodes[node]
@@ -51,7 +53,7 @@ func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
 		r := &nd.still[i]
 		from := max(r.T[stagefile.StillFrom], start)
 		until := min(r.T[stagefile.StillUntil], end)
-		start = max(start, until) // two of them may overlap where a node was started again
+		start = max(start, until) // two stalls may overlap if the node was restarted
 		reason := stillNames[r.Code]
 		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(onDisk, name) {
 			continue

@@ -41,16 +41,16 @@ type Mean struct {
 type Summary struct {
 	Class     Class   `json:"class"`
 	Phase     string  `json:"phase"`
-	N         int     `json:"n"`                // traced operations in the random sample
-	Of        int     `json:"of"`               // successful operations
+	N         int     `json:"n"`                // number of traced operations in the random sample
+	Of        int     `json:"of"`               // number of successful operations of this class and phase
 	Sample    int     `json:"sample,omitempty"` // size of the sample; 0 if all were examined
 	Response  float64 `json:"response_ns"`      // mean latency of the operations around the median
 	Stages    []Mean  `json:"stages"`
-	Explained float64 `json:"explained"` // share of Response in recorded stages, 0..1
+	Explained float64 `json:"explained"` // fraction of Response that recorded stages cover, 0..1
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
-	causes map[string]float64 // as Stages, see [Notes.causes]
+	causes map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
@@ -58,17 +58,17 @@ type Summary struct {
 type Increase struct {
 	NS        float64 `json:"ns"`
 	Stages    []Mean  `json:"stages"`           // increase of each stage, largest first
-	Explained float64 `json:"explained"`        // share of NS in recorded stages, 0..1
+	Explained float64 `json:"explained"`        // fraction of NS that recorded stages cover, 0..1
 	Shared    string  `json:"shared,omitempty"` // a message, if the disks of all nodes slowed down at once
 }
 
-// leastIncrease is the smallest share of the baseline's response time that is
-// called an increase: less is the host's noise.
+// minIncrease is the smallest rise in latency, as a fraction of the baseline's, that is reported. Smaller rises are
+// noise from the host.
 const leastIncrease = 0.2
 
 const baseline = "baseline"
 
-// Around the median: the operations from this share to that.
+// The operations around the median are those whose latency lies between these two quantiles.
 const (
 	bandFrom = 0.40
 	bandTo   = 0.60
@@ -102,7 +102,7 @@ func (n *Notes) Summarize() []Summary {
 	return out
 }
 
-// over compares s with the baseline.
+// increaseOver returns the increase of s over the baseline summary, or nil if it is within noise.
 func (s Summary) over(before Summary) *Increase {
 	inc := &Increase{NS: s.Response - before.Response}
 	if inc.NS < leastIncrease*before.Response {
@@ -126,13 +126,13 @@ type Period struct {
 	Start, End int64
 }
 
-// A row is a phase, or a fault with its repetitions.
+// A summaryRow is a phase, or a fault together with its repetitions.
 type row struct {
 	name string
 	periods
 }
 
-// entryName returns the name of a period without the repetition's number: f1.2 repeats f1.
+// withoutRepetition removes the repetition number from a period's name, so that fault f1.2 is grouped with f1.
 func entryName(name string) string {
 	words := strings.Fields(name)
 	if len(words) > 1 {
@@ -141,8 +141,8 @@ func entryName(name string) string {
 	return strings.Join(words, " ")
 }
 
-// setPeriods finds the run's phases, and the faults that were in force. The last end when
-// the last operation did.
+// setPeriods finds the run's phases and the periods in which faults were active. A period without an end event ends at
+// last, the time of the last operation's return.
 func (n *Notes) setPeriods(last int64) {
 	var out []Period
 	events := slices.Clone(n.Events)
@@ -183,7 +183,7 @@ func (n *Notes) setPeriods(last int64) {
 	}
 }
 
-// summarized reports whether summaries are of such operations.
+// isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
 func summarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 
 func (n *Notes) summary(g group) (Summary, bool) {
@@ -237,7 +237,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	return out, true
 }
 
-// order is that of the stages on a request's way.
+// stageOrder lists the stages in the order in which a request passes through them.
 var order = []string{
 	"waits in the client", "network from the client", "decode", "hand over",
 	"confirm leadership", "proposal queue", "encode commands", "raft takes it",
@@ -249,7 +249,7 @@ var order = []string{
 	"follower: " + WaitsForCPU, "follower: " + Throttled, "follower: " + Stopped, "follower: " + Collecting, "follower: " + WaitsForGo,
 }
 
-// place is a stage's in order; what is not there comes last.
+// stageRank returns the index of a stage in stageOrder. Unknown stages rank last.
 func place(stage string) int {
 	if i := slices.Index(order, stage); i >= 0 {
 		return i
@@ -257,7 +257,7 @@ func place(stage string) int {
 	return len(order)
 }
 
-// general is a stage's name without a node's, which differs from one story to the next.
+// genericName returns the stage's name without node names, so that the stages of different stories can be aggregated.
 func (st Stage) general(s *Story) string {
 	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
@@ -273,7 +273,7 @@ func (st Stage) general(s *Story) string {
 	if i := strings.LastIndexByte(st.Name, ':'); i >= 0 && st.Node == s.Node {
 		switch still := st.Name[min(i+2, len(st.Name)):]; still {
 		case WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo:
-			return still // whatever the leader did meanwhile
+			return still // a stall of the leader has one name, whichever stage it interrupted
 		}
 	}
 	return st.Name
@@ -283,12 +283,12 @@ func (s *Story) response() int64 { return response(&s.Op) }
 
 func response(op *history.Op) int64 { return op.Return - op.Due }
 
-// A Pick selects traced operations. Final reads are selected only by number.
+// A Pick selects traced operations. The final reads after the load can be selected only by operation number.
 type Pick struct {
 	Op      int64  // operation number; negative for any
-	Slowest int    // number of slowest operations; 0 for the median one
+	Slowest int    // how many of the slowest operations to select; 0 selects the median operation
 	Kind    string // kind of operation; "" for all
-	Phase   string // phase or fault ("f1", "disk.delay") in which it was due; "" for all
+	Phase   string // phase or fault ("f1", "disk.delay") in which the operation was due; "" for all
 }
 
 // Select returns the stories that a pick selects, slowest first; without Op and Slowest, the one with the median
@@ -310,7 +310,8 @@ func (n *Notes) Select(p Pick) []*Story {
 	return out
 }
 
-// Fair returns the stories of a random sample, slowest first. [Read] must have had a pick without Op and Slowest.
+// Fair returns the stories of an unbiased random sample, slowest first. [Read] must have been called with a pick that
+// sets neither Op nor Slowest.
 func (n *Notes) Fair() []*Story {
 	ops := n.noted(Pick{Op: -1})
 	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
@@ -321,7 +322,7 @@ func (n *Notes) Fair() []*Story {
 	return out
 }
 
-// noted returns the operations that a pick may take and a node has noted.
+// tracedOps returns the sampled operations that match p and that a node recorded.
 func (n *Notes) noted(p Pick) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
@@ -332,7 +333,7 @@ func (n *Notes) noted(p Pick) (out []*history.Op) {
 	return out
 }
 
-// asked reports whether a pick may take an operation.
+// matchesPick reports whether op passes the filters of p.
 func (n *Notes) asked(op *history.Op, p Pick) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:

@@ -10,11 +10,11 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// throttled is the code of a [stagefile.Still] that the node's quota explains. Nodes cannot tell it
-// themselves: they see that they had no CPU, and on some kernels only that they did not run.
+// throttledCode is the code given to a [stagefile.Still] record if the node's CPU quota explains the stall. Nodes
+// cannot detect throttling themselves: they see only that they had no CPU or, on some kernels, that they did not run.
 const throttled = 0x40
 
-// busy is how much the host's CPUs had worked until a time.
+// A cpuSample holds the host's cumulative busy and total CPU time at time t.
 type busy struct {
 	t           int64
 	busy, total float64
@@ -24,7 +24,7 @@ type busy struct {
 func (n *Notes) readTelemetry(fsys fs.FS) error {
 	n.host = nil
 	n.throttled = map[string]periods{}
-	var used float64 // a sample's names are sorted, so the busy time precedes the total
+	var used float64 // the series of a sample arrive sorted by name, so the busy time precedes the total
 	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		switch {
 		case id.Source == run.HostSource && id.Name == run.HostBusyTime:
@@ -49,13 +49,15 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		}
 	})
 	n.markThrottled()
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, run.ErrTruncated) { // as in a run that was killed
+	// a run that was killed may have a missing or truncated file
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, run.ErrTruncated) {
 		return nil
 	}
 	return err
 }
 
-// markThrottled marks the stalls that began while the kernel counted periods in which the node's quota was used up.
+// markThrottled marks a stall as caused by throttling if it began while the throttle counter of the node's cgroup was
+// rising.
 func (n *Notes) markThrottled() {
 	for name, nd := range n.nodes {
 		for i := range nd.still {
@@ -68,10 +70,10 @@ func (n *Notes) markThrottled() {
 	}
 }
 
-// periods are ascending spans that do not overlap.
+// A spanSet is a list of non-overlapping spans in ascending order.
 type periods []Span
 
-// with adds a span that starts no earlier than the others.
+// with returns the set with s added. s must not start before any span in the set.
 func (p periods) with(s Span) periods {
 	if k := len(p) - 1; k >= 0 && s.Start <= p[k].End {
 		p[k].End = max(p[k].End, s.End)
@@ -80,7 +82,7 @@ func (p periods) with(s Span) periods {
 	return append(p, s)
 }
 
-// overlap reports whether some period has a time of [from, to].
+// overlaps reports whether any span in the set intersects [from, to].
 func (p periods) overlap(from, to int64) bool {
 	i, found := slices.BinarySearchFunc(p, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
 	if found {

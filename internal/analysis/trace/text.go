@@ -74,7 +74,7 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	return err
 }
 
-// command writes an operation as a client would.
+// formatCommand formats an operation's key, expected value and new value.
 func command(op *history.Op) string {
 	text := op.Key
 	if op.Expect != nil {
@@ -86,6 +86,7 @@ func command(op *history.Op) string {
 	return text
 }
 
+// quoteTruncated quotes s. A long string is truncated and followed by its length.
 func short(s string) string {
 	if len(s) <= 24 {
 		return fmt.Sprintf("%q", s)
@@ -93,7 +94,7 @@ func short(s string) string {
 	return fmt.Sprintf("%.20q… (%d B)", s, len(s))
 }
 
-// during names the faults in force at a time.
+// duringClause returns a clause that names the phase and the faults active at time t, or "" if there are none.
 func (n *Notes) during(t int64) string {
 	var out []string
 	for _, p := range n.periods {
@@ -144,7 +145,7 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	return out
 }
 
-// inTerm names the entry's term, where it is known.
+// termClause returns " in term N", or "" if the entry's term is unknown.
 func (s *Story) inTerm() string {
 	if s.Term == 0 {
 		return ""
@@ -152,7 +153,7 @@ func (s *Story) inTerm() string {
 	return fmt.Sprintf(" in term %d", s.Term)
 }
 
-// ofShard says whose entry it is, where there are several shards.
+// shardClause returns " of shard N", or "" if there is only one shard.
 func (n *Notes) ofShard(s *Story) string {
 	if !n.sharded {
 		return ""
@@ -160,6 +161,7 @@ func (n *Notes) ofShard(s *Story) string {
 	return fmt.Sprintf(" of shard %d", s.Shard)
 }
 
+// narrateEntry describes how a write's log entry was proposed, replicated and applied.
 func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(string) int64) {
 	d := quantity.Time
 	beside := ""
@@ -212,7 +214,7 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 		d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }
 
-// waterfall draws stages one below the other between two times.
+// waterfall draws one bar for each stage, on a time axis that runs from from to to.
 func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
 	name := 0
 	for _, s := range stages {
@@ -301,8 +303,8 @@ func SummaryText(w io.Writer, all []Summary) error {
 	return err
 }
 
-// increase lists the stages that make up most of the increase over the baseline among all. It separates a stage's own
-// increase, which the table shows, from the time that requests queued behind that stage.
+// describeIncrease lists the stages that make up most of the increase over the baseline, whose summary it finds in all.
+// It separates a stage's own increase, which the table shows, from the time that requests queued behind that stage.
 func (s Summary) increase(all []Summary) string {
 	const most, enough, visible = 3, 0.9, 0.05
 	inc := s.Increase
@@ -329,7 +331,7 @@ func (s Summary) increase(all []Summary) string {
 		quantity.Time(int64(inc.NS)), 100*inc.Explained, strings.Join(parts, ", "))
 }
 
-// mean returns a stage's mean duration in ns, or 0 if requests did not pass it.
+// mean returns a stage's mean duration in ns, or 0 if no request passed through the stage.
 func (s Summary) mean(stage string) float64 {
 	if i := slices.IndexFunc(s.Stages, func(m Mean) bool { return m.Stage == stage }); i >= 0 {
 		return s.Stages[i].NS

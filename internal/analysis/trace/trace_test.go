@@ -16,10 +16,11 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// zero is the host's clock at the run's zero.
+// zero is the host's monotonic time at the run's time zero.
 const zero = int64(5e12)
 
-// us is a time of the host's clock, so many µs after the run's zero.
+// hostTimes converts offsets in µs from the run's time zero into a record's timestamps. A negative offset leaves the
+// timestamp unset.
 func us(t ...int64) (out [9]int64) {
 	for i, v := range t {
 		if v >= 0 {
@@ -29,8 +30,8 @@ func us(t ...int64) (out [9]int64) {
 	return out
 }
 
-// A write of 1000 µs: queued for 100, n1's disk 200 to 400, n2 has it at 600,
-// n3 a long time after.
+// exampleRecords returns each node's records of one write and one read. The write takes 1000 µs: it reaches n1 at 100
+// µs, n1 writes its log from 200 to 400 µs, n2's acknowledgement arrives at 600 µs, and n3's arrives much later.
 func records() map[string][]stagefile.Record {
 	return map[string][]stagefile.Record{
 		"n1": {
@@ -56,6 +57,7 @@ func records() map[string][]stagefile.Record {
 	}
 }
 
+// readExampleRun builds a run directory with recs, three operations and one fault, and reads it.
 func notes(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 	t.Helper()
 	files := fstest.MapFS{
@@ -96,7 +98,8 @@ func line(stages []Stage) string {
 	return strings.Join(out, ", ")
 }
 
-// TestStoryGoesDownstream: what went there before the answer was waited for, what went on after it was not.
+// TestStoryIncludesWriteThroughOnlyIfAwaited checks that a downstream write is on the critical path only if it finished
+// before the response.
 func TestStoryGoesDownstream(t *testing.T) {
 	for _, tt := range []struct {
 		begun, done int64
@@ -148,7 +151,7 @@ func TestStoryOfAWrite(t *testing.T) {
 	}
 }
 
-// TestStoryOfAShard has another shard's entry of the same index under way, a little earlier.
+// TestStoryIgnoresOtherShards adds an entry with the same index in another shard, slightly earlier.
 func TestStoryOfAShard(t *testing.T) {
 	plain, recs := notes(t, records()), records()
 	want := line(plain.Story(&plain.Ops[0]).Stages)
@@ -175,7 +178,7 @@ func TestStoryOfAShard(t *testing.T) {
 	}
 }
 
-// TestStoryTellsTheTerm takes it from the leader's notes, or else from who led then.
+// TestStoryReportsTerm checks that the term comes from the leader's records, or else from the leader change events.
 func TestStoryTellsTheTerm(t *testing.T) {
 	recs := records()
 	n := notes(t, recs)
@@ -199,7 +202,7 @@ func TestStoryTellsTheTerm(t *testing.T) {
 	}
 }
 
-// TestWaitsForACPUAreSplit: n1 had no CPU when the request came, and its quota was used up during its fsync.
+// TestStallsAreSplitOffStages stalls n1 when the request arrives, and exhausts n1's CPU quota during its fsync.
 func TestWaitsForACPUAreSplit(t *testing.T) {
 	recs := records()
 	recs["n1"] = append(recs["n1"],
@@ -236,11 +239,11 @@ func TestStoryOfARead(t *testing.T) {
 	}
 }
 
-// The leader's own disk is slower than its followers: that is what is waited for.
+// If the leader's own disk is slower than its followers, the commit waits for the leader's disk.
 func TestASlowLeadersDiskIsOnTheWay(t *testing.T) {
 	recs := records()
 	recs["n1"][1].T = us(200, 210, 220, 630, 640)
-	recs["n1"][2].T = us(205, 207, 500) // sent before it was on its own disk
+	recs["n1"][2].T = us(205, 207, 500) // the entry is sent before the leader's own write ends
 	recs["n2"] = nil
 	n := notes(t, recs)
 	if got := line(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") || strings.Contains(got, "follower") {
@@ -248,8 +251,8 @@ func TestASlowLeadersDiskIsOnTheWay(t *testing.T) {
 	}
 }
 
-// Whatever is missing or contradicts itself, the stages follow each other
-// without gaps from due to return: what is not known has that name.
+// Even with missing or contradictory records, the stages must cover the time from due to return without gaps. Time that
+// no record explains is named Unseen.
 func TestStagesAlwaysAddUp(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
@@ -322,7 +325,7 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 func TestSummaryAddsUp(t *testing.T) {
 	n := notes(t, records())
 	all := n.Summarize()
-	if len(all) != 3 { // writes and reads of the baseline, reads of the fault
+	if len(all) != 3 { // the writes and the reads in the baseline, and the reads during the fault
 		t.Fatalf("%d summaries: %+v", len(all), all)
 	}
 	for _, s := range all {
@@ -340,7 +343,8 @@ func TestSummaryAddsUp(t *testing.T) {
 	}
 }
 
-// TestSizeOfValues: without it no write is found. Events have it, or else the plan does.
+// TestValueSize checks that the size comes from the load's event, or else from the plan. Without the size, no write can
+// be matched to its record.
 func TestSizeOfValues(t *testing.T) {
 	for _, tt := range []struct {
 		event int
@@ -434,12 +438,12 @@ func TestRunsWithoutNotes(t *testing.T) {
 	}
 }
 
-// TestAllDisksAtOnce tells a disk that is slow from a host that is.
+// TestSharedDiskMessage checks that one slow disk is distinguished from a slow host.
 func TestAllDisksAtOnce(t *testing.T) {
 	before, now := Period{"baseline", 0, 1e9}, Period{"fault", 1e9, 2e9}
 	for _, tt := range []struct {
 		name   string
-		n1, n2 int64 // length of an fsync then, which was 1 ms before
+		n1, n2 int64 // fsync latency in ms during the fault; it is 1 ms in the baseline
 		busy   float64
 		want   string
 	}{
