@@ -16,7 +16,7 @@ func Nested(file []byte) error {
 		Events []struct {
 			Name    string  `json:"name"`
 			Phase   string  `json:"ph"`
-			TS, Dur float64 // in µs
+			TS, Dur float64 // start time and duration, in µs
 			PID     int     `json:"pid"`
 			TID     int64   `json:"tid"`
 		} `json:"traceEvents"`
