@@ -13,7 +13,7 @@ import (
 // A Span is the time interval [Start, End), in ns since the run's time zero.
 type Span struct{ Start, End int64 }
 
-func (s Span) has(t int64) bool { return s.Start <= t && t < s.End }
+func (s Span) contains(t int64) bool { return s.Start <= t && t < s.End }
 
 // A Breakdown shows in which stages the successful operations of one span spent their time.
 type Breakdown struct {
@@ -46,9 +46,9 @@ type Closed struct {
 // Sample sizes for [Breakdowns], in operations. totalPathSamples is divided among all spans and classes, and the other
 // two constants bound the sample of one span and class.
 const (
-	allPaths   = 8000
-	mostPaths  = 500
-	leastPaths = 100
+	totalPathSamples = 8000
+	maxPathSamples   = 500
+	minPathSamples   = 100
 )
 
 // Breakdowns returns the breakdown of each span; ops are the run's measured operations. It reads the history and the
@@ -62,8 +62,8 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 	if err != nil {
 		return nil, err
 	}
-	q := newQuorums(spans)
-	n.each = q.add
+	q := newQuorumTracker(spans)
+	n.onRecord = q.add
 	if err := n.readNodes(fsys, zero); err != nil {
 		return nil, err
 	}
@@ -71,7 +71,7 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 		return nil, err
 	}
 	out := make([]Breakdown, len(spans))
-	for i, closed := range q.closed() {
+	for i, closed := range q.completions() {
 		out[i] = Breakdown{map[Class]Path{}, closed}
 		for _, c := range classes {
 			if p := n.meanPath(samples[group{c, i}]); p.N > 0 {
@@ -85,15 +85,15 @@ func Breakdowns(fsys fs.FS, ops *history.Table, spans ...Span) ([]Breakdown, err
 // sampleSpans reads a random sample of the operations of each span and class into n.Ops. It returns the indexes into
 // n.Ops for each group.
 func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map[group][]int, error) {
-	size := min(max(allPaths/max(len(classes)*len(spans), 1), leastPaths), mostPaths)
+	size := min(max(totalPathSamples/max(len(classes)*len(spans), 1), minPathSamples), maxPathSamples)
 	samples := map[group]*sample{}
 	for i, s := range spans {
 		for _, c := range classes {
 			samples[group{c, i}] = newSample(size)
 		}
 		for op := range table.During(s.Start, s.End) {
-			if s.has(op.Due) && summarized(op) {
-				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: lot(op)})
+			if s.contains(op.Due) && isSummarized(op) {
+				samples[group{ClassOf(op.Kind), i}].add(candidate{op: history.Op{ID: op.ID}, rank: sampleRank(op)})
 			}
 		}
 	}
@@ -106,7 +106,7 @@ func (n *Notes) sampleSpans(fsys fs.FS, table *history.Table, spans []Span) (map
 	}
 	out := map[group][]int{}
 	return out, eachOp(fsys, func(op *history.Op) {
-		if groups := wanted[op.ID]; groups != nil && summarized(op) {
+		if groups := wanted[op.ID]; groups != nil && isSummarized(op) {
 			for _, g := range groups {
 				out[g] = append(out[g], len(n.Ops))
 			}
@@ -126,9 +126,9 @@ func (n *Notes) meanPath(ops []int) Path {
 			continue
 		}
 		out.N++
-		out.Latency += float64(s.response())
+		out.Latency += float64(s.latency())
 		follower := ""
-		for _, st := range n.causes(s) {
+		for _, st := range n.attributedStages(s) {
 			out.Stages[st.step(s, follower)] += float64(st.Length())
 			if strings.HasPrefix(st.Name, "follower: ") && st.Node != s.Node {
 				follower = st.Node
@@ -145,7 +145,7 @@ func (n *Notes) meanPath(ops []int) Path {
 // step returns the [Step] under which a [Path] counts the stage. follower is the node of the preceding follower stages,
 // if any.
 func (st Stage) step(s *Story, follower string) Step {
-	p := Step{st.general(s), st.Node}
+	p := Step{st.genericName(s), st.Node}
 	switch p.Stage {
 	case "network from the client", "network to the client":
 		p.Node = s.Node
@@ -158,31 +158,31 @@ func (st Stage) step(s *Story, follower string) Step {
 // attributedStages returns a story's stages with queueing time attributed to its cause. Time in the proposal queue is
 // attributed as in [Notes.expandProposalQueue]. A client sends a request late when an earlier request has no response
 // yet, so the part of that delay in which the node was stalled is attributed to the stall.
-func (n *Notes) causes(s *Story) []Stage {
-	all := n.queued(s)
+func (n *Notes) attributedStages(s *Story) []Stage {
+	all := n.expandProposalQueue(s)
 	if len(all) == 0 || all[0].Name != "waits in the client" {
 		return all
 	}
 	late := all[0]
-	waits := n.still("", s.Node, late.Start, late.End)
+	waits := n.stallsDuring("", s.Node, late.Start, late.End)
 	if len(waits) == 0 {
 		return all
 	}
-	t := &pathBuilder{at: late.Start}
+	t := &pathBuilder{cursor: late.Start}
 	end := late.End
 	for _, w := range waits {
 		end -= w.Length()
 	}
 	t.add(late.Name, late.Node, end)
 	for _, w := range waits {
-		t.add(w.Name, w.Node, t.at+w.Length())
+		t.add(w.Name, w.Node, t.cursor+w.Length())
 	}
 	return append(t.stages, all[1:]...)
 }
 
 // expandProposalQueue returns a story's stages with the proposal queue replaced by the stages of the previous log
 // entry. A Raft group replicates one entry at a time, so a queued request waits for that entry.
-func (n *Notes) queued(s *Story) []Stage {
+func (n *Notes) expandProposalQueue(s *Story) []Stage {
 	i := slices.IndexFunc(s.Stages, func(st Stage) bool { return st.Name == "proposal queue" })
 	if i < 0 {
 		return s.Stages
@@ -197,9 +197,9 @@ func (n *Notes) queued(s *Story) []Stage {
 	r := &request{leader, stagefile.Record{Group: at.group, B: at.index}}
 	r.T[stagefile.Proposed] = before.T[stagefile.EncodeBegun]
 	r.T[stagefile.Answered] = queue.End
-	t := &pathBuilder{of: n, at: before.T[stagefile.EncodeBegun]}
-	n.replicate(&Story{Node: s.Node}, r, t)
-	t.to("wake", s.Node, queue.End)
+	t := &pathBuilder{notes: n, cursor: before.T[stagefile.EncodeBegun]}
+	n.addReplication(&Story{Node: s.Node}, r, t)
+	t.extendTo("wake", s.Node, queue.End)
 	out := append(make([]Stage, 0, len(s.Stages)+len(t.stages)), s.Stages[:i]...)
 	if t.stages == nil || t.stages[0].Start > queue.Start {
 		end := queue.End

@@ -15,13 +15,13 @@ import (
 // syntheticRun returns a run directory that has no record of faults. It holds total writes through n1, one per ms, each
 // in its own log entry. If change is not nil, it is called with each write's due time and may modify the write and its
 // records.
-func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
+func syntheticRun(total int, change func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op)) fstest.MapFS {
 	files := fstest.MapFS{run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":%d,"value_bytes":8}}`+"\n", zero)}}
 	members := []string{"n1", "n2", "n3"}
-	notes := map[string][]byte{}
+	recordData := map[string][]byte{}
 	for _, name := range members {
 		h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: name, Members: members})
-		notes[name] = append(h, '\n')
+		recordData[name] = append(h, '\n')
 	}
 	var lines []byte
 	for i := range total {
@@ -29,47 +29,47 @@ func observed(total int, change func(due int64, n1, n2, n3 []stagefile.Record, o
 		due := int64(i+1) * 1e6
 		op := history.Op{ID: int64(i), Key: "k", Kind: history.Put, Value: &value, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + 500e3}
 		index := uint64(i + 10)
-		about := func(k stagefile.Kind, peer uint8, t ...int64) stagefile.Record {
+		newRecord := func(k stagefile.Kind, peer uint8, t ...int64) stagefile.Record {
 			r := stagefile.Record{Kind: k, Peer: peer, A: index, B: index}
 			for j, at := range t {
 				r.T[j] = zero + due + at*1000
 			}
 			return r
 		}
-		put := about(stagefile.Request, stagefile.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
+		put := newRecord(stagefile.Request, stagefile.NoPeer, 50, 60, 65, 70, 0, 0, 420, 430, 440)
 		put.A, put.T[4], put.T[5] = stagefile.Hash("k", history.Padding{Size: 8}.OnWire(op.Kind, value)), 0, 0
 		n1 := []stagefile.Record{
-			put, about(stagefile.Encode, stagefile.NoPeer, 70, 75),
-			about(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
-			about(stagefile.Send, 1, 205, 210, 380), about(stagefile.Send, 2, 205, 210, 400),
-			about(stagefile.Apply, stagefile.NoPeer, 405, 410, 415, 407),
+			put, newRecord(stagefile.Encode, stagefile.NoPeer, 70, 75),
+			newRecord(stagefile.Store, stagefile.NoPeer, 80, 85, 90, 190, 200),
+			newRecord(stagefile.Send, 1, 205, 210, 380), newRecord(stagefile.Send, 2, 205, 210, 400),
+			newRecord(stagefile.Apply, stagefile.NoPeer, 405, 410, 415, 407),
 		}
 		n2 := []stagefile.Record{
-			about(stagefile.Receive, 0, 230, 235, 360),
-			about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 340, 350),
+			newRecord(stagefile.Receive, 0, 230, 235, 360),
+			newRecord(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 340, 350),
 		}
 		n3 := []stagefile.Record{
-			about(stagefile.Receive, 0, 230, 235, 380),
-			about(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 360, 370),
+			newRecord(stagefile.Receive, 0, 230, 235, 380),
+			newRecord(stagefile.Store, stagefile.NoPeer, 240, 245, 250, 360, 370),
 		}
 		if change != nil {
 			change(due, n1, n2, n3, &op)
 		}
 		for name, rs := range map[string][]stagefile.Record{"n1": n1, "n2": n2, "n3": n3} {
 			for j := range rs {
-				notes[name] = rs[j].Append(notes[name])
+				recordData[name] = rs[j].Append(recordData[name])
 			}
 		}
 		lines = append(history.AppendJSON(lines, &op), '\n')
 	}
 	files[run.HistoryFile] = &fstest.MapFile{Data: lines}
-	for name, b := range notes {
+	for name, b := range recordData {
 		files["nodes/"+name+"/notes/stages.bin"] = &fstest.MapFile{Data: b}
 	}
 	return files
 }
 
-func tableOf(t testing.TB, files fstest.MapFS) *history.Table {
+func readHistoryTable(t testing.TB, files fstest.MapFS) *history.Table {
 	t.Helper()
 	table, err := history.ReadTable(files, run.HistoryFile)
 	if err != nil {
@@ -82,7 +82,7 @@ func tableOf(t testing.TB, files fstest.MapFS) *history.Table {
 // TestEachAgreesWithRead checks that no story loses stages at a boundary between the batches of Each.
 func TestEachAgreesWithRead(t *testing.T) {
 	const total = 2*batchSize + 10
-	files := observed(total, nil)
+	files := syntheticRun(total, nil)
 	pick := Pick{Op: -1, Slowest: total}
 	n, err := Read(files, pick, false)
 	if err != nil {
@@ -90,12 +90,12 @@ func TestEachAgreesWithRead(t *testing.T) {
 	}
 	want := map[int64]string{}
 	for _, s := range n.Select(pick) {
-		want[s.Op.ID] = line(s.Stages)
+		want[s.Op.ID] = formatStages(s.Stages)
 	}
 	seen := 0
 	if err := Each(files, func(s *Story) error {
-		if seen++; line(s.Stages) != want[s.Op.ID] {
-			return fmt.Errorf("operation %d: %s, want %s", s.Op.ID, line(s.Stages), want[s.Op.ID])
+		if seen++; formatStages(s.Stages) != want[s.Op.ID] {
+			return fmt.Errorf("operation %d: %s, want %s", s.Op.ID, formatStages(s.Stages), want[s.Op.ID])
 		}
 		return nil
 	}); err != nil || seen != total {
@@ -104,7 +104,7 @@ func TestEachAgreesWithRead(t *testing.T) {
 }
 
 // delayRecord adds us microseconds to the nonzero timestamps of r, starting at index from.
-func later(r *stagefile.Record, from int, us int64) {
+func delayRecord(r *stagefile.Record, from int, us int64) {
 	for i := from; i < len(r.T); i++ {
 		if r.T[i] != 0 {
 			r.T[i] += us * 1000
@@ -127,40 +127,40 @@ func TestBreakdownsNameStageAndNode(t *testing.T) {
 		{"one follower", false, 20e3, "follower: fsync", "n3", "n3", 200e3},
 		{"all followers", true, 300e3, "follower: fsync", "n2", "n2", 480e3},
 	} {
-		files := observed(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
-			if !slow.has(due) {
+		files := syntheticRun(400, func(due int64, n1, n2, n3 []stagefile.Record, op *history.Op) {
+			if !slow.contains(due) {
 				return
 			}
-			later(&n2[0], stagefile.ReceiveAnswered, 300)
-			later(&n2[1], stagefile.StoreSynced, 300)
-			later(&n1[3], stagefile.SendAcked, 300)
+			delayRecord(&n2[0], stagefile.ReceiveAnswered, 300)
+			delayRecord(&n2[1], stagefile.StoreSynced, 300)
+			delayRecord(&n1[3], stagefile.SendAcked, 300)
 			wait := int64(20)
 			if tt.both {
 				wait = 300
-				later(&n3[0], stagefile.ReceiveAnswered, 300)
-				later(&n3[1], stagefile.StoreSynced, 300)
-				later(&n1[4], stagefile.SendAcked, 300)
+				delayRecord(&n3[0], stagefile.ReceiveAnswered, 300)
+				delayRecord(&n3[1], stagefile.StoreSynced, 300)
+				delayRecord(&n1[4], stagefile.SendAcked, 300)
 			}
-			later(&n1[0], stagefile.Answered, wait)
-			later(&n1[5], 0, wait)
+			delayRecord(&n1[0], stagefile.Answered, wait)
+			delayRecord(&n1[5], 0, wait)
 			op.Return += wait * 1000
 		})
-		got, err := Breakdowns(files, tableOf(t, files), before, slow)
+		got, err := Breakdowns(files, readHistoryTable(t, files), before, slow)
 		if err != nil || len(got) != 2 || len(got[1].Classes) != 1 {
 			t.Fatalf("%s: %+v, %v", tt.name, got, err)
 		}
-		was, is := got[0].Classes[Writes], got[1].Classes[Writes]
-		sum, most := 0.0, Step{}
-		for step, ns := range is.Stages {
-			if sum += ns; ns-was.Stages[step] > is.Stages[most]-was.Stages[most] {
-				most = step
+		baselinePath, slowPath := got[0].Classes[Writes], got[1].Classes[Writes]
+		sum, largest := 0.0, Step{}
+		for step, ns := range slowPath.Stages {
+			if sum += ns; ns-baselinePath.Stages[step] > slowPath.Stages[largest]-baselinePath.Stages[largest] {
+				largest = step
 			}
 		}
-		if math.Abs(is.Latency-was.Latency-tt.growth) > 1 || math.Abs(sum-is.Latency) > 1 {
-			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, was, is, tt.growth)
+		if math.Abs(slowPath.Latency-baselinePath.Latency-tt.growth) > 1 || math.Abs(sum-slowPath.Latency) > 1 {
+			t.Errorf("%s: %+v, then %+v; want %v more, and all of it in stages", tt.name, baselinePath, slowPath, tt.growth)
 		}
-		if most != (Step{tt.stage, tt.node}) {
-			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, most, tt.stage, tt.node)
+		if largest != (Step{tt.stage, tt.node}) {
+			t.Errorf("%s: %+v grew most, want %s on %s", tt.name, largest, tt.stage, tt.node)
 		}
 		if a, b := got[0].Quorum["n2"], got[1].Quorum[tt.closer]; a != (Closed{1, 180e3, 199}) || b != (Closed{1, tt.waited, 200}) {
 			t.Errorf("%s: quorums closed %+v, then %+v", tt.name, got[0].Quorum, got[1].Quorum)
@@ -170,14 +170,14 @@ func TestBreakdownsNameStageAndNode(t *testing.T) {
 
 // BenchmarkBreakdowns analyzes a one-minute run with 1000 writes per second and 50 slowdowns.
 func BenchmarkBreakdowns(b *testing.B) {
-	files := observed(60_000, nil)
+	files := syntheticRun(60_000, nil)
 	spans := []Span{{0, 10e9}}
 	for i := range int64(50) {
 		spans = append(spans, Span{(10 + i) * 1e9, (11 + i) * 1e9})
 	}
 	b.ReportAllocs()
 	for b.Loop() {
-		if _, err := Breakdowns(files, tableOf(b, files), spans...); err != nil {
+		if _, err := Breakdowns(files, readHistoryTable(b, files), spans...); err != nil {
 			b.Fatal(err)
 		}
 	}

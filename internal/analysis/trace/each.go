@@ -13,18 +13,18 @@ import (
 )
 
 const (
-	batchSize = 5000       // number of operations that [Each] joins with their records at a time
-	disorder  = int64(2e9) // how far out of time order a node may write its records, in ns
+	batchSize     = 5000       // number of operations that [Each] joins with their records at a time
+	maxRecordSkew = int64(2e9) // how far out of time order a node may write its records, in ns
 )
 
 // Each calls visit with the story of every successful operation that a node recorded. It reads each file once, and its
 // memory does not grow with the run. The error is [ErrNoNotes] if the run has no trace records.
-func Each(fsys fs.FS, take func(*Story) error) error {
+func Each(fsys fs.FS, visit func(*Story) error) error {
 	n, zero, err := open(fsys)
 	if err != nil {
 		return err
 	}
-	files, err := notesOf(fsys)
+	files, err := recordFiles(fsys)
 	if err != nil {
 		return err
 	}
@@ -35,21 +35,21 @@ func Each(fsys fs.FS, take func(*Story) error) error {
 	for _, name := range slices.Backward(files) { // read a node's rotated file before its current one
 		byNode[path.Dir(name)] = append(byNode[path.Dir(name)], name)
 	}
-	var feeds []*feed
+	var windows []*recordWindow
 	for _, names := range byNode {
-		f, stop := newFeed(fromFiles(fsys, names))
+		f, stop := newRecordWindow(fromFiles(fsys, names))
 		defer stop()
-		feeds = append(feeds, f)
+		windows = append(windows, f)
 	}
 	var failed error
 	flush := func() {
 		if failed == nil && len(n.Ops) > 0 {
-			failed = n.tell(feeds, zero, take)
+			failed = n.visitBatch(windows, zero, visit)
 		}
 		n.Ops = n.Ops[:0]
 	}
 	err = eachOp(fsys, func(op *history.Op) {
-		if !summarized(op) {
+		if !isSummarized(op) {
 			return
 		}
 		n.Ops = append(n.Ops, *op)
@@ -62,23 +62,23 @@ func Each(fsys fs.FS, take func(*Story) error) error {
 }
 
 // visitBatch joins the operations in n.Ops with their records, and calls visit with each resulting story.
-func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
+func (n *Notes) visitBatch(windows []*recordWindow, zero int64, visit func(*Story) error) error {
 	from, to := int64(math.MaxInt64), int64(0)
 	for i := range n.Ops {
 		from, to = min(from, n.Ops[i].Call), max(to, n.Ops[i].Return)
 	}
-	for _, f := range feeds {
-		f.advance(zero+from-disorder, zero+to+disorder)
+	for _, f := range windows {
+		f.advance(zero+from-maxRecordSkew, zero+to+maxRecordSkew)
 		if f.err != nil {
 			return f.err
 		}
 	}
 	if err := n.collect(zero, func(each func(*stagefile.Header, *stagefile.Record)) error {
 		var r stagefile.Record // a copy, because the callback modifies the record
-		for _, f := range feeds {
-			for i := range f.held {
-				r = f.held[i].Record
-				each(f.held[i].header, &r)
+		for _, f := range windows {
+			for i := range f.records {
+				r = f.records[i].Record
+				each(f.records[i].header, &r)
 			}
 		}
 		return nil
@@ -89,7 +89,7 @@ func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 	slices.SortFunc(n.Ops, func(a, b history.Op) int { return cmp.Compare(a.ID, b.ID) })
 	for i := range n.Ops {
 		if s := n.Story(&n.Ops[i]); s != nil {
-			if err := take(s); err != nil {
+			if err := visit(s); err != nil {
 				return err
 			}
 		}
@@ -98,33 +98,33 @@ func (n *Notes) tell(feeds []*feed, zero int64, take func(*Story) error) error {
 }
 
 // A recordWindow holds a sliding window of one node's records.
-type feed struct {
-	next func() (headed, bool)
-	held []headed
-	last int64 // latest timestamp read so far
-	err  error
+type recordWindow struct {
+	next    func() (recordWithHeader, bool)
+	records []recordWithHeader
+	last    int64 // latest timestamp read so far
+	err     error
 }
 
 // A recordWithHeader is a record together with the header of its file.
-type headed struct {
+type recordWithHeader struct {
 	header *stagefile.Header
 	stagefile.Record
 }
 
-func newFeed(records source) (f *feed, stop func()) {
-	f = &feed{}
-	f.next, stop = iter.Pull(func(yield func(headed) bool) {
+func newRecordWindow(records recordSource) (f *recordWindow, stop func()) {
+	f = &recordWindow{}
+	f.next, stop = iter.Pull(func(yield func(recordWithHeader) bool) {
 		more := true
-		f.err = records(func(h *stagefile.Header, r *stagefile.Record) { more = more && yield(headed{h, *r}) })
+		f.err = records(func(h *stagefile.Header, r *stagefile.Record) { more = more && yield(recordWithHeader{h, *r}) })
 	})
 	return f, stop
 }
 
 // advance drops the records that ended before the host time from, and reads on until a record ends after to. Term
 // records are never dropped.
-func (f *feed) advance(from, to int64) {
-	old := func(r headed) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
-	f.held = slices.DeleteFunc(f.held, old)
+func (f *recordWindow) advance(from, to int64) {
+	old := func(r recordWithHeader) bool { return r.Kind != stagefile.Term && slices.Max(r.T[:]) < from }
+	f.records = slices.DeleteFunc(f.records, old)
 	for f.last <= to {
 		r, ok := f.next()
 		if !ok {
@@ -132,7 +132,7 @@ func (f *feed) advance(from, to int64) {
 		}
 		f.last = max(f.last, slices.Max(r.T[:]))
 		if !old(r) {
-			f.held = append(f.held, r)
+			f.records = append(f.records, r)
 		}
 	}
 }

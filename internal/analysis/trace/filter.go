@@ -9,12 +9,12 @@ import (
 )
 
 // callIntervals holds the intervals from call to return of the operations that have the same hash.
-type spans struct {
+type callIntervals struct {
 	calls, returns []int64 // calls is ascending; returns[i] is the latest return among operations 0 to i
 }
 
 // covers reports whether some operation was in flight for the whole time from received to answered.
-func (s *spans) has(received, answered int64) bool {
+func (s *callIntervals) covers(received, answered int64) bool {
 	i, _ := slices.BinarySearch(s.calls, received+1)
 	return i > 0 && s.returns[i-1] >= answered
 }
@@ -30,9 +30,9 @@ func (n *Notes) hash(op *history.Op) uint64 {
 
 // neededRequests returns a filter for the request records that may belong to n.Ops. near is the time in which those
 // operations were in flight, plus a margin.
-func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near periods) {
+func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near spanSet) {
 	const margin = 10e6 // in ns; covers the previous log entry and the slower followers
-	byHash := map[uint64]*spans{}
+	byHash := map[uint64]*callIntervals{}
 	order := make([]int, len(n.Ops))
 	for i := range order {
 		order[i] = i
@@ -44,7 +44,7 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near peri
 		h := n.hash(op)
 		s := byHash[h]
 		if s == nil {
-			s = &spans{}
+			s = &callIntervals{}
 			byHash[h] = s
 		}
 		latest := op.Return
@@ -56,7 +56,7 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near peri
 	}
 	return func(r *stagefile.Record) bool {
 		s := byHash[r.A]
-		return s != nil && s.has(r.T[stagefile.Received], r.T[stagefile.Encoding])
+		return s != nil && s.covers(r.T[stagefile.Received], r.T[stagefile.Encoding])
 	}, near
 }
 
@@ -64,7 +64,7 @@ func (n *Notes) neededRequests() (needed func(*stagefile.Record) bool, near peri
 // also accepts the entry before each of them, because requests queue behind that entry.
 func (n *Notes) neededEntries() func(*stagefile.Record) bool {
 	indexes := map[uint8][]uint64{}
-	for _, rs := range n.byHash {
+	for _, rs := range n.requestsByHash {
 		for i := range rs {
 			if r := &rs[i]; r.B != 0 {
 				indexes[r.Group] = append(indexes[r.Group], r.B-1, r.B)

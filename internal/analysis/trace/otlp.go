@@ -17,7 +17,7 @@ type lane struct {
 }
 
 // bounds returns the earliest start and the latest end of the lane's stages.
-func (l lane) within() (start, end int64) {
+func (l lane) bounds() (start, end int64) {
 	for i, st := range l.stages {
 		if i == 0 {
 			start = st.Start
@@ -31,7 +31,7 @@ func (l lane) within() (start, end int64) {
 // that are not on the critical path. No stage is in two lanes.
 func (s *Story) lanes() []lane {
 	out := []lane{{stages: s.Stages}}
-	rest := func(name, node, prefix string, stages []Stage) {
+	addOffPathLane := func(name, node, prefix string, stages []Stage) {
 		l := lane{name: name, node: node}
 		for _, st := range stages {
 			st.Name = prefix + st.Name
@@ -46,9 +46,9 @@ func (s *Story) lanes() []lane {
 			out = append(out, l)
 		}
 	}
-	rest("leader's log", s.Node, "leader's log: ", s.Log)
+	addOffPathLane("leader's log", s.Node, "leader's log: ", s.Log)
 	for _, c := range s.Copies {
-		rest("copy to "+c.Node, c.Node, "follower: ", c.Stages)
+		addOffPathLane("copy to "+c.Node, c.Node, "follower: ", c.Stages)
 	}
 	return out
 }
@@ -138,7 +138,7 @@ func NewOTLP(id string, zero time.Time, stories []*Story) OTLP {
 		root := digest(8, id, s.Op.ID, "root")
 		i := 0
 		for _, l := range s.lanes() {
-			start, end := l.within()
+			start, end := l.bounds()
 			parent := root
 			switch {
 			case l.name == "":

@@ -21,7 +21,7 @@ type PerfettoEvent struct {
 }
 
 // maxLanes is an upper bound on the lanes of one story: the critical path, the leader's log and the followers.
-const most = 1 << 8
+const maxLanes = 1 << 8
 
 // NewPerfetto returns one trace with a process for each node and a track for each lane of a story. The slices of a
 // track are sequential or nested, as viewers require.
@@ -49,10 +49,10 @@ func NewPerfetto(stories []*Story) Perfetto {
 	}
 	for i, s := range stories {
 		for j, l := range s.lanes() {
-			tid := int64(i*most + j + 1)
+			tid := int64(i*maxLanes + j + 1)
 			name := fmt.Sprintf("op %d", s.Op.ID)
 			if l.name == "" {
-				_, end := l.within()
+				_, end := l.bounds()
 				end = max(end, s.Op.Return) // the nodes' timestamps may disagree slightly with the client's
 				slice("client", name, tid, Stage{Name: fmt.Sprintf("%s %s", s.Op.Kind, s.Op.Key), Node: "client", Start: s.Op.Due, End: end},
 					map[string]any{"op": s.Op.ID, "outcome": s.Op.Outcome, "node": s.Node, "index": s.Index})

@@ -10,32 +10,32 @@ import (
 
 // entriesPerSpan is roughly how many log entries are sampled for each span. An entry is sampled if the low bits of its
 // hashed index are zero. Each additional bit halves the sample, until the sample is small enough.
-const entriesLooked = 20_000
+const entriesPerSpan = 20_000
 
 // A quorumTracker finds the node that completed the quorum of each sampled log entry. It uses the leaders' records of
 // their own log writes and of their followers' acknowledgements.
-type quorums struct {
-	spans   []Span
-	entries map[entry]*acks
-	zeros   uint64 // an entry is sampled if its hashed index has none of these bits set
-	most    int
+type quorumTracker struct {
+	spans      []Span
+	entries    map[entry]*ackTimes
+	sampleMask uint64 // an entry is sampled if its hashed index has none of these bits set
+	maxEntries int
 }
 
 // ackTimes holds the time at which each member had stored one entry, as observed by the leader.
-type acks struct {
+type ackTimes struct {
 	members []string
 	at      []int64 // indexed like members; 0 if no acknowledgement was recorded
 }
 
-func newQuorums(spans []Span) *quorums {
-	return &quorums{spans: spans, entries: map[entry]*acks{}, most: entriesLooked * max(1, min(len(spans), 4))}
+func newQuorumTracker(spans []Span) *quorumTracker {
+	return &quorumTracker{spans: spans, entries: map[entry]*ackTimes{}, maxEntries: entriesPerSpan * max(1, min(len(spans), 4))}
 }
 
 // hashIndex scrambles a log index, so that the sampled indexes are not periodic.
-func mix(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
+func hashIndex(index uint64) uint64 { return index * 0x9e3779b97f4a7c15 >> 20 }
 
 // add records the acknowledgement or log write in r, and ignores other kinds of record.
-func (q *quorums) add(nd *node, r *stagefile.Record) {
+func (q *quorumTracker) add(nd *node, r *stagefile.Record) {
 	member := int(r.Peer)
 	at := int64(0)
 	switch r.Kind {
@@ -45,27 +45,27 @@ func (q *quorums) add(nd *node, r *stagefile.Record) {
 		member = slices.Index(nd.members, nd.name)
 		at = r.T[stagefile.StoreDone]
 	}
-	if at == 0 || member < 0 || member >= len(nd.members) || !slices.ContainsFunc(q.spans, func(s Span) bool { return s.has(at) }) {
+	if at == 0 || member < 0 || member >= len(nd.members) || !slices.ContainsFunc(q.spans, func(s Span) bool { return s.contains(at) }) {
 		return
 	}
 	for i := r.A; i <= r.B; i++ {
-		if mix(i)&q.zeros != 0 {
+		if hashIndex(i)&q.sampleMask != 0 {
 			continue
 		}
 		e := entry{nd.name, position{r.Group, i}}
 		a := q.entries[e]
 		if a == nil {
-			a = &acks{nd.members, make([]int64, len(nd.members))}
+			a = &ackTimes{nd.members, make([]int64, len(nd.members))}
 			q.entries[e] = a
 		}
 		if a.at[member] == 0 || at < a.at[member] {
 			a.at[member] = at
 		}
 	}
-	for len(q.entries) > q.most {
-		q.zeros = q.zeros<<1 | 1
+	for len(q.entries) > q.maxEntries {
+		q.sampleMask = q.sampleMask<<1 | 1
 		for e := range q.entries {
-			if mix(e.index)&q.zeros != 0 {
+			if hashIndex(e.index)&q.sampleMask != 0 {
 				delete(q.entries, e)
 			}
 		}
@@ -73,9 +73,9 @@ func (q *quorums) add(nd *node, r *stagefile.Record) {
 }
 
 // completions returns, for each span, how often each node completed the quorum.
-func (q *quorums) closed() []map[string]Closed {
+func (q *quorumTracker) completions() []map[string]Closed {
 	waited := make([]map[string][]int64, len(q.spans))
-	of := make([]int, len(q.spans))
+	totals := make([]int, len(q.spans))
 	for i := range waited {
 		waited[i] = map[string][]int64{}
 	}
@@ -83,23 +83,23 @@ func (q *quorums) closed() []map[string]Closed {
 		member int
 		at     int64
 	}
-	var had []ack
+	var acked []ack
 	for e, a := range q.entries {
-		had = had[:0]
+		acked = acked[:0]
 		for m, at := range a.at {
 			if at != 0 {
-				had = append(had, ack{m, at})
+				acked = append(acked, ack{m, at})
 			}
 		}
 		own := slices.Index(a.members, e.node)
 		quorum := len(a.members)/2 + 1
 		// Skip entries without a recorded quorum. This includes entries seen in a follower's log, for which only the
 		// follower's own write is known.
-		if len(had) < quorum || quorum < 2 || a.at[own] == 0 {
+		if len(acked) < quorum || quorum < 2 || a.at[own] == 0 {
 			continue
 		}
 		// Sort the leader first, because a commit always waits for the leader's log: see [Notes.addReplication].
-		slices.SortFunc(had, func(x, y ack) int {
+		slices.SortFunc(acked, func(x, y ack) int {
 			if (x.member == own) != (y.member == own) {
 				if x.member == own {
 					return -1
@@ -108,14 +108,14 @@ func (q *quorums) closed() []map[string]Closed {
 			}
 			return cmp.Compare(x.at, y.at)
 		})
-		had = had[:quorum]
-		slices.SortFunc(had, func(x, y ack) int { return cmp.Compare(x.at, y.at) })
-		last := had[quorum-1]
+		acked = acked[:quorum]
+		slices.SortFunc(acked, func(x, y ack) int { return cmp.Compare(x.at, y.at) })
+		last := acked[quorum-1]
 		for i, s := range q.spans {
-			if s.has(last.at) {
+			if s.contains(last.at) {
 				name := a.members[last.member]
-				waited[i][name] = append(waited[i][name], last.at-had[quorum-2].at)
-				of[i]++
+				waited[i][name] = append(waited[i][name], last.at-acked[quorum-2].at)
+				totals[i]++
 			}
 		}
 	}
@@ -124,13 +124,13 @@ func (q *quorums) closed() []map[string]Closed {
 		out[i] = map[string]Closed{}
 		for _, byNode := range waited {
 			for name := range byNode {
-				out[i][name] = Closed{Of: of[i]}
+				out[i][name] = Closed{Of: totals[i]}
 			}
 		}
 		for name, times := range waited[i] {
 			out[i][name] = Closed{
-				Share: float64(len(times)) / float64(of[i]), Waited: stats.UpperQuantile(times, 0.5),
-				Of: of[i],
+				Share: float64(len(times)) / float64(totals[i]), Waited: stats.UpperQuantile(times, 0.5),
+				Of: totals[i],
 			}
 		}
 	}

@@ -21,32 +21,32 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-const notesFiles = "nodes/*/notes/stages.bin"
+const recordFilePattern = "nodes/*/notes/stages.bin"
 
 // ErrNoNotes means that a run has no trace records.
 var ErrNoNotes = errors.New("this run has no trace records")
 
 // Notes holds the trace records of a sample of a run's operations. Times are in ns since the run's time zero.
 type Notes struct {
-	Ops       []history.Op // sampled operations, in history order
-	Events    []run.Event
-	periods   []Period
-	rows      []row              // the phases and faults that [Notes.Summarize] reports on
-	named     map[string]periods // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
-	throttled map[string]periods // time spans in which each node's CPU quota was exhausted
-	chosen    chosen
-	nodes     map[string]*node
-	padding   history.Padding // how the workload padded its values before sending them
-	byHash    map[uint64][]request
-	entries   map[entry]int // number of recorded requests in each log entry
-	lost      uint64
-	host      []busy // samples of the host's CPU usage, in time order
-	zero      time.Time
-	rough     bool // whether zero is only an estimate
+	Ops              []history.Op // sampled operations, in history order
+	Events           []run.Event
+	periods          []Period
+	rows             []summaryRow       // the phases and faults that [Notes.Summarize] reports on
+	spansByName      map[string]spanSet // time spans of the phases and faults, by each word that selects them in [Pick.Phase]
+	throttled        map[string]spanSet // time spans in which each node's CPU quota was exhausted
+	selection        selection
+	nodes            map[string]*node
+	padding          history.Padding // how the workload padded its values before sending them
+	requestsByHash   map[uint64][]request
+	requestsPerEntry map[entry]int // number of recorded requests in each log entry
+	lostRecords      uint64
+	hostCPU          []cpuSample // samples of the host's CPU usage, in time order
+	zero             time.Time
+	zeroEstimated    bool // whether zero is only an estimate
 	// whether these are the records of one operation on a running cluster; see [Live]
-	live    bool
-	sharded bool                           // whether there are several Raft groups
-	each    func(*node, *stagefile.Record) // if not nil, called once with every record that is read
+	live     bool
+	sharded  bool                           // whether there are several Raft groups
+	onRecord func(*node, *stagefile.Record) // if not nil, called once with every record that is read
 }
 
 // A position identifies a log entry by its Raft group and index.
@@ -63,19 +63,19 @@ type entry struct {
 
 // A node holds one node's records by kind. Each slice is sorted by the records' first timestamp.
 type node struct {
-	name          string
-	members       []string
-	encode        []stagefile.Record
-	store, apply  []stagefile.Record
-	through       []stagefile.Record
-	send, receive []stagefile.Record
-	still, terms  []stagefile.Record // stall and term records, which are not tied to one request
-	lastStill     int                // cached result of firstStallFrom
+	name           string
+	members        []string
+	encode         []stagefile.Record
+	store, apply   []stagefile.Record
+	writeThrough   []stagefile.Record
+	send, receive  []stagefile.Record
+	stalls, terms  []stagefile.Record // stall and term records, which are not tied to one request
+	lastStallIndex int                // cached result of firstStallFrom
 }
 
 // recordsOf returns the slice that holds the node's records of kind k, or nil if such records are not about a log
 // entry.
-func (nd *node) of(k stagefile.Kind) *[]stagefile.Record {
+func (nd *node) recordsOf(k stagefile.Kind) *[]stagefile.Record {
 	switch k {
 	case stagefile.Encode:
 		return &nd.encode
@@ -88,7 +88,7 @@ func (nd *node) of(k stagefile.Kind) *[]stagefile.Record {
 	case stagefile.Receive:
 		return &nd.receive
 	case stagefile.Through:
-		return &nd.through
+		return &nd.writeThrough
 	}
 	return nil
 }
@@ -110,7 +110,7 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 		return nil, err
 	}
 	n.readZero(fsys)
-	for picks := firstPicks(pick); ; picks *= 8 {
+	for picks := initialPickCount(pick); ; picks *= 8 {
 		if err := n.choose(fsys, pick, picks, overview); err != nil {
 			return nil, err
 		}
@@ -122,7 +122,7 @@ func Read(fsys fs.FS, pick Pick, overview bool) (*Notes, error) {
 		}
 		// Nodes record only a sample of the requests. If too few of the chosen operations were recorded, choose more
 		// and read again.
-		if n.chosen.picked.all() || len(n.noted(pick)) >= max(1, pick.Slowest) {
+		if n.selection.picked.keptAll() || len(n.tracedOps(pick)) >= max(1, pick.Slowest) {
 			return n, nil
 		}
 	}
@@ -135,11 +135,11 @@ func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 	if n.Events, err = run.ReadEvents(fsys); err != nil {
 		return nil, 0, err
 	}
-	load, err := loadOf(n.Events)
+	load, err := loadStartData(n.Events)
 	if err != nil {
 		return nil, 0, err
 	}
-	if _, err := notesOf(fsys); err != nil {
+	if _, err := recordFiles(fsys); err != nil {
 		return nil, 0, err
 	}
 	n.padding.Compression = load.Compression
@@ -148,7 +148,7 @@ func open(fsys fs.FS) (n *Notes, zero int64, err error) {
 }
 
 // loadStartData returns the data of the run's LoadStarted event.
-func loadOf(events []run.Event) (d run.LoadStartData, err error) {
+func loadStartData(events []run.Event) (d run.LoadStartData, err error) {
 	for _, e := range events {
 		if e.Type == run.LoadStarted {
 			if d, err = run.Unpack[run.LoadStartData](e); err != nil {
@@ -188,17 +188,17 @@ func valueSize(fsys fs.FS, load run.LoadStartData) (int, error) {
 }
 
 // initialPickCount returns how many operations to choose for p in the first attempt.
-func firstPicks(p Pick) int {
+func initialPickCount(p Pick) int {
 	if p.Slowest > 0 {
-		return 2*p.Slowest + leastSample // nodes record nearly all of the slowest operations
+		return 2*p.Slowest + minSampleSize // nodes record nearly all of the slowest operations
 	}
-	return pickSample
+	return pickSampleSize
 }
 
 // recordFiles returns the paths of the nodes' trace record files.
-func notesOf(fsys fs.FS) ([]string, error) {
+func recordFiles(fsys fs.FS) ([]string, error) {
 	var files []string
-	for _, pattern := range []string{notesFiles, stagefile.Old(notesFiles)} {
+	for _, pattern := range []string{recordFilePattern, stagefile.Old(recordFilePattern)} {
 		found, err := fs.Glob(fsys, pattern)
 		if err != nil {
 			return nil, err
@@ -206,14 +206,14 @@ func notesOf(fsys fs.FS) ([]string, error) {
 		files = append(files, found...)
 	}
 	if len(files) == 0 {
-		return nil, cmp.Or(unreadable(fsys), ErrNoNotes)
+		return nil, cmp.Or(permissionError(fsys), ErrNoNotes)
 	}
 	return files, nil
 }
 
 // readNodes reads each node's records of the operations in n.Ops, and makes their times relative to zero.
 func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
-	files, err := notesOf(fsys)
+	files, err := recordFiles(fsys)
 	if err != nil {
 		return err
 	}
@@ -221,9 +221,9 @@ func (n *Notes) readNodes(fsys fs.FS, zero int64) error {
 }
 
 // A recordSource calls each with every trace record. The records have host times, and each may modify them.
-type source func(each func(*stagefile.Header, *stagefile.Record)) error
+type recordSource func(each func(*stagefile.Header, *stagefile.Record)) error
 
-func fromFiles(fsys fs.FS, names []string) source {
+func fromFiles(fsys fs.FS, names []string) recordSource {
 	return func(each func(*stagefile.Header, *stagefile.Record)) error {
 		for _, name := range names {
 			f, err := fsys.Open(name)
@@ -242,56 +242,56 @@ func fromFiles(fsys fs.FS, names []string) source {
 
 // keepAllStallsLimit is the number of stalls that are kept unconditionally for each node. Beyond it, only stalls near
 // the chosen operations are kept.
-const allStalls = 10_000
+const keepAllStallsLimit = 10_000
 
 // collect keeps the records that belong to n.Ops, in two passes.
-func (n *Notes) collect(zero int64, records source) error {
+func (n *Notes) collect(zero int64, records recordSource) error {
 	n.nodes = map[string]*node{}
-	n.byHash = map[uint64][]request{}
-	n.entries = map[entry]int{}
-	n.lost = 0
+	n.requestsByHash = map[uint64][]request{}
+	n.requestsPerEntry = map[entry]int{}
+	n.lostRecords = 0
 	needed, near := n.neededRequests()
 	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
-		if n.each != nil {
-			n.each(nd, r)
+		if n.onRecord != nil {
+			n.onRecord(nd, r)
 		}
 		switch {
 		case r.Kind == stagefile.Lost:
-			n.lost += r.A
+			n.lostRecords += r.A
 		case r.Kind == stagefile.Still:
-			if len(nd.still) < allStalls || near.overlap(r.T[stagefile.StillFrom], r.T[stagefile.StillUntil]) {
-				nd.still = append(nd.still, *r)
+			if len(nd.stalls) < keepAllStallsLimit || near.overlaps(r.T[stagefile.StillFrom], r.T[stagefile.StillUntil]) {
+				nd.stalls = append(nd.stalls, *r)
 			}
 		case r.Kind == stagefile.Term:
 			nd.terms = append(nd.terms, *r)
 		case r.Kind == stagefile.Request && needed(r):
-			n.byHash[r.A] = append(n.byHash[r.A], request{nd, *r})
+			n.requestsByHash[r.A] = append(n.requestsByHash[r.A], request{nd, *r})
 		}
 	}); err != nil {
 		return err
 	}
 	needed = n.neededEntries()
-	for _, rs := range n.byHash {
+	for _, rs := range n.requestsByHash {
 		for i := range rs {
-			n.entries[rs[i].entry()] = 0
+			n.requestsPerEntry[rs[i].entry()] = 0
 		}
 	}
 	if err := n.read(records, zero, func(nd *node, r *stagefile.Record) {
 		if r.Kind == stagefile.Request {
 			e := (&request{nd, *r}).entry()
-			if count, ok := n.entries[e]; ok {
-				n.entries[e] = count + 1
+			if count, ok := n.requestsPerEntry[e]; ok {
+				n.requestsPerEntry[e] = count + 1
 			}
-		} else if of := nd.of(r.Kind); of != nil && needed(r) {
-			*of = append(*of, *r)
+		} else if kept := nd.recordsOf(r.Kind); kept != nil && needed(r) {
+			*kept = append(*kept, *r)
 		}
 	}); err != nil {
 		return err
 	}
 	for _, nd := range n.nodes {
 		for _, recs := range [][]stagefile.Record{
-			nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.through,
-			nd.still,
+			nd.encode, nd.store, nd.apply, nd.send, nd.receive, nd.writeThrough,
+			nd.stalls,
 		} {
 			slices.SortStableFunc(recs, func(a, b stagefile.Record) int { return cmp.Compare(a.T[0], b.T[0]) })
 		}
@@ -301,7 +301,7 @@ func (n *Notes) collect(zero int64, records source) error {
 
 // permissionError returns the error of the first node directory that cannot be read for lack of permission, or nil.
 // fs.Glob treats such a directory as empty.
-func unreadable(fsys fs.FS) error {
+func permissionError(fsys fs.FS) error {
 	dirs, _ := fs.Glob(fsys, "nodes/*")
 	for _, dir := range append([]string{"nodes"}, dirs...) {
 		if _, err := fs.ReadDir(fsys, dir); errors.Is(err, fs.ErrPermission) {
@@ -312,7 +312,7 @@ func unreadable(fsys fs.FS) error {
 }
 
 // read calls each with the records from after zero, with their times made relative to zero.
-func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Record)) error {
+func (n *Notes) read(records recordSource, zero int64, each func(*node, *stagefile.Record)) error {
 	var header *stagefile.Header
 	var nd *node
 	return records(func(h *stagefile.Header, r *stagefile.Record) {
@@ -339,7 +339,7 @@ func (n *Notes) read(records source, zero int64, each func(*node, *stagefile.Rec
 }
 
 // Lost returns the number of records that the nodes dropped.
-func (n *Notes) Lost() uint64 { return n.lost }
+func (n *Notes) Lost() uint64 { return n.lostRecords }
 
 // term returns the Raft term of an entry in a leader's log, or 0 if it is unknown. Older versions wrote no term
 // records, so it falls back to the run's leader change events up to time t.
@@ -365,10 +365,10 @@ func (n *Notes) term(leader *node, at position, t int64) (term uint64) {
 
 // find returns the first record that began between from and until, covers the log position at, and satisfies match if
 // match is not nil. It returns nil if there is none.
-func find(recs []stagefile.Record, at position, from, until int64, is func(*stagefile.Record) bool) *stagefile.Record {
+func find(recs []stagefile.Record, at position, from, until int64, match func(*stagefile.Record) bool) *stagefile.Record {
 	i := sort.Search(len(recs), func(i int) bool { return recs[i].T[0] >= from })
 	for ; i < len(recs) && recs[i].T[0] <= until; i++ {
-		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (is == nil || is(r)) {
+		if r := &recs[i]; r.Group == at.group && r.A <= at.index && at.index <= r.B && (match == nil || match(r)) {
 			return r
 		}
 	}
@@ -391,7 +391,7 @@ func (n *Notes) request(op *history.Op) *request {
 	// Concurrent reads of one key have the same hash, because a read has no value. Any of their records will do if it
 	// lies between the call and the return.
 	var best *request
-	all := n.byHash[n.hash(op)]
+	all := n.requestsByHash[n.hash(op)]
 	for i := range all {
 		r := &all[i]
 		if r.T[stagefile.Received] >= op.Call && r.T[stagefile.Encoding] <= op.Return &&
@@ -408,7 +408,7 @@ func (n *Notes) request(op *history.Op) *request {
 // Zero returns the wall-clock time of the run's time zero, to which all other times are relative. rough is true if the
 // run was recorded by a version that did not store this time. The result is then up to a few tenths of a second early,
 // but differences between the run's own times are still exact.
-func (n *Notes) Zero() (at time.Time, rough bool) { return n.zero, n.rough }
+func (n *Notes) Zero() (at time.Time, rough bool) { return n.zero, n.zeroEstimated }
 
 // readZero sets n.zero to the wall-clock time of the run's time zero, or to an estimate of it.
 func (n *Notes) readZero(fsys fs.FS) {
@@ -423,7 +423,7 @@ func (n *Notes) readZero(fsys fs.FS) {
 			}
 		}
 	}
-	n.rough = true
+	n.zeroEstimated = true
 	m, err := run.ReadManifest(fsys)
 	if err != nil {
 		return // without a start time the traces have the wrong date, but their relative times are correct

@@ -65,26 +65,26 @@ func (n *Notes) Story(op *history.Op) *Story {
 		return nil
 	}
 	s := &Story{Op: *op, Node: r.node.name, Shard: int(r.Group), Index: r.B, Slow: r.Code&stagefile.Slow != 0}
-	t := &pathBuilder{of: n, at: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
-	t.to("waits in the client", "client", op.Call)
-	t.to("network to "+s.Node, "client", r.T[stagefile.Received])
-	t.to("decode", s.Node, r.T[stagefile.Parsed])
+	t := &pathBuilder{notes: n, cursor: op.Due, stages: make([]Stage, 0, 8+16*min(r.B, 1))}
+	t.extendTo("waits in the client", "client", op.Call)
+	t.extendTo("network to "+s.Node, "client", r.T[stagefile.Received])
+	t.extendTo("decode", s.Node, r.T[stagefile.Parsed])
 	if r.B == 0 {
-		t.to("hand over", s.Node, r.T[stagefile.Queued])
-		t.to("confirm leadership", s.Node, r.T[stagefile.Proposed])
-		t.to("wake", s.Node, r.T[stagefile.Locking])
-		t.to("lock wait", s.Node, r.T[stagefile.Locked])
-		t.to("read", s.Node, r.T[stagefile.Answered])
+		t.extendTo("hand over", s.Node, r.T[stagefile.Queued])
+		t.extendTo("confirm leadership", s.Node, r.T[stagefile.Proposed])
+		t.extendTo("wake", s.Node, r.T[stagefile.Locking])
+		t.extendTo("lock wait", s.Node, r.T[stagefile.Locked])
+		t.extendTo("read", s.Node, r.T[stagefile.Answered])
 	} else {
-		t.to("hand over", s.Node, r.T[stagefile.Queued])
-		t.to("proposal queue", s.Node, r.T[stagefile.Proposed])
-		n.replicate(s, r, t)
-		t.to("wake", s.Node, r.T[stagefile.Answered])
-		n.through(s, r, t)
+		t.extendTo("hand over", s.Node, r.T[stagefile.Queued])
+		t.extendTo("proposal queue", s.Node, r.T[stagefile.Proposed])
+		n.addReplication(s, r, t)
+		t.extendTo("wake", s.Node, r.T[stagefile.Answered])
+		n.addWriteThrough(s, r, t)
 	}
-	t.to("answer queue", s.Node, r.T[stagefile.Encoding])
-	t.to("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
-	t.to("network to the client", "client", op.Return)
+	t.extendTo("answer queue", s.Node, r.T[stagefile.Encoding])
+	t.extendTo("encode and send", s.Node, earlier(r.T[stagefile.Sent], op.Return))
+	t.extendTo("network to the client", "client", op.Return)
 	s.Stages = t.stages
 	if r.B != 0 {
 		s.Term = n.term(r.node, position{r.Group, r.B}, op.Return)
@@ -94,50 +94,50 @@ func (n *Notes) Story(op *history.Op) *Story {
 
 // addWriteThrough appends the stages in which the entry's changes were written downstream, if the response waited for
 // them.
-func (n *Notes) through(s *Story, r *request, t *pathBuilder) {
+func (n *Notes) addWriteThrough(s *Story, r *request, t *pathBuilder) {
 	from := r.T[stagefile.Answered]
 	until := r.T[stagefile.Encoding]
-	down := find(r.node.through, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
+	down := find(r.node.writeThrough, position{r.Group, r.B}, from, until, func(d *stagefile.Record) bool {
 		return d.T[stagefile.ThroughDone] <= until // otherwise the response did not wait for the write
 	})
 	if down == nil {
 		return
 	}
-	t.to("downstream queue", s.Node, down.T[stagefile.ThroughBegun])
-	t.to("downstream", s.Node, down.T[stagefile.ThroughDone])
+	t.extendTo("downstream queue", s.Node, down.T[stagefile.ThroughBegun])
+	t.extendTo("downstream", s.Node, down.T[stagefile.ThroughDone])
 }
 
 // A pathBuilder appends stages to a request's critical path. A stage whose end is unknown is merged into the next stage
 // with a known end, and the result is named Unseen.
 type pathBuilder struct {
-	of     *Notes // source of the stalls to split off each stage; if nil, stages are not split
-	at     int64
+	notes  *Notes // source of the stalls to split off each stage; if nil, stages are not split
+	cursor int64
 	gap    bool
 	stages []Stage
 }
 
 // extendTo appends a stage that lasts until end, and splits off the time in which the node was stalled. An end of 0
 // means that the end is unknown.
-func (p *pathBuilder) to(name, node string, end int64) {
+func (p *pathBuilder) extendTo(name, node string, end int64) {
 	if end == 0 {
 		p.gap = true
 		return
 	}
-	end = max(end, p.at) // two threads may timestamp the same instant in reverse order
+	end = max(end, p.cursor) // two threads may timestamp the same instant in reverse order
 	if p.gap {
 		name = Unseen
 		p.gap = false
 	}
-	if end > p.at && p.of != nil && name != Unseen {
+	if end > p.cursor && p.notes != nil && name != Unseen {
 		// Add the stage's own time first, then one stage for each reason for a stall, however many stalls had that
 		// reason.
-		waits := p.of.still(name, node, p.at, end)
+		waits := p.notes.stallsDuring(name, node, p.cursor, end)
 		for _, w := range waits {
 			end -= w.Length()
 		}
 		p.add(name, node, end)
 		for _, w := range waits {
-			p.add(w.Name, w.Node, p.at+w.Length())
+			p.add(w.Name, w.Node, p.cursor+w.Length())
 		}
 		return
 	}
@@ -145,7 +145,7 @@ func (p *pathBuilder) to(name, node string, end int64) {
 }
 
 func (p *pathBuilder) add(name, node string, end int64) {
-	if end <= p.at {
+	if end <= p.cursor {
 		return
 	}
 	if k := len(p.stages) - 1; k >= 0 && p.stages[k].Name == name && p.stages[k].Node == node {
@@ -154,32 +154,32 @@ func (p *pathBuilder) add(name, node string, end int64) {
 		if p.stages == nil {
 			p.stages = make([]Stage, 0, 6)
 		}
-		p.stages = append(p.stages, Stage{Name: name, Node: node, Start: p.at, End: end})
+		p.stages = append(p.stages, Stage{Name: name, Node: node, Start: p.cursor, End: end})
 	}
-	p.at = end
+	p.cursor = end
 }
 
 // addReplication fills in how the request's entry was replicated to a quorum and applied. It extends t along the stages
 // that the commit waited for.
-func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
+func (n *Notes) addReplication(s *Story, r *request, t *pathBuilder) {
 	leader := r.node
 	at := position{r.Group, r.B}
 	from := r.T[stagefile.Proposed]
 	until := r.T[stagefile.Answered]
 	s.Quorum = len(leader.members)/2 + 1
 	if e := find(leader.encode, at, from, until, nil); e != nil {
-		t.to("encode commands", leader.name, e.T[stagefile.EncodeDone])
+		t.extendTo("encode commands", leader.name, e.T[stagefile.EncodeDone])
 	}
 	own := find(leader.store, at, from, until, nil)
 	if own == nil {
 		t.gap = true
 		return
 	}
-	s.Log = n.store(leader.name, own)
-	s.Beside = n.entries[entry{leader.name, at}] - 1
+	s.Log = n.storeStages(leader.name, own)
+	s.Beside = n.requestsPerEntry[entry{leader.name, at}] - 1
 	for i, name := range leader.members {
 		if name != leader.name {
-			s.Copies = append(s.Copies, n.copy(leader, uint8(i), name, at, from))
+			s.Copies = append(s.Copies, n.replicationTo(leader, uint8(i), name, at, from))
 		}
 	}
 	slices.SortStableFunc(s.Copies, func(a, b Copy) int {
@@ -204,40 +204,40 @@ func (n *Notes) replicate(s *Story, r *request, t *pathBuilder) {
 	}
 	begun := own.T[stagefile.StoreBegun]
 	if last == nil {
-		t.to("raft takes it", leader.name, begun)
-		t.follow("leader's log: ", s.Log)
+		t.extendTo("raft takes it", leader.name, begun)
+		t.appendStages("leader's log: ", s.Log)
 	} else {
 		sent := last.Stages[0].Start
-		t.to("raft takes it", leader.name, min(begun, sent))
+		t.extendTo("raft takes it", leader.name, min(begun, sent))
 		if sent > own.T[stagefile.StoreDone] { // the leader finished its own log write before sending the entry
-			t.follow("leader's log: ", s.Log)
-			t.to("to the senders", leader.name, sent)
+			t.appendStages("leader's log: ", s.Log)
+			t.extendTo("to the senders", leader.name, sent)
 		} else {
-			t.to("to the senders", leader.name, sent)
+			t.extendTo("to the senders", leader.name, sent)
 		}
-		t.follow("follower: ", last.Stages)
+		t.appendStages("follower: ", last.Stages)
 	}
 	if applied == nil {
 		t.gap = true
 		return
 	}
-	if voters := 1 + quorum(s.Copies); voters < s.Quorum {
+	if voters := 1 + countInQuorum(s.Copies); voters < s.Quorum {
 		t.gap = true // the records do not show which other nodes formed the quorum
 	} else {
-		t.to("commit", leader.name, s.Commit)
+		t.extendTo("commit", leader.name, s.Commit)
 	}
-	t.to("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
-	p := pathBuilder{of: n, at: applied.T[stagefile.ApplyBegun]}
+	t.extendTo("apply queue", leader.name, applied.T[stagefile.ApplyBegun])
+	p := pathBuilder{notes: n, cursor: applied.T[stagefile.ApplyBegun]}
 	if decoded := applied.T[stagefile.ApplyDecoded]; decoded != 0 { // zero if the node does not record this stage
-		p.to("decode commands", leader.name, decoded)
+		p.extendTo("decode commands", leader.name, decoded)
 	}
-	p.to("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
-	p.to("apply", leader.name, applied.T[stagefile.ApplyDone])
+	p.extendTo("lock wait", leader.name, applied.T[stagefile.ApplyLocked])
+	p.extendTo("apply", leader.name, applied.T[stagefile.ApplyDone])
 	s.Applied = p.stages
-	t.follow("", s.Applied)
+	t.appendStages("", s.Applied)
 }
 
-func quorum(copies []Copy) (n int) {
+func countInQuorum(copies []Copy) (n int) {
 	for _, c := range copies {
 		if c.Quorum {
 			n++
@@ -247,31 +247,31 @@ func quorum(copies []Copy) (n int) {
 }
 
 // appendStages appends stages that were already built, and adds prefix to their names.
-func (p *pathBuilder) follow(prefix string, stages []Stage) {
-	of := p.of
-	p.of = nil // stalls were already split off these stages
+func (p *pathBuilder) appendStages(prefix string, stages []Stage) {
+	notes := p.notes
+	p.notes = nil // stalls were already split off these stages
 	for _, st := range stages {
-		p.to(prefix+st.Name, st.Node, st.End)
+		p.extendTo(prefix+st.Name, st.Node, st.End)
 	}
-	p.of = of
+	p.notes = notes
 }
 
 // storeStages returns the stages of the log write that r records on the named node.
-func (n *Notes) store(name string, r *stagefile.Record) []Stage {
-	p := pathBuilder{of: n, at: r.T[stagefile.StoreBegun]}
+func (n *Notes) storeStages(name string, r *stagefile.Record) []Stage {
+	p := pathBuilder{notes: n, cursor: r.T[stagefile.StoreBegun]}
 	if r.T[stagefile.StoreSynced] == 0 { // this log store does not record the individual steps
-		p.to("write and sync", name, r.T[stagefile.StoreDone])
-		return p.whole("write and sync")
+		p.extendTo("write and sync", name, r.T[stagefile.StoreDone])
+		return p.nonEmptyStages("write and sync")
 	}
-	p.to("encode", name, r.T[stagefile.StoreCoded])
-	p.to("write", name, r.T[stagefile.StoreWritten])
-	p.to("fsync", name, r.T[stagefile.StoreSynced])
-	p.to("index", name, r.T[stagefile.StoreDone])
-	return p.whole("index")
+	p.extendTo("encode", name, r.T[stagefile.StoreCoded])
+	p.extendTo("write", name, r.T[stagefile.StoreWritten])
+	p.extendTo("fsync", name, r.T[stagefile.StoreSynced])
+	p.extendTo("index", name, r.T[stagefile.StoreDone])
+	return p.nonEmptyStages("index")
 }
 
 // replicationTo returns the replication of the entry at a log position to one follower.
-func (n *Notes) copy(leader *node, peer uint8, name string, at position, from int64) Copy {
+func (n *Notes) replicationTo(leader *node, peer uint8, name string, at position, from int64) Copy {
 	c := Copy{Node: name}
 	const never = int64(1) << 62
 	sent := find(leader.send, at, from, never,
@@ -280,33 +280,33 @@ func (n *Notes) copy(leader *node, peer uint8, name string, at position, from in
 		return c
 	}
 	c.Acked = sent.T[stagefile.SendAcked]
-	p := pathBuilder{of: n, at: sent.T[stagefile.SendBegun]}
+	p := pathBuilder{notes: n, cursor: sent.T[stagefile.SendBegun]}
 	f := n.nodes[name]
-	var got, kept *stagefile.Record
+	var received, stored *stagefile.Record
 	if f != nil {
 		// Search from the start of the send, because the entry may arrive before the sender records the end of the
 		// send.
-		got = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
-		if got != nil {
-			kept = find(f.store, at, got.T[stagefile.ReceiveBegun], c.Acked, nil)
+		received = find(f.receive, at, sent.T[stagefile.SendBegun], c.Acked, nil)
+		if received != nil {
+			stored = find(f.store, at, received.T[stagefile.ReceiveBegun], c.Acked, nil)
 		}
 	}
-	if got == nil {
-		p.to("not seen at "+name, name, c.Acked)
-		c.Stages = p.whole("send")
+	if received == nil {
+		p.extendTo("not seen at "+name, name, c.Acked)
+		c.Stages = p.nonEmptyStages("send")
 		return c
 	}
-	p.to("send", leader.name, earlier(sent.T[stagefile.SendDone], got.T[stagefile.ReceiveBegun]))
-	p.to("network to "+name, name, got.T[stagefile.ReceiveBegun])
-	p.to("decode", name, got.T[stagefile.ReceiveDecoded])
-	if kept != nil {
-		p.to("raft takes it", name, kept.T[stagefile.StoreBegun])
-		p.follow("", n.store(name, kept))
+	p.extendTo("send", leader.name, earlier(sent.T[stagefile.SendDone], received.T[stagefile.ReceiveBegun]))
+	p.extendTo("network to "+name, name, received.T[stagefile.ReceiveBegun])
+	p.extendTo("decode", name, received.T[stagefile.ReceiveDecoded])
+	if stored != nil {
+		p.extendTo("raft takes it", name, stored.T[stagefile.StoreBegun])
+		p.appendStages("", n.storeStages(name, stored))
 	}
 	// The follower may timestamp its response only after the leader has read it.
-	p.to("answer", name, earlier(got.T[stagefile.ReceiveAnswered], c.Acked))
-	p.to("network to "+leader.name, leader.name, c.Acked)
-	c.Stages = p.whole("send")
+	p.extendTo("answer", name, earlier(received.T[stagefile.ReceiveAnswered], c.Acked))
+	p.extendTo("network to "+leader.name, leader.name, c.Acked)
+	c.Stages = p.nonEmptyStages("send")
 	return c
 }
 
@@ -320,9 +320,9 @@ func earlier(a, b int64) int64 {
 
 // nonEmptyStages returns the stages built so far. If contradictory timestamps left none, it returns one zero-length
 // stage with the given name.
-func (p *pathBuilder) whole(name string) []Stage {
+func (p *pathBuilder) nonEmptyStages(name string) []Stage {
 	if p.stages == nil {
-		return []Stage{{Name: name, Start: p.at, End: p.at}}
+		return []Stage{{Name: name, Start: p.cursor, End: p.cursor}}
 	}
 	return p.stages
 }

@@ -18,9 +18,9 @@ import (
 // Sample sizes, in operations. summarySampleTotal is divided among all classes and phases, each of which gets at least
 // minSampleSize. pickSampleSize is the initial sample for a [Pick].
 const (
-	samples     = 40_000
-	leastSample = 1000
-	pickSample  = 10_000
+	summarySampleTotal = 40_000
+	minSampleSize      = 1000
+	pickSampleSize     = 10_000
 )
 
 // A candidate is an operation that may be included in a sample.
@@ -36,43 +36,43 @@ func (c candidate) compare(o candidate) int {
 
 // A sample keeps the lowest-ranked of the candidates added to it, up to a limit.
 type sample struct {
-	keep  int
-	seen  int
-	kept  []candidate
-	worst uint64 // highest rank that is kept; math.MaxUint64 until a candidate is dropped
+	limit   int
+	seen    int
+	kept    []candidate
+	maxRank uint64 // highest rank that is kept; math.MaxUint64 until a candidate is dropped
 }
 
-func newSample(keep int) *sample { return &sample{keep: keep, worst: math.MaxUint64} }
+func newSample(limit int) *sample { return &sample{limit: limit, maxRank: math.MaxUint64} }
 
 // keptAll reports whether the sample is large enough to keep every candidate.
-func (s *sample) all() bool { return s.seen <= s.keep }
+func (s *sample) keptAll() bool { return s.seen <= s.limit }
 
 func (s *sample) add(c candidate) {
 	s.seen++
-	if c.rank > s.worst {
+	if c.rank > s.maxRank {
 		return
 	}
 	s.kept = append(s.kept, c)
-	if len(s.kept) >= 2*s.keep {
+	if len(s.kept) >= 2*s.limit {
 		s.trim()
 	}
 }
 
 func (s *sample) trim() {
-	if len(s.kept) <= s.keep {
+	if len(s.kept) <= s.limit {
 		return
 	}
 	slices.SortFunc(s.kept, candidate.compare)
-	clear(s.kept[s.keep:])
-	s.kept = s.kept[:s.keep]
-	s.worst = s.kept[s.keep-1].rank
+	clear(s.kept[s.limit:])
+	s.kept = s.kept[:s.limit]
+	s.maxRank = s.kept[s.limit-1].rank
 }
 
 // sampleRank returns an operation's pseudo-random rank for sampling. The rank is a hash of the operation's ID (the
 // SplitMix64 finalizer), so a run always yields the same sample.
-func lot(op *history.Op) uint64 { return lotOf(op.ID) }
+func sampleRank(op *history.Op) uint64 { return sampleRankOfID(op.ID) }
 
-func lotOf(id int64) uint64 {
+func sampleRankOfID(id int64) uint64 {
 	x := uint64(id) + 0x9e3779b97f4a7c15
 	x = (x ^ x>>30) * 0xbf58476d1ce4e5b9
 	x = (x ^ x>>27) * 0x94d049bb133111eb
@@ -86,7 +86,7 @@ type group struct {
 }
 
 // A selection holds the samples of operations that are examined.
-type chosen struct {
+type selection struct {
 	groups  map[group]*sample // samples for [Notes.Summarize]
 	picked  *sample
 	slowest *sample // the slowest matching operations, kept in addition if picked is a random sample
@@ -96,39 +96,39 @@ type chosen struct {
 // pick.Slowest is set, otherwise a random sample plus the slowest operations. If overview is set, it also keeps a
 // sample of each class and phase.
 func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
-	n.chosen = chosen{map[group]*sample{}, newSample(picks), newSample(firstPicks(Pick{Slowest: 1}))}
+	n.selection = selection{map[group]*sample{}, newSample(picks), newSample(initialPickCount(Pick{Slowest: 1}))}
 	n.setPeriods(math.MaxInt64)
-	size := max(leastSample, samples/max(1, 2*len(n.rows)))
+	size := max(minSampleSize, summarySampleTotal/max(1, 2*len(n.rows)))
 	last := int64(0)
 	seq := 0
 	err := eachOp(fsys, func(op *history.Op) {
 		last = max(last, op.Return)
 		seq++
 		op.Result = nil // traces do not show results
-		if n.asked(op, pick) {
-			any, slow := candidate{*op, seq, lot(op)}, candidate{*op, seq, math.MaxInt64 - uint64(response(op))}
+		if n.matchesPick(op, pick) {
+			randomRanked, latencyRanked := candidate{*op, seq, sampleRank(op)}, candidate{*op, seq, math.MaxInt64 - uint64(opLatency(op))}
 			switch {
 			case pick.Slowest > 0:
-				n.chosen.picked.add(slow)
+				n.selection.picked.add(latencyRanked)
 			default:
-				n.chosen.picked.add(any)
-				n.chosen.slowest.add(slow)
+				n.selection.picked.add(randomRanked)
+				n.selection.slowest.add(latencyRanked)
 			}
 		}
-		if !overview || !summarized(op) {
+		if !overview || !isSummarized(op) {
 			return
 		}
 		for i, r := range n.rows {
-			if !r.has(op.Due) {
+			if !r.contains(op.Due) {
 				continue
 			}
 			g := group{ClassOf(op.Kind), i}
-			s := n.chosen.groups[g]
+			s := n.selection.groups[g]
 			if s == nil {
 				s = newSample(size)
-				n.chosen.groups[g] = s
+				n.selection.groups[g] = s
 			}
-			s.add(candidate{*op, seq, lot(op)})
+			s.add(candidate{*op, seq, sampleRank(op)})
 		}
 	})
 	if err != nil {
@@ -136,12 +136,12 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 	}
 	n.setPeriods(last)
 	var all []candidate
-	for _, s := range n.chosen.groups {
+	for _, s := range n.selection.groups {
 		s.trim()
 		all = append(all, s.kept...)
 		s.kept = nil
 	}
-	for _, s := range []*sample{n.chosen.picked, n.chosen.slowest} {
+	for _, s := range []*sample{n.selection.picked, n.selection.slowest} {
 		s.trim()
 		all = append(all, s.kept...)
 		s.kept = nil
@@ -157,15 +157,15 @@ func (n *Notes) choose(fsys fs.FS, pick Pick, picks int, overview bool) error {
 
 // eachOp calls f for each operation of a run's history. The operation is valid until f returns.
 func eachOp(fsys fs.FS, f func(*history.Op)) error {
-	given := false
+	called := false
 	// the spool is 5x faster to read than the history file
-	first := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { given = true; f(op) })
-	if first == nil || given {
-		return first
+	spoolErr := history.EachInFile(fsys, run.SpoolFile, func(op *history.Op) { called = true; f(op) })
+	if spoolErr == nil || called {
+		return spoolErr
 	}
 	err := history.EachInFile(fsys, run.HistoryFile, f)
-	if !errors.Is(err, fs.ErrNotExist) || errors.Is(first, fs.ErrNotExist) {
+	if !errors.Is(err, fs.ErrNotExist) || errors.Is(spoolErr, fs.ErrNotExist) {
 		return err
 	}
-	return first
+	return spoolErr
 }

@@ -19,20 +19,20 @@ import (
 // TestLongRunsAreSampled uses more operations than Read examines. The slowest operations must be exact, the summary
 // must be close to that of all operations, and the number of operations kept must be bounded.
 func TestLongRunsAreSampled(t *testing.T) {
-	const total, every = 60_000, 1000 // interval is the time between two operations, in ns
+	const total, interval = 60_000, 1000 // interval is the time between two operations, in ns
 	rng := rand.New(rand.NewPCG(3, 4))
 	var ops []history.Op
 	var lines []byte
 	h, _ := json.Marshal(stagefile.Header{Format: stagefile.Format, Node: "n1", Members: []string{"n1"}})
 	notes := append(h, '\n')
 	for i := range total {
-		due := int64(i+1) * every
+		due := int64(i+1) * interval
 		op := history.Op{ID: int64(i), Key: fmt.Sprintf("k%d", i), Kind: history.Get, Outcome: history.OK, Node: "n1", Due: due, Call: due, Return: due + 100 + int64(1e5*rng.ExpFloat64())}
 		ops = append(ops, op)
 		lines = append(history.AppendJSON(lines, &op), '\n')
 		r := stagefile.Record{Kind: stagefile.Request, A: stagefile.Hash(op.Key, "")}
 		if i%4 == 3 { // the node samples: it records every fourth request only if it is slow
-			if response(&op) < 4e5 {
+			if opLatency(&op) < 4e5 {
 				continue
 			}
 			r.Code = stagefile.Slow
@@ -48,7 +48,7 @@ func TestLongRunsAreSampled(t *testing.T) {
 		run.HistoryFile:             {Data: lines},
 		"nodes/n1/notes/stages.bin": {Data: notes},
 	}
-	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(response(&b), response(&a)) })
+	slices.SortStableFunc(ops, func(a, b history.Op) int { return cmp.Compare(opLatency(&b), opLatency(&a)) })
 
 	pick := Pick{Op: -1, Slowest: 20}
 	n, err := Read(files, pick, false)
@@ -69,14 +69,14 @@ func TestLongRunsAreSampled(t *testing.T) {
 		t.Fatal(err)
 	}
 	all := n.Summarize()
-	if len(all) != 1 || all[0].Of != total || all[0].Sample == 0 || all[0].N >= all[0].Sample || len(n.Ops) > samples {
+	if len(all) != 1 || all[0].Of != total || all[0].Sample == 0 || all[0].N >= all[0].Sample || len(n.Ops) > summarySampleTotal {
 		t.Fatalf("%d operations are kept, summaries %+v", len(n.Ops), all)
 	}
-	median := float64(response(&ops[total/2]))
+	median := float64(opLatency(&ops[total/2]))
 	if got := all[0].Response; math.Abs(got-median) > median/10 {
 		t.Errorf("a typical response took %.0f ns, want some %.0f", got, median)
 	}
-	if s := n.Select(Pick{Op: -1}); len(s) != 1 || math.Abs(float64(s[0].response())-median) > median/10 {
+	if s := n.Select(Pick{Op: -1}); len(s) != 1 || math.Abs(float64(s[0].latency())-median) > median/10 {
 		t.Errorf("the median operation: %+v, want one of some %.0f ns", s, median)
 	}
 	var b strings.Builder

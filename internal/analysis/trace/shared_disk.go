@@ -11,18 +11,18 @@ import (
 
 // Thresholds for reporting that the disks of all nodes slowed down together.
 const (
-	slower     = 2.0 // minimum ratio of fsync latency to that in the baseline
-	leastSyncs = 5   // minimum number of recorded fsyncs per node
-	allBusy    = 0.9 // fraction of the host's CPU time from which its CPUs count as saturated
+	minFsyncSlowdown  = 2.0 // minimum ratio of fsync latency to that in the baseline
+	minFsyncs         = 5   // minimum number of recorded fsyncs per node
+	saturatedCPUShare = 0.9 // fraction of the host's CPU time from which its CPUs count as saturated
 )
 
 // sharedDiskMessage returns a message if fsync became slow on all nodes at once, and "" otherwise. One node's disk
 // cannot cause that, so the host must be short of a shared resource.
-func (n *Notes) everywhere(now, before Period) string {
+func (n *Notes) sharedDiskMessage(now, before Period) string {
 	low, high := 0.0, 0.0
 	for _, name := range slices.Sorted(maps.Keys(n.nodes)) {
-		a, b := n.nodes[name].fsync(before), n.nodes[name].fsync(now)
-		if a == 0 || b < slower*a {
+		a, b := n.nodes[name].medianFsync(before), n.nodes[name].medianFsync(now)
+		if a == 0 || b < minFsyncSlowdown*a {
 			return ""
 		}
 		times := b / a
@@ -36,14 +36,14 @@ func (n *Notes) everywhere(now, before Period) string {
 	}
 	text := fmt.Sprintf("fsync latency rose %.0fx to %.0fx on all nodes at once, so the cause is not one node's disk",
 		low, high)
-	if share := n.busy(now); share >= allBusy {
+	if share := n.hostCPUUsage(now); share >= saturatedCPUShare {
 		return text + fmt.Sprintf(": the host's CPUs were %.0f %% busy, which delays its disk I/O too", 100*share)
 	}
 	return text + " but the shared one"
 }
 
 // medianFsync returns the node's median fsync latency in p, in ns, or 0 if too few fsyncs were recorded.
-func (nd *node) fsync(p Period) float64 {
+func (nd *node) medianFsync(p Period) float64 {
 	var took []int64
 	for i := range nd.store {
 		if r := &nd.store[i]; r.T[stagefile.StoreSynced] != 0 && p.Start <= r.T[stagefile.StoreBegun] &&
@@ -51,16 +51,16 @@ func (nd *node) fsync(p Period) float64 {
 			took = append(took, r.T[stagefile.StoreSynced]-r.T[stagefile.StoreWritten])
 		}
 	}
-	if len(took) < leastSyncs {
+	if len(took) < minFsyncs {
 		return 0
 	}
 	return stats.UpperQuantile(took, 0.5)
 }
 
 // hostCPUUsage returns the fraction of the host's CPU time that was used in p, or 0 if it is unknown.
-func (n *Notes) busy(p Period) float64 {
-	var in []busy
-	for _, b := range n.host {
+func (n *Notes) hostCPUUsage(p Period) float64 {
+	var in []cpuSample
+	for _, b := range n.hostCPU {
 		if p.Start <= b.t && b.t < p.End {
 			in = append(in, b)
 		}

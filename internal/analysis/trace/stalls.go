@@ -18,28 +18,28 @@ const (
 )
 
 // stallNames maps the code of a [stagefile.Still] record to its stage name.
-var stillNames = map[uint8]string{
+var stallNames = map[uint8]string{
 	stagefile.NoCPU: WaitsForCPU, stagefile.Stopped: Stopped,
-	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttled: Throttled,
+	stagefile.Collecting: Collecting, stagefile.Busy: WaitsForGo, throttledCode: Throttled,
 }
 
 // diskStages are the stages that run in the kernel, so they do not wait for Go's scheduler. They may even keep a Go
 // processor from other goroutines for a while.
-var onDisk = []string{"write", "fsync", "write and sync"}
+var diskStages = []string{"write", "fsync", "write and sync"}
 
 // firstStallFrom returns the index of the first stall that ends at t or later. The stages of a request are close in
 // time, so the previous result is usually still right.
-func (nd *node) stillFrom(t int64) int {
-	ends := func(i int) bool { return i == len(nd.still) || nd.still[i].T[stagefile.StillUntil] >= t }
-	if i := nd.lastStill; i > len(nd.still) || !ends(i) || i > 0 && ends(i-1) {
-		nd.lastStill = sort.Search(len(nd.still), ends)
+func (nd *node) firstStallFrom(t int64) int {
+	ends := func(i int) bool { return i == len(nd.stalls) || nd.stalls[i].T[stagefile.StillUntil] >= t }
+	if i := nd.lastStallIndex; i > len(nd.stalls) || !ends(i) || i > 0 && ends(i-1) {
+		nd.lastStallIndex = sort.Search(len(nd.stalls), ends)
 	}
-	return nd.lastStill
+	return nd.lastStallIndex
 }
 
 // stallsDuring returns how long the node was stalled during the named stage, as one Stage for each reason. Only the
 // lengths of the returned stages are meaningful, not their start times.
-func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
+func (n *Notes) stallsDuring(name, node string, start, end int64) (out []Stage) {
 	// a network stage ends when the receiver has read the message, so the receiver's stalls count
 	if to, ok := strings.CutPrefix(name, "network to "); ok {
 		node = to
@@ -48,14 +48,14 @@ func (n *Notes) still(name, node string, start, end int64) (out []Stage) {
 	if nd == nil {
 		return nil
 	}
-	i := nd.stillFrom(start)
-	for ; i < len(nd.still) && nd.still[i].T[stagefile.StillFrom] < end; i++ {
-		r := &nd.still[i]
+	i := nd.firstStallFrom(start)
+	for ; i < len(nd.stalls) && nd.stalls[i].T[stagefile.StillFrom] < end; i++ {
+		r := &nd.stalls[i]
 		from := max(r.T[stagefile.StillFrom], start)
 		until := min(r.T[stagefile.StillUntil], end)
 		start = max(start, until) // two stalls may overlap if the node was restarted
-		reason := stillNames[r.Code]
-		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(onDisk, name) {
+		reason := stallNames[r.Code]
+		if until <= from || reason == "" || r.Code == stagefile.Busy && slices.Contains(diskStages, name) {
 			continue
 		}
 		if k := slices.IndexFunc(out, func(s Stage) bool { return s.Name == reason }); k >= 0 {

@@ -50,7 +50,7 @@ type Summary struct {
 
 	Increase *Increase `json:"increase,omitempty"` // increase over the baseline; nil if it is within noise
 
-	causes map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
+	attributed map[string]float64 // mean duration in ns by stage name, from [Notes.attributedStages]
 }
 
 // An Increase is the rise of the median latency over the baseline, by stage. Decreases are negative, so the stages sum
@@ -64,14 +64,14 @@ type Increase struct {
 
 // minIncrease is the smallest rise in latency, as a fraction of the baseline's, that is reported. Smaller rises are
 // noise from the host.
-const leastIncrease = 0.2
+const minIncrease = 0.2
 
 const baseline = "baseline"
 
 // The operations around the median are those whose latency lies between these two quantiles.
 const (
-	bandFrom = 0.40
-	bandTo   = 0.60
+	medianBandLow  = 0.40
+	medianBandHigh = 0.60
 )
 
 // Summarize returns the breakdown of each class and phase. Each fault is a phase too, as in "fault f1 disk.delay",
@@ -79,9 +79,9 @@ const (
 func (n *Notes) Summarize() []Summary {
 	var out []Summary
 	before := map[Class]Summary{}
-	var usual Period
+	var baselinePeriod Period
 	for i, r := range n.rows {
-		p := Period{r.name, r.periods[0].Start, r.periods[0].End}
+		p := Period{r.name, r.spanSet[0].Start, r.spanSet[0].End}
 		for _, c := range classes {
 			s, ok := n.summary(group{c, i})
 			if !ok {
@@ -89,11 +89,11 @@ func (n *Notes) Summarize() []Summary {
 			}
 			if p.Name == baseline {
 				before[c] = s
-				usual = p
+				baselinePeriod = p
 			} else if b, ok := before[c]; ok {
-				s.Increase = s.over(b)
+				s.Increase = s.increaseOver(b)
 				if s.Increase != nil && c == Writes {
-					s.Increase.Shared = n.everywhere(p, usual)
+					s.Increase.Shared = n.sharedDiskMessage(p, baselinePeriod)
 				}
 			}
 			out = append(out, s)
@@ -103,13 +103,13 @@ func (n *Notes) Summarize() []Summary {
 }
 
 // increaseOver returns the increase of s over the baseline summary, or nil if it is within noise.
-func (s Summary) over(before Summary) *Increase {
+func (s Summary) increaseOver(before Summary) *Increase {
 	inc := &Increase{NS: s.Response - before.Response}
-	if inc.NS < leastIncrease*before.Response {
+	if inc.NS < minIncrease*before.Response {
 		return nil
 	}
-	grown := maps.Clone(s.causes)
-	for name, ns := range before.causes {
+	grown := maps.Clone(s.attributed)
+	for name, ns := range before.attributed {
 		grown[name] -= ns
 	}
 	for name, ns := range grown {
@@ -127,13 +127,13 @@ type Period struct {
 }
 
 // A summaryRow is a phase, or a fault together with its repetitions.
-type row struct {
+type summaryRow struct {
 	name string
-	periods
+	spanSet
 }
 
 // withoutRepetition removes the repetition number from a period's name, so that fault f1.2 is grouped with f1.
-func entryName(name string) string {
+func withoutRepetition(name string) string {
 	words := strings.Fields(name)
 	if len(words) > 1 {
 		words[1], _, _ = strings.Cut(words[1], ".")
@@ -167,27 +167,27 @@ func (n *Notes) setPeriods(last int64) {
 	}
 	n.periods = out
 	n.rows = nil
-	n.named = map[string]periods{}
+	n.spansByName = map[string]spanSet{}
 	for _, p := range out {
-		name := entryName(p.Name)
+		name := withoutRepetition(p.Name)
 		s := Span{p.Start, max(p.End, p.Start)}
-		i := slices.IndexFunc(n.rows, func(r row) bool { return r.name == name })
+		i := slices.IndexFunc(n.rows, func(r summaryRow) bool { return r.name == name })
 		if i < 0 {
 			i = len(n.rows)
-			n.rows = append(n.rows, row{name: name})
+			n.rows = append(n.rows, summaryRow{name: name})
 		}
-		n.rows[i].periods = n.rows[i].with(s)
+		n.rows[i].spanSet = n.rows[i].with(s)
 		for _, word := range append(strings.Fields(p.Name+" "+name), p.Name) {
-			n.named[word] = n.named[word].with(s)
+			n.spansByName[word] = n.spansByName[word].with(s)
 		}
 	}
 }
 
 // isSummarized reports whether summaries include op: it succeeded, and it is part of the regular load.
-func summarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
+func isSummarized(op *history.Op) bool { return op.Outcome == history.OK && op.Phase == "" }
 
 func (n *Notes) summary(g group) (Summary, bool) {
-	sample := n.chosen.groups[g]
+	sample := n.selection.groups[g]
 	if sample == nil {
 		return Summary{}, false
 	}
@@ -195,7 +195,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	var all []*history.Op
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if !summarized(op) || ClassOf(op.Kind) != g.class || !p.has(op.Due) || lot(op) > sample.worst {
+		if !isSummarized(op) || ClassOf(op.Kind) != g.class || !p.contains(op.Due) || sampleRank(op) > sample.maxRank {
 			continue
 		}
 		if r := n.request(op); r != nil && r.Code&stagefile.Slow == 0 {
@@ -205,31 +205,31 @@ func (n *Notes) summary(g group) (Summary, bool) {
 	if len(all) == 0 {
 		return Summary{}, false
 	}
-	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(response(a), response(b)) })
+	slices.SortFunc(all, func(a, b *history.Op) int { return cmp.Compare(opLatency(a), opLatency(b)) })
 	out := Summary{Class: g.class, Phase: p.name, N: len(all), Of: sample.seen}
-	if !sample.all() {
-		out.Sample = sample.keep
+	if !sample.keptAll() {
+		out.Sample = sample.limit
 	}
 	var band []*Story
-	for _, op := range all[int(float64(len(all))*bandFrom) : int(float64(len(all))*bandTo)+1] {
+	for _, op := range all[int(float64(len(all))*medianBandLow) : int(float64(len(all))*medianBandHigh)+1] {
 		band = append(band, n.Story(op))
 	}
 	for _, s := range band {
-		out.Response += float64(s.response()) / float64(len(band))
+		out.Response += float64(s.latency()) / float64(len(band))
 	}
 	sums := map[string]float64{}
-	out.causes = map[string]float64{}
+	out.attributed = map[string]float64{}
 	for _, s := range band {
-		for _, st := range n.causes(s) {
-			out.causes[st.general(s)] += float64(st.Length()) / float64(len(band))
+		for _, st := range n.attributedStages(s) {
+			out.attributed[st.genericName(s)] += float64(st.Length()) / float64(len(band))
 		}
 		for _, st := range s.Stages {
-			name := st.general(s)
+			name := st.genericName(s)
 			sums[name] += float64(st.Length()) / float64(len(band))
 		}
 	}
 	names := slices.Collect(maps.Keys(sums))
-	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(place(a), place(b)), cmp.Compare(a, b)) })
+	slices.SortFunc(names, func(a, b string) int { return cmp.Or(cmp.Compare(stageRank(a), stageRank(b)), cmp.Compare(a, b)) })
 	for _, name := range names {
 		out.Stages = append(out.Stages, Mean{name, sums[name]})
 	}
@@ -238,7 +238,7 @@ func (n *Notes) summary(g group) (Summary, bool) {
 }
 
 // stageOrder lists the stages in the order in which a request passes through them.
-var order = []string{
+var stageOrder = []string{
 	"waits in the client", "network from the client", "decode", "hand over",
 	"confirm leadership", "proposal queue", "encode commands", "raft takes it",
 	"leader's log: write and sync", "leader's log: encode", "leader's log: write", "leader's log: fsync", "leader's log: index", "to the senders",
@@ -250,15 +250,15 @@ var order = []string{
 }
 
 // stageRank returns the index of a stage in stageOrder. Unknown stages rank last.
-func place(stage string) int {
-	if i := slices.Index(order, stage); i >= 0 {
+func stageRank(stage string) int {
+	if i := slices.Index(stageOrder, stage); i >= 0 {
 		return i
 	}
-	return len(order)
+	return len(stageOrder)
 }
 
 // genericName returns the stage's name without node names, so that the stages of different stories can be aggregated.
-func (st Stage) general(s *Story) string {
+func (st Stage) genericName(s *Story) string {
 	if node, ok := strings.CutPrefix(st.Name, "network to "); ok && node == s.Node {
 		return "network from the client"
 	}
@@ -271,17 +271,17 @@ func (st Stage) general(s *Story) string {
 		return Unseen
 	}
 	if i := strings.LastIndexByte(st.Name, ':'); i >= 0 && st.Node == s.Node {
-		switch still := st.Name[min(i+2, len(st.Name)):]; still {
+		switch reason := st.Name[min(i+2, len(st.Name)):]; reason {
 		case WaitsForCPU, Throttled, Stopped, Collecting, WaitsForGo:
-			return still // a stall of the leader has one name, whichever stage it interrupted
+			return reason // a stall of the leader has one name, whichever stage it interrupted
 		}
 	}
 	return st.Name
 }
 
-func (s *Story) response() int64 { return response(&s.Op) }
+func (s *Story) latency() int64 { return opLatency(&s.Op) }
 
-func response(op *history.Op) int64 { return op.Return - op.Due }
+func opLatency(op *history.Op) int64 { return op.Return - op.Due }
 
 // A Pick selects traced operations. The final reads after the load can be selected only by operation number.
 type Pick struct {
@@ -294,8 +294,8 @@ type Pick struct {
 // Select returns the stories that a pick selects, slowest first; without Op and Slowest, the one with the median
 // latency. [Read] must have been called with that pick.
 func (n *Notes) Select(p Pick) []*Story {
-	ops := n.noted(p)
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
+	ops := n.tracedOps(p)
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
 	switch {
 	case p.Op >= 0 || len(ops) == 0:
 	case p.Slowest > 0:
@@ -313,8 +313,8 @@ func (n *Notes) Select(p Pick) []*Story {
 // Fair returns the stories of an unbiased random sample, slowest first. [Read] must have been called with a pick that
 // sets neither Op nor Slowest.
 func (n *Notes) Fair() []*Story {
-	ops := n.noted(Pick{Op: -1})
-	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(response(b), response(a)) })
+	ops := n.tracedOps(Pick{Op: -1})
+	slices.SortStableFunc(ops, func(a, b *history.Op) int { return cmp.Compare(opLatency(b), opLatency(a)) })
 	out := make([]*Story, len(ops))
 	for i, op := range ops {
 		out[i] = n.Story(op)
@@ -323,10 +323,10 @@ func (n *Notes) Fair() []*Story {
 }
 
 // tracedOps returns the sampled operations that match p and that a node recorded.
-func (n *Notes) noted(p Pick) (out []*history.Op) {
+func (n *Notes) tracedOps(p Pick) (out []*history.Op) {
 	for i := range n.Ops {
 		op := &n.Ops[i]
-		if n.asked(op, p) && (p.Slowest > 0 || lot(op) <= n.chosen.picked.worst) && n.request(op) != nil {
+		if n.matchesPick(op, p) && (p.Slowest > 0 || sampleRank(op) <= n.selection.picked.maxRank) && n.request(op) != nil {
 			out = append(out, op)
 		}
 	}
@@ -334,14 +334,14 @@ func (n *Notes) noted(p Pick) (out []*history.Op) {
 }
 
 // matchesPick reports whether op passes the filters of p.
-func (n *Notes) asked(op *history.Op, p Pick) bool {
+func (n *Notes) matchesPick(op *history.Op, p Pick) bool {
 	switch {
 	case p.Op >= 0 && op.ID != p.Op:
 		return false
-	case p.Op < 0 && !summarized(op):
+	case p.Op < 0 && !isSummarized(op):
 		return false
 	case p.Kind != "" && string(op.Kind) != p.Kind:
 		return false
 	}
-	return p.Phase == "" || n.named[p.Phase].has(op.Due)
+	return p.Phase == "" || n.spansByName[p.Phase].contains(op.Due)
 }

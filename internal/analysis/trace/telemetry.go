@@ -12,18 +12,18 @@ import (
 
 // throttledCode is the code given to a [stagefile.Still] record if the node's CPU quota explains the stall. Nodes
 // cannot detect throttling themselves: they see only that they had no CPU or, on some kernels, that they did not run.
-const throttled = 0x40
+const throttledCode = 0x40
 
 // A cpuSample holds the host's cumulative busy and total CPU time at time t.
-type busy struct {
+type cpuSample struct {
 	t           int64
 	busy, total float64
 }
 
 // readTelemetry reads when nodes were throttled and how busy the host was, and marks the stalls.
 func (n *Notes) readTelemetry(fsys fs.FS) error {
-	n.host = nil
-	n.throttled = map[string]periods{}
+	n.hostCPU = nil
+	n.throttled = map[string]spanSet{}
 	var used float64 // the series of a sample arrive sorted by name, so the busy time precedes the total
 	err := run.ReadSeries(fsys, func(id run.Series) run.Sink {
 		switch {
@@ -32,7 +32,7 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 		case id.Source == run.HostSource && id.Name == run.HostTotalTime:
 			return func(t int64, total float64) {
 				if total > 0 {
-					n.host = append(n.host, busy{t, used, total})
+					n.hostCPU = append(n.hostCPU, cpuSample{t, used, total})
 				}
 			}
 		case id.Source != run.CgroupSource || id.Name != run.CgroupThrottled:
@@ -60,21 +60,21 @@ func (n *Notes) readTelemetry(fsys fs.FS) error {
 // rising.
 func (n *Notes) markThrottled() {
 	for name, nd := range n.nodes {
-		for i := range nd.still {
-			r := &nd.still[i]
+		for i := range nd.stalls {
+			r := &nd.stalls[i]
 			noCPU := r.Code == stagefile.NoCPU || r.Code == stagefile.Stopped
-			if noCPU && n.throttled[name].has(r.T[stagefile.StillFrom]) {
-				r.Code = throttled
+			if noCPU && n.throttled[name].contains(r.T[stagefile.StillFrom]) {
+				r.Code = throttledCode
 			}
 		}
 	}
 }
 
 // A spanSet is a list of non-overlapping spans in ascending order.
-type periods []Span
+type spanSet []Span
 
 // with returns the set with s added. s must not start before any span in the set.
-func (p periods) with(s Span) periods {
+func (p spanSet) with(s Span) spanSet {
 	if k := len(p) - 1; k >= 0 && s.Start <= p[k].End {
 		p[k].End = max(p[k].End, s.End)
 		return p
@@ -83,7 +83,7 @@ func (p periods) with(s Span) periods {
 }
 
 // overlaps reports whether any span in the set intersects [from, to].
-func (p periods) overlap(from, to int64) bool {
+func (p spanSet) overlaps(from, to int64) bool {
 	i, found := slices.BinarySearchFunc(p, from, func(s Span, t int64) int { return cmp.Compare(s.End, t) })
 	if found {
 		i++
@@ -91,4 +91,4 @@ func (p periods) overlap(from, to int64) bool {
 	return i < len(p) && p[i].Start <= to
 }
 
-func (p periods) has(t int64) bool { return p.overlap(t, t) }
+func (p spanSet) contains(t int64) bool { return p.overlaps(t, t) }

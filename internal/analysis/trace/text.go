@@ -29,9 +29,9 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	var b bytes.Buffer
 	op := &s.Op
 	if n.live {
-		fmt.Fprintf(&b, "%s %s  took %s%s\n\n", op.Kind, command(op), quantity.Time(s.response()), n.during(op.Due))
+		fmt.Fprintf(&b, "%s %s  took %s%s\n\n", op.Kind, formatCommand(op), quantity.Time(s.latency()), n.duringClause(op.Due))
 	} else {
-		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, command(op), op.Outcome, quantity.Time(s.response()), float64(op.Due)/1e9, n.during(op.Due))
+		fmt.Fprintf(&b, "op %d  %s %s  %s in %s, due at %.3fs%s\n\n", op.ID, op.Kind, formatCommand(op), op.Outcome, quantity.Time(s.latency()), float64(op.Due)/1e9, n.duringClause(op.Due))
 	}
 	for _, sentence := range n.narrate(s) {
 		fmt.Fprintf(&b, "  %s\n", sentence)
@@ -40,7 +40,7 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 	waterfall(&b, s.Stages, op.Due, op.Return)
 	if len(s.Copies) > 0 {
 		fmt.Fprintf(&b, "\n  Replication of entry %d%s (quorum: %d of %d)\n",
-			s.Index, n.ofShard(s), s.Quorum, len(s.Copies)+1)
+			s.Index, n.shardClause(s), s.Quorum, len(s.Copies)+1)
 		end := op.Return
 		for _, c := range s.Copies {
 			if k := len(c.Stages); k > 0 {
@@ -75,19 +75,19 @@ func (n *Notes) Text(w io.Writer, s *Story) error {
 }
 
 // formatCommand formats an operation's key, expected value and new value.
-func command(op *history.Op) string {
+func formatCommand(op *history.Op) string {
 	text := op.Key
 	if op.Expect != nil {
-		text += " " + short(*op.Expect) + " →"
+		text += " " + quoteTruncated(*op.Expect) + " →"
 	}
 	if op.Value != nil {
-		text += " " + short(*op.Value)
+		text += " " + quoteTruncated(*op.Value)
 	}
 	return text
 }
 
 // quoteTruncated quotes s. A long string is truncated and followed by its length.
-func short(s string) string {
+func quoteTruncated(s string) string {
 	if len(s) <= 24 {
 		return fmt.Sprintf("%q", s)
 	}
@@ -95,7 +95,7 @@ func short(s string) string {
 }
 
 // duringClause returns a clause that names the phase and the faults active at time t, or "" if there are none.
-func (n *Notes) during(t int64) string {
+func (n *Notes) duringClause(t int64) string {
 	var out []string
 	for _, p := range n.periods {
 		if p.Start <= t && t < p.End {
@@ -110,7 +110,7 @@ func (n *Notes) during(t int64) string {
 
 // narrate describes a request in sentences.
 func (n *Notes) narrate(s *Story) (out []string) {
-	say := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
+	addSentence := func(format string, a ...any) { out = append(out, fmt.Sprintf(format, a...)) }
 	took := func(name string) int64 {
 		for _, st := range s.Stages {
 			if st.Name == name {
@@ -124,29 +124,29 @@ func (n *Notes) narrate(s *Story) (out []string) {
 	if late := took("waits in the client"); late > 0 {
 		first = fmt.Sprintf("The client sent the request %s after it was due. ", d(late))
 	}
-	say("%sIt reached %s after %s.", first, s.Node, d(took("network to "+s.Node)))
+	addSentence("%sIt reached %s after %s.", first, s.Node, d(took("network to "+s.Node)))
 	if s.Index == 0 {
-		say("%s confirmed its leadership in %s and waited %s for the lock before reading.",
+		addSentence("%s confirmed its leadership in %s and waited %s for the lock before reading.",
 			s.Node, d(took("confirm leadership")), d(took("lock wait")))
 	} else {
-		n.narrateEntry(s, say, took)
+		n.narrateEntry(s, addSentence, took)
 	}
 	if down := took("downstream"); down > 0 {
-		say("The write-through to the cache queued for %s and took %s.", d(took("downstream queue")), d(down))
+		addSentence("The write-through to the cache queued for %s and took %s.", d(took("downstream queue")), d(down))
 	}
-	say("The response was sent after %s and reached the client %s later.",
+	addSentence("The response was sent after %s and reached the client %s later.",
 		d(took("answer queue")+took("encode and send")), d(took("network to the client")))
-	most := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-	say("Longest stage: %s (%.0f %%) in %s on %s.",
-		d(most.Length()), 100*float64(most.Length())/float64(max(s.response(), 1)), Label(most.Name), most.Node)
+	longest := slices.MaxFunc(s.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
+	addSentence("Longest stage: %s (%.0f %%) in %s on %s.",
+		d(longest.Length()), 100*float64(longest.Length())/float64(max(s.latency(), 1)), Label(longest.Name), longest.Node)
 	if u := s.Unexplained(); u > 0 {
-		say("%s is not covered by any trace record.", d(u))
+		addSentence("%s is not covered by any trace record.", d(u))
 	}
 	return out
 }
 
 // termClause returns " in term N", or "" if the entry's term is unknown.
-func (s *Story) inTerm() string {
+func (s *Story) termClause() string {
 	if s.Term == 0 {
 		return ""
 	}
@@ -154,7 +154,7 @@ func (s *Story) inTerm() string {
 }
 
 // shardClause returns " of shard N", or "" if there is only one shard.
-func (n *Notes) ofShard(s *Story) string {
+func (n *Notes) shardClause(s *Story) string {
 	if !n.sharded {
 		return ""
 	}
@@ -162,18 +162,18 @@ func (n *Notes) ofShard(s *Story) string {
 }
 
 // narrateEntry describes how a write's log entry was proposed, replicated and applied.
-func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(string) int64) {
+func (n *Notes) narrateEntry(s *Story, addSentence func(string, ...any), took func(string) int64) {
 	d := quantity.Time
-	beside := ""
+	others := ""
 	if s.Beside > 0 {
-		beside = fmt.Sprintf(" with %d others", s.Beside)
+		others = fmt.Sprintf(" with %d others", s.Beside)
 	}
 	encoding := ""
 	if t := took("encode commands"); t > 0 {
 		encoding = "encoded it in " + d(t) + " and "
 	}
-	say("It queued for %s behind the previous log entry; then %s %sproposed it as entry %d%s%s%s.",
-		d(took("proposal queue")), s.Node, encoding, s.Index, s.inTerm(), n.ofShard(s), beside)
+	addSentence("It queued for %s behind the previous log entry; then %s %sproposed it as entry %d%s%s%s.",
+		d(took("proposal queue")), s.Node, encoding, s.Index, s.termClause(), n.shardClause(s), others)
 	if k := len(s.Log); k > 0 {
 		fsync := ""
 		for _, st := range s.Log {
@@ -181,50 +181,50 @@ func (n *Notes) narrateEntry(s *Story, say func(string, ...any), took func(strin
 				fsync = fmt.Sprintf(", including %s of fsync", d(st.Length()))
 			}
 		}
-		say("%s wrote it to its log in %s%s.", s.Node, d(s.Log[k-1].End-s.Log[0].Start), fsync)
+		addSentence("%s wrote it to its log in %s%s.", s.Node, d(s.Log[k-1].End-s.Log[0].Start), fsync)
 	}
 	voters := []string{s.Node}
 	for _, c := range s.Copies {
 		k := len(c.Stages)
 		if k == 0 {
-			say("No acknowledgement from %s was recorded.", c.Node)
+			addSentence("No acknowledgement from %s was recorded.", c.Node)
 			continue
 		}
-		whole := c.Stages[k-1].End - c.Stages[0].Start
-		most := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
-		words := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)",
-			c.Node, d(whole), d(most.Length()), Label(most.Name))
+		total := c.Stages[k-1].End - c.Stages[0].Start
+		longest := slices.MaxFunc(c.Stages, func(a, b Stage) int { return int(a.Length() - b.Length()) })
+		sentence := fmt.Sprintf("%s stored and acknowledged it within %s (%s in %s)",
+			c.Node, d(total), d(longest.Length()), Label(longest.Name))
 		if c.Quorum {
 			voters = append(voters, c.Node)
-			say("%s.", words)
+			addSentence("%s.", sentence)
 		} else {
-			say("%s; the commit did not wait for this replica.", words)
+			addSentence("%s; the commit did not wait for this replica.", sentence)
 		}
 	}
 	if len(s.Copies) > 0 {
 		if len(voters) >= s.Quorum {
-			say("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.", strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
+			addSentence("With %s, %d of %d nodes had the entry, which is a quorum: it was committed.", strings.Join(voters, " and "), len(voters), len(s.Copies)+1)
 		} else {
-			say("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
+			addSentence("The records do not show which other nodes formed the quorum of %d.", s.Quorum)
 		}
 	}
 	decode := took("decode commands")
 	wait := took("lock wait")
-	say("It was applied %s later, including %s of decoding and %s of lock wait.",
+	addSentence("It was applied %s later, including %s of decoding and %s of lock wait.",
 		d(took("apply queue")+decode+wait+took("apply")), d(decode), d(wait))
 }
 
 // waterfall draws one bar for each stage, on a time axis that runs from from to to.
 func waterfall(b *bytes.Buffer, stages []Stage, from, to int64) {
-	name := 0
+	nameWidth := 0
 	for _, s := range stages {
-		name = max(name, len(Label(s.Name)))
+		nameWidth = max(nameWidth, len(Label(s.Name)))
 	}
 	scale := float64(barWidth) / float64(max(to-from, 1))
 	for _, s := range stages {
 		begin := min(int(float64(s.Start-from)*scale), barWidth-1)
 		length := max(int(float64(s.End-from)*scale+0.5)-begin, 1)
-		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, name, Label(s.Name), quantity.Time(s.Length()),
+		fmt.Fprintf(b, "  %-6s  %-*s  %9s  |%s%s%s|\n", s.Node, nameWidth, Label(s.Name), quantity.Time(s.Length()),
 			strings.Repeat(" ", begin), strings.Repeat("#", min(length, barWidth-begin)), strings.Repeat(" ", max(barWidth-begin-length, 0)))
 	}
 }
@@ -250,7 +250,7 @@ func SummaryText(w io.Writer, all []Summary) error {
 				}
 			}
 		}
-		slices.SortStableFunc(names, func(a, b string) int { return place(a) - place(b) })
+		slices.SortStableFunc(names, func(a, b string) int { return stageRank(a) - stageRank(b) })
 		fmt.Fprintf(&b, "%-28s", "typical "+string(c))
 		for _, s := range cols {
 			fmt.Fprintf(&b, "  %20s", strings.TrimPrefix(s.Phase, "fault "))
@@ -288,7 +288,7 @@ func SummaryText(w io.Writer, all []Summary) error {
 		}
 		for _, s := range cols {
 			if s.Increase != nil {
-				fmt.Fprintf(&b, "%s\n", s.increase(cols))
+				fmt.Fprintf(&b, "%s\n", s.describeIncrease(cols))
 				if s.Increase.Shared != "" {
 					fmt.Fprintf(&b, "  %s\n", s.Increase.Shared)
 				}
@@ -305,8 +305,8 @@ func SummaryText(w io.Writer, all []Summary) error {
 
 // describeIncrease lists the stages that make up most of the increase over the baseline, whose summary it finds in all.
 // It separates a stage's own increase, which the table shows, from the time that requests queued behind that stage.
-func (s Summary) increase(all []Summary) string {
-	const most, enough, visible = 3, 0.9, 0.05
+func (s Summary) describeIncrease(all []Summary) string {
+	const maxStages, targetShare, minQueuedShare = 3, 0.9, 0.05
 	inc := s.Increase
 	var before Summary
 	if i := slices.IndexFunc(all, func(s Summary) bool { return s.Phase == baseline }); i >= 0 {
@@ -315,12 +315,12 @@ func (s Summary) increase(all []Summary) string {
 	var parts []string
 	sum := 0.0
 	for _, m := range inc.Stages {
-		if len(parts) == most || sum >= enough*inc.NS || m.NS <= 0 {
+		if len(parts) == maxStages || sum >= targetShare*inc.NS || m.NS <= 0 {
 			break
 		}
 		sum += m.NS
 		own := min(max(s.mean(m.Stage)-before.mean(m.Stage), 0), m.NS)
-		if queued := m.NS - own; queued > visible*m.NS {
+		if queued := m.NS - own; queued > minQueuedShare*m.NS {
 			parts = append(parts, fmt.Sprintf("%s +%s and +%s queueing behind it",
 				Label(m.Stage), quantity.Time(int64(own)), quantity.Time(int64(queued))))
 		} else {

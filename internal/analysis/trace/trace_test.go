@@ -21,7 +21,7 @@ const zero = int64(5e12)
 
 // hostTimes converts offsets in µs from the run's time zero into a record's timestamps. A negative offset leaves the
 // timestamp unset.
-func us(t ...int64) (out [9]int64) {
+func hostTimes(t ...int64) (out [9]int64) {
 	for i, v := range t {
 		if v >= 0 {
 			out[i] = zero + v*1000
@@ -32,33 +32,33 @@ func us(t ...int64) (out [9]int64) {
 
 // exampleRecords returns each node's records of one write and one read. The write takes 1000 µs: it reaches n1 at 100
 // µs, n1 writes its log from 200 to 400 µs, n2's acknowledgement arrives at 600 µs, and n3's arrives much later.
-func records() map[string][]stagefile.Record {
+func exampleRecords() map[string][]stagefile.Record {
 	return map[string][]stagefile.Record{
 		"n1": {
 			{
 				Kind: stagefile.Request, A: stagefile.Hash("k1", "v7~~~~~~"), B: 42,
-				T: us(100, 110, 120, 190, -1, -1, 800, 820, 850),
+				T: hostTimes(100, 110, 120, 190, -1, -1, 800, 820, 850),
 			},
-			{Kind: stagefile.Store, A: 42, B: 42, T: us(200, 210, 220, 390, 400)},
-			{Kind: stagefile.Send, Peer: 1, A: 42, B: 42, T: us(420, 425, 600)},
-			{Kind: stagefile.Send, Peer: 2, A: 42, B: 42, T: us(430, 435, 9000)},
-			{Kind: stagefile.Apply, A: 42, B: 42, T: us(650, 700, 750, 680)},
+			{Kind: stagefile.Store, A: 42, B: 42, T: hostTimes(200, 210, 220, 390, 400)},
+			{Kind: stagefile.Send, Peer: 1, A: 42, B: 42, T: hostTimes(420, 425, 600)},
+			{Kind: stagefile.Send, Peer: 2, A: 42, B: 42, T: hostTimes(430, 435, 9000)},
+			{Kind: stagefile.Apply, A: 42, B: 42, T: hostTimes(650, 700, 750, 680)},
 			{
 				Kind: stagefile.Request, A: stagefile.Hash("k1", ""),
-				T: us(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150),
+				T: hostTimes(2010, 2020, 2030, 2100, 2110, 2120, 2130, 2140, 2150),
 			},
-			{Kind: stagefile.Encode, A: 42, B: 42, N: 300, T: us(190, 197)},
+			{Kind: stagefile.Encode, A: 42, B: 42, N: 300, T: hostTimes(190, 197)},
 		},
 		"n2": {
-			{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: us(440, 445, 580)},
-			{Kind: stagefile.Store, A: 42, B: 42, T: us(450, 460, 470, 560, 570)},
+			{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: hostTimes(440, 445, 580)},
+			{Kind: stagefile.Store, A: 42, B: 42, T: hostTimes(450, 460, 470, 560, 570)},
 		},
-		"n3": {{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: us(8000, 8010, 8900)}},
+		"n3": {{Kind: stagefile.Receive, Peer: 0, A: 42, B: 42, T: hostTimes(8000, 8010, 8900)}},
 	}
 }
 
 // readExampleRun builds a run directory with recs, three operations and one fault, and reads it.
-func notes(t testing.TB, recs map[string][]stagefile.Record) *Notes {
+func readExampleRun(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 	t.Helper()
 	files := fstest.MapFS{
 		run.EventsFile: {Data: fmt.Appendf(nil, `{"t_ns":0,"type":"phase","phase":"baseline"}
@@ -90,7 +90,7 @@ func notes(t testing.TB, recs map[string][]stagefile.Record) *Notes {
 	return n
 }
 
-func line(stages []Stage) string {
+func formatStages(stages []Stage) string {
 	var out []string
 	for _, s := range stages {
 		out = append(out, fmt.Sprintf("%s %s %d", s.Node, s.Name, s.Length()/1000))
@@ -100,7 +100,7 @@ func line(stages []Stage) string {
 
 // TestStoryIncludesWriteThroughOnlyIfAwaited checks that a downstream write is on the critical path only if it finished
 // before the response.
-func TestStoryGoesDownstream(t *testing.T) {
+func TestStoryIncludesWriteThroughOnlyIfAwaited(t *testing.T) {
 	for _, tt := range []struct {
 		begun, done int64
 		want        string
@@ -108,12 +108,12 @@ func TestStoryGoesDownstream(t *testing.T) {
 		{805, 815, "n1 wake 50, n1 downstream queue 5, n1 downstream 10, n1 answer queue 5, n1 encode and send 30"},
 		{805, 900, "n1 wake 50, n1 answer queue 20, n1 encode and send 30"},
 	} {
-		recs := records()
+		recs := exampleRecords()
 		recs["n1"] = append(recs["n1"],
-			stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: us(tt.begun, tt.done)})
-		n := notes(t, recs)
+			stagefile.Record{Kind: stagefile.Through, A: 40, B: 43, T: hostTimes(tt.begun, tt.done)})
+		n := readExampleRun(t, recs)
 		s := n.Story(&n.Ops[0])
-		if got := line(s.Stages); !strings.Contains(got, tt.want) {
+		if got := formatStages(s.Stages); !strings.Contains(got, tt.want) {
 			t.Errorf("downstream from %d to %d: %s, want %s", tt.begun, tt.done, got, tt.want)
 		}
 		var b bytes.Buffer
@@ -123,15 +123,15 @@ func TestStoryGoesDownstream(t *testing.T) {
 	}
 }
 
-func TestStoryOfAWrite(t *testing.T) {
-	n := notes(t, records())
+func TestStoryListsStagesOfWrite(t *testing.T) {
+	n := readExampleRun(t, exampleRecords())
 	s := n.Story(&n.Ops[0])
 	want := "client waits in the client 50, client network to n1 50, n1 decode 10, n1 hand over 10, n1 proposal queue 70, n1 encode commands 7, n1 raft takes it 3, " +
 		"n1 leader's log: encode 10, n1 leader's log: write 10, n1 leader's log: fsync 170, n1 leader's log: index 10, n1 to the senders 20, " +
 		"n1 follower: send 5, n2 follower: network to n2 15, n2 follower: decode 5, n2 follower: raft takes it 5, " +
 		"n2 follower: encode 10, n2 follower: write 10, n2 follower: fsync 90, n2 follower: index 10, n2 follower: answer 10, n1 follower: network to n1 20, " +
 		"n1 apply queue 50, n1 decode commands 30, n1 lock wait 20, n1 apply 50, n1 wake 50, n1 answer queue 20, n1 encode and send 30, client network to the client 150"
-	if got := line(s.Stages); got != want {
+	if got := formatStages(s.Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
 	if s.Quorum != 2 || s.Commit != 600_000 || len(s.Copies) != 2 || !s.Copies[0].Quorum || s.Copies[1].Quorum || s.Copies[1].Node != "n3" {
@@ -152,10 +152,10 @@ func TestStoryOfAWrite(t *testing.T) {
 }
 
 // TestStoryIgnoresOtherShards adds an entry with the same index in another shard, slightly earlier.
-func TestStoryOfAShard(t *testing.T) {
-	plain, recs := notes(t, records()), records()
-	want := line(plain.Story(&plain.Ops[0]).Stages)
-	for node, rs := range records() {
+func TestStoryIgnoresOtherShards(t *testing.T) {
+	plain, recs := readExampleRun(t, exampleRecords()), exampleRecords()
+	want := formatStages(plain.Story(&plain.Ops[0]).Stages)
+	for node, rs := range exampleRecords() {
 		for _, r := range rs {
 			if r.Kind == stagefile.Request {
 				r.A++
@@ -167,9 +167,9 @@ func TestStoryOfAShard(t *testing.T) {
 			recs[node] = append(recs[node], r)
 		}
 	}
-	n := notes(t, recs)
+	n := readExampleRun(t, recs)
 	s := n.Story(&n.Ops[0])
-	if got := line(s.Stages); got != want || s.Beside != 0 {
+	if got := formatStages(s.Stages); got != want || s.Beside != 0 {
 		t.Errorf("stages\n%s\nwant\n%s, and nobody beside it but %d", got, want, s.Beside)
 	}
 	var b bytes.Buffer
@@ -179,9 +179,9 @@ func TestStoryOfAShard(t *testing.T) {
 }
 
 // TestStoryReportsTerm checks that the term comes from the leader's records, or else from the leader change events.
-func TestStoryTellsTheTerm(t *testing.T) {
-	recs := records()
-	n := notes(t, recs)
+func TestStoryReportsTerm(t *testing.T) {
+	recs := exampleRecords()
+	n := readExampleRun(t, recs)
 	if s := n.Story(&n.Ops[0]); s.Term != 0 {
 		t.Errorf("term %d of nowhere", s.Term)
 	}
@@ -192,9 +192,9 @@ func TestStoryTellsTheTerm(t *testing.T) {
 		t.Errorf("term %d by the events, want 6", s.Term)
 	}
 	for index, term := range map[uint64]uint64{3: 2, 42: 7, 43: 9} {
-		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Term, A: index, B: term, T: us(-1)})
+		recs["n1"] = append(recs["n1"], stagefile.Record{Kind: stagefile.Term, A: index, B: term, T: hostTimes(-1)})
 	}
-	n = notes(t, recs)
+	n = readExampleRun(t, recs)
 	s := n.Story(&n.Ops[0])
 	var b bytes.Buffer
 	if err := n.Text(&b, s); err != nil || s.Term != 7 || !strings.Contains(b.String(), "entry 42 in term 7") {
@@ -203,13 +203,13 @@ func TestStoryTellsTheTerm(t *testing.T) {
 }
 
 // TestStallsAreSplitOffStages stalls n1 when the request arrives, and exhausts n1's CPU quota during its fsync.
-func TestWaitsForACPUAreSplit(t *testing.T) {
-	recs := records()
+func TestStallsAreSplitOffStages(t *testing.T) {
+	recs := exampleRecords()
 	recs["n1"] = append(recs["n1"],
-		stagefile.Record{Kind: stagefile.Still, Code: stagefile.NoCPU, T: us(60, 105)},
-		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Stopped, T: us(300, 350)},
-		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Collecting, T: us(360, 370)})
-	n := notes(t, recs)
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.NoCPU, T: hostTimes(60, 105)},
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Stopped, T: hostTimes(300, 350)},
+		stagefile.Record{Kind: stagefile.Still, Code: stagefile.Collecting, T: hostTimes(360, 370)})
+	n := readExampleRun(t, recs)
 	telemetry := fstest.MapFS{run.TelemetryFile: {Data: []byte(`{"t_ns":0,"node":"n1","source":"cgroup","values":{"throttled":3}}
 {"t_ns":200000,"node":"n1","source":"cgroup","values":{"throttled":3}}
 {"t_ns":400000,"node":"n1","source":"cgroup","values":{"throttled":4}}
@@ -217,7 +217,7 @@ func TestWaitsForACPUAreSplit(t *testing.T) {
 	if err := n.readTelemetry(telemetry); err != nil {
 		t.Fatal(err)
 	}
-	got := line(n.Story(&n.Ops[0]).Stages)
+	got := formatStages(n.Story(&n.Ops[0]).Stages)
 	for _, want := range []string{
 		"client network to n1 10, n1 waits for a CPU 40, n1 decode 5, n1 waits for a CPU 5, n1 hand over 10",
 		"n1 leader's log: fsync 110, n1 leader's log: CPU quota used up 50, n1 leader's log: stopped for garbage collection 10, n1 leader's log: index 10",
@@ -228,10 +228,10 @@ func TestWaitsForACPUAreSplit(t *testing.T) {
 	}
 }
 
-func TestStoryOfARead(t *testing.T) {
-	n := notes(t, records())
+func TestStoryListsStagesOfRead(t *testing.T) {
+	n := readExampleRun(t, exampleRecords())
 	want := "client waits in the client 5, client network to n1 5, n1 decode 10, n1 hand over 10, n1 confirm leadership 70, n1 wake 10, n1 lock wait 10, n1 read 10, n1 answer queue 10, n1 encode and send 10, client network to the client 50"
-	if got := line(n.Story(&n.Ops[1]).Stages); got != want {
+	if got := formatStages(n.Story(&n.Ops[1]).Stages); got != want {
 		t.Errorf("stages\n%s\nwant\n%s", got, want)
 	}
 	if s := n.Story(&n.Ops[2]); s != nil {
@@ -240,33 +240,33 @@ func TestStoryOfARead(t *testing.T) {
 }
 
 // If the leader's own disk is slower than its followers, the commit waits for the leader's disk.
-func TestASlowLeadersDiskIsOnTheWay(t *testing.T) {
-	recs := records()
-	recs["n1"][1].T = us(200, 210, 220, 630, 640)
-	recs["n1"][2].T = us(205, 207, 500) // the entry is sent before the leader's own write ends
+func TestSlowLeaderDiskIsOnCriticalPath(t *testing.T) {
+	recs := exampleRecords()
+	recs["n1"][1].T = hostTimes(200, 210, 220, 630, 640)
+	recs["n1"][2].T = hostTimes(205, 207, 500) // the entry is sent before the leader's own write ends
 	recs["n2"] = nil
-	n := notes(t, recs)
-	if got := line(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") || strings.Contains(got, "follower") {
+	n := readExampleRun(t, recs)
+	if got := formatStages(n.Story(&n.Ops[0]).Stages); !strings.Contains(got, "leader's log: fsync 410") || strings.Contains(got, "follower") {
 		t.Error(got)
 	}
 }
 
 // Even with missing or contradictory records, the stages must cover the time from due to return without gaps. Time that
 // no record explains is named Unseen.
-func TestStagesAlwaysAddUp(t *testing.T) {
+func TestStagesAlwaysSumToLatency(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
 	rng := rand.New(rand.NewPCG(1, 2))
 	unseen := 0
 	for range 2000 {
-		recs := records()
+		recs := exampleRecords()
 		for name := range recs {
 			for range rng.IntN(4) {
 				from := rng.Int64N(1000)
 				recs[name] = append(recs[name], stagefile.Record{
 					Kind: stagefile.Still, Code: uint8(rng.IntN(6)),
-					T: us(from, from+rng.Int64N(400)),
+					T: hostTimes(from, from+rng.Int64N(400)),
 				})
 			}
 			for i := range recs[name] {
@@ -285,7 +285,7 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 				recs[name] = append(recs[name][:i:i], recs[name][i+1:]...)
 			}
 		}
-		n := notes(t, recs)
+		n := readExampleRun(t, recs)
 		for i := range n.Ops {
 			s := n.Story(&n.Ops[i])
 			if s == nil {
@@ -299,7 +299,7 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 				at = st.End
 			}
 			if at < s.Op.Return {
-				t.Fatalf("the stages end at %d, the operation at %d: %s", at, s.Op.Return, line(s.Stages))
+				t.Fatalf("the stages end at %d, the operation at %d: %s", at, s.Op.Return, formatStages(s.Stages))
 			}
 			if s.Unexplained() > 0 {
 				unseen++
@@ -322,8 +322,8 @@ func TestStagesAlwaysAddUp(t *testing.T) {
 	}
 }
 
-func TestSummaryAddsUp(t *testing.T) {
-	n := notes(t, records())
+func TestSummaryStagesSumToLatency(t *testing.T) {
+	n := readExampleRun(t, exampleRecords())
 	all := n.Summarize()
 	if len(all) != 3 { // the writes and the reads in the baseline, and the reads during the fault
 		t.Fatalf("%d summaries: %+v", len(all), all)
@@ -345,7 +345,7 @@ func TestSummaryAddsUp(t *testing.T) {
 
 // TestValueSize checks that the size comes from the load's event, or else from the plan. Without the size, no write can
 // be matched to its record.
-func TestSizeOfValues(t *testing.T) {
+func TestValueSize(t *testing.T) {
 	for _, tt := range []struct {
 		event int
 		plan  string
@@ -364,7 +364,7 @@ func TestSizeOfValues(t *testing.T) {
 }
 
 func TestSelect(t *testing.T) {
-	n := notes(t, records())
+	n := readExampleRun(t, exampleRecords())
 	for _, tt := range []struct {
 		pick Pick
 		want []int64
@@ -388,8 +388,8 @@ func TestSelect(t *testing.T) {
 	}
 }
 
-func TestExports(t *testing.T) {
-	n := notes(t, records())
+func TestPerfettoAndOTLPExports(t *testing.T) {
+	n := readExampleRun(t, exampleRecords())
 	stories := n.Select(Pick{Op: 7})
 	p, err := json.Marshal(NewPerfetto(stories))
 	if err != nil {
@@ -424,7 +424,7 @@ func TestExports(t *testing.T) {
 	}
 }
 
-func TestRunsWithoutNotes(t *testing.T) {
+func TestReadFailsWithoutTraceRecords(t *testing.T) {
 	for name, files := range map[string]fstest.MapFS{
 		"no load":  {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"run.ended"}`)}},
 		"no notes": {run.EventsFile: {Data: []byte(`{"t_ns":0,"type":"load.started","data":{"rate_per_s":1,"max_per_s":0,"clients":1,"zero_monotonic_ns":5}}`)}},
@@ -439,7 +439,7 @@ func TestRunsWithoutNotes(t *testing.T) {
 }
 
 // TestSharedDiskMessage checks that one slow disk is distinguished from a slow host.
-func TestAllDisksAtOnce(t *testing.T) {
+func TestSharedDiskMessage(t *testing.T) {
 	before, now := Period{"baseline", 0, 1e9}, Period{"fault", 1e9, 2e9}
 	for _, tt := range []struct {
 		name   string
@@ -451,7 +451,7 @@ func TestAllDisksAtOnce(t *testing.T) {
 		{"all, with idle CPUs", 10, 20, 0.5, "but the shared one"},
 		{"all, with busy CPUs", 10, 20, 0.99, "CPUs were 99 % busy"},
 	} {
-		n := &Notes{nodes: map[string]*node{}, host: []busy{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
+		n := &Notes{nodes: map[string]*node{}, hostCPU: []cpuSample{{1e9, 0, 0}, {19e8, tt.busy, 1}}}
 		for name, took := range map[string]int64{"n1": tt.n1, "n2": tt.n2} {
 			nd := &node{name: name}
 			for i := range int64(20) {
@@ -465,13 +465,13 @@ func TestAllDisksAtOnce(t *testing.T) {
 			}
 			n.nodes[name] = nd
 		}
-		if got := n.everywhere(now, before); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
+		if got := n.sharedDiskMessage(now, before); !strings.Contains(got, tt.want) || (got == "") != (tt.want == "") {
 			t.Errorf("%s: %q, want %q", tt.name, got, tt.want)
 		}
 	}
 }
 
-func TestAnIncreaseSeparatesAStageFromItsQueue(t *testing.T) {
+func TestSummaryTextSeparatesStageTimeFromQueueing(t *testing.T) {
 	const fsync = "leader's log: fsync"
 	all := []Summary{
 		{Class: Writes, Phase: baseline, Stages: []Mean{{fsync, 0.5e6}}},
