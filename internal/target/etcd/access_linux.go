@@ -28,7 +28,8 @@ func accessFlags(a *access.Access) (flags []string) {
 	return flags
 }
 
-// enableAuth makes brownout's own etcd require the login, once. The user is an administrator.
+// enableAuth turns on authentication in an etcd that brownout started, if a password is configured and it is not on
+// yet. The configured user gets the root role.
 func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	l := n.Access().Login()
 	if t.Path == "" || l.Password == "" || t.authEnabled.Load() {
@@ -43,7 +44,8 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 		return err
 	}
 	api := pb.NewAuthClient(c.ClientConn)
-	done := func(_ any, failed error) { // an earlier attempt may have timed out halfway
+	// An earlier attempt may have timed out halfway, so "already exists" is not an error.
+	done := func(_ any, failed error) {
 		if !is(failed, rpctypes.ErrGRPCUserAlreadyExist, rpctypes.ErrGRPCRoleAlreadyExist) {
 			err = cmp.Or(err, failed)
 		}
@@ -63,7 +65,8 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	return nil
 }
 
-// explain returns the refusal behind a failed query, or else its error.
+// explainError returns the access refusal that caused a query to fail, if there is one. Otherwise it returns err, with
+// a gRPC timeout converted by [normalizeTimeout].
 func (t *Server) explain(ctx context.Context, n *cluster.Node, c *conn, err error) error {
 	if refused := c.refusal(); refused != nil {
 		return refused

@@ -18,7 +18,8 @@ import (
 	"brownout/cluster"
 )
 
-// rejection returns a [*cluster.Rejection] for an error with which etcd refuses an operator's request for good.
+// asRejection converts an error with which etcd permanently refuses an administrative request to a
+// [*cluster.Rejection]. A transient failure becomes an ordinary error.
 func rejection(err error) error {
 	s, _ := status.FromError(err)
 	switch text := s.Message(); {
@@ -34,7 +35,8 @@ func rejection(err error) error {
 	return errors.New(s.Message())
 }
 
-// memberList returns the members as n has them, and the one at the address of subject; nil if there is none.
+// memberList asks n for the member list. It returns the connection to n, all members, and the member that has subject's
+// address, or nil if there is no such member.
 func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*conn, []*pb.Member, *pb.Member, error) {
 	c, err := t.conn(n)
 	if err != nil {
@@ -47,6 +49,7 @@ func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*con
 	return c, list.GetMembers(), memberAt(list.GetMembers(), subject), nil
 }
 
+// memberAt returns the member that has n's peer URL, or nil.
 func memberAt(all []*pb.Member, n *cluster.Node) *pb.Member {
 	i := slices.IndexFunc(all, func(m *pb.Member) bool { return slices.Contains(m.GetPeerURLs(), peerURL(n)) })
 	if i < 0 {
@@ -98,7 +101,8 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	return rejection(err)
 }
 
-// initialCluster returns members as --initial-cluster has them. A member has no name in etcd until it has started.
+// initialCluster formats the members as a value for --initial-cluster. It uses the nodes' names, because a member has
+// no name in etcd until it has started.
 func initialCluster(all []*pb.Member, n *cluster.Node) string {
 	var entries []string
 	for _, p := range n.Replicas() {
@@ -116,7 +120,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 		return err
 	}
 	_, err = pb.NewClusterClient(c.ClientConn).MemberRemove(ctx, &pb.MemberRemoveRequest{ID: m.GetID()})
-	if status.Code(err) == codes.NotFound { // an earlier request has succeeded meanwhile
+	if status.Code(err) == codes.NotFound { // an earlier request has already removed the member
 		return nil
 	}
 	return rejection(err)
@@ -178,7 +182,7 @@ func readSnapshot(ctx context.Context, api pb.MaintenanceClient) error {
 	return nil
 }
 
-// markers are the series of /metrics that show a maintenance operation.
+// markers maps each maintenance operation to the series in /metrics that shows that the operation ran.
 var markers = map[cluster.Maintenance]struct{ name, series string }{
 	cluster.Snapshot:   {"snapshots", "etcd_disk_backend_snapshot_duration_seconds_count"},
 	cluster.Compact:    {"compact_revision", "etcd_debugging_mvcc_compact_revision"},
@@ -200,7 +204,8 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 	return cluster.Marker{Name: markers[op].name, Value: uint64(max(v, 0))}, nil
 }
 
-// InForce implements [cluster.Resettable]. etcd reports its version, and the kernel the flags of its process.
+// InForce implements [cluster.Resettable]. It returns the node's active settings. The version comes from etcd, and the
+// flags are checked against the command line of the process.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	st, _, err := t.ask(ctx, n)
 	if err != nil {

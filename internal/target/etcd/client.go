@@ -23,7 +23,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// optionReads tells clients how to read: the setting reads.
+// optionReads is the client option that selects linearizable or serializable reads. It is also the name of the setting.
 const optionReads = "reads"
 
 // NewDialer returns the dialer for etcd. Its nodes forward requests to the leader instead of redirecting clients.
@@ -43,11 +43,11 @@ func NewDialer() *client.Dialer {
 type caller struct {
 	connect access.DialFunc
 	access  *access.Access
-	stale   bool // reads are answered by any node from what it has
+	stale   bool // reads are serializable: any node serves them from its local state
 	conns   map[string]*conn
-	term    uint64 // the highest in an answer
+	term    uint64 // the highest Raft term seen in a response
 	options []grpc.DialOption
-	watch   *watchStream // nil if it has none
+	watch   *watchStream // nil if no watch is open
 	locks   locker
 }
 
@@ -62,14 +62,14 @@ func (c *caller) Close() error {
 	return errors.Join(errs...)
 }
 
-// minDial is the least time that a connection gets.
+// minDialTimeout is the minimum time that Open waits for a connection.
 const minDial = 20 * time.Millisecond
 
-// IsOpen implements [client.Opener]. A connection outlives a timeout unless the node's kernel is
-// silent too: gRPC handshakes are expensive, and a slow node would get one from every client.
+// IsOpen implements [client.Opener]. A connection is kept after a request times out, unless TCP is retransmitting too.
+// gRPC handshakes are expensive, and otherwise every client would start a new one with a slow node.
 func (c *caller) IsOpen(addr string) bool {
 	if c.watch != nil && c.watch.addr == addr {
-		return true // a poll reports that the connection broke
+		return true // if the connection is broken, the next poll reports it
 	}
 	conn := c.conns[addr]
 	if conn == nil || conn.GetState() != connectivity.Ready {
@@ -96,7 +96,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		}
 		c.conns[addr] = conn
 	}
-	// Half of the time left: a node that does not answer must leave some for the others.
+	// Use half of the remaining time, so that other nodes can still be tried if this node does not respond.
 	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
 	defer cancel()
 	err := conn.ready(ctx)
@@ -106,7 +106,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return err
 }
 
-// Leaders implements [client.Asker]. A follower's leader is left unnamed.
+// Leaders implements [client.Asker]. It returns addr if that node is the leader, and no address otherwise.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return nil, err
@@ -122,6 +122,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	return []string{addr}, nil
 }
 
+// drop closes the connection to addr and any watch that uses it.
 func (c *caller) drop(addr string) {
 	if c.watch != nil && c.watch.addr == addr {
 		c.closeWatch()
@@ -132,7 +133,7 @@ func (c *caller) drop(addr string) {
 	}
 }
 
-// wantLeader has a node refuse at once what it could not do for want of a leader.
+// requireLeader is the request metadata that makes a node without a leader reject a request immediately.
 var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 
 // Supports implements [client.Extender].
@@ -177,8 +178,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// do sends an operation, and fills in its answer but for the revision. Its error is that of the one request which
-// decides the outcome.
+// do sends an operation and fills in a, except for its revision. If the operation takes several requests, the error is
+// that of the request that decides the outcome.
 func (c *caller) do(ctx context.Context, addr string, req history.Request, a *catalog.Answer) (
 	reply history.Reply, h *pb.ResponseHeader, err error,
 ) {
@@ -197,7 +198,8 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 			a.ModRevision = found.GetModRevision()
 		}
 		return reply, r.GetHeader(), err
-	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "": // a tombstone is a value like others
+	case req.Kind == history.Put, req.Kind == history.Delete && req.Value != "":
+		// a delete with a tombstone value is an ordinary put
 		r, err := kv.Put(ctx, &pb.PutRequest{Key: []byte(req.Key), Value: []byte(req.Value)})
 		return reply, r.GetHeader(), err
 	case req.Kind == history.Delete:
@@ -236,13 +238,15 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	return reply, h, err
 }
 
-// add puts a text behind a key's value: it reads, and writes if the key was not written since.
-// What did not write certainly did not happen, and tells what to begin with next.
+// appendValue appends text to a key's value. It reads the key, and then writes it in a transaction that requires the
+// key to be unchanged. A transaction that fails this condition writes nothing and returns the current value for the
+// next attempt.
 func add(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHeader, error) {
-	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true}) // a stale value costs a round, no more
+	// A serializable read is enough, because a stale value only costs one more attempt.
+	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true})
 	kvs := r.GetKvs()
 	for err == nil {
-		var revision int64 // of an absent key
+		var revision int64 // 0 if the key is absent
 		whole := text
 		if len(kvs) > 0 {
 			revision = kvs[0].GetModRevision()

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// program is a need: an etcd that was built or is installed.
+// etcdBinary is the test requirement that etcd 3.5 or later is built or installed.
 var program = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	path, version, err := Recipe.Find("")
 	if err != nil {
@@ -28,7 +28,7 @@ var program = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	return needs.AtLeast(path, version, "3.5")
 }}
 
-// A member is an etcd of the test's own, on this host's loopback.
+// A member is an etcd process that the test starts on the loopback interface.
 type member struct {
 	workload.Endpoint
 	peer string
@@ -36,7 +36,7 @@ type member struct {
 	log  bytes.Buffer
 }
 
-// freeAddr is one on which nobody listens.
+// freeAddr returns a loopback address with an unused port.
 func freeAddr(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -123,7 +123,8 @@ func TestExternalOperations(t *testing.T) {
 				swapped bool
 			}{
 				{req: history.Request{Kind: get}},
-				{req: history.Request{Kind: cas, Expect: "", Value: "x"}}, // an absent key is not the empty text
+				// an absent key does not match the empty string
+				{req: history.Request{Kind: cas, Expect: "", Value: "x"}},
 				{req: history.Request{Kind: add, Value: "a"}},
 				{req: history.Request{Kind: add, Value: "+b"}},
 				{req: history.Request{Kind: get}, found: text("a+b")},
@@ -149,7 +150,7 @@ func TestExternalOperations(t *testing.T) {
 	}
 }
 
-// Appends at the same time must each be there, once.
+// Each of the concurrent appends must appear exactly once in the final value.
 func TestExternalAppendsOfManyClients(t *testing.T) {
 	members := startMembers(t, 1)
 	const clients, each = 4, 10
@@ -186,7 +187,7 @@ func TestAnEtcdThatIsNotThere(t *testing.T) {
 	}
 }
 
-// A server that takes the connection and says nothing may have done anything.
+// A paused server accepts a request without replying, so the write may or may not be applied.
 func TestExternalPausedEtcd(t *testing.T) {
 	members := startMembers(t, 1)
 	c := newClient(t, "leader", nil, members...)

@@ -18,7 +18,7 @@ import (
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
-// up starts three nodes.
+// startCluster starts a cluster of three etcd nodes.
 func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
 	tb.Helper()
 	needs.Host(tb, needs.Root, program)
@@ -29,7 +29,7 @@ func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
 	return targettest.Up(tb, target, cfg), target.(*Server)
 }
 
-// leaderOf returns the node that leads.
+// leaderOf returns the cluster's leader.
 func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.Node {
 	t.Helper()
 	for _, st := range c.Statuses(ctx) {
@@ -41,7 +41,7 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 	return nil
 }
 
-// A leader is killed under load. What clients saw must be linearizable, and all replicas equal.
+// The leader is killed under load. The clients' history must be linearizable, and all replicas must be equal.
 func TestExternalClusterLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	c, target := up(t, cluster.Config{})
@@ -59,7 +59,7 @@ func TestExternalClusterLosesItsLeader(t *testing.T) {
 	}
 }
 
-// A follower whose disk is gone comes back as a new member, and gets all that the others have.
+// A follower whose data directory was deleted rejoins as a new member and receives all data from the others.
 func TestExternalNodeLosesItsData(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)

@@ -24,17 +24,18 @@ import (
 type conn struct {
 	*grpc.ClientConn
 	pb.KVClient
-	refused  atomic.Pointer[error]    // why it could not be connected
-	socket   atomic.Pointer[net.Conn] // the latest
-	timedOut bool                     // the latest request did
+	refused  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
+	socket   atomic.Pointer[net.Conn] // the most recently dialed connection; nil before the first
+	timedOut bool                     // whether the latest request timed out
 }
 
-// flowWindow is the size to which gRPC would grow a window. To find the size by itself, it pings after each response.
+// flowWindow is a fixed flow-control window of the size that gRPC would grow it to. With a dynamic window, gRPC would
+// send a ping after each response to estimate the size.
 const flowWindow = 16 << 20
 
-// newConn makes a connection without connecting it yet. gRPC connects again after a pause when
-// it breaks, but sends no request twice that a node may have seen. within bounds each attempt to
-// connect: etcd listens before it serves, and never answers a client that connects in between.
+// newConn creates a gRPC client for addr without connecting yet. gRPC reconnects with backoff when the connection
+// breaks, but never resends a request that a node may have received. connectTimeout bounds each attempt to connect:
+// etcd listens before it serves, and never responds to a client that connects in between.
 func newConn(
 	addr string, a *access.Access, by access.DialFunc, within time.Duration, more ...grpc.DialOption,
 ) (*conn, error) {
@@ -80,12 +81,12 @@ func (c *conn) refusal() error {
 	return nil
 }
 
-// handshaking reports whether the node has accepted the TCP connection and not yet greeted.
+// handshaking reports whether the node has accepted the TCP connection but has not completed the gRPC handshake.
 func (c *conn) handshaking() bool {
 	return c.socket.Load() != nil && c.GetState() == connectivity.Connecting
 }
 
-// ready waits until the node has taken the connection: until then nothing was sent.
+// waitReady waits until the gRPC connection is established. No request is sent before then.
 func (c *conn) ready(ctx context.Context) error {
 	c.Connect()
 	for {

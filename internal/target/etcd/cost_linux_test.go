@@ -30,22 +30,22 @@ import (
 	"brownout/internal/workload"
 )
 
-// A bed is three etcds.
+// A benchCluster is a cluster of three etcd nodes that a benchmark measures.
 type bed struct {
 	name string
 	to   workload.Cluster
-	cpu  func() time.Duration // that they have used, with what serves their disks
+	cpu  func() time.Duration // returns the CPU time used so far by the nodes and the processes that serve their disks
 }
 
-// A load has equal shares of some kinds of operations.
+// A load is a mix of operation kinds in equal shares.
 type load struct {
 	name  string
 	kinds []history.Kind
 }
 
-// BenchmarkCost compares three etcds on a cluster of brownout's, with its file system below their
-// data and without, to the same three started by hand in network namespaces on a plain bridge. All
-// are up all the time and take turns of half a second; what counts are ratios within a round.
+// BenchmarkCost measures brownout's overhead. It compares three etcd nodes that brownout runs, with and without slowfs,
+// to three nodes started directly in network namespaces on a plain bridge. All clusters stay up and are loaded one
+// after another for about half a second each. Only the ratios within a round are meaningful.
 func BenchmarkCost(b *testing.B) {
 	needs.Host(b, needs.Root, program)
 	ctx := b.Context()
@@ -56,7 +56,8 @@ func BenchmarkCost(b *testing.B) {
 		boxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
 	}
 	loads := []load{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
-	rates, costs := map[string][]float64{}, map[string][]float64{} // by bed and load, a value for each round
+	// keyed by cluster and load, with one value per round
+	rates, costs := map[string][]float64{}, map[string][]float64{}
 	for round := 0; b.Loop(); round++ {
 		for _, l := range loads {
 			for i := range beds {
@@ -87,9 +88,9 @@ func BenchmarkCost(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// BenchmarkSlowFS is etcd's put throughput on slowfs with no fault active, as a ratio to that on the host's disk. The
-// clusters alternate. "fsync" is slowfs in a plan without disk faults or with faults of fsync only; "data" is slowfs
-// before a power.loss, which needs every write.
+// BenchmarkSlowFS measures etcd's put throughput on slowfs with no fault active, as a ratio to the throughput on the
+// host's disk. The clusters are loaded in rotation. "fsync" is slowfs as configured for a plan with no disk faults or
+// only fsync faults. "data" is slowfs as configured for a power.loss, for which it must see every write.
 func BenchmarkSlowFS(b *testing.B) {
 	needs.Host(b, needs.Root, program)
 	ctx := b.Context()
@@ -122,8 +123,8 @@ func middle(x []float64) float64 {
 	return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
 }
 
-// drive returns how many operations a second 32 clients get done that each wait for their answers,
-// and what CPU time one costs the nodes, in µs.
+// runLoad runs 32 closed-loop clients. It returns their throughput in operations per second, and the nodes' CPU time
+// per operation in µs.
 func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
 	b.Helper()
 	const clients, warm, measured = 32, 150 * time.Millisecond, 600 * time.Millisecond
@@ -163,7 +164,7 @@ func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rat
 	return float64(done.Load()) / measured.Seconds(), float64((d.cpu() - before).Microseconds()) / float64(all.Load())
 }
 
-// boxed brings up a cluster as a run does.
+// startSandboxed starts a cluster in brownout's sandboxes, as a run does.
 func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) bed {
 	b.Helper()
 	began := time.Now()
@@ -185,7 +186,8 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 	return d
 }
 
-// byHand starts three etcds in network namespaces and cgroups of their own, as services would be.
+// startWithoutBrownout starts three etcd processes directly, each in its own network namespace and cgroup like a system
+// service.
 func byHand(b *testing.B, ctx context.Context) bed {
 	b.Helper()
 	path, _, err := Recipe.Find("")
@@ -250,8 +252,8 @@ func byHand(b *testing.B, ctx context.Context) bed {
 	}}
 }
 
-// grouped makes cgroups that weigh as much as those of a cluster's nodes: on a busy host, what
-// weighs less is slower.
+// createCgroups creates cgroups with the same CPU weight as those of a cluster's nodes. On a busy host, a lower weight
+// would make the processes slower.
 func grouped(b *testing.B, count int) (groups []*cgroup.Group) {
 	b.Helper()
 	host, err := cgroup.Discover()
@@ -280,7 +282,8 @@ func grouped(b *testing.B, count int) (groups []*cgroup.Group) {
 	return groups
 }
 
-// bridged makes namespaces with the addresses 10.0.0.1, 10.0.0.2, ... on one of the kernel's bridges.
+// createBridgedNamespaces creates network namespaces with the addresses 10.0.0.1, 10.0.0.2, ... and connects them to a
+// Linux bridge.
 func bridged(b *testing.B, count int) (places []*os.File) {
 	b.Helper()
 	must := func(err error) {

@@ -13,20 +13,18 @@ import (
 	"brownout/internal/target/client"
 )
 
-// A refusal is an error by which etcd says that a write certainly did not happen, and never will.
-// All others leave it open, also those that sound final:
+// A refusal is an etcd error which guarantees that a write was not applied and never will be. After any other error the
+// outcome is unknown, even if the error sounds final:
 //
-//   - "server stopped", "request timed out" and "leader changed": the write was proposed, and may
-//     be committed yet;
-//   - "database space exceeded": the write that finds the quota used up when it is applied is
-//     done all the same (quotaApplierV3 in etcdserver/apply).
+//   - "server stopped", "request timed out" and "leader changed": the write was proposed and may still be committed.
+//   - "database space exceeded": a write that finds the quota exhausted when it is applied still takes effect
+//     (quotaApplierV3 in etcdserver/apply).
 //
-// They are told by their texts: some lose their gRPC code on the way, as etcd's own "too many
-// requests" does.
+// Refusals are matched by message, because some lose their gRPC code on the way, such as etcd's "too many requests".
 type refusal struct {
-	text   string // the message, or its beginning
+	text   string // the error message, or a prefix of it
 	result client.Result
-	given  string // where in etcd's sources, 3.5 to 3.7
+	given  string // when and where etcd 3.5 to 3.7 returns the error
 }
 
 var refusals = []refusal{
@@ -43,8 +41,8 @@ var refusals = []refusal{
 	{rpctypes.ErrorDesc(rpctypes.ErrGRPCDuplicateKey), client.Refused, "checkIntervals"},
 }
 
-// meaning is what an error of a request that was sent means for its operation, and whether the
-// node did not answer at all.
+// classifyError returns the result of an operation whose request was sent and failed with err. broken is true if the
+// node did not respond at all.
 func meaning(err error, read bool) (result client.Result, broken bool) {
 	if access.Refused(err) || errors.Is(err, history.ErrAborted) {
 		return client.Refused, false
@@ -62,10 +60,10 @@ func meaning(err error, read bool) (result client.Result, broken bool) {
 	switch st.Code() {
 	case codes.DeadlineExceeded, codes.Canceled:
 		return client.Maybe, true
-	case codes.Unavailable: // from etcd, or from gRPC for a connection that broke
+	case codes.Unavailable: // returned by etcd itself, or by gRPC when the connection breaks
 		broken = !strings.HasPrefix(st.Message(), "etcdserver: ")
 	}
-	if read { // which changes nothing, so that it can be tried again whatever became of it
+	if read { // a read changes nothing, so it is always safe to retry
 		return client.Never, broken
 	}
 	return client.Maybe, broken

@@ -67,7 +67,7 @@ func TestSettingsThatCannotBe(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		config map[string]string
-		want   string // "" if nothing is wrong
+		want   string // a part of the expected message; "" if the settings are valid
 	}{
 		{"none", nil, ""},
 		{"all", map[string]string{"heartbeat": "10ms", "election": "50ms", "flags": "--max-txn-ops=256 --log-level debug"}, ""},

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// guarantees follows etcd's "API guarantees". They hold at every endpoint.
+// guarantees returns what etcd's documentation ("API guarantees") promises for these settings. The guarantees hold at
+// every endpoint.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.Promised("etcd guarantees linearizable reads and writes"),
@@ -38,5 +39,6 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 	return g
 }
 
-// failover allows for a split vote: an election timeout is drawn up to twice the setting.
+// failover returns the time allowed for electing a new leader. It covers two elections in case of a split vote, and
+// each election timeout is random, up to twice the setting.
 func failover(config map[string]string) time.Duration { return 4 * kind.Duration(config, "election") }

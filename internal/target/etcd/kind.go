@@ -11,7 +11,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Kind is etcd.
+// Kind describes the etcd target.
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
@@ -31,7 +31,8 @@ var Recipe = install.Recipe{
 
 const linearizable, serializable = "linearizable", "serializable"
 
-// settings are those of an experiment; flags has the rest. The defaults are etcd's, but for procs.
+// settings lists the etcd options that a plan can set by name. Any other option goes into the "flags" setting. The
+// defaults are etcd's, except for "procs".
 var settings = []kind.Setting{
 	{
 		Name: "version", Form: kind.Text, Default: "latest",
@@ -64,7 +65,8 @@ var settings = []kind.Setting{
 	{Name: "flags", Form: kind.Text, Doc: "extra etcd flags, such as --max-txn-ops=256 --unsafe-no-fsync"},
 }
 
-// decided are the flags that are the cluster's to decide, or settings.
+// reservedFlags lists the etcd flags that the "flags" setting must not contain. Each maps to the setting to use
+// instead, or to "" if brownout sets the flag itself.
 var decided = map[string]string{
 	"name": "", "data-dir": "", "wal-dir": "", "config-file": "", "listen-peer-urls": "", "listen-client-urls": "", "listen-client-http-urls": "",
 	"initial-advertise-peer-urls": "", "advertise-client-urls": "", "initial-cluster": "", "initial-cluster-state": "", "initial-cluster-token": "",
@@ -72,7 +74,7 @@ var decided = map[string]string{
 	"heartbeat-interval": "heartbeat", "election-timeout": "election", "snapshot-count": "snapshot_count", "quota-backend-bytes": "quota",
 }
 
-// check says what is wrong with settings together, and with flags.
+// checkSettings returns the mistakes in the heartbeat and election settings, and in the extra flags.
 func check(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
@@ -110,7 +112,7 @@ func check(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// withDefaults returns all active settings.
+// withDefaults returns config with the default added for each setting that it omits.
 func withDefaults(config map[string]string) map[string]string {
 	return kind.Kind{Settings: settings}.WithDefaults(config)
 }

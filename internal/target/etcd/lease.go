@@ -13,13 +13,13 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// optionElection gives clients the election timeout, by which a new leader extends every lease.
+// optionElection is the client option that holds the election timeout. A new leader extends every lease by that much.
 const optionElection = "election"
 
 // A locker implements the lease workload. A lock is a key that is attached to its holder's lease.
 type locker struct {
 	election time.Duration
-	lease    int64 // of the latest acquire that succeeded
+	lease    int64 // the lease ID of the latest successful acquire
 }
 
 func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history.Data, error) {
@@ -43,13 +43,14 @@ func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history
 	return catalog.Encode(reply), err
 }
 
-// inspect is linearizable whatever the setting reads is.
+// inspect returns the holder of a lock. The read is linearizable regardless of the "reads" setting.
 func inspect(ctx context.Context, to *conn, key string) (catalog.Inspection, error) {
 	r, err := to.Range(ctx, &pb.RangeRequest{Key: []byte(key)})
 	return catalog.Inspection{Holder: value(r.GetKvs())}, err
 }
 
-// acquire creates the key under a new lease. Its revision is the fencing token. A lease that lost the race expires.
+// acquire tries to take the lock by creating the key under a new lease. The key's revision is the fencing token. If
+// another client creates the key first, the new lease is left to expire.
 func (l *locker) acquire(
 	ctx context.Context, to *conn, key string, want catalog.LeaseRequest,
 ) (none catalog.Acquisition, _ error) {
@@ -76,8 +77,8 @@ func (l *locker) acquire(
 	}, nil
 }
 
-// learnElection bounds the election timeout of a server whose settings are unknown. etcd raises a short TTL to one and
-// a half election timeouts, rounded up to seconds.
+// estimateElectionTimeout sets an upper bound on the election timeout if the server's settings are unknown. It requests
+// a very short lease, because etcd raises a short TTL to 1.5 election timeouts, rounded up to seconds.
 func (l *locker) learnElection(ctx context.Context, to *conn) error {
 	if l.election > 0 {
 		return nil
@@ -93,7 +94,7 @@ func (l *locker) renew(ctx context.Context, to *conn, key, holder string) (catal
 	if err == nil {
 		err = stream.Send(&pb.LeaseKeepAliveRequest{ID: l.lease})
 	}
-	if err != nil && !errors.Is(err, io.EOF) { // after EOF, Recv has the cause
+	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Recv returns the actual error
 		return catalog.Renewal{}, err
 	}
 	r, err := stream.Recv()

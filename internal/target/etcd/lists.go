@@ -14,10 +14,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A list is a key of the txn workload. Its value is decimal numbers, each after a space.
+// A list is the state of one key in the txn workload. Its value is a sequence of decimal numbers, each preceded by a
+// space.
 type list struct {
 	key, text string
-	revision  int64 // of its last write; 0 if it is absent
+	revision  int64 // the revision of the key's last write; 0 if the key is absent
 	changed   bool
 }
 
@@ -85,7 +86,8 @@ func indexOfList(lists []list, key string) int {
 	return slices.IndexFunc(lists, func(l list) bool { return l.key == key })
 }
 
-// values returns a damaged number as -1, which the checker reports because nothing appends it.
+// values parses the list's numbers. A malformed number becomes -1, which the checker reports because no client appends
+// that value.
 func (l *list) values() (values []int64) {
 	for word := range strings.FieldsSeq(l.text) {
 		n, err := strconv.ParseInt(word, 10, 64)

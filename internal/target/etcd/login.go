@@ -23,7 +23,7 @@ import (
 // etcd a bcrypt hash and a Raft entry.
 type login struct {
 	loginKey
-	renewing chan struct{}          // holds a value while one goroutine gets a token
+	renewing chan struct{}          // a semaphore, held by the goroutine that is fetching a token
 	token    atomic.Pointer[string] // nil before the first login; "" while etcd has auth disabled
 }
 
@@ -32,7 +32,7 @@ type loginKey struct {
 	addr   string
 }
 
-var logins sync.Map // by loginKey
+var logins sync.Map // logins maps each loginKey to its shared *login.
 
 func loginFor(a *access.Access, addr string) *login {
 	key := loginKey{a, addr}
@@ -45,30 +45,33 @@ func loginFor(a *access.Access, addr string) *login {
 	return shared.(*login)
 }
 
-// A loginError is a login that got no decision, so the request that needed it was not applied.
+// A loginError means that a login attempt neither succeeded nor was refused. The request that needed the login was not
+// applied.
 type loginError struct{ error }
 
 func (e loginError) Unwrap() error { return e.error }
 
-// is reports whether err is one of etcd's errors. Some calls return them without the prefix "etcdserver".
+// isEtcdError reports whether err is one of the known etcd errors. Some calls return them without the prefix
+// "etcdserver".
 func is(err error, known ...error) bool {
 	return err != nil && slices.ContainsFunc(known, func(k error) bool {
 		return strings.HasSuffix(status.Convert(err).Message(), strings.TrimPrefix(rpctypes.ErrorDesc(k), "etcdserver"))
 	})
 }
 
-// needsToken reports whether etcd has rejected a request for its token, without applying it.
+// needsToken reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
 func needsToken(err error) bool {
 	return is(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision)
 }
 
-// denied reports whether the user, who may be the name in the client's certificate, lacks a permission.
+// isPermissionDenied reports whether err means that the user lacks a permission or does not exist. The user may be the
+// name in the client's certificate.
 func denied(err error) bool {
 	return is(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserNotFound) ||
 		err != nil && strings.HasSuffix(err.Error(), "auth: user not found")
 }
 
-// renew replaces the token stale, unless another goroutine has done so.
+// renew logs in to replace the stale token, unless another goroutine has already replaced it.
 func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) error {
 	if l.token.Load() != stale {
 		return nil
@@ -88,14 +91,14 @@ func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) e
 	switch {
 	case is(err, rpctypes.ErrGRPCAuthFailed):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
-	case err != nil && !is(err, rpctypes.ErrGRPCAuthNotEnabled): // a setup step may enable it later
+	case err != nil && !is(err, rpctypes.ErrGRPCAuthNotEnabled): // a setup step may enable authentication later
 		return loginError{err}
 	}
 	l.token.Store(new(r.GetToken()))
 	return nil
 }
 
-// root is etcd's administrator, and its role.
+// rootUser is the name of etcd's administrator, and also the name of its role.
 const root = "root"
 
 func userOf(l access.Login) string { return cmp.Or(l.User, root) }
@@ -107,7 +110,8 @@ func withToken(ctx context.Context, token *string) context.Context {
 	return metadata.AppendToOutgoingContext(ctx, rpctypes.TokenFieldNameGRPC, *token)
 }
 
-// unary sends a request. If etcd rejects the token, as it does after a restart, it logs in and sends it again.
+// interceptUnary sends a request with the token. If etcd rejects the token, as it does after a restart, interceptUnary
+// logs in and sends the request again.
 func (l *login) unary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption,
@@ -137,7 +141,8 @@ func (l *login) unary(
 	return err
 }
 
-// stream opens a stream. etcd checks a stream's token only at each message, so a local read first renews a stale one.
+// interceptStream opens a stream with the token. etcd checks the token per message and not when the stream opens, so a
+// serializable read is sent first to renew a stale token.
 func (l *login) stream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
 	options ...grpc.CallOption,
@@ -150,6 +155,7 @@ func (l *login) stream(
 	return open(withToken(ctx, l.token.Load()), desc, cc, method, options...)
 }
 
+// checkReadAccess sends a cheap serializable read of key, which fails if the client may not read it.
 func touch(ctx context.Context, cc *grpc.ClientConn, key string) error {
 	_, err := pb.NewKVClient(cc).Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true, CountOnly: true})
 	return err

@@ -14,10 +14,11 @@ import (
 	"brownout/cluster"
 )
 
-// replaceWithin bounds the exchange of a member.
+// replaceTimeout bounds the replacement of a member.
 const replaceWithin = 3 * time.Second
 
-// lostData reports whether a node that ran before has no data any more.
+// lostData reports whether n was started before and its data directory is gone. It also records that n has been
+// started.
 func (t *Server) lostData(n *cluster.Node) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -30,9 +31,9 @@ func (t *Server) lostData(n *cluster.Node) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// replace does what an operator does about a member whose disk is gone: the others forget it,
-// and take in a new one in its place. etcd itself refuses to start without the data, since the
-// member might break its promises. It returns the new cluster as --initial-cluster has it.
+// replaceMember removes a member that lost its data from the cluster and adds it again as a new member, as an operator
+// would. etcd refuses to restart the old member without its data, because that could violate Raft's guarantees. The
+// result is the new value for --initial-cluster.
 func (t *Server) replace(n *cluster.Node) (members string, err error) {
 	ctx, cancel := context.WithTimeout(context.Background(), replaceWithin)
 	defer cancel()
@@ -48,7 +49,7 @@ func (t *Server) replace(n *cluster.Node) (members string, err error) {
 	return "", fmt.Errorf("replace %s: %w", n.Name(), err)
 }
 
-// replaceBy asks one of the other nodes.
+// replaceMemberVia replaces n's member by sending the requests to the node via.
 func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, error) {
 	c, err := t.conn(by)
 	if err != nil {
@@ -75,8 +76,8 @@ func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, er
 	return initialCluster(added.GetMembers(), n), nil
 }
 
-// known waits until the other nodes know a new member, as far as they answer: it asks one of them
-// who it is, and would take itself for the old one.
+// waitUntilPeersKnow waits until every peer that responds lists the new member id. At startup, n gets its identity from
+// one of the peers, and a peer that is behind would give it the old member's.
 func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -99,7 +100,7 @@ func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
 	}
 }
 
-// members returns the names of a cluster's members by their numbers, as a node has them.
+// memberNamesByID asks a node for the member list and returns the names by member ID.
 func members(ctx context.Context, c *conn) (map[uint64]string, error) {
 	list, err := pb.NewClusterClient(c.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {

@@ -17,13 +17,13 @@ import (
 	"brownout/internal/telemetry/scrape"
 )
 
-// A series is one of etcd's own metrics, and what it is in samples.
+// A series describes how one of etcd's metrics is stored in brownout's samples.
 type series struct {
 	name  string
-	scale float64 // from its unit to ours
+	scale float64 // the factor that converts etcd's unit to brownout's
 }
 
-// scraped are what is taken from /metrics, by their names there. etcd has them without labels.
+// scrapedSeries lists the metrics that are read from /metrics, keyed by etcd's name. None of them has labels.
 var scraped = map[string]series{
 	"etcd_disk_wal_fsync_duration_seconds_count":      {run.LogFsyncs, 1},
 	"etcd_disk_wal_fsync_duration_seconds_sum":        {run.LogFsyncTime, 1e9},
@@ -46,17 +46,17 @@ var scraped = map[string]series{
 	"go_gc_duration_seconds_sum":                      {run.KVGCPause, 1e9},
 }
 
-// scrapeEvery is how often a node is asked for /metrics. The answer has 170 KB and costs the node
-// 7 ms of CPU time, so that ten a second would be felt.
+// scrapeInterval is the time between two requests for a node's /metrics. A response has 170 KB and costs the node 7 ms
+// of CPU time, so ten per second would affect clients.
 const scrapeEvery = time.Second
 
-// scrapeEarly keeps a scrape from slipping to the next tick of the sampler.
+// scrapeSlack makes a scrape due slightly early, so that it does not slip to the sampler's next tick.
 const scrapeEarly = 50 * time.Millisecond
 
 // fsyncBuckets is the histogram of the WAL's fsync latency.
 const fsyncBuckets = "etcd_disk_wal_fsync_duration_seconds_bucket"
 
-// A scraper asks nodes for /metrics. Its zero value is ready for use.
+// A scraper fetches /metrics from nodes. Its zero value is ready for use.
 type scraper struct {
 	mu    sync.Mutex
 	nodes map[string]*scrapedNode
@@ -68,7 +68,7 @@ type scrapedNode struct {
 	due time.Time
 }
 
-// add puts a node's numbers into v, if it is time to ask for them.
+// scrapeIfDue adds a node's metrics to v if its next scrape is due.
 func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64) error {
 	node := s.of(n)
 	node.Lock()
@@ -77,7 +77,7 @@ func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64
 		return nil
 	}
 	node.due = time.Now().Add(scrapeEvery - scrapeEarly)
-	if len(n.Peers()) > 9 { // each response has histograms for each peer
+	if len(n.Peers()) > 9 { // responses have histograms for each peer, so scrape large clusters less often
 		node.due = node.due.Add(scrapeEvery)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
@@ -104,7 +104,8 @@ func (s *scraper) of(n *cluster.Node) *scrapedNode {
 	return s.nodes[n.Name()]
 }
 
-// numbers adds the metrics of a text exposition to v, with the cumulative count of each fsync bucket.
+// parseMetrics adds the metrics in a Prometheus text exposition to v. For each fsync bucket it stores the total count
+// of that bucket alone, without the lower buckets.
 func numbers(text []byte, v map[string]float64) error {
 	values, err := scrape.Parse(text, func(name []byte) bool {
 		_, ok := scraped[string(name)]

@@ -7,5 +7,5 @@ import (
 	"syscall"
 )
 
-// pause has a process stand still until it is killed.
+// pause stops a process with SIGSTOP.
 func pause(p *os.Process) error { return p.Signal(syscall.SIGSTOP) }

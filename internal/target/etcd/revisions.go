@@ -30,7 +30,7 @@ func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Requ
 	return r.GetHeader(), err
 }
 
-// writeAll runs a txn of the watch workload.
+// runWatchTxn runs a transaction of the watch workload, which deletes one key and writes several others.
 func writeAll(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (*pb.ResponseHeader, error) {
 	q := catalog.QueryOf(req)
 	remove := &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(q.Delete)}}
@@ -46,7 +46,7 @@ func writeAll(ctx context.Context, kv pb.KVClient, req history.Request, a *catal
 	return r.GetHeader(), err
 }
 
-// current returns the header of a linearizable read.
+// currentHeader does a linearizable read and returns its header, which holds the current revision.
 func current(ctx context.Context, kv pb.KVClient) (*pb.ResponseHeader, error) {
 	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
 	return r.GetHeader(), err

@@ -23,32 +23,32 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Ports of etcd on its node's addresses: its own.
+// The ports that etcd listens on, which are its defaults.
 const (
 	clientPort = 2379
 	peerPort   = 2380
 )
 
-// data is where a node keeps its log and database, on the node's own disk.
+// dataDir is the directory of etcd's log and database, as seen from inside a node.
 const data = "/data/etcd"
 
 // Server starts etcd on a cluster's nodes.
 type Server struct {
 	kind.Installed
-	port    int // where it serves clients
+	port    int // the port on which the nodes serve clients
 	metrics scraper
 	http    inside.HTTP
 
-	answered    atomic.Bool // a node has reported its status
+	answered    atomic.Bool // set once any node has reported its status
 	enabling    sync.Mutex  // held in enableAuth
 	authEnabled atomic.Bool
 
 	mu        sync.Mutex
-	conns     map[string]*conn  // by node
-	names     map[uint64]string // of members, by their numbers
-	started   map[string]bool   // nodes that ran before
+	conns     map[string]*conn  // keyed by node name
+	names     map[uint64]string // member names, keyed by member ID
+	started   map[string]bool   // the nodes that have been started at least once
 	joining   map[string]string // --initial-cluster for the next start of a new member
-	compacted int64             // the highest compacted revision that a digest had
+	compacted int64             // the highest compacted revision that Digests has seen
 }
 
 // Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
@@ -76,7 +76,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	return t, nil
 }
 
-// tooOld reports whether a version is older than 3.5, whose nodes do not tell all that we ask.
+// tooOld reports whether a version is older than 3.5. Older nodes do not report everything that brownout queries.
 func tooOld(version string) bool {
 	var major, minor int
 	_, err := fmt.Sscanf(version, "%d.%d.", &major, &minor)
@@ -91,7 +91,7 @@ func (t *Server) Protocol() (name string, options map[string]string) {
 	return Kind.Name, map[string]string{optionReads: t.Config[optionReads], optionElection: t.Config[optionElection]}
 }
 
-// Ping implements [cluster.Pinger]. Go's HTTP server answers this by itself, before any handler.
+// Ping implements [cluster.Pinger]. Go's HTTP server responds to "OPTIONS *" itself, without calling a handler.
 func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "OPTIONS * HTTP/1.1\r\nHost: etcd\r\n\r\n", Answers: []string{"HTTP/1.1 200"}}
 }
@@ -116,7 +116,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		members = joins
 		state = "existing"
 	} else if lost && n.IsMember() {
-		if now, err := t.replace(n); err == nil { // else etcd says that it was a member before
+		if now, err := t.replace(n); err == nil { // on failure, etcd starts and reports that it was a member before
 			members = now
 			state = "existing"
 		}
@@ -139,7 +139,9 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--listen-peer-urls=" + url(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + peerURL(n),
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
-		"--strict-reconfig-check=false", // which has a member that lost its data wait until the others were connected for 5 s
+		// With the strict check, a member that lost its data cannot be replaced until the others have been connected
+		// for 5 s.
+		"--strict-reconfig-check=false",
 	}
 	return cluster.Command{
 		Argv: slices.Concat(argv, accessFlags(n.Access()), flags(config)), Env: t.GoEnv(n),
@@ -147,7 +149,7 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	}
 }
 
-// flags returns the arguments for settings.
+// settingsFlags converts the settings to etcd's command-line flags.
 func flags(config map[string]string) []string {
 	return append([]string{
 		"--heartbeat-interval=" + milliseconds(config, "heartbeat"),
@@ -188,7 +190,7 @@ func role(st *pb.StatusResponse) string {
 	return "follower"
 }
 
-// ask returns what a node says of itself, and the name of its leader.
+// queryStatus returns a node's status and the name of its leader, or "" if it has no leader.
 func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
@@ -219,7 +221,7 @@ func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusRespons
 	return st, leader, nil
 }
 
-// plain returns the error that a context would have, for an answer that did not come in time.
+// normalizeTimeout converts a gRPC timeout to [context.DeadlineExceeded]. It returns other errors unchanged.
 func plain(err error) error {
 	if status.Code(err) == codes.DeadlineExceeded {
 		return context.DeadlineExceeded
@@ -227,14 +229,14 @@ func plain(err error) error {
 	return err
 }
 
-// handshake is how long connecting to a node may take, which is on the same host.
+// handshakeTimeout bounds connecting to a node without TLS. It is short because the node is on the same host.
 const handshake = 100 * time.Millisecond
 
-// idle is after how long without a question a connection to a node is closed: clusters end
-// without telling their targets.
+// idleTimeout is how long an unused connection to a node stays open. A target is not notified when its cluster shuts
+// down, so connections have to close by themselves.
 const idle = 2 * time.Second
 
-// conn returns the connection to a node, from within its own namespace.
+// conn returns the cached connection to a node, which is dialed from inside the node's network namespace.
 func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -268,11 +270,11 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	t.compacted = max(t.compacted, h.GetCompactRevision())
 	behind := max(h.GetCompactRevision(), 0) < t.compacted
 	t.mu.Unlock()
-	if behind { // its hash covers more history than the others'
+	if behind { // this node's hash covers more history than the other nodes' hashes
 		return nil, errors.New("the node has not applied the latest compaction")
 	}
 	revision := h.GetHashRevision()
-	if revision == 0 { // etcd 3.5
+	if revision == 0 { // etcd 3.5 does not report the hash's revision
 		revision = h.GetHeader().GetRevision()
 	}
 	return []cluster.Digest{{Applied: uint64(revision), SHA256: fmt.Sprintf("crc32 %08x from revision %d on", h.GetHash(), h.GetCompactRevision())}}, nil

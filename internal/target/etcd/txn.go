@@ -5,7 +5,7 @@ import (
 	"go.etcd.io/etcd/api/v3/mvccpb"
 )
 
-// putIf writes a value if a condition holds, and reads the key if not.
+// putIf returns a transaction that writes the value if the condition holds, and reads the key otherwise.
 func putIf(condition *pb.Compare, key, value string) *pb.TxnRequest {
 	return &pb.TxnRequest{
 		Compare: []*pb.Compare{condition},
@@ -14,17 +14,18 @@ func putIf(condition *pb.Compare, key, value string) *pb.TxnRequest {
 	}
 }
 
-// valueIs never holds for an absent key.
+// valueIs returns the condition that key has the given value. It never holds for an absent key.
 func valueIs(key, value string) *pb.Compare {
 	return &pb.Compare{Key: []byte(key), Target: pb.Compare_VALUE, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_Value{Value: []byte(value)}}
 }
 
-// revisionIs holds for an absent key if the revision of its last write is 0.
+// revisionIs returns the condition that key was last written at the given revision. Revision 0 means that the key is
+// absent.
 func revisionIs(key string, revision int64) *pb.Compare {
 	return &pb.Compare{Key: []byte(key), Target: pb.Compare_MOD, Result: pb.Compare_EQUAL, TargetUnion: &pb.Compare_ModRevision{ModRevision: revision}}
 }
 
-// found is what a transaction read whose condition did not hold.
+// failureBranchKVs returns what a [putIf] transaction read when its condition did not hold.
 func found(r *pb.TxnResponse) []*mvccpb.KeyValue {
 	for _, op := range r.GetResponses() {
 		return op.GetResponseRange().GetKvs()
@@ -32,7 +33,7 @@ func found(r *pb.TxnResponse) []*mvccpb.KeyValue {
 	return nil
 }
 
-// value is that of the one key that was read, nil if it is absent.
+// firstValue returns the value of the single key that was read, or nil if the key is absent.
 func value(kvs []*mvccpb.KeyValue) *string {
 	if len(kvs) == 0 {
 		return nil

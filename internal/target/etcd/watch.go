@@ -13,7 +13,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// watchWindows keep gRPC from growing its buffers, so that a slow watcher slows the node's stream.
+// watchWindows are small fixed flow-control windows. They keep gRPC from growing its buffers, so that a slow watcher
+// slows the node's stream.
 var watchWindows = []grpc.DialOption{grpc.WithStaticStreamWindowSize(64 << 10), grpc.WithStaticConnWindowSize(1 << 20)}
 
 // A watchStream is a gRPC stream with one watch. It does not require a leader, so it stays on a partitioned node.
@@ -48,7 +49,8 @@ func (w *watchStream) create(ctx context.Context, conn *conn, req history.Reques
 	end := []byte(req.Key)
 	end[len(end)-1]++
 	create := &pb.WatchCreateRequest{Key: []byte(req.Key), RangeEnd: end, StartRevision: catalog.QueryOf(req).From}
-	_ = w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}}) // see Recv
+	// If Send fails, the Recv below reports the error.
+	_ = w.stream.Send(&pb.WatchRequest{RequestUnion: &pb.WatchRequest_CreateRequest{CreateRequest: create}})
 	if r, err = w.stream.Recv(); err == nil && (r.GetCanceled() || !r.GetCreated()) {
 		err = errors.New("the watch was not created: " + r.GetCancelReason())
 	}
@@ -78,7 +80,7 @@ func (c *caller) closeWatch() {
 	}
 }
 
-// poll returns the next response of the client's watch, or none after the query's wait.
+// poll returns the next response of the client's watch, or an empty answer if none arrives within q.WaitMS.
 func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 	w := c.watch
 	if w == nil {
