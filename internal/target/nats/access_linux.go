@@ -14,12 +14,13 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// hasBlock reports whether the setting conf has one of some top-level keys, given as a|b.
+// hasBlock reports whether the configuration text conf contains one of the top-level keys, which are written as "a|b".
 func hasBlock(conf, keys string) bool {
 	return conf != "" && regexp.MustCompile(`(?m)^\s*(`+keys+`)\s*[:={]`).MatchString(conf)
 }
 
-// accessLines make the server require the login and TLS from clients, except where conf configures them itself.
+// accessLines returns the configuration lines that require a login and TLS from clients. It omits either part if conf
+// already configures it.
 func accessLines(a *access.Access, conf string) (lines string) {
 	quote := strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace
 	switch l := a.Login(); {
@@ -37,7 +38,7 @@ func accessLines(a *access.Access, conf string) (lines string) {
 	return lines
 }
 
-// accountOf returns the account that has the bucket. conf may put the user into one of its own.
+// accountOf returns the NATS account that owns the bucket. The "conf" setting may put the user into a separate account.
 func (t *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error) {
 	if !n.Access().HasLogin() || !hasBlock(t.Config[setConf], "accounts") {
 		return account, nil

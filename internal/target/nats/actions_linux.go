@@ -17,7 +17,7 @@ import (
 	"brownout/internal/target/inside"
 )
 
-// Subjects of an operator's requests, and of the advisory that a snapshot is complete.
+// Subjects of the administrative requests, and of the advisory that a snapshot is complete.
 const (
 	apiStepDown = "$JS.API.STREAM.LEADER.STEPDOWN." + stream
 	apiUpdate   = "$JS.API.STREAM.UPDATE." + stream
@@ -26,20 +26,20 @@ const (
 	snapshotted = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
 )
 
-// operator is the name and password of the system account's user, who may remove servers. The account exists only in
+// operator is the name and password of the system account's user, which may remove servers. The account exists only in
 // runs that change the membership.
 const operator = "operator"
 
-// requestWithin bounds an operator's request. A server without a leader does not answer at all.
+// adminTimeout bounds an administrative request. A server without a leader does not respond at all.
 const requestWithin = 2 * time.Second
 
-// operators counts their connections: each has an inbox of its own.
+// adminConnCount counts administrative connections, to give each a unique inbox.
 var operators atomic.Int64
 
 // AllowMemberChanges gives the servers a system account.
 func (t *Server) AllowMemberChanges() { t.system = true }
 
-// request sends an operator's request to n, as the system account's user if system is set.
+// adminRequest sends an administrative request to n. If system is true, it logs in as the system account's user.
 func request(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
 	ctx, cancel := context.WithTimeout(ctx, requestWithin)
 	defer cancel()
@@ -56,7 +56,8 @@ func request(ctx context.Context, n *cluster.Node, system bool, subject string, 
 	return answerError(answer)
 }
 
-// answerError returns the error in JetStream's answer. All but those of an unavailable cluster are rejections.
+// responseError returns the error in a JetStream response, or nil. The error is a [*cluster.Rejection] unless the
+// cluster is only unavailable or busy.
 func answerError(answer message) error {
 	if answer.status == noResponders {
 		return errNobody
@@ -87,13 +88,14 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _
 
 // AddMember implements [cluster.Reconfigurable]: the server starts, and the bucket gets one more replica.
 func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	if len(n.Peers()) <= mostReplicas { // else NATS refuses below
+	if len(n.Peers()) <= mostReplicas { // with too many replicas, NATS rejects the update below
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
 	err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
-	if cluster.Rejected(err) && n.Running() { // the others do not know the server yet
+	// the other servers do not know the new one yet, so this is not a rejection
+	if cluster.Rejected(err) && n.Running() {
 		return errors.New(err.Error())
 	}
 	return err
@@ -105,11 +107,12 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
 	}
 	err := request(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
-	if err != nil && !strings.Contains(err.Error(), "not a member") { // else an earlier request has succeeded
+	// "not a member" means that an earlier request succeeded
+	if err != nil && !strings.Contains(err.Error(), "not a member") {
 		return err
 	}
 	if err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
-		return errors.New(err.Error()) // no rejection: the server is removed
+		return errors.New(err.Error()) // not a rejection, because the server has already been removed
 	}
 	return nil
 }
@@ -139,7 +142,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 	out := appendMessage([]byte("SUB "+snapshotted+" 2\r\n"), apiSnapshot, inbox+".answer", "",
 		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
 	for in := conn.In; ctx.Err() == nil; out = nil {
-		_ = conn.SetDeadline(time.Now().Add(2 * requestWithin)) // a closed connection fails below
+		_ = conn.SetDeadline(time.Now().Add(2 * requestWithin)) // if the connection is closed, the write below fails
 		if _, err := conn.Write(out); err != nil {
 			return err
 		}
@@ -150,7 +153,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 		f := strings.Fields(line)
 		if len(f) < 4 || f[0] != "MSG" && f[0] != "HMSG" {
 			if strings.HasPrefix(line, "PING") {
-				_, _ = io.WriteString(conn, "PONG\r\n") // the next read fails, too
+				_, _ = io.WriteString(conn, "PONG\r\n") // if this write fails, so does the next read
 			}
 			continue
 		}
@@ -164,7 +167,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 			err = answerError(m)
 		case m.status >= 400:
 			err = fmt.Errorf("the snapshot ended with status %d", m.status)
-		case f[0] == "MSG" && len(f) == 5: // flow control
+		case f[0] == "MSG" && len(f) == 5: // a flow-control message, which needs an empty reply
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", f[3])
 		}
 		if err != nil {
@@ -174,12 +177,14 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 	return context.Cause(ctx)
 }
 
-// Marker implements [cluster.Maintained] with the advisories by which the bucket's leader announced a whole snapshot.
+// Marker implements [cluster.Maintained]. It returns the number of "snapshot complete" advisories received from the
+// bucket's leader.
 func (t *Server) Marker(context.Context, *cluster.Node, cluster.Maintenance) (cluster.Marker, error) {
 	return cluster.Marker{Name: "snapshot_advisories", Value: t.snapshots.Load()}, nil
 }
 
-// InForce implements [cluster.Resettable]. The server reports its version and its sync interval.
+// InForce implements [cluster.Resettable]. It returns the node's active settings, with the version and sync interval
+// that the server reports.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/varz")
 	if err != nil {

@@ -16,15 +16,15 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Names of the bucket, of the stream that holds it, and of the subjects of its keys, as NATS'
-// own libraries choose them.
+// The name of the bucket, the name of the stream that holds it, and the subject prefix of its keys. They follow the
+// conventions of the NATS client libraries.
 const (
 	bucket = "brownout"
 	stream = "KV_" + bucket
 	keys   = "$KV." + bucket + "."
 )
 
-// Subjects of JetStream's own requests.
+// Subjects of JetStream API requests.
 const (
 	apiGet    = "$JS.API.STREAM.MSG.GET." + stream
 	apiDirect = "$JS.API.DIRECT.GET." + stream + "."
@@ -32,13 +32,13 @@ const (
 	apiCreate = "$JS.API.STREAM.CREATE." + stream
 )
 
-// Fields of headers.
+// Names of message header fields.
 const (
 	expected  = "Nats-Expected-Last-Subject-Sequence"
-	operation = "KV-Operation" // DEL or PURGE of a key that was deleted
+	operation = "KV-Operation" // is DEL or PURGE if the message marks a deleted key
 )
 
-// clients counts those of this process: each has an inbox of its own.
+// clientCount counts the clients and watches of this process, to give each a unique inbox.
 var clients atomic.Int64
 
 // NewDialer returns the dialer for the bucket. Any node forwards requests to the bucket's leader.
@@ -51,7 +51,7 @@ type caller struct {
 	*conn
 	direct bool // any replica may answer reads
 	nodes  []workload.Endpoint
-	watch  *watch // nil if it has none
+	watch  *watch // nil if no watch is open
 	cursor cursor
 
 	durables map[string]bool // the queues whose consumer is known to exist
@@ -64,7 +64,7 @@ func newCaller(to workload.Cluster) *caller {
 	return c
 }
 
-// Leaders implements [client.Asker]: the bucket's leader answers the question, through any node.
+// Leaders implements [client.Asker]. It requests the stream info, which any node forwards to the bucket's leader.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	m, _, err := c.request(ctx, addr, deadline, apiInfo, "", nil)
 	if err != nil {
@@ -124,24 +124,26 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		a, _ := c.put(at, req.Key, operation+": DEL", "")
 		return a
 	}
-	a, _ := c.put(at, req.Key, "", req.Value) // a tombstone is a value like others, so that reads can name the delete they saw
+	// A tombstone is written as an ordinary value, so that a read shows which delete it observed.
+	a, _ := c.put(at, req.Key, "", req.Value)
 	return a
 }
 
-// A place is whom to ask, and until when.
+// A callScope holds the context, the server address and the deadline of one call.
 type place struct {
 	ctx      context.Context
 	addr     string
 	deadline time.Time
 }
 
-// An entry is what a key has.
+// An entry is a key's value and revision.
 type entry struct {
-	value    *string // nil if it is absent
-	revision uint64  // 0 if it never was there
+	value    *string // nil if the key is absent
+	revision uint64  // 0 if the key was never written
 }
 
-// update changes a key if nobody else does meanwhile, and tries again if somebody does.
+// update runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
+// unchanged, and retries after a concurrent write.
 func (c *caller) update(at place, req history.Request) client.Attempt {
 	for {
 		was, failed := c.get(at, req.Key, false)
@@ -168,7 +170,7 @@ func (c *caller) update(at place, req history.Request) client.Attempt {
 	}
 }
 
-// An apiError is JetStream's own.
+// An apiError is an error in a JetStream API response.
 type apiError struct {
 	Code        int    `json:"code"`
 	ErrCode     int    `json:"err_code"`
@@ -231,13 +233,13 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 	return e, nil
 }
 
-// put writes a key. changed says that it was not written since its revision is not the expected one.
+// put writes a key. conflict is true if the write was rejected because the key's revision is not the expected one.
 func (c *caller) put(at place, key, header, value string) (a client.Attempt, changed bool) {
 	_, a, changed = c.publish(at, key, header, value)
 	return a, changed
 }
 
-// publish is put that also returns the message's sequence number.
+// publish is like put, but also returns the message's sequence number.
 func (c *caller) publish(at place, key, header, value string) (seq uint64, a client.Attempt, changed bool) {
 	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keys+key, header, []byte(value))
 	if err != nil {

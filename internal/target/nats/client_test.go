@@ -18,8 +18,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// serve runs a server that greets clients and answers each message by its subject; "" is
-// silence, "hang up" ends the connection.
+// startFakeServer starts a fake NATS server that replies to each message with answer(subject). Three values are
+// special: "" sends no reply, "hang up" closes the connection, and "nobody" sends the status "no responders".
 func serve(t *testing.T, answer func(subject string) string) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -110,13 +110,13 @@ func failure(code int) string {
 }
 
 func TestErrorsBecomeTheRightOutcome(t *testing.T) {
-	const found = `{"message":{"seq":4,"data":"dg=="}}` // v
+	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
 	for _, tt := range []struct {
 		name      string
 		req       history.Request
-		got, done string // answers to a get and to a put
+		got, done string // the server's replies to a get and to a put
 		want      history.Outcome
-		again     bool // tried again
+		again     bool // whether the client should retry
 	}{
 		{"acknowledged", put, "", `{"stream":"KV_brownout","seq":5}`, history.OK, false},
 		{"nobody leads", put, "", "nobody", history.Fail, true},
@@ -145,7 +145,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 					return "{}"
 				}
 				n++
-				if n > 4 { // a deadline could end the retries in the middle of an attempt
+				if n > 4 { // end the retries here, because the deadline could end them in the middle of an attempt
 					return failure(10054)
 				}
 				if subject == apiGet {

@@ -16,32 +16,32 @@ import (
 	"brownout/internal/target/client"
 )
 
-// A conn asks servers by their client protocol
-// (https://docs.nats.io/reference/reference-protocols/nats-protocol): a request is a message
-// that names an inbox, and the answer is a message to that inbox. The usual library sends some
-// requests again by itself, and who did that could not say what came of one.
+// A conn sends requests to servers with the NATS client protocol
+// (https://docs.nats.io/reference/reference-protocols/nats-protocol). A request is a message that names an inbox, and
+// the reply is a message to that inbox. The official client library is not used because it retries some requests
+// automatically, which would hide the outcome of each attempt.
 type conn struct {
 	client.Conns
 	access *access.Access
-	login  access.Login // that of access, except for the system account
-	inbox  string       // of this client alone
+	login  access.Login // the login from access, or the system account's login
+	inbox  string       // the prefix of reply subjects, unique to this client
 	asked  int
 	out    []byte
 }
 
-// A message is an answer.
+// A message is a NATS message received from a server.
 type message struct {
 	subject, reply string
 
-	status int    // of its header; 0 if it has none
-	header string // its fields, a line each
+	status int    // the status code in the header; 0 if there is none
+	header string // the header fields, one per line
 	data   []byte
 }
 
-// noResponders is the status by which a server says that nobody serves a subject.
+// noResponders is the status that a server returns when a subject has no subscriber.
 const noResponders = 503
 
-// maxMessage bounds what is read.
+// maxMessageSize is the size in bytes of the largest message that the client reads.
 const maxMessage = 64 << 20
 
 var errProtocol = fmt.Errorf("%w: not the NATS protocol", history.ErrUnreadable)
@@ -54,9 +54,11 @@ func newConn(inbox string, a *access.Access, connect access.DialFunc) *conn {
 	return c
 }
 
-// answerPings reads what a server sends unasked, so that an idle client keeps its connection.
+// answerPings handles the PING and INFO lines that a server sends unsolicited, so that an idle client keeps its
+// connection. It reports whether the connection is still usable.
 func answerPings(to *client.Conn) bool {
-	if to.SetDeadline(time.Now().Add(100*time.Millisecond)) != nil { // the bytes have arrived
+	// a short deadline is enough, because the data has already arrived
+	if to.SetDeadline(time.Now().Add(100*time.Millisecond)) != nil {
 		return false
 	}
 	for more := true; more; more = to.In.Buffered() > 0 {
@@ -73,8 +75,8 @@ func answerPings(to *client.Conn) bool {
 	return true
 }
 
-// request sends a message and returns its answer. If there is none, sent says whether any of it
-// may have arrived.
+// request sends a message and returns the reply. After an error, sent reports whether the server may have received any
+// of the message.
 func (c *conn) request(ctx context.Context, addr string, deadline time.Time, subject, header string, data []byte) (m message, sent bool, err error) {
 	inbox := c.nextInbox()
 	c.out = appendMessage(c.out[:0], subject, inbox, header, data)
@@ -92,7 +94,7 @@ func (c *conn) nextInbox() string {
 
 const version = "NATS/1.0"
 
-// appendMessage encodes a message with a header's fields, if it has any.
+// appendMessage appends a PUB command to b, or an HPUB command if there are header fields.
 func appendMessage(b []byte, subject, reply, header string, data []byte) []byte {
 	if header == "" {
 		b = fmt.Appendf(b, "PUB %s %s %d\r\n", subject, reply, len(data))
@@ -103,7 +105,7 @@ func appendMessage(b []byte, subject, reply, header string, data []byte) []byte 
 	return append(append(b, data...), "\r\n"...)
 }
 
-// readAnswer reads until the message to an inbox.
+// readAnswer returns the next message addressed to inbox, and skips all others.
 func readAnswer(in *bufio.Reader, inbox string) (message, error) {
 	for {
 		if m, err := readNext(in); err != nil || m.subject == inbox {
@@ -112,7 +114,7 @@ func readAnswer(in *bufio.Reader, inbox string) (message, error) {
 	}
 }
 
-// readNext reads until the next message.
+// readNext returns the next MSG or HMSG message, and skips other protocol lines.
 func readNext(in *bufio.Reader) (message, error) {
 	for {
 		if err := client.Await(in); err != nil {
@@ -128,15 +130,15 @@ func readNext(in *bufio.Reader) (message, error) {
 			return message{}, fmt.Errorf("%w: an empty line", errProtocol)
 		case f[0] == "-ERR":
 			return message{}, serverError("the server", strings.TrimSpace(string(line)))
-		case f[0] != "MSG" && f[0] != "HMSG": // PING, which may wait for the next connection; INFO
+		case f[0] != "MSG" && f[0] != "HMSG": // skip lines such as INFO and PING; a PING is left unanswered here
 			continue
 		}
 		return readMessage(in, f)
 	}
 }
 
-// readMessage reads what follows the first line of a message: MSG subject sid size, or HMSG
-// subject sid header-size size.
+// readMessage reads the rest of a message. f holds the fields of its first line, which is "MSG subject sid [reply]
+// size" or "HMSG subject sid [reply] header-size size".
 func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	sizes := []int{0, 0}
 	count := map[string]int{"MSG": 1, "HMSG": 2}[f[0]]
@@ -173,7 +175,7 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	return m, nil
 }
 
-// field returns a field of the header.
+// headerField returns the value of a header field, or "" if it is absent.
 func (m message) field(name string) string {
 	lines := strings.Split(m.header, "\r\n")
 	i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, name+":") })

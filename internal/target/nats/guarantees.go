@@ -7,8 +7,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// guarantees follows the JetStream documentation: writes are linearizable, reads are not. A get at the leader asks
-// no quorum and holds no lease, so a leader that is cut off answers until it notices.
+// guarantees returns what the JetStream documentation promises: writes are linearizable, but reads are not. The leader
+// serves a get without a quorum or a lease, so a partitioned leader keeps serving reads until it detects the partition.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads, " +

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Kind is NATS JetStream.
+// Kind describes the NATS JetStream target.
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
 	Settings: settings, Check: check, Guarantees: guarantees,
@@ -22,6 +22,7 @@ var Kind = kind.Kind{
 	Fixed:     []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",
 }
 
+// whyActionUnsupported returns a message and a hint if a cluster of this size cannot perform the action.
 func refuses(action string, _ map[string]string, nodes int) (msg, hint string) {
 	if action == plan.MemberAdd && nodes == 1 {
 		return "a NATS server that starts alone is not clustered", "start with target.nodes: 2 or more"
@@ -34,7 +35,7 @@ var Recipe = install.Recipe{
 	Name: "nats", Program: "nats-server", Package: "github.com/nats-io/nats-server/v2", Known: []string{"2.15.3"},
 }
 
-// Durable are the settings that make writes wait for fsync.
+// Durable holds the settings that make writes wait for fsync.
 var Durable = map[string]string{setSync: always}
 
 // Names of settings that are used in several places.
@@ -46,7 +47,7 @@ const (
 	setConf    = "conf"
 )
 
-// Values of settings that mean something here.
+// Special values of the settings "sync_interval" and "reads".
 const (
 	always     = "always"
 	fromLeader = "leader"
@@ -74,7 +75,7 @@ var settings = []kind.Setting{
 	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 
-// check says what is wrong with settings together.
+// checkSettings returns a mistake if sync_interval is neither "always" nor a duration of at least 1 ms.
 func check(config map[string]string) []kind.Mistake {
 	text := config[setSync]
 	if text == "" || text == always {

@@ -12,7 +12,8 @@ import (
 	"brownout/internal/target/client"
 )
 
-// hello returns the CONNECT line. Without headers, a server would not report "no responders".
+// connectLine returns the CONNECT command for a login. It enables headers, without which a server would not report "no
+// responders".
 func hello(l access.Login) string {
 	fields := map[string]any{
 		"verbose": false, "pedantic": false, "headers": true, "no_responders": true, "protocol": 0,
@@ -23,11 +24,12 @@ func hello(l access.Login) string {
 			fields[name] = value
 		}
 	}
-	b, _ := json.Marshal(fields) // plain values always encode
+	b, _ := json.Marshal(fields) // strings, numbers and booleans cannot fail to encode
 	return "CONNECT " + string(b) + "\r\n"
 }
 
-// greet begins a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the inbox.
+// greet does the handshake on a new connection: it reads the server's INFO, starts TLS, logs in and subscribes to the
+// inbox.
 func (c *conn) greet(to *client.Conn) error {
 	line, err := to.In.ReadString('\n')
 	if err != nil {

@@ -6,26 +6,27 @@ import (
 	"brownout/internal/target/client"
 )
 
-// noMessage is the code of an error that says that a key is absent.
+// codeNoMessage is the JetStream error code for an absent key.
 const noMessage = 10037
 
-// Codes of errors (server/errors.json of nats-server) that a stream's leader gives before it
-// proposes a write. After any other, the write may have happened.
+// Error codes that a stream's leader returns before it proposes a write (see server/errors.json in nats-server). After
+// any other error, the write may have been applied.
 var (
-	otherRevision = []int{10071, 10164} // somebody else has written the key
+	otherRevision = []int{10071, 10164} // another client has written the key
 	notNow        = []int{
 		10002, 10023, 10028, 10047, // out of memory or disk
-		10008, 10076, 10118, 10194, // not available
+		10008, 10076, 10118, 10194, // temporarily unavailable
 		10059,        // no such stream
-		10163, 10167, // another write of the key, or too many, on their way
+		10163, 10167, // another write of the key, or too many writes, are in flight
 	}
 	refused = []int{
-		10054, 10097, // too large
-		10109, // sealed
+		10054, 10097, // the message or its header is too large
+		10109, // the stream is sealed
 	}
 )
 
-// outcome says what an error means for a write. changed says that its revision is not the expected one.
+// classifyWriteError returns the result of a write that failed with a JetStream error code. conflict is true if the
+// key's revision is not the expected one.
 func outcome(code int) (result client.Result, changed bool) {
 	switch {
 	case slices.Contains(otherRevision, code):

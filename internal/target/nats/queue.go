@@ -52,8 +52,8 @@ func (c *caller) dequeue(at place, key string, p payload.Pull) client.Attempt {
 	items, err := c.pullItems(at, key, p)
 	batch := payload.Pulled{Messages: items}
 	switch {
-	case len(items) > 0: // they have arrived, whatever became of the rest
-	case errors.Is(err, errNobody): // the request reached no consumer, such as one that is still starting
+	case len(items) > 0: // these messages were delivered, even if the rest of the batch failed
+	case errors.Is(err, errNobody): // the request reached no consumer; it may still be starting
 		return failed(client.Never, err)
 	case err != nil:
 		return failed(client.Maybe, err)
@@ -77,14 +77,16 @@ func (c *caller) createDurable(at place, key string, p payload.Pull) error {
 	if e, ok := errors.AsType[*apiError](err); !ok || e.ErrCode != notFound {
 		return err
 	}
-	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{ // plain data
+	// these values cannot fail to encode
+	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
 		"durable_name": key, "filter_subject": keys + key, "deliver_policy": "all", "ack_policy": "explicit",
 		"ack_wait": time.Duration(p.AckTimeoutMS) * time.Millisecond, "max_deliver": -1, "max_ack_pending": -1,
 	}})
 	return c.askAPI(at, apiDurable+key, body, new(struct{}))
 }
 
-// pullItems requests the messages that are there, or waits for a first one. A status ends a batch that is not full.
+// pullItems fetches the available messages, or waits for the first one. The server ends a partial batch with a status
+// message.
 func (c *caller) pullItems(at place, key string, p payload.Pull) ([]payload.Item, error) {
 	inbox := c.nextInbox()
 	wait := time.Duration(p.WaitMS) * time.Millisecond
@@ -113,7 +115,7 @@ func (c *caller) pullItems(at place, key string, p payload.Pull) ([]payload.Item
 	return items, errors.Join(err, refusal)
 }
 
-// answer sends an ack or nack for each delivery, and waits until the consumer has confirmed the last one.
+// acknowledge sends an ack or nack for each delivery, and waits until the consumer has confirmed the last one.
 func (c *caller) answer(at place, word string, ids []string) client.Attempt {
 	inbox := c.nextInbox()
 	c.out = c.out[:0]
@@ -132,7 +134,7 @@ func (c *caller) answer(at place, word string, ids []string) client.Attempt {
 	switch {
 	case err != nil:
 		return client.NoReply(sent, err)
-	case m.status != 0: // the earlier ones may have arrived
+	case m.status != 0: // the acks before the last one may have arrived
 		return client.Attempt{Result: client.Maybe, Err: fmt.Errorf("the consumer answered with status %d", m.status)}
 	}
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK}}

@@ -14,14 +14,14 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Ports on the nodes' addresses.
+// The ports that each server listens on.
 const (
 	clientPort  = 4222
 	clusterPort = 6222
 	monitorPort = 8222
 )
 
-// mostReplicas of a stream.
+// maxReplicas is the most replicas that NATS allows for a stream.
 const mostReplicas = 5
 
 // Server runs a NATS server with JetStream on each node of a cluster.
@@ -29,8 +29,8 @@ type Server struct {
 	kind.Installed
 	monitor       inside.HTTP
 	bucketCreator bucketCreator
-	system        bool          // see AllowMemberChanges
-	snapshots     atomic.Uint64 // advisories of complete snapshots
+	system        bool          // whether the servers get a system account; set by AllowMemberChanges
+	snapshots     atomic.Uint64 // the number of "snapshot complete" advisories received
 }
 
 // Open is the target's [kind.Constructor].
@@ -47,7 +47,7 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	return t, err
 }
 
-// find is Recipe.Find, but refuses a server older than 2.10, which exits at the setting sync_interval.
+// findBinary is like Recipe.Find, but rejects versions older than 2.10, which exit if sync_interval is configured.
 func find(version string) (path, found string, err error) {
 	path, found, err = Recipe.Find(version)
 	if err != nil {
@@ -89,11 +89,11 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	}
 }
 
-// configuration is what a node's server reads at each start.
+// configuration returns the contents of a node's configuration file.
 func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte {
 	everywhere := "0.0.0.0"
 	if cluster.HasIP6() {
-		everywhere = "::" // which takes connections of IPv4, too
+		everywhere = "::" // this address accepts IPv4 connections too
 	}
 	at := func(port int) string { return strconv.Quote(net.JoinHostPort(everywhere, strconv.Itoa(port))) }
 	var b bytes.Buffer

@@ -87,7 +87,7 @@ func TestStatusIsThatOfTheBucketsGroup(t *testing.T) {
 	}
 }
 
-// TestExternalKeyValueClients does each operation, also while the leader is gone.
+// TestExternalKeyValueClients runs each kind of operation, and then writes and reads after the leader is killed.
 func TestExternalKeyValueClients(t *testing.T) {
 	needs.Host(t, needs.Root, built)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
@@ -128,7 +128,8 @@ func TestExternalKeyValueClients(t *testing.T) {
 	if err := leader.Kill(ctx, syscall.SIGKILL); err != nil {
 		t.Fatal(err)
 	}
-	for rep := (history.Reply{}); rep.Outcome != history.OK; { // the first try may have been on its way
+	// the first attempt may go to the dead leader and have an unknown outcome
+	for rep := (history.Reply{}); rep.Outcome != history.OK; {
 		if ctx.Err() != nil {
 			t.Fatalf("after the leader's end: %+v", rep)
 		}

@@ -14,11 +14,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A group is what a server says of a Raft group (/raftz).
+// A raftGroup is the state of a Raft group as a server's /raftz endpoint reports it.
 type group struct {
 	ID      string `json:"id"`
 	State   string `json:"state"`
-	Leader  string `json:"leader"` // its id; "" if none is known
+	Leader  string `json:"leader"` // the leader's ID; "" if no leader is known
 	Term    uint64 `json:"term"`
 	Applied uint64 `json:"applied"`
 	Peers   map[string]struct {
@@ -26,12 +26,12 @@ type group struct {
 	} `json:"peers"`
 }
 
-// account is the one of clients that name none.
+// defaultAccount is the NATS account of clients that are not assigned to another.
 const account = "$G"
 
 // Status implements [cluster.Target] with the state of the bucket's Raft group. It creates a missing bucket.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	if len(n.Peers()) == 1 { // which has no Raft
+	if len(n.Peers()) == 1 { // a single server does not run Raft
 		err := t.bucketCreator.make(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
@@ -45,7 +45,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return g.status(n.Name()), nil
 }
 
-// group queries a server for the bucket's Raft group.
+// queryRaftGroup returns a server's view of the bucket's Raft group.
 func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
 	owner, err := t.accountOf(ctx, n)
 	if err != nil {
@@ -53,7 +53,7 @@ func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
 	}
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
 	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
-		return group{}, errNoBucket // as NATS 2.10 reports it
+		return group{}, errNoBucket // this is how NATS 2.10 reports a missing group
 	} else if err != nil {
 		return group{}, err
 	}
@@ -62,7 +62,8 @@ func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
 
 var errNoBucket = errors.New("the server runs no Raft group for the bucket")
 
-// bucketGroup finds the group of the bucket, the only stream that there is.
+// parseBucketGroup returns the bucket's Raft group from a /raftz response. The bucket is the only stream, so its group
+// is the only one whose name starts with "S-".
 func bucketGroup(body []byte) (group, error) {
 	var accounts map[string]map[string]group
 	if err := json.Unmarshal(body, &accounts); err != nil {
@@ -91,16 +92,17 @@ func (g group) status(node string) cluster.Status {
 	return st
 }
 
-// A bucketCreator makes the bucket, as programs do that use one: a cluster that lost it, too, has an
-// empty one afterwards.
+// A bucketCreator creates the bucket whenever it is missing, as an application would. A cluster that lost its bucket
+// therefore gets an empty one.
 type bucketCreator struct {
 	mu       sync.Mutex
-	next     time.Time // of the next try
-	workload string    // decides which messages the stream keeps
-	made     bool      // by a node without others
+	next     time.Time // the earliest time of the next attempt
+	workload string    // the workload's name, which determines the stream's retention
+	made     bool      // whether the bucket was created; set only in a single-node cluster
 }
 
-// makeEvery is the time between two tries: servers refuse until they have found each other.
+// createInterval is the minimum time between attempts to create the bucket. Servers reject the request until they have
+// found each other.
 const makeEvery = 100 * time.Millisecond
 
 func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
@@ -140,7 +142,7 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	return nil
 }
 
-// streamConfig is the stream of a bucket, as NATS' own libraries make it.
+// streamConfig returns the JSON configuration of the bucket's stream, modeled on that of the NATS client libraries.
 func (m *bucketCreator) streamConfig(replicas int) []byte {
 	perSubject := 1
 	retention := "limits"

@@ -23,12 +23,12 @@ const (
 	apiNext     = "$JS.API.CONSUMER.MSG.NEXT." + stream + "."
 )
 
-// A cursor is an ephemeral pull consumer. It lives on one replica, and a new one replaces it after any doubt.
+// A cursor is an ephemeral pull consumer. It lives on one replica, and is replaced after any error.
 type cursor struct {
 	name, key string
-	from      int64 // the offset that continues it
-	delivered int64 // its own count of messages
-	started   bool  // it has reached the offset at which it was to start
+	from      int64 // the offset at which the next fetch continues
+	delivered int64 // the consumer sequence number of the last delivered message
+	started   bool  // whether the consumer has reached the requested start offset
 }
 
 // consume fetches a batch. It changes no message, so every failure may be retried.
@@ -66,7 +66,8 @@ func (c *conn) createConsumer(at place, from int64, config map[string]any) (stri
 	config["ack_policy"] = "none"
 	config["num_replicas"] = 1
 	config["mem_storage"] = true
-	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config}) // plain data
+	// these values cannot fail to encode
+	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": config})
 	var created struct {
 		Name string `json:"name"`
 	}
@@ -76,7 +77,8 @@ func (c *conn) createConsumer(at place, from int64, config map[string]any) (stri
 	return created.Name, nil
 }
 
-// pull requests the messages that are there, or waits for a first one. A status ends a batch that is not full.
+// pull fetches the available messages into batch, or waits for the first one. The server ends a partial batch with a
+// status message.
 func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 	inbox := c.nextInbox()
 	c.out = appendMessage(c.out[:0], apiNext+c.cursor.name, inbox, "",
@@ -93,12 +95,14 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 			case m.subject == inbox:
 				doubt = fmt.Errorf("the consumer answered with status %d", m.status)
 			case name != c.cursor.name:
-			case number != c.cursor.delivered+1: // NATS may drop a message on its way, and guarantees only this count
+			case number != c.cursor.delivered+1:
+				// NATS may drop a message in transit; only a gap in this count shows it
 				doubt = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
 			default:
 				count++
 				c.cursor.delivered = number
-				// A replica that is behind starts a new consumer at its own end, before the requested offset.
+				// A lagging replica starts a new consumer at the end of its own log, which may be before the requested
+				// offset.
 				c.cursor.started = c.cursor.started || offset >= f.From
 				if c.cursor.started {
 					batch.Messages = append(batch.Messages, catalog.Message{Offset: offset, Value: string(m.data)})
@@ -114,10 +118,11 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 	return errors.Join(err, doubt)
 }
 
-// delivery returns the consumer that delivered a message, its sequence number in the stream and that in the consumer.
-// They are in its reply subject, $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
+// delivery returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in the
+// consumer. It parses them from the reply subject,
+// $JS.ACK[.DOMAIN.ACCOUNT].STREAM.CONSUMER.COUNT.OFFSET.NUMBER.TIME.PENDING.
 func (m message) delivery() (consumer string, offset, number int64) {
-	const short, long = 9, 11 // tokens without and with domain and account
+	const short, long = 9, 11 // the number of tokens without and with DOMAIN and ACCOUNT
 	f := strings.Split(m.reply, ".")
 	if len(f) >= long {
 		f = f[long-short:]
@@ -125,7 +130,7 @@ func (m message) delivery() (consumer string, offset, number int64) {
 	if len(f) < short {
 		return "", 0, 0
 	}
-	offset, _ = strconv.ParseInt(f[5], 10, 64) // 0 is neither an offset nor a number
+	offset, _ = strconv.ParseInt(f[5], 10, 64) // a parse error yields 0, which is never a valid sequence number
 	number, _ = strconv.ParseInt(f[6], 10, 64)
 	return f[3], offset, number
 }

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/target/install"
 )
 
-// A server that cannot read brownout's configuration must be refused, not started and blamed for its exit.
+// Open must reject a version that cannot read brownout's configuration. Otherwise the server would exit and be blamed
+// for it.
 func TestOldServersAreUnsupported(t *testing.T) {
 	for version, supported := range map[string]bool{"1.4.1": false, "2.9.10": false, "2.10.0": true, "3.0.0": true} {
 		dir := t.TempDir()

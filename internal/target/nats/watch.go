@@ -15,19 +15,19 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// A watch is an ordered consumer of the bucket, as in NATS' own libraries: ephemeral, with one replica in memory and
-// no acknowledgements. Its messages arrive at most once, so a hole in their numbers ends the watch.
+// A watch is an ordered consumer of the bucket, as in the NATS client libraries: ephemeral, with one replica in memory
+// and no acknowledgements. Its messages arrive at most once, so a gap in their sequence numbers ends the watch.
 type watch struct {
 	conn    *conn
 	from    int64
-	answers chan catalog.Answer // the last one is Closed
+	answers chan catalog.Answer // receives each event; the final answer has Closed set
 	closed  chan struct{}
 }
 
 const (
 	watchHeartbeat = 500 * time.Millisecond
-	watchSilence   = 4 * watchHeartbeat // ends a watch
-	watchInactive  = 5 * time.Second    // after which the server removes an abandoned consumer
+	watchSilence   = 4 * watchHeartbeat // a watch ends if it receives nothing for this long
+	watchInactive  = 5 * time.Second    // the server removes an abandoned consumer after this long
 	control        = 100                // the status of heartbeats and flow control
 )
 
@@ -35,12 +35,13 @@ func isWatch(kind history.Kind) bool {
 	return kind == catalog.Revision || kind == catalog.Watch || kind == catalog.Poll
 }
 
-// written returns the reply to a write. Its revision is its sequence number in the bucket's stream.
+// writeReply returns the reply to a successful write. The write's revision is its sequence number in the bucket's
+// stream.
 func written(sequence uint64) history.Reply {
 	return history.Reply{Outcome: history.OK, Data: catalog.Answer{Revision: int64(sequence)}.Data()}
 }
 
-// callWatch sends an operation of a watcher.
+// callWatch runs a Revision, Watch or Poll operation.
 func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 	var a catalog.Answer
 	var err error
@@ -48,7 +49,7 @@ func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 	case catalog.Revision:
 		a, err = c.lastSequence(at)
 	case catalog.Watch:
-		// the bucket keeps one value of a key
+		// The bucket keeps only the latest value of a key, so a watch may skip earlier writes.
 		a.Coalesces = true
 		err = c.openWatch(at, catalog.QueryOf(req).From)
 	default:
@@ -60,7 +61,7 @@ func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: a.Data()}}
 }
 
-// askAPI sends a request to JetStream's API and decodes the answer into result.
+// callAPI sends a request to JetStream's API and decodes the response into result.
 func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
 	m, _, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
@@ -110,7 +111,7 @@ func (c *caller) openWatch(at place, from int64) error {
 		})
 	}
 	if err != nil {
-		_ = w.conn.Close() // it was not used
+		_ = w.conn.Close() // the setup error is the one to report
 		return err
 	}
 	c.watch = w
@@ -121,7 +122,7 @@ func (c *caller) openWatch(at place, from int64) error {
 func (c *caller) closeWatch() {
 	if w := c.watch; w != nil {
 		close(w.closed)
-		_ = w.conn.Close() // which ends receive
+		_ = w.conn.Close() // this makes the receive goroutine return
 		c.watch = nil
 	}
 }
@@ -132,7 +133,7 @@ func (c *caller) Close() error {
 	return c.conn.Close()
 }
 
-// IsOpen implements [client.Opener]. A poll needs no connection but that of its watch.
+// IsOpen implements [client.Opener]. The watch's own connection counts as open, because a poll needs no other.
 func (c *caller) IsOpen(addr string) bool {
 	return c.watch != nil && c.watch.conn.To(addr) != nil || c.conn.IsOpen(addr)
 }
@@ -163,7 +164,7 @@ func (w *watch) receive(conn *client.Conn) {
 		} else if e.Revision >= w.from {
 			a.Events = []catalog.Entry{e}
 		} else {
-			continue // NATS starts a consumer of a future sequence at the end of the stream
+			continue // skip older events: if w.from is beyond the stream's end, NATS starts the consumer at the end
 		}
 		select {
 		case w.answers <- a:
@@ -176,8 +177,8 @@ func (w *watch) receive(conn *client.Conn) {
 	}
 }
 
-// nextEvent reads until the consumer's next message, and answers pings and flow control. delivered counts the
-// consumer's messages.
+// nextEvent returns the consumer's next message as an event, and answers pings and flow control while it waits.
+// delivered counts the consumer's messages.
 func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error) {
 	for {
 		if err := conn.SetDeadline(time.Now().Add(watchSilence)); err != nil {
@@ -210,7 +211,8 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 
 var errDropped = errors.New("messages of the consumer were dropped on the way")
 
-// event decodes a message.
+// decodeEvent converts a consumer's message to an event and increments delivered. It returns errDropped if the
+// consumer's sequence number has a gap.
 func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	_, revision, number := m.delivery()
 	if revision == 0 {
@@ -224,6 +226,8 @@ func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.field(operation) != ""}, nil
 }
 
+// answerControl replies to a heartbeat or flow-control message. It returns errDropped if the message shows that the
+// consumer sent a different number of messages than were delivered.
 func answerControl(conn io.Writer, m message, delivered int64) (err error) {
 	if m.status != control {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
