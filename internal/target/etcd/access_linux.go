@@ -35,31 +35,31 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 	if t.Path == "" || l.Password == "" || t.authEnabled.Load() {
 		return nil
 	}
-	if !t.enabling.TryLock() {
+	if !t.authMu.TryLock() {
 		return errors.New("authentication is being enabled")
 	}
-	defer t.enabling.Unlock()
+	defer t.authMu.Unlock()
 	c, err := t.conn(n)
 	if err != nil {
 		return err
 	}
 	api := pb.NewAuthClient(c.ClientConn)
 	// An earlier attempt may have timed out halfway, so "already exists" is not an error.
-	done := func(_ any, failed error) {
-		if !is(failed, rpctypes.ErrGRPCUserAlreadyExist, rpctypes.ErrGRPCRoleAlreadyExist) {
+	recordError := func(_ any, failed error) {
+		if !isEtcdError(failed, rpctypes.ErrGRPCUserAlreadyExist, rpctypes.ErrGRPCRoleAlreadyExist) {
 			err = cmp.Or(err, failed)
 		}
 	}
-	done(api.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: root}))
-	for _, user := range slices.Compact([]string{root, userOf(l)}) {
-		done(api.UserAdd(ctx, &pb.AuthUserAddRequest{Name: user, Password: l.Password}))
-		done(api.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: root}))
+	recordError(api.RoleAdd(ctx, &pb.AuthRoleAddRequest{Name: rootUser}))
+	for _, user := range slices.Compact([]string{rootUser, userOf(l)}) {
+		recordError(api.UserAdd(ctx, &pb.AuthUserAddRequest{Name: user, Password: l.Password}))
+		recordError(api.UserGrantRole(ctx, &pb.AuthUserGrantRoleRequest{User: user, Role: rootUser}))
 	}
 	if err == nil {
-		done(api.AuthEnable(ctx, &pb.AuthEnableRequest{}))
+		recordError(api.AuthEnable(ctx, &pb.AuthEnableRequest{}))
 	}
 	if err != nil {
-		return fmt.Errorf("enable authentication: %w", plain(err))
+		return fmt.Errorf("enable authentication: %w", normalizeTimeout(err))
 	}
 	t.authEnabled.Store(true)
 	return nil
@@ -67,14 +67,14 @@ func (t *Server) enableAuth(ctx context.Context, n *cluster.Node) error {
 
 // explainError returns the access refusal that caused a query to fail, if there is one. Otherwise it returns err, with
 // a gRPC timeout converted by [normalizeTimeout].
-func (t *Server) explain(ctx context.Context, n *cluster.Node, c *conn, err error) error {
+func (t *Server) explainError(ctx context.Context, n *cluster.Node, c *conn, err error) error {
 	if refused := c.refusal(); refused != nil {
 		return refused
 	}
-	if t.Path == "" && !t.answered.Load() && c.socket.Load() != nil && !access.Refused(err) {
-		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(t.port)), plain(err))
+	if t.Path == "" && !t.statusSeen.Load() && c.socket.Load() != nil && !access.Refused(err) {
+		return cmp.Or(n.Access().MissingTLS(ctx, inside.Dialer(n), n.Addr(t.port)), normalizeTimeout(err))
 	}
-	return plain(err)
+	return normalizeTimeout(err)
 }
 
 // Admit implements [cluster.Guarded].

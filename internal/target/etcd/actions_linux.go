@@ -20,7 +20,7 @@ import (
 
 // asRejection converts an error with which etcd permanently refuses an administrative request to a
 // [*cluster.Rejection]. A transient failure becomes an ordinary error.
-func rejection(err error) error {
+func asRejection(err error) error {
 	s, _ := status.FromError(err)
 	switch text := s.Message(); {
 	case err == nil:
@@ -44,7 +44,7 @@ func (t *Server) memberList(ctx context.Context, n, subject *cluster.Node) (*con
 	}
 	list, err := pb.NewClusterClient(c.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
-		return nil, nil, nil, plain(err)
+		return nil, nil, nil, normalizeTimeout(err)
 	}
 	return c, list.GetMembers(), memberAt(list.GetMembers(), subject), nil
 }
@@ -69,7 +69,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	if err == nil {
 		_, err = pb.NewMaintenanceClient(c.ClientConn).MoveLeader(ctx, &pb.MoveLeaderRequest{TargetID: m.GetID()})
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // AddMember implements [cluster.Reconfigurable]. The node joins as a learner, which does not count towards the quorum,
@@ -83,13 +83,13 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	if m == nil {
 		added, err := api.MemberAdd(ctx, &pb.MemberAddRequest{PeerURLs: []string{peerURL(n)}, IsLearner: true})
 		if err != nil {
-			return rejection(err)
+			return asRejection(err)
 		}
 		all = added.GetMembers()
 		m = added.GetMember()
 	}
 	if !n.Running() {
-		t.known(ctx, n, m.GetID())
+		t.waitUntilPeersKnow(ctx, n, m.GetID())
 		t.mu.Lock()
 		t.joining[n.Name()] = initialCluster(all, n)
 		t.mu.Unlock()
@@ -98,7 +98,7 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 		return err
 	}
 	_, err = api.MemberPromote(ctx, &pb.MemberPromoteRequest{ID: m.GetID()})
-	return rejection(err)
+	return asRejection(err)
 }
 
 // initialCluster formats the members as a value for --initial-cluster. It uses the nodes' names, because a member has
@@ -123,7 +123,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if status.Code(err) == codes.NotFound { // an earlier request has already removed the member
 		return nil
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // MemberNames implements [cluster.Reconfigurable]. Learners are omitted.
@@ -155,7 +155,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maint
 			_, err = c.Compact(ctx, &pb.CompactionRequest{Revision: st.GetHeader().GetRevision(), Physical: true})
 		}
 	}
-	return rejection(err)
+	return asRejection(err)
 }
 
 // readSnapshot reads a backup as etcdctl snapshot save does, checks it against the SHA-256 at its end and discards it.
@@ -191,7 +191,7 @@ var markers = map[cluster.Maintenance]struct{ name, series string }{
 
 // Marker implements [cluster.Maintained].
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
-	text, err := t.http.Get(ctx, n, url(n.IP4(), clientPort)+"/metrics")
+	text, err := t.http.Get(ctx, n, httpURL(n.IP4(), clientPort)+"/metrics")
 	if err != nil {
 		return cluster.Marker{}, err
 	}
@@ -207,11 +207,11 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 // InForce implements [cluster.Resettable]. It returns the node's active settings. The version comes from etcd, and the
 // flags are checked against the command line of the process.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	st, _, err := t.ask(ctx, n)
+	st, _, err := t.queryStatus(ctx, n)
 	if err != nil {
 		return nil, err
 	}
 	config := t.Nodes.Started(n.Name(), t.Config)
 	config["version"] = st.GetVersion()
-	return config, n.RunsWith(flags(config)...)
+	return config, n.RunsWith(settingsFlags(config)...)
 }

@@ -30,8 +30,8 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) {
 		stale := to.Options[optionReads] == serializable
-		c := &caller{connect: to.Connect, access: to.Access, stale: stale, conns: map[string]*conn{}}
-		c.locks.election = kind.Duration(to.Options, optionElection)
+		c := &caller{connect: to.Connect, access: to.Access, staleReads: stale, conns: map[string]*conn{}}
+		c.locks.electionTimeout = kind.Duration(to.Options, optionElection)
 		if to.Workload == "watch" {
 			c.options = watchWindows
 		}
@@ -41,14 +41,14 @@ func NewDialer() *client.Dialer {
 
 // A caller sends operations to etcd's nodes.
 type caller struct {
-	connect access.DialFunc
-	access  *access.Access
-	stale   bool // reads are serializable: any node serves them from its local state
-	conns   map[string]*conn
-	term    uint64 // the highest Raft term seen in a response
-	options []grpc.DialOption
-	watch   *watchStream // nil if no watch is open
-	locks   locker
+	connect    access.DialFunc
+	access     *access.Access
+	staleReads bool // reads are serializable: any node serves them from its local state
+	conns      map[string]*conn
+	term       uint64 // the highest Raft term seen in a response
+	options    []grpc.DialOption
+	watch      *watchStream // nil if no watch is open
+	locks      locker
 }
 
 // Close implements [client.Caller].
@@ -63,7 +63,7 @@ func (c *caller) Close() error {
 }
 
 // minDialTimeout is the minimum time that Open waits for a connection.
-const minDial = 20 * time.Millisecond
+const minDialTimeout = 20 * time.Millisecond
 
 // IsOpen implements [client.Opener]. A connection is kept after a request times out, unless TCP is retransmitting too.
 // gRPC handshakes are expensive, and otherwise every client would start a new one with a slow node.
@@ -97,9 +97,9 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 		c.conns[addr] = conn
 	}
 	// Use half of the remaining time, so that other nodes can still be tried if this node does not respond.
-	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
+	ctx, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDialTimeout))
 	defer cancel()
-	err := conn.ready(ctx)
+	err := conn.waitReady(ctx)
 	if err != nil && !conn.handshaking() {
 		c.drop(addr)
 	}
@@ -134,7 +134,7 @@ func (c *caller) drop(addr string) {
 }
 
 // requireLeader is the request metadata that makes a node without a leader reject a request immediately.
-var wantLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
+var requireLeader = metadata.Pairs(rpctypes.MetadataRequireLeaderKey, rpctypes.MetadataHasLeader)
 
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool {
@@ -149,7 +149,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if req.Kind == catalog.Poll {
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: c.poll(ctx, catalog.QueryOf(req)).Data()}}
 	}
-	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, wantLeader), deadline)
+	ctx, cancel := context.WithDeadline(metadata.NewOutgoingContext(ctx, requireLeader), deadline)
 	defer cancel()
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return client.Attempt{Result: client.Never, Err: err, Broken: true}
@@ -168,7 +168,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: reply, Elected: elected}
 	}
 	a := client.Attempt{Err: err}
-	a.Result, a.Broken = meaning(err, req.Kind.IsRead())
+	a.Result, a.Broken = classifyError(err, req.Kind.IsRead())
 	if a.Broken {
 		a.Err = &client.NoAnswerError{Err: err}
 		if !conn.timedOut {
@@ -191,9 +191,9 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 	}
 	switch {
 	case req.Kind == history.Get:
-		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.stale})
-		reply.Found = value(r.GetKvs())
-		a.Stale = c.stale
+		r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(req.Key), Serializable: c.staleReads})
+		reply.Found = firstValue(r.GetKvs())
+		a.Stale = c.staleReads
 		for _, found := range r.GetKvs() {
 			a.ModRevision = found.GetModRevision()
 		}
@@ -215,21 +215,21 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 		if reply.Swapped {
 			reply.Found = &req.Expect
 		} else {
-			reply.Found = value(found(r))
+			reply.Found = firstValue(failureBranchKVs(r))
 		}
 		return reply, r.GetHeader(), nil
 	case req.Kind == history.Append:
-		h, err = add(ctx, kv, req.Key, req.Value)
+		h, err = appendValue(ctx, kv, req.Key, req.Value)
 	case req.Kind == catalog.Range:
 		h, err = c.readRange(ctx, kv, req, a)
 	case req.Kind == catalog.Txn:
-		h, err = writeAll(ctx, kv, req, a)
+		h, err = runWatchTxn(ctx, kv, req, a)
 	case req.Kind == history.Transact, req.Kind == history.Query:
 		reply.Data, h, err = c.transact(ctx, kv, req)
 	case req.Kind == catalog.Compact:
 		h, err = compact(ctx, kv, a)
 	case req.Kind == catalog.Revision:
-		h, err = current(ctx, kv)
+		h, err = currentHeader(ctx, kv)
 	case req.Kind == catalog.Watch:
 		h, err = c.openWatch(ctx, addr, req)
 	default:
@@ -241,23 +241,23 @@ func (c *caller) do(ctx context.Context, addr string, req history.Request, a *ca
 // appendValue appends text to a key's value. It reads the key, and then writes it in a transaction that requires the
 // key to be unchanged. A transaction that fails this condition writes nothing and returns the current value for the
 // next attempt.
-func add(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHeader, error) {
+func appendValue(ctx context.Context, kv pb.KVClient, key, text string) (*pb.ResponseHeader, error) {
 	// A serializable read is enough, because a stale value only costs one more attempt.
 	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true})
 	kvs := r.GetKvs()
 	for err == nil {
 		var revision int64 // 0 if the key is absent
-		whole := text
+		newValue := text
 		if len(kvs) > 0 {
 			revision = kvs[0].GetModRevision()
-			whole = string(kvs[0].GetValue()) + text
+			newValue = string(kvs[0].GetValue()) + text
 		}
 		var t *pb.TxnResponse
-		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, whole))
+		t, err = kv.Txn(ctx, putIf(revisionIs(key, revision), key, newValue))
 		if t.GetSucceeded() {
 			return t.GetHeader(), nil
 		}
-		kvs = found(t)
+		kvs = failureBranchKVs(t)
 	}
 	return nil, err
 }

@@ -20,7 +20,7 @@ import (
 )
 
 // etcdBinary is the test requirement that etcd 3.5 or later is built or installed.
-var program = needs.Need{Name: "etcd", External: true, Probe: func() error {
+var etcdBinary = needs.Need{Name: "etcd", External: true, Probe: func() error {
 	path, version, err := Recipe.Find("")
 	if err != nil {
 		return err
@@ -50,7 +50,7 @@ func freeAddr(t *testing.T) string {
 // startMembers starts a cluster and waits until it serves.
 func startMembers(t *testing.T, count int) []*member {
 	t.Helper()
-	needs.Host(t, program)
+	needs.Host(t, etcdBinary)
 	path, version, err := Recipe.Find("")
 	if err != nil {
 		t.Fatal(err)
@@ -81,7 +81,7 @@ func startMembers(t *testing.T, count int) []*member {
 	}
 	for _, m := range all {
 		c := newClient(t, m.Node, nil, all...)
-		if r := do(t, c, 30*time.Second, history.Request{Kind: history.Get, Key: "ready"}); r.Outcome != history.OK {
+		if r := doWithTimeout(t, c, 30*time.Second, history.Request{Kind: history.Get, Key: "ready"}); r.Outcome != history.OK {
 			t.Fatalf("%s does not serve: %v", m.Node, r.Err)
 		}
 	}
@@ -102,14 +102,14 @@ func newClient(t *testing.T, prefer string, options map[string]string, members .
 	return c
 }
 
-func do(t *testing.T, c workload.Client, within time.Duration, req history.Request) history.Reply {
+func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req history.Request) history.Reply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	return c.Do(ctx, req)
 }
 
-func TestExternalOperations(t *testing.T) {
+func TestExternalKeyValueOperations(t *testing.T) {
 	members := startMembers(t, 1)
 	text := func(s string) *string { return &s }
 	const get, put, cas, add, del = history.Get, history.Put, history.CAS, history.Append, history.Delete
@@ -140,7 +140,7 @@ func TestExternalOperations(t *testing.T) {
 				{req: history.Request{Kind: get}, found: text("")},
 			} {
 				step.req.Key = key
-				r := do(t, c, 5*time.Second, step.req)
+				r := doWithTimeout(t, c, 5*time.Second, step.req)
 				same := (r.Found == nil) == (step.found == nil) && (r.Found == nil || *r.Found == *step.found)
 				if r.Outcome != history.OK || r.Node != "n1" || !same || r.Swapped != step.swapped {
 					t.Fatalf("%+v: %+v (%v), want %v and swapped %v", step.req, r, r.Err, step.found, step.swapped)
@@ -151,7 +151,7 @@ func TestExternalOperations(t *testing.T) {
 }
 
 // Each of the concurrent appends must appear exactly once in the final value.
-func TestExternalAppendsOfManyClients(t *testing.T) {
+func TestExternalConcurrentAppendsEachApplyOnce(t *testing.T) {
 	members := startMembers(t, 1)
 	const clients, each = 4, 10
 	var wg sync.WaitGroup
@@ -159,14 +159,14 @@ func TestExternalAppendsOfManyClients(t *testing.T) {
 		c := newClient(t, "any", nil, members...)
 		wg.Go(func() {
 			for j := range each {
-				if r := do(t, c, 10*time.Second, history.Request{Kind: history.Append, Key: "k", Value: fmt.Sprintf("+%d.%d", i, j)}); r.Outcome != history.OK {
+				if r := doWithTimeout(t, c, 10*time.Second, history.Request{Kind: history.Append, Key: "k", Value: fmt.Sprintf("+%d.%d", i, j)}); r.Outcome != history.OK {
 					t.Errorf("client %d: %v", i, r.Err)
 				}
 			}
 		})
 	}
 	wg.Wait()
-	r := do(t, newClient(t, "any", nil, members...), 5*time.Second, history.Request{Kind: history.Get, Key: "k"})
+	r := doWithTimeout(t, newClient(t, "any", nil, members...), 5*time.Second, history.Request{Kind: history.Get, Key: "k"})
 	if r.Found == nil {
 		t.Fatal(r.Err)
 	}
@@ -179,23 +179,23 @@ func TestExternalAppendsOfManyClients(t *testing.T) {
 	}
 }
 
-func TestAnEtcdThatIsNotThere(t *testing.T) {
+func TestPutFailsDefinitelyWhenConnectionIsRefused(t *testing.T) {
 	c := newClient(t, "leader", nil, &member{Endpoint: workload.Endpoint{Node: "n1", Addr: freeAddr(t)}})
-	r := do(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
+	r := doWithTimeout(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 	if r.Outcome != history.Fail || r.Err == nil || !strings.Contains(r.Err.Error(), "refused") {
 		t.Errorf("a put to nobody: %s, %v; want that it certainly failed", r.Outcome, r.Err)
 	}
 }
 
 // A paused server accepts a request without replying, so the write may or may not be applied.
-func TestExternalPausedEtcd(t *testing.T) {
+func TestExternalPutToPausedServerHasUnknownOutcome(t *testing.T) {
 	members := startMembers(t, 1)
 	c := newClient(t, "leader", nil, members...)
-	if r := do(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
+	if r := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"}); r.Outcome != history.OK {
 		t.Fatal(r.Err)
 	}
 	needs.Supported(t, pause(members[0].cmd.Process))
-	r := do(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"})
+	r := doWithTimeout(t, c, time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"})
 	if r.Outcome != history.Unknown {
 		t.Errorf("a put to a process that stands: %s, %v; want unknown", r.Outcome, r.Err)
 	}
@@ -204,52 +204,52 @@ func TestExternalPausedEtcd(t *testing.T) {
 func TestExternalClientsFollowTheLeader(t *testing.T) {
 	members := startMembers(t, 3)
 	c := newClient(t, "leader", nil, members...)
-	ask := func() string {
-		r := do(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
+	servingNode := func() string {
+		r := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "v"})
 		if r.Outcome != history.OK {
 			t.Fatalf("put: %v", r.Err)
 		}
 		return r.Node
 	}
-	leader := func() (name string, st *pb.StatusResponse, on *conn) {
+	leader := func() (name string, st *pb.StatusResponse, cc *conn) {
 		for _, m := range members {
-			on, err := newConn(m.Addr, nil, nil, time.Second)
+			cc, err := newConn(m.Addr, nil, nil, time.Second)
 			if err != nil {
 				t.Fatal(err)
 			}
-			t.Cleanup(func() { _ = on.Close() })
-			if st, err := pb.NewMaintenanceClient(on.ClientConn).Status(t.Context(), &pb.StatusRequest{}); err == nil && st.GetLeader() == st.GetHeader().GetMemberId() {
-				return m.Node, st, on
+			t.Cleanup(func() { _ = cc.Close() })
+			if st, err := pb.NewMaintenanceClient(cc.ClientConn).Status(t.Context(), &pb.StatusRequest{}); err == nil && st.GetLeader() == st.GetHeader().GetMemberId() {
+				return m.Node, st, cc
 			}
 		}
 		t.Fatal("nobody leads")
 		return "", nil, nil
 	}
-	was, st, on := leader()
-	if got := ask(); got != was {
-		t.Errorf("the first request went to %s, and %s leads", got, was)
+	oldLeader, st, cc := leader()
+	if got := servingNode(); got != oldLeader {
+		t.Errorf("the first request went to %s, and %s leads", got, oldLeader)
 	}
-	list, err := pb.NewClusterClient(on.ClientConn).MemberList(t.Context(), &pb.MemberListRequest{})
+	list, err := pb.NewClusterClient(cc.ClientConn).MemberList(t.Context(), &pb.MemberListRequest{})
 	if err != nil {
 		t.Fatal(err)
 	}
 	for _, m := range list.GetMembers() {
 		if m.GetID() != st.GetLeader() {
-			if _, err := pb.NewMaintenanceClient(on.ClientConn).MoveLeader(t.Context(), &pb.MoveLeaderRequest{TargetID: m.GetID()}); err != nil {
+			if _, err := pb.NewMaintenanceClient(cc.ClientConn).MoveLeader(t.Context(), &pb.MoveLeaderRequest{TargetID: m.GetID()}); err != nil {
 				t.Fatal(err)
 			}
 			break
 		}
 	}
-	now, _, _ := leader()
+	newLeader, _, _ := leader()
 	began := time.Now()
-	for now != was && ask() != now {
+	for newLeader != oldLeader && servingNode() != newLeader {
 		if took := time.Since(began); took > 30*time.Second {
-			t.Fatalf("after %v the client is not at %s, which leads instead of %s", took, now, was)
+			t.Fatalf("after %v the client is not at %s, which leads instead of %s", took, newLeader, oldLeader)
 		}
 	}
-	if now == was {
+	if newLeader == oldLeader {
 		t.Fatal("the leader did not change")
 	}
-	t.Logf("from %s to %s within %v", was, now, time.Since(began))
+	t.Logf("from %s to %s within %v", oldLeader, newLeader, time.Since(began))
 }

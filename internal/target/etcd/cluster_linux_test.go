@@ -19,9 +19,9 @@ import (
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
 // startCluster starts a cluster of three etcd nodes.
-func up(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
+func startCluster(tb testing.TB, cfg cluster.Config) (*cluster.Cluster, *Server) {
 	tb.Helper()
-	needs.Host(tb, needs.Root, program)
+	needs.Host(tb, needs.Root, etcdBinary)
 	target, err := Open(plan.Target{}, "")
 	if err != nil {
 		tb.Fatal(err)
@@ -42,9 +42,9 @@ func leaderOf(t *testing.T, ctx context.Context, c *cluster.Cluster) *cluster.No
 }
 
 // The leader is killed under load. The clients' history must be linearizable, and all replicas must be equal.
-func TestExternalClusterLosesItsLeader(t *testing.T) {
+func TestExternalClusterStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	c, target := up(t, cluster.Config{})
+	c, target := startCluster(t, cluster.Config{})
 	targettest.Conform(t, c)
 	for _, n := range c.Nodes() {
 		v, err := target.Metrics(t.Context(), n)
@@ -60,11 +60,11 @@ func TestExternalClusterLosesItsLeader(t *testing.T) {
 }
 
 // A follower whose data directory was deleted rejoins as a new member and receives all data from the others.
-func TestExternalNodeLosesItsData(t *testing.T) {
+func TestExternalFollowerRejoinsAfterLosingItsData(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	c, target := up(t, cluster.Config{})
+	c, target := startCluster(t, cluster.Config{})
 	leader := leaderOf(t, ctx, c)
 	n := c.Nodes()[0]
 	if n == leader {

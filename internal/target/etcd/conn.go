@@ -24,7 +24,7 @@ import (
 type conn struct {
 	*grpc.ClientConn
 	pb.KVClient
-	refused  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
+	dialErr  atomic.Pointer[error]    // the error of the latest dial; nil if it succeeded
 	socket   atomic.Pointer[net.Conn] // the most recently dialed connection; nil before the first
 	timedOut bool                     // whether the latest request timed out
 }
@@ -37,32 +37,32 @@ const flowWindow = 16 << 20
 // breaks, but never resends a request that a node may have received. connectTimeout bounds each attempt to connect:
 // etcd listens before it serves, and never responds to a client that connects in between.
 func newConn(
-	addr string, a *access.Access, by access.DialFunc, within time.Duration, more ...grpc.DialOption,
+	addr string, a *access.Access, connect access.DialFunc, connectTimeout time.Duration, options ...grpc.DialOption,
 ) (*conn, error) {
-	by = a.Dial(by, "h2")
+	connect = a.Dial(connect, "h2")
 	l := loginFor(a, addr)
 	c := &conn{}
 	dial := func(ctx context.Context, addr string) (net.Conn, error) {
-		conn, err := by(ctx, "tcp", addr)
+		conn, err := connect(ctx, "tcp", addr)
 		if err != nil {
-			c.refused.Store(&err)
+			c.dialErr.Store(&err)
 		} else {
 			c.socket.Store(&conn)
-			c.refused.Store(nil)
+			c.dialErr.Store(nil)
 		}
 		return client.Fast(conn), err
 	}
 	cc, err := grpc.NewClient("passthrough:///"+addr, append([]grpc.DialOption{
 		grpc.WithTransportCredentials(insecure.NewCredentials()),
-		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.unary), grpc.WithStreamInterceptor(l.stream),
+		grpc.WithContextDialer(dial), grpc.WithUnaryInterceptor(l.interceptUnary), grpc.WithStreamInterceptor(l.interceptStream),
 		grpc.WithDefaultCallOptions(grpc.MaxCallRecvMsgSize(math.MaxInt32)), // a reply may exceed the default of 4 MiB
 		grpc.WithDisableRetry(), grpc.WithDisableServiceConfig(), grpc.WithIdleTimeout(0),
 		grpc.WithStaticStreamWindowSize(flowWindow), grpc.WithStaticConnWindowSize(flowWindow),
 		grpc.WithConnectParams(grpc.ConnectParams{
 			Backoff:           backoff.Config{BaseDelay: 20 * time.Millisecond, Multiplier: 1.6, Jitter: 0.2, MaxDelay: 100 * time.Millisecond},
-			MinConnectTimeout: within,
+			MinConnectTimeout: connectTimeout,
 		}),
-	}, more...)...)
+	}, options...)...)
 	if err != nil {
 		return nil, fmt.Errorf("connect to %s: %w", addr, err)
 	}
@@ -72,7 +72,7 @@ func newConn(
 
 // refusal returns the [access.RefusedError] of the latest attempt to connect, or nil.
 func (c *conn) refusal() error {
-	if err := c.refused.Load(); err != nil && access.Refused(*err) {
+	if err := c.dialErr.Load(); err != nil && access.Refused(*err) {
 		return *err
 	}
 	if socket := c.socket.Load(); socket != nil {
@@ -87,14 +87,14 @@ func (c *conn) handshaking() bool {
 }
 
 // waitReady waits until the gRPC connection is established. No request is sent before then.
-func (c *conn) ready(ctx context.Context) error {
+func (c *conn) waitReady(ctx context.Context) error {
 	c.Connect()
 	for {
 		switch s := c.GetState(); s {
 		case connectivity.Ready:
 			return nil
 		case connectivity.TransientFailure, connectivity.Shutdown:
-			if err := c.refused.Load(); err != nil {
+			if err := c.dialErr.Load(); err != nil {
 				return *err
 			}
 			return cmp.Or(c.refusal(), errors.New("the node does not speak gRPC yet"))

@@ -31,10 +31,10 @@ import (
 )
 
 // A benchCluster is a cluster of three etcd nodes that a benchmark measures.
-type bed struct {
-	name string
-	to   workload.Cluster
-	cpu  func() time.Duration // returns the CPU time used so far by the nodes and the processes that serve their disks
+type benchCluster struct {
+	name      string
+	endpoints workload.Cluster
+	cpuTime   func() time.Duration // returns the CPU time used so far by the nodes and the processes that serve their disks
 }
 
 // A load is a mix of operation kinds in equal shares.
@@ -47,23 +47,23 @@ type load struct {
 // to three nodes started directly in network namespaces on a plain bridge. All clusters stay up and are loaded one
 // after another for about half a second each. Only the ratios within a round are meaningful.
 func BenchmarkCost(b *testing.B) {
-	needs.Host(b, needs.Root, program)
+	needs.Host(b, needs.Root, etcdBinary)
 	ctx := b.Context()
-	beds := []bed{
-		byHand(b, ctx),
-		boxed(b, ctx, "slowfs", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
-		boxed(b, ctx, "traps", cluster.Config{Disk: cluster.DiskPlain, Trap: []faultfs.Op{faultfs.Fsync}}),
-		boxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
+	clusters := []benchCluster{
+		startWithoutBrownout(b, ctx),
+		startSandboxed(b, ctx, "slowfs", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
+		startSandboxed(b, ctx, "traps", cluster.Config{Disk: cluster.DiskPlain, Trap: []faultfs.Op{faultfs.Fsync}}),
+		startSandboxed(b, ctx, "native", cluster.Config{Disk: cluster.DiskPlain}),
 	}
 	loads := []load{{"put", []history.Kind{history.Put}}, {"mixed", []history.Kind{history.Put, history.Get}}}
 	// keyed by cluster and load, with one value per round
 	rates, costs := map[string][]float64{}, map[string][]float64{}
 	for round := 0; b.Loop(); round++ {
 		for _, l := range loads {
-			for i := range beds {
-				bed := beds[(i+round)%len(beds)]
-				name := fmt.Sprint(bed.name, "-", l.name)
-				rate, cost := bed.drive(b, ctx, l.kinds)
+			for i := range clusters {
+				c := clusters[(i+round)%len(clusters)]
+				name := fmt.Sprint(c.name, "-", l.name)
+				rate, cost := c.runLoad(b, ctx, l.kinds)
 				rates[name], costs[name] = append(rates[name], rate), append(costs[name], cost)
 			}
 		}
@@ -73,15 +73,15 @@ func BenchmarkCost(b *testing.B) {
 			of   map[string][]float64
 			unit string
 		}{{rates, "/s"}, {costs, "-µs-CPU"}} {
-			hand := m.of[fmt.Sprint("by-hand-", l.name)]
-			b.ReportMetric(middle(hand), fmt.Sprint("by-hand-", l.name, m.unit))
-			for _, bed := range beds[1:] {
+			baseline := m.of[fmt.Sprint("by-hand-", l.name)]
+			b.ReportMetric(median(baseline), fmt.Sprint("by-hand-", l.name, m.unit))
+			for _, c := range clusters[1:] {
 				var ratio []float64
-				for i, r := range m.of[fmt.Sprint(bed.name, "-", l.name)] {
-					ratio = append(ratio, 100*r/hand[i])
+				for i, r := range m.of[fmt.Sprint(c.name, "-", l.name)] {
+					ratio = append(ratio, 100*r/baseline[i])
 				}
-				b.Logf("%s %s%s, %% of by hand in each round: %.0f", bed.name, l.name, m.unit, ratio)
-				b.ReportMetric(middle(ratio), fmt.Sprint(bed.name, "-", l.name, m.unit, "-%"))
+				b.Logf("%s %s%s, %% of by hand in each round: %.0f", c.name, l.name, m.unit, ratio)
+				b.ReportMetric(median(ratio), fmt.Sprint(c.name, "-", l.name, m.unit, "-%"))
 			}
 		}
 	}
@@ -92,44 +92,44 @@ func BenchmarkCost(b *testing.B) {
 // host's disk. The clusters are loaded in rotation. "fsync" is slowfs as configured for a plan with no disk faults or
 // only fsync faults. "data" is slowfs as configured for a power.loss, for which it must see every write.
 func BenchmarkSlowFS(b *testing.B) {
-	needs.Host(b, needs.Root, program)
+	needs.Host(b, needs.Root, etcdBinary)
 	ctx := b.Context()
-	beds := []bed{
-		boxed(b, ctx, "host", cluster.Config{Disk: cluster.DiskPlain}),
-		boxed(b, ctx, "fsync", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
-		boxed(b, ctx, "data", cluster.Config{Disk: cluster.DiskSlowFS, Keep: &faultfs.Keep{}}),
+	clusters := []benchCluster{
+		startSandboxed(b, ctx, "host", cluster.Config{Disk: cluster.DiskPlain}),
+		startSandboxed(b, ctx, "fsync", cluster.Config{Disk: cluster.DiskSlowFS, Passthrough: true}),
+		startSandboxed(b, ctx, "data", cluster.Config{Disk: cluster.DiskSlowFS, Keep: &faultfs.Keep{}}),
 	}
 	ratios := map[string][]float64{}
 	for round := 0; b.Loop(); round++ {
 		var rates, costs [3]float64
-		for k := range beds {
-			i := (k + round) % len(beds)
-			rates[i], costs[i] = beds[i].drive(b, ctx, []history.Kind{history.Put})
+		for k := range clusters {
+			i := (k + round) % len(clusters)
+			rates[i], costs[i] = clusters[i].runLoad(b, ctx, []history.Kind{history.Put})
 		}
-		for i, bed := range beds[1:] {
-			ratios[bed.name+"-ratio"] = append(ratios[bed.name+"-ratio"], rates[i+1]/rates[0])
-			ratios[bed.name+"-cpu-ratio"] = append(ratios[bed.name+"-cpu-ratio"], costs[i+1]/costs[0])
+		for i, c := range clusters[1:] {
+			ratios[c.name+"-ratio"] = append(ratios[c.name+"-ratio"], rates[i+1]/rates[0])
+			ratios[c.name+"-cpu-ratio"] = append(ratios[c.name+"-cpu-ratio"], costs[i+1]/costs[0])
 		}
 	}
 	for name, all := range ratios {
 		b.Logf("%s in each round: %.2f", name, all)
-		b.ReportMetric(middle(all), name)
+		b.ReportMetric(median(all), name)
 	}
 	b.ReportMetric(0, "ns/op")
 }
 
-func middle(x []float64) float64 {
+func median(x []float64) float64 {
 	x = slices.Sorted(slices.Values(x))
 	return (x[(len(x)-1)/2] + x[len(x)/2]) / 2
 }
 
 // runLoad runs 32 closed-loop clients. It returns their throughput in operations per second, and the nodes' CPU time
 // per operation in µs.
-func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
+func (d benchCluster) runLoad(b *testing.B, ctx context.Context, kinds []history.Kind) (rate, cost float64) {
 	b.Helper()
 	const clients, warm, measured = 32, 150 * time.Millisecond, 600 * time.Millisecond
 	var all atomic.Int64
-	before := d.cpu()
+	before := d.cpuTime()
 	dialer := NewDialer()
 	var done atomic.Int64
 	var wg sync.WaitGroup
@@ -137,16 +137,16 @@ func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rat
 	end := from.Add(measured)
 	value := strings.Repeat("v", 256)
 	for i := range clients {
-		c, err := dialer.Dial(ctx, d.to)
+		c, err := dialer.Dial(ctx, d.endpoints)
 		if err != nil {
 			b.Fatal(err)
 		}
 		wg.Go(func() {
 			defer c.Close()
-			draw := rand.New(rand.NewPCG(1, uint64(i)))
+			rng := rand.New(rand.NewPCG(1, uint64(i)))
 			for n := 0; time.Now().Before(end); n++ {
 				ctx, cancel := context.WithTimeout(ctx, 5*time.Second)
-				kind := kinds[draw.IntN(len(kinds))]
+				kind := kinds[rng.IntN(len(kinds))]
 				r := c.Do(ctx, history.Request{Kind: kind, Key: fmt.Sprint("k", (i*31+n)%100), Value: value})
 				cancel()
 				if r.Outcome != history.OK {
@@ -161,17 +161,17 @@ func (d bed) drive(b *testing.B, ctx context.Context, kinds []history.Kind) (rat
 		})
 	}
 	wg.Wait()
-	return float64(done.Load()) / measured.Seconds(), float64((d.cpu() - before).Microseconds()) / float64(all.Load())
+	return float64(done.Load()) / measured.Seconds(), float64((d.cpuTime() - before).Microseconds()) / float64(all.Load())
 }
 
 // startSandboxed starts a cluster in brownout's sandboxes, as a run does.
-func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) bed {
+func startSandboxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) benchCluster {
 	b.Helper()
 	began := time.Now()
 	cfg.ID = fmt.Sprint(name, os.Getpid())
-	c, _ := up(b, cfg)
+	c, _ := startCluster(b, cfg)
 	b.Logf("%s: up in %v", name, time.Since(began).Round(time.Millisecond))
-	d := bed{name: name, cpu: func() time.Duration {
+	d := benchCluster{name: name, cpuTime: func() time.Duration {
 		st, err := c.Group().Stat()
 		if err != nil {
 			b.Fatal(err)
@@ -182,19 +182,19 @@ func boxed(b *testing.B, ctx context.Context, name string, cfg cluster.Config) b
 		}
 		return st.Usage + telemetry.CPUTime(inits...)
 	}}
-	d.to.Connect, d.to.Endpoints = targettest.Clients(c).Connect, targettest.Clients(c).Endpoints
+	d.endpoints.Connect, d.endpoints.Endpoints = targettest.Clients(c).Connect, targettest.Clients(c).Endpoints
 	return d
 }
 
 // startWithoutBrownout starts three etcd processes directly, each in its own network namespace and cgroup like a system
 // service.
-func byHand(b *testing.B, ctx context.Context) bed {
+func startWithoutBrownout(b *testing.B, ctx context.Context) benchCluster {
 	b.Helper()
 	path, _, err := Recipe.Find("")
 	if err != nil {
 		b.Fatal(err)
 	}
-	places, groups := bridged(b, 4), grouped(b, 3)
+	namespaces, groups := createBridgedNamespaces(b, 4), createCgroups(b, 3)
 	var to workload.Cluster
 	var members []string
 	for i := range 3 {
@@ -214,7 +214,7 @@ func byHand(b *testing.B, ctx context.Context) bed {
 			b.Fatal(err)
 		}
 		cmd.Stderr = log
-		if err := netns.Do(places[i], cmd.Start); err != nil {
+		if err := netns.Do(namespaces[i], cmd.Start); err != nil {
 			b.Fatal(err)
 		}
 		if err := groups[i].Add(cmd.Process.Pid); err != nil {
@@ -228,7 +228,7 @@ func byHand(b *testing.B, ctx context.Context) bed {
 		to.Endpoints = append(to.Endpoints, workload.Endpoint{Node: name, Addr: ip + ":2379"})
 	}
 	to.Connect = func(ctx context.Context, network, addr string) (net.Conn, error) {
-		return netns.Dial(ctx, places[3], network, addr)
+		return netns.Dial(ctx, namespaces[3], network, addr)
 	}
 	c, err := NewDialer().Dial(ctx, to)
 	if err != nil {
@@ -240,7 +240,7 @@ func byHand(b *testing.B, ctx context.Context) bed {
 	if r := c.Do(wait, history.Request{Kind: history.Get, Key: "ready"}); r.Outcome != history.OK {
 		b.Fatal(r.Err)
 	}
-	return bed{"by-hand", to, func() (sum time.Duration) {
+	return benchCluster{"by-hand", to, func() (sum time.Duration) {
 		for _, g := range groups {
 			st, err := g.Stat()
 			if err != nil {
@@ -254,7 +254,7 @@ func byHand(b *testing.B, ctx context.Context) bed {
 
 // createCgroups creates cgroups with the same CPU weight as those of a cluster's nodes. On a busy host, a lower weight
 // would make the processes slower.
-func grouped(b *testing.B, count int) (groups []*cgroup.Group) {
+func createCgroups(b *testing.B, count int) (groups []*cgroup.Group) {
 	b.Helper()
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -284,7 +284,7 @@ func grouped(b *testing.B, count int) (groups []*cgroup.Group) {
 
 // createBridgedNamespaces creates network namespaces with the addresses 10.0.0.1, 10.0.0.2, ... and connects them to a
 // Linux bridge.
-func bridged(b *testing.B, count int) (places []*os.File) {
+func createBridgedNamespaces(b *testing.B, count int) (namespaces []*os.File) {
 	b.Helper()
 	must := func(err error) {
 		b.Helper()
@@ -336,7 +336,7 @@ func bridged(b *testing.B, count int) (places []*os.File) {
 			}
 			return nil
 		}))
-		places = append(places, ns)
+		namespaces = append(namespaces, ns)
 	}
-	return places
+	return namespaces
 }

@@ -24,7 +24,7 @@ import (
 type refusal struct {
 	text   string // the error message, or a prefix of it
 	result client.Result
-	given  string // when and where etcd 3.5 to 3.7 returns the error
+	origin string // when and where etcd 3.5 to 3.7 returns the error
 }
 
 var refusals = []refusal{
@@ -43,12 +43,12 @@ var refusals = []refusal{
 
 // classifyError returns the result of an operation whose request was sent and failed with err. broken is true if the
 // node did not respond at all.
-func meaning(err error, read bool) (result client.Result, broken bool) {
+func classifyError(err error, read bool) (result client.Result, broken bool) {
 	if access.Refused(err) || errors.Is(err, history.ErrAborted) {
 		return client.Refused, false
 	}
 	if e, ok := errors.AsType[loginError](err); ok {
-		_, broken = meaning(e.error, true)
+		_, broken = classifyError(e.error, true)
 		return client.Never, broken
 	}
 	st, _ := status.FromError(err)

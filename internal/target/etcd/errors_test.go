@@ -13,17 +13,17 @@ import (
 	"brownout/internal/target/client"
 )
 
-func TestWhatErrorsMean(t *testing.T) {
-	type meant struct {
+func TestClassifyError(t *testing.T) {
+	type classification struct {
 		result client.Result
 		broken bool
 	}
-	never, refused, maybe := meant{result: client.Never}, meant{result: client.Refused}, meant{result: client.Maybe}
-	silent, broke := meant{client.Maybe, true}, meant{client.Never, true}
+	never, refused, maybe := classification{result: client.Never}, classification{result: client.Refused}, classification{result: client.Maybe}
+	silent, broke := classification{client.Maybe, true}, classification{client.Never, true}
 	for _, tt := range []struct {
 		name        string
 		err         error
-		write, read meant
+		write, read classification
 	}{
 		{"no leader", rpctypes.ErrGRPCNoLeader, never, never},
 		{"much to apply", rpctypes.ErrGRPCRequestTooManyRequests, never, never},
@@ -46,8 +46,8 @@ func TestWhatErrorsMean(t *testing.T) {
 		{"the connection broke", status.Error(codes.Unavailable, "error reading from server: EOF"), silent, broke},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			for read, want := range map[bool]meant{false: tt.write, true: tt.read} {
-				if result, broken := meaning(tt.err, read); (meant{result, broken}) != want {
+			for read, want := range map[bool]classification{false: tt.write, true: tt.read} {
+				if result, broken := classifyError(tt.err, read); (classification{result, broken}) != want {
 					t.Errorf("read %v: result %d, broken %v; want %+v", read, result, broken, want)
 				}
 			}
@@ -55,15 +55,15 @@ func TestWhatErrorsMean(t *testing.T) {
 	}
 }
 
-func TestRefusalsSayWhereTheyAreGiven(t *testing.T) {
+func TestEveryRefusalHasTextOriginAndDefiniteResult(t *testing.T) {
 	for _, r := range refusals {
-		if r.text == "" || r.given == "" || r.result != client.Never && r.result != client.Refused {
+		if r.text == "" || r.origin == "" || r.result != client.Never && r.result != client.Refused {
 			t.Errorf("%+v", r)
 		}
 	}
 }
 
-func TestSettingsThatCannotBe(t *testing.T) {
+func TestCheckSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		config map[string]string
@@ -83,11 +83,11 @@ func TestSettingsThatCannotBe(t *testing.T) {
 		{"no flag", map[string]string{"flags": "debug"}, "is not a flag"},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var said []string
-			for _, m := range check(tt.config) {
-				said = append(said, m.Msg)
+			var messages []string
+			for _, m := range checkSettings(tt.config) {
+				messages = append(messages, m.Msg)
 			}
-			if got := strings.Join(said, "; "); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
+			if got := strings.Join(messages, "; "); (got == "") != (tt.want == "") || !strings.Contains(got, tt.want) {
 				t.Errorf("said %q, want %q", got, tt.want)
 			}
 		})

@@ -15,7 +15,7 @@ import (
 var Kind = kind.Kind{
 	Name: "etcd", Client: "etcdctl --endpoints NODE:2379 endpoint status",
 	Doc:      "etcd 3.5 to 3.7, installed or built with brownout target build etcd",
-	Settings: settings, Check: check, Guarantees: guarantees, Failover: failover,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees, Failover: failover,
 	Actions: []string{
 		plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact, plan.StoreDefragment,
 	},
@@ -67,7 +67,7 @@ var settings = []kind.Setting{
 
 // reservedFlags lists the etcd flags that the "flags" setting must not contain. Each maps to the setting to use
 // instead, or to "" if brownout sets the flag itself.
-var decided = map[string]string{
+var reservedFlags = map[string]string{
 	"name": "", "data-dir": "", "wal-dir": "", "config-file": "", "listen-peer-urls": "", "listen-client-urls": "", "listen-client-http-urls": "",
 	"initial-advertise-peer-urls": "", "advertise-client-urls": "", "initial-cluster": "", "initial-cluster-state": "", "initial-cluster-token": "",
 	"discovery": "", "discovery-srv": "", "force-new-cluster": "",
@@ -75,7 +75,7 @@ var decided = map[string]string{
 }
 
 // checkSettings returns the mistakes in the heartbeat and election settings, and in the extra flags.
-func check(config map[string]string) (out []kind.Mistake) {
+func checkSettings(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
@@ -100,9 +100,9 @@ func check(config map[string]string) (out []kind.Mistake) {
 			bad("flags", "%q is not a flag: want --NAME=VALUE", word)
 		}
 		name, _, _ := strings.Cut(flag, "=")
-		instead, taken := decided[name]
+		instead, reserved := reservedFlags[name]
 		switch {
-		case !dashed || !taken:
+		case !dashed || !reserved:
 		case instead == "":
 			bad("flags", "--%s is set by brownout", name)
 		default:

@@ -18,8 +18,8 @@ const optionElection = "election"
 
 // A locker implements the lease workload. A lock is a key that is attached to its holder's lease.
 type locker struct {
-	election time.Duration
-	lease    int64 // the lease ID of the latest successful acquire
+	electionTimeout time.Duration
+	leaseID         int64 // the lease ID of the latest successful acquire
 }
 
 func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history.Data, error) {
@@ -32,7 +32,7 @@ func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history
 	case catalog.Renew:
 		reply, err = l.renew(ctx, to, req.Key, want.Holder)
 	case catalog.Release:
-		_, err = pb.NewLeaseClient(to).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: l.lease})
+		_, err = pb.NewLeaseClient(to).LeaseRevoke(ctx, &pb.LeaseRevokeRequest{ID: l.leaseID})
 		if errors.Is(rpctypes.Error(err), rpctypes.ErrLeaseNotFound) {
 			err = nil
 		}
@@ -46,7 +46,7 @@ func (l *locker) do(ctx context.Context, to *conn, req history.Request) (history
 // inspect returns the holder of a lock. The read is linearizable regardless of the "reads" setting.
 func inspect(ctx context.Context, to *conn, key string) (catalog.Inspection, error) {
 	r, err := to.Range(ctx, &pb.RangeRequest{Key: []byte(key)})
-	return catalog.Inspection{Holder: value(r.GetKvs())}, err
+	return catalog.Inspection{Holder: firstValue(r.GetKvs())}, err
 }
 
 // acquire tries to take the lock by creating the key under a new lease. The key's revision is the fencing token. If
@@ -57,7 +57,7 @@ func (l *locker) acquire(
 	if now, err := inspect(ctx, to, key); err != nil || now.Holder != nil {
 		return none, err
 	}
-	if err := l.learnElection(ctx, to); err != nil {
+	if err := l.estimateElectionTimeout(ctx, to); err != nil {
 		return none, err
 	}
 	lease, err := pb.NewLeaseClient(to).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: (want.TTLMS + 999) / 1000})
@@ -70,21 +70,21 @@ func (l *locker) acquire(
 	if !r.GetSucceeded() {
 		return none, err
 	}
-	l.lease = lease.GetID()
+	l.leaseID = lease.GetID()
 	return catalog.Acquisition{
 		Acquired: true, Token: r.GetHeader().GetRevision(), TTLMS: 1000 * lease.GetTTL(),
-		SlackMS: l.election.Milliseconds(),
+		SlackMS: l.electionTimeout.Milliseconds(),
 	}, nil
 }
 
 // estimateElectionTimeout sets an upper bound on the election timeout if the server's settings are unknown. It requests
 // a very short lease, because etcd raises a short TTL to 1.5 election timeouts, rounded up to seconds.
-func (l *locker) learnElection(ctx context.Context, to *conn) error {
-	if l.election > 0 {
+func (l *locker) estimateElectionTimeout(ctx context.Context, to *conn) error {
+	if l.electionTimeout > 0 {
 		return nil
 	}
 	shortest, err := pb.NewLeaseClient(to).LeaseGrant(ctx, &pb.LeaseGrantRequest{TTL: 1})
-	l.election = time.Duration(shortest.GetTTL()) * time.Second * 2 / 3
+	l.electionTimeout = time.Duration(shortest.GetTTL()) * time.Second * 2 / 3
 	return err
 }
 
@@ -92,7 +92,7 @@ func (l *locker) learnElection(ctx context.Context, to *conn) error {
 func (l *locker) renew(ctx context.Context, to *conn, key, holder string) (catalog.Renewal, error) {
 	stream, err := pb.NewLeaseClient(to).LeaseKeepAlive(ctx)
 	if err == nil {
-		err = stream.Send(&pb.LeaseKeepAliveRequest{ID: l.lease})
+		err = stream.Send(&pb.LeaseKeepAliveRequest{ID: l.leaseID})
 	}
 	if err != nil && !errors.Is(err, io.EOF) { // after io.EOF, Recv returns the actual error
 		return catalog.Renewal{}, err

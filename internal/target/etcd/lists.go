@@ -67,7 +67,7 @@ func (c *caller) readLists(ctx context.Context, kv pb.KVClient, steps []payload.
 	for _, s := range steps {
 		if indexOfList(lists, s.Key) < 0 {
 			lists = append(lists, list{key: s.Key})
-			read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(s.Key), Serializable: c.stale}}
+			read := &pb.RequestOp_RequestRange{RequestRange: &pb.RangeRequest{Key: []byte(s.Key), Serializable: c.staleReads}}
 			reads.Success = append(reads.Success, &pb.RequestOp{Request: read})
 		}
 	}

@@ -13,7 +13,7 @@ import (
 )
 
 // Each client reads the key that the next one appends to, which is a write skew unless reads are validated.
-func TestExternalTransactions(t *testing.T) {
+func TestExternalTransactionsPreventWriteSkew(t *testing.T) {
 	t.Parallel()
 	members := startMembers(t, 1)
 	const clients, each = 4, 10
@@ -29,7 +29,7 @@ func TestExternalTransactions(t *testing.T) {
 					{Op: payload.StepAppend, Key: keys[i%2], Value: id},
 					{Op: payload.StepRead, Key: keys[i%2]},
 				}})
-				r := do(t, c, 10*time.Second, history.Request{Kind: history.Transact, Key: "x", Data: data})
+				r := doWithTimeout(t, c, 10*time.Second, history.Request{Kind: history.Transact, Key: "x", Data: data})
 				if r.Outcome != history.OK && (r.Outcome != history.Fail || !errors.Is(r.Err, history.ErrAborted)) {
 					t.Errorf("transaction %d: %s, %v", id, r.Outcome, r.Err)
 				}

@@ -53,7 +53,7 @@ func (e loginError) Unwrap() error { return e.error }
 
 // isEtcdError reports whether err is one of the known etcd errors. Some calls return them without the prefix
 // "etcdserver".
-func is(err error, known ...error) bool {
+func isEtcdError(err error, known ...error) bool {
 	return err != nil && slices.ContainsFunc(known, func(k error) bool {
 		return strings.HasSuffix(status.Convert(err).Message(), strings.TrimPrefix(rpctypes.ErrorDesc(k), "etcdserver"))
 	})
@@ -61,13 +61,13 @@ func is(err error, known ...error) bool {
 
 // needsToken reports whether etcd rejected a request, without applying it, because its token is missing or invalid.
 func needsToken(err error) bool {
-	return is(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision)
+	return isEtcdError(err, rpctypes.ErrGRPCUserEmpty, rpctypes.ErrGRPCInvalidAuthToken, rpctypes.ErrGRPCAuthOldRevision)
 }
 
 // isPermissionDenied reports whether err means that the user lacks a permission or does not exist. The user may be the
 // name in the client's certificate.
-func denied(err error) bool {
-	return is(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserNotFound) ||
+func isPermissionDenied(err error) bool {
+	return isEtcdError(err, rpctypes.ErrGRPCPermissionDenied, rpctypes.ErrGRPCUserNotFound) ||
 		err != nil && strings.HasSuffix(err.Error(), "auth: user not found")
 }
 
@@ -89,9 +89,9 @@ func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) e
 	request := &pb.AuthenticateRequest{Name: userOf(given), Password: given.Password}
 	r, err := pb.NewAuthClient(cc).Authenticate(ctx, request)
 	switch {
-	case is(err, rpctypes.ErrGRPCAuthFailed):
+	case isEtcdError(err, rpctypes.ErrGRPCAuthFailed):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
-	case err != nil && !is(err, rpctypes.ErrGRPCAuthNotEnabled): // a setup step may enable authentication later
+	case err != nil && !isEtcdError(err, rpctypes.ErrGRPCAuthNotEnabled): // a setup step may enable authentication later
 		return loginError{err}
 	}
 	l.token.Store(new(r.GetToken()))
@@ -99,9 +99,9 @@ func (l *login) renew(ctx context.Context, cc *grpc.ClientConn, stale *string) e
 }
 
 // rootUser is the name of etcd's administrator, and also the name of its role.
-const root = "root"
+const rootUser = "root"
 
-func userOf(l access.Login) string { return cmp.Or(l.User, root) }
+func userOf(l access.Login) string { return cmp.Or(l.User, rootUser) }
 
 func withToken(ctx context.Context, token *string) context.Context {
 	if token == nil || *token == "" {
@@ -112,7 +112,7 @@ func withToken(ctx context.Context, token *string) context.Context {
 
 // interceptUnary sends a request with the token. If etcd rejects the token, as it does after a restart, interceptUnary
 // logs in and sends the request again.
-func (l *login) unary(
+func (l *login) interceptUnary(
 	ctx context.Context, method string, req, reply any, cc *grpc.ClientConn, invoke grpc.UnaryInvoker,
 	options ...grpc.CallOption,
 ) error {
@@ -122,20 +122,20 @@ func (l *login) unary(
 	token := l.token.Load()
 	err := invoke(withToken(ctx, token), method, req, reply, cc, options...)
 	anonymous := token == nil || *token == ""
-	if l.access.Login().Password != "" && (needsToken(err) || anonymous && denied(err)) {
+	if l.access.Login().Password != "" && (needsToken(err) || anonymous && isPermissionDenied(err)) {
 		if err := l.renew(ctx, cc, token); err != nil {
 			return err
 		}
 		token = l.token.Load()
 		err = invoke(withToken(ctx, token), method, req, reply, cc, options...)
-		if needsToken(err) || *token == "" && denied(err) { // the node has restarted again, or auth was just enabled
+		if needsToken(err) || *token == "" && isPermissionDenied(err) { // the node has restarted again, or auth was just enabled
 			return loginError{err}
 		}
 	}
 	switch {
 	case needsToken(err):
 		return l.access.LoginRefused(l.addr, status.Convert(err).Message())
-	case denied(err):
+	case isPermissionDenied(err):
 		return access.Forbidden(l.addr, path.Base(method)+": "+status.Convert(err).Message())
 	}
 	return err
@@ -143,12 +143,12 @@ func (l *login) unary(
 
 // interceptStream opens a stream with the token. etcd checks the token per message and not when the stream opens, so a
 // serializable read is sent first to renew a stale token.
-func (l *login) stream(
+func (l *login) interceptStream(
 	ctx context.Context, desc *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer,
 	options ...grpc.CallOption,
 ) (grpc.ClientStream, error) {
 	if l.access.Login().Password != "" {
-		if err := touch(ctx, cc, "k0"); errors.As(err, new(loginError)) {
+		if err := checkReadAccess(ctx, cc, "k0"); errors.As(err, new(loginError)) {
 			return nil, err
 		}
 	}
@@ -156,7 +156,7 @@ func (l *login) stream(
 }
 
 // checkReadAccess sends a cheap serializable read of key, which fails if the client may not read it.
-func touch(ctx context.Context, cc *grpc.ClientConn, key string) error {
+func checkReadAccess(ctx context.Context, cc *grpc.ClientConn, key string) error {
 	_, err := pb.NewKVClient(cc).Range(ctx, &pb.RangeRequest{Key: []byte(key), Serializable: true, CountOnly: true})
 	return err
 }
@@ -167,5 +167,5 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if err := c.Open(ctx, addr, deadline); err != nil {
 		return cmp.Or(c.access.MissingTLS(ctx, c.connect, addr), err)
 	}
-	return touch(ctx, c.conns[addr].ClientConn, key)
+	return checkReadAccess(ctx, c.conns[addr].ClientConn, key)
 }

@@ -15,7 +15,7 @@ import (
 )
 
 // replaceTimeout bounds the replacement of a member.
-const replaceWithin = 3 * time.Second
+const replaceTimeout = 3 * time.Second
 
 // lostData reports whether n was started before and its data directory is gone. It also records that n has been
 // started.
@@ -27,22 +27,22 @@ func (t *Server) lostData(n *cluster.Node) bool {
 	if !before {
 		return false
 	}
-	_, err := os.Stat(filepath.Join(n.Data(), strings.TrimPrefix(data, "/data")))
+	_, err := os.Stat(filepath.Join(n.Data(), strings.TrimPrefix(dataDir, "/data")))
 	return errors.Is(err, os.ErrNotExist)
 }
 
 // replaceMember removes a member that lost its data from the cluster and adds it again as a new member, as an operator
 // would. etcd refuses to restart the old member without its data, because that could violate Raft's guarantees. The
 // result is the new value for --initial-cluster.
-func (t *Server) replace(n *cluster.Node) (members string, err error) {
-	ctx, cancel := context.WithTimeout(context.Background(), replaceWithin)
+func (t *Server) replaceMember(n *cluster.Node) (members string, err error) {
+	ctx, cancel := context.WithTimeout(context.Background(), replaceTimeout)
 	defer cancel()
 	err = errors.New("the cluster has no other member")
 	for _, p := range n.Peers() {
 		if p == n {
 			continue
 		}
-		if members, err = t.replaceBy(ctx, p, n); err == nil {
+		if members, err = t.replaceMemberVia(ctx, p, n); err == nil {
 			return members, nil
 		}
 	}
@@ -50,8 +50,8 @@ func (t *Server) replace(n *cluster.Node) (members string, err error) {
 }
 
 // replaceMemberVia replaces n's member by sending the requests to the node via.
-func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, error) {
-	c, err := t.conn(by)
+func (t *Server) replaceMemberVia(ctx context.Context, via, n *cluster.Node) (string, error) {
+	c, err := t.conn(via)
 	if err != nil {
 		return "", err
 	}
@@ -72,13 +72,13 @@ func (t *Server) replaceBy(ctx context.Context, by, n *cluster.Node) (string, er
 	if err != nil {
 		return "", err
 	}
-	t.known(ctx, n, added.GetMember().GetID())
+	t.waitUntilPeersKnow(ctx, n, added.GetMember().GetID())
 	return initialCluster(added.GetMembers(), n), nil
 }
 
 // waitUntilPeersKnow waits until every peer that responds lists the new member id. At startup, n gets its identity from
 // one of the peers, and a peer that is behind would give it the old member's.
-func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
+func (t *Server) waitUntilPeersKnow(ctx context.Context, n *cluster.Node, id uint64) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
 	for _, p := range n.Peers() {
@@ -87,7 +87,7 @@ func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
 			if err != nil {
 				break
 			}
-			names, err := members(ctx, c)
+			names, err := memberNamesByID(ctx, c)
 			if _, ok := names[id]; ok || err != nil {
 				break
 			}
@@ -101,7 +101,7 @@ func (t *Server) known(ctx context.Context, n *cluster.Node, id uint64) {
 }
 
 // memberNamesByID asks a node for the member list and returns the names by member ID.
-func members(ctx context.Context, c *conn) (map[uint64]string, error) {
+func memberNamesByID(ctx context.Context, c *conn) (map[uint64]string, error) {
 	list, err := pb.NewClusterClient(c.ClientConn).MemberList(ctx, &pb.MemberListRequest{})
 	if err != nil {
 		return nil, err

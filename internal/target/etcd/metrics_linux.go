@@ -24,7 +24,7 @@ type series struct {
 }
 
 // scrapedSeries lists the metrics that are read from /metrics, keyed by etcd's name. None of them has labels.
-var scraped = map[string]series{
+var scrapedSeries = map[string]series{
 	"etcd_disk_wal_fsync_duration_seconds_count":      {run.LogFsyncs, 1},
 	"etcd_disk_wal_fsync_duration_seconds_sum":        {run.LogFsyncTime, 1e9},
 	"etcd_disk_backend_commit_duration_seconds_count": {run.EtcdCommits, 1},
@@ -48,10 +48,10 @@ var scraped = map[string]series{
 
 // scrapeInterval is the time between two requests for a node's /metrics. A response has 170 KB and costs the node 7 ms
 // of CPU time, so ten per second would affect clients.
-const scrapeEvery = time.Second
+const scrapeInterval = time.Second
 
 // scrapeSlack makes a scrape due slightly early, so that it does not slip to the sampler's next tick.
-const scrapeEarly = 50 * time.Millisecond
+const scrapeSlack = 50 * time.Millisecond
 
 // fsyncBuckets is the histogram of the WAL's fsync latency.
 const fsyncBuckets = "etcd_disk_wal_fsync_duration_seconds_bucket"
@@ -65,20 +65,20 @@ type scraper struct {
 type scrapedNode struct {
 	sync.Mutex
 	*scrape.Endpoint
-	due time.Time
+	nextScrape time.Time
 }
 
 // scrapeIfDue adds a node's metrics to v if its next scrape is due.
-func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64) error {
-	node := s.of(n)
+func (s *scraper) scrapeIfDue(ctx context.Context, n *cluster.Node, v map[string]float64) error {
+	node := s.nodeFor(n)
 	node.Lock()
 	defer node.Unlock()
-	if time.Now().Before(node.due) {
+	if time.Now().Before(node.nextScrape) {
 		return nil
 	}
-	node.due = time.Now().Add(scrapeEvery - scrapeEarly)
+	node.nextScrape = time.Now().Add(scrapeInterval - scrapeSlack)
 	if len(n.Peers()) > 9 { // responses have histograms for each peer, so scrape large clusters less often
-		node.due = node.due.Add(scrapeEvery)
+		node.nextScrape = node.nextScrape.Add(scrapeInterval)
 	}
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
@@ -86,10 +86,10 @@ func (s *scraper) add(ctx context.Context, n *cluster.Node, v map[string]float64
 	if err != nil {
 		return fmt.Errorf("scrape %s: %w", n.Name(), err)
 	}
-	return numbers(text, v)
+	return parseMetrics(text, v)
 }
 
-func (s *scraper) of(n *cluster.Node) *scrapedNode {
+func (s *scraper) nodeFor(n *cluster.Node) *scrapedNode {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.nodes == nil {
@@ -99,21 +99,21 @@ func (s *scraper) of(n *cluster.Node) *scrapedNode {
 		dial := func(ctx context.Context) (net.Conn, error) {
 			return n.Access().Dial(inside.Dialer(n))(ctx, "tcp", n.Addr(clientPort))
 		}
-		s.nodes[n.Name()] = &scrapedNode{Endpoint: scrape.NewEndpoint(url(n.IP4(), clientPort)+"/metrics", dial)}
+		s.nodes[n.Name()] = &scrapedNode{Endpoint: scrape.NewEndpoint(httpURL(n.IP4(), clientPort)+"/metrics", dial)}
 	}
 	return s.nodes[n.Name()]
 }
 
 // parseMetrics adds the metrics in a Prometheus text exposition to v. For each fsync bucket it stores the total count
 // of that bucket alone, without the lower buckets.
-func numbers(text []byte, v map[string]float64) error {
+func parseMetrics(text []byte, v map[string]float64) error {
 	values, err := scrape.Parse(text, func(name []byte) bool {
-		_, ok := scraped[string(name)]
+		_, ok := scrapedSeries[string(name)]
 		return ok || string(name) == fsyncBuckets
 	})
 	upTo := map[int64]float64{}
 	for name, x := range values {
-		if s, ok := scraped[name]; ok {
+		if s, ok := scrapedSeries[name]; ok {
 			v[s.name] = x * s.scale
 		} else if _, labels, _ := run.ParseSeries(name); labels["le"] == "+Inf" {
 			upTo[math.MaxInt64] = x
@@ -131,7 +131,7 @@ func numbers(text []byte, v map[string]float64) error {
 
 // Metrics implements [cluster.Metered]. Raft's state is read on every call, the rest once a second.
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
-	st, _, err := t.ask(ctx, n)
+	st, _, err := t.queryStatus(ctx, n)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	set(run.KVRaftCommitIndex, float64(st.GetRaftIndex()))
 	set(run.KVRaftAppliedIndex, float64(st.GetRaftAppliedIndex()))
 	set(run.KVRaftRole, map[string]float64{"follower": 0, "candidate": 1, "leader": 2}[role(st)])
-	return v, t.metrics.add(ctx, n, v)
+	return v, t.metrics.scrapeIfDue(ctx, n, v)
 }
 
 // Syncs implements [cluster.Syncing] with the WAL's fsyncs, which writes wait for.

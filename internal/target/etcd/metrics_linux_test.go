@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestNumbersOfAnExposition(t *testing.T) {
+func TestParseMetrics(t *testing.T) {
 	const text = `# TYPE etcd_disk_wal_fsync_duration_seconds histogram
 etcd_disk_wal_fsync_duration_seconds_bucket{le="0.001"} 5
 etcd_disk_wal_fsync_duration_seconds_bucket{le="0.002"} 8
@@ -19,7 +19,7 @@ etcd_disk_wal_fsync_duration_seconds_count 9
 etcd_network_peer_round_trip_time_seconds_bucket{To="a",le="0.001"} 70
 `
 	got := map[string]float64{}
-	err := numbers([]byte(text), got)
+	err := parseMetrics([]byte(text), got)
 	if diff := cmp.Diff(map[string]float64{
 		run.LogFsyncs: 9, run.LogFsyncTime: 5e8,
 		run.FsyncBucketName(0, 1e6): 5, run.FsyncBucketName(1e6, 2e6): 3, run.FsyncBucketName(2e6, math.MaxInt64): 1,

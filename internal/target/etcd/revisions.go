@@ -12,7 +12,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-func entry(kv *mvccpb.KeyValue) catalog.Entry {
+func toEntry(kv *mvccpb.KeyValue) catalog.Entry {
 	return catalog.Entry{Key: string(kv.GetKey()), Value: string(kv.GetValue()), Revision: kv.GetModRevision()}
 }
 
@@ -21,17 +21,17 @@ func (c *caller) readRange(ctx context.Context, kv pb.KVClient, req history.Requ
 ) {
 	q := catalog.QueryOf(req)
 	r, err := kv.Range(ctx, &pb.RangeRequest{
-		Key: []byte(req.Key), RangeEnd: []byte(q.End), Limit: int64(q.Limit), Serializable: c.stale,
+		Key: []byte(req.Key), RangeEnd: []byte(q.End), Limit: int64(q.Limit), Serializable: c.staleReads,
 	})
 	for _, kv := range r.GetKvs() {
-		a.Keys = append(a.Keys, entry(kv))
+		a.Keys = append(a.Keys, toEntry(kv))
 	}
-	a.Stale = c.stale
+	a.Stale = c.staleReads
 	return r.GetHeader(), err
 }
 
 // runWatchTxn runs a transaction of the watch workload, which deletes one key and writes several others.
-func writeAll(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (*pb.ResponseHeader, error) {
+func runWatchTxn(ctx context.Context, kv pb.KVClient, req history.Request, a *catalog.Answer) (*pb.ResponseHeader, error) {
 	q := catalog.QueryOf(req)
 	remove := &pb.RequestOp_RequestDeleteRange{RequestDeleteRange: &pb.DeleteRangeRequest{Key: []byte(q.Delete)}}
 	ops := []*pb.RequestOp{{Request: remove}}
@@ -47,14 +47,14 @@ func writeAll(ctx context.Context, kv pb.KVClient, req history.Request, a *catal
 }
 
 // currentHeader does a linearizable read and returns its header, which holds the current revision.
-func current(ctx context.Context, kv pb.KVClient) (*pb.ResponseHeader, error) {
+func currentHeader(ctx context.Context, kv pb.KVClient) (*pb.ResponseHeader, error) {
 	r, err := kv.Range(ctx, &pb.RangeRequest{Key: []byte{0}, CountOnly: true})
 	return r.GetHeader(), err
 }
 
 // compact discards the history before the current revision. It has no effect if another compaction was faster.
 func compact(ctx context.Context, kv pb.KVClient, a *catalog.Answer) (*pb.ResponseHeader, error) {
-	h, err := current(ctx, kv)
+	h, err := currentHeader(ctx, kv)
 	if err != nil {
 		return nil, err
 	}

@@ -30,7 +30,7 @@ const (
 )
 
 // dataDir is the directory of etcd's log and database, as seen from inside a node.
-const data = "/data/etcd"
+const dataDir = "/data/etcd"
 
 // Server starts etcd on a cluster's nodes.
 type Server struct {
@@ -39,16 +39,16 @@ type Server struct {
 	metrics scraper
 	http    inside.HTTP
 
-	answered    atomic.Bool // set once any node has reported its status
-	enabling    sync.Mutex  // held in enableAuth
+	statusSeen  atomic.Bool // set once any node has reported its status
+	authMu      sync.Mutex  // held in enableAuth
 	authEnabled atomic.Bool
 
-	mu        sync.Mutex
-	conns     map[string]*conn  // keyed by node name
-	names     map[uint64]string // member names, keyed by member ID
-	started   map[string]bool   // the nodes that have been started at least once
-	joining   map[string]string // --initial-cluster for the next start of a new member
-	compacted int64             // the highest compacted revision that Digests has seen
+	mu                   sync.Mutex
+	conns                map[string]*conn  // keyed by node name
+	memberNames          map[uint64]string // member names, keyed by member ID
+	started              map[string]bool   // the nodes that have been started at least once
+	joining              map[string]string // --initial-cluster for the next start of a new member
+	maxCompactedRevision int64             // the highest compacted revision that Digests has seen
 }
 
 // Speaking returns a Server that only queries the status of a program that speaks etcd's protocol on port.
@@ -116,8 +116,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		members = joins
 		state = "existing"
 	} else if lost && n.IsMember() {
-		if now, err := t.replace(n); err == nil { // on failure, etcd starts and reports that it was a member before
-			members = now
+		if updated, err := t.replaceMember(n); err == nil { // on failure, etcd starts and reports that it was a member before
+			members = updated
 			state = "existing"
 		}
 	}
@@ -125,18 +125,18 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		state = "existing"
 	}
 	path, config := t.Start(n)
-	clients := url(n.IP4(), clientPort)
+	clients := httpURL(n.IP4(), clientPort)
 	listen := clients
 	if cluster.HasIP6() {
-		listen += "," + url(n.IP6(), clientPort)
+		listen += "," + httpURL(n.IP6(), clientPort)
 	}
 	if n.Access().HasTLS() {
 		clients = strings.ReplaceAll(clients, "http:", "https:")
 		listen = strings.ReplaceAll(listen, "http:", "https:")
 	}
 	argv := []string{
-		path, "--name=" + n.Name(), "--data-dir=" + data,
-		"--listen-peer-urls=" + url(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + peerURL(n),
+		path, "--name=" + n.Name(), "--data-dir=" + dataDir,
+		"--listen-peer-urls=" + httpURL(n.IP4(), peerPort), "--initial-advertise-peer-urls=" + peerURL(n),
 		"--listen-client-urls=" + listen, "--advertise-client-urls=" + clients,
 		"--initial-cluster=" + members, "--initial-cluster-state=" + state,
 		// With the strict check, a member that lost its data cannot be replaced until the others have been connected
@@ -144,13 +144,13 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		"--strict-reconfig-check=false",
 	}
 	return cluster.Command{
-		Argv: slices.Concat(argv, accessFlags(n.Access()), flags(config)), Env: t.GoEnv(n),
+		Argv: slices.Concat(argv, accessFlags(n.Access()), settingsFlags(config)), Env: t.GoEnv(n),
 		Files: kind.WithTLSFiles(n, map[string][]byte{}),
 	}
 }
 
 // settingsFlags converts the settings to etcd's command-line flags.
-func flags(config map[string]string) []string {
+func settingsFlags(config map[string]string) []string {
 	return append([]string{
 		"--heartbeat-interval=" + milliseconds(config, "heartbeat"),
 		"--election-timeout=" + milliseconds(config, "election"),
@@ -158,7 +158,7 @@ func flags(config map[string]string) []string {
 	}, strings.Fields(config["flags"])...)
 }
 
-func url(a netip.Addr, port int) string {
+func httpURL(a netip.Addr, port int) string {
 	return "http://" + netip.AddrPortFrom(a, uint16(port)).String()
 }
 
@@ -168,7 +168,7 @@ func milliseconds(config map[string]string, name string) string {
 
 // Status implements [cluster.Target]. etcd responds only after its cluster has had a leader.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
-	st, leader, err := t.ask(ctx, n)
+	st, leader, err := t.queryStatus(ctx, n)
 	if err == nil && leader != "" {
 		err = t.enableAuth(ctx, n)
 	}
@@ -191,7 +191,7 @@ func role(st *pb.StatusResponse) string {
 }
 
 // queryStatus returns a node's status and the name of its leader, or "" if it has no leader.
-func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
+func (t *Server) queryStatus(ctx context.Context, n *cluster.Node) (st *pb.StatusResponse, leader string, err error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	c, err := t.conn(n)
@@ -199,22 +199,22 @@ func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusRespons
 		return nil, "", err
 	}
 	if st, err = pb.NewMaintenanceClient(c.ClientConn).Status(ctx, &pb.StatusRequest{}); err != nil {
-		return nil, "", t.explain(ctx, n, c, err)
+		return nil, "", t.explainError(ctx, n, c, err)
 	}
-	t.answered.Store(true)
+	t.statusSeen.Store(true)
 	if st.GetLeader() == 0 {
 		return st, "", nil
 	}
 	t.mu.Lock()
-	leader = t.names[st.GetLeader()]
+	leader = t.memberNames[st.GetLeader()]
 	t.mu.Unlock()
 	if leader == "" {
-		names, err := members(ctx, c)
+		names, err := memberNamesByID(ctx, c)
 		if err != nil {
-			return nil, "", plain(err)
+			return nil, "", normalizeTimeout(err)
 		}
 		t.mu.Lock()
-		t.names = names
+		t.memberNames = names
 		leader = names[st.GetLeader()]
 		t.mu.Unlock()
 	}
@@ -222,7 +222,7 @@ func (t *Server) ask(ctx context.Context, n *cluster.Node) (st *pb.StatusRespons
 }
 
 // normalizeTimeout converts a gRPC timeout to [context.DeadlineExceeded]. It returns other errors unchanged.
-func plain(err error) error {
+func normalizeTimeout(err error) error {
 	if status.Code(err) == codes.DeadlineExceeded {
 		return context.DeadlineExceeded
 	}
@@ -230,11 +230,11 @@ func plain(err error) error {
 }
 
 // handshakeTimeout bounds connecting to a node without TLS. It is short because the node is on the same host.
-const handshake = 100 * time.Millisecond
+const handshakeTimeout = 100 * time.Millisecond
 
 // idleTimeout is how long an unused connection to a node stays open. A target is not notified when its cluster shuts
 // down, so connections have to close by themselves.
-const idle = 2 * time.Second
+const idleTimeout = 2 * time.Second
 
 // conn returns the cached connection to a node, which is dialed from inside the node's network namespace.
 func (t *Server) conn(n *cluster.Node) (*conn, error) {
@@ -243,11 +243,11 @@ func (t *Server) conn(n *cluster.Node) (*conn, error) {
 	if c := t.conns[n.Name()]; c != nil {
 		return c, nil
 	}
-	within := handshake
+	timeout := handshakeTimeout
 	if n.Access().HasTLS() {
-		within = inside.Within
+		timeout = inside.Within
 	}
-	c, err := newConn(n.Addr(t.port), n.Access(), inside.Dialer(n), within, grpc.WithIdleTimeout(idle))
+	c, err := newConn(n.Addr(t.port), n.Access(), inside.Dialer(n), timeout, grpc.WithIdleTimeout(idleTimeout))
 	if err == nil {
 		t.conns[n.Name()] = c
 	}
@@ -264,11 +264,11 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	}
 	h, err := pb.NewMaintenanceClient(c.ClientConn).HashKV(ctx, &pb.HashKVRequest{})
 	if err != nil {
-		return nil, plain(err)
+		return nil, normalizeTimeout(err)
 	}
 	t.mu.Lock()
-	t.compacted = max(t.compacted, h.GetCompactRevision())
-	behind := max(h.GetCompactRevision(), 0) < t.compacted
+	t.maxCompactedRevision = max(t.maxCompactedRevision, h.GetCompactRevision())
+	behind := max(h.GetCompactRevision(), 0) < t.maxCompactedRevision
 	t.mu.Unlock()
 	if behind { // this node's hash covers more history than the other nodes' hashes
 		return nil, errors.New("the node has not applied the latest compaction")

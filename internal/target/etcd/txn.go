@@ -26,7 +26,7 @@ func revisionIs(key string, revision int64) *pb.Compare {
 }
 
 // failureBranchKVs returns what a [putIf] transaction read when its condition did not hold.
-func found(r *pb.TxnResponse) []*mvccpb.KeyValue {
+func failureBranchKVs(r *pb.TxnResponse) []*mvccpb.KeyValue {
 	for _, op := range r.GetResponses() {
 		return op.GetResponseRange().GetKvs()
 	}
@@ -34,7 +34,7 @@ func found(r *pb.TxnResponse) []*mvccpb.KeyValue {
 }
 
 // firstValue returns the value of the single key that was read, or nil if the key is absent.
-func value(kvs []*mvccpb.KeyValue) *string {
+func firstValue(kvs []*mvccpb.KeyValue) *string {
 	if len(kvs) == 0 {
 		return nil
 	}

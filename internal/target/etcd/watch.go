@@ -29,16 +29,16 @@ type watchStream struct {
 // openWatch replaces the client's watch, and waits until the node confirms the new one.
 func (c *caller) openWatch(ctx context.Context, addr string, req history.Request) (*pb.ResponseHeader, error) {
 	c.closeWatch()
-	life, cancel := context.WithCancel(context.Background())
+	watchCtx, cancel := context.WithCancel(context.Background())
 	defer context.AfterFunc(ctx, cancel)()
 	w := &watchStream{addr: addr, responses: make(chan *pb.WatchResponse), cancel: cancel}
-	created, err := w.create(life, c.conns[addr], req)
+	created, err := w.create(watchCtx, c.conns[addr], req)
 	if err != nil {
 		cancel()
 		return nil, err
 	}
 	c.watch = w
-	go w.receive(life)
+	go w.receive(watchCtx)
 	return created.GetHeader(), nil
 }
 
@@ -109,7 +109,7 @@ func (c *caller) poll(ctx context.Context, q catalog.Query) (a catalog.Answer) {
 
 func watchAnswer(r *pb.WatchResponse) (a catalog.Answer) {
 	for _, e := range r.GetEvents() {
-		event := entry(e.GetKv())
+		event := toEntry(e.GetKv())
 		event.Deleted = e.GetType() == mvccpb.Event_DELETE
 		a.Events = append(a.Events, event)
 	}
