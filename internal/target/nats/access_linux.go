@@ -40,8 +40,8 @@ func accessLines(a *access.Access, conf string) (lines string) {
 
 // accountOf returns the NATS account that owns the bucket. The "conf" setting may put the user into a separate account.
 func (t *Server) accountOf(ctx context.Context, n *cluster.Node) (string, error) {
-	if !n.Access().HasLogin() || !hasBlock(t.Config[setConf], "accounts") {
-		return account, nil
+	if !n.Access().HasLogin() || !hasBlock(t.Config[settingConf], "accounts") {
+		return defaultAccount, nil
 	}
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/jsz?streams=true")
 	if err != nil {

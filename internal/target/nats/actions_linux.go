@@ -19,11 +19,11 @@ import (
 
 // Subjects of the administrative requests, and of the advisory that a snapshot is complete.
 const (
-	apiStepDown = "$JS.API.STREAM.LEADER.STEPDOWN." + stream
-	apiUpdate   = "$JS.API.STREAM.UPDATE." + stream
-	apiSnapshot = "$JS.API.STREAM.SNAPSHOT." + stream
-	apiRemove   = "$JS.API.SERVER.REMOVE"
-	snapshotted = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
+	apiStepDown             = "$JS.API.STREAM.LEADER.STEPDOWN." + stream
+	apiUpdate               = "$JS.API.STREAM.UPDATE." + stream
+	apiSnapshot             = "$JS.API.STREAM.SNAPSHOT." + stream
+	apiRemove               = "$JS.API.SERVER.REMOVE"
+	snapshotCompleteSubject = "$JS.EVENT.ADVISORY.STREAM.SNAPSHOT_COMPLETE." + stream
 )
 
 // operator is the name and password of the system account's user, which may remove servers. The account exists only in
@@ -31,20 +31,20 @@ const (
 const operator = "operator"
 
 // adminTimeout bounds an administrative request. A server without a leader does not respond at all.
-const requestWithin = 2 * time.Second
+const adminTimeout = 2 * time.Second
 
 // adminConnCount counts administrative connections, to give each a unique inbox.
-var operators atomic.Int64
+var adminConnCount atomic.Int64
 
 // AllowMemberChanges gives the servers a system account.
-func (t *Server) AllowMemberChanges() { t.system = true }
+func (t *Server) AllowMemberChanges() { t.systemAccount = true }
 
 // adminRequest sends an administrative request to n. If system is true, it logs in as the system account's user.
-func request(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
-	ctx, cancel := context.WithTimeout(ctx, requestWithin)
+func adminRequest(ctx context.Context, n *cluster.Node, system bool, subject string, body []byte) error {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := newConn(fmt.Sprint(operator, operators.Add(1)), n.Access(), inside.Dialer(n))
+	c := newConn(fmt.Sprint(operator, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
 	if system {
 		c.login = access.Login{User: operator, Password: operator}
@@ -53,28 +53,28 @@ func request(ctx context.Context, n *cluster.Node, system bool, subject string, 
 	if err != nil {
 		return err
 	}
-	return answerError(answer)
+	return responseError(answer)
 }
 
 // responseError returns the error in a JetStream response, or nil. The error is a [*cluster.Rejection] unless the
 // cluster is only unavailable or busy.
-func answerError(answer message) error {
+func responseError(answer message) error {
 	if answer.status == noResponders {
-		return errNobody
+		return errNoLeader
 	}
-	var said struct {
+	var response struct {
 		Error *struct {
 			Code        int    `json:"code"`
 			Description string `json:"description"`
 		} `json:"error"`
 	}
-	switch err := json.Unmarshal(answer.data, &said); {
-	case err != nil || said.Error == nil:
+	switch err := json.Unmarshal(answer.data, &response); {
+	case err != nil || response.Error == nil:
 		return err
-	case said.Error.Code == 503, strings.Contains(said.Error.Description, "in progress"):
-		return errors.New(said.Error.Description)
+	case response.Error.Code == 503, strings.Contains(response.Error.Description, "in progress"):
+		return errors.New(response.Error.Description)
 	}
-	return &cluster.Rejection{Message: said.Error.Description}
+	return &cluster.Rejection{Message: response.Error.Description}
 }
 
 // TransferLeader implements [cluster.Transferring] for the bucket's leader. A preferred successor needs NATS 2.11.
@@ -83,17 +83,17 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, _
 	if to != nil {
 		body = fmt.Appendf(nil, `{"placement":{"preferred":%q}}`, to.Name())
 	}
-	return request(ctx, leader, false, apiStepDown, body)
+	return adminRequest(ctx, leader, false, apiStepDown, body)
 }
 
 // AddMember implements [cluster.Reconfigurable]: the server starts, and the bucket gets one more replica.
 func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	if len(n.Peers()) <= mostReplicas { // with too many replicas, NATS rejects the update below
+	if len(n.Peers()) <= maxReplicas { // with too many replicas, NATS rejects the update below
 		if err := start(ctx); err != nil {
 			return err
 		}
 	}
-	err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
+	err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())))
 	// the other servers do not know the new one yet, so this is not a rejection
 	if cluster.Rejected(err) && n.Running() {
 		return errors.New(err.Error())
@@ -106,12 +106,12 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if via == n {
 		via = slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n })[0]
 	}
-	err := request(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
+	err := adminRequest(ctx, via, true, apiRemove, fmt.Appendf(nil, `{"peer":%q}`, n.Name()))
 	// "not a member" means that an earlier request succeeded
 	if err != nil && !strings.Contains(err.Error(), "not a member") {
 		return err
 	}
-	if err := request(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
+	if err := adminRequest(ctx, via, false, apiUpdate, t.bucketCreator.streamConfig(len(n.Peers())-1)); err != nil {
 		return errors.New(err.Error()) // not a rejection, because the server has already been removed
 	}
 	return nil
@@ -119,7 +119,7 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 
 // MemberNames implements [cluster.Reconfigurable] with the peers of the bucket's Raft group.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	g, err := t.group(ctx, n)
+	g, err := t.queryRaftGroup(ctx, n)
 	names := []string{n.Name()}
 	for _, p := range g.Peers {
 		if p.Name != n.Name() {
@@ -132,17 +132,17 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 // Maintain implements [cluster.Maintained] for snapshots. It reads a backup of the bucket through n, as nats stream
 // backup does, and discards it.
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Maintenance) error {
-	c := newConn(fmt.Sprint(operator, operators.Add(1)), n.Access(), inside.Dialer(n))
+	c := newConn(fmt.Sprint(operator, adminConnCount.Add(1)), n.Access(), inside.Dialer(n))
 	defer c.Close()
-	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*requestWithin)); err != nil {
+	if err := c.Open(ctx, n.Addr(clientPort), time.Now().Add(2*adminTimeout)); err != nil {
 		return err
 	}
 	conn := c.To(n.Addr(clientPort))
 	inbox := strings.TrimSuffix(c.inbox, ".")
-	out := appendMessage([]byte("SUB "+snapshotted+" 2\r\n"), apiSnapshot, inbox+".answer", "",
+	out := appendMessage([]byte("SUB "+snapshotCompleteSubject+" 2\r\n"), apiSnapshot, inbox+".answer", "",
 		fmt.Appendf(nil, `{"deliver_subject":%q}`, inbox+".chunk"))
 	for in := conn.In; ctx.Err() == nil; out = nil {
-		_ = conn.SetDeadline(time.Now().Add(2 * requestWithin)) // if the connection is closed, the write below fails
+		_ = conn.SetDeadline(time.Now().Add(2 * adminTimeout)) // if the connection is closed, the write below fails
 		if _, err := conn.Write(out); err != nil {
 			return err
 		}
@@ -160,11 +160,11 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, _ cluster.Mainte
 		m, err := readMessage(in, f)
 		switch {
 		case err != nil:
-		case f[1] == snapshotted:
+		case f[1] == snapshotCompleteSubject:
 			t.snapshots.Add(1)
 			return nil
 		case f[1] == inbox+".answer":
-			err = answerError(m)
+			err = responseError(m)
 		case m.status >= 400:
 			err = fmt.Errorf("the snapshot ended with status %d", m.status)
 		case f[0] == "MSG" && len(f) == 5: // a flow-control message, which needs an empty reply
@@ -202,11 +202,11 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	err = json.Unmarshal(body, &v)
 	config := t.Nodes.Started(n.Name(), t.Config)
 	have := v.JetStream.Config
-	config[setVersion] = v.Version
-	if wanted, _ := quantity.ParseDuration(config[setSync]); have.Always {
-		config[setSync] = always
+	config[settingVersion] = v.Version
+	if wanted, _ := quantity.ParseDuration(config[settingSync]); have.Always {
+		config[settingSync] = syncAlways
 	} else if wanted != have.Interval {
-		config[setSync] = have.Interval.String()
+		config[settingSync] = have.Interval.String()
 	}
 	return config, err
 }

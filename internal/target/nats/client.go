@@ -19,9 +19,9 @@ import (
 // The name of the bucket, the name of the stream that holds it, and the subject prefix of its keys. They follow the
 // conventions of the NATS client libraries.
 const (
-	bucket = "brownout"
-	stream = "KV_" + bucket
-	keys   = "$KV." + bucket + "."
+	bucket    = "brownout"
+	stream    = "KV_" + bucket
+	keyPrefix = "$KV." + bucket + "."
 )
 
 // Subjects of JetStream API requests.
@@ -34,12 +34,12 @@ const (
 
 // Names of message header fields.
 const (
-	expected  = "Nats-Expected-Last-Subject-Sequence"
-	operation = "KV-Operation" // is DEL or PURGE if the message marks a deleted key
+	headerExpectedSequence = "Nats-Expected-Last-Subject-Sequence"
+	headerOperation        = "KV-Operation" // is DEL or PURGE if the message marks a deleted key
 )
 
 // clientCount counts the clients and watches of this process, to give each a unique inbox.
-var clients atomic.Int64
+var clientCount atomic.Int64
 
 // NewDialer returns the dialer for the bucket. Any node forwards requests to the bucket's leader.
 func NewDialer() *client.Dialer {
@@ -49,18 +49,18 @@ func NewDialer() *client.Dialer {
 // A caller reads and writes the bucket.
 type caller struct {
 	*conn
-	direct bool // any replica may answer reads
-	nodes  []workload.Endpoint
-	watch  *watch // nil if no watch is open
-	cursor cursor
+	directReads bool // any replica may answer reads
+	nodes       []workload.Endpoint
+	watch       *watch // nil if no watch is open
+	cursor      cursor
 
 	durables map[string]bool // the queues whose consumer is known to exist
 }
 
 func newCaller(to workload.Cluster) *caller {
-	inbox := "c" + strconv.FormatInt(clients.Add(1), 10)
+	inbox := "c" + strconv.FormatInt(clientCount.Add(1), 10)
 	c := &caller{conn: newConn(inbox, to.Access, to.Connect), nodes: to.Endpoints, durables: map[string]bool{}}
-	c.direct = to.Options[setReads] == fromAny && !to.Final
+	c.directReads = to.Options[settingReads] == readsFromAnyReplica && !to.Final
 	return c
 }
 
@@ -71,7 +71,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 		return nil, err
 	}
 	if m.status == noResponders {
-		return nil, errNobody
+		return nil, errNoLeader
 	}
 	var info struct {
 		Error   *apiError `json:"error"`
@@ -100,7 +100,7 @@ func (*caller) Supports(kind history.Kind) bool {
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
-	at := place{ctx, addr, deadline}
+	at := callScope{ctx, addr, deadline}
 	switch {
 	case isWatch(req.Kind):
 		return c.callWatch(at, req)
@@ -113,7 +113,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		a.Reply.Data = catalog.Encode(catalog.Message{Offset: int64(offset)})
 		return a
 	case req.Kind == history.Get:
-		e, failed := c.get(at, req.Key, c.direct)
+		e, failed := c.get(at, req.Key, c.directReads)
 		if failed != nil {
 			return *failed
 		}
@@ -121,7 +121,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	case req.Kind == history.CAS || req.Kind == history.Append:
 		return c.update(at, req)
 	case req.Kind == history.Delete && req.Value == "":
-		a, _ := c.put(at, req.Key, operation+": DEL", "")
+		a, _ := c.put(at, req.Key, headerOperation+": DEL", "")
 		return a
 	}
 	// A tombstone is written as an ordinary value, so that a read shows which delete it observed.
@@ -130,7 +130,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 }
 
 // A callScope holds the context, the server address and the deadline of one call.
-type place struct {
+type callScope struct {
 	ctx      context.Context
 	addr     string
 	deadline time.Time
@@ -144,26 +144,26 @@ type entry struct {
 
 // update runs a compare-and-swap or an append. It reads the key and writes it on condition that its revision is
 // unchanged, and retries after a concurrent write.
-func (c *caller) update(at place, req history.Request) client.Attempt {
+func (c *caller) update(at callScope, req history.Request) client.Attempt {
 	for {
-		was, failed := c.get(at, req.Key, false)
+		current, failed := c.get(at, req.Key, false)
 		if failed != nil {
 			failed.Result = client.Never // nothing was written yet
 			return *failed
 		}
 		value := req.Value
-		if req.Kind == history.CAS && (was.value == nil || *was.value != req.Expect) {
-			return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: was.value}}
+		if req.Kind == history.CAS && (current.value == nil || *current.value != req.Expect) {
+			return client.Attempt{Reply: history.Reply{Outcome: history.OK, Found: current.value}}
 		}
-		if req.Kind == history.Append && was.value != nil {
-			value = *was.value + value
+		if req.Kind == history.Append && current.value != nil {
+			value = *current.value + value
 		}
-		a, changed := c.put(at, req.Key, expected+": "+strconv.FormatUint(was.revision, 10), value)
-		if changed && time.Until(at.deadline) > 0 && at.ctx.Err() == nil {
+		a, conflict := c.put(at, req.Key, headerExpectedSequence+": "+strconv.FormatUint(current.revision, 10), value)
+		if conflict && time.Until(at.deadline) > 0 && at.ctx.Err() == nil {
 			continue
 		}
 		if a.Result == client.Answered && req.Kind == history.CAS {
-			a.Reply.Found = was.value
+			a.Reply.Found = current.value
 			a.Reply.Swapped = true
 		}
 		return a
@@ -180,24 +180,24 @@ type apiError struct {
 func (e *apiError) Error() string { return fmt.Sprintf("%s (%d)", e.Description, e.ErrCode) }
 
 // get reads a key from the bucket's leader, or from any replica.
-func (c *caller) get(at place, key string, direct bool) (e entry, failed *client.Attempt) {
-	subject := apiDirect + keys + key
-	question := []byte(nil)
+func (c *caller) get(at callScope, key string, direct bool) (e entry, failed *client.Attempt) {
+	subject := apiDirect + keyPrefix + key
+	body := []byte(nil)
 	if !direct {
 		subject = apiGet
-		question = fmt.Appendf(nil, `{"last_by_subj":%q}`, keys+key)
+		body = fmt.Appendf(nil, `{"last_by_subj":%q}`, keyPrefix+key)
 	}
-	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", question)
+	m, sent, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
 		a := client.NoReply(sent, err)
 		return e, &a
 	}
 	if m.status == noResponders {
-		return e, &client.Attempt{Result: client.Never, Err: errNobody}
+		return e, &client.Attempt{Result: client.Never, Err: errNoLeader}
 	}
 	if direct {
 		switch value := string(m.data); {
-		case m.status == 404 || m.field(operation) != "":
+		case m.status == 404 || m.headerField(headerOperation) != "":
 			return e, nil
 		case m.status != 0:
 			return e, &client.Attempt{Result: client.Never, Err: fmt.Errorf("direct get: status %d", m.status)}
@@ -218,7 +218,7 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 	case err != nil:
 		c.Drop(at.addr)
 		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %w", history.ErrUnreadable, err)}
-	case answer.Error != nil && answer.Error.ErrCode == noMessage:
+	case answer.Error != nil && answer.Error.ErrCode == codeNoMessage:
 		return e, nil
 	case answer.Error != nil:
 		return e, &client.Attempt{Result: client.Never, Err: answer.Error} // a read has no effect
@@ -226,7 +226,7 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 		return e, &client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to get: %.100q", history.ErrUnreadable, m.data)}
 	}
 	e.revision = answer.Message.Seq
-	if (message{header: string(answer.Message.Hdrs)}).field(operation) == "" {
+	if (message{header: string(answer.Message.Hdrs)}).headerField(headerOperation) == "" {
 		value := string(answer.Message.Data)
 		e.value = &value
 	}
@@ -234,19 +234,19 @@ func (c *caller) get(at place, key string, direct bool) (e entry, failed *client
 }
 
 // put writes a key. conflict is true if the write was rejected because the key's revision is not the expected one.
-func (c *caller) put(at place, key, header, value string) (a client.Attempt, changed bool) {
-	_, a, changed = c.publish(at, key, header, value)
-	return a, changed
+func (c *caller) put(at callScope, key, header, value string) (a client.Attempt, conflict bool) {
+	_, a, conflict = c.publish(at, key, header, value)
+	return a, conflict
 }
 
 // publish is like put, but also returns the message's sequence number.
-func (c *caller) publish(at place, key, header, value string) (seq uint64, a client.Attempt, changed bool) {
-	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keys+key, header, []byte(value))
+func (c *caller) publish(at callScope, key, header, value string) (seq uint64, a client.Attempt, conflict bool) {
+	m, sent, err := c.request(at.ctx, at.addr, at.deadline, keyPrefix+key, header, []byte(value))
 	if err != nil {
 		return 0, client.NoReply(sent, err), false
 	}
 	if m.status == noResponders {
-		return 0, client.Attempt{Result: client.Never, Err: errNobody}, false
+		return 0, client.Attempt{Result: client.Never, Err: errNoLeader}, false
 	}
 	var ack struct {
 		Error *apiError `json:"error"`
@@ -256,14 +256,14 @@ func (c *caller) publish(at place, key, header, value string) (seq uint64, a cli
 		return 0, client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%w to put: %w", history.ErrUnreadable, err)}, false
 	}
 	if ack.Error != nil {
-		result, changed := outcome(ack.Error.ErrCode)
-		return 0, client.Attempt{Result: result, Err: ack.Error}, changed
+		result, conflict := classifyWriteError(ack.Error.ErrCode)
+		return 0, client.Attempt{Result: result, Err: ack.Error}, conflict
 	}
 	if ack.Seq == 0 {
 		err := fmt.Errorf("%w to put: %.100q", history.ErrUnreadable, m.data)
 		return 0, client.Attempt{Result: client.Maybe, Err: err}, false
 	}
-	return ack.Seq, client.Attempt{Reply: written(ack.Seq)}, false
+	return ack.Seq, client.Attempt{Reply: writeReply(ack.Seq)}, false
 }
 
-var errNobody = errors.New("the bucket has no leader")
+var errNoLeader = errors.New("the bucket has no leader")

@@ -20,7 +20,7 @@ import (
 
 // startFakeServer starts a fake NATS server that replies to each message with answer(subject). Three values are
 // special: "" sends no reply, "hang up" closes the connection, and "nobody" sends the status "no responders".
-func serve(t *testing.T, answer func(subject string) string) (addr string) {
+func startFakeServer(t *testing.T, answer func(subject string) string) (addr string) {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -35,14 +35,14 @@ func serve(t *testing.T, answer func(subject string) string) (addr string) {
 				return
 			}
 			context.AfterFunc(ctx, func() { conn.Close() })
-			wg.Go(func() { talk(conn, answer) })
+			wg.Go(func() { serveFakeConn(conn, answer) })
 		}
 	})
 	t.Cleanup(func() { ln.Close(); cancel(); wg.Wait() })
 	return ln.Addr().String()
 }
 
-func talk(conn net.Conn, answer func(subject string) string) {
+func serveFakeConn(conn net.Conn, answer func(subject string) string) {
 	defer conn.Close()
 	fmt.Fprint(conn, "INFO {}\r\n")
 	in := bufio.NewReader(conn)
@@ -85,9 +85,9 @@ func dial(t *testing.T, to workload.Cluster, addrs ...string) workload.Client {
 	return c
 }
 
-func do(t *testing.T, c workload.Client, within time.Duration, req history.Request) history.Reply {
+func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req history.Request) history.Reply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	rep := c.Do(ctx, req)
 	if (rep.Outcome == history.OK) != (rep.Err == nil) {
@@ -96,20 +96,20 @@ func do(t *testing.T, c workload.Client, within time.Duration, req history.Reque
 	return rep
 }
 
-func text(s string) *string { return &s }
+func stringPtr(s string) *string { return &s }
 
 var (
-	put = history.Request{Kind: history.Put, Key: "k", Value: "v"}
-	get = history.Request{Kind: history.Get, Key: "k"}
-	cas = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
-	add = history.Request{Kind: history.Append, Key: "k", Value: "+a1"}
+	putRequest    = history.Request{Kind: history.Put, Key: "k", Value: "v"}
+	getRequest    = history.Request{Kind: history.Get, Key: "k"}
+	casRequest    = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
+	appendRequest = history.Request{Kind: history.Append, Key: "k", Value: "+a1"}
 )
 
-func failure(code int) string {
+func errorResponse(code int) string {
 	return fmt.Sprintf(`{"error":{"code":400,"err_code":%d,"description":"no"},"stream":"KV_brownout","seq":0}`, code)
 }
 
-func TestErrorsBecomeTheRightOutcome(t *testing.T) {
+func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 	const found = `{"message":{"seq":4,"data":"dg=="}}` // the data is "v" in base64
 	for _, tt := range []struct {
 		name      string
@@ -118,27 +118,27 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		want      history.Outcome
 		again     bool // whether the client should retry
 	}{
-		{"acknowledged", put, "", `{"stream":"KV_brownout","seq":5}`, history.OK, false},
-		{"nobody leads", put, "", "nobody", history.Fail, true},
-		{"refused before it was proposed", put, "", failure(10008), history.Fail, true},
-		{"too large", put, "", failure(10054), history.Fail, false},
-		{"the store failed", put, "", failure(10077), history.Unknown, false},
-		{"no acknowledgement", put, "", `{"stream":"KV_brownout"}`, history.Unknown, false},
-		{"no JSON", put, "", "+OK", history.Unknown, false},
-		{"silence", put, "", "", history.Unknown, false},
-		{"the connection's end", put, "", "hang up", history.Unknown, false},
-		{"nobody to read from", get, "nobody", "", history.Fail, true},
+		{"acknowledged", putRequest, "", `{"stream":"KV_brownout","seq":5}`, history.OK, false},
+		{"nobody leads", putRequest, "", "nobody", history.Fail, true},
+		{"refused before it was proposed", putRequest, "", errorResponse(10008), history.Fail, true},
+		{"too large", putRequest, "", errorResponse(10054), history.Fail, false},
+		{"the store failed", putRequest, "", errorResponse(10077), history.Unknown, false},
+		{"no acknowledgement", putRequest, "", `{"stream":"KV_brownout"}`, history.Unknown, false},
+		{"no JSON", putRequest, "", "+OK", history.Unknown, false},
+		{"silence", putRequest, "", "", history.Unknown, false},
+		{"the connection's end", putRequest, "", "hang up", history.Unknown, false},
+		{"nobody to read from", getRequest, "nobody", "", history.Fail, true},
 		{"no consumer to pull from", history.Request{Kind: history.Dequeue, Key: "k", Data: `{"max":1}`}, "", "nobody", history.Fail, true},
-		{"swapped", cas, found, `{"seq":5}`, history.OK, false},
-		{"another write came first", cas, found, "once " + failure(10071), history.OK, true},
-		{"a swap without answer", cas, found, "", history.Unknown, false},
-		{"an append that read nothing: nothing was written", add, "hang up", "", history.Fail, true},
+		{"swapped", casRequest, found, `{"seq":5}`, history.OK, false},
+		{"another write came first", casRequest, found, "once " + errorResponse(10071), history.OK, true},
+		{"a swap without answer", casRequest, found, "", history.Unknown, false},
+		{"an append that read nothing: nothing was written", appendRequest, "hang up", "", history.Fail, true},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
 			var mu sync.Mutex
 			n := 0
-			addr := serve(t, func(subject string) string {
+			addr := startFakeServer(t, func(subject string) string {
 				mu.Lock()
 				defer mu.Unlock()
 				if subject == apiInfo || subject == apiConsumerInfo+"k" && n < 4 {
@@ -146,7 +146,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 				}
 				n++
 				if n > 4 { // end the retries here, because the deadline could end them in the middle of an attempt
-					return failure(10054)
+					return errorResponse(10054)
 				}
 				if subject == apiGet {
 					return tt.got
@@ -159,7 +159,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 				}
 				return tt.done
 			})
-			rep := do(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
+			rep := doWithTimeout(t, dial(t, workload.Cluster{}, addr), 2*time.Second, tt.req)
 			mu.Lock()
 			defer mu.Unlock()
 			if tt.req.Kind == history.Get && errors.Is(rep.Err, os.ErrDeadlineExceeded) {
@@ -172,14 +172,14 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 	}
 }
 
-func TestClientsBeginWithTheLeader(t *testing.T) {
-	addr := serve(t, func(subject string) string {
+func TestClientSendsFirstRequestToLeader(t *testing.T) {
+	addr := startFakeServer(t, func(subject string) string {
 		if subject == apiInfo {
 			return `{"cluster":{"leader":"n2"}}`
 		}
 		return `{"seq":5}`
 	})
-	if rep := do(t, dial(t, workload.Cluster{Prefer: "leader"}, addr, serve(t, func(string) string { return `{"seq":5}` })), time.Second, put); rep.Node != "n2" {
+	if rep := doWithTimeout(t, dial(t, workload.Cluster{Prefer: "leader"}, addr, startFakeServer(t, func(string) string { return `{"seq":5}` })), time.Second, putRequest); rep.Node != "n2" {
 		t.Errorf("%+v", rep)
 	}
 }

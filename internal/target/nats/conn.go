@@ -22,11 +22,11 @@ import (
 // automatically, which would hide the outcome of each attempt.
 type conn struct {
 	client.Conns
-	access *access.Access
-	login  access.Login // the login from access, or the system account's login
-	inbox  string       // the prefix of reply subjects, unique to this client
-	asked  int
-	out    []byte
+	access       *access.Access
+	login        access.Login // the login from access, or the system account's login
+	inbox        string       // the prefix of reply subjects, unique to this client
+	requestCount int
+	sendBuf      []byte
 }
 
 // A message is a NATS message received from a server.
@@ -42,7 +42,7 @@ type message struct {
 const noResponders = 503
 
 // maxMessageSize is the size in bytes of the largest message that the client reads.
-const maxMessage = 64 << 20
+const maxMessageSize = 64 << 20
 
 var errProtocol = fmt.Errorf("%w: not the NATS protocol", history.ErrUnreadable)
 
@@ -79,8 +79,8 @@ func answerPings(to *client.Conn) bool {
 // of the message.
 func (c *conn) request(ctx context.Context, addr string, deadline time.Time, subject, header string, data []byte) (m message, sent bool, err error) {
 	inbox := c.nextInbox()
-	c.out = appendMessage(c.out[:0], subject, inbox, header, data)
-	sent, err = c.Ask(ctx, addr, deadline, c.out, func(in *bufio.Reader) (err error) {
+	c.sendBuf = appendMessage(c.sendBuf[:0], subject, inbox, header, data)
+	sent, err = c.Ask(ctx, addr, deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
 		m, err = readAnswer(in, inbox)
 		return err
 	})
@@ -88,18 +88,18 @@ func (c *conn) request(ctx context.Context, addr string, deadline time.Time, sub
 }
 
 func (c *conn) nextInbox() string {
-	c.asked++
-	return c.inbox + strconv.Itoa(c.asked)
+	c.requestCount++
+	return c.inbox + strconv.Itoa(c.requestCount)
 }
 
-const version = "NATS/1.0"
+const headerVersion = "NATS/1.0"
 
 // appendMessage appends a PUB command to b, or an HPUB command if there are header fields.
 func appendMessage(b []byte, subject, reply, header string, data []byte) []byte {
 	if header == "" {
 		b = fmt.Appendf(b, "PUB %s %s %d\r\n", subject, reply, len(data))
 	} else {
-		header = version + "\r\n" + header + "\r\n\r\n"
+		header = headerVersion + "\r\n" + header + "\r\n\r\n"
 		b = fmt.Appendf(b, "HPUB %s %s %d %d\r\n%s", subject, reply, len(header), len(header)+len(data), header)
 	}
 	return append(append(b, data...), "\r\n"...)
@@ -156,7 +156,7 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	}
 	header := sizes[0]
 	all := sizes[1]
-	if header < 0 || all < header || all > maxMessage {
+	if header < 0 || all < header || all > maxMessageSize {
 		return m, fmt.Errorf("%w: %.100q", errProtocol, f)
 	}
 	b := make([]byte, all+2)
@@ -169,14 +169,14 @@ func readMessage(in *bufio.Reader, f []string) (m message, err error) {
 	m.data = b[header:all]
 	first, fields, _ := strings.Cut(string(b[:header]), "\r\n")
 	m.header = fields
-	if code := strings.Fields(strings.TrimPrefix(first, version)); len(code) > 0 {
+	if code := strings.Fields(strings.TrimPrefix(first, headerVersion)); len(code) > 0 {
 		m.status, _ = strconv.Atoi(code[0])
 	}
 	return m, nil
 }
 
 // headerField returns the value of a header field, or "" if it is absent.
-func (m message) field(name string) string {
+func (m message) headerField(name string) string {
 	lines := strings.Split(m.header, "\r\n")
 	i := slices.IndexFunc(lines, func(l string) bool { return strings.HasPrefix(l, name+":") })
 	if i < 0 {

@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-func TestAnswersAreFoundAmongOtherLines(t *testing.T) {
+func TestReadAnswer(t *testing.T) {
 	for _, tt := range []struct {
 		name, in string
 		want     message
@@ -33,7 +33,7 @@ func TestAnswersAreFoundAmongOtherLines(t *testing.T) {
 	}
 }
 
-func TestMessagesAreWrittenWithTheirSizes(t *testing.T) {
+func TestAppendMessage(t *testing.T) {
 	for header, want := range map[string]string{
 		"":     "PUB a.b _I.1 2\r\nhi\r\n",
 		"A: 1": "HPUB a.b _I.1 18 20\r\nNATS/1.0\r\nA: 1\r\n\r\nhi\r\n",

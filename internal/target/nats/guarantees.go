@@ -15,14 +15,14 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 			"even from the leader: a partitioned leader still serves them"),
 		Durability: kind.Promised("NATS with sync_interval: always guarantees linearizable, durable writes"),
 	}
-	if config[setReads] == fromAny {
+	if config[settingReads] == readsFromAnyReplica {
 		g.Consistency = kind.NotPromised("NATS guarantees linearizable writes but not linearizable reads: " +
 			"any replica answers a direct get")
 	}
 	switch {
-	case strings.Contains(config[setConf], setSync):
+	case strings.Contains(config[settingConf], settingSync):
 		g.Durability = kind.Undeclared("conf sets sync_interval, which determines NATS's durability guarantee")
-	case config[setSync] != always:
+	case config[settingSync] != syncAlways:
 		g.Durability = kind.Promised("NATS guarantees linearizable writes, but without sync_interval: always "+
 			"it may lose acknowledged ones when even one node loses power", kind.PowerCuts...)
 	}

@@ -15,15 +15,15 @@ import (
 // Kind describes the NATS JetStream target.
 var Kind = kind.Kind{
 	Name: "nats", Doc: "NATS 2 with JetStream: a key-value bucket with a replica on each node",
-	Settings: settings, Check: check, Guarantees: guarantees,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees,
 	Logins:  []string{kind.UserPassword, kind.Token},
-	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: refuses,
+	Actions: []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot}, Refuses: whyActionUnsupported,
 	Workloads: []string{"watch", catalog.Stream, catalog.Queue},
-	Fixed:     []string{setReads}, NoRejoin: "NATS does not take a removed server back within a run",
+	Fixed:     []string{settingReads}, NoRejoin: "NATS does not take a removed server back within a run",
 }
 
 // whyActionUnsupported returns a message and a hint if a cluster of this size cannot perform the action.
-func refuses(action string, _ map[string]string, nodes int) (msg, hint string) {
+func whyActionUnsupported(action string, _ map[string]string, nodes int) (msg, hint string) {
 	if action == plan.MemberAdd && nodes == 1 {
 		return "a NATS server that starts alone is not clustered", "start with target.nodes: 2 or more"
 	}
@@ -36,54 +36,54 @@ var Recipe = install.Recipe{
 }
 
 // Durable holds the settings that make writes wait for fsync.
-var Durable = map[string]string{setSync: always}
+var Durable = map[string]string{settingSync: syncAlways}
 
 // Names of settings that are used in several places.
 const (
-	setVersion = "version"
-	setSync    = "sync_interval"
-	setReads   = "reads"
-	setProcs   = "procs"
-	setConf    = "conf"
+	settingVersion = "version"
+	settingSync    = "sync_interval"
+	settingReads   = "reads"
+	settingProcs   = "procs"
+	settingConf    = "conf"
 )
 
 // Special values of the settings "sync_interval" and "reads".
 const (
-	always     = "always"
-	fromLeader = "leader"
-	fromAny    = "direct"
+	syncAlways          = "always"
+	readsFromLeader     = "leader"
+	readsFromAnyReplica = "direct"
 )
 
 var settings = []kind.Setting{
 	{
-		Name: setVersion, Form: kind.Text, Default: "latest",
+		Name: settingVersion, Form: kind.Text, Default: "latest",
 		Doc: "version or prefix, such as 2.15; latest: the newest built one, else the installed one",
 	},
 	{
-		Name: setSync, Form: kind.Text, Default: "2m",
+		Name: settingSync, Form: kind.Text, Default: "2m",
 		Doc: "fsync interval, or always to fsync before each acknowledgement",
 	},
 	{
-		Name: setReads, Form: kind.Word, Words: []string{fromLeader, fromAny}, Default: fromLeader,
+		Name: settingReads, Form: kind.Word, Words: []string{readsFromLeader, readsFromAnyReplica}, Default: readsFromLeader,
 		Doc: "who serves reads: the bucket's leader, or any replica (direct get). Both may be stale; the leader only " +
 			"while it is partitioned",
 	},
 	{
-		Name: setProcs, Least: 0, Most: 1 << 10, Default: "0",
+		Name: settingProcs, Least: 0, Most: 1 << 10, Default: "0",
 		Doc: "GOMAXPROCS of each node; 0 divides the host's CPUs among the nodes",
 	},
-	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
+	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file"},
 }
 
 // checkSettings returns a mistake if sync_interval is neither "always" nor a duration of at least 1 ms.
-func check(config map[string]string) []kind.Mistake {
-	text := config[setSync]
-	if text == "" || text == always {
+func checkSettings(config map[string]string) []kind.Mistake {
+	text := config[settingSync]
+	if text == "" || text == syncAlways {
 		return nil
 	}
 	if d, err := quantity.ParseDuration(text); err != nil || d < time.Millisecond {
 		return []kind.Mistake{{
-			Setting: setSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`,
+			Setting: settingSync, Msg: `"` + text + `" is neither always nor a duration of at least 1ms`,
 			Hint: "write always, or 10s",
 		}}
 	}

@@ -14,7 +14,7 @@ import (
 
 // connectLine returns the CONNECT command for a login. It enables headers, without which a server would not report "no
 // responders".
-func hello(l access.Login) string {
+func connectLine(l access.Login) string {
 	fields := map[string]any{
 		"verbose": false, "pedantic": false, "headers": true, "no_responders": true, "protocol": 0,
 		"name": "brownout", "lang": "go", "version": "1",
@@ -56,7 +56,7 @@ func (c *conn) greet(to *client.Conn) error {
 		}
 		to.Use(secured)
 	}
-	if _, err := io.WriteString(to, hello(c.login)+"SUB "+c.inbox+"* 1\r\nPING\r\n"); err != nil {
+	if _, err := io.WriteString(to, connectLine(c.login)+"SUB "+c.inbox+"* 1\r\nPING\r\n"); err != nil {
 		return err
 	}
 	for {

@@ -7,19 +7,19 @@ import (
 )
 
 // codeNoMessage is the JetStream error code for an absent key.
-const noMessage = 10037
+const codeNoMessage = 10037
 
 // Error codes that a stream's leader returns before it proposes a write (see server/errors.json in nats-server). After
 // any other error, the write may have been applied.
 var (
-	otherRevision = []int{10071, 10164} // another client has written the key
-	notNow        = []int{
+	conflictCodes  = []int{10071, 10164} // another client has written the key
+	retryableCodes = []int{
 		10002, 10023, 10028, 10047, // out of memory or disk
 		10008, 10076, 10118, 10194, // temporarily unavailable
 		10059,        // no such stream
 		10163, 10167, // another write of the key, or too many writes, are in flight
 	}
-	refused = []int{
+	permanentErrorCodes = []int{
 		10054, 10097, // the message or its header is too large
 		10109, // the stream is sealed
 	}
@@ -27,13 +27,13 @@ var (
 
 // classifyWriteError returns the result of a write that failed with a JetStream error code. conflict is true if the
 // key's revision is not the expected one.
-func outcome(code int) (result client.Result, changed bool) {
+func classifyWriteError(code int) (result client.Result, conflict bool) {
 	switch {
-	case slices.Contains(otherRevision, code):
+	case slices.Contains(conflictCodes, code):
 		return client.Never, true
-	case slices.Contains(notNow, code):
+	case slices.Contains(retryableCodes, code):
 		return client.Never, false
-	case slices.Contains(refused, code):
+	case slices.Contains(permanentErrorCodes, code):
 		return client.Refused, false
 	}
 	return client.Maybe, false

@@ -22,16 +22,16 @@ const (
 	apiConsumerInfo = "$JS.API.CONSUMER.INFO." + stream + "."
 )
 
-func (c *caller) callQueue(at place, req history.Request) client.Attempt {
+func (c *caller) callQueue(at callScope, req history.Request) client.Attempt {
 	switch req.Kind {
 	case history.Enqueue:
 		a, _ := c.put(at, req.Key, "", req.Value)
 		a.Reply.Data = ""
 		return a
 	case history.Ack:
-		return c.answer(at, "+ACK", catalog.IDsOf(req))
+		return c.acknowledge(at, "+ACK", catalog.IDsOf(req))
 	case history.Nack:
-		return c.answer(at, "-NAK", catalog.IDsOf(req))
+		return c.acknowledge(at, "-NAK", catalog.IDsOf(req))
 	default:
 		a := c.dequeue(at, req.Key, catalog.PullOf(req))
 		c.durables[req.Key] = a.Result == client.Answered
@@ -39,7 +39,7 @@ func (c *caller) callQueue(at place, req history.Request) client.Attempt {
 	}
 }
 
-func (c *caller) dequeue(at place, key string, p payload.Pull) client.Attempt {
+func (c *caller) dequeue(at callScope, key string, p payload.Pull) client.Attempt {
 	failed := func(result client.Result, err error) client.Attempt {
 		_, silent := errors.AsType[*client.NoAnswerError](err)
 		return client.Attempt{Result: result, Err: err, Broken: silent || !c.IsOpen(at.addr)}
@@ -53,7 +53,7 @@ func (c *caller) dequeue(at place, key string, p payload.Pull) client.Attempt {
 	batch := payload.Pulled{Messages: items}
 	switch {
 	case len(items) > 0: // these messages were delivered, even if the rest of the batch failed
-	case errors.Is(err, errNobody): // the request reached no consumer; it may still be starting
+	case errors.Is(err, errNoLeader): // the request reached no consumer; it may still be starting
 		return failed(client.Never, err)
 	case err != nil:
 		return failed(client.Maybe, err)
@@ -62,7 +62,7 @@ func (c *caller) dequeue(at place, key string, p payload.Pull) client.Attempt {
 			Ready   int64 `json:"num_pending"`
 			Unacked int64 `json:"num_ack_pending"`
 		}
-		if err := c.askAPI(at, apiConsumerInfo+key, nil, &info); err != nil {
+		if err := c.callAPI(at, apiConsumerInfo+key, nil, &info); err != nil {
 			return failed(client.Never, fmt.Errorf("query the consumer: %w", err))
 		}
 		batch.Empty = new(info.Ready+info.Unacked == 0)
@@ -71,30 +71,30 @@ func (c *caller) dequeue(at place, key string, p payload.Pull) client.Attempt {
 }
 
 // createDurable creates a key's consumer unless it exists.
-func (c *caller) createDurable(at place, key string, p payload.Pull) error {
+func (c *caller) createDurable(at callScope, key string, p payload.Pull) error {
 	const notFound = 10014
-	err := c.askAPI(at, apiConsumerInfo+key, nil, new(struct{}))
+	err := c.callAPI(at, apiConsumerInfo+key, nil, new(struct{}))
 	if e, ok := errors.AsType[*apiError](err); !ok || e.ErrCode != notFound {
 		return err
 	}
 	// these values cannot fail to encode
 	body, _ := json.Marshal(map[string]any{"stream_name": stream, "config": map[string]any{
-		"durable_name": key, "filter_subject": keys + key, "deliver_policy": "all", "ack_policy": "explicit",
+		"durable_name": key, "filter_subject": keyPrefix + key, "deliver_policy": "all", "ack_policy": "explicit",
 		"ack_wait": time.Duration(p.AckTimeoutMS) * time.Millisecond, "max_deliver": -1, "max_ack_pending": -1,
 	}})
-	return c.askAPI(at, apiDurable+key, body, new(struct{}))
+	return c.callAPI(at, apiDurable+key, body, new(struct{}))
 }
 
 // pullItems fetches the available messages, or waits for the first one. The server ends a partial batch with a status
 // message.
-func (c *caller) pullItems(at place, key string, p payload.Pull) ([]payload.Item, error) {
+func (c *caller) pullItems(at callScope, key string, p payload.Pull) ([]payload.Item, error) {
 	inbox := c.nextInbox()
 	wait := time.Duration(p.WaitMS) * time.Millisecond
-	c.out = appendMessage(c.out[:0], apiNext+key, inbox, "",
+	c.sendBuf = appendMessage(c.sendBuf[:0], apiNext+key, inbox, "",
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, p.Max, wait))
 	items := []payload.Item{}
 	var refusal error
-	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.out, func(in *bufio.Reader) error {
+	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
 		for len(items) < p.Max && refusal == nil {
 			m, err := readNext(in)
 			switch consumer, _, _ := m.delivery(); {
@@ -103,7 +103,7 @@ func (c *caller) pullItems(at place, key string, p payload.Pull) ([]payload.Item
 			case m.subject == inbox && (m.status == 404 || m.status == 408):
 				return nil
 			case m.subject == inbox && m.status == noResponders:
-				refusal = errNobody
+				refusal = errNoLeader
 			case m.subject == inbox:
 				refusal = fmt.Errorf("the consumer answered with status %d", m.status)
 			case consumer == key:
@@ -116,18 +116,18 @@ func (c *caller) pullItems(at place, key string, p payload.Pull) ([]payload.Item
 }
 
 // acknowledge sends an ack or nack for each delivery, and waits until the consumer has confirmed the last one.
-func (c *caller) answer(at place, word string, ids []string) client.Attempt {
+func (c *caller) acknowledge(at callScope, word string, ids []string) client.Attempt {
 	inbox := c.nextInbox()
-	c.out = c.out[:0]
+	c.sendBuf = c.sendBuf[:0]
 	for i, id := range ids {
 		var reply string
 		if i == len(ids)-1 {
 			reply = inbox
 		}
-		c.out = appendMessage(c.out, id, reply, "", []byte(word))
+		c.sendBuf = appendMessage(c.sendBuf, id, reply, "", []byte(word))
 	}
 	var m message
-	sent, err := c.Ask(at.ctx, at.addr, at.deadline, c.out, func(in *bufio.Reader) (err error) {
+	sent, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) (err error) {
 		m, err = readAnswer(in, inbox)
 		return err
 	})

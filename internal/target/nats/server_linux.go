@@ -22,14 +22,14 @@ const (
 )
 
 // maxReplicas is the most replicas that NATS allows for a stream.
-const mostReplicas = 5
+const maxReplicas = 5
 
 // Server runs a NATS server with JetStream on each node of a cluster.
 type Server struct {
 	kind.Installed
 	monitor       inside.HTTP
 	bucketCreator bucketCreator
-	system        bool          // whether the servers get a system account; set by AllowMemberChanges
+	systemAccount bool          // whether the servers get a system account; set by AllowMemberChanges
 	snapshots     atomic.Uint64 // the number of "snapshot complete" advisories received
 }
 
@@ -38,17 +38,17 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config), Find: find}}
-	if p.Nodes > mostReplicas {
-		return nil, fmt.Errorf("target.nodes: %d nodes; a NATS bucket has at most %d replicas", p.Nodes, mostReplicas)
+	t := &Server{Installed: kind.Installed{Config: Kind.WithDefaults(p.Config), Find: findBinary}}
+	if p.Nodes > maxReplicas {
+		return nil, fmt.Errorf("target.nodes: %d nodes; a NATS bucket has at most %d replicas", p.Nodes, maxReplicas)
 	}
 	var err error
-	t.Path, t.Version, err = find(t.Config[setVersion])
+	t.Path, t.Version, err = findBinary(t.Config[settingVersion])
 	return t, err
 }
 
 // findBinary is like Recipe.Find, but rejects versions older than 2.10, which exit if sync_interval is configured.
-func find(version string) (path, found string, err error) {
+func findBinary(version string) (path, found string, err error) {
 	path, found, err = Recipe.Find(version)
 	if err != nil {
 		return "", "", err
@@ -69,7 +69,7 @@ func (t *Server) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
-	return Kind.Name, map[string]string{setReads: t.Config[setReads]}
+	return Kind.Name, map[string]string{settingReads: t.Config[settingReads]}
 }
 
 // Ping implements [cluster.Pinger].
@@ -91,17 +91,17 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 
 // configuration returns the contents of a node's configuration file.
 func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte {
-	everywhere := "0.0.0.0"
+	anyAddr := "0.0.0.0"
 	if cluster.HasIP6() {
-		everywhere = "::" // this address accepts IPv4 connections too
+		anyAddr = "::" // this address accepts IPv4 connections too
 	}
-	at := func(port int) string { return strconv.Quote(net.JoinHostPort(everywhere, strconv.Itoa(port))) }
+	at := func(port int) string { return strconv.Quote(net.JoinHostPort(anyAddr, strconv.Itoa(port))) }
 	var b bytes.Buffer
 	line := func(format string, a ...any) { fmt.Fprintf(&b, format+"\n", a...) }
 	line("server_name: %s", n.Name())
 	line("listen: %s", at(clientPort))
 	line("http: %s", at(monitorPort))
-	line("jetstream {\n  store_dir: /data\n  sync_interval: %q\n}", config[setSync])
+	line("jetstream {\n  store_dir: /data\n  sync_interval: %q\n}", config[settingSync])
 	if len(n.Replicas()) > 1 {
 		var routes []string
 		for _, p := range n.Replicas() {
@@ -111,9 +111,9 @@ func (t *Server) configuration(n *cluster.Node, config map[string]string) []byte
 		}
 		line("cluster {\n  name: brownout\n  listen: %s\n  routes: [%s]\n}", at(clusterPort), strings.Join(routes, ", "))
 	}
-	if t.system {
+	if t.systemAccount {
 		line("accounts { $SYS { users: [{user: %s, password: %[1]s}] } }", operator)
 	}
-	line("%s%s", accessLines(n.Access(), config[setConf]), config[setConf])
+	line("%s%s", accessLines(n.Access(), config[settingConf]), config[settingConf])
 	return b.Bytes()
 }

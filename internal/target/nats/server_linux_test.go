@@ -26,7 +26,7 @@ var _ interface {
 	cluster.Configured
 } = (*Server)(nil)
 
-var built = needs.Need{Name: "nats", External: true, Probe: func() error {
+var natsBinary = needs.Need{Name: "nats", External: true, Probe: func() error {
 	path, version, err := Recipe.Find("")
 	if err != nil {
 		return err
@@ -34,7 +34,7 @@ var built = needs.Need{Name: "nats", External: true, Probe: func() error {
 	return needs.AtLeast(path, version, "2.15")
 }}
 
-func TestWrongSettingsAreRefused(t *testing.T) {
+func TestOpenRejectsInvalidSettings(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		nodes  int
@@ -51,8 +51,8 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 	}
 }
 
-func TestConfigurationNamesTheOthers(t *testing.T) {
-	s := &Server{Installed: kind.Installed{Config: map[string]string{setSync: always, setConf: "max_payload: 8MB"}}}
+func TestConfigurationHasSettingsAndRoutesToPeers(t *testing.T) {
+	s := &Server{Installed: kind.Installed{Config: map[string]string{settingSync: syncAlways, settingConf: "max_payload: 8MB"}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	text := string(s.configuration(n, s.Config))
 	for _, part := range []string{"server_name: n2\n", `sync_interval: "always"`, `["nats://10.77.0.1:6222", "nats://10.77.0.3:6222"]`, "max_payload: 8MB\n"} {
@@ -65,7 +65,7 @@ func TestConfigurationNamesTheOthers(t *testing.T) {
 	}
 }
 
-func TestStatusIsThatOfTheBucketsGroup(t *testing.T) {
+func TestStatusComesFromBucketRaftGroup(t *testing.T) {
 	const form = `{"$G":{"S-R3F-x":{"id":"b","state":%q,"leader":%q,"term":3,"applied":9,"peers":{"a":{"name":"n1"},"c":{"name":"n3"}}}}}`
 	for _, tt := range []struct {
 		state, leader string
@@ -76,20 +76,20 @@ func TestStatusIsThatOfTheBucketsGroup(t *testing.T) {
 		{"FOLLOWER", "", cluster.Status{Role: "follower"}},
 		{"CANDIDATE", "", cluster.Status{Role: "candidate"}},
 	} {
-		g, err := bucketGroup(fmt.Appendf(nil, form, tt.state, tt.leader))
+		g, err := parseBucketGroup(fmt.Appendf(nil, form, tt.state, tt.leader))
 		st := g.status("n2")
 		if err != nil || st.Role != tt.want.Role || st.Leader != tt.want.Leader || st.Ready != tt.want.Ready || st.Term != 3 || st.Applied != 9 {
 			t.Errorf("%s: %+v, %v, want %+v", tt.state, st, err, tt.want)
 		}
 	}
-	if _, err := bucketGroup([]byte(`{"$G":{}}`)); err == nil {
+	if _, err := parseBucketGroup([]byte(`{"$G":{}}`)); err == nil {
 		t.Error("a bucket without a group")
 	}
 }
 
 // TestExternalKeyValueClients runs each kind of operation, and then writes and reads after the leader is killed.
 func TestExternalKeyValueClients(t *testing.T) {
-	needs.Host(t, needs.Root, built)
+	needs.Host(t, needs.Root, natsBinary)
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
 	target, err := Open(plan.Target{Nodes: 3}, "")
@@ -101,28 +101,28 @@ func TestExternalKeyValueClients(t *testing.T) {
 	client := dial(t, to)
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
-		rep := do(t, client, 10*time.Second, req)
+		rep := doWithTimeout(t, client, 10*time.Second, req)
 		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	want(get, nil, false)
-	want(cas, nil, false)
-	want(put, nil, false)
-	want(get, text("v"), false)
-	want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, text("v"), false)
-	want(cas, text("v"), true)
-	want(add, nil, false)
-	want(get, text("w+a1"), false)
+	want(getRequest, nil, false)
+	want(casRequest, nil, false)
+	want(putRequest, nil, false)
+	want(getRequest, stringPtr("v"), false)
+	want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, stringPtr("v"), false)
+	want(casRequest, stringPtr("v"), true)
+	want(appendRequest, nil, false)
+	want(getRequest, stringPtr("w+a1"), false)
 	want(history.Request{Kind: history.Delete, Key: "k", Value: "x"}, nil, false)
-	want(get, text("x"), false)
+	want(getRequest, stringPtr("x"), false)
 	want(history.Request{Kind: history.Delete, Key: "k"}, nil, false)
-	want(get, nil, false)
-	want(add, nil, false)
-	want(get, text("+a1"), false)
+	want(getRequest, nil, false)
+	want(appendRequest, nil, false)
+	want(getRequest, stringPtr("+a1"), false)
 
 	leader, _ := c.Node(c.Leaders()[0])
-	if rep := do(t, client, 10*time.Second, get); rep.Node != leader.Name() {
+	if rep := doWithTimeout(t, client, 10*time.Second, getRequest); rep.Node != leader.Name() {
 		t.Errorf("the client is connected to %s, and %s leads", rep.Node, leader.Name())
 	}
 	if err := leader.Kill(ctx, syscall.SIGKILL); err != nil {
@@ -133,21 +133,21 @@ func TestExternalKeyValueClients(t *testing.T) {
 		if ctx.Err() != nil {
 			t.Fatalf("after the leader's end: %+v", rep)
 		}
-		rep = do(t, client, 20*time.Second, put)
+		rep = doWithTimeout(t, client, 20*time.Second, putRequest)
 	}
 	direct := to
-	direct.Options = map[string]string{setReads: fromAny}
-	if rep := do(t, dial(t, direct), 10*time.Second, history.Request{Kind: history.Get, Key: "none"}); rep.Outcome != history.OK || rep.Found != nil {
+	direct.Options = map[string]string{settingReads: readsFromAnyReplica}
+	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second, history.Request{Kind: history.Get, Key: "none"}); rep.Outcome != history.OK || rep.Found != nil {
 		t.Errorf("a direct get of nothing: %+v", rep)
 	}
-	if rep := do(t, dial(t, direct), 10*time.Second, get); rep.Outcome != history.OK || rep.Found == nil {
+	if rep := doWithTimeout(t, dial(t, direct), 10*time.Second, getRequest); rep.Outcome != history.OK || rep.Found == nil {
 		t.Errorf("a direct get: %+v", rep)
 	}
 }
 
 func TestExternalStreams(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, built)
+	needs.Host(t, needs.Root, natsBinary)
 	target, err := Open(plan.Target{Nodes: 3}, "")
 	if err != nil {
 		t.Fatal(err)
@@ -158,7 +158,7 @@ func TestExternalStreams(t *testing.T) {
 
 func TestExternalQueues(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, built)
+	needs.Host(t, needs.Root, natsBinary)
 	target, err := Open(plan.Target{Nodes: 1}, "")
 	if err != nil {
 		t.Fatal(err)

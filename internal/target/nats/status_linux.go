@@ -15,7 +15,7 @@ import (
 )
 
 // A raftGroup is the state of a Raft group as a server's /raftz endpoint reports it.
-type group struct {
+type raftGroup struct {
 	ID      string `json:"id"`
 	State   string `json:"state"`
 	Leader  string `json:"leader"` // the leader's ID; "" if no leader is known
@@ -27,17 +27,17 @@ type group struct {
 }
 
 // defaultAccount is the NATS account of clients that are not assigned to another.
-const account = "$G"
+const defaultAccount = "$G"
 
 // Status implements [cluster.Target] with the state of the bucket's Raft group. It creates a missing bucket.
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if len(n.Peers()) == 1 { // a single server does not run Raft
-		err := t.bucketCreator.make(ctx, n)
+		err := t.bucketCreator.create(ctx, n)
 		return cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleLeader, Leader: n.Name()}, err
 	}
-	g, err := t.group(ctx, n)
+	g, err := t.queryRaftGroup(ctx, n)
 	if errors.Is(err, errNoBucket) && n.Membership() == cluster.Member {
-		err = errors.Join(err, t.bucketCreator.make(ctx, n))
+		err = errors.Join(err, t.bucketCreator.create(ctx, n))
 	}
 	if err != nil {
 		return cluster.Status{}, err
@@ -46,28 +46,28 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 }
 
 // queryRaftGroup returns a server's view of the bucket's Raft group.
-func (t *Server) group(ctx context.Context, n *cluster.Node) (group, error) {
+func (t *Server) queryRaftGroup(ctx context.Context, n *cluster.Node) (raftGroup, error) {
 	owner, err := t.accountOf(ctx, n)
 	if err != nil {
-		return group{}, err
+		return raftGroup{}, err
 	}
 	body, err := t.monitor.Get(ctx, n, "http://"+n.Addr(monitorPort)+"/raftz?acc="+owner)
 	if e, ok := errors.AsType[*inside.StatusError](err); ok && strings.Contains(e.Error(), "No Raft nodes") {
-		return group{}, errNoBucket // this is how NATS 2.10 reports a missing group
+		return raftGroup{}, errNoBucket // this is how NATS 2.10 reports a missing group
 	} else if err != nil {
-		return group{}, err
+		return raftGroup{}, err
 	}
-	return bucketGroup(body)
+	return parseBucketGroup(body)
 }
 
 var errNoBucket = errors.New("the server runs no Raft group for the bucket")
 
 // parseBucketGroup returns the bucket's Raft group from a /raftz response. The bucket is the only stream, so its group
 // is the only one whose name starts with "S-".
-func bucketGroup(body []byte) (group, error) {
-	var accounts map[string]map[string]group
+func parseBucketGroup(body []byte) (raftGroup, error) {
+	var accounts map[string]map[string]raftGroup
 	if err := json.Unmarshal(body, &accounts); err != nil {
-		return group{}, fmt.Errorf("query Raft state: %w", err)
+		return raftGroup{}, fmt.Errorf("query Raft state: %w", err)
 	}
 	for _, groups := range accounts {
 		for name, g := range groups {
@@ -76,10 +76,10 @@ func bucketGroup(body []byte) (group, error) {
 			}
 		}
 	}
-	return group{}, errNoBucket
+	return raftGroup{}, errNoBucket
 }
 
-func (g group) status(node string) cluster.Status {
+func (g raftGroup) status(node string) cluster.Status {
 	st := cluster.Status{Node: node, Role: cluster.RoleFollower, Leader: g.Peers[g.Leader].Name, Term: g.Term, Applied: g.Applied}
 	switch g.State {
 	case "LEADER":
@@ -95,28 +95,28 @@ func (g group) status(node string) cluster.Status {
 // A bucketCreator creates the bucket whenever it is missing, as an application would. A cluster that lost its bucket
 // therefore gets an empty one.
 type bucketCreator struct {
-	mu       sync.Mutex
-	next     time.Time // the earliest time of the next attempt
-	workload string    // the workload's name, which determines the stream's retention
-	made     bool      // whether the bucket was created; set only in a single-node cluster
+	mu          sync.Mutex
+	nextAttempt time.Time // the earliest time of the next attempt
+	workload    string    // the workload's name, which determines the stream's retention
+	created     bool      // whether the bucket was created; set only in a single-node cluster
 }
 
 // createInterval is the minimum time between attempts to create the bucket. Servers reject the request until they have
 // found each other.
-const makeEvery = 100 * time.Millisecond
+const createInterval = 100 * time.Millisecond
 
-func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
+func (m *bucketCreator) create(ctx context.Context, n *cluster.Node) error {
 	if !m.mu.TryLock() {
 		return errors.New("the bucket is being created")
 	}
 	defer m.mu.Unlock()
-	if m.made {
+	if m.created {
 		return nil
 	}
-	if time.Now().Before(m.next) {
+	if time.Now().Before(m.nextAttempt) {
 		return errors.New("the bucket could not be created yet")
 	}
-	defer func() { m.next = time.Now().Add(makeEvery) }()
+	defer func() { m.nextAttempt = time.Now().Add(createInterval) }()
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
@@ -129,16 +129,16 @@ func (m *bucketCreator) make(ctx context.Context, n *cluster.Node) error {
 	if answer.status == noResponders {
 		return errors.New("create the bucket: no responders")
 	}
-	var said struct {
+	var response struct {
 		Error *apiError `json:"error"`
 	}
-	if err := json.Unmarshal(answer.data, &said); err != nil {
+	if err := json.Unmarshal(answer.data, &response); err != nil {
 		return fmt.Errorf("create the bucket: %w", err)
 	}
-	if said.Error != nil {
-		return fmt.Errorf("create the bucket: %w", said.Error)
+	if response.Error != nil {
+		return fmt.Errorf("create the bucket: %w", response.Error)
 	}
-	m.made = len(n.Peers()) == 1
+	m.created = len(n.Peers()) == 1
 	return nil
 }
 
@@ -154,7 +154,7 @@ func (m *bucketCreator) streamConfig(replicas int) []byte {
 		perSubject = -1
 	}
 	b, _ := json.Marshal(map[string]any{
-		"name": stream, "subjects": []string{keys + ">"}, "num_replicas": replicas, "storage": "file",
+		"name": stream, "subjects": []string{keyPrefix + ">"}, "num_replicas": replicas, "storage": "file",
 		"retention": retention, "discard": "new",
 		"max_msgs_per_subject": perSubject, "max_msgs": -1, "max_bytes": -1, "max_consumers": -1, "max_msg_size": -1,
 		"duplicate_window": 2 * time.Minute, "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,

@@ -32,7 +32,7 @@ type cursor struct {
 }
 
 // consume fetches a batch. It changes no message, so every failure may be retried.
-func (c *caller) consume(at place, req history.Request) client.Attempt {
+func (c *caller) consume(at callScope, req history.Request) client.Attempt {
 	f := catalog.FetchOf(req)
 	var err error
 	if c.cursor.name == "" || c.cursor.key != req.Key || c.cursor.from != f.From {
@@ -50,9 +50,9 @@ func (c *caller) consume(at place, req history.Request) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: catalog.Encode(batch)}}
 }
 
-func (c *caller) createCursor(at place, key string, from int64) error {
+func (c *caller) createCursor(at callScope, key string, from int64) error {
 	name, err := c.createConsumer(at, from, map[string]any{
-		"filter_subject": keys + key, "inactive_threshold": 10 * time.Second,
+		"filter_subject": keyPrefix + key, "inactive_threshold": 10 * time.Second,
 	})
 	c.cursor = cursor{name: name, key: key, from: from}
 	return err
@@ -60,7 +60,7 @@ func (c *caller) createCursor(at place, key string, from int64) error {
 
 // createConsumer creates an ephemeral consumer with one replica in memory and no acknowledgements. It returns
 // its name.
-func (c *conn) createConsumer(at place, from int64, config map[string]any) (string, error) {
+func (c *conn) createConsumer(at callScope, from int64, config map[string]any) (string, error) {
 	config["deliver_policy"] = "by_start_sequence"
 	config["opt_start_seq"] = max(from, 1)
 	config["ack_policy"] = "none"
@@ -71,7 +71,7 @@ func (c *conn) createConsumer(at place, from int64, config map[string]any) (stri
 	var created struct {
 		Name string `json:"name"`
 	}
-	if err := c.askAPI(at, apiConsumer, body, &created); err != nil {
+	if err := c.callAPI(at, apiConsumer, body, &created); err != nil {
 		return "", fmt.Errorf("create a consumer: %w", err)
 	}
 	return created.Name, nil
@@ -79,13 +79,13 @@ func (c *conn) createConsumer(at place, from int64, config map[string]any) (stri
 
 // pull fetches the available messages into batch, or waits for the first one. The server ends a partial batch with a
 // status message.
-func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
+func (c *caller) pull(at callScope, f catalog.Fetch, batch *catalog.Batch) error {
 	inbox := c.nextInbox()
-	c.out = appendMessage(c.out[:0], apiNext+c.cursor.name, inbox, "",
+	c.sendBuf = appendMessage(c.sendBuf[:0], apiNext+c.cursor.name, inbox, "",
 		fmt.Appendf(nil, `{"batch":%d,"no_wait":true,"expires":%d}`, f.Max, time.Duration(f.WaitMS)*time.Millisecond))
-	var doubt error
-	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.out, func(in *bufio.Reader) error {
-		for count := 0; count < f.Max && doubt == nil; {
+	var consumerErr error
+	_, err := c.Ask(at.ctx, at.addr, at.deadline, c.sendBuf, func(in *bufio.Reader) error {
+		for count := 0; count < f.Max && consumerErr == nil; {
 			m, err := readNext(in)
 			switch name, offset, number := m.delivery(); {
 			case err != nil:
@@ -93,11 +93,11 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 			case m.subject == inbox && (m.status == 404 || m.status == 408):
 				return nil
 			case m.subject == inbox:
-				doubt = fmt.Errorf("the consumer answered with status %d", m.status)
+				consumerErr = fmt.Errorf("the consumer answered with status %d", m.status)
 			case name != c.cursor.name:
 			case number != c.cursor.delivered+1:
 				// NATS may drop a message in transit; only a gap in this count shows it
-				doubt = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
+				consumerErr = fmt.Errorf("delivery %d of the consumer follows delivery %d", number, c.cursor.delivered)
 			default:
 				count++
 				c.cursor.delivered = number
@@ -112,10 +112,10 @@ func (c *caller) pull(at place, f catalog.Fetch, batch *catalog.Batch) error {
 		}
 		return nil
 	})
-	if doubt != nil {
+	if consumerErr != nil {
 		c.Drop(at.addr)
 	}
-	return errors.Join(err, doubt)
+	return errors.Join(err, consumerErr)
 }
 
 // delivery returns the name of the consumer that delivered m, and m's sequence numbers in the stream and in the

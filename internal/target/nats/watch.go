@@ -25,10 +25,10 @@ type watch struct {
 }
 
 const (
-	watchHeartbeat = 500 * time.Millisecond
-	watchSilence   = 4 * watchHeartbeat // a watch ends if it receives nothing for this long
-	watchInactive  = 5 * time.Second    // the server removes an abandoned consumer after this long
-	control        = 100                // the status of heartbeats and flow control
+	watchHeartbeat       = 500 * time.Millisecond
+	watchReadTimeout     = 4 * watchHeartbeat // a watch ends if it receives nothing for this long
+	watchInactiveTimeout = 5 * time.Second    // the server removes an abandoned consumer after this long
+	statusControl        = 100                // the status of heartbeats and flow control
 )
 
 func isWatch(kind history.Kind) bool {
@@ -37,12 +37,12 @@ func isWatch(kind history.Kind) bool {
 
 // writeReply returns the reply to a successful write. The write's revision is its sequence number in the bucket's
 // stream.
-func written(sequence uint64) history.Reply {
+func writeReply(sequence uint64) history.Reply {
 	return history.Reply{Outcome: history.OK, Data: catalog.Answer{Revision: int64(sequence)}.Data()}
 }
 
 // callWatch runs a Revision, Watch or Poll operation.
-func (c *caller) callWatch(at place, req history.Request) client.Attempt {
+func (c *caller) callWatch(at callScope, req history.Request) client.Attempt {
 	var a catalog.Answer
 	var err error
 	switch req.Kind {
@@ -62,13 +62,13 @@ func (c *caller) callWatch(at place, req history.Request) client.Attempt {
 }
 
 // callAPI sends a request to JetStream's API and decodes the response into result.
-func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
+func (c *conn) callAPI(at callScope, subject string, body []byte, result any) error {
 	m, _, err := c.request(at.ctx, at.addr, at.deadline, subject, "", body)
 	if err != nil {
 		return err
 	}
 	if m.status == noResponders {
-		return errNobody
+		return errNoLeader
 	}
 	var answer struct {
 		Error *apiError `json:"error"`
@@ -83,20 +83,20 @@ func (c *conn) askAPI(at place, subject string, body []byte, result any) error {
 }
 
 // lastSequence returns the bucket's revision. A partitioned leader may answer with an old one.
-func (c *caller) lastSequence(at place) (catalog.Answer, error) {
+func (c *caller) lastSequence(at callScope) (catalog.Answer, error) {
 	var info struct {
 		State struct {
 			Last int64 `json:"last_seq"`
 		} `json:"state"`
 	}
-	err := c.askAPI(at, apiInfo, nil, &info)
+	err := c.callAPI(at, apiInfo, nil, &info)
 	return catalog.Answer{Revision: info.State.Last, Stale: true}, err
 }
 
 // openWatch replaces the client's watch. It subscribes on a connection of its own before it creates the consumer.
-func (c *caller) openWatch(at place, from int64) error {
+func (c *caller) openWatch(at callScope, from int64) error {
 	c.closeWatch()
-	name := "w" + strconv.FormatInt(clients.Add(1), 10)
+	name := "w" + strconv.FormatInt(clientCount.Add(1), 10)
 	w := &watch{from: from, answers: make(chan catalog.Answer), closed: make(chan struct{})}
 	w.conn = newConn(name, c.access, c.Connect)
 	subject := "_INBOX." + name // a consumer delivers only to a subscription without wildcards
@@ -107,7 +107,7 @@ func (c *caller) openWatch(at place, from int64) error {
 	if err == nil {
 		_, err = c.createConsumer(at, from, map[string]any{
 			"deliver_subject": subject, "max_deliver": 1, "flow_control": true,
-			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactive,
+			"idle_heartbeat": watchHeartbeat, "inactive_threshold": watchInactiveTimeout,
 		})
 	}
 	if err != nil {
@@ -181,7 +181,7 @@ func (w *watch) receive(conn *client.Conn) {
 // delivered counts the consumer's messages.
 func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error) {
 	for {
-		if err := conn.SetDeadline(time.Now().Add(watchSilence)); err != nil {
+		if err := conn.SetDeadline(time.Now().Add(watchReadTimeout)); err != nil {
 			return e, err
 		}
 		line, err := conn.In.ReadString('\n')
@@ -199,7 +199,7 @@ func nextEvent(conn *client.Conn, delivered *int64) (e catalog.Entry, err error)
 				return e, err
 			}
 			if m.status == 0 {
-				return event(m, delivered)
+				return decodeEvent(m, delivered)
 			}
 			err = answerControl(conn, m, *delivered)
 		}
@@ -213,7 +213,7 @@ var errDropped = errors.New("messages of the consumer were dropped on the way")
 
 // decodeEvent converts a consumer's message to an event and increments delivered. It returns errDropped if the
 // consumer's sequence number has a gap.
-func event(m message, delivered *int64) (e catalog.Entry, err error) {
+func decodeEvent(m message, delivered *int64) (e catalog.Entry, err error) {
 	_, revision, number := m.delivery()
 	if revision == 0 {
 		return e, fmt.Errorf("%w: the reply subject %.100q", errProtocol, m.reply)
@@ -222,20 +222,20 @@ func event(m message, delivered *int64) (e catalog.Entry, err error) {
 	if number != *delivered {
 		return e, errDropped
 	}
-	key := strings.TrimPrefix(m.subject, keys)
-	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.field(operation) != ""}, nil
+	key := strings.TrimPrefix(m.subject, keyPrefix)
+	return catalog.Entry{Key: key, Value: string(m.data), Revision: revision, Deleted: m.headerField(headerOperation) != ""}, nil
 }
 
 // answerControl replies to a heartbeat or flow-control message. It returns errDropped if the message shows that the
 // consumer sent a different number of messages than were delivered.
 func answerControl(conn io.Writer, m message, delivered int64) (err error) {
-	if m.status != control {
+	if m.status != statusControl {
 		return fmt.Errorf("the consumer ended with status %d", m.status)
 	}
-	if last := m.field("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
+	if last := m.headerField("Nats-Last-Consumer"); last != "" && last != strconv.FormatInt(delivered, 10) {
 		return errDropped
 	}
-	for _, subject := range []string{m.reply, m.field("Nats-Consumer-Stalled")} {
+	for _, subject := range []string{m.reply, m.headerField("Nats-Consumer-Stalled")} {
 		if subject != "" && err == nil {
 			_, err = fmt.Fprintf(conn, "PUB %s 0\r\n\r\n", subject)
 		}
