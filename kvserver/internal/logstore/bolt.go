@@ -15,26 +15,25 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// A boltLog keeps entries and votes in one bbolt file: a copy-on-write B+tree
-// where the wal is an append-only file. Every StoreLogs is one transaction
-// with two fdatasyncs. (raft-boltdb would do, but its release 2.3.1 does not
-// build beside raft 1.8.0, which needs a go-metrics without /compat.)
+// A boltLog keeps entries and votes in one bbolt file. The file is a copy-on-write B+tree, whereas the WAL is
+// append-only. Every StoreLogs is one transaction with two fdatasyncs. raft-boltdb is not used because its release
+// 2.3.1 does not build together with raft 1.8.0, which needs a go-metrics without /compat.
 type boltLog struct {
 	path    string
 	swap    sync.RWMutex // guards db, which Defragment replaces
 	db      *bbolt.DB
-	renamed atomic.Bool // the directory must be synced before the next write
+	renamed atomic.Bool // set by Defragment: the directory must be synced before the next write
 }
 
 var (
 	logBucket    = []byte("log")
 	stableBucket = []byte("stable")
-	errNotFound  = errors.New("not found") // Raft compares this very text
+	errNotFound  = errors.New("not found") // Raft compares the error's text with this exact string
 )
 
 var boltOptions = &bbolt.Options{
-	Timeout:        time.Second, // another process holds the file
-	NoFreelistSync: true,        // rebuilt at start; saves pages in every transaction
+	Timeout:        time.Second, // how long to wait if another process has locked the file
+	NoFreelistSync: true,        // the freelist is rebuilt on open, which saves page writes in every transaction
 	FreelistType:   bbolt.FreelistMapType,
 }
 
@@ -70,6 +69,7 @@ func (b *boltLog) FirstIndex() (uint64, error) { return b.edge((*bbolt.Cursor).F
 // LastIndex implements [raft.LogStore].
 func (b *boltLog) LastIndex() (uint64, error) { return b.edge((*bbolt.Cursor).Last) }
 
+// boundaryIndex returns the index of the entry to which seek moves a cursor, or 0 if the log is empty.
 func (b *boltLog) edge(go_ func(*bbolt.Cursor) (k, v []byte)) (index uint64, err error) {
 	err = b.view(func(tx *bbolt.Tx) error {
 		if k, _ := go_(tx.Bucket(logBucket).Cursor()); k != nil {
@@ -110,7 +110,7 @@ func (b *boltLog) replace(from uint64, logs []*raft.Log) error {
 		if err := deleteRange(bucket, from, math.MaxUint64); err != nil {
 			return err
 		}
-		bucket.FillPercent = 0.9 // entries come in order
+		bucket.FillPercent = 0.9 // entries are appended in key order, so pages can be filled almost completely
 		for _, l := range logs {
 			if err := bucket.Put(indexKey(l.Index), encodeLog(l)); err != nil {
 				return err
@@ -175,8 +175,8 @@ func (b *boltLog) GetUint64(key []byte) (uint64, error) {
 
 func indexKey(i uint64) []byte { return binary.BigEndian.AppendUint64(nil, i) }
 
-// A stored entry is type, term, time of appending (Unix ns, 0 for none),
-// extensions with their length, and the rest is data. The key is its index.
+// encodeLog encodes an entry as its type, its term, its append time (Unix nanoseconds, 0 if unset), its length-prefixed
+// extensions and its data. The index is not included because it is the bbolt key.
 func encodeLog(l *raft.Log) []byte {
 	b := make([]byte, 0, 1+3*binary.MaxVarintLen64+len(l.Extensions)+len(l.Data))
 	b = append(b, byte(l.Type))

@@ -10,7 +10,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestBoltLogIsALogStore does the same to a boltLog and to Raft's own store.
+// TestBoltLogMatchesRaftInmemStore applies the same operations to a boltLog and to Raft's in-memory store, and compares
+// their entries.
 func TestBoltLogIsALogStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	b, err := openBolt(path)

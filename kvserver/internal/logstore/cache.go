@@ -11,16 +11,16 @@ import (
 type Cache struct {
 	raft.LogStore
 	maxEntries, maxBytes int
-	every                uint64        // bytes between two looks at the log's size
+	every                uint64        // Grown is signaled each time the log has grown by this many bytes
 	Grown                chan struct{} // signals that the log's size should be checked
 
 	mu     sync.RWMutex
-	newest []*raft.Log // consecutive
-	bytes  int         // of newest
-	first  uint64      // the first entry whose size is known
-	base   uint64      // bytes that were before it
-	total  []uint64    // bytes up to the end of each entry, from first on
-	seen   uint64      // of total at the last look
+	newest []*raft.Log // the cached entries, with consecutive indexes
+	bytes  int         // total size of the data of the cached entries
+	first  uint64      // index of the first entry whose size is known
+	base   uint64      // cumulative size in bytes of the entries before first
+	total  []uint64    // total[i] is the cumulative size in bytes up to and including entry first+i
+	seen   uint64      // the cumulative size when Grown was last signaled
 }
 
 // NewCache caches at most maxEntries and maxBytes of store. Grown fires after every eighth of snapshotBytes.
@@ -67,7 +67,7 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	return nil
 }
 
-// forget removes entries from an index on: others take their place.
+// forgetFrom drops the cached entries and the recorded sizes from index from on, because new entries replace them.
 func (c *Cache) forget(from uint64) {
 	for n := len(c.newest); n > 0 && c.newest[n-1].Index >= from; n-- {
 		c.bytes -= len(c.newest[n-1].Data)
@@ -90,13 +90,13 @@ func (c *Cache) forget(from uint64) {
 	}
 }
 
-// count notes an entry's size, which is the next.
+// recordSize appends the size of l to c.total. l must directly follow the last recorded entry.
 func (c *Cache) count(l *raft.Log) {
 	before := c.base
 	if n := len(c.total); n > 0 {
 		before = c.total[n-1]
 	}
-	c.total = append(c.total, before+uint64(len(l.Data))+32) // and what the log adds to each
+	c.total = append(c.total, before+uint64(len(l.Data))+32) // 32 bytes account for the log's per-entry overhead
 }
 
 // GetLog implements [raft.LogStore].
@@ -116,9 +116,8 @@ func (c *Cache) GetLog(i uint64, l *raft.Log) error {
 	return err
 }
 
-// learn notes the sizes of entries that were there when the process started. Raft
-// then reads the last one, and after that all that follow the newest snapshot
-// (raft@v1.8.0 api.go:611).
+// recordExistingSize records the size of an entry that was already in the log when the process started. At startup Raft
+// reads the last entry, and then all entries after the newest snapshot (raft@v1.8.0 api.go:611).
 func (c *Cache) learn(l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -161,7 +160,8 @@ func (c *Cache) BytesAfter(i uint64) uint64 {
 	return c.total[n-1] - c.total[i-c.first]
 }
 
-// IndexWithin returns the first index after which the log has at most this size.
+// IndexWithin returns the lowest index such that the entries after it take at most the given number of bytes. It
+// returns 0 if all entries of known size fit.
 func (c *Cache) IndexWithin(bytes uint64) uint64 {
 	c.mu.RLock()
 	defer c.mu.RUnlock()

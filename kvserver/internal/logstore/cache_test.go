@@ -7,8 +7,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestTheLogCacheCountsBytes does at random what Raft does to a log, and compares
-// what the cache says with the log itself.
+// TestCacheTracksLogSizeInBytes appends, truncates and compacts a log at random, as Raft would, and compares the sizes
+// that the cache reports with the underlying log.
 func TestTheLogCacheCountsBytes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	mem := raft.NewInmemStore()
@@ -24,12 +24,12 @@ func TestTheLogCacheCountsBytes(t *testing.T) {
 	for round := range 2000 {
 		first, _ := mem.FirstIndex()
 		switch what := rng.IntN(10); {
-		case what == 0 && last > first+3: // another leader's entries
+		case what == 0 && last > first+3: // a new leader replaces the last entries
 			if err := c.DeleteRange(last-2, last); err != nil {
 				t.Fatal(err)
 			}
 			last -= 3
-		case what == 1 && last > first+20: // a snapshot
+		case what == 1 && last > first+20: // a snapshot lets Raft compact the log
 			if err := c.DeleteRange(first, last-10); err != nil {
 				t.Fatal(err)
 			}

@@ -17,7 +17,7 @@ type File interface {
 	Defragment() error
 }
 
-// FileOf returns the file of a log that [Open] returned; nil for a WAL.
+// FileOf returns the file of a log that [Open] returned, or nil if the log is a WAL.
 func FileOf(s Store) File {
 	f, _ := s.(*deferredTruncation).rewritable.(File)
 	return f

@@ -44,7 +44,7 @@ func (d *DiskTimes) Fsync() (took time.Duration, ok bool) {
 	return d.synced.Sub(d.asked), !d.asked.IsZero()
 }
 
-// write notes when the first write began.
+// recordWrite records the start time of the first write since Reset.
 func (d *DiskTimes) write(at time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -53,7 +53,7 @@ func (d *DiskTimes) write(at time.Time) {
 	}
 }
 
-// sync notes when the last sync began and ended.
+// recordSync records the start and end times of the latest sync.
 func (d *DiskTimes) sync(asked, synced time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

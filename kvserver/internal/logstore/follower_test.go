@@ -12,14 +12,14 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// noFSM forgets everything.
+// noopFSM is a Raft state machine that discards all entries and snapshots.
 type noFSM struct{}
 
 func (noFSM) Apply(*raft.Log) any                 { return nil }
 func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A follower is node "f" of three. The test acts as its peers "a" and "b".
+// A follower is node "f" of a three-node cluster. The test acts as its peers "a" and "b".
 type follower struct {
 	t     *testing.T
 	raft  *raft.Raft
@@ -55,7 +55,7 @@ func headerBy(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 }
 
-// append sends a leader's entries that follow index prev.
+// append sends the follower an AppendEntries request from leader id, with entries that follow index prev.
 func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{
 		RPCHeader: headerBy(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
@@ -76,7 +76,7 @@ func (f follower) vote(id string, term uint64) (resp raft.RequestVoteResponse) {
 	return resp
 }
 
-// patience is how long a test waits for something that should happen soon.
+// testTimeout is how long a test waits for something that should happen soon.
 const patience = 20 * time.Second
 
 func eventually(t *testing.T, what string, holds func() bool) {
@@ -88,7 +88,7 @@ func eventually(t *testing.T, what string, holds func() bool) {
 	}
 }
 
-// A sickBolt fails to replace entries as long as it is told to.
+// A failingBolt is a boltLog whose replace fails while failing is set.
 type sickBolt struct {
 	*boltLog
 	sick atomic.Bool
@@ -101,8 +101,8 @@ func (s *sickBolt) replace(from uint64, logs []*raft.Log) error {
 	return s.boltLog.replace(from, logs)
 }
 
-// TestAFollowerGoesOnAfterItsDiskFailed: it has to replace entries of a deposed
-// leader, and its disk refuses the new ones. When that is well, it takes them.
+// TestFollowerRecoversFromFailedLogReplacement makes the disk fail while a follower replaces the entries of a deposed
+// leader. The follower must keep the old entries, and accept the new ones once the disk has recovered.
 func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
@@ -114,7 +114,7 @@ func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
 				store = openTroubled(t, t.TempDir(), disk)
 				sick = func(yes bool) {
 					if disk.heal(); yes {
-						disk.left.Store(2) // something succeeds
+						disk.left.Store(2) // let the first two disk operations succeed
 					}
 				}
 			} else {
@@ -127,7 +127,7 @@ func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
 			}
 			defer store.Close()
 			n := follow(t, store, store)
-			defer func() { n.raft.Shutdown().Error() }() // before its log is closed
+			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
 			if resp := n.append("b", 2, 1, 1, logsOf(2, 10, 2)...); !resp.Success {
 				t.Fatalf("entries of term 2: %+v", resp)
 			}

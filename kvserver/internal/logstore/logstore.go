@@ -64,7 +64,8 @@ func Open(o Options, log hclog.Logger) (Store, raft.SnapshotStore, error) {
 	return store, snaps, nil
 }
 
-// IsMonotonic reports whether s forbids gaps between indexes. Wrappers of a log pass the answer on to Raft.
+// IsMonotonic reports whether s forbids gaps between indexes. Wrappers of a log use it to implement
+// [raft.MonotonicLogStore].
 func IsMonotonic(s raft.LogStore) bool {
 	m, ok := s.(raft.MonotonicLogStore)
 	return ok && m.IsMonotonic()

@@ -10,13 +10,13 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A file that is synced can still be lost with its name, if the directory is not
-// synced in which that was made (fsync(2)). So each name is durable before anything
-// depends on it: those of directories and of a log's file before a node has a term
-// or an entry, that of a new file of the wal by the first append to it (walFile), and
-// those in a snapshot before it counts as one.
+// A synced file can still be lost if its parent directory has not been synced (fsync(2)). This package therefore makes
+// each directory entry durable before anything depends on it:
+//   - the entries of directories and of the log file, before the node stores a term or a log entry
+//   - the entry of a new WAL segment, on the first append to it (see walFile)
+//   - the entries of a snapshot's files, before the snapshot counts as complete
 
-// syncDir makes the names in a directory durable.
+// syncDir makes the entries of a directory durable.
 func syncDir(dir string) error {
 	f, err := os.Open(dir)
 	if err != nil {
@@ -25,8 +25,9 @@ func syncDir(dir string) error {
 	return errors.Join(f.Sync(), f.Close())
 }
 
-// makeDir makes a directory at or below a data directory, and makes the names on the
-// way there durable. They may be there since a process that ended before it came to this.
+// makeDir creates dir, which is the data directory or lies below it, and syncs each parent of dir up to the parent of
+// the data directory. It syncs even if the directories exist, because an earlier process may have created them and
+// exited before syncing.
 func makeDir(dir, data string, sync func(dir string) error) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
@@ -42,15 +43,15 @@ func makeDir(dir, data string, sync func(dir string) error) error {
 	}
 }
 
-// snapshots are the library's, of which it syncs the files and the names of the
-// directories, but not the files' names (raft@v1.8.0 file_snapshot.go:420).
+// A snapshotStore wraps Raft's file snapshot store to sync the directory entries of a snapshot's files. The library
+// syncs only the files' contents and the entry of the snapshot's directory (raft@v1.8.0 file_snapshot.go:420).
 type snapshots struct {
 	*raft.FileSnapshotStore
 	dir  string
 	sync func(dir string) error
 }
 
-const unfinished = ".tmp" // the library's suffix
+const unfinished = ".tmp" // Raft's suffix for the directory of an unfinished snapshot
 
 func openSnapshots(dir string, log hclog.Logger) (*snapshots, error) {
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, log)
@@ -58,7 +59,7 @@ func openSnapshots(dir string, log hclog.Logger) (*snapshots, error) {
 		return nil, err
 	}
 	s := &snapshots{FileSnapshotStore: store, dir: filepath.Join(dir, "snapshots"), sync: syncDir}
-	// What a process was writing that was killed is in nobody's way but the disk's.
+	// Remove the unfinished snapshots of a killed process. They are harmless, but take up disk space.
 	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
 	for _, one := range left {
 		err = errors.Join(err, os.RemoveAll(one))
@@ -78,21 +79,20 @@ func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Co
 // A snapshotSink is a snapshot that is being written.
 type snapshotSink struct {
 	raft.SnapshotSink
-	dir  string // until it is finished
+	dir  string // the snapshot's temporary directory, which is renamed when the snapshot is complete
 	sync func(dir string) error
 }
 
-// Cancel implements [raft.SnapshotSink]. The library leaves the files if it cannot
-// finish them (raft@v1.8.0 file_snapshot.go:450), and so a full disk stays full.
+// Cancel implements [raft.SnapshotSink]. It also removes the snapshot's directory. The library leaves the files behind
+// if it cannot finalize them (raft@v1.8.0 file_snapshot.go:450), so a full disk would stay full.
 func (s *snapshotSink) Cancel() error {
 	return errors.Join(s.SnapshotSink.Cancel(), os.RemoveAll(s.dir))
 }
 
-// Close implements [io.Closer]. It makes the names of the files durable; then the
-// library renames their directory.
+// Close implements [io.Closer]. It syncs the snapshot's directory before the library renames it.
 func (s *snapshotSink) Close() error {
 	if _, err := os.Stat(s.dir); errors.Is(err, os.ErrNotExist) {
-		return s.SnapshotSink.Close() // again
+		return s.SnapshotSink.Close() // the sink has already been closed or canceled
 	}
 	err := s.sync(s.dir)
 	if err != nil {

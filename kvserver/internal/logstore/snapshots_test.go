@@ -12,7 +12,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A dirSyncs notes what names were in each directory when it was synced.
+// A dirSyncRecorder is a fake syncDir that records the entries of each directory at the time of its sync.
 type dirSyncs struct {
 	root  string
 	names map[string][]string
@@ -40,7 +40,7 @@ func (d *dirSyncs) sync(dir string) error {
 func TestNamesOfDirectoriesAreDurable(t *testing.T) {
 	d := &dirSyncs{root: t.TempDir()}
 	data := filepath.Join(d.root, "data")
-	for range 2 { // also if they are there
+	for range 2 { // the second pass checks that existing directories are synced too
 		d.order = nil
 		if err := makeDir(filepath.Join(data, "shards-2", "1", "wal"), data, d.sync); err != nil {
 			t.Fatal(err)
@@ -73,7 +73,7 @@ func TestNamesInASnapshotAreDurable(t *testing.T) {
 	if err != nil || lerr != nil || len(all) != 1 || all[0].Index != 7 {
 		t.Fatalf("snapshot: %v; list %v %v", err, all, lerr)
 	}
-	// Before the directory got its final name, it had both files.
+	// The snapshot's directory was synced before its rename, and held both files by then.
 	if got := d.names[filepath.Join("snapshots", all[0].ID+unfinished)]; !slices.Equal(got, []string{"meta.json", "state.bin"}) {
 		t.Errorf("names that were synced are %v, of %v", got, d.names)
 	}
@@ -90,7 +90,7 @@ func TestNamesInASnapshotAreDurable(t *testing.T) {
 	}
 }
 
-// A fullSink cannot finish its files, and leaves them.
+// A diskFullSink is a snapshot sink whose Cancel fails and leaves the files behind, as on a full disk.
 type fullSink struct{ raft.SnapshotSink }
 
 func (fullSink) Cancel() error { return errTrouble }
@@ -108,8 +108,8 @@ func TestASnapshotThatFailedTakesNoSpace(t *testing.T) {
 	}
 }
 
-// TestNameOfALogFileIsDurable: the first append of a process syncs the directory,
-// also when the file was made by a process before it.
+// TestFirstAppendSyncsWALDirectory checks that the first append after opening the WAL syncs its directory, even if an
+// earlier process created the segment file.
 func TestNameOfALogFileIsDurable(t *testing.T) {
 	d := &dirSyncs{root: t.TempDir()}
 	for first := range uint64(2) {

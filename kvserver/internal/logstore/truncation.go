@@ -8,25 +8,26 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A deferredTruncation deletes entries at a log's end together with the append that follows.
+// A deferredTruncation wraps a log and defers the deletion of its last entries until the next append, so that both
+// happen atomically.
 //
-// Raft knows by heart where its log ends. When a follower has to replace entries,
-// Raft first has the old ones deleted and then stores the new ones. If only the first
-// succeeds, it still believes in the old ones, asks for them, and refuses all that
-// its leaders send from then on (raft@v1.8.0 raft.go:1564). So the log below gets both
-// in one step, and if that fails, the old entries are there again, as Raft believes.
+// Raft caches the index of its last entry. When a follower has to replace entries, Raft first deletes the old ones and
+// then stores the new ones. If only the deletion succeeds, Raft still assumes that the old entries exist, fails to read
+// them, and rejects everything that a leader sends from then on (raft@v1.8.0 raft.go:1564). The underlying log
+// therefore gets both changes in one step. If that step fails, the old entries reappear, which matches Raft's view.
 //
-// What a snapshot holds is deleted at once: nothing comes in its place.
+// Entries that a snapshot covers are deleted immediately, because nothing replaces them.
 type deferredTruncation struct {
 	rewritable
-	covered func() uint64 // the last entry that a snapshot holds
-	cut     atomic.Uint64 // entries from here on are deleted, unless the next append fails; 0: none
+	covered func() uint64 // returns the index of the last entry that a snapshot covers
+	// first index of the pending deletion, or 0 if none is pending; a failed append cancels the deletion
+	cut atomic.Uint64
 }
 
-// A rewritable log can replace its end.
+// A rewritable is a log that can atomically replace its last entries.
 type rewritable interface {
 	Store
-	// replace makes the log end before an index, and appends logs; or it does neither.
+	// replace deletes the entries from index from on and appends logs. If it fails, it does neither.
 	replace(from uint64, logs []*raft.Log) error
 }
 
@@ -34,9 +35,9 @@ func deferTruncation(store rewritable) *deferredTruncation {
 	return &deferredTruncation{rewritable: store, covered: func() uint64 { return 0 }}
 }
 
-// follow has the log know what snapshots hold. If the newest holds more than the log,
-// the process was killed after it had got that from its leader, and before Raft had
-// the log emptied, which could then take no entry that follows the snapshot.
+// attachSnapshots makes the log consult snaps for the last index that a snapshot covers. It also empties the log if the
+// newest snapshot is ahead of it. That happens when a process is killed after receiving a snapshot from the leader and
+// before Raft has emptied the log. Such a log would reject the entries that follow the snapshot.
 func (c *deferredTruncation) follow(snaps raft.SnapshotStore) error {
 	c.covered = func() uint64 {
 		if all, err := snaps.List(); err == nil && len(all) > 0 {
@@ -52,9 +53,9 @@ func (c *deferredTruncation) follow(snaps raft.SnapshotStore) error {
 	if err != nil {
 		return err
 	}
-	_, state, err := snaps.Open(all[0].ID) // which reads it and compares its checksum
+	_, state, err := snaps.Open(all[0].ID) // Open reads the snapshot and verifies its checksum
 	if err != nil {
-		return nil // Raft takes an older one, and needs the log
+		return nil // Raft falls back to an older snapshot and needs the log
 	}
 	return errors.Join(state.Close(), c.rewritable.DeleteRange(0, last))
 }
@@ -82,8 +83,8 @@ func (c *deferredTruncation) DeleteRange(from, to uint64) error {
 		return c.rewritable.DeleteRange(from, to)
 	}
 	if covered := c.covered(); from <= covered {
-		// Raft still believes in what follows the snapshot, if there is anything
-		// (raft@v1.8.0 raft.go:1966 forgets to note that it is gone).
+		// Keep any entries after the snapshot, because Raft still assumes that they exist (raft@v1.8.0 raft.go:1966
+		// does not record their deletion).
 		return c.rewritable.DeleteRange(from, min(to, covered))
 	}
 	c.cut.Store(from)
@@ -119,15 +120,15 @@ func (c *deferredTruncation) GetLog(i uint64, l *raft.Log) error {
 	return c.rewritable.GetLog(i, l)
 }
 
-// IsMonotonic implements [raft.MonotonicLogStore]. It has Raft empty the log when it
-// gets a snapshot from its leader; else an entry could stay that contradicts the
-// snapshot, and all that follows would be refused (raft@v1.8.0 raft.go:1965).
+// IsMonotonic implements [raft.MonotonicLogStore]. Returning true makes Raft empty the log when it installs a snapshot
+// from the leader. Otherwise an entry that contradicts the snapshot could remain, and all later entries would be
+// rejected (raft@v1.8.0 raft.go:1965).
 func (c *deferredTruncation) IsMonotonic() bool { return true }
 
 // Close implements [io.Closer].
 func (c *deferredTruncation) Close() error {
 	if from := c.cut.Load(); from != 0 {
-		_ = c.rewritable.DeleteRange(from, math.MaxUint64) // if it fails, the entries are there again, which is as well
+		_ = c.rewritable.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
 	}
 	return c.rewritable.Close()
 }

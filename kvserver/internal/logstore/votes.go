@@ -16,9 +16,9 @@ import (
 // because it has sent nothing in the new term yet.
 type VoteStore struct {
 	raft.StableStore
-	term  *uint64       // of the vote that is about to be written; used by Raft's main loop alone
+	term  *uint64       // the term of a vote, held back until its candidate is written; used only by Raft's main loop
 	Retry atomic.Bool   // whether to retry failed writes of the term
-	ended chan struct{} // closed when the node ends, which then need not wait
+	ended chan struct{} // closed by Shutdown, to abort retries
 }
 
 // NewVoteStore wraps s.
@@ -30,7 +30,7 @@ func NewVoteStore(s raft.StableStore) *VoteStore {
 func (s *VoteStore) Shutdown() { close(s.ended) }
 
 const (
-	currentTerm  = "CurrentTerm" // the library's keys: raft@v1.8.0 raft.go:28
+	currentTerm  = "CurrentTerm" // this key and the next two are defined at raft@v1.8.0 raft.go:28
 	lastVoteTerm = "LastVoteTerm"
 	lastVoteCand = "LastVoteCand"
 )
@@ -48,7 +48,7 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 		}
 		select {
 		case <-s.ended:
-			return nil // it will never vote in that term, since it has not written it
+			return nil // safe: after Shutdown the node grants no vote in the term that it failed to write
 		case <-time.After(repairPause):
 		}
 	}

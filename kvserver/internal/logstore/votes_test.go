@@ -8,8 +8,8 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestAKillMakesNoOtherVote: whatever write is the last, the candidate of an older
-// vote does not get the new one.
+// TestCrashDuringVoteNeverPairsNewTermWithOldCandidate interrupts a vote after each of its writes. The stored vote must
+// never give the new term to the candidate of the previous vote.
 func TestAKillMakesNoOtherVote(t *testing.T) {
 	for writes := range 3 {
 		mem := raft.NewInmemStore()
@@ -29,7 +29,7 @@ func TestAKillMakesNoOtherVote(t *testing.T) {
 	}
 }
 
-// A dyingStable takes so many writes.
+// A crashingStableStore accepts writesLeft writes and fails all later ones.
 type dyingStable struct {
 	raft.StableStore
 	left int
@@ -50,8 +50,8 @@ func (s *dyingStable) SetUint64(k []byte, v uint64) error {
 	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
-// TestANodeWaitsForItsDiskToChangeItsTerm: it neither ends nor answers before the
-// new term is on the disk.
+// TestNodeRetriesTermWriteUntilDiskRecovers checks that a node neither exits nor replies before its new term is on
+// disk.
 func TestANodeWaitsForItsDiskToChangeItsTerm(t *testing.T) {
 	mem := raft.NewInmemStore()
 	disk := &sickStable{StableStore: mem}
@@ -70,12 +70,13 @@ func TestANodeWaitsForItsDiskToChangeItsTerm(t *testing.T) {
 		t.Error("no vote, though the disk is well again")
 	}
 	disk.sick.Store(true)
-	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: headerBy("b"), Term: 4}, &raft.AppendEntriesResponse{}) // not answered
+	// gets no reply while the disk fails
+	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: headerBy("b"), Term: 4}, &raft.AppendEntriesResponse{})
 	eventually(t, "attempt", func() bool { return disk.refused.Load() >= 3 })
-	store.Shutdown() // or the test would not end
+	store.Shutdown() // abort the retries, or the test would hang
 }
 
-// A sickStable refuses writes as long as it is told to.
+// A failingStableStore is a stable store whose SetUint64 fails while failing is set.
 type sickStable struct {
 	raft.StableStore
 	sick    atomic.Bool

@@ -25,17 +25,17 @@ type walLog struct {
 	files *segments
 	log   hclog.Logger
 
-	writing sync.Mutex // held by who changes the log
-	broken  bool       // it must be opened again before it is changed
-	why     error      // of the last repair that failed
-	next    time.Time  // no other before
+	writing sync.Mutex // serializes changes to the log
+	broken  bool       // whether the log must be reopened before the next change
+	why     error      // the error of the last repair, or nil if it succeeded
+	next    time.Time  // the earliest time for the next repair attempt
 
 	mu  sync.RWMutex
 	wal *wal.WAL
-	end uint64 // entries from here on count for nothing: their append failed, or they are deleted; 0: none
+	end uint64 // if not 0, entries from this index on are ignored, because their append failed or they were deleted
 }
 
-// repairPause is between attempts: each reads the newest file.
+// repairPause is the minimum time between attempts to repair the log, because each attempt reads the newest segment.
 const repairPause = 50 * time.Millisecond
 
 func openWAL(dir string, segmentBytes int, log hclog.Logger, files walFS) (*deferredTruncation, error) {
@@ -61,13 +61,13 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 		case err == nil, errors.Is(err, wal.ErrClosed):
 			return err
 		case !errors.Is(err, wal.ErrSealed):
-			// What was appended without an error is in no doubt, whatever was asked for now.
+			// Entries that were appended successfully earlier stay valid, whatever indexes this call tried to write.
 			last, lerr := w.wal.LastIndex()
 			w.broken = true
 			w.endAt(last + 1)
 			return errors.Join(err, lerr)
 		}
-		// The file is full, and the next one could not be made. Nothing was written.
+		// The segment is full, and the next one could not be created. Nothing was written.
 		w.broken = true
 	}
 	return w.restore(0, logs)
@@ -105,7 +105,7 @@ func (w *walLog) DeleteRange(from, to uint64) error {
 	return err
 }
 
-// endAt has entries from an index on count for nothing.
+// invalidateFrom marks the entries from index i on as invalid, so that reads ignore them.
 func (w *walLog) endAt(i uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -114,8 +114,8 @@ func (w *walLog) endAt(i uint64) {
 	}
 }
 
-// restore opens the log again and replaces entries by logs, from an index on, if it
-// is not 0, and from the first one that counts for nothing. The caller holds writing.
+// repair reopens the log, drops its invalid entries and, unless from is 0, the entries from index from on, and then
+// appends logs. The caller must hold w.writeMu.
 func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 	_, last, err := w.edges()
 	if err != nil {
@@ -141,7 +141,7 @@ func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 }
 
 func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
-	// There are no such entries; but the call waits for what the library still does by itself.
+	// This range is empty. The call only waits for the library's background work to finish.
 	if err := w.wal.DeleteRange(math.MaxUint64, math.MaxUint64); err != nil {
 		return err
 	}
@@ -155,11 +155,11 @@ func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
 	w.end = 0
 	w.mu.Unlock()
 	w.broken = false
-	_ = old.Close() // whatever it says, nothing is in it that is not in its files
+	_ = old.Close() // an error does not matter, because the old WAL holds nothing that is not in its files
 	return nil
 }
 
-// edges returns the first and the last index that count; both are 0 if there is none.
+// indexRange returns the first and last valid index. Both are 0 if the log has no valid entry.
 func (w *walLog) edges() (first, last uint64, err error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()

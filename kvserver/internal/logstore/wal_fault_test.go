@@ -12,9 +12,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// terms are what a log holds: the terms of its entries, from 1 on.
+// entryTerms describes a log by the terms of its entries, starting at index 1.
 type terms []uint64
 
+// check returns an error unless s holds exactly the entries that want describes.
 func (want terms) check(s raft.LogStore) error {
 	if last, err := s.LastIndex(); err != nil || last != uint64(len(want)) {
 		return fmt.Errorf("last index is %d, %w, want %d", last, err, len(want))
@@ -28,7 +29,7 @@ func (want terms) check(s raft.LogStore) error {
 	return nil
 }
 
-// afterKill opens the log as the next process would find it.
+// openAfterKill opens a copy of the log in dir, as a new process would find it after a kill.
 func afterKill(t *testing.T, dir string) Store {
 	t.Helper()
 	left := t.TempDir()
@@ -42,15 +43,15 @@ func afterKill(t *testing.T, dir string) Store {
 	return s
 }
 
-// TestALogIsAsBeforeOrAsAfter has each operation of a change fail in turn, and all
-// after it, before it is done or when it is. The log must be as it was before, take
-// the same change when the disk is well, and never lose what was there.
+// TestWALChangesAreAtomicUnderDiskFailures makes the disk fail from the nth operation of a change on, for every n. An
+// operation fails either before or after it takes effect. A failed change must leave the log as it was, succeed when it
+// is repeated on a healthy disk, and never lose existing entries.
 func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
 	t.Parallel()
 	old := terms{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
 	large := logsOf(11, 13, 2)
 	for _, l := range large {
-		l.Data = make([]byte, 400<<10) // they fill the file, and the next one is made
+		l.Data = make([]byte, 400<<10) // three such entries fill the segment and trigger a rotation
 	}
 	for _, tt := range []struct {
 		name   string
@@ -77,7 +78,8 @@ func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
 				}
 				disk.left.Store(ok)
 				err := tt.change(s)
-				next := s.StoreLogs(logsOf(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2)) // waits for a new file
+				// this append waits for any pending rotation
+				next := s.StoreLogs(logsOf(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2))
 				done = next == nil
 				now, doubtful := tt.want, append(tt.want[:len(tt.want):len(tt.want)], 2)
 				switch {
@@ -97,7 +99,7 @@ func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
 					t.Errorf("after %d operations and a kill, the log takes no entry", ok)
 				}
 				disk.heal()
-				time.Sleep(repairPause) // nothing tells that the next attempt may begin
+				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
 				if err != nil {
 					if err := tt.change(s); err != nil {
 						t.Errorf("after %d operations, and the disk well again: %v", ok, err)
@@ -119,14 +121,14 @@ func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
 	}
 }
 
-// TestPowerLossAmidAWrite cuts every write of an append to its first sectors, also
-// of one that fills a file: what was synced before can be read, and the log goes on.
+// TestWALSurvivesTornAppend simulates a power loss that persists only the first sectors of an append, including an
+// append that fills a segment. The entries synced earlier must stay readable, and the log must accept new entries.
 func TestPowerLossAmidAWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reopens the log once per lost sector")
 	}
 	t.Parallel()
-	const synced = 3000 // their index takes 24 sectors
+	const synced = 3000 // the index of this many entries takes 24 sectors
 	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -154,7 +156,7 @@ func TestPowerLossAmidAWrite(t *testing.T) {
 			}
 			notes, before, name := read()
 			logs := logsOf(synced+1, synced+3, 2)
-			logs[1].Data = make([]byte, size) // zeros, which change nothing
+			logs[1].Data = make([]byte, size) // zeros leave the file's sectors unchanged
 			logs[2].Data = bytes.Repeat([]byte("x"), 2000)
 			if err := s.StoreLogs(logs); err != nil {
 				t.Fatal(err)

@@ -12,9 +12,9 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// The form of raft-wal's segments, see segment/format.go there: a header, then
-// frames of multiples of 8 bytes. A commit's number is the checksum of all from
-// the end of the commit before it, or the file's start.
+// These constants describe raft-wal's segment format (see segment/format.go there). A segment is a header followed by
+// frames that are padded to multiples of 8 bytes. A commit frame holds the checksum of all bytes since the previous
+// commit, or since the start of the file.
 const (
 	segmentMagic  = 0x58eb6b0d
 	segmentHeader = 32
@@ -25,7 +25,8 @@ const (
 	frameCommit = 3
 )
 
-// ReadSegment calls each for the commands of all complete commits after an offset, and returns the new offset.
+// ReadSegment calls each for every command in the complete commits after offset from, and returns the offset at which
+// the last of these commits ends.
 func ReadSegment(name string, from int64, each func([]byte)) (end int64, err error) {
 	f, err := os.Open(name)
 	if err != nil {
@@ -39,9 +40,9 @@ func ReadSegment(name string, from int64, each func([]byte)) (end int64, err err
 	return readCommits(f, from, info.Size(), func(entry []byte) error { return commandsOf(entry, each) })
 }
 
-// readCommits calls each for the entries of all whole commits between an offset,
-// where one must begin, and the file's size. It returns where the last one ends:
-// what follows is not written yet, or was being written when the machine lost power.
+// readCommits calls each for every entry in the complete commits between the offsets from and size. from must be the
+// start of a commit. It returns the offset at which the last complete commit ends. The bytes after that offset are
+// either not written yet or were being written when the machine lost power.
 func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error) (end int64, err error) {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, from, size-from), 256<<10)
 	var batch []byte
@@ -51,14 +52,14 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 		batch = append(batch, make([]byte, n)...)
 		_, err := io.ReadFull(in, batch[at:])
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			failed = err // not to be mistaken for the end
+			failed = err // an I/O error must not be mistaken for the end of the log
 		}
 		return err == nil
 	}
 	if from == 0 && (!take(segmentHeader) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
 		return 0, failed // nothing is written yet
 	}
-	var entries [][2]int // in batch
+	var entries [][2]int // start and end offsets of the entries in batch
 	for {
 		at := len(batch)
 		if !take(frameSize) {
@@ -91,7 +92,7 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 	}
 }
 
-// commandsOf takes raft-wal's record of an entry apart.
+// decodeCommand decodes raft-wal's record of an entry and, if the entry is a command, passes its data to each.
 func commandsOf(record []byte, each func([]byte)) error {
 	r := binfmt.Reader{Rest: record}
 	r.Uvarint() // index

@@ -16,15 +16,17 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// segments are the files of a wal, and the wal's notes of them.
+// segments manages the segment files of a WAL and the metadata that lists them.
 type segments struct {
 	*segmentfile.Filer
-	dir    string
-	size   int
-	log    hclog.Logger
-	meta   *walMeta
-	owed   *types.PersistentState // must be noted before anything else: what was before a change that failed
-	newest types.SegmentWriter    // has been read already; nil when it was handed over
+	dir  string
+	size int
+	log  hclog.Logger
+	meta *walMeta
+	// the metadata from before a failed replace, which must be committed before the next replace; nil if none
+	owed *types.PersistentState
+	// the newest segment, as recovered by finishRotation; nil once RecoverTail has returned it
+	newest types.SegmentWriter
 }
 
 func newSegments(dir string, size int, files walFS, log hclog.Logger) *segments {
@@ -36,7 +38,7 @@ func newSegments(dir string, size int, files walFS, log hclog.Logger) *segments 
 
 func (s *segments) close() error { return s.meta.BoltMetaDB.Close() }
 
-// open opens the log as it is noted.
+// open opens the WAL that the metadata describes.
 func (s *segments) open() (*wal.WAL, error) {
 	if err := s.finishRotation(); err != nil {
 		return nil, fmt.Errorf("rotate a full segment: %w", err)
@@ -44,8 +46,8 @@ func (s *segments) open() (*wal.WAL, error) {
 	return wal.Open(s.dir, wal.WithLogger(s.log), wal.WithSegmentSize(s.size), wal.WithMetaStore(s.meta), wal.WithSegmentFiler(s))
 }
 
-// RecoverTail implements [types.SegmentFiler]. The newest file may have been read
-// already: it is read whole, which takes 0.1 s if it is full.
+// RecoverTail implements [types.SegmentFiler]. It reuses the newest segment if finishRotation has already recovered it,
+// because recovery reads the whole file, which takes 0.1 s for a full segment.
 func (s *segments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
 	if newest := s.newest; newest != nil {
 		s.newest = nil
@@ -54,10 +56,9 @@ func (s *segments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, err
 	return s.Filer.RecoverTail(info)
 }
 
-// finishRotation has the log go on in a new file if the newest is full. A process
-// that was killed after it had filled that, and before it had noted the next one,
-// leaves it so; the library then opens it and takes no entry ever again
-// (raft-wal@v0.4.1 segment/writer.go:257).
+// finishRotation starts a new segment if the newest one is full. A process leaves the log in that state if it is killed
+// after filling a segment and before adding the next one to the metadata. The library would open such a log and then
+// reject every append (raft-wal@v0.4.1 segment/writer.go:257).
 func (s *segments) finishRotation() error {
 	state, err := s.meta.Load(s.dir)
 	if err != nil || len(state.Segments) == 0 {
@@ -68,7 +69,7 @@ func (s *segments) finishRotation() error {
 		return nil
 	}
 	file, err := s.Filer.RecoverTail(*newest)
-	if errors.Is(err, os.ErrNotExist) { // noted, and not made yet: the library makes it
+	if errors.Is(err, os.ErrNotExist) { // the segment is in the metadata but has no file yet; the library creates it
 		return nil
 	}
 	if err != nil {
@@ -90,7 +91,7 @@ func (s *segments) finishRotation() error {
 	return s.meta.CommitState(state)
 }
 
-// begin notes a new file, for entries from an index on.
+// addSegment adds a segment to state for the entries from index on, and returns it.
 func (s *segments) begin(state *types.PersistentState, index uint64) types.SegmentInfo {
 	next := types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.size), Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
@@ -100,9 +101,8 @@ func (s *segments) begin(state *types.PersistentState, index uint64) types.Segme
 	return next
 }
 
-// replace makes the log end before an index and go on with logs, in a new file, and
-// opens it. If that fails, the log is as before, in its files too as soon as they
-// can be written.
+// replace drops the entries from index from on, writes logs to a new segment, and opens the resulting WAL. If it fails,
+// the log is unchanged. The metadata on disk is then rolled back by the next call that can write it.
 func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 	if s.owed != nil {
 		if err := s.meta.CommitState(*s.owed); err != nil {
@@ -125,7 +125,7 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 			return nil, err
 		}
 	} else if len(logs) > 0 {
-		from = logs[0].Index // an empty log may begin anywhere
+		from = logs[0].Index // an empty log may start at any index
 	}
 	next := s.begin(&after, from)
 	if len(logs) > 0 {
@@ -138,13 +138,14 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 		fresh, err = s.open()
 	}
 	if err != nil {
-		before.NextSegmentID = after.NextSegmentID + 1 // the file may be noted on the disk, and must stay what it is until it is not
+		// the metadata on disk may list the new segment, so its ID must not be reused before the rollback
+		before.NextSegmentID = after.NextSegmentID + 1
 		s.owed = &before
 	}
 	return fresh, err
 }
 
-// end makes a file end with the entry of an index. Entries behind it stay in the file, and count for nothing.
+// sealAt seals a segment so that it ends with the entry at index last. Later entries stay in the file but are ignored.
 func (s *segments) end(info *types.SegmentInfo, last uint64) error {
 	if info.SealTime.IsZero() {
 		file, err := s.Filer.RecoverTail(*info)
@@ -167,7 +168,7 @@ func (s *segments) end(info *types.SegmentInfo, last uint64) error {
 	return nil
 }
 
-// write makes a file that holds logs.
+// writeSegment creates a segment file that holds logs.
 func (s *segments) write(info types.SegmentInfo, logs []*raft.Log) error {
 	entries := make([]types.LogEntry, len(logs))
 	for i, l := range logs {
@@ -187,15 +188,15 @@ func (s *segments) write(info types.SegmentInfo, logs []*raft.Log) error {
 	return nil
 }
 
-// A walMeta is the wal's notes, a small bbolt file, which holds Raft's term and vote too.
+// A walMeta is the WAL's metadata store. It is a small bbolt file that also holds Raft's term and vote.
 type walMeta struct {
 	metadb.BoltMetaDB
 	dir    string
-	inject func() error // what a write says before it is done, and again afterwards
-	doubt  atomic.Bool  // a write failed: what is read since may not be on the disk
+	inject func() error // fault injection hook, called before and after each write
+	doubt  atomic.Bool  // set after a failed write, when the data that bbolt reads may not be on disk
 }
 
-// Close implements [types.MetaStore]. The notes stay open while the log is opened again.
+// Close implements [types.MetaStore]. It does nothing, because the metadata store stays open when the WAL is reopened.
 func (m *walMeta) Close() error { return nil }
 
 // CommitState implements [types.MetaStore].
@@ -208,9 +209,8 @@ func (m *walMeta) SetStable(key, value []byte) error {
 	return m.write(func() error { return m.BoltMetaDB.SetStable(key, value) })
 }
 
-// write changes the notes. If a change before it failed, bbolt reads pages that the
-// kernel may call clean although they are not on the disk; so all that is read is
-// written again first.
+// write runs f, which changes the metadata. After a failed write, bbolt may read pages that the kernel has marked clean
+// although they are not on disk. In that case write first rewrites the term, the vote and the segment list.
 func (m *walMeta) write(f func() error) (err error) {
 	defer func() {
 		if err != nil {

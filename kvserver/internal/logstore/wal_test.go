@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A troubledDisk lets so many operations pass, then fails all until it is well.
+// A faultyDisk lets opsLeft operations succeed, and then fails all operations until heal is called.
 type troubledDisk struct{ left atomic.Int64 }
 
 var errTrouble = errors.New("input/output error")
@@ -44,16 +44,16 @@ func logsOf(from, to, term uint64) (logs []*raft.Log) {
 	return logs
 }
 
-// TestALogGoesOnAfterAFailedAppend: whatever fails, and however often, what was
-// appended before is kept, what failed is gone, and the log takes what comes in
-// its place, in this process and in the next.
+// TestWALRecoversFromFailedAppend checks that, whichever operation fails and however often, earlier entries are kept,
+// the failed entries are gone, and the log accepts their replacements. This must hold both before and after the log is
+// reopened.
 func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
-		kept uint64 // entries before
-		ok   int64  // operations of the failed append that pass: a write, then a sync
-		long bool   // it takes new files
+		kept uint64 // number of entries stored before the failure
+		ok   int64  // how many operations of the failing append (a write, then a sync) succeed
+		long bool   // whether the stored entries fill several segments
 	}{
 		{"its write", 10, 0, false},
 		{"its sync", 10, 1, false},
@@ -83,10 +83,10 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 				if err := store.StoreLogs(logsOf(tt.kept+1, tt.kept+3, 1)); err == nil {
 					t.Fatal("an append to a broken disk succeeded")
 				}
-				time.Sleep(repairPause) // nothing tells that the next attempt may begin
+				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
 			}
 			disk.heal()
-			// Another leader has other entries in their place.
+			// A new leader sends different entries for the same indexes.
 			want := logsOf(tt.kept+1, tt.kept+2, 2)
 			if err := store.StoreLogs(want); err != nil {
 				t.Fatalf("after the disk was well again: %v", err)
@@ -115,8 +115,8 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 	}
 }
 
-// TestARefusedAppendCostsNothing: entries out of order are refused before
-// anything is written, and none that is there may be cut off for it.
+// TestOutOfOrderAppendKeepsExistingEntries checks that out-of-order entries are rejected before anything is written,
+// and that the rejection truncates no existing entry.
 func TestARefusedAppendCostsNothing(t *testing.T) {
 	disk := &troubledDisk{}
 	disk.heal()
@@ -162,8 +162,8 @@ func TestALogSaysWhyItIsNotRepaired(t *testing.T) {
 	}
 }
 
-// TestALogGoesOnAfterAKillAmidRotation: its newest file is full, and it is not
-// noted yet that there is a next one.
+// TestWALRecoversFromKillDuringRotation opens a log whose newest segment is full while the metadata does not yet list
+// the next one.
 func TestALogGoesOnAfterAKillAmidRotation(t *testing.T) {
 	dir, disk := t.TempDir(), &troubledDisk{}
 	disk.heal()
@@ -186,7 +186,7 @@ func TestALogGoesOnAfterAKillAmidRotation(t *testing.T) {
 		if err := store.StoreLogs([]*raft.Log{{Index: last, Term: 1, Data: make([]byte, 300<<10)}}); err != nil {
 			t.Fatal(err)
 		}
-		if last == 4 { // more than the file's size: the next one is made by itself
+		if last == 4 { // the entries exceed the segment size, so wait for the background rotation
 			for end := time.Now().Add(10 * time.Second); len(files()) == 1 && time.Now().Before(end); {
 				time.Sleep(time.Millisecond)
 			}

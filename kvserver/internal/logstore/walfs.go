@@ -15,23 +15,23 @@ import (
 	"github.com/hashicorp/raft-wal/types"
 )
 
-// A walFS makes the wal's files cheap to sync.
+// A walFS is a file system for the WAL that makes segments cheap to sync.
 //
-// The wal preallocates its files with fallocate, whose extents are marked
-// unwritten: the first write into each makes the next fsync commit the file
-// system's journal, which costs as much again as the data. So this file system
-// writes zeros a little ahead of the wal, which reads the same as before, unless
-// one write is larger than they are: so at most half of what reaches the disk is
-// zeros. And it uses fdatasync, since neither size nor any time of the file matters.
+// The WAL preallocates its segments with fallocate, which marks the extents as unwritten. The first write to such an
+// extent makes the next fsync commit the file system's journal, which doubles the cost. A walFS therefore writes zeros
+// a little ahead of the WAL's writes, which does not change what a reader sees. It skips the zeros after a write that
+// is larger than they would be, so at most half of the bytes that reach the disk are zeros. It also uses fdatasync,
+// since neither the file's size nor its timestamps matter.
 type walFS struct {
 	*fs.FS
 	times     *DiskTimes
-	syncDir   func(dir string) error // nil: the function of that name
+	syncDir   func(dir string) error // replaces the package's syncDir function if not nil
 	syncEvery time.Duration          // see Options.SyncEvery
-	inject    func() error           // if not nil, what a write or a sync says before it is done
+	// fault injection hook; if not nil, it is called before each create, write and sync
+	inject func() error
 }
 
-// syncNames makes the names in a directory durable.
+// syncDirEntries makes the entries of a directory durable.
 func (w walFS) syncNames(dir string) error {
 	if w.syncDir == nil {
 		return syncDir(dir)
@@ -39,6 +39,7 @@ func (w walFS) syncNames(dir string) error {
 	return w.syncDir(dir)
 }
 
+// injectedError returns the error that the fault injection hook wants the next operation to fail with, if any.
 func (w walFS) injected() error {
 	if w.inject == nil {
 		return nil
@@ -46,8 +47,8 @@ func (w walFS) injected() error {
 	return w.inject()
 }
 
-// Zeros reach so far ahead: for several large writes further, for their journal is
-// dearer, but no further than must be, for whoever writes next waits for them too.
+// These constants bound how many bytes are zeroed ahead of a write. Large writes zero further ahead, because their
+// journal commits cost more. The upper bound is kept low, because the next writer also waits for the zeros.
 const (
 	leastAhead = 256 << 10
 	mostAhead  = 512 << 10
@@ -55,9 +56,8 @@ const (
 
 var zeros [mostAhead]byte
 
-// Create implements [types.VFS]. The wal makes a file after it has noted that there
-// is one, and writes nothing to it before it is made. So one that is there already
-// is what an attempt has left that failed, and holds nothing.
+// Create implements [types.VFS]. The WAL creates a segment file after adding it to the metadata, and writes to it only
+// after it has been created. An existing file is therefore the empty leftover of a failed attempt, and is removed.
 func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
 	if err := w.injected(); err != nil {
 		return nil, err
@@ -68,7 +68,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	}
 	f, err := w.FS.Create(dir, name, size)
 	if err != nil {
-		_ = os.Remove(path) // it may have taken the last free blocks
+		_ = os.Remove(path) // the partial file may have taken the last free blocks
 		return nil, err
 	}
 	file, ok := f.(*fs.File)
@@ -78,7 +78,7 @@ func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error)
 	return &walFile{walFS: w, File: &file.File, dir: dir, size: int64(size)}, nil
 }
 
-// OpenWriter implements [types.VFS]. The wal opens the file that it wrote to last.
+// OpenWriter implements [types.VFS]. The WAL calls it for the segment that it wrote to last.
 func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	f, err := w.FS.OpenWriter(dir, name)
 	if err != nil {
@@ -95,13 +95,12 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	return &walFile{walFS: w, File: file, dir: dir, size: size}, nil
 }
 
-// endAtCommit overwrites with zeros whatever follows the last whole commit: it was
-// being written when the machine lost power, and was never acknowledged. The wal
-// would take an index among it for the file's, though it is not whole
-// (raft-wal@v0.4.1 segment/writer.go:139), and could then find no entry by it.
+// zeroAfterLastCommit overwrites everything after the last complete commit with zeros. Those bytes were being written
+// when the machine lost power, and were never acknowledged. If they held a partial index frame, the WAL would use it as
+// the segment's index (raft-wal@v0.4.1 segment/writer.go:139) and could then not find the entries.
 //
-// It also syncs the commits. The last may be in the page cache only, after a kill or a failed fsync, and the wal does
-// not sync a file again that it finds sealed.
+// It also syncs the commits. After a kill or a failed fsync, the last commit may be only in the page cache, and the WAL
+// does not sync a segment that it finds sealed.
 func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
@@ -137,10 +136,10 @@ type walFile struct {
 	walFS  walFS
 	dir    string
 	mu     sync.Mutex
-	named  bool // its name in the directory is durable, by the first sync of this process
+	named  bool // whether the file's directory entry is durable; set by the first Sync
 	size   int64
 	synced time.Time
-	zeroed int64 // everything from here to size has never been written by this process
+	zeroed int64 // this process has written neither data nor zeros at or after this offset
 }
 
 // WriteAt implements [io.WriterAt].
@@ -156,7 +155,7 @@ func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
 	if err != nil || end <= f.zeroed {
 		return n, err
 	}
-	// What lies behind the end is not the wal's yet, so it may be overwritten.
+	// The WAL has not yet written past end, so that range can be zeroed.
 	ahead := min(max(leastAhead, 8*int64(len(p))), mostAhead, f.size-end)
 	if ahead > 0 && len(p) < mostAhead {
 		if _, err := writeRetrying(f.File, zeros[:ahead], end); err != nil {
@@ -168,13 +167,14 @@ func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
 	return n, nil
 }
 
-// A write that finds no memory is tried again for so long: the kernel fails it at once where it has
-// a program that touches new memory wait, and a leader whose log cannot be written steps down.
+// A write that fails with ENOMEM is retried for enomemRetryTimeout. Under memory pressure the kernel fails a write
+// immediately, whereas a page fault would wait, and a leader that cannot write its log steps down.
 const (
 	memoryWithin = time.Second
 	memoryAgain  = time.Millisecond
 )
 
+// writeRetrying writes p at offset off, and retries on ENOMEM until enomemRetryTimeout has passed.
 func writeRetrying(f io.WriterAt, p []byte, off int64) (n int, err error) {
 	var again *time.Ticker
 	for began := time.Now(); ; <-again.C {
@@ -200,7 +200,8 @@ func (f *walFile) Sync() error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if !f.named {
-		// Also if the file was there: the process that made it may have ended before it came to this.
+		// Sync the directory even if the file already existed: the process that created it may have exited before doing
+		// so.
 		if err := errors.Join(f.File.Sync(), f.walFS.syncNames(f.dir)); err != nil {
 			return err
 		}

@@ -17,20 +17,20 @@ func datasync(f *os.File) error {
 	}
 }
 
-// dataEnd returns from where on nothing was ever written to a file of a size. Pages in the kernel's
-// cache count as written, so it is to be asked before the file is read: a reader that asked as it
-// went on would follow the kernel's read-ahead to the end of the file.
+// dataEnd returns the offset from which on f has never been written, or size if the file system cannot report it. Pages
+// in the page cache count as written, so call dataEnd before reading the file. A reader that called it repeatedly would
+// follow the kernel's read-ahead to the end of the file.
 func dataEnd(f *os.File, size int64) (end int64) {
 	for end < size {
 		at, err := unix.Seek(int(f.Fd()), end, unix.SEEK_DATA)
 		if err == unix.ENXIO {
-			return end // there are no more
+			return end // there is no data after end
 		}
 		if err == nil {
 			end, err = unix.Seek(int(f.Fd()), at, unix.SEEK_HOLE)
 		}
 		if err != nil || end <= at {
-			break // the file system does not tell
+			break // the file system does not report holes
 		}
 	}
 	return size

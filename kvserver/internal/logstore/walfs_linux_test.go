@@ -14,8 +14,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// TestOpeningASegmentSkipsWhatWasNeverWritten: a node waits for it when it starts, and when a new
-// leader cuts off the end of its log.
+// TestOpenWriterSkipsUnwrittenPartOfSegment checks that opening a segment does not read its preallocated space. A node
+// waits for the open at startup, and when a new leader truncates its log.
 func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	const size = 256 << 20
 	dir, files := t.TempDir(), walFS{FS: fs.New()}
@@ -27,7 +27,7 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	if _, err := f.WriteAt(zeros[:], 0); err != nil {
 		t.Fatal(err)
 	}
-	// The kernel reads ahead only what it has not cached.
+	// Drop the file from the page cache, because the kernel reads ahead only for uncached pages.
 	if err := errors.Join(f.Sync(), unix.Fadvise(int(f.(*fs.File).Fd()), 0, 0, unix.FADV_DONTNEED)); err != nil {
 		t.Fatal(err)
 	}
@@ -54,8 +54,8 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 	}
 }
 
-// TestOpeningASegmentSyncsItsCommits asks the kernel for the file's dirty pages: a kill can leave a whole commit in the
-// page cache only.
+// TestOpenWriterSyncsSegment checks that a segment has no dirty pages after it is opened. A kill can leave a complete
+// commit only in the page cache.
 func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
 	dir, disk := t.TempDir(), &troubledDisk{}
 	disk.heal()
@@ -76,11 +76,12 @@ func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
 	if _, err := f.ReadAt(page, 0); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := f.WriteAt(page, 0); err != nil { // the same commit, not synced
+	if _, err := f.WriteAt(page, 0); err != nil { // rewrite the first page to make it dirty
 		t.Fatal(err)
 	}
 	var pages unix.Cachestat_t
-	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0)) // since Linux 6.5
+	// cachestat needs Linux 6.5 or later
+	needs.Supported(t, unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0))
 	if pages.Dirty == 0 {
 		t.Skip("needs a file system with writeback")
 	}

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// A shortWriter writes a byte each time, and fails instead where errs say so.
+// A shortWriter fails its first writes with the errors in errs, and then succeeds. A write that fails with ENOMEM at an
+// odd offset still writes one byte.
 type shortWriter struct {
 	errs []error
 	got  string
