@@ -11,22 +11,23 @@ import (
 // MaxValue is the size of the largest value that the server stores.
 const MaxValue = 8 << 20
 
-// Limits of one request, so that nobody can make the server hold what it has
-// not been sent. Redis has the same ones, some larger.
+// These constants limit a request, so that a client cannot make the server allocate memory for data that it has not
+// sent. Redis has the same limits, some of them larger.
 const (
-	maxArgs    = 1 << 20      // arguments of a command
-	maxBulk    = 2 * MaxValue // one argument; what is too long to be stored is refused by name, not by hanging up
-	MaxRequest = 4 * MaxValue // one command
-	maxLine    = 64 << 10     // an inline command, or a line that announces a length
+	maxArgs = 1 << 20 // number of arguments of a command
+	// bytes of one argument; above MaxValue, so that an oversized value gets an error reply instead of a disconnect
+	maxBulk    = 2 * MaxValue
+	MaxRequest = 4 * MaxValue // bytes of one command
+	maxLine    = 64 << 10     // bytes of an inline command, or of a line that announces a length
 
-	chunk    = 4 << 10    // what a connection reads into
-	maxChunk = 16 * chunk // ... if it sends a lot
-	minRead  = 512        // room below which a chunk is full
-	maxSlots = 1024       // arguments for which room is made at once
-	noBulk   = -1         // the next line must announce a bulk
+	chunk    = 4 << 10    // initial size of a connection's read buffer
+	maxChunk = 16 * chunk // size to which the read buffer grows if the client keeps filling it
+	minRead  = 512        // the read buffer counts as full when fewer bytes than this are free
+	maxSlots = 1024       // most argument slots that are allocated in advance
+	noBulk   = -1         // value of Reader.bulkLen when the next line must announce a bulk string
 )
 
-// A protocolError is the client's. The connection is of no use after it.
+// A protocolError reports malformed input from the client. The connection cannot be used afterwards.
 type protocolError string
 
 func (e protocolError) Error() string { return "Protocol error: " + string(e) }
@@ -35,28 +36,28 @@ func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 // buffer and is valid until the next Fill, or permanently after Pin.
 type Reader struct {
 	r      io.Reader
-	buf    []byte // read and not yet given up
-	at     int    // the command being read begins here
-	size   int    // of the next chunk
+	buf    []byte // the input that has been read and not yet discarded
+	at     int    // offset in buf of the command being parsed
+	size   int    // capacity of the next read buffer to be allocated
 	slots  [][]byte
 	pinned bool
 
-	// Of the command being read; offsets count from at.
-	pos   int    // parsed so far
-	seen  int    // no line ends before this
-	left  int    // arguments to come; 0 between commands
-	bulk  int    // length of the argument that comes, or noBulk
-	spans []span // arguments that came
+	// The following fields describe the command being parsed. Their offsets are relative to start.
+	pos   int    // offset of the first unparsed byte
+	seen  int    // offset up to which the input has been searched for a newline
+	left  int    // number of arguments still to be parsed; 0 between commands
+	bulk  int    // length of the next argument, or noBulk
+	spans []span // positions of the arguments parsed so far
 }
 
 type span struct{ from, to int }
 
 func NewReader(r io.Reader) *Reader { return &Reader{r: r, size: chunk} }
 
-// Pin makes all commands returned so far stay.
+// Pin keeps all commands returned so far valid after later calls of Fill.
 func (r *Reader) Pin() { r.pinned = true }
 
-// Fill reads what there is, at least one byte.
+// Fill reads the available input into the buffer. It reads at least one byte or returns an error.
 func (r *Reader) Fill() error {
 	tail := len(r.buf) - r.at
 	switch mine := !r.pinned && cap(r.buf) <= maxChunk; {
@@ -69,7 +70,8 @@ func (r *Reader) Fill() error {
 		r.slots = r.slots[:0]
 	}
 	if cap(r.buf)-len(r.buf) < minRead {
-		// A command that does not fit gets twice the room that it has filled, whatever it has announced.
+		// A command that does not fit gets twice the space that it has used so far, regardless of the length that it
+		// announced.
 		buf := make([]byte, tail, max(r.size, 2*tail))
 		copy(buf, r.buf[r.at:])
 		r.buf = buf
@@ -91,7 +93,7 @@ func (r *Reader) Fill() error {
 	return err
 }
 
-// Next returns the next command, or none if it has not been read in full.
+// Next returns the next command, or nil if the buffer does not hold a complete command.
 func (r *Reader) Next() ([][]byte, error) {
 	for {
 		rest := r.buf[r.at:]
@@ -131,7 +133,7 @@ func (r *Reader) Next() ([][]byte, error) {
 	}
 }
 
-// arguments reads on in an array.
+// parseArguments continues to parse the bulk strings of an array. done reports whether the array is complete.
 func (r *Reader) arguments(rest []byte) (done bool, err error) {
 	for r.left > 0 {
 		if r.bulk == noBulk {
@@ -167,7 +169,7 @@ func (r *Reader) arguments(rest []byte) (done bool, err error) {
 	return true, nil
 }
 
-// take returns the command that has been read.
+// takeCommand returns the arguments of the parsed command and advances past it.
 func (r *Reader) take() [][]byte {
 	n := len(r.spans)
 	if cap(r.slots)-len(r.slots) < n {
@@ -184,7 +186,7 @@ func (r *Reader) take() [][]byte {
 	return r.slots[first:len(r.slots):len(r.slots)]
 }
 
-// done goes on behind the command.
+// finishCommand advances past the current command and resets the parser's state.
 func (r *Reader) done() {
 	r.at += r.pos
 	r.pos = 0
@@ -193,8 +195,8 @@ func (r *Reader) done() {
 	r.spans = r.spans[:0]
 }
 
-// line returns the line at pos and goes behind it. tooLong says what is wrong
-// with one that does not end; which of the two depends on how it begins.
+// readLine returns the line at r.pos and advances past it. ok is false if the line is incomplete. If the line exceeds
+// maxLine, the error message is inlineMsg for an inline command and lengthMsg for a line that announces a length.
 func (r *Reader) line(rest []byte, word, length string) (line []byte, ok bool, err error) {
 	end := bytes.IndexByte(rest[max(r.pos, r.seen):], '\n')
 	if end >= 0 {
@@ -230,7 +232,8 @@ func printable(c byte) byte {
 	return c
 }
 
-// ParseInt reads a decimal number as Redis writes it (util.c string2ll): no plus, no spaces, no zeros in front.
+// ParseInt parses a decimal number as Redis writes it (util.c string2ll): without a plus sign, spaces or leading zeros.
+// It accepts at most 18 digits.
 func ParseInt(s []byte) (n int64, ok bool) {
 	negative := len(s) > 0 && s[0] == '-'
 	if negative {
@@ -253,7 +256,7 @@ func ParseInt(s []byte) (n int64, ok bool) {
 
 var errQuotes = protocolError("unbalanced quotes in request")
 
-// splitWords cuts an inline command into words, with quotes as redis-cli has them (sds.c sdssplitargs).
+// splitWords splits an inline command into words, following the quoting rules of redis-cli (sds.c sdssplitargs).
 func splitWords(line []byte) (words [][]byte, err error) {
 	for {
 		line = bytes.TrimLeft(line, " \t\v\f\r\x00")
@@ -287,7 +290,7 @@ func nextWord(line []byte) (word, rest []byte, err error) {
 	return word, line, nil
 }
 
-// quoted appends to word what stands before the closing quote.
+// appendQuoted appends the unescaped text of s up to the closing quote to word. rest is the text after that quote.
 func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 	for len(s) > 0 {
 		c := s[0]
@@ -314,6 +317,7 @@ func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' || c == 0 }
 
+// hexValue returns the value of a hexadecimal digit, or -1 if c is not one.
 func nibble(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
@@ -326,7 +330,7 @@ func nibble(c byte) int {
 	return -1
 }
 
-// IsProtocolError reports whether the client should be told about err.
+// IsProtocolError reports whether err was caused by malformed input, and should therefore be sent to the client.
 func IsProtocolError(err error) bool {
 	var p protocolError
 	return errors.As(err, &p)

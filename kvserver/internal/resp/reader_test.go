@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// readAll reads commands until the end and returns them quoted, with the error at the end.
+// readAll reads commands until an error occurs. It returns the commands in quoted form, and the error.
 func readAll(r *Reader) (commands []string, err error) {
 	for {
 		for {
@@ -115,7 +115,7 @@ func TestPinnedCommandsStay(t *testing.T) {
 	}
 }
 
-// A counted reader knows how much has been read.
+// A countingReader counts the bytes read from r.
 type counted struct {
 	r io.Reader
 	n int
@@ -127,8 +127,8 @@ func (c *counted) Read(p []byte) (int, error) {
 	return n, err
 }
 
-// FuzzReadCommands: whatever comes, and however it is cut, the commands are the
-// same, and the reader holds no more than a small multiple of what it was sent.
+// FuzzReadCommands checks that the parsed commands do not depend on how the input is split into reads, and that the
+// reader's memory stays within a small multiple of the input's size.
 func FuzzReadCommands(f *testing.F) {
 	for _, s := range []string{
 		"*2\r\n$3\r\nGET\r\n$1\r\nk\r\n", "PING\r\n", "*1\r\n$4\r\nPING\r\n*9000000000000000000\r\n", "*3\r\n$9000000000\r\n",
@@ -150,6 +150,7 @@ func FuzzReadCommands(f *testing.F) {
 	})
 }
 
+// A stepReader returns at most step bytes per read.
 type stepReader struct {
 	r    io.Reader
 	step int

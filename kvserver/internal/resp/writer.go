@@ -5,17 +5,17 @@ import (
 	"strconv"
 )
 
-// maxReplies is how much a connection's replies may grow before they are sent.
+// flushThreshold is the number of buffered bytes at which a Writer sends its replies.
 const maxReplies = 64 << 10
 
-// A Writer collects replies and sends them together. It holds no
-// more than maxReplies and one value: then it sends, and waits for the client
-// to read. After an error it does nothing; the connection's reader sees the same.
+// A Writer buffers replies and sends them together. It buffers at most flushThreshold bytes plus one value, and then
+// blocks until it has sent them. After a write error it discards all replies; the connection's reader sees the failure
+// too.
 type Writer struct {
 	w        io.Writer
 	buf      []byte
 	err      error
-	Version3 bool // the client has asked for version 3 of the protocol, else it gets version 2
+	Version3 bool // whether the client has requested protocol version 3 instead of version 2
 }
 
 // NewWriter returns a writer of protocol version 2.
@@ -32,7 +32,7 @@ func (w *Writer) Flush() {
 	}
 }
 
-// end is called behind every reply and part of one.
+// endLine terminates a reply, or an element of one, and flushes the buffer if it is full.
 func (w *Writer) end() {
 	w.buf = append(w.buf, '\r', '\n')
 	if len(w.buf) >= maxReplies {
@@ -45,12 +45,13 @@ func (w *Writer) header(kind byte, n int64) {
 	w.end()
 }
 
+// Word writes a simple string, such as OK.
 func (w *Writer) Word(s string) {
 	w.buf = append(append(w.buf, '+'), s...)
 	w.end()
 }
 
-// Fail writes an error. One that quotes the client must not end the line.
+// Fail writes an error reply. It replaces line breaks with spaces, because s may quote the client's input.
 func (w *Writer) Fail(s string) {
 	w.buf = append(w.buf, '-')
 	for i := range len(s) {
@@ -63,7 +64,7 @@ func (w *Writer) Fail(s string) {
 	w.end()
 }
 
-// Null is the answer where there is no value, NullArray where there is no list.
+// Null writes the reply for a missing value. NullArray writes the reply for a missing array.
 func (w *Writer) Null()      { w.nothing('$') }
 func (w *Writer) NullArray() { w.nothing('*') }
 
@@ -94,7 +95,7 @@ func (w *Writer) Set(n int) {
 	}
 }
 
-// Text is a string that people may read as it is, which version 3 marks.
+// Text writes a human-readable string: a verbatim string in protocol version 3, and a bulk string in version 2.
 func (w *Writer) Text(s string) {
 	if !w.Version3 {
 		w.Bulk(s)
