@@ -43,7 +43,7 @@ func (r *Reader) Uvarint() uint64 {
 	return v
 }
 
-// Bytes reads what [AppendBytes] wrote, without copying it.
+// Bytes reads a length-prefixed value written by [AppendBytes]. The result aliases Rest.
 func (r *Reader) Bytes() []byte {
 	n := r.Uvarint()
 	if n > uint64(len(r.Rest)) {
