@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 )
 
-// A Reader is what a reader may look at.
+// A Reader is a read-only view of a keyspace.
 type Reader interface {
 	Get(key []byte) (value string, there bool)
 	Size() int
@@ -25,33 +25,35 @@ type Map interface {
 
 	Reader() Reader
 	Freeze() Frozen         // a snapshot of the published state; no write may be in progress
-	Empty() Map             // another one of the same kind
-	Replace(with Map)       // takes ownership of a map from Empty
-	Place(key []byte) uint8 // keys of different places share nothing that is not safe to share
+	Empty() Map             // returns a new, empty map of the same kind
+	Replace(with Map)       // takes over the contents of a map that Empty returned
+	Place(key []byte) uint8 // returns the key's partition; keys in different partitions can be accessed concurrently
 }
 
-// A Frozen state is not disturbed by what is written later. It must be released.
+// A Frozen is a snapshot of a Map. Later writes to the map do not change it. The caller must release it.
 type Frozen interface {
 	Size() int
 	All() iter.Seq2[string, string]
-	Release() // no write to its map may be in progress
+	Release() // must not be called while the map is being written
 }
 
-// The map is cut into parts so that a snapshot need not copy it: a frozen state
-// holds the parts as they are, and a write to a part that is held copies this one first.
+// Parts is the number of partitions of a PartedMap. A snapshot shares the partitions with the map instead of copying
+// them. A write to a shared partition copies that partition first.
 const Parts = 256
 
+// A part is one partition of a PartedMap.
 type part struct {
 	m     map[string]string
-	views int // frozen states that hold this part
+	views int // number of unreleased snapshots that share this partition
 }
 
-// A PartedMap is a keyspace for readers who hold a lock of their keys' places.
+// A PartedMap is a Map that is split into copy-on-write partitions. A reader must hold the locks of the partitions of
+// the keys that it reads (see Place).
 type PartedMap struct {
 	seed  maphash.Seed
 	part  [Parts]*part
-	keys  atomic.Int64 // after the last command that is done
-	fresh int          // less those that are gone, since
+	keys  atomic.Int64 // number of keys after the last completed command
+	fresh int          // keys added minus keys deleted since the last call of Done
 }
 
 func NewPartedMap(seed maphash.Seed) *PartedMap {
@@ -75,7 +77,7 @@ func (p *PartedMap) Empty() Map {
 	return NewPartedMap(p.seed)
 }
 
-// own returns the part of key, fit to be written to.
+// writablePart returns the map of key's partition, after copying it if a snapshot shares it.
 func (p *PartedMap) own(key []byte) map[string]string {
 	i := p.Place(key)
 	if p.part[i].views > 0 {
@@ -100,7 +102,7 @@ func (p *PartedMap) Delete(key []byte) bool {
 	return true
 }
 
-// Done counts the keys of a command together: a reader must not see half of them.
+// Done updates the key count once per command, so that a reader never sees the count of a half-applied command.
 func (p *PartedMap) Done() {
 	if p.fresh != 0 {
 		p.keys.Add(int64(p.fresh))
@@ -126,6 +128,7 @@ func (p *PartedMap) Freeze() Frozen {
 	return f
 }
 
+// frozenParts is a snapshot of a PartedMap.
 type frozenParts struct {
 	part [Parts]*part
 	keys int

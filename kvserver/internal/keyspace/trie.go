@@ -8,45 +8,44 @@ import (
 	"sync/atomic"
 )
 
-// A Trie is a keyspace whose readers take no lock: they look at the last state
-// that was published, which nobody changes any more. Who writes copies the nodes on
-// the way to a key (a hash array mapped trie, Bagwell 2001), once in each run of
-// entries: what was made since the last publishing is nobody else's yet and is
-// changed in place.
+// A Trie is a Map whose readers take no lock: they read the last published state, which is immutable. It is a hash
+// array mapped trie (Bagwell 2001). The writer copies the nodes on the path to a key at most once per batch of entries.
+// Nodes created since the last Publish are not yet visible to readers, so the writer changes them in place.
 type Trie struct {
 	seed      maphash.Seed
 	published atomic.Pointer[trieState]
-	now       trieState // what the next publishing will show
-	batch     uint64    // numbers the publishings, from 1
+	now       trieState // the writer's state, which the next Publish makes visible
+	batch     uint64    // number of the current batch, from 1; Publish increments it
 }
 
+// A trieState is one version of a Trie's contents.
 type trieState struct {
 	seed maphash.Seed
-	root *trieNode // nil: no keys
+	root *trieNode // nil if the trie is empty
 	keys int
 }
 
-// Each level of nodes decides by so many bits of a key's hash.
+// trieBits is the number of bits of a key's hash that each level of the trie consumes.
 const trieBits = 5
 
-// A trieNode has a slot for each bit of used, in order.
+// A trieNode is an inner node of a Trie. It has one slot for each bit that is set in used, in bit order.
 type trieNode struct {
-	batch uint64 // before whose publishing it was made
+	batch uint64 // the value of Trie.batch when the node was created
 	used  uint32
 	slots []trieSlot
 }
 
-// A trieSlot is one of both.
+// A trieSlot holds either a leaf or a child node.
 type trieSlot struct {
 	leaf *trieLeaf
 	node *trieNode
 }
 
-// A trieLeaf never changes.
+// A trieLeaf holds one key and its value. It is immutable.
 type trieLeaf struct {
 	hash       uint64
 	key, value string
-	next       *trieLeaf // another key of the same hash
+	next       *trieLeaf // the next leaf whose key has the same hash, or nil
 }
 
 func NewTrie(seed maphash.Seed) *Trie {
@@ -97,13 +96,13 @@ func (t *Trie) Delete(key []byte) bool {
 	return true
 }
 
-// find returns the bit of a hash in a node at shift and its slot's place.
+// find returns the bit of n.used that stands for hash at the level given by shift, and the index of that bit's slot.
 func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
 	bit = 1 << (hash >> shift & (1<<trieBits - 1))
 	return bit, bits.OnesCount32(n.used & (bit - 1))
 }
 
-// own returns a node that may be changed.
+// writableNode returns n if n was created in the current batch, and a copy of n otherwise.
 func (t *Trie) own(n *trieNode) *trieNode {
 	if n.batch == t.batch {
 		return n
@@ -111,7 +110,8 @@ func (t *Trie) own(n *trieNode) *trieNode {
 	return &trieNode{batch: t.batch, used: n.used, slots: slices.Clone(n.slots)}
 }
 
-// put returns the node with leaf in the place of any that has its key.
+// put inserts leaf below n, replacing any leaf with the same key, and returns the updated node. added reports whether
+// the key is new.
 func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh bool) {
 	bit, at := n.find(leaf.hash, shift)
 	n = t.own(n)
@@ -129,7 +129,7 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh 
 		leaf.next = rest
 		fresh = !there
 		s.leaf = leaf
-	default: // both go one level down
+	default: // the hashes differ, so move both leaves into a new child node
 		below := &trieNode{batch: t.batch}
 		below, _ = t.put(below, s.leaf, shift+trieBits)
 		below, fresh = t.put(below, leaf, shift+trieBits)
@@ -138,7 +138,8 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh 
 	return n, fresh
 }
 
-// without returns the leaves of one hash but that of key.
+// without returns the list of leaves that starts at l, minus the leaf for key. found reports whether key was in the
+// list.
 func (l *trieLeaf) without(key string) (rest *trieLeaf, there bool) {
 	switch {
 	case l == nil:
@@ -153,7 +154,7 @@ func (l *trieLeaf) without(key string) (rest *trieLeaf, there bool) {
 	return &trieLeaf{hash: l.hash, key: l.key, value: l.value, next: below}, true
 }
 
-// cut returns the node without key, nil if nothing is left. The key is there.
+// remove deletes key below n and returns the updated node, or nil if the node becomes empty. The key must exist.
 func (t *Trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
 	bit, at := n.find(hash, shift)
 	n = t.own(n)
