@@ -43,17 +43,17 @@ const Parts = 256
 
 // A part is one partition of a PartedMap.
 type part struct {
-	m     map[string]string
-	views int // number of unreleased snapshots that share this partition
+	m            map[string]string
+	snapshotRefs int // number of unreleased snapshots that share this partition
 }
 
 // A PartedMap is a Map that is split into copy-on-write partitions. A reader must hold the locks of the partitions of
 // the keys that it reads (see Place).
 type PartedMap struct {
-	seed  maphash.Seed
-	part  [Parts]*part
-	keys  atomic.Int64 // number of keys after the last completed command
-	fresh int          // keys added minus keys deleted since the last call of Done
+	seed     maphash.Seed
+	part     [Parts]*part
+	keys     atomic.Int64 // number of keys after the last completed command
+	keyDelta int          // keys added minus keys deleted since the last call of Done
 }
 
 func NewPartedMap(seed maphash.Seed) *PartedMap {
@@ -67,8 +67,8 @@ func NewPartedMap(seed maphash.Seed) *PartedMap {
 func (p *PartedMap) Place(key []byte) uint8 { return uint8(maphash.Bytes(p.seed, key) % Parts) }
 
 func (p *PartedMap) Get(key []byte) (string, bool) {
-	v, there := p.part[p.Place(key)].m[string(key)]
-	return v, there
+	v, found := p.part[p.Place(key)].m[string(key)]
+	return v, found
 }
 
 func (p *PartedMap) Size() int      { return int(p.keys.Load()) }
@@ -78,35 +78,35 @@ func (p *PartedMap) Empty() Map {
 }
 
 // writablePart returns the map of key's partition, after copying it if a snapshot shares it.
-func (p *PartedMap) own(key []byte) map[string]string {
+func (p *PartedMap) writablePart(key []byte) map[string]string {
 	i := p.Place(key)
-	if p.part[i].views > 0 {
+	if p.part[i].snapshotRefs > 0 {
 		p.part[i] = &part{m: maps.Clone(p.part[i].m)}
 	}
 	return p.part[i].m
 }
 
 func (p *PartedMap) Set(key []byte, value string) {
-	m := p.own(key)
+	m := p.writablePart(key)
 	before := len(m)
 	m[string(key)] = value
-	p.fresh += len(m) - before
+	p.keyDelta += len(m) - before
 }
 
 func (p *PartedMap) Delete(key []byte) bool {
-	if _, there := p.Get(key); !there {
+	if _, found := p.Get(key); !found {
 		return false
 	}
-	delete(p.own(key), string(key))
-	p.fresh--
+	delete(p.writablePart(key), string(key))
+	p.keyDelta--
 	return true
 }
 
 // Done updates the key count once per command, so that a reader never sees the count of a half-applied command.
 func (p *PartedMap) Done() {
-	if p.fresh != 0 {
-		p.keys.Add(int64(p.fresh))
-		p.fresh = 0
+	if p.keyDelta != 0 {
+		p.keys.Add(int64(p.keyDelta))
+		p.keyDelta = 0
 	}
 }
 
@@ -116,14 +116,14 @@ func (p *PartedMap) Replace(with Map) {
 	w := with.(*PartedMap)
 	w.Done()
 	p.part = w.part
-	p.fresh = 0
+	p.keyDelta = 0
 	p.keys.Store(w.keys.Load())
 }
 
 func (p *PartedMap) Freeze() Frozen {
 	f := &frozenParts{part: p.part, keys: p.Size()}
 	for _, s := range f.part {
-		s.views++
+		s.snapshotRefs++
 	}
 	return f
 }
@@ -150,6 +150,6 @@ func (f *frozenParts) All() iter.Seq2[string, string] {
 
 func (f *frozenParts) Release() {
 	for _, s := range f.part {
-		s.views--
+		s.snapshotRefs--
 	}
 }

@@ -8,13 +8,13 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-func TestTrieKeepsKeysOfOneHash(t *testing.T) {
+func TestTrieHandlesHashCollisions(t *testing.T) {
 	tr := NewTrie(maphash.MakeSeed())
-	tr.now.root = &trieNode{batch: tr.batch}
+	tr.working.root = &trieNode{batch: tr.batch}
 	put := func(hash uint64, key, value string) {
-		var fresh bool
-		if tr.now.root, fresh = tr.put(tr.now.root, &trieLeaf{hash: hash, key: key, value: value}, 0); fresh {
-			tr.now.keys++
+		var added bool
+		if tr.working.root, added = tr.put(tr.working.root, &trieLeaf{hash: hash, key: key, value: value}, 0); added {
+			tr.working.keys++
 		}
 	}
 	for _, k := range []string{"a", "b", "c"} {
@@ -24,8 +24,8 @@ func TestTrieKeepsKeysOfOneHash(t *testing.T) {
 	tr.Publish()
 	before := tr.Freeze()
 	put(7, "b", "2")
-	tr.now.root = tr.cut(tr.now.root, []byte("a"), 7, 0)
-	tr.now.keys--
+	tr.working.root = tr.remove(tr.working.root, []byte("a"), 7, 0)
+	tr.working.keys--
 	tr.Publish()
 	got, old := maps.Collect(tr.Freeze().All()), maps.Collect(before.All())
 	if d := cmp.Diff(map[string]string{"b": "2", "c": "1", "far": "1"}, got); d != "" {
@@ -36,13 +36,13 @@ func TestTrieKeepsKeysOfOneHash(t *testing.T) {
 	}
 }
 
-func TestReleaseFreesEveryPart(t *testing.T) {
+func TestReleasingSnapshotUnsharesEveryPartition(t *testing.T) {
 	m := NewPartedMap(maphash.MakeSeed())
-	held := m.Freeze()
+	snapshot := m.Freeze()
 	m.Set([]byte("k"), "v")
-	held.Release()
-	for i, p := range held.(*frozenParts).part {
-		if p.views != 0 || m.part[i].views != 0 {
+	snapshot.Release()
+	for i, p := range snapshot.(*frozenParts).part {
+		if p.snapshotRefs != 0 || m.part[i].snapshotRefs != 0 {
 			t.Fatalf("part %d is still held", i)
 		}
 	}

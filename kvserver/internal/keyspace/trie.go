@@ -14,7 +14,7 @@ import (
 type Trie struct {
 	seed      maphash.Seed
 	published atomic.Pointer[trieState]
-	now       trieState // the writer's state, which the next Publish makes visible
+	working   trieState // the writer's state, which the next Publish makes visible
 	batch     uint64    // number of the current batch, from 1; Publish increments it
 }
 
@@ -49,13 +49,13 @@ type trieLeaf struct {
 }
 
 func NewTrie(seed maphash.Seed) *Trie {
-	t := &Trie{seed: seed, now: trieState{seed: seed}}
+	t := &Trie{seed: seed, working: trieState{seed: seed}}
 	t.Publish()
 	return t
 }
 
-func (t *Trie) Get(key []byte) (string, bool) { return t.now.Get(key) }
-func (t *Trie) Size() int                     { return t.now.keys }
+func (t *Trie) Get(key []byte) (string, bool) { return t.working.Get(key) }
+func (t *Trie) Size() int                     { return t.working.keys }
 func (t *Trie) Reader() Reader                { return t.published.Load() }
 func (t *Trie) Empty() Map                    { return NewTrie(t.seed) }
 func (t *Trie) Place([]byte) uint8            { return 0 }
@@ -63,36 +63,36 @@ func (t *Trie) Done()                         {}
 func (t *Trie) Freeze() Frozen                { return t.published.Load() }
 
 func (t *Trie) Publish() {
-	state := t.now
+	state := t.working
 	t.published.Store(&state)
 	t.batch++
 }
 
 func (t *Trie) Replace(with Map) {
 	w := with.(*Trie)
-	t.now = w.now
+	t.working = w.working
 	t.batch = max(t.batch, w.batch) + 1 // none of its nodes is to be changed in place
 	t.Publish()
 }
 
 func (t *Trie) Set(key []byte, value string) {
 	leaf := &trieLeaf{hash: maphash.Bytes(t.seed, key), key: string(key), value: value}
-	if t.now.root == nil {
-		t.now.root = &trieNode{batch: t.batch}
+	if t.working.root == nil {
+		t.working.root = &trieNode{batch: t.batch}
 	}
-	var fresh bool
-	t.now.root, fresh = t.put(t.now.root, leaf, 0)
-	if fresh {
-		t.now.keys++
+	var added bool
+	t.working.root, added = t.put(t.working.root, leaf, 0)
+	if added {
+		t.working.keys++
 	}
 }
 
 func (t *Trie) Delete(key []byte) bool {
-	if _, there := t.Get(key); !there {
+	if _, found := t.Get(key); !found {
 		return false
 	}
-	t.now.root = t.cut(t.now.root, key, maphash.Bytes(t.seed, key), 0)
-	t.now.keys--
+	t.working.root = t.remove(t.working.root, key, maphash.Bytes(t.seed, key), 0)
+	t.working.keys--
 	return true
 }
 
@@ -103,7 +103,7 @@ func (n *trieNode) find(hash uint64, shift uint) (bit uint32, at int) {
 }
 
 // writableNode returns n if n was created in the current batch, and a copy of n otherwise.
-func (t *Trie) own(n *trieNode) *trieNode {
+func (t *Trie) writableNode(n *trieNode) *trieNode {
 	if n.batch == t.batch {
 		return n
 	}
@@ -112,9 +112,9 @@ func (t *Trie) own(n *trieNode) *trieNode {
 
 // put inserts leaf below n, replacing any leaf with the same key, and returns the updated node. added reports whether
 // the key is new.
-func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh bool) {
+func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, added bool) {
 	bit, at := n.find(leaf.hash, shift)
-	n = t.own(n)
+	n = t.writableNode(n)
 	if n.used&bit == 0 {
 		n.used |= bit
 		n.slots = slices.Insert(n.slots, at, trieSlot{leaf: leaf})
@@ -123,44 +123,44 @@ func (t *Trie) put(n *trieNode, leaf *trieLeaf, shift uint) (_ *trieNode, fresh 
 	s := &n.slots[at]
 	switch {
 	case s.node != nil:
-		s.node, fresh = t.put(s.node, leaf, shift+trieBits)
+		s.node, added = t.put(s.node, leaf, shift+trieBits)
 	case s.leaf.hash == leaf.hash:
-		rest, there := s.leaf.without(leaf.key)
+		rest, found := s.leaf.without(leaf.key)
 		leaf.next = rest
-		fresh = !there
+		added = !found
 		s.leaf = leaf
 	default: // the hashes differ, so move both leaves into a new child node
-		below := &trieNode{batch: t.batch}
-		below, _ = t.put(below, s.leaf, shift+trieBits)
-		below, fresh = t.put(below, leaf, shift+trieBits)
-		*s = trieSlot{node: below}
+		child := &trieNode{batch: t.batch}
+		child, _ = t.put(child, s.leaf, shift+trieBits)
+		child, added = t.put(child, leaf, shift+trieBits)
+		*s = trieSlot{node: child}
 	}
-	return n, fresh
+	return n, added
 }
 
 // without returns the list of leaves that starts at l, minus the leaf for key. found reports whether key was in the
 // list.
-func (l *trieLeaf) without(key string) (rest *trieLeaf, there bool) {
+func (l *trieLeaf) without(key string) (rest *trieLeaf, found bool) {
 	switch {
 	case l == nil:
 		return nil, false
 	case l.key == key:
 		return l.next, true
 	}
-	below, there := l.next.without(key)
-	if !there {
+	tail, found := l.next.without(key)
+	if !found {
 		return l, false
 	}
-	return &trieLeaf{hash: l.hash, key: l.key, value: l.value, next: below}, true
+	return &trieLeaf{hash: l.hash, key: l.key, value: l.value, next: tail}, true
 }
 
 // remove deletes key below n and returns the updated node, or nil if the node becomes empty. The key must exist.
-func (t *Trie) cut(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
+func (t *Trie) remove(n *trieNode, key []byte, hash uint64, shift uint) *trieNode {
 	bit, at := n.find(hash, shift)
-	n = t.own(n)
+	n = t.writableNode(n)
 	s := &n.slots[at]
 	if s.node != nil {
-		s.node = t.cut(s.node, key, hash, shift+trieBits)
+		s.node = t.remove(s.node, key, hash, shift+trieBits)
 	} else {
 		s.leaf, _ = s.leaf.without(string(key))
 	}
