@@ -20,7 +20,7 @@ import (
 // 2.3.1 does not build together with raft 1.8.0, which needs a go-metrics without /compat.
 type boltLog struct {
 	path    string
-	swap    sync.RWMutex // guards db, which Defragment replaces
+	dbMu    sync.RWMutex // guards db, which Defragment replaces
 	db      *bbolt.DB
 	renamed atomic.Bool // set by Defragment: the directory must be synced before the next write
 }
@@ -58,21 +58,21 @@ func openBolt(path string) (*boltLog, error) {
 
 // Close implements [io.Closer].
 func (b *boltLog) Close() error {
-	b.swap.Lock()
-	defer b.swap.Unlock()
+	b.dbMu.Lock()
+	defer b.dbMu.Unlock()
 	return b.db.Close()
 }
 
 // FirstIndex implements [raft.LogStore].
-func (b *boltLog) FirstIndex() (uint64, error) { return b.edge((*bbolt.Cursor).First) }
+func (b *boltLog) FirstIndex() (uint64, error) { return b.boundaryIndex((*bbolt.Cursor).First) }
 
 // LastIndex implements [raft.LogStore].
-func (b *boltLog) LastIndex() (uint64, error) { return b.edge((*bbolt.Cursor).Last) }
+func (b *boltLog) LastIndex() (uint64, error) { return b.boundaryIndex((*bbolt.Cursor).Last) }
 
 // boundaryIndex returns the index of the entry to which seek moves a cursor, or 0 if the log is empty.
-func (b *boltLog) edge(go_ func(*bbolt.Cursor) (k, v []byte)) (index uint64, err error) {
+func (b *boltLog) boundaryIndex(seek func(*bbolt.Cursor) (k, v []byte)) (index uint64, err error) {
 	err = b.view(func(tx *bbolt.Tx) error {
-		if k, _ := go_(tx.Bucket(logBucket).Cursor()); k != nil {
+		if k, _ := seek(tx.Bucket(logBucket).Cursor()); k != nil {
 			index = binary.BigEndian.Uint64(k)
 		}
 		return nil

@@ -12,7 +12,7 @@ import (
 
 // TestBoltLogMatchesRaftInmemStore applies the same operations to a boltLog and to Raft's in-memory store, and compares
 // their entries.
-func TestBoltLogIsALogStore(t *testing.T) {
+func TestBoltLogMatchesRaftInmemStore(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "log.db")
 	b, err := openBolt(path)
 	if err != nil {

@@ -11,23 +11,23 @@ import (
 type Cache struct {
 	raft.LogStore
 	maxEntries, maxBytes int
-	every                uint64        // Grown is signaled each time the log has grown by this many bytes
+	signalBytes          uint64        // Grown is signaled each time the log has grown by this many bytes
 	Grown                chan struct{} // signals that the log's size should be checked
 
-	mu     sync.RWMutex
-	newest []*raft.Log // the cached entries, with consecutive indexes
-	bytes  int         // total size of the data of the cached entries
-	first  uint64      // index of the first entry whose size is known
-	base   uint64      // cumulative size in bytes of the entries before first
-	total  []uint64    // total[i] is the cumulative size in bytes up to and including entry first+i
-	seen   uint64      // the cumulative size when Grown was last signaled
+	mu           sync.RWMutex
+	newest       []*raft.Log // the cached entries, with consecutive indexes
+	bytes        int         // total size of the data of the cached entries
+	first        uint64      // index of the first entry whose size is known
+	base         uint64      // cumulative size in bytes of the entries before first
+	total        []uint64    // total[i] is the cumulative size in bytes up to and including entry first+i
+	lastSignaled uint64      // the cumulative size when Grown was last signaled
 }
 
 // NewCache caches at most maxEntries and maxBytes of store. Grown fires after every eighth of snapshotBytes.
 func NewCache(store raft.LogStore, maxEntries, maxBytes, snapshotBytes int) *Cache {
 	return &Cache{
 		LogStore: store, maxEntries: maxEntries, maxBytes: maxBytes,
-		every: uint64(snapshotBytes) / 8, Grown: make(chan struct{}, 1),
+		signalBytes: uint64(snapshotBytes) / 8, Grown: make(chan struct{}, 1),
 	}
 }
 
@@ -44,11 +44,11 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.forget(logs[0].Index)
+	c.forgetFrom(logs[0].Index)
 	for _, l := range logs {
 		c.newest = append(c.newest, l)
 		c.bytes += len(l.Data)
-		c.count(l)
+		c.recordSize(l)
 	}
 	drop := 0
 	for drop < len(c.newest) && (len(c.newest)-drop > c.maxEntries || c.bytes > c.maxBytes) {
@@ -57,8 +57,8 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 		drop++
 	}
 	c.newest = c.newest[drop:]
-	if end := c.total[len(c.total)-1]; end-c.seen >= c.every {
-		c.seen = end
+	if end := c.total[len(c.total)-1]; end-c.lastSignaled >= c.signalBytes {
+		c.lastSignaled = end
 		select {
 		case c.Grown <- struct{}{}:
 		default:
@@ -68,7 +68,7 @@ func (c *Cache) StoreLogs(logs []*raft.Log) error {
 }
 
 // forgetFrom drops the cached entries and the recorded sizes from index from on, because new entries replace them.
-func (c *Cache) forget(from uint64) {
+func (c *Cache) forgetFrom(from uint64) {
 	for n := len(c.newest); n > 0 && c.newest[n-1].Index >= from; n-- {
 		c.bytes -= len(c.newest[n-1].Data)
 		c.newest[n-1] = nil
@@ -83,15 +83,15 @@ func (c *Cache) forget(from uint64) {
 		c.first = from
 		c.base = 0
 		c.total = nil
-		c.seen = 0
+		c.lastSignaled = 0
 	default:
 		c.total = c.total[:from-c.first]
-		c.seen = min(c.seen, c.total[len(c.total)-1])
+		c.lastSignaled = min(c.lastSignaled, c.total[len(c.total)-1])
 	}
 }
 
 // recordSize appends the size of l to c.total. l must directly follow the last recorded entry.
-func (c *Cache) count(l *raft.Log) {
+func (c *Cache) recordSize(l *raft.Log) {
 	before := c.base
 	if n := len(c.total); n > 0 {
 		before = c.total[n-1]
@@ -111,14 +111,14 @@ func (c *Cache) GetLog(i uint64, l *raft.Log) error {
 	c.mu.RUnlock()
 	err := c.LogStore.GetLog(i, l)
 	if err == nil && !known {
-		c.learn(l)
+		c.recordExistingSize(l)
 	}
 	return err
 }
 
 // recordExistingSize records the size of an entry that was already in the log when the process started. At startup Raft
 // reads the last entry, and then all entries after the newest snapshot (raft@v1.8.0 api.go:611).
-func (c *Cache) learn(l *raft.Log) {
+func (c *Cache) recordExistingSize(l *raft.Log) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	switch n := uint64(len(c.total)); {
@@ -128,7 +128,7 @@ func (c *Cache) learn(l *raft.Log) {
 	case l.Index != c.first+n:
 		return
 	}
-	c.count(l)
+	c.recordSize(l)
 }
 
 // DeleteRange implements [raft.LogStore].

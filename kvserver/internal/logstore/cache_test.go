@@ -9,7 +9,7 @@ import (
 
 // TestCacheTracksLogSizeInBytes appends, truncates and compacts a log at random, as Raft would, and compares the sizes
 // that the cache reports with the underlying log.
-func TestTheLogCacheCountsBytes(t *testing.T) {
+func TestCacheTracksLogSizeInBytes(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	mem := raft.NewInmemStore()
 	c := NewCache(mem, 20, 5000, 1<<20)
@@ -23,18 +23,18 @@ func TestTheLogCacheCountsBytes(t *testing.T) {
 	}
 	for round := range 2000 {
 		first, _ := mem.FirstIndex()
-		switch what := rng.IntN(10); {
-		case what == 0 && last > first+3: // a new leader replaces the last entries
+		switch action := rng.IntN(10); {
+		case action == 0 && last > first+3: // a new leader replaces the last entries
 			if err := c.DeleteRange(last-2, last); err != nil {
 				t.Fatal(err)
 			}
 			last -= 3
-		case what == 1 && last > first+20: // a snapshot lets Raft compact the log
+		case action == 1 && last > first+20: // a snapshot lets Raft compact the log
 			if err := c.DeleteRange(first, last-10); err != nil {
 				t.Fatal(err)
 			}
 		}
-		logs := logsOf(last+1, last+1+rng.Uint64N(5), uint64(round))
+		logs := makeLogs(last+1, last+1+rng.Uint64N(5), uint64(round))
 		for _, l := range logs {
 			l.Data = make([]byte, rng.IntN(2000))
 		}

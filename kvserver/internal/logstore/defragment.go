@@ -31,8 +31,8 @@ func (b *boltLog) Stat() (fs.FileInfo, error) { return os.Stat(b.path) }
 
 // Defragment implements [File]. The copy is complete and synced before it replaces the file.
 func (b *boltLog) Defragment() error {
-	b.swap.Lock()
-	defer b.swap.Unlock()
+	b.dbMu.Lock()
+	defer b.dbMu.Unlock()
 	path := b.path + copySuffix
 	if err := os.Remove(path); err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return err
@@ -66,14 +66,14 @@ func (b *boltLog) syncRename() error {
 }
 
 func (b *boltLog) view(f func(*bbolt.Tx) error) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
+	b.dbMu.RLock()
+	defer b.dbMu.RUnlock()
 	return b.db.View(f)
 }
 
 func (b *boltLog) update(f func(*bbolt.Tx) error) error {
-	b.swap.RLock()
-	defer b.swap.RUnlock()
+	b.dbMu.RLock()
+	defer b.dbMu.RUnlock()
 	if err := b.syncRename(); err != nil {
 		return err
 	}

@@ -10,17 +10,17 @@ import (
 // DiskTimes holds the write and fsync times of one StoreLogs. Segment rotation runs in another goroutine and may
 // distort one reading in thousands.
 type DiskTimes struct {
-	mu                     sync.Mutex
-	written, asked, synced time.Time
+	mu                             sync.Mutex
+	writeStart, syncStart, syncEnd time.Time
 }
 
 // Reset clears the times before a StoreLogs.
 func (d *DiskTimes) Reset() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.written = time.Time{}
-	d.asked = time.Time{}
-	d.synced = time.Time{}
+	d.writeStart = time.Time{}
+	d.syncStart = time.Time{}
+	d.syncEnd = time.Time{}
 }
 
 // Note copies the times into a trace record.
@@ -30,7 +30,7 @@ func (d *DiskTimes) Note(rec *stages.Record, r *stages.Recorder) {
 	for _, at := range [...]struct {
 		stage int
 		t     time.Time
-	}{{stages.StoreCoded, d.written}, {stages.StoreWritten, d.asked}, {stages.StoreSynced, d.synced}} {
+	}{{stages.StoreCoded, d.writeStart}, {stages.StoreWritten, d.syncStart}, {stages.StoreSynced, d.syncEnd}} {
 		if !at.t.IsZero() {
 			rec.T[at.stage] = r.At(at.t)
 		}
@@ -41,22 +41,22 @@ func (d *DiskTimes) Note(rec *stages.Record, r *stages.Recorder) {
 func (d *DiskTimes) Fsync() (took time.Duration, ok bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.synced.Sub(d.asked), !d.asked.IsZero()
+	return d.syncEnd.Sub(d.syncStart), !d.syncStart.IsZero()
 }
 
 // recordWrite records the start time of the first write since Reset.
-func (d *DiskTimes) write(at time.Time) {
+func (d *DiskTimes) recordWrite(at time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.written.IsZero() {
-		d.written = at
+	if d.writeStart.IsZero() {
+		d.writeStart = at
 	}
 }
 
 // recordSync records the start and end times of the latest sync.
-func (d *DiskTimes) sync(asked, synced time.Time) {
+func (d *DiskTimes) recordSync(start, end time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.asked = asked
-	d.synced = synced
+	d.syncStart = start
+	d.syncEnd = end
 }

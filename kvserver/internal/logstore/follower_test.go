@@ -13,11 +13,11 @@ import (
 )
 
 // noopFSM is a Raft state machine that discards all entries and snapshots.
-type noFSM struct{}
+type noopFSM struct{}
 
-func (noFSM) Apply(*raft.Log) any                 { return nil }
-func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
-func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+func (noopFSM) Apply(*raft.Log) any                 { return nil }
+func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
 // A follower is node "f" of a three-node cluster. The test acts as its peers "a" and "b".
 type follower struct {
@@ -26,13 +26,13 @@ type follower struct {
 	peers *raft.InmemTransport
 }
 
-func follow(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower {
+func startFollower(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower {
 	t.Helper()
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
 	conf.HeartbeatTimeout, conf.ElectionTimeout, conf.LeaderLeaseTimeout = 30*time.Second, 30*time.Second, 20*time.Second
 	_, own := raft.NewInmemTransport("f")
-	_, peers := raft.NewInmemTransportWithTimeout("a", patience)
+	_, peers := raft.NewInmemTransportWithTimeout("a", testTimeout)
 	peers.Connect("f", own)
 	snaps := raft.NewInmemSnapshotStore()
 	all := raft.Configuration{Servers: []raft.Server{
@@ -43,7 +43,7 @@ func follow(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower 
 	if err := raft.BootstrapCluster(conf, logs, stable, snaps, own, all); err != nil {
 		t.Fatal(err)
 	}
-	r, err := raft.NewRaft(conf, noFSM{}, logs, stable, snaps, own)
+	r, err := raft.NewRaft(conf, noopFSM{}, logs, stable, snaps, own)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -51,14 +51,14 @@ func follow(t *testing.T, logs raft.LogStore, stable raft.StableStore) follower 
 	return follower{t, r, peers}
 }
 
-func headerBy(id string) raft.RPCHeader {
+func rpcHeaderFrom(id string) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(id)}
 }
 
 // append sends the follower an AppendEntries request from leader id, with entries that follow index prev.
 func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: headerBy(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
+		RPCHeader: rpcHeaderFrom(id), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm,
 		Entries: logs,
 	}
 	if err := f.peers.AppendEntries("f", "f", req, &resp); err != nil {
@@ -69,7 +69,7 @@ func (f follower) append(id string, term, prev, prevTerm uint64, logs ...*raft.L
 
 // vote requests a vote for a candidate whose log ends at index 1.
 func (f follower) vote(id string, term uint64) (resp raft.RequestVoteResponse) {
-	req := &raft.RequestVoteRequest{RPCHeader: headerBy(id), Term: term, LastLogIndex: 1, LastLogTerm: 1}
+	req := &raft.RequestVoteRequest{RPCHeader: rpcHeaderFrom(id), Term: term, LastLogIndex: 1, LastLogTerm: 1}
 	if err := f.peers.RequestVote("f", "f", req, &resp); err != nil {
 		f.t.Error(err)
 	}
@@ -77,44 +77,44 @@ func (f follower) vote(id string, term uint64) (resp raft.RequestVoteResponse) {
 }
 
 // testTimeout is how long a test waits for something that should happen soon.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("no %s within %v", what, patience)
+			t.Fatalf("no %s within %v", what, testTimeout)
 		}
 	}
 }
 
 // A failingBolt is a boltLog whose replace fails while failing is set.
-type sickBolt struct {
+type failingBolt struct {
 	*boltLog
-	sick atomic.Bool
+	failing atomic.Bool
 }
 
-func (s *sickBolt) replace(from uint64, logs []*raft.Log) error {
-	if s.sick.Load() {
-		return errTrouble
+func (s *failingBolt) replace(from uint64, logs []*raft.Log) error {
+	if s.failing.Load() {
+		return errInjectedIO
 	}
 	return s.boltLog.replace(from, logs)
 }
 
 // TestFollowerRecoversFromFailedLogReplacement makes the disk fail while a follower replaces the entries of a deposed
 // leader. The follower must keep the old entries, and accept the new ones once the disk has recovered.
-func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
+func TestFollowerRecoversFromFailedLogReplacement(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
 			var store Store
-			var sick func(bool)
+			var setFailing func(bool)
 			if log == "wal" {
-				disk := &troubledDisk{}
+				disk := &faultyDisk{}
 				disk.heal()
-				store = openTroubled(t, t.TempDir(), disk)
-				sick = func(yes bool) {
-					if disk.heal(); yes {
-						disk.left.Store(2) // let the first two disk operations succeed
+				store = openOnFaultyDisk(t, t.TempDir(), disk)
+				setFailing = func(fail bool) {
+					if disk.heal(); fail {
+						disk.opsLeft.Store(2) // let the first two disk operations succeed
 					}
 				}
 			} else {
@@ -122,26 +122,26 @@ func TestAFollowerGoesOnAfterItsDiskFailed(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s := &sickBolt{boltLog: b}
-				store, sick = deferTruncation(s), s.sick.Store
+				s := &failingBolt{boltLog: b}
+				store, setFailing = deferTruncation(s), s.failing.Store
 			}
 			defer store.Close()
-			n := follow(t, store, store)
+			n := startFollower(t, store, store)
 			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
-			if resp := n.append("b", 2, 1, 1, logsOf(2, 10, 2)...); !resp.Success {
+			if resp := n.append("b", 2, 1, 1, makeLogs(2, 10, 2)...); !resp.Success {
 				t.Fatalf("entries of term 2: %+v", resp)
 			}
-			sick(true)
-			if resp := n.append("a", 3, 5, 2, logsOf(6, 7, 3)...); resp.Success {
+			setFailing(true)
+			if resp := n.append("a", 3, 5, 2, makeLogs(6, 7, 3)...); resp.Success {
 				t.Fatal("entries were accepted that a sick disk did not take")
 			}
-			if err := (terms{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}).check(store); err != nil {
+			if err := (entryTerms{1, 2, 2, 2, 2, 2, 2, 2, 2, 2}).check(store); err != nil {
 				t.Error(err)
 			}
-			sick(false)
+			setFailing(false)
 			eventually(t, "entries of term 3",
-				func() bool { return n.append("a", 3, 5, 2, logsOf(6, 7, 3)...).Success })
-			if err := (terms{1, 2, 2, 2, 2, 3, 3}).check(store); err != nil {
+				func() bool { return n.append("a", 3, 5, 2, makeLogs(6, 7, 3)...).Success })
+			if err := (entryTerms{1, 2, 2, 2, 2, 3, 3}).check(store); err != nil {
 				t.Error(err)
 			}
 		})

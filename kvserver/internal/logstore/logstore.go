@@ -47,7 +47,7 @@ func Open(o Options, log hclog.Logger) (Store, raft.SnapshotStore, error) {
 	var store *deferredTruncation
 	switch o.Kind {
 	case "wal":
-		store, err = openWAL(dir, o.SegmentBytes, log, walFS{times: o.Times, syncEvery: o.SyncEvery})
+		store, err = openWAL(dir, o.SegmentBytes, log, walFS{times: o.Times, syncInterval: o.SyncEvery})
 	case "bolt":
 		var b *boltLog
 		if b, err = openBolt(filepath.Join(dir, "log.db")); err == nil {
@@ -58,7 +58,7 @@ func Open(o Options, log hclog.Logger) (Store, raft.SnapshotStore, error) {
 	if err != nil {
 		return nil, nil, fmt.Errorf("open %s log: %w", o.Kind, err)
 	}
-	if err := store.follow(snaps); err != nil {
+	if err := store.attachSnapshots(snaps); err != nil {
 		return nil, nil, errors.Join(fmt.Errorf("drop entries covered by a snapshot: %w", err), store.Close())
 	}
 	return store, snaps, nil

@@ -28,16 +28,16 @@ func syncDir(dir string) error {
 // makeDir creates dir, which is the data directory or lies below it, and syncs each parent of dir up to the parent of
 // the data directory. It syncs even if the directories exist, because an earlier process may have created them and
 // exited before syncing.
-func makeDir(dir, data string, sync func(dir string) error) error {
+func makeDir(dir, dataDir string, sync func(dir string) error) error {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return err
 	}
 	for ; ; dir = filepath.Dir(dir) {
-		above := filepath.Dir(dir)
-		if err := sync(above); err != nil && (dir != data || !errors.Is(err, os.ErrPermission)) {
-			return fmt.Errorf("sync %s: %w", above, err)
+		parent := filepath.Dir(dir)
+		if err := sync(parent); err != nil && (dir != dataDir || !errors.Is(err, os.ErrPermission)) {
+			return fmt.Errorf("sync %s: %w", parent, err)
 		}
-		if dir == data || above == dir {
+		if dir == dataDir || parent == dir {
 			return nil
 		}
 	}
@@ -45,35 +45,35 @@ func makeDir(dir, data string, sync func(dir string) error) error {
 
 // A snapshotStore wraps Raft's file snapshot store to sync the directory entries of a snapshot's files. The library
 // syncs only the files' contents and the entry of the snapshot's directory (raft@v1.8.0 file_snapshot.go:420).
-type snapshots struct {
+type snapshotStore struct {
 	*raft.FileSnapshotStore
 	dir  string
 	sync func(dir string) error
 }
 
-const unfinished = ".tmp" // Raft's suffix for the directory of an unfinished snapshot
+const tmpSuffix = ".tmp" // Raft's suffix for the directory of an unfinished snapshot
 
-func openSnapshots(dir string, log hclog.Logger) (*snapshots, error) {
+func openSnapshots(dir string, log hclog.Logger) (*snapshotStore, error) {
 	store, err := raft.NewFileSnapshotStoreWithLogger(dir, 2, log)
 	if err != nil {
 		return nil, err
 	}
-	s := &snapshots{FileSnapshotStore: store, dir: filepath.Join(dir, "snapshots"), sync: syncDir}
+	s := &snapshotStore{FileSnapshotStore: store, dir: filepath.Join(dir, "snapshots"), sync: syncDir}
 	// Remove the unfinished snapshots of a killed process. They are harmless, but take up disk space.
-	left, err := filepath.Glob(filepath.Join(s.dir, "*"+unfinished))
-	for _, one := range left {
-		err = errors.Join(err, os.RemoveAll(one))
+	leftovers, err := filepath.Glob(filepath.Join(s.dir, "*"+tmpSuffix))
+	for _, path := range leftovers {
+		err = errors.Join(err, os.RemoveAll(path))
 	}
 	return s, err
 }
 
 // Create implements [raft.SnapshotStore].
-func (s *snapshots) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
+func (s *snapshotStore) Create(v raft.SnapshotVersion, index, term uint64, c raft.Configuration, cIndex uint64, t raft.Transport) (raft.SnapshotSink, error) {
 	sink, err := s.FileSnapshotStore.Create(v, index, term, c, cIndex, t)
 	if err != nil {
 		return nil, err
 	}
-	return &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.dir, sink.ID()+unfinished), sync: s.sync}, nil
+	return &snapshotSink{SnapshotSink: sink, dir: filepath.Join(s.dir, sink.ID()+tmpSuffix), sync: s.sync}, nil
 }
 
 // A snapshotSink is a snapshot that is being written.

@@ -13,14 +13,14 @@ import (
 )
 
 // A dirSyncRecorder is a fake syncDir that records the entries of each directory at the time of its sync.
-type dirSyncs struct {
+type dirSyncRecorder struct {
 	root  string
 	names map[string][]string
 	order []string
 	err   error
 }
 
-func (d *dirSyncs) sync(dir string) error {
+func (d *dirSyncRecorder) sync(dir string) error {
 	found, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -37,8 +37,8 @@ func (d *dirSyncs) sync(dir string) error {
 	return errors.Join(err, d.err)
 }
 
-func TestNamesOfDirectoriesAreDurable(t *testing.T) {
-	d := &dirSyncs{root: t.TempDir()}
+func TestMakeDirSyncsParentDirectories(t *testing.T) {
+	d := &dirSyncRecorder{root: t.TempDir()}
 	data := filepath.Join(d.root, "data")
 	for range 2 { // the second pass checks that existing directories are synced too
 		d.order = nil
@@ -51,9 +51,9 @@ func TestNamesOfDirectoriesAreDurable(t *testing.T) {
 	}
 }
 
-func TestNamesInASnapshotAreDurable(t *testing.T) {
-	d := &dirSyncs{root: t.TempDir()}
-	write := func() (*snapshots, error) {
+func TestSnapshotDirectoryIsSyncedBeforeRename(t *testing.T) {
+	d := &dirSyncRecorder{root: t.TempDir()}
+	write := func() (*snapshotStore, error) {
 		s, err := openSnapshots(d.root, hclog.NewNullLogger())
 		if err != nil {
 			t.Fatal(err)
@@ -74,33 +74,33 @@ func TestNamesInASnapshotAreDurable(t *testing.T) {
 		t.Fatalf("snapshot: %v; list %v %v", err, all, lerr)
 	}
 	// The snapshot's directory was synced before its rename, and held both files by then.
-	if got := d.names[filepath.Join("snapshots", all[0].ID+unfinished)]; !slices.Equal(got, []string{"meta.json", "state.bin"}) {
+	if got := d.names[filepath.Join("snapshots", all[0].ID+tmpSuffix)]; !slices.Equal(got, []string{"meta.json", "state.bin"}) {
 		t.Errorf("names that were synced are %v, of %v", got, d.names)
 	}
 
-	d.err = errTrouble
-	if _, err := write(); !errors.Is(err, errTrouble) {
+	d.err = errInjectedIO
+	if _, err := write(); !errors.Is(err, errInjectedIO) {
 		t.Errorf("err = %v, want that the directory could not be synced", err)
 	}
 	if all, err := s.List(); err != nil || len(all) != 1 {
 		t.Errorf("there are %d snapshots, %v, want the first one", len(all), err)
 	}
-	if left, _ := filepath.Glob(filepath.Join(s.dir, "*"+unfinished)); left != nil {
+	if left, _ := filepath.Glob(filepath.Join(s.dir, "*"+tmpSuffix)); left != nil {
 		t.Errorf("left behind: %v", left)
 	}
 }
 
 // A diskFullSink is a snapshot sink whose Cancel fails and leaves the files behind, as on a full disk.
-type fullSink struct{ raft.SnapshotSink }
+type diskFullSink struct{ raft.SnapshotSink }
 
-func (fullSink) Cancel() error { return errTrouble }
+func (diskFullSink) Cancel() error { return errInjectedIO }
 
-func TestASnapshotThatFailedTakesNoSpace(t *testing.T) {
-	dir := filepath.Join(t.TempDir(), "1-2-3"+unfinished)
+func TestFailedSnapshotCancelStillRemovesFiles(t *testing.T) {
+	dir := filepath.Join(t.TempDir(), "1-2-3"+tmpSuffix)
 	if err := os.Mkdir(dir, 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := (&snapshotSink{SnapshotSink: fullSink{}, dir: dir}).Cancel(); !errors.Is(err, errTrouble) {
+	if err := (&snapshotSink{SnapshotSink: diskFullSink{}, dir: dir}).Cancel(); !errors.Is(err, errInjectedIO) {
 		t.Errorf("err = %v, want why it was not finished", err)
 	}
 	if _, err := os.Stat(dir); !errors.Is(err, os.ErrNotExist) {
@@ -110,16 +110,16 @@ func TestASnapshotThatFailedTakesNoSpace(t *testing.T) {
 
 // TestFirstAppendSyncsWALDirectory checks that the first append after opening the WAL syncs its directory, even if an
 // earlier process created the segment file.
-func TestNameOfALogFileIsDurable(t *testing.T) {
-	d := &dirSyncs{root: t.TempDir()}
-	for first := range uint64(2) {
+func TestFirstAppendSyncsWALDirectory(t *testing.T) {
+	d := &dirSyncRecorder{root: t.TempDir()}
+	for pass := range uint64(2) {
 		s, err := openWAL(d.root, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, syncDir: d.sync})
 		if err != nil {
 			t.Fatal(err)
 		}
 		d.names = nil
-		if first == 1 {
-			if err := s.StoreLogs(logsOf(1, 1, 1)); err != nil {
+		if pass == 1 {
+			if err := s.StoreLogs(makeLogs(1, 1, 1)); err != nil {
 				t.Fatal(err)
 			}
 			if got := d.names["."]; len(got) != 2 {

@@ -19,9 +19,9 @@ import (
 // Entries that a snapshot covers are deleted immediately, because nothing replaces them.
 type deferredTruncation struct {
 	rewritable
-	covered func() uint64 // returns the index of the last entry that a snapshot covers
+	snapshotIndex func() uint64 // returns the index of the last entry that a snapshot covers
 	// first index of the pending deletion, or 0 if none is pending; a failed append cancels the deletion
-	cut atomic.Uint64
+	truncateFrom atomic.Uint64
 }
 
 // A rewritable is a log that can atomically replace its last entries.
@@ -32,21 +32,21 @@ type rewritable interface {
 }
 
 func deferTruncation(store rewritable) *deferredTruncation {
-	return &deferredTruncation{rewritable: store, covered: func() uint64 { return 0 }}
+	return &deferredTruncation{rewritable: store, snapshotIndex: func() uint64 { return 0 }}
 }
 
 // attachSnapshots makes the log consult snaps for the last index that a snapshot covers. It also empties the log if the
 // newest snapshot is ahead of it. That happens when a process is killed after receiving a snapshot from the leader and
 // before Raft has emptied the log. Such a log would reject the entries that follow the snapshot.
-func (c *deferredTruncation) follow(snaps raft.SnapshotStore) error {
-	c.covered = func() uint64 {
+func (c *deferredTruncation) attachSnapshots(snaps raft.SnapshotStore) error {
+	c.snapshotIndex = func() uint64 {
 		if all, err := snaps.List(); err == nil && len(all) > 0 {
 			return all[0].Index
 		}
 		return 0
 	}
 	last, err := c.LastIndex()
-	if err != nil || last == 0 || last >= c.covered() {
+	if err != nil || last == 0 || last >= c.snapshotIndex() {
 		return err
 	}
 	all, err := snaps.List()
@@ -62,11 +62,11 @@ func (c *deferredTruncation) follow(snaps raft.SnapshotStore) error {
 
 // StoreLogs implements [raft.LogStore].
 func (c *deferredTruncation) StoreLogs(logs []*raft.Log) error {
-	from := c.cut.Load()
+	from := c.truncateFrom.Load()
 	if from == 0 || len(logs) == 0 {
 		return c.rewritable.StoreLogs(logs)
 	}
-	defer c.cut.Store(0)
+	defer c.truncateFrom.Store(0)
 	return c.replace(from, logs)
 }
 
@@ -82,19 +82,19 @@ func (c *deferredTruncation) DeleteRange(from, to uint64) error {
 	if to < last {
 		return c.rewritable.DeleteRange(from, to)
 	}
-	if covered := c.covered(); from <= covered {
+	if covered := c.snapshotIndex(); from <= covered {
 		// Keep any entries after the snapshot, because Raft still assumes that they exist (raft@v1.8.0 raft.go:1966
 		// does not record their deletion).
 		return c.rewritable.DeleteRange(from, min(to, covered))
 	}
-	c.cut.Store(from)
+	c.truncateFrom.Store(from)
 	return nil
 }
 
 // FirstIndex implements [raft.LogStore].
 func (c *deferredTruncation) FirstIndex() (uint64, error) {
 	first, err := c.rewritable.FirstIndex()
-	if from := c.cut.Load(); from != 0 && from <= first {
+	if from := c.truncateFrom.Load(); from != 0 && from <= first {
 		return 0, err
 	}
 	return first, err
@@ -102,7 +102,7 @@ func (c *deferredTruncation) FirstIndex() (uint64, error) {
 
 // LastIndex implements [raft.LogStore].
 func (c *deferredTruncation) LastIndex() (uint64, error) {
-	from := c.cut.Load()
+	from := c.truncateFrom.Load()
 	if from == 0 {
 		return c.rewritable.LastIndex()
 	}
@@ -114,7 +114,7 @@ func (c *deferredTruncation) LastIndex() (uint64, error) {
 
 // GetLog implements [raft.LogStore].
 func (c *deferredTruncation) GetLog(i uint64, l *raft.Log) error {
-	if from := c.cut.Load(); from != 0 && i >= from {
+	if from := c.truncateFrom.Load(); from != 0 && i >= from {
 		return raft.ErrLogNotFound
 	}
 	return c.rewritable.GetLog(i, l)
@@ -127,7 +127,7 @@ func (c *deferredTruncation) IsMonotonic() bool { return true }
 
 // Close implements [io.Closer].
 func (c *deferredTruncation) Close() error {
-	if from := c.cut.Load(); from != 0 {
+	if from := c.truncateFrom.Load(); from != 0 {
 		_ = c.rewritable.DeleteRange(from, math.MaxUint64) // on failure the entries reappear, which is harmless
 	}
 	return c.rewritable.Close()

@@ -16,18 +16,18 @@ import (
 // because it has sent nothing in the new term yet.
 type VoteStore struct {
 	raft.StableStore
-	term  *uint64       // the term of a vote, held back until its candidate is written; used only by Raft's main loop
-	Retry atomic.Bool   // whether to retry failed writes of the term
-	ended chan struct{} // closed by Shutdown, to abort retries
+	pendingVoteTerm *uint64       // the term of a vote, held back until its candidate is written; used only by Raft's main loop
+	Retry           atomic.Bool   // whether to retry failed writes of the term
+	shutdownCh      chan struct{} // closed by Shutdown, to abort retries
 }
 
 // NewVoteStore wraps s.
 func NewVoteStore(s raft.StableStore) *VoteStore {
-	return &VoteStore{StableStore: s, ended: make(chan struct{})}
+	return &VoteStore{StableStore: s, shutdownCh: make(chan struct{})}
 }
 
 // Shutdown aborts retries. The node grants no more votes.
-func (s *VoteStore) Shutdown() { close(s.ended) }
+func (s *VoteStore) Shutdown() { close(s.shutdownCh) }
 
 const (
 	currentTerm  = "CurrentTerm" // this key and the next two are defined at raft@v1.8.0 raft.go:28
@@ -38,7 +38,7 @@ const (
 // SetUint64 implements [raft.StableStore].
 func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 	if string(key) == lastVoteTerm {
-		s.term = &v
+		s.pendingVoteTerm = &v
 		return nil
 	}
 	for {
@@ -47,7 +47,7 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 			return err
 		}
 		select {
-		case <-s.ended:
+		case <-s.shutdownCh:
 			return nil // safe: after Shutdown the node grants no vote in the term that it failed to write
 		case <-time.After(repairPause):
 		}
@@ -56,13 +56,13 @@ func (s *VoteStore) SetUint64(key []byte, v uint64) error {
 
 // Set implements [raft.StableStore].
 func (s *VoteStore) Set(key, value []byte) error {
-	term := s.term
+	term := s.pendingVoteTerm
 	if string(key) != lastVoteCand || term == nil {
 		return s.StableStore.Set(key, value)
 	}
-	s.term = nil
+	s.pendingVoteTerm = nil
 	select {
-	case <-s.ended:
+	case <-s.shutdownCh:
 		return raft.ErrRaftShutdown
 	default:
 	}

@@ -10,10 +10,10 @@ import (
 
 // TestCrashDuringVoteNeverPairsNewTermWithOldCandidate interrupts a vote after each of its writes. The stored vote must
 // never give the new term to the candidate of the previous vote.
-func TestAKillMakesNoOtherVote(t *testing.T) {
+func TestCrashDuringVoteNeverPairsNewTermWithOldCandidate(t *testing.T) {
 	for writes := range 3 {
 		mem := raft.NewInmemStore()
-		s := NewVoteStore(&dyingStable{mem, 2 + writes})
+		s := NewVoteStore(&crashingStableStore{mem, 2 + writes})
 		vote := func(term uint64, candidate string) error {
 			return errors.Join(s.SetUint64([]byte(lastVoteTerm), term), s.Set([]byte(lastVoteCand), []byte(candidate)))
 		}
@@ -30,63 +30,63 @@ func TestAKillMakesNoOtherVote(t *testing.T) {
 }
 
 // A crashingStableStore accepts writesLeft writes and fails all later ones.
-type dyingStable struct {
+type crashingStableStore struct {
 	raft.StableStore
-	left int
+	writesLeft int
 }
 
-func (s *dyingStable) write(f func() error) error {
-	if s.left--; s.left < 0 {
-		return errTrouble
+func (s *crashingStableStore) write(f func() error) error {
+	if s.writesLeft--; s.writesLeft < 0 {
+		return errInjectedIO
 	}
 	return f()
 }
 
-func (s *dyingStable) Set(k, v []byte) error {
+func (s *crashingStableStore) Set(k, v []byte) error {
 	return s.write(func() error { return s.StableStore.Set(k, v) })
 }
 
-func (s *dyingStable) SetUint64(k []byte, v uint64) error {
+func (s *crashingStableStore) SetUint64(k []byte, v uint64) error {
 	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
 // TestNodeRetriesTermWriteUntilDiskRecovers checks that a node neither exits nor replies before its new term is on
 // disk.
-func TestANodeWaitsForItsDiskToChangeItsTerm(t *testing.T) {
+func TestNodeRetriesTermWriteUntilDiskRecovers(t *testing.T) {
 	mem := raft.NewInmemStore()
-	disk := &sickStable{StableStore: mem}
+	disk := &failingStableStore{StableStore: mem}
 	store := NewVoteStore(disk)
-	n := follow(t, mem, store)
+	n := startFollower(t, mem, store)
 	store.Retry.Store(true)
-	disk.sick.Store(true)
+	disk.failing.Store(true)
 	vote := make(chan bool, 1)
 	go func() { vote <- n.vote("a", 3).Granted }()
-	eventually(t, "second attempt", func() bool { return disk.refused.Load() >= 2 })
+	eventually(t, "second attempt", func() bool { return disk.failedWrites.Load() >= 2 })
 	if term := n.raft.CurrentTerm(); term >= 3 || len(vote) > 0 {
 		t.Errorf("the node is in term %d, which it has not written down", term)
 	}
-	disk.sick.Store(false)
+	disk.failing.Store(false)
 	if !<-vote {
 		t.Error("no vote, though the disk is well again")
 	}
-	disk.sick.Store(true)
+	disk.failing.Store(true)
 	// gets no reply while the disk fails
-	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: headerBy("b"), Term: 4}, &raft.AppendEntriesResponse{})
-	eventually(t, "attempt", func() bool { return disk.refused.Load() >= 3 })
+	go n.peers.AppendEntries("f", "f", &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("b"), Term: 4}, &raft.AppendEntriesResponse{})
+	eventually(t, "attempt", func() bool { return disk.failedWrites.Load() >= 3 })
 	store.Shutdown() // abort the retries, or the test would hang
 }
 
 // A failingStableStore is a stable store whose SetUint64 fails while failing is set.
-type sickStable struct {
+type failingStableStore struct {
 	raft.StableStore
-	sick    atomic.Bool
-	refused atomic.Int64
+	failing      atomic.Bool
+	failedWrites atomic.Int64
 }
 
-func (s *sickStable) SetUint64(k []byte, v uint64) error {
-	if s.sick.Load() {
-		s.refused.Add(1)
-		return errTrouble
+func (s *failingStableStore) SetUint64(k []byte, v uint64) error {
+	if s.failing.Load() {
+		s.failedWrites.Add(1)
+		return errInjectedIO
 	}
 	return s.StableStore.SetUint64(k, v)
 }

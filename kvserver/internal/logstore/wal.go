@@ -25,14 +25,14 @@ type walLog struct {
 	files *segments
 	log   hclog.Logger
 
-	writing sync.Mutex // serializes changes to the log
-	broken  bool       // whether the log must be reopened before the next change
-	why     error      // the error of the last repair, or nil if it succeeded
-	next    time.Time  // the earliest time for the next repair attempt
+	writeMu      sync.Mutex // serializes changes to the log
+	needsRepair  bool       // whether the log must be reopened before the next change
+	repairErr    error      // the error of the last repair, or nil if it succeeded
+	nextRepairAt time.Time  // the earliest time for the next repair attempt
 
-	mu  sync.RWMutex
-	wal *wal.WAL
-	end uint64 // if not 0, entries from this index on are ignored, because their append failed or they were deleted
+	mu          sync.RWMutex
+	wal         *wal.WAL
+	invalidFrom uint64 // if not 0, entries from this index on are ignored, because their append failed or they were deleted
 }
 
 // repairPause is the minimum time between attempts to repair the log, because each attempt reads the newest segment.
@@ -53,9 +53,9 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 	if len(logs) == 0 {
 		return nil
 	}
-	w.writing.Lock()
-	defer w.writing.Unlock()
-	if !w.broken {
+	w.writeMu.Lock()
+	defer w.writeMu.Unlock()
+	if !w.needsRepair {
 		err := w.wal.StoreLogs(logs)
 		switch {
 		case err == nil, errors.Is(err, wal.ErrClosed):
@@ -63,14 +63,14 @@ func (w *walLog) StoreLogs(logs []*raft.Log) error {
 		case !errors.Is(err, wal.ErrSealed):
 			// Entries that were appended successfully earlier stay valid, whatever indexes this call tried to write.
 			last, lerr := w.wal.LastIndex()
-			w.broken = true
-			w.endAt(last + 1)
+			w.needsRepair = true
+			w.invalidateFrom(last + 1)
 			return errors.Join(err, lerr)
 		}
 		// The segment is full, and the next one could not be created. Nothing was written.
-		w.broken = true
+		w.needsRepair = true
 	}
-	return w.restore(0, logs)
+	return w.repair(0, logs)
 }
 
 // StoreLog implements [raft.LogStore].
@@ -78,46 +78,46 @@ func (w *walLog) StoreLog(l *raft.Log) error { return w.StoreLogs([]*raft.Log{l}
 
 // replace implements [rewritable].
 func (w *walLog) replace(from uint64, logs []*raft.Log) error {
-	w.writing.Lock()
-	defer w.writing.Unlock()
-	return w.restore(from, logs)
+	w.writeMu.Lock()
+	defer w.writeMu.Unlock()
+	return w.repair(from, logs)
 }
 
 // DeleteRange implements [raft.LogStore].
 func (w *walLog) DeleteRange(from, to uint64) error {
-	w.writing.Lock()
-	defer w.writing.Unlock()
-	first, last, err := w.edges()
+	w.writeMu.Lock()
+	defer w.writeMu.Unlock()
+	first, last, err := w.indexRange()
 	if err != nil || to < first || from > last || last == 0 {
 		return err
 	}
 	if to >= last {
-		w.broken = true
-		w.endAt(max(from, first))
+		w.needsRepair = true
+		w.invalidateFrom(max(from, first))
 	}
-	if w.broken {
-		if err := w.restore(0, nil); err != nil || to >= last {
+	if w.needsRepair {
+		if err := w.repair(0, nil); err != nil || to >= last {
 			return err
 		}
 	}
 	err = w.wal.DeleteRange(from, to)
-	w.broken = err != nil
+	w.needsRepair = err != nil
 	return err
 }
 
 // invalidateFrom marks the entries from index i on as invalid, so that reads ignore them.
-func (w *walLog) endAt(i uint64) {
+func (w *walLog) invalidateFrom(i uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.end == 0 || i < w.end {
-		w.end = i
+	if w.invalidFrom == 0 || i < w.invalidFrom {
+		w.invalidFrom = i
 	}
 }
 
 // repair reopens the log, drops its invalid entries and, unless from is 0, the entries from index from on, and then
 // appends logs. The caller must hold w.writeMu.
-func (w *walLog) restore(from uint64, logs []*raft.Log) error {
-	_, last, err := w.edges()
+func (w *walLog) repair(from uint64, logs []*raft.Log) error {
+	_, last, err := w.indexRange()
 	if err != nil {
 		return err
 	}
@@ -127,14 +127,14 @@ func (w *walLog) restore(from uint64, logs []*raft.Log) error {
 	if len(logs) > 0 && from > 1 && logs[0].Index != from {
 		return fmt.Errorf("entry %d cannot follow entry %d", logs[0].Index, from-1)
 	}
-	if time.Now().Before(w.next) {
-		return fmt.Errorf("log is not yet repaired after a failure: %w", w.why)
+	if time.Now().Before(w.nextRepairAt) {
+		return fmt.Errorf("log is not yet repaired after a failure: %w", w.repairErr)
 	}
-	w.why = w.reopen(from, logs)
-	if w.why != nil {
-		w.broken = true
-		w.next = time.Now().Add(repairPause)
-		return fmt.Errorf("repair log: %w", w.why)
+	w.repairErr = w.reopen(from, logs)
+	if w.repairErr != nil {
+		w.needsRepair = true
+		w.nextRepairAt = time.Now().Add(repairPause)
+		return fmt.Errorf("repair log: %w", w.repairErr)
 	}
 	w.log.Info("log continues in a new segment", "from", from)
 	return nil
@@ -152,15 +152,15 @@ func (w *walLog) reopen(from uint64, logs []*raft.Log) error {
 	old := w.wal
 	w.mu.Lock()
 	w.wal = fresh
-	w.end = 0
+	w.invalidFrom = 0
 	w.mu.Unlock()
-	w.broken = false
+	w.needsRepair = false
 	_ = old.Close() // an error does not matter, because the old WAL holds nothing that is not in its files
 	return nil
 }
 
 // indexRange returns the first and last valid index. Both are 0 if the log has no valid entry.
-func (w *walLog) edges() (first, last uint64, err error) {
+func (w *walLog) indexRange() (first, last uint64, err error) {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
 	if first, err = w.wal.FirstIndex(); err != nil {
@@ -170,24 +170,24 @@ func (w *walLog) edges() (first, last uint64, err error) {
 		return 0, 0, err
 	}
 	switch {
-	case w.end == 0 || w.end > last:
-	case w.end <= first:
+	case w.invalidFrom == 0 || w.invalidFrom > last:
+	case w.invalidFrom <= first:
 		return 0, 0, nil
 	default:
-		last = w.end - 1
+		last = w.invalidFrom - 1
 	}
 	return first, last, nil
 }
 
 // FirstIndex implements [raft.LogStore].
 func (w *walLog) FirstIndex() (uint64, error) {
-	first, _, err := w.edges()
+	first, _, err := w.indexRange()
 	return first, err
 }
 
 // LastIndex implements [raft.LogStore].
 func (w *walLog) LastIndex() (uint64, error) {
-	_, last, err := w.edges()
+	_, last, err := w.indexRange()
 	return last, err
 }
 
@@ -195,7 +195,7 @@ func (w *walLog) LastIndex() (uint64, error) {
 func (w *walLog) GetLog(i uint64, log *raft.Log) error {
 	w.mu.RLock()
 	defer w.mu.RUnlock()
-	if w.end != 0 && i >= w.end {
+	if w.invalidFrom != 0 && i >= w.invalidFrom {
 		return raft.ErrLogNotFound
 	}
 	return w.wal.GetLog(i, log)
@@ -226,7 +226,7 @@ func (w *walLog) GetUint64(key []byte) (uint64, error) {
 
 // Close implements [io.Closer].
 func (w *walLog) Close() error {
-	w.writing.Lock()
-	defer w.writing.Unlock()
+	w.writeMu.Lock()
+	defer w.writeMu.Unlock()
 	return errors.Join(w.wal.Close(), w.files.close())
 }

@@ -13,10 +13,10 @@ import (
 )
 
 // entryTerms describes a log by the terms of its entries, starting at index 1.
-type terms []uint64
+type entryTerms []uint64
 
 // check returns an error unless s holds exactly the entries that want describes.
-func (want terms) check(s raft.LogStore) error {
+func (want entryTerms) check(s raft.LogStore) error {
 	if last, err := s.LastIndex(); err != nil || last != uint64(len(want)) {
 		return fmt.Errorf("last index is %d, %w, want %d", last, err, len(want))
 	}
@@ -30,15 +30,15 @@ func (want terms) check(s raft.LogStore) error {
 }
 
 // openAfterKill opens a copy of the log in dir, as a new process would find it after a kill.
-func afterKill(t *testing.T, dir string) Store {
+func openAfterKill(t *testing.T, dir string) Store {
 	t.Helper()
-	left := t.TempDir()
-	if err := os.CopyFS(left, os.DirFS(dir)); err != nil {
+	copyDir := t.TempDir()
+	if err := os.CopyFS(copyDir, os.DirFS(dir)); err != nil {
 		t.Fatal(err)
 	}
-	disk := &troubledDisk{}
+	disk := &faultyDisk{}
 	disk.heal()
-	s := openTroubled(t, left, disk)
+	s := openOnFaultyDisk(t, copyDir, disk)
 	t.Cleanup(func() { s.Close() })
 	return s
 }
@@ -46,74 +46,74 @@ func afterKill(t *testing.T, dir string) Store {
 // TestWALChangesAreAtomicUnderDiskFailures makes the disk fail from the nth operation of a change on, for every n. An
 // operation fails either before or after it takes effect. A failed change must leave the log as it was, succeed when it
 // is repeated on a healthy disk, and never lose existing entries.
-func TestALogIsAsBeforeOrAsAfter(t *testing.T) {
+func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 	t.Parallel()
-	old := terms{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
-	large := logsOf(11, 13, 2)
+	old := entryTerms{1, 1, 1, 1, 1, 1, 1, 1, 1, 1}
+	large := makeLogs(11, 13, 2)
 	for _, l := range large {
 		l.Data = make([]byte, 400<<10) // three such entries fill the segment and trigger a rotation
 	}
 	for _, tt := range []struct {
 		name   string
 		change func(raft.LogStore) error
-		want   terms
+		want   entryTerms
 	}{
-		{"append", func(s raft.LogStore) error { return s.StoreLogs(logsOf(11, 12, 2)) }, append(old[:10:10], 2, 2)},
+		{"append", func(s raft.LogStore) error { return s.StoreLogs(makeLogs(11, 12, 2)) }, append(old[:10:10], 2, 2)},
 		{"replace the end", func(s raft.LogStore) error {
 			if err := s.DeleteRange(6, 10); err != nil {
 				return err
 			}
-			return s.StoreLogs(logsOf(6, 7, 2))
+			return s.StoreLogs(makeLogs(6, 7, 2))
 		}, append(old[:5:5], 2, 2)},
 		{"fill a file", func(s raft.LogStore) error { return s.StoreLogs(large) }, append(old[:10:10], 2, 2, 2)},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			t.Parallel()
-			for ok, done := int64(0), false; !done; ok++ {
-				dir, disk := t.TempDir(), &troubledDisk{}
+			for okOps, done := int64(0), false; !done; okOps++ {
+				dir, disk := t.TempDir(), &faultyDisk{}
 				disk.heal()
-				s := openTroubled(t, dir, disk)
-				if err := s.StoreLogs(logsOf(1, 10, 1)); err != nil {
+				s := openOnFaultyDisk(t, dir, disk)
+				if err := s.StoreLogs(makeLogs(1, 10, 1)); err != nil {
 					t.Fatal(err)
 				}
-				disk.left.Store(ok)
+				disk.opsLeft.Store(okOps)
 				err := tt.change(s)
 				// this append waits for any pending rotation
-				next := s.StoreLogs(logsOf(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2))
-				done = next == nil
-				now, doubtful := tt.want, append(tt.want[:len(tt.want):len(tt.want)], 2)
+				nextErr := s.StoreLogs(makeLogs(uint64(len(tt.want))+1, uint64(len(tt.want))+1, 2))
+				done = nextErr == nil
+				current, ifPersisted := tt.want, append(tt.want[:len(tt.want):len(tt.want)], 2)
 				switch {
 				case err != nil:
-					now, doubtful = old, tt.want
+					current, ifPersisted = old, tt.want
 				case done:
-					now = doubtful
+					current = ifPersisted
 				}
-				if wrong := now.check(s); wrong != nil {
-					t.Errorf("after %d operations, when the change ended with %v: %v", ok, err, wrong)
+				if wrong := current.check(s); wrong != nil {
+					t.Errorf("after %d operations, when the change ended with %v: %v", okOps, err, wrong)
 				}
-				killed := afterKill(t, dir)
-				if a, b := now.check(killed), doubtful.check(killed); a != nil && b != nil {
-					t.Errorf("after %d operations and a kill, the log is neither as before (%v) nor as after (%v)", ok, a, b)
+				killed := openAfterKill(t, dir)
+				if a, b := current.check(killed), ifPersisted.check(killed); a != nil && b != nil {
+					t.Errorf("after %d operations and a kill, the log is neither as before (%v) nor as after (%v)", okOps, a, b)
 				}
-				if last, _ := killed.LastIndex(); killed.StoreLogs(logsOf(last+1, last+1, 3)) != nil {
-					t.Errorf("after %d operations and a kill, the log takes no entry", ok)
+				if last, _ := killed.LastIndex(); killed.StoreLogs(makeLogs(last+1, last+1, 3)) != nil {
+					t.Errorf("after %d operations and a kill, the log takes no entry", okOps)
 				}
 				disk.heal()
 				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
 				if err != nil {
 					if err := tt.change(s); err != nil {
-						t.Errorf("after %d operations, and the disk well again: %v", ok, err)
+						t.Errorf("after %d operations, and the disk well again: %v", okOps, err)
 					}
 				}
 				if !done {
 					if err := tt.want.check(s); err != nil {
-						t.Errorf("after %d operations, and the change made again: %v", ok, err)
+						t.Errorf("after %d operations, and the change made again: %v", okOps, err)
 					}
 				}
 				if err := s.Close(); err != nil {
 					t.Error(err)
 				}
-				if ok > 60 {
+				if okOps > 60 {
 					t.Fatal("no end of operations")
 				}
 			}
@@ -132,30 +132,30 @@ func TestPowerLossAmidAWrite(t *testing.T) {
 	for name, size := range map[string]int{"of some sectors": 2000, "that fills the file": 1000 << 10} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			dir, disk := t.TempDir(), &troubledDisk{}
+			dir, disk := t.TempDir(), &faultyDisk{}
 			disk.heal()
-			s := openTroubled(t, dir, disk)
-			if err := s.StoreLogs(logsOf(1, synced, 1)); err != nil {
+			s := openOnFaultyDisk(t, dir, disk)
+			if err := s.StoreLogs(makeLogs(1, synced, 1)); err != nil {
 				t.Fatal(err)
 			}
-			want := make(terms, synced)
+			want := make(entryTerms, synced)
 			for i := range want {
 				want[i] = 1
 			}
-			read := func() (notes, file []byte, name string) {
+			read := func() (meta, file []byte, name string) {
 				names, err := filepath.Glob(filepath.Join(dir, "*.wal"))
 				if err != nil || len(names) == 0 {
 					t.Fatal(names, err)
 				}
-				notes, err1 := os.ReadFile(filepath.Join(dir, "wal-meta.db"))
+				meta, err1 := os.ReadFile(filepath.Join(dir, "wal-meta.db"))
 				file, err2 := os.ReadFile(names[0])
 				if err1 != nil || err2 != nil {
 					t.Fatal(err1, err2)
 				}
-				return notes, file, filepath.Base(names[0])
+				return meta, file, filepath.Base(names[0])
 			}
-			notes, before, name := read()
-			logs := logsOf(synced+1, synced+3, 2)
+			meta, before, name := read()
+			logs := makeLogs(synced+1, synced+3, 2)
 			logs[1].Data = make([]byte, size) // zeros leave the file's sectors unchanged
 			logs[2].Data = bytes.Repeat([]byte("x"), 2000)
 			if err := s.StoreLogs(logs); err != nil {
@@ -176,25 +176,25 @@ func TestPowerLossAmidAWrite(t *testing.T) {
 			if len(changed) < 1 {
 				t.Fatal("the write has changed nothing")
 			}
-			left := t.TempDir()
+			crashDir := t.TempDir()
 			for lost := 1; lost <= len(changed); lost++ {
 				torn := append([]byte{}, after...)
 				for _, at := range changed[len(changed)-lost:] {
 					copy(torn[at:min(at+sector, len(torn))], before[at:])
 				}
-				err1 := os.WriteFile(filepath.Join(left, "wal-meta.db"), notes, 0o600)
-				err2 := os.WriteFile(filepath.Join(left, name), torn, 0o600)
+				err1 := os.WriteFile(filepath.Join(crashDir, "wal-meta.db"), meta, 0o600)
+				err2 := os.WriteFile(filepath.Join(crashDir, name), torn, 0o600)
 				if err1 != nil || err2 != nil {
 					t.Fatal(err1, err2)
 				}
-				s, err := openWAL(left, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}})
+				s, err := openWAL(crashDir, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}})
 				if err != nil {
 					t.Fatalf("%d of %d sectors lost: %v", lost, len(changed), err)
 				}
 				if err := want.check(s); err != nil {
 					t.Errorf("%d of %d sectors lost: %v", lost, len(changed), err)
 				}
-				if err := s.StoreLogs(logsOf(synced+1, synced+1, 3)); err != nil {
+				if err := s.StoreLogs(makeLogs(synced+1, synced+1, 3)); err != nil {
 					t.Errorf("%d of %d sectors lost: %v", lost, len(changed), err)
 				}
 				if err := s.Close(); err != nil {

@@ -16,9 +16,9 @@ import (
 // frames that are padded to multiples of 8 bytes. A commit frame holds the checksum of all bytes since the previous
 // commit, or since the start of the file.
 const (
-	segmentMagic  = 0x58eb6b0d
-	segmentHeader = 32
-	frameSize     = 8
+	segmentMagic      = 0x58eb6b0d
+	segmentHeaderSize = 32
+	frameHeaderSize   = 8
 
 	frameEntry  = 1
 	frameIndex  = 2
@@ -37,7 +37,7 @@ func ReadSegment(name string, from int64, each func([]byte)) (end int64, err err
 	if err != nil {
 		return from, err
 	}
-	return readCommits(f, from, info.Size(), func(entry []byte) error { return commandsOf(entry, each) })
+	return readCommits(f, from, info.Size(), func(entry []byte) error { return decodeCommand(entry, each) })
 }
 
 // readCommits calls each for every entry in the complete commits between the offsets from and size. from must be the
@@ -46,33 +46,33 @@ func ReadSegment(name string, from int64, each func([]byte)) (end int64, err err
 func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error) (end int64, err error) {
 	in := bufio.NewReaderSize(io.NewSectionReader(f, from, size-from), 256<<10)
 	var batch []byte
-	var failed error
+	var readErr error
 	take := func(n int) (ok bool) {
 		at := len(batch)
 		batch = append(batch, make([]byte, n)...)
 		_, err := io.ReadFull(in, batch[at:])
 		if err != nil && err != io.EOF && err != io.ErrUnexpectedEOF {
-			failed = err // an I/O error must not be mistaken for the end of the log
+			readErr = err // an I/O error must not be mistaken for the end of the log
 		}
 		return err == nil
 	}
-	if from == 0 && (!take(segmentHeader) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
-		return 0, failed // nothing is written yet
+	if from == 0 && (!take(segmentHeaderSize) || binary.LittleEndian.Uint32(batch) != segmentMagic) {
+		return 0, readErr // nothing is written yet
 	}
 	var entries [][2]int // start and end offsets of the entries in batch
 	for {
 		at := len(batch)
-		if !take(frameSize) {
-			return from, failed
+		if !take(frameHeaderSize) {
+			return from, readErr
 		}
 		kind, number := batch[at], binary.LittleEndian.Uint32(batch[at+4:])
 		switch kind {
 		case frameEntry, frameIndex:
 			if int64(number) > size-from || !take(int(number+7)&^7) {
-				return from, failed
+				return from, readErr
 			}
 			if kind == frameEntry {
-				entries = append(entries, [2]int{at + frameSize, at + frameSize + int(number)})
+				entries = append(entries, [2]int{at + frameHeaderSize, at + frameHeaderSize + int(number)})
 			}
 		case frameCommit:
 			if crc32.Checksum(batch[:at], castagnoli) != number {
@@ -93,7 +93,7 @@ func readCommits(f io.ReaderAt, from, size int64, each func(entry []byte) error)
 }
 
 // decodeCommand decodes raft-wal's record of an entry and, if the entry is a command, passes its data to each.
-func commandsOf(record []byte, each func([]byte)) error {
+func decodeCommand(record []byte, each func([]byte)) error {
 	r := binfmt.Reader{Rest: record}
 	r.Uvarint() // index
 	r.Uvarint() // term

@@ -24,15 +24,15 @@ type segments struct {
 	log  hclog.Logger
 	meta *walMeta
 	// the metadata from before a failed replace, which must be committed before the next replace; nil if none
-	owed *types.PersistentState
+	pendingRollback *types.PersistentState
 	// the newest segment, as recovered by finishRotation; nil once RecoverTail has returned it
-	newest types.SegmentWriter
+	recoveredTail types.SegmentWriter
 }
 
 func newSegments(dir string, size int, files walFS, log hclog.Logger) *segments {
 	return &segments{
 		Filer: segmentfile.NewFiler(dir, files), dir: dir, size: size, log: log,
-		meta: &walMeta{dir: dir, inject: files.injected},
+		meta: &walMeta{dir: dir, inject: files.injectedError},
 	}
 }
 
@@ -49,8 +49,8 @@ func (s *segments) open() (*wal.WAL, error) {
 // RecoverTail implements [types.SegmentFiler]. It reuses the newest segment if finishRotation has already recovered it,
 // because recovery reads the whole file, which takes 0.1 s for a full segment.
 func (s *segments) RecoverTail(info types.SegmentInfo) (types.SegmentWriter, error) {
-	if newest := s.newest; newest != nil {
-		s.newest = nil
+	if newest := s.recoveredTail; newest != nil {
+		s.recoveredTail = nil
 		return newest, nil
 	}
 	return s.Filer.RecoverTail(info)
@@ -77,7 +77,7 @@ func (s *segments) finishRotation() error {
 	}
 	full, index, err := file.Sealed()
 	if err == nil && !full {
-		s.newest = file
+		s.recoveredTail = file
 		return nil
 	}
 	last := file.LastIndex()
@@ -87,12 +87,12 @@ func (s *segments) finishRotation() error {
 	newest.SealTime = time.Now()
 	newest.MaxIndex = last
 	newest.IndexStart = index
-	s.begin(&state, last+1)
+	s.addSegment(&state, last+1)
 	return s.meta.CommitState(state)
 }
 
 // addSegment adds a segment to state for the entries from index on, and returns it.
-func (s *segments) begin(state *types.PersistentState, index uint64) types.SegmentInfo {
+func (s *segments) addSegment(state *types.PersistentState, index uint64) types.SegmentInfo {
 	next := types.SegmentInfo{
 		ID: state.NextSegmentID, BaseIndex: index, MinIndex: index, SizeLimit: uint32(s.size), Codec: wal.CodecBinaryV1, CreateTime: time.Now(),
 	}
@@ -104,11 +104,11 @@ func (s *segments) begin(state *types.PersistentState, index uint64) types.Segme
 // replace drops the entries from index from on, writes logs to a new segment, and opens the resulting WAL. If it fails,
 // the log is unchanged. The metadata on disk is then rolled back by the next call that can write it.
 func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
-	if s.owed != nil {
-		if err := s.meta.CommitState(*s.owed); err != nil {
+	if s.pendingRollback != nil {
+		if err := s.meta.CommitState(*s.pendingRollback); err != nil {
 			return nil, err
 		}
-		s.owed = nil
+		s.pendingRollback = nil
 	}
 	before, err := s.meta.Load(s.dir)
 	if err != nil {
@@ -121,15 +121,15 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 		}
 	}
 	if n := len(after.Segments); n > 0 {
-		if err := s.end(&after.Segments[n-1], from-1); err != nil {
+		if err := s.sealAt(&after.Segments[n-1], from-1); err != nil {
 			return nil, err
 		}
 	} else if len(logs) > 0 {
 		from = logs[0].Index // an empty log may start at any index
 	}
-	next := s.begin(&after, from)
+	next := s.addSegment(&after, from)
 	if len(logs) > 0 {
-		if err := s.write(next, logs); err != nil {
+		if err := s.writeSegment(next, logs); err != nil {
 			return nil, err
 		}
 	}
@@ -140,13 +140,13 @@ func (s *segments) replace(from uint64, logs []*raft.Log) (*wal.WAL, error) {
 	if err != nil {
 		// the metadata on disk may list the new segment, so its ID must not be reused before the rollback
 		before.NextSegmentID = after.NextSegmentID + 1
-		s.owed = &before
+		s.pendingRollback = &before
 	}
 	return fresh, err
 }
 
 // sealAt seals a segment so that it ends with the entry at index last. Later entries stay in the file but are ignored.
-func (s *segments) end(info *types.SegmentInfo, last uint64) error {
+func (s *segments) sealAt(info *types.SegmentInfo, last uint64) error {
 	if info.SealTime.IsZero() {
 		file, err := s.Filer.RecoverTail(*info)
 		if err != nil {
@@ -169,7 +169,7 @@ func (s *segments) end(info *types.SegmentInfo, last uint64) error {
 }
 
 // writeSegment creates a segment file that holds logs.
-func (s *segments) write(info types.SegmentInfo, logs []*raft.Log) error {
+func (s *segments) writeSegment(info types.SegmentInfo, logs []*raft.Log) error {
 	entries := make([]types.LogEntry, len(logs))
 	for i, l := range logs {
 		var b bytes.Buffer
@@ -191,9 +191,9 @@ func (s *segments) write(info types.SegmentInfo, logs []*raft.Log) error {
 // A walMeta is the WAL's metadata store. It is a small bbolt file that also holds Raft's term and vote.
 type walMeta struct {
 	metadb.BoltMetaDB
-	dir    string
-	inject func() error // fault injection hook, called before and after each write
-	doubt  atomic.Bool  // set after a failed write, when the data that bbolt reads may not be on disk
+	dir         string
+	inject      func() error // fault injection hook, called before and after each write
+	writeFailed atomic.Bool  // set after a failed write, when the data that bbolt reads may not be on disk
 }
 
 // Close implements [types.MetaStore]. It does nothing, because the metadata store stays open when the WAL is reopened.
@@ -214,10 +214,10 @@ func (m *walMeta) SetStable(key, value []byte) error {
 func (m *walMeta) write(f func() error) (err error) {
 	defer func() {
 		if err != nil {
-			m.doubt.Store(true)
+			m.writeFailed.Store(true)
 		}
 	}()
-	if m.doubt.Load() {
+	if m.writeFailed.Load() {
 		for _, key := range []string{currentTerm, lastVoteTerm, lastVoteCand} {
 			value, err := m.GetStable([]byte(key))
 			if err == nil && value != nil {
@@ -234,7 +234,7 @@ func (m *walMeta) write(f func() error) (err error) {
 		if err != nil {
 			return err
 		}
-		m.doubt.Store(false)
+		m.writeFailed.Store(false)
 	}
 	if err := m.inject(); err != nil {
 		return err

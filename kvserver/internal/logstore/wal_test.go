@@ -15,29 +15,29 @@ import (
 )
 
 // A faultyDisk lets opsLeft operations succeed, and then fails all operations until heal is called.
-type troubledDisk struct{ left atomic.Int64 }
+type faultyDisk struct{ opsLeft atomic.Int64 }
 
-var errTrouble = errors.New("input/output error")
+var errInjectedIO = errors.New("input/output error")
 
-func (d *troubledDisk) next() error {
-	if d.left.Add(-1) < 0 {
-		return errTrouble
+func (d *faultyDisk) nextOp() error {
+	if d.opsLeft.Add(-1) < 0 {
+		return errInjectedIO
 	}
 	return nil
 }
 
-func (d *troubledDisk) heal() { d.left.Store(1 << 40) }
+func (d *faultyDisk) heal() { d.opsLeft.Store(1 << 40) }
 
-func openTroubled(t *testing.T, dir string, d *troubledDisk) Store {
+func openOnFaultyDisk(t *testing.T, dir string, d *faultyDisk) Store {
 	t.Helper()
-	store, err := openWAL(dir, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, inject: d.next})
+	store, err := openWAL(dir, 1<<20, hclog.NewNullLogger(), walFS{times: &DiskTimes{}, inject: d.nextOp})
 	if err != nil {
 		t.Fatal(err)
 	}
 	return store
 }
 
-func logsOf(from, to, term uint64) (logs []*raft.Log) {
+func makeLogs(from, to, term uint64) (logs []*raft.Log) {
 	for i := from; i <= to; i++ {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Data: fmt.Appendf(nil, "%d in term %d", i, term)})
 	}
@@ -47,7 +47,7 @@ func logsOf(from, to, term uint64) (logs []*raft.Log) {
 // TestWALRecoversFromFailedAppend checks that, whichever operation fails and however often, earlier entries are kept,
 // the failed entries are gone, and the log accepts their replacements. This must hold both before and after the log is
 // reopened.
-func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
+func TestWALRecoversFromFailedAppend(t *testing.T) {
 	t.Parallel()
 	for _, tt := range []struct {
 		name string
@@ -63,12 +63,12 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			dir := t.TempDir()
-			disk := &troubledDisk{}
+			disk := &faultyDisk{}
 			disk.heal()
-			store := openTroubled(t, dir, disk)
+			store := openOnFaultyDisk(t, dir, disk)
 			defer func() { store.Close() }()
 			for i := uint64(1); i <= tt.kept; i += 100 {
-				logs := logsOf(i, min(i+99, tt.kept), 1)
+				logs := makeLogs(i, min(i+99, tt.kept), 1)
 				if tt.long {
 					for _, l := range logs {
 						l.Data = make([]byte, 1<<10)
@@ -78,25 +78,25 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			disk.left.Store(tt.ok)
+			disk.opsLeft.Store(tt.ok)
 			for range 3 {
-				if err := store.StoreLogs(logsOf(tt.kept+1, tt.kept+3, 1)); err == nil {
+				if err := store.StoreLogs(makeLogs(tt.kept+1, tt.kept+3, 1)); err == nil {
 					t.Fatal("an append to a broken disk succeeded")
 				}
 				time.Sleep(repairPause) // there is no event to wait for when the next repair is allowed
 			}
 			disk.heal()
 			// A new leader sends different entries for the same indexes.
-			want := logsOf(tt.kept+1, tt.kept+2, 2)
+			want := makeLogs(tt.kept+1, tt.kept+2, 2)
 			if err := store.StoreLogs(want); err != nil {
 				t.Fatalf("after the disk was well again: %v", err)
 			}
-			for _, again := range []bool{false, true} {
-				if again {
+			for _, reopen := range []bool{false, true} {
+				if reopen {
 					if err := store.Close(); err != nil {
 						t.Fatal(err)
 					}
-					store = openTroubled(t, dir, disk)
+					store = openOnFaultyDisk(t, dir, disk)
 				}
 				if last, err := store.LastIndex(); err != nil || last != tt.kept+2 {
 					t.Errorf("last index %d, %v; want %d", last, err, tt.kept+2)
@@ -108,7 +108,7 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 					}
 				}
 			}
-			if err := store.StoreLogs(logsOf(tt.kept+3, tt.kept+40, 2)); err != nil {
+			if err := store.StoreLogs(makeLogs(tt.kept+3, tt.kept+40, 2)); err != nil {
 				t.Error(err)
 			}
 		})
@@ -117,20 +117,20 @@ func TestALogGoesOnAfterAFailedAppend(t *testing.T) {
 
 // TestOutOfOrderAppendKeepsExistingEntries checks that out-of-order entries are rejected before anything is written,
 // and that the rejection truncates no existing entry.
-func TestARefusedAppendCostsNothing(t *testing.T) {
-	disk := &troubledDisk{}
+func TestOutOfOrderAppendKeepsExistingEntries(t *testing.T) {
+	disk := &faultyDisk{}
 	disk.heal()
-	store := openTroubled(t, t.TempDir(), disk)
+	store := openOnFaultyDisk(t, t.TempDir(), disk)
 	defer store.Close()
-	if err := store.StoreLogs(logsOf(1, 9, 1)); err != nil {
+	if err := store.StoreLogs(makeLogs(1, 9, 1)); err != nil {
 		t.Fatal(err)
 	}
 	for _, first := range []uint64{5, 20} {
-		if err := store.StoreLogs(logsOf(first, first, 2)); err == nil {
+		if err := store.StoreLogs(makeLogs(first, first, 2)); err == nil {
 			t.Fatalf("entry %d was taken after 9", first)
 		}
 	}
-	if err := store.StoreLogs(logsOf(10, 10, 2)); err != nil {
+	if err := store.StoreLogs(makeLogs(10, 10, 2)); err != nil {
 		t.Error(err)
 	}
 	for i := uint64(1); i <= 10; i++ {
@@ -141,18 +141,18 @@ func TestARefusedAppendCostsNothing(t *testing.T) {
 	}
 }
 
-func TestALogSaysWhyItIsNotRepaired(t *testing.T) {
-	disk := &troubledDisk{}
+func TestWALReportsCauseOfFailedRepair(t *testing.T) {
+	disk := &faultyDisk{}
 	disk.heal()
-	store := openTroubled(t, t.TempDir(), disk)
+	store := openOnFaultyDisk(t, t.TempDir(), disk)
 	defer store.Close()
-	if err := store.StoreLogs(logsOf(1, 3, 1)); err != nil {
+	if err := store.StoreLogs(makeLogs(1, 3, 1)); err != nil {
 		t.Fatal(err)
 	}
-	disk.left.Store(1)
-	_ = store.StoreLogs(logsOf(4, 4, 1))
+	disk.opsLeft.Store(1)
+	_ = store.StoreLogs(makeLogs(4, 4, 1))
 	for range 2 {
-		if err := store.StoreLogs(logsOf(4, 4, 1)); !errors.Is(err, errTrouble) || !strings.Contains(err.Error(), "repair") {
+		if err := store.StoreLogs(makeLogs(4, 4, 1)); !errors.Is(err, errInjectedIO) || !strings.Contains(err.Error(), "repair") {
 			t.Errorf("err = %v, want that the log is not repaired, and why", err)
 		}
 	}
@@ -164,10 +164,10 @@ func TestALogSaysWhyItIsNotRepaired(t *testing.T) {
 
 // TestWALRecoversFromKillDuringRotation opens a log whose newest segment is full while the metadata does not yet list
 // the next one.
-func TestALogGoesOnAfterAKillAmidRotation(t *testing.T) {
-	dir, disk := t.TempDir(), &troubledDisk{}
+func TestWALRecoversFromKillDuringRotation(t *testing.T) {
+	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()
-	store := openTroubled(t, dir, disk)
+	store := openOnFaultyDisk(t, dir, disk)
 	meta := filepath.Join(dir, "wal-meta.db")
 	before, err := os.ReadFile(meta)
 	if err != nil {
@@ -199,17 +199,17 @@ func TestALogGoesOnAfterAKillAmidRotation(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	store = openTroubled(t, dir, disk)
+	store = openOnFaultyDisk(t, dir, disk)
 	defer func() { store.Close() }()
 	for i := last + 1; i <= last+9; i++ {
-		if err := store.StoreLogs(logsOf(i, i, 2)); err != nil {
+		if err := store.StoreLogs(makeLogs(i, i, 2)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	if err := store.Close(); err != nil {
 		t.Fatal(err)
 	}
-	store = openTroubled(t, dir, disk)
+	store = openOnFaultyDisk(t, dir, disk)
 	for i := uint64(1); i <= last+9; i++ {
 		var l raft.Log
 		if err := store.GetLog(i, &l); err != nil || (l.Term == 2) != (i > last) {

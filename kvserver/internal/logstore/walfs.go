@@ -24,15 +24,15 @@ import (
 // since neither the file's size nor its timestamps matter.
 type walFS struct {
 	*fs.FS
-	times     *DiskTimes
-	syncDir   func(dir string) error // replaces the package's syncDir function if not nil
-	syncEvery time.Duration          // see Options.SyncEvery
+	times        *DiskTimes
+	syncDir      func(dir string) error // replaces the package's syncDir function if not nil
+	syncInterval time.Duration          // see Options.SyncEvery
 	// fault injection hook; if not nil, it is called before each create, write and sync
 	inject func() error
 }
 
 // syncDirEntries makes the entries of a directory durable.
-func (w walFS) syncNames(dir string) error {
+func (w walFS) syncDirEntries(dir string) error {
 	if w.syncDir == nil {
 		return syncDir(dir)
 	}
@@ -40,7 +40,7 @@ func (w walFS) syncNames(dir string) error {
 }
 
 // injectedError returns the error that the fault injection hook wants the next operation to fail with, if any.
-func (w walFS) injected() error {
+func (w walFS) injectedError() error {
 	if w.inject == nil {
 		return nil
 	}
@@ -50,16 +50,16 @@ func (w walFS) injected() error {
 // These constants bound how many bytes are zeroed ahead of a write. Large writes zero further ahead, because their
 // journal commits cost more. The upper bound is kept low, because the next writer also waits for the zeros.
 const (
-	leastAhead = 256 << 10
-	mostAhead  = 512 << 10
+	minZeroAhead = 256 << 10
+	maxZeroAhead = 512 << 10
 )
 
-var zeros [mostAhead]byte
+var zeros [maxZeroAhead]byte
 
 // Create implements [types.VFS]. The WAL creates a segment file after adding it to the metadata, and writes to it only
 // after it has been created. An existing file is therefore the empty leftover of a failed attempt, and is removed.
 func (w walFS) Create(dir, name string, size uint64) (types.WritableFile, error) {
-	if err := w.injected(); err != nil {
+	if err := w.injectedError(); err != nil {
 		return nil, err
 	}
 	path := filepath.Join(dir, name)
@@ -88,7 +88,7 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 	if !ok {
 		return f, nil
 	}
-	size, err := w.endAtCommit(file)
+	size, err := w.zeroAfterLastCommit(file)
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("truncate after the last commit: %w", err), file.Close())
 	}
@@ -101,7 +101,7 @@ func (w walFS) OpenWriter(dir, name string) (types.WritableFile, error) {
 //
 // It also syncs the commits. After a kill or a failed fsync, the last commit may be only in the page cache, and the WAL
 // does not sync a segment that it finds sealed.
-func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
+func (w walFS) zeroAfterLastCommit(f *os.File) (size int64, err error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -120,7 +120,7 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 		if bytes.Equal(b, zeros[:len(b)]) {
 			continue
 		}
-		if err := w.injected(); err != nil {
+		if err := w.injectedError(); err != nil {
 			return size, err
 		}
 		if _, err := f.WriteAt(zeros[:len(b)], end); err != nil {
@@ -133,85 +133,85 @@ func (w walFS) endAtCommit(f *os.File) (size int64, err error) {
 // A walFile is one segment, which the WAL writes sequentially.
 type walFile struct {
 	*os.File
-	walFS  walFS
-	dir    string
-	mu     sync.Mutex
-	named  bool // whether the file's directory entry is durable; set by the first Sync
-	size   int64
-	synced time.Time
-	zeroed int64 // this process has written neither data nor zeros at or after this offset
+	walFS      walFS
+	dir        string
+	mu         sync.Mutex
+	dirSynced  bool // whether the file's directory entry is durable; set by the first Sync
+	size       int64
+	lastSync   time.Time
+	zeroedUpTo int64 // this process has written neither data nor zeros at or after this offset
 }
 
 // WriteAt implements [io.WriterAt].
 func (f *walFile) WriteAt(p []byte, off int64) (int, error) {
-	f.walFS.times.write(time.Now())
+	f.walFS.times.recordWrite(time.Now())
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if err := f.walFS.injected(); err != nil {
+	if err := f.walFS.injectedError(); err != nil {
 		return 0, err
 	}
 	n, err := writeRetrying(f.File, p, off)
 	end := off + int64(len(p))
-	if err != nil || end <= f.zeroed {
+	if err != nil || end <= f.zeroedUpTo {
 		return n, err
 	}
 	// The WAL has not yet written past end, so that range can be zeroed.
-	ahead := min(max(leastAhead, 8*int64(len(p))), mostAhead, f.size-end)
-	if ahead > 0 && len(p) < mostAhead {
+	ahead := min(max(minZeroAhead, 8*int64(len(p))), maxZeroAhead, f.size-end)
+	if ahead > 0 && len(p) < maxZeroAhead {
 		if _, err := writeRetrying(f.File, zeros[:ahead], end); err != nil {
 			return n, err
 		}
 		end += ahead
 	}
-	f.zeroed = end
+	f.zeroedUpTo = end
 	return n, nil
 }
 
 // A write that fails with ENOMEM is retried for enomemRetryTimeout. Under memory pressure the kernel fails a write
 // immediately, whereas a page fault would wait, and a leader that cannot write its log steps down.
 const (
-	memoryWithin = time.Second
-	memoryAgain  = time.Millisecond
+	enomemRetryTimeout  = time.Second
+	enomemRetryInterval = time.Millisecond
 )
 
 // writeRetrying writes p at offset off, and retries on ENOMEM until enomemRetryTimeout has passed.
 func writeRetrying(f io.WriterAt, p []byte, off int64) (n int, err error) {
-	var again *time.Ticker
-	for began := time.Now(); ; <-again.C {
+	var retry *time.Ticker
+	for began := time.Now(); ; <-retry.C {
 		more, err := f.WriteAt(p[n:], off+int64(n))
 		n += more
-		if !errors.Is(err, syscall.ENOMEM) || time.Since(began) > memoryWithin {
+		if !errors.Is(err, syscall.ENOMEM) || time.Since(began) > enomemRetryTimeout {
 			return n, err
 		}
-		if again == nil {
-			again = time.NewTicker(memoryAgain)
-			defer again.Stop()
+		if retry == nil {
+			retry = time.NewTicker(enomemRetryInterval)
+			defer retry.Stop()
 		}
 	}
 }
 
 // Sync implements [types.WritableFile].
 func (f *walFile) Sync() error {
-	asked := time.Now()
-	defer func() { f.walFS.times.sync(asked, time.Now()) }()
-	if err := f.walFS.injected(); err != nil {
+	start := time.Now()
+	defer func() { f.walFS.times.recordSync(start, time.Now()) }()
+	if err := f.walFS.injectedError(); err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	if !f.named {
+	if !f.dirSynced {
 		// Sync the directory even if the file already existed: the process that created it may have exited before doing
 		// so.
-		if err := errors.Join(f.File.Sync(), f.walFS.syncNames(f.dir)); err != nil {
+		if err := errors.Join(f.File.Sync(), f.walFS.syncDirEntries(f.dir)); err != nil {
 			return err
 		}
-		f.named = true
-		f.synced = asked
+		f.dirSynced = true
+		f.lastSync = start
 		return nil
 	}
-	if asked.Sub(f.synced) < f.walFS.syncEvery && f.walFS.syncEvery > 0 {
+	if start.Sub(f.lastSync) < f.walFS.syncInterval && f.walFS.syncInterval > 0 {
 		return nil
 	}
-	f.synced = asked
+	f.lastSync = start
 	return datasync(f.File)
 }

@@ -16,7 +16,7 @@ import (
 
 // TestOpenWriterSkipsUnwrittenPartOfSegment checks that opening a segment does not read its preallocated space. A node
 // waits for the open at startup, and when a new leader truncates its log.
-func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
+func TestOpenWriterSkipsUnwrittenPartOfSegment(t *testing.T) {
 	const size = 256 << 20
 	dir, files := t.TempDir(), walFS{FS: fs.New()}
 	f, err := files.FS.Create(dir, "segment", size)
@@ -44,11 +44,11 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 		return bytes
 	}
 	before := read()
-	again, err := files.OpenWriter(dir, "segment")
+	reopened, err := files.OpenWriter(dir, "segment")
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer again.Close()
+	defer reopened.Close()
 	if got := read() - before; got > size/4 {
 		t.Errorf("%d KiB were read of a file to which %d KiB were written", got>>10, len(zeros)>>10)
 	}
@@ -56,11 +56,11 @@ func TestOpeningASegmentSkipsWhatWasNeverWritten(t *testing.T) {
 
 // TestOpenWriterSyncsSegment checks that a segment has no dirty pages after it is opened. A kill can leave a complete
 // commit only in the page cache.
-func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
-	dir, disk := t.TempDir(), &troubledDisk{}
+func TestOpenWriterSyncsSegment(t *testing.T) {
+	dir, disk := t.TempDir(), &faultyDisk{}
 	disk.heal()
-	s := openTroubled(t, dir, disk)
-	if err := errors.Join(s.StoreLogs(logsOf(1, 10, 1)), s.Close()); err != nil {
+	s := openOnFaultyDisk(t, dir, disk)
+	if err := errors.Join(s.StoreLogs(makeLogs(1, 10, 1)), s.Close()); err != nil {
 		t.Fatal(err)
 	}
 	segments, err := filepath.Glob(filepath.Join(dir, "*.wal"))
@@ -85,11 +85,11 @@ func TestOpeningASegmentSyncsItsCommits(t *testing.T) {
 	if pages.Dirty == 0 {
 		t.Skip("needs a file system with writeback")
 	}
-	again, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
+	reopened, err := walFS{FS: fs.New()}.OpenWriter(dir, filepath.Base(f.Name()))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer again.Close()
+	defer reopened.Close()
 	if err := unix.Cachestat(uint(f.Fd()), &unix.CachestatRange{}, &pages, 0); err != nil || pages.Dirty > 0 {
 		t.Errorf("%d dirty pages after the segment was opened, %v; want 0", pages.Dirty, err)
 	}

@@ -27,7 +27,7 @@ func (w *shortWriter) WriteAt(p []byte, off int64) (int, error) {
 	return len(p), nil
 }
 
-func TestALogWriteWaitsForMemory(t *testing.T) {
+func TestWriteRetryingRetriesOnlyOnENOMEM(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		errs []error
