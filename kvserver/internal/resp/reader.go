@@ -20,11 +20,11 @@ const (
 	MaxRequest = 4 * MaxValue // bytes of one command
 	maxLine    = 64 << 10     // bytes of an inline command, or of a line that announces a length
 
-	chunk    = 4 << 10    // initial size of a connection's read buffer
-	maxChunk = 16 * chunk // size to which the read buffer grows if the client keeps filling it
-	minRead  = 512        // the read buffer counts as full when fewer bytes than this are free
-	maxSlots = 1024       // most argument slots that are allocated in advance
-	noBulk   = -1         // value of Reader.bulkLen when the next line must announce a bulk string
+	minBufSize = 4 << 10         // initial size of a connection's read buffer
+	maxBufSize = 16 * minBufSize // size to which the read buffer grows if the client keeps filling it
+	minRead    = 512             // the read buffer counts as full when fewer bytes than this are free
+	maxSlots   = 1024            // most argument slots that are allocated in advance
+	noBulk     = -1              // value of Reader.bulkLen when the next line must announce a bulk string
 )
 
 // A protocolError reports malformed input from the client. The connection cannot be used afterwards.
@@ -35,54 +35,54 @@ func (e protocolError) Error() string { return "Protocol error: " + string(e) }
 // A Reader reads commands: arrays of bulk strings, or inline commands. The result of Next points into the reader's
 // buffer and is valid until the next Fill, or permanently after Pin.
 type Reader struct {
-	r      io.Reader
-	buf    []byte // the input that has been read and not yet discarded
-	at     int    // offset in buf of the command being parsed
-	size   int    // capacity of the next read buffer to be allocated
-	slots  [][]byte
-	pinned bool
+	r           io.Reader
+	buf         []byte // the input that has been read and not yet discarded
+	start       int    // offset in buf of the command being parsed
+	nextBufSize int    // capacity of the next read buffer to be allocated
+	argSlots    [][]byte
+	pinned      bool
 
 	// The following fields describe the command being parsed. Their offsets are relative to start.
-	pos   int    // offset of the first unparsed byte
-	seen  int    // offset up to which the input has been searched for a newline
-	left  int    // number of arguments still to be parsed; 0 between commands
-	bulk  int    // length of the next argument, or noBulk
-	spans []span // positions of the arguments parsed so far
+	pos      int    // offset of the first unparsed byte
+	scanned  int    // offset up to which the input has been searched for a newline
+	argsLeft int    // number of arguments still to be parsed; 0 between commands
+	bulkLen  int    // length of the next argument, or noBulk
+	spans    []span // positions of the arguments parsed so far
 }
 
 type span struct{ from, to int }
 
-func NewReader(r io.Reader) *Reader { return &Reader{r: r, size: chunk} }
+func NewReader(r io.Reader) *Reader { return &Reader{r: r, nextBufSize: minBufSize} }
 
 // Pin keeps all commands returned so far valid after later calls of Fill.
 func (r *Reader) Pin() { r.pinned = true }
 
 // Fill reads the available input into the buffer. It reads at least one byte or returns an error.
 func (r *Reader) Fill() error {
-	tail := len(r.buf) - r.at
-	switch mine := !r.pinned && cap(r.buf) <= maxChunk; {
-	case tail == 0 && cap(r.buf) > maxChunk:
+	tail := len(r.buf) - r.start
+	switch reusable := !r.pinned && cap(r.buf) <= maxBufSize; {
+	case tail == 0 && cap(r.buf) > maxBufSize:
 		r.buf = nil
-		r.at = 0
-	case mine && (tail == 0 || r.at > 0 && cap(r.buf)-len(r.buf) < minRead):
-		r.buf = r.buf[:copy(r.buf, r.buf[r.at:])]
-		r.at = 0
-		r.slots = r.slots[:0]
+		r.start = 0
+	case reusable && (tail == 0 || r.start > 0 && cap(r.buf)-len(r.buf) < minRead):
+		r.buf = r.buf[:copy(r.buf, r.buf[r.start:])]
+		r.start = 0
+		r.argSlots = r.argSlots[:0]
 	}
 	if cap(r.buf)-len(r.buf) < minRead {
 		// A command that does not fit gets twice the space that it has used so far, regardless of the length that it
 		// announced.
-		buf := make([]byte, tail, max(r.size, 2*tail))
-		copy(buf, r.buf[r.at:])
+		buf := make([]byte, tail, max(r.nextBufSize, 2*tail))
+		copy(buf, r.buf[r.start:])
 		r.buf = buf
-		r.at = 0
-		r.slots = nil
+		r.start = 0
+		r.argSlots = nil
 		r.pinned = false
 	}
 	n, err := r.r.Read(r.buf[len(r.buf):cap(r.buf)])
 	r.buf = r.buf[:len(r.buf)+n]
 	if len(r.buf) == cap(r.buf) {
-		r.size = min(2*r.size, maxChunk)
+		r.nextBufSize = min(2*r.nextBufSize, maxBufSize)
 	}
 	switch {
 	case n > 0:
@@ -96,25 +96,25 @@ func (r *Reader) Fill() error {
 // Next returns the next command, or nil if the buffer does not hold a complete command.
 func (r *Reader) Next() ([][]byte, error) {
 	for {
-		rest := r.buf[r.at:]
+		rest := r.buf[r.start:]
 		switch {
-		case r.left > 0:
-			done, err := r.arguments(rest)
+		case r.argsLeft > 0:
+			done, err := r.parseArguments(rest)
 			if !done || err != nil {
 				return nil, err
 			}
-			return r.take(), nil
+			return r.takeCommand(), nil
 		case len(rest) == 0:
 			return nil, nil
 		}
 		multi := rest[0] == '*'
-		line, ok, err := r.line(rest, "too big inline request", "too big mbulk count string")
+		line, ok, err := r.readLine(rest, "too big inline request", "too big mbulk count string")
 		if !ok || err != nil {
 			return nil, err
 		}
 		if !multi {
 			words, err := splitWords(line)
-			r.done()
+			r.finishCommand()
 			if err != nil || len(words) > 0 {
 				return words, err
 			}
@@ -125,24 +125,24 @@ func (r *Reader) Next() ([][]byte, error) {
 		case !ok || n > maxArgs:
 			return nil, protocolError("invalid multibulk length")
 		case n <= 0:
-			r.done()
+			r.finishCommand()
 		default:
-			r.left = int(n)
-			r.bulk = noBulk
+			r.argsLeft = int(n)
+			r.bulkLen = noBulk
 		}
 	}
 }
 
 // parseArguments continues to parse the bulk strings of an array. done reports whether the array is complete.
-func (r *Reader) arguments(rest []byte) (done bool, err error) {
-	for r.left > 0 {
-		if r.bulk == noBulk {
-			line, ok, err := r.line(rest, "", "too big bulk count string")
+func (r *Reader) parseArguments(rest []byte) (done bool, err error) {
+	for r.argsLeft > 0 {
+		if r.bulkLen == noBulk {
+			line, ok, err := r.readLine(rest, "", "too big bulk count string")
 			if !ok || err != nil {
 				return false, err
 			}
 			if len(line) == 0 || line[0] != '$' {
-				return false, protocolError(fmt.Sprintf("expected '$', got %s", firstOf(line)))
+				return false, protocolError(fmt.Sprintf("expected '$', got %s", describeFirstByte(line)))
 			}
 			n, ok := ParseInt(line[1:])
 			switch {
@@ -151,9 +151,9 @@ func (r *Reader) arguments(rest []byte) (done bool, err error) {
 			case r.pos+int(n) > MaxRequest:
 				return false, protocolError("too big request")
 			}
-			r.bulk = int(n)
+			r.bulkLen = int(n)
 		}
-		end := r.pos + r.bulk
+		end := r.pos + r.bulkLen
 		if len(rest) < end+2 {
 			return false, nil
 		}
@@ -162,63 +162,63 @@ func (r *Reader) arguments(rest []byte) (done bool, err error) {
 		}
 		r.spans = append(r.spans, span{r.pos, end})
 		r.pos = end + 2
-		r.seen = end + 2
-		r.bulk = noBulk
-		r.left--
+		r.scanned = end + 2
+		r.bulkLen = noBulk
+		r.argsLeft--
 	}
 	return true, nil
 }
 
 // takeCommand returns the arguments of the parsed command and advances past it.
-func (r *Reader) take() [][]byte {
+func (r *Reader) takeCommand() [][]byte {
 	n := len(r.spans)
-	if cap(r.slots)-len(r.slots) < n {
-		r.slots = make([][]byte, 0, max(n, min(2*cap(r.slots), maxSlots), 8))
+	if cap(r.argSlots)-len(r.argSlots) < n {
+		r.argSlots = make([][]byte, 0, max(n, min(2*cap(r.argSlots), maxSlots), 8))
 	}
-	first := len(r.slots)
+	first := len(r.argSlots)
 	for _, s := range r.spans {
-		r.slots = append(r.slots, r.buf[r.at+s.from:r.at+s.to:r.at+s.to])
+		r.argSlots = append(r.argSlots, r.buf[r.start+s.from:r.start+s.to:r.start+s.to])
 	}
 	if cap(r.spans) > maxSlots {
 		r.spans = nil
 	}
-	r.done()
-	return r.slots[first:len(r.slots):len(r.slots)]
+	r.finishCommand()
+	return r.argSlots[first:len(r.argSlots):len(r.argSlots)]
 }
 
 // finishCommand advances past the current command and resets the parser's state.
-func (r *Reader) done() {
-	r.at += r.pos
+func (r *Reader) finishCommand() {
+	r.start += r.pos
 	r.pos = 0
-	r.seen = 0
-	r.left = 0
+	r.scanned = 0
+	r.argsLeft = 0
 	r.spans = r.spans[:0]
 }
 
 // readLine returns the line at r.pos and advances past it. ok is false if the line is incomplete. If the line exceeds
 // maxLine, the error message is inlineMsg for an inline command and lengthMsg for a line that announces a length.
-func (r *Reader) line(rest []byte, word, length string) (line []byte, ok bool, err error) {
-	end := bytes.IndexByte(rest[max(r.pos, r.seen):], '\n')
+func (r *Reader) readLine(rest []byte, inlineMsg, lengthMsg string) (line []byte, ok bool, err error) {
+	end := bytes.IndexByte(rest[max(r.pos, r.scanned):], '\n')
 	if end >= 0 {
-		end += max(r.pos, r.seen)
+		end += max(r.pos, r.scanned)
 	}
 	if end < 0 && len(rest)-r.pos > maxLine || end-r.pos > maxLine {
-		if word != "" && rest[r.pos] != '*' {
-			length = word
+		if inlineMsg != "" && rest[r.pos] != '*' {
+			lengthMsg = inlineMsg
 		}
-		return nil, false, protocolError(length)
+		return nil, false, protocolError(lengthMsg)
 	}
 	if end < 0 {
-		r.seen = len(rest)
+		r.scanned = len(rest)
 		return nil, false, nil
 	}
 	line = bytes.TrimSuffix(rest[r.pos:end], []byte{'\r'})
 	r.pos = end + 1
-	r.seen = end + 1
+	r.scanned = end + 1
 	return line, true, nil
 }
 
-func firstOf(line []byte) string {
+func describeFirstByte(line []byte) string {
 	if len(line) == 0 {
 		return "end of line"
 	}
@@ -254,7 +254,7 @@ func ParseInt(s []byte) (n int64, ok bool) {
 	return n, true
 }
 
-var errQuotes = protocolError("unbalanced quotes in request")
+var errUnbalancedQuotes = protocolError("unbalanced quotes in request")
 
 // splitWords splits an inline command into words, following the quoting rules of redis-cli (sds.c sdssplitargs).
 func splitWords(line []byte) (words [][]byte, err error) {
@@ -276,11 +276,11 @@ func nextWord(line []byte) (word, rest []byte, err error) {
 	for len(line) > 0 && !isSpace(line[0]) {
 		switch c := line[0]; c {
 		case '"', '\'':
-			if word, line, err = quoted(word, line[1:], c); err != nil {
+			if word, line, err = appendQuoted(word, line[1:], c); err != nil {
 				return nil, nil, err
 			}
 			if len(line) > 0 && !isSpace(line[0]) {
-				return nil, nil, errQuotes
+				return nil, nil, errUnbalancedQuotes
 			}
 		default:
 			word = append(word, c)
@@ -291,7 +291,7 @@ func nextWord(line []byte) (word, rest []byte, err error) {
 }
 
 // appendQuoted appends the unescaped text of s up to the closing quote to word. rest is the text after that quote.
-func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
+func appendQuoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 	for len(s) > 0 {
 		c := s[0]
 		switch {
@@ -300,8 +300,8 @@ func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 		case c != '\\' || len(s) < 2 || quote == '\'' && s[1] != '\'':
 			word = append(word, c)
 			s = s[1:]
-		case quote == '"' && s[1] == 'x' && len(s) >= 4 && nibble(s[2]) >= 0 && nibble(s[3]) >= 0:
-			word = append(word, byte(nibble(s[2])<<4|nibble(s[3])))
+		case quote == '"' && s[1] == 'x' && len(s) >= 4 && hexValue(s[2]) >= 0 && hexValue(s[3]) >= 0:
+			word = append(word, byte(hexValue(s[2])<<4|hexValue(s[3])))
 			s = s[4:]
 		default:
 			c := s[1]
@@ -312,13 +312,13 @@ func quoted(word, s []byte, quote byte) (_, rest []byte, err error) {
 			s = s[2:]
 		}
 	}
-	return nil, nil, errQuotes
+	return nil, nil, errUnbalancedQuotes
 }
 
 func isSpace(c byte) bool { return c == ' ' || '\t' <= c && c <= '\r' || c == 0 }
 
 // hexValue returns the value of a hexadecimal digit, or -1 if c is not one.
-func nibble(c byte) int {
+func hexValue(c byte) int {
 	switch {
 	case '0' <= c && c <= '9':
 		return int(c - '0')

@@ -65,7 +65,7 @@ func TestReadCommands(t *testing.T) {
 		{"a line without end", long, nil, "Protocol error: too big inline request"},
 		{"a count without end", "*" + long, nil, "Protocol error: too big mbulk count string"},
 		{"a length without end", "*1\r\n$" + long, nil, "Protocol error: too big bulk count string"},
-		{"bulks that are too much together", manyBulks(3), nil, "Protocol error: too big request"},
+		{"bulks that are too much together", arrayOfHugeBulks(3), nil, "Protocol error: too big request"},
 	} {
 		for how, in := range map[string]io.Reader{
 			"whole": strings.NewReader(tt.in), "byte by byte": iotest.OneByteReader(strings.NewReader(tt.in)),
@@ -83,12 +83,12 @@ func TestReadCommands(t *testing.T) {
 	}
 }
 
-func manyBulks(n int) string {
+func arrayOfHugeBulks(n int) string {
 	one := fmt.Sprintf("$%d\r\n%s\r\n", maxBulk-1, strings.Repeat("x", maxBulk-1))
 	return fmt.Sprintf("*%d\r\n%s", n, strings.Repeat(one, n))
 }
 
-func TestPinnedCommandsStay(t *testing.T) {
+func TestPinKeepsCommandsValidAcrossFills(t *testing.T) {
 	var in, want []byte
 	for i := range 2000 {
 		in = appendCommand(in, "SET", fmt.Sprint("key", i), strings.Repeat("v", i%300))
@@ -116,12 +116,12 @@ func TestPinnedCommandsStay(t *testing.T) {
 }
 
 // A countingReader counts the bytes read from r.
-type counted struct {
+type countingReader struct {
 	r io.Reader
 	n int
 }
 
-func (c *counted) Read(p []byte) (int, error) {
+func (c *countingReader) Read(p []byte) (int, error) {
 	n, err := c.r.Read(p)
 	c.n += n
 	return n, err
@@ -138,14 +138,14 @@ func FuzzReadCommands(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, in []byte, step byte) {
 		whole, err := readAll(NewReader(bytes.NewReader(in)))
-		c := &counted{r: bytes.NewReader(in)}
+		c := &countingReader{r: bytes.NewReader(in)}
 		r := NewReader(stepReader{c, 1 + int(step)})
 		cut, err2 := readAll(r)
 		if fmt.Sprint(err) != fmt.Sprint(err2) || !cmp.Equal(whole, cut) {
 			t.Errorf("whole: %q, %v; in pieces of %d: %q, %v", whole, err, 1+int(step), cut, err2)
 		}
-		if limit := 2*c.n + maxChunk; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.slots) > limit+maxSlots {
-			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans), cap(r.slots), c.n)
+		if limit := 2*c.n + maxBufSize; cap(r.buf) > limit || cap(r.spans) > limit || cap(r.argSlots) > limit+maxSlots {
+			t.Errorf("holds %d bytes, %d spans, %d slots after %d bytes", cap(r.buf), cap(r.spans), cap(r.argSlots), c.n)
 		}
 	})
 }

@@ -6,7 +6,7 @@ import (
 )
 
 // flushThreshold is the number of buffered bytes at which a Writer sends its replies.
-const maxReplies = 64 << 10
+const flushThreshold = 64 << 10
 
 // A Writer buffers replies and sends them together. It buffers at most flushThreshold bytes plus one value, and then
 // blocks until it has sent them. After a write error it discards all replies; the connection's reader sees the failure
@@ -27,28 +27,28 @@ func (w *Writer) Flush() {
 		_, w.err = w.w.Write(w.buf)
 	}
 	w.buf = w.buf[:0]
-	if cap(w.buf) > 4*maxReplies {
+	if cap(w.buf) > 4*flushThreshold {
 		w.buf = nil
 	}
 }
 
 // endLine terminates a reply, or an element of one, and flushes the buffer if it is full.
-func (w *Writer) end() {
+func (w *Writer) endLine() {
 	w.buf = append(w.buf, '\r', '\n')
-	if len(w.buf) >= maxReplies {
+	if len(w.buf) >= flushThreshold {
 		w.Flush()
 	}
 }
 
 func (w *Writer) header(kind byte, n int64) {
 	w.buf = strconv.AppendInt(append(w.buf, kind), n, 10)
-	w.end()
+	w.endLine()
 }
 
 // Word writes a simple string, such as OK.
 func (w *Writer) Word(s string) {
 	w.buf = append(append(w.buf, '+'), s...)
-	w.end()
+	w.endLine()
 }
 
 // Fail writes an error reply. It replaces line breaks with spaces, because s may quote the client's input.
@@ -61,20 +61,20 @@ func (w *Writer) Fail(s string) {
 		}
 		w.buf = append(w.buf, c)
 	}
-	w.end()
+	w.endLine()
 }
 
 // Null writes the reply for a missing value. NullArray writes the reply for a missing array.
-func (w *Writer) Null()      { w.nothing('$') }
-func (w *Writer) NullArray() { w.nothing('*') }
+func (w *Writer) Null()      { w.writeNull('$') }
+func (w *Writer) NullArray() { w.writeNull('*') }
 
-func (w *Writer) nothing(kind byte) {
+func (w *Writer) writeNull(kind byte) {
 	if !w.Version3 {
 		w.header(kind, -1)
 		return
 	}
 	w.buf = append(w.buf, '_')
-	w.end()
+	w.endLine()
 }
 
 // Pairs begins a map of n keys, each followed by its value. Version 2 has no maps.
@@ -104,7 +104,7 @@ func (w *Writer) Text(s string) {
 	const mark = "txt:"
 	w.header('=', int64(len(mark)+len(s)))
 	w.buf = append(append(w.buf, mark...), s...)
-	w.end()
+	w.endLine()
 }
 
 func (w *Writer) Number(n int64) { w.header(':', n) }
@@ -115,5 +115,5 @@ func (w *Writer) Bytes(b []byte) { writeBulk(w, b) }
 func writeBulk[T string | []byte](w *Writer, s T) {
 	w.buf = strconv.AppendInt(append(w.buf, '$'), int64(len(s)), 10)
 	w.buf = append(append(w.buf, '\r', '\n'), s...)
-	w.end()
+	w.endLine()
 }
