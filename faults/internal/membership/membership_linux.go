@@ -1,4 +1,5 @@
-// Package membership detects processes that left their node's cgroups, and cgroup settings that others changed.
+// Package membership detects processes that left their node's cgroups, and cgroup settings that another program
+// changed.
 package membership
 
 import (
@@ -19,7 +20,8 @@ type Confinement struct {
 	settings Settings
 }
 
-// Lost describes an outside change to the nodes' membership or settings in some controllers, or returns "".
+// Lost returns a reason if a process has left its node's cgroup, or if another program has changed the nodes' settings
+// in the given controllers. Otherwise it returns "".
 func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string {
 	if why := g.Members.Escaped(nodes, controllers...); why != "" {
 		return why
@@ -32,16 +34,19 @@ func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string 
 	return ""
 }
 
-// Settings remember the values of cgroup files as first read, or as we last wrote them. An outside change is reported
-// from then on, even if it was reverted.
+// Settings remember the values of cgroup files as first read, or as brownout last wrote them. A change by another
+// program is reported from then on, even if it was reverted.
 type Settings struct {
 	was map[*cgroup.Group]setting
 	why string
 }
 
+// A settingsSnapshot is one reading of a cgroup's settings.
 type setting struct {
+	// files maps the name of each cgroup file to its contents.
 	files map[string]string
-	own   int
+	// ownWrites is the number of changes that brownout had made to the cgroup at the time.
+	own int
 }
 
 // Altered describes an outside change to the settings of a cgroup or its ancestors, or returns "".
@@ -52,6 +57,7 @@ func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 	return s.why
 }
 
+// checkGroup takes a new snapshot of one cgroup, and sets s.why if a value has changed without a write by brownout.
 func (s *Settings) look(g *cgroup.Group, controllers []string) {
 	if s.was == nil {
 		s.was = map[*cgroup.Group]setting{}
@@ -72,10 +78,11 @@ func (s *Settings) look(g *cgroup.Group, controllers []string) {
 // Members are the processes that were seen in nodes' cgroups. A process that leaves escapes their limits.
 type Members map[int]member // by pid
 
+// A member is a process that was seen in a node's cgroup.
 type member struct {
 	node  *cluster.Node
 	start uint64
-	in    map[string]bool // lines of its /proc/PID/cgroup that name the node's
+	in    map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
 }
 
 // Escaped describes a process or thread that has left its node's cgroup, or returns "".
@@ -93,7 +100,7 @@ func (in *Members) Escaped(nodes []*cluster.Node, controllers ...string) string 
 	}
 	for pid, was := range *in {
 		now := memberships(pid, was.node)
-		// Who ends leaves its cgroups, too.
+		// A process that exits also leaves its cgroups, which is not an escape.
 		if st, err := proc.ReadStat(pid); err != nil || st.Start != was.start || tenant.Ended(st) {
 			delete(*in, pid)
 			continue
@@ -103,7 +110,7 @@ func (in *Members) Escaped(nodes []*cluster.Node, controllers ...string) string 
 				return fmt.Sprintf("process %d has left %s's cgroup %s", pid, was.node.Name(), line)
 			}
 		}
-		for line := range now { // who is just coming joins one after the other
+		for line := range now { // a new process joins the hierarchies one at a time
 			was.in[line] = true
 		}
 		for _, c := range controllers {
@@ -115,15 +122,15 @@ func (in *Members) Escaped(nodes []*cluster.Node, controllers ...string) string 
 	return ""
 }
 
-// strayThread returns a thread of a process that a v1 controller does not have in
-// a node's cgroup, 0 if it has all: there each thread can be moved by itself.
+// strayThread returns a thread of the process that is outside the node's cgroup of a v1 controller, or 0 if there is
+// none. In cgroup v1, each thread can be moved separately.
 func strayThread(pid int, n *cluster.Node, controller string) int {
 	if _, version, err := n.Group().Dir(controller); err != nil || version != 1 {
 		return 0
 	}
 	tids, _ := proc.Threads(pid)
-	inside, ok := n.Group().Threads(controller) // later: whoever is not in it has ended, or left
-	if !ok || !slices.Contains(inside, pid) {   // who starts a node has but one thread there
+	inside, ok := n.Group().Threads(controller) // read after tids, so a thread that is missing here has exited or left
+	if !ok || !slices.Contains(inside, pid) {   // the process that starts a node has only one thread in the cgroup
 		return 0
 	}
 	for _, tid := range tids {
@@ -137,7 +144,7 @@ func strayThread(pid int, n *cluster.Node, controller string) int {
 	return 0
 }
 
-// memberships are the hierarchies in which a process is in a node's cgroup.
+// nodeCgroupLines returns the lines of /proc/PID/cgroup that name the node's cgroup, one for each hierarchy.
 func memberships(pid int, n *cluster.Node) map[string]bool {
 	out := map[string]bool{}
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
