@@ -32,7 +32,8 @@ func Signed(d fault.Dose) time.Duration {
 	return d.Duration("add")
 }
 
-// probeOffset lets a child live in a time namespace and compares its uptime with ours.
+// probeOffset checks that time namespaces work: it starts a child in one and compares the child's uptime with this
+// process's.
 func (b *Bench) probeOffset(ctx context.Context) error {
 	no := func(err error) error {
 		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "use Linux 5.6 or " +
@@ -44,7 +45,7 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 			err = no(fmt.Errorf("unshare: %w", e))
 			return
 		}
-		const shift = 100_000 // seconds
+		const shift = 100_000 // offset of the child's clocks, in seconds
 		text := fmt.Sprintf("monotonic %d 0\nboottime %d 0\n", shift, shift)
 		if e := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); e != nil {
 			err = no(e)
@@ -54,8 +55,8 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 		cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 		out, e := cmd.Output()
 		if errors.Is(e, unix.EINVAL) {
-			// A Go program starts others by vfork. Before commit 2b5f9dad32ed ("fs/exec:
-			// switch timens when a task gets a new mm") no child of a vfork could enter.
+			// Go starts child processes with vfork. Before kernel commit 2b5f9dad32ed ("fs/exec: switch timens when a
+			// task gets a new mm"), such a child could not enter a time namespace.
 			err = &fault.Unsupported{What: "clock.offset by time namespaces", Why: "on this kernel a process started " +
 				"by vfork, as the nodes are, cannot enter a time namespace", Cure: "use Linux 6.3 or later"}
 			return
@@ -76,6 +77,7 @@ func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose)
 	return b.clocks.Inject(ctx, site.Nodes, d, offsetOf)
 }
 
+// offsetOf returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
 func offsetOf(d fault.Dose) (time.Duration, error) {
 	off := Signed(d)
 	if up := time.Duration(fault.Monotonic()); off < -up {
@@ -88,13 +90,13 @@ func offsetOf(d fault.Dose) (time.Duration, error) {
 	return off, nil
 }
 
-// setClock restarts a node with its clocks off by the sum of what is asked.
+// setClock restarts a node with its clocks shifted by the sum of the requested offsets.
 func (b *Bench) setClock(ctx context.Context, n *cluster.Node, asked []time.Duration) error {
 	var sum time.Duration
 	for _, off := range asked {
 		sum += off
 	}
-	if least := -time.Duration(fault.Monotonic()); sum < least { // each may be possible, and all together not
+	if least := -time.Duration(fault.Monotonic()); sum < least { // offsets that are each valid may have an invalid sum
 		return fmt.Errorf("cannot set the clocks of %s back by %v in total: the maximum is this host's uptime, %v",
 			n.Name(), -sum, -least)
 	}
@@ -117,13 +119,13 @@ type Sample struct {
 	Off  time.Duration
 	Err  time.Duration // uncertainty: half of the round trip
 
-	Processes int // that agree on it, in a sample of [Bench.ReadWall]
+	Processes int // number of processes that agree on Off; set only by [Bench.ReadWall]
 }
 
 // Samples is the number of times that [Read] reads a clock.
 const Samples = 15
 
-// Read returns a remote clock's offset from ours, from the sample with the shortest round trip.
+// Read returns a remote clock's offset from the local clock, from the sample with the shortest round trip.
 func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
 	for i := range Samples {
@@ -143,11 +145,12 @@ func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (
 	return best, nil
 }
 
-// An offsetMeter asks nodes what their monotonic clocks show. For a target that cannot be asked, it asks the kernel.
+// An offsetMeter verifies clock.offset by reading the nodes' monotonic clocks through their admin sockets. For a target
+// that does not report its clocks, it reads the offset from the kernel.
 type offsetMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
-	others map[string]int // by node: how many other faults had set its clocks before
+	others map[string]int // by node: number of other clock.offset faults that were active at baseline
 }
 
 func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -155,6 +158,7 @@ func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &offsetMeter{b: b, nodes: nodes}, err
 }
 
+// readOffsets measures the offsets of a node's monotonic and boot clocks.
 func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
 	if !reports(n) {
 		off, err := kernelOffset(n)
@@ -174,7 +178,7 @@ func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sam
 	return
 }
 
-// reports reports whether a node's target reports its clocks.
+// servesClock reports whether a node's target serves its clock readings at /clock.
 func reports(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
 
 // kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
@@ -185,10 +189,10 @@ func kernelOffset(n *cluster.Node) (time.Duration, error) {
 	}
 	var offsets []time.Duration
 	for _, pid := range pids {
-		if !tenant.InBox(n, pid) { // a probe of another fault
+		if !tenant.InBox(n, pid) { // skip the probes of other faults
 			continue
 		}
-		if off, err := proc.ClockOffset(pid); err == nil { // else the process has exited
+		if off, err := proc.ClockOffset(pid); err == nil { // an error means that the process has exited
 			offsets = append(offsets, off)
 		}
 	}
@@ -212,8 +216,9 @@ func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 }
 
 const (
+	// Share is the relative tolerance of a measured drift rate.
 	Share = 0.05
-	Least = 2 * time.Millisecond // tolerance on top of a sample's uncertainty
+	Least = 2 * time.Millisecond // absolute tolerance of an offset, added to a sample's uncertainty
 )
 
 func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -264,7 +269,7 @@ func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 
 func (m *offsetMeter) Close() error { return nil }
 
-// Undone asks the kernel by how much the clocks of nodes' programs are off.
+// Undone returns a reason if the kernel reports another clock offset than the requested one for a node's process.
 func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
 	want := Signed(d)
 	for _, n := range m.nodes {
@@ -272,8 +277,8 @@ func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
 		if err != nil || !m.b.clocks.Alone(n.Name()) {
 			continue
 		}
-		for _, pid := range pids { // none if it is down just now
-			if !tenant.InBox(n, pid) { // a probe of another fault
+		for _, pid := range pids { // there are no processes while the node is down
+			if !tenant.InBox(n, pid) { // skip the probes of other faults
 				continue
 			}
 			off, err := proc.ClockOffset(pid)

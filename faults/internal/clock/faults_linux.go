@@ -14,9 +14,10 @@ type Bench struct {
 	*fault.Bench
 	clocks fault.Ledger[string, time.Duration]
 	Walls  fault.Ledger[string, wallclock.Skew]
-	drifts sync.Map // by node: the part of its wallclock.Skew that is due to rates
+	drifts sync.Map // by *cluster.Node: the part of the node's wallclock.Skew that is caused by drift rates
 }
 
+// At returns the state of clock faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/wallclock"
 )
 
-// setWall gives a node the sum of the requested skews. What a drift has gained stays until no drift is left.
+// setWall applies the sum of the requested skews to a node's wall clock. The offset that drift has accumulated is kept
+// until the total drift rate is zero.
 func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallclock.Skew) error {
 	sum := wallclock.Skew{Since: time.Now().UnixNano()}
 	for _, s := range requested {
@@ -36,13 +37,14 @@ func (b *Bench) setWall(ctx context.Context, n *cluster.Node, requested []wallcl
 	return nil
 }
 
+// drift returns the part of a node's current skew that is caused by drift rates.
 func (b *Bench) drift(n *cluster.Node) wallclock.Skew {
 	stored, _ := b.drifts.Load(n)
 	drift, _ := stored.(wallclock.Skew)
 	return drift
 }
 
-// Possible returns why no Linux clock can have a skew, or nil.
+// Possible returns an error if a Linux clock cannot have the skew s.
 func Possible(s wallclock.Skew) error {
 	if t := time.Now().Add(s.Offset).UTC(); t.Year() < 1970 || t.Year() > 2200 {
 		return fmt.Errorf("the clock would show the year %d, outside 1970 to 2200", t.Year())
@@ -69,7 +71,7 @@ func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err er
 	}
 }
 
-// agree returns the most precise reading, if all others match it.
+// consistentSample returns the most precise reading, or an error if another reading contradicts it.
 func agree(all []wallclock.Reading, rate float64) (Sample, error) {
 	for _, r := range all {
 		if r.Problem != "" {
@@ -94,5 +96,5 @@ func agree(all []wallclock.Reading, rate float64) (Sample, error) {
 	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: within(best), Processes: len(all)}, nil
 }
 
-// LeastInProcess is [Least] for a sample of [Bench.ReadWall].
+// LeastInProcess is the absolute tolerance that replaces [Least] for a sample of [Bench.ReadWall].
 const LeastInProcess = 100 * time.Microsecond
