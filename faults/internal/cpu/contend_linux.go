@@ -15,7 +15,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A contendFault has processes of ours want the CPUs of a node.
+// A contendFault provides cpu.contend and cpu.steal. It starts burners, which are busy loops that compete for a node's
+// CPUs.
 type contendFault struct {
 	b       *Bench
 	kind    string
@@ -31,18 +32,20 @@ func newSteal(version int) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.steal", version, stealOf} }
 }
 
-// A burning is what burners on one list of CPUs want.
+// A burnSpec describes the CPU load that the burners on one list of CPUs generate.
 type burning struct {
-	threads int // 0: one for each CPU
+	threads int // number of busy threads; 0 means one for each CPU
 	shares  int
-	percent float64       // of each CPU; 0 for no limit
-	burst   time.Duration // of it at once
+	percent float64       // quota in percent of each CPU; 0 means no limit
+	burst   time.Duration // CPU time that the burners use in one stretch, on each CPU
 }
 
+// contendSpecOf returns the burner settings for a cpu.contend dose.
 func contentionOf(d fault.Dose) (burning, error) {
 	return burning{threads: max(int(d.Float("burners")), 1), shares: max(int(d.Float("weight")), cgroup.MinShares)}, nil
 }
 
+// stealSpecOf returns the burner settings for a cpu.steal dose: the maximum weight, limited by a quota.
 func stealOf(d fault.Dose) (burning, error) {
 	w := burning{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
 	if w.burst == 0 {
@@ -51,14 +54,14 @@ func stealOf(d fault.Dose) (burning, error) {
 	if w.percent <= 0 || w.percent > 95 {
 		return w, fmt.Errorf("steal of %v%% is out of range: use 1%% to 95%%", w.percent)
 	}
-	// A long wish at a small share would take a longer period than the kernel has.
+	// A long burst at a small percentage would need a longer period than the kernel allows.
 	if most := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > most {
 		return w, fmt.Errorf("steal of %v%% in bursts of %v: with this percentage, burst must be from %v to %v", w.percent, w.burst, cgroup.MinQuota, most.Round(time.Microsecond))
 	}
 	return w, nil
 }
 
-// quota is that of burners on so many CPUs.
+// quota returns the cgroup quota and period for burners on the given number of CPUs.
 func (w burning) quota(cpus int) (percent float64, period time.Duration) {
 	return w.percent * float64(cpus), time.Duration(float64(w.burst) * 100 / w.percent)
 }
@@ -74,8 +77,7 @@ func (f *contendFault) Bound(d fault.Dose) error {
 	return err
 }
 
-// Inject pins the nodes and starts burners beside them, one process for each
-// list of CPUs.
+// Inject pins the nodes to CPUs and starts burners on the same CPUs, one process for each list of CPUs.
 func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	w, err := f.want(d)
 	if err != nil {
@@ -121,7 +123,7 @@ func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	return inj, nil
 }
 
-// Burners are a process that spins on a list of CPUs.
+// A burnerProcess is a load process whose threads spin on a list of CPUs, in a cgroup of its own.
 type burners struct {
 	b     *Bench
 	cpus  int
@@ -130,6 +132,7 @@ type burners struct {
 	w     burning
 }
 
+// startBurners starts a burner process on a list of CPUs, and waits until it uses CPU time.
 func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
@@ -172,12 +175,11 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 }
 
 const (
-	burnSeen   = 500 * time.Microsecond // of CPU time, by which a process is seen burning
+	burnSeen   = 500 * time.Microsecond // CPU time after which the burners count as running
 	burnWithin = 3 * time.Second
 )
 
-// burning returns when the burners do burn: on a busy host a process may take
-// its time to begin.
+// waitUntilRunning waits until the burners use CPU time. On a busy host, a process may be slow to start.
 func (f *burners) burning() error {
 	from, err := f.group.CPUUsage()
 	for begun := time.Now(); err == nil; {
@@ -193,7 +195,7 @@ func (f *burners) burning() error {
 	return err
 }
 
-// set changes weight and quota.
+// set changes the weight and the quota of the burners' cgroup.
 func (f *burners) set(w burning) error {
 	f.w = w
 	if err := f.group.SetCPUShares(w.shares); err != nil {
@@ -206,7 +208,8 @@ func (f *burners) set(w burning) error {
 	return f.group.SetCPUQuota(percent, period)
 }
 
-// end lets go of the quota first: who is throttled dies in its next period only.
+// end kills the burners and deletes their cgroup. It clears the quota first, because a throttled process cannot exit
+// until its next period.
 func (f *burners) end(ctx context.Context) error {
 	var err error
 	if f.w.percent > 0 {
@@ -218,18 +221,19 @@ func (f *burners) end(ctx context.Context) error {
 	return errors.Join(err, tenant.LoadGroupsAt(f.b.Bench).Delete(ctx, f.group))
 }
 
-// A contendInjection is burners beside nodes.
+// A contendInjection is an active cpu.contend or cpu.steal fault: the burners, and the pins that keep nodes on their
+// CPUs.
 type contendInjection struct {
 	f    *contendFault
-	lift fault.Injection // of the whole run's weight
+	lift fault.Injection // raises the CPU weight of the run's cgroup
 	pins []fault.Injection
 
 	mu       sync.Mutex
-	burners  map[string]*burners // by list of CPUs
-	settings membership.Settings // of Undone
+	burners  map[string]*burners // keyed by the list of CPUs
+	settings membership.Settings // used by Undone to detect changes to the burners' cgroups
 }
 
-// Set changes what the burners want; how many there are and where stays.
+// Set changes the burners' weight and quota. Their number and their CPUs cannot change.
 func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
 	w, err := f.f.want(d)
 	if err != nil {
@@ -269,14 +273,14 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// burningWeight is that of a whole run with burners in it, in shares; any program of
-// the host, and any thread of its kernel, has 1024. Burners are to take the CPU from
-// nodes, and the host's others shall not take much of it from them. But with the
-// kernel's most, 256 times as much, threads that write file systems' journals
-// waited for seconds, and with them every fsync on the host.
+// runWeightWithBurners is the CPU weight of the run's cgroup while burners run, in shares. Other host processes and
+// kernel threads have 1024. The burners should take CPU time from the nodes without losing much of it to the rest of
+// the host. But at the kernel's maximum weight, 256 times the default, file system journal threads waited for seconds,
+// and so did every fsync on the host.
 const burningWeight = 8 << 10
 
-// setWeight gives the run that weight while burners are in force.
+// setWeight gives the run's cgroup runWeightWithBurners while any burners are active, and restores its original weight
+// afterwards.
 func (b *Bench) setWeight(_ context.Context, _ string, asked []bool) error {
 	g := b.Cluster.Group()
 	if len(asked) > 0 {
@@ -299,8 +303,7 @@ func (b *Bench) setWeight(_ context.Context, _ string, asked []bool) error {
 	return nil
 }
 
-// Undone looks whether all burners are there, with the weight and the quota that
-// they were given.
+// Undone returns a reason if a burner process is not running, or if its weight or quota was changed by another program.
 func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()

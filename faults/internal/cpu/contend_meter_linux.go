@@ -16,14 +16,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Tolerances of what burners leave of a CPU: in percentage points of one CPU, or
-// as a share of what they take.
+// Tolerances of the CPU time that burners take from a node. The larger of the first two applies: percentage points of
+// one CPU, or a fraction of the requested percentage.
 const (
 	takePoints = 3.0
 	takeShare  = 0.1
 
-	// What the hypervisor steals is counted when it is over, and by tick: the kernel
-	// may have it too high or too low by so much of it.
+	// The kernel accounts hypervisor steal late and in whole ticks, so the reported steal may be off by this fraction.
 	stealShare = 0.2
 )
 
@@ -33,26 +32,28 @@ const (
 // With cpu.contend the other nodes compete by weight, too, so the meter compares the node's usage with that of the
 // run's cgroup without its nodes.
 type contendMeter struct {
-	b      *Bench
-	nodes  []*cluster.Node
-	ratio  bool                                                  // compare the two
-	expect func(fault.Dose, *cluster.Node, int) (float64, error) // taken of each of so many CPUs, in percent
+	b     *Bench
+	nodes []*cluster.Node
+	// true for cpu.contend: compare the node's usage with the burners'
+	ratio bool
+	// returns the percentage of each CPU that the burners should take, given the node's CPU count
+	expect func(fault.Dose, *cluster.Node, int) (float64, error)
 
-	cpus  map[string][]int // on which a node is while it lasts
+	cpus  map[string][]int // by node: the CPUs that the node runs on during the fault
 	spins []spinSample
-	taken []float64 // of what the node and the burners had, in percent
-	ours  []float64 // what the burners used of each of the node's CPUs, in percent
-	base  float64   // what a process got before, and would have if the hypervisor had withheld nothing
+	taken []float64 // for each node: the CPU time that it lost, in percent
+	ours  []float64 // for each node: the burners' usage of each of its CPUs, in percent
+	base  float64   // percent of a CPU that a busy loop got at baseline, plus hypervisor steal
 	since []counted
 	waits []SchedWait
 
-	earlier     int          // tenants of other faults that there had been then
-	idle        []float64    // what the run used beside its nodes before, in percent of a CPU, as others has it
-	watched     []otherUsage // of Undone, when it looked last
-	verdict     string       // and what it found
-	called      time.Time    // when it was asked last
+	earlier     int          // number of load cgroups that other faults had created at baseline
+	idle        []float64    // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
+	watched     []otherUsage // the usage at the start of Undone's current window
+	verdict     string       // Undone's result for the previous window
+	called      time.Time    // when Undone was last called
 	confinement membership.Confinement
-	pinned      map[string]int // by node: how many other faults had pinned it before
+	pinned      map[string]int // by node: number of other faults that had pinned it at baseline
 }
 
 // A SchedWait is the cumulative run-queue wait of a node's threads at one time.
@@ -69,7 +70,7 @@ func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		func(d fault.Dose, _ *cluster.Node, _ int) (float64, error) { return d.Float("percent"), nil })
 }
 
-// stealPeriod is the time in which a steal takes its share once; 0 of what is none.
+// stealPeriod returns the quota period of a cpu.steal dose, or 0 if the dose is invalid.
 func stealPeriod(d fault.Dose) time.Duration {
 	w, err := stealOf(d)
 	if err != nil {
@@ -79,8 +80,8 @@ func stealPeriod(d fault.Dose) time.Duration {
 	return period
 }
 
-// whole is about a time, in whole periods: a part of one would have the share of
-// that part. It is one at least; of no period, the time as it is.
+// roundToPeriods rounds d down to whole periods, but at least one, because the CPU share in a partial period is not
+// representative. It returns d if period is not positive.
 func whole(d, period time.Duration) time.Duration {
 	if period <= 0 {
 		return d
@@ -95,7 +96,7 @@ func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 			return 0, err
 		}
 		own, err := n.Group().CPUShares()
-		// Fewer burners than CPUs leave some alone, of which the node takes the best.
+		// With fewer burners than CPUs, some CPUs stay free, and the node uses those.
 		reach := min(float64(w.threads)/float64(cpus), 1)
 		return reach * 100 * float64(w.shares) / float64(w.shares+own), err
 	})
@@ -122,11 +123,11 @@ func newContendMeter(
 }
 
 const (
-	baseSpin   = 150 * time.Millisecond // before and after
+	baseSpin   = 150 * time.Millisecond // length of the busy loop at baseline and after the heal
 	takeLength = 1500 * time.Millisecond
 
-	// What weights come to is known to the kernel once its averages of load have
-	// settled, which have a half-life of 32 ms: before, who is new gets another share.
+	// weightSettleTime lets the kernel's load averages settle, which have a half-life of 32 ms. Until they have, a new
+	// process gets a different CPU share than its weight implies.
 	weighSettle = 500 * time.Millisecond
 )
 
@@ -158,6 +159,7 @@ func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func percentOf(used, of time.Duration) float64 { return 100 * float64(used) / float64(max(of, 1)) }
 
+// WaitOf returns the cumulative run-queue wait of a node's processes.
 func WaitOf(n *cluster.Node) (SchedWait, error) {
 	pids, err := n.Pids()
 	w := SchedWait{When: time.Now()}
@@ -171,18 +173,18 @@ func WaitOf(n *cluster.Node) (SchedWait, error) {
 	return w, err
 }
 
-// An otherUsage is what the run had used beside its nodes, at a time.
+// A nonNodeUsage is the cumulative CPU time of the run's cgroup outside its nodes, at one time.
 type otherUsage struct {
 	when time.Time
 	used time.Duration
 }
 
-// since is what it used since then, in percent of a CPU.
+// percentSince returns the CPU usage since an earlier sample, in percent of one CPU.
 func (s otherUsage) since(then otherUsage) float64 {
 	return percentOf(s.used-then.used, s.when.Sub(then.when))
 }
 
-// shares are those of each node's company.
+// sampleNonNodeUsage returns the current nonNodeCPUTime for each of the meter's nodes.
 func (m *contendMeter) shares() ([]otherUsage, error) {
 	out := make([]otherUsage, len(m.nodes))
 	for i, n := range m.nodes {
@@ -195,8 +197,8 @@ func (m *contendMeter) shares() ([]otherUsage, error) {
 	return out, nil
 }
 
-// others are what the run used beside its nodes, but for tenants that other faults
-// had before, that take no CPU time, or only of CPUs on which this node is not.
+// nonNodeCPUTime returns the CPU time of the run's cgroup outside its nodes. It excludes load that earlier faults
+// started, load that is not CPU load, and load on CPUs that n does not use.
 func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
 	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
@@ -249,7 +251,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 				taken = percentOf(look.beside, look.beside+look.usage)
 			}
 			m.taken = append(m.taken, taken)
-			// Less what the run used beside its nodes before: that is not burnt.
+			// Subtract the run's baseline usage outside its nodes, which does not come from the burners.
 			burnt := percentOf(look.beside, look.wall) - m.idle[len(m.ours)]
 			m.ours = append(m.ours, burnt/float64(cpus))
 			m.spins = append(m.spins, look)
@@ -280,18 +282,19 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When), 1)) / float64(len(m.nodes))
 		if own := 100 * n.Limits().CPUs; own == 0 {
 			throttled += c.throttled - m.since[i].throttled
-		} else if m.ratio { // the burners also get what the node's own limit leaves
+		} else if m.ratio { // the burners also get the CPU time that the node's own limit leaves unused
 			asked = max(asked, 100-own/float64(cpus))
 		}
 		had := taken
-		if !m.ratio { // what they used is the dose; what is missing has the host's noise in it
+		if !m.ratio { // for cpu.steal, report the burners' usage, because the node's loss includes host noise
 			had = m.ours[i]
 			missing += taken / float64(len(m.nodes))
 		}
 		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
 		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen
 		off := taken - asked
-		if !m.ratio { // other nodes and clients on that CPU have theirs, too, and a noisy host is judged as such
+		// a larger loss is accepted: other nodes and clients use that CPU too, and host noise is judged separately
+		if !m.ratio {
 			off = min(off, 0)
 		}
 		if math.Abs(off) > tol {
@@ -320,7 +323,7 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		why += fmt.Sprintf("; hypervisor steal was another %.0f%%", stolen)
 	}
 	if bad != nil {
-		// to be looked at again
+		// Discard the samples, so that the next call measures again.
 		m.spins = nil
 		m.taken = nil
 		m.ours = nil
@@ -328,8 +331,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	return fault.Judge(values.Values, why, bad)
 }
 
-// Healed lets a process spin where the node is now: it must get about what it
-// got before, or nearly all of a CPU.
+// Healed runs a busy loop in each node's cgroup. The loop must get about as much CPU time as at baseline, or nearly a
+// whole CPU.
 func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := fault.Reading{Values: map[string]any{}}
 	for _, n := range m.nodes {
@@ -353,19 +356,19 @@ func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 
 func (m *contendMeter) Close() error { return nil }
 
-// A draw is what a node has used of a quota since a time.
+// A usageWindow is the window over which [quotaMeter.exceedsFreezerQuota] measures a node's CPU usage.
 type draw struct {
 	from, called time.Time
 	used         time.Duration
-	why          string // what the time before that showed
+	why          string // the result for the previous window; "" if the node kept to its quota
 }
 
 const (
-	takeLook = 250 * time.Millisecond // over which burners are looked at: some of their periods
+	takeLook = 250 * time.Millisecond // Undone averages the burners' usage over this time, several of their periods
 )
 
-// Undone looks whether the nodes are where the burners are, weigh what they did,
-// and whether the run still uses, beside its nodes, a quarter of what is to be taken.
+// Undone returns a reason if the nodes have left the burners' CPUs, if their weights have changed, or if the run's CPU
+// usage outside its nodes has fallen below a quarter of the requested percentage.
 func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.confinement.Lost(m.nodes, "cpu", "cpuset"); why != "" {
 		return why
@@ -375,14 +378,14 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 		return ""
 	}
 	look := takeLook
-	if m.ratio { // who begins to want the CPU has more than its share for a while
+	if m.ratio { // a process that has just become busy gets more than its share for a while
 		look += weighSettle
 	}
 	was := m.watched
 	called := m.called
 	m.called = now[0].when
 	switch {
-	case was == nil || m.called.Sub(called) > fault.WatchGap: // not asked for a while: it was not in force
+	case was == nil || m.called.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
 		m.watched = now
 		m.verdict = ""
 		return ""

@@ -18,11 +18,12 @@ type Bench struct {
 	*fault.Bench
 	quotas  fault.Ledger[string, quota]
 	pins    fault.Ledger[string, pin]
-	weights fault.Ledger[string, bool] // of the whole run, under no name
-	weight  int                        // the run's own, while it has another
+	weights fault.Ledger[string, bool] // requests to raise the CPU weight of the run's cgroup, all under the key ""
+	weight  int                        // the run's original weight while it is raised; otherwise 0
 	demand  demand
 }
 
+// At returns the state of CPU faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -78,7 +79,7 @@ func contention(burners, weight int64) fault.Dose {
 	return fault.Dose{"burners": burners, "weight": weight}
 }
 
-// pins are all single CPUs, at most five.
+// singleCPUDoses returns one cpu.pin dose for each usable CPU, at most five.
 func pins() (out []fault.Dose) {
 	for _, c := range tenant.UsableCPUs() {
 		if len(out) < 5 {
@@ -101,7 +102,7 @@ func printPin(r *fault.Row, d, v fault.Dose) {
 func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
-		return func() {} // it stays idle, as below
+		return func() {} // the node stays idle, and the meter reports that it never reached the quota
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	var wg sync.WaitGroup
@@ -109,7 +110,7 @@ func keepBusy(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 		wg.Go(func() {
 			conn, err := netns.Dial(ctx, b.Cluster.ClientNetNS(), "tcp", b.ClientAddr(n))
 			if err != nil {
-				return // the node stays idle, and the meter says that the quota never bound
+				return // the node stays idle, and the meter reports that it never reached the quota
 			}
 			defer conn.Close()
 			defer context.AfterFunc(ctx, func() { conn.Close() })()

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// cpuList reads the CPUs that a dose names, or says which there are.
+// parseUsableCPUs parses a list of CPUs. It returns an error that names the usable CPUs if the list has any other.
 func cpuList(list string) ([]int, error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
@@ -28,8 +28,8 @@ func cpuList(list string) ([]int, error) {
 	return cpus, nil
 }
 
-// places says on which CPUs each of the nodes is to be, for faults that take
-// the CPU from one node and not from others.
+// assignCPUs returns the list of CPUs for each node, for faults that take CPU time from some nodes only. All nodes get
+// list if it is not empty. Otherwise each node gets a single CPU.
 func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 	out := map[string]string{}
 	if list != "" {
@@ -40,7 +40,7 @@ func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 		return out, err
 	}
 	have := tenant.UsableCPUs()
-	for i, n := range nodes { // from the last: the first CPU has the host's own work
+	for i, n := range nodes { // start at the last CPU, because the host's own work runs on the first
 		out[n] = strconv.Itoa(have[len(have)-1-i%len(have)])
 		if node, err := b.Node(n); err == nil && node.OwnCPUs() > 0 {
 			out[n] = strconv.Itoa(slices.Max(node.CPUs()))
@@ -49,10 +49,10 @@ func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 	return out, nil
 }
 
-// leavesOut says whether a list leaves any CPU out.
+// excludesSomeCPU reports whether a list omits at least one usable CPU.
 func leavesOut(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
-// A pinFault lets nodes run on some CPUs only.
+// A pinFault provides cpu.pin, which restricts nodes to some CPUs.
 type pinFault struct {
 	b   *Bench
 	how string
@@ -68,7 +68,7 @@ func (f *pinFault) Probe(context.Context) error {
 			"CPUs"}
 	}
 	if f.how == "affinity" {
-		return nil // whoever can start a node can move its threads
+		return nil // a process that can start a node may also set the affinity of its threads
 	}
 	version := 2
 	other := "cgroup1"
@@ -89,6 +89,7 @@ func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (f
 	return f.b.pins.Inject(ctx, site.Nodes, d, f.ask)
 }
 
+// pinOf returns the pin that a dose requests, or an error if its list of CPUs is invalid or excludes no CPU.
 func (f *pinFault) ask(d fault.Dose) (pin, error) {
 	cpus, err := cpuList(d.String("cpus"))
 	if err == nil && !leavesOut(tenant.FormatCPUs(cpus)) {
@@ -99,11 +100,11 @@ func (f *pinFault) ask(d fault.Dose) (pin, error) {
 
 func (f *pinFault) Bound(d fault.Dose) error { _, err := f.ask(d); return err }
 
-// A pin is a list of CPUs and the way in which a node is bound to them.
+// A pin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
 type pin struct{ cpus, how string }
 
-// setPin binds a node to the CPUs of the latest pin, or to none. A pinned node
-// that is started again stays where it was if its cgroup is what binds it.
+// setPin binds a node to the CPUs of the latest pin, or unpins it if there is none. A pin survives a restart of the
+// node if it uses the node's cgroup.
 func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 	if len(asked) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
@@ -114,7 +115,7 @@ func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 	p := asked[len(asked)-1]
 	if p.how != "affinity" {
 		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
-			return err // else the node's own affinity would narrow the cpuset
+			return err // a node with CPUs of its own also needs a new affinity, or the old one would narrow the cpuset
 		}
 	}
 	cpus, err := tenant.ParseCPUs(p.cpus)
@@ -124,7 +125,7 @@ func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 	return tenant.SetAffinity(n, cpus)
 }
 
-// pinner is how this host binds a node to CPUs.
+// pinMechanism returns how this host binds a node to CPUs: "cgroup1", "cgroup2" or "affinity".
 func pinner(g *cgroup.Group) string {
 	if _, version, err := g.Dir("cpuset"); err == nil {
 		return fmt.Sprintf("cgroup%d", version)

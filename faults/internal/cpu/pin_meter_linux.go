@@ -16,13 +16,13 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A pinMeter looks where threads run: as many spinning ones in the node's cgroup
-// as there are CPUs, and the node's own.
+// A pinMeter verifies cpu.pin by sampling which CPUs threads run on. It samples the node's own threads, and one busy
+// probe thread per CPU that it starts in the node's cgroup.
 type pinMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 
-	confinement membership.Confinement // of Undone
+	confinement membership.Confinement // used by Undone to detect processes that left the cgroup
 }
 
 func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -33,10 +33,10 @@ func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &pinMeter{b: b, nodes: nodes}, err
 }
 
-// A pinSample is where threads of a node were seen.
+// A pinSample records on which CPUs the probe's threads and the node's threads were seen running.
 type pinSample struct {
-	spinner, node map[int]int // CPU to how often
-	percent       float64     // got by all in the group
+	spinner, node map[int]int // by CPU: number of times that a running thread was seen there
+	percent       float64     // CPU usage of the whole cgroup, in percent of one CPU
 }
 
 const (
@@ -44,7 +44,7 @@ const (
 	pinLooks = 2 * time.Millisecond
 )
 
-// look has as many threads spin as there are CPUs and looks where they are.
+// sampleCPUs starts one busy thread per usable CPU in the node's cgroup, and samples where threads run for length.
 func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
 	l := pinSample{spinner: map[int]int{}, node: map[int]int{}}
 	g := n.Group()
@@ -63,7 +63,7 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 	if err := t.Begin(); err != nil {
 		return l, err
 	}
-	fault.Sleep(ctx, 10*time.Millisecond) // until it is where it has to be
+	fault.Sleep(ctx, 10*time.Millisecond) // give the scheduler time to move the threads to their CPUs
 	begun := time.Now()
 	from := time.Duration(0)
 	if from, err = g.CPUUsage(); err != nil {
@@ -82,7 +82,7 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 	return l, err
 }
 
-// whereabouts counts on which CPUs the running threads of processes are.
+// countRunningThreads increments countByCPU for the CPU of each running thread of the processes.
 func whereabouts(pids []int, on map[int]int) error {
 	for _, pid := range pids {
 		tids, err := proc.Threads(pid)
@@ -116,8 +116,8 @@ func AllowedCPUs(n *cluster.Node) (string, error) {
 	return "", errors.Join(err, fmt.Errorf("%s has no process", n.Name()))
 }
 
-// joinCPUs binds a probe in a node's cgroup to where the node's threads may run:
-// what binds them may not be the group.
+// copyNodeAffinity gives a probe process the CPU affinity of the node. Joining the node's cgroup is not enough, since
+// the node may be pinned by affinity.
 func joinCPUs(pid int, n *cluster.Node) error {
 	list, err := AllowedCPUs(n)
 	if err != nil {
@@ -184,7 +184,7 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	return fault.Judge(values, why, bad)
 }
 
-// Healed looks whether threads are seen on every CPU of the node again.
+// Healed checks that threads run on all of each node's CPUs again.
 func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, node := range m.nodes {
@@ -206,7 +206,7 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 
 func (m *pinMeter) Close() error { return nil }
 
-// Undone asks the kernel where the node's threads may run.
+// Undone returns a reason if a node's process has left its cgroup, or may run outside the requested CPUs.
 func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 	want, err := cpuList(d.String("cpus"))
 	if err != nil {

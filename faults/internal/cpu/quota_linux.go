@@ -23,15 +23,16 @@ import (
 
 // A quota is a share of CPU time; the zero value is no limit.
 type quota struct {
-	percent float64 // of one CPU
+	percent float64 // the limit, in percent of one CPU
 	period  time.Duration
 	burst   time.Duration
-	demand  float64            // instead of percent: percent of what the node used in the baseline
-	used    map[string]float64 // by node: that, in percent of one CPU
+	demand  float64            // alternative to percent: the limit in percent of the node's baseline usage
+	used    map[string]float64 // by node: baseline CPU usage, in percent of one CPU
 	lifted  bool               // no limit at all, whatever else is requested; see [Bench.Lift]
 }
 
-// of returns the quota of one node, or why the kernel would refuse it.
+// forNode returns the quota of one node, with of_demand converted to percent. It returns an error if the kernel would
+// refuse that quota.
 func (q quota) of(node string) (quota, error) {
 	if q.demand > 0 {
 		used, ok := q.used[node]
@@ -50,7 +51,7 @@ func (q quota) of(node string) (quota, error) {
 	return q, err
 }
 
-// quotaOf reads a dose. used is what the nodes used in the baseline, if that matters.
+// quotaOf returns the quota that a dose requests. used is the nodes' baseline CPU usage, which only of_demand needs.
 func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), demand: d.Float("of_demand"), used: used}
 	if q.period == 0 {
@@ -60,7 +61,7 @@ func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
 		return q, errors.New("cpu.quota: set either percent or of_demand")
 	}
 	if q.demand > 0 {
-		return q, nil // known for each node only
+		return q, nil // the percentage depends on the node, so forNode validates it
 	}
 	c, err := cgroup.QuotaFor(q.percent, q.period)
 	if err == nil && q.burst > c.Quota {
@@ -91,7 +92,7 @@ func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) 
 // setQuota limits a node; the cgroup package reads back what it wrote.
 func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) error {
 	g := n.Group()
-	if err := g.SetCPUBurst(0); err != nil { // it may be no more than the quota at any time
+	if err := g.SetCPUBurst(0); err != nil { // clear the burst first, because it must never exceed the quota
 		return err
 	}
 	if anyLifted(asked) {
@@ -110,7 +111,7 @@ func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) erro
 	return g.SetCPUBurst(q.burst)
 }
 
-// lowestOf is the lowest of several quotas for one node.
+// lowestQuota returns the lowest of the requested quotas for one node, or the zero quota if there is none.
 func lowestOf(node string, asked []quota) (low quota, err error) {
 	for _, q := range asked {
 		if q, err = q.of(node); err != nil {
@@ -123,15 +124,15 @@ func lowestOf(node string, asked []quota) (low quota, err error) {
 	return low, nil
 }
 
-// A demand is what nodes used of the CPU, looked at all the time: a quota may be
-// a share of it.
+// A usageHistory holds periodic samples of the nodes' CPU usage, for quotas that are a percentage of that usage
+// (of_demand).
 type demand struct {
 	mu    sync.Mutex
 	marks []usageMark
-	last  map[string]float64 // by node: what the latest quota was a share of
+	last  map[string]float64 // by node: the CPU usage that the latest of_demand quota was based on
 }
 
-// A usageMark is what each node had used at a time.
+// A usageSample is the cumulative CPU time of each node at one time.
 type usageMark struct {
 	when time.Time
 	used map[string]time.Duration
@@ -139,9 +140,9 @@ type usageMark struct {
 
 const (
 	demandEvery = 200 * time.Millisecond
-	demandLook  = 5 * time.Second // that count, without a baseline
+	demandLook  = 5 * time.Second // how much recent usage counts if the run has no baseline phase
 	demandLeast = 400 * time.Millisecond
-	demandMarks = 4096 // some 13 minutes; a baseline longer ago than that is not known
+	demandMarks = 4096 // covers about 13 minutes; the usage of an older baseline is lost
 )
 
 // WatchDemand samples the nodes' CPU usage until ctx ends, for quotas with of_demand.
@@ -170,8 +171,8 @@ func (b *Bench) WatchDemand(ctx context.Context) {
 	}
 }
 
-// demandOf returns what each of the nodes used of one CPU, in percent, in the
-// run's baseline, or lately if there is none. Nothing if the dose is no share of it.
+// demandOf returns each node's CPU usage in percent of one CPU: during the run's baseline, or recently if the run has
+// none. It returns nil if the dose has no of_demand.
 func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[string]float64, error) {
 	if !d.Has("of_demand") {
 		return nil, nil
@@ -215,9 +216,8 @@ func (b *Bench) lastDemand() map[string]float64 {
 	return maps.Clone(b.demand.last)
 }
 
-// A freezerQuota gives a quota where no controller does: it looks what the node
-// has used of its share in this period, and freezes it for the rest once it has
-// had it.
+// A freezerQuota provides cpu.quota without the bandwidth controller. It polls a node's CPU usage, and once the node
+// has used its quota, freezes it for the rest of the period.
 type freezerQuota struct {
 	b   *Bench
 	how string
@@ -238,7 +238,7 @@ func (f *freezerQuota) Probe(ctx context.Context) error {
 	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error { _, err := g.CPUUsage(); return err })
 }
 
-// Inject regulates each node by itself.
+// Inject starts one goroutine for each node to enforce the quota.
 func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	nodes, err := f.b.Nodes(site.Nodes)
 	if err != nil {
@@ -263,7 +263,7 @@ func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	return r, nil
 }
 
-// A regulation enforces a CPU quota by freezing nodes.
+// A quotaEnforcer is an active freezerQuota fault. It enforces the quota by freezing nodes.
 type regulation struct {
 	f      *freezerQuota
 	nodes  []*cluster.Node
@@ -303,10 +303,11 @@ func (r *regulation) Heal(context.Context) error {
 	return r.err
 }
 
+// minEnforcePollInterval is the shortest time between two reads of a node's CPU usage.
 const regulatePoll = plan.FreezerPeriod / 4
 
-// regulate freezes a node whenever it has had its share of a period. What it
-// had too much is taken from the next.
+// enforce freezes a node whenever it has used its quota for the current period, until ctx ends. Any overrun is
+// subtracted from the next period's budget.
 func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 	l := process.At(r.f.b.Bench).Frozen[r.f.how]
 	hold := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
@@ -315,16 +316,17 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 			r.fail(err)
 		}
 	}()
-	// It must be there in time on a host that is busy, so it has a thread of its
-	// own, before others; the thread ends with it.
+	// The loop must wake up on time on a busy host, so it gets its own thread with a raised priority. The thread exits
+	// with the goroutine.
 	runtime.LockOSThread()
-	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, -15) // else it is late at times, which the debt makes good
+	// on failure the loop is sometimes late, and the debt compensates for that
+	_ = unix.Setpriority(unix.PRIO_PROCESS, 0, -15)
 	var debt time.Duration
 	begin := time.Now()
 	from, err := n.Group().CPUUsage()
 	for err == nil && ctx.Err() == nil {
 		r.mu.Lock()
-		q, _ := r.q.of(n.Name()) // Set has seen to it
+		q, _ := r.q.of(n.Name()) // Set has validated the quota for this node
 		r.mu.Unlock()
 		end := begin.Add(q.period)
 		budget := time.Duration(q.percent/100*float64(q.period)) - debt
@@ -334,7 +336,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 			if used, err = now-from, e; err != nil || used >= budget || time.Until(end) <= 0 {
 				break
 			}
-			// It cannot have used up what is left any sooner.
+			// The node cannot use up its remaining budget sooner, even on all CPUs.
 			wait := max((budget-used)/time.Duration(Usable()), regulatePoll)
 			doze(min(wait, time.Until(end)))
 			if ctx.Err() != nil {
@@ -348,7 +350,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 			if err = hold.Set(ctx, nil); err != nil {
 				break
 			}
-			doze(time.Until(end)) // a period at most
+			doze(time.Until(end)) // sleeps for at most one period
 			if err = hold.Heal(context.WithoutCancel(ctx)); err != nil {
 				break
 			}
@@ -356,7 +358,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 		var now time.Duration
 		if now, err = n.Group().CPUUsage(); err == nil {
 			debt = max(now-from-budget, 0)
-			// Periods follow each other by the clock, however late a thaw was.
+			// The next period starts at the scheduled end of this one, even if the thaw was late.
 			from = now
 			begin = end
 			if time.Since(end) > q.period {
@@ -369,15 +371,16 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 	}
 }
 
-// doze sleeps in the kernel: Go's timers wake another thread first, which has to
-// wait for a CPU behind whom it is to stop.
+// nanosleep sleeps in the kernel. A Go timer would first wake another thread, which would have to wait for a CPU behind
+// the node that it is meant to freeze.
 func doze(d time.Duration) {
 	if d > 0 {
 		ts := unix.NsecToTimespec(int64(d))
-		_ = unix.Nanosleep(&ts, nil) // a signal may end it sooner: who is asked next says how long is left
+		_ = unix.Nanosleep(&ts, nil) // a signal may end the sleep early; the caller reads the clock again
 	}
 }
 
+// fail records an error for Heal to return.
 func (r *regulation) fail(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

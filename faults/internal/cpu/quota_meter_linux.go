@@ -15,13 +15,13 @@ import (
 // Tolerances of a quota. The kernel lets a group overrun by up to a tick in
 // each period.
 const (
-	quotaPoints = 3.0 // percentage points, or
+	quotaPoints = 3.0 // absolute tolerance in percentage points; quotaTolerance combines it with the relative one
 	quotaShare  = 0.1
 	spinLength  = 500 * time.Millisecond
 
-	// A node that is held back in nearly all periods is a spinning process itself,
-	// and can be looked at for longer: half a second of a probe is a few periods,
-	// each of which may overrun and be repaid in the next.
+	// A node that is throttled in nearly all periods acts as a busy loop itself, so its usage can extend the
+	// measurement. That helps because half a second of probing covers only a few periods, each of which may overrun and
+	// be repaid in the next.
 	busyShare   = 0.9
 	busyPeriods = 10
 )
@@ -35,28 +35,29 @@ type quotaMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
 	dose   fault.Dose
-	asked  []float64 // of each node, in percent of one CPU; known once it is in force
+	asked  []float64 // for each node: the quota in percent of one CPU; set by Measure
 	period time.Duration
 
-	spins []spinSample // one a node, when they were made
-	since []counted    // after them
+	spins []spinSample // one probe result for each node; nil until the probes have run
+	since []counted    // for each node: its counters right after the probe
 	last  []counted
 
 	kernelQuota bool // Measure found the quota in the bandwidth controller
 	resource    bool // the quota is part of the baseline, so the node need not reach it
 
-	// Of Undone.
-	byController bool // a quota was read back
+	// The remaining fields are the state of Undone.
+	byController bool // the quota was read back from the bandwidth controller
 	confinement  membership.Confinement
-	draws        map[string]draw // by node
+	draws        map[string]draw // by node: the current window of exceedsFreezerQuota
 }
 
+// quotaTolerance returns how many percentage points the measured usage may differ from a quota of percent.
 func quotaTolerance(percent float64) float64 {
 	return max(min(quotaPoints, percent), quotaShare*percent)
 }
 
-// counted are a group's counters at a time. Where the kernel does not count
-// throttling, its periods are looks at the group's freezers.
+// cpuCounters are a cgroup's CPU counters at one time. If a freezer enforces the quota, the kernel counts no
+// throttling, so periods and throttled count the polls of the freezer and those that found it frozen.
 type counted struct {
 	when      time.Time
 	usage     time.Duration
@@ -121,7 +122,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			m.asked = append(m.asked, own.percent)
-			// What overruns a freezer's quota is repaid over several periods.
+			// A freezer's quota needs a longer probe, because an overrun is repaid over several periods.
 			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
 				m.kernelQuota = true
 			} else {
@@ -131,7 +132,7 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			}
 			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
-				// of the nodes before it
+				// Discard the samples of the earlier nodes.
 				m.spins = nil
 				m.since = nil
 				m.last = nil
@@ -172,19 +173,20 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 // of a period, it may get the whole quota or none of it.
 func (m *quotaMeter) probeLength() time.Duration { return max(spinLength, 5*m.period) }
 
-// timeToSpin is how long the fault has to last for a probe on each node, which has to start within the quota.
+// minFaultDuration returns how long the fault must last to run a probe on each node. Each probe has to start up under
+// the quota.
 func (m *quotaMeter) timeToSpin() time.Duration {
 	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
 }
 
-// frozenSamples are how often a group was looked at, and found frozen.
+// frozenSamples counts how often a cgroup was polled, and how often it was found frozen.
 type frozenSamples struct{ looks, yes uint64 }
 
-// lookFrozen waits for ctx's end, and looks meanwhile whether nodes that no
-// bandwidth controller holds back are frozen from time to time.
+// pollFreezers polls until ctx ends whether each node is frozen. It skips nodes whose quota the bandwidth controller
+// enforces.
 func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
 	out := make([]frozenSamples, len(m.nodes))
-	const every = 7 * time.Millisecond // out of step with any period
+	const every = 7 * time.Millisecond // chosen not to align with the quota period
 	for fault.Sleep(ctx, every) {
 		for i, n := range m.nodes {
 			if q, err := n.Group().CPUQuota(); err == nil && q.Quota >= 0 {
@@ -199,9 +201,10 @@ func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
 	return out
 }
 
+// judge compares the collected samples with the requested quota.
 func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	var want, got, used float64
-	var looked time.Duration // at the first node
+	var looked time.Duration // how long the first node was measured
 	var throttled, periods uint64
 	var stalled time.Duration
 	var found fault.Findings
@@ -221,7 +224,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		busy := nodePeriods >= busyPeriods && float64(nodeThrottled) >= busyShare*float64(nodePeriods)
 		best := s.percent
 		wall := s.wall
-		if busy { // it wanted more all the time, and what was too much for the probe is repaid later
+		if busy { // the node was always busy, so include its usage, which repays any overrun of the probe
 			wall += b.when.Sub(a.when)
 			best = percentOf(s.usage+b.usage-a.usage, wall)
 		}
@@ -263,7 +266,7 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
 	}
 	if !found.None() {
-		// to be looked at again
+		// Discard the samples, so that the next call measures again.
 		m.spins = nil
 		m.since = nil
 		m.last = nil
@@ -271,8 +274,8 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	return found.Answer(values.Values, why)
 }
 
-// Healed lets a process spin once more: nothing may throttle it. A process that gets less than the quota from a busy
-// host is not throttled either, so the quota must also be gone from the controller, or be exceeded.
+// Healed runs the busy loop again, which must not be throttled. On a busy host the loop may stay below the quota and so
+// avoid throttling. Therefore the quota must also be gone from the controller, or the loop must exceed it.
 func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	q, err := quotaOf(m.dose, m.b.lastDemand())
 	if err != nil {
@@ -331,8 +334,8 @@ func Stopped(n *cluster.Node) string {
 	return ""
 }
 
-// Undone reads the quota back from the kernel, and who is under it. Where a
-// freezer gives the quota, what the node uses tells.
+// Undone returns a reason if the kernel reports a higher quota than requested, or if a process has left its node's
+// cgroup. If a freezer enforces the quota, it checks the node's CPU usage instead of the kernel's quota.
 func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	q, err := quotaOf(d, m.b.lastDemand())
 	if err != nil {
@@ -365,11 +368,11 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 	return m.confinement.Lost(m.nodes, "cpu")
 }
 
-// overdrawLook is over how long what a node uses is compared with a freezer's
-// quota: what overruns a period is repaid in the next ones.
+// freezerUsageWindow is the minimum time over which a node's usage is compared with a freezer's quota. It spans many
+// periods, because an overrun in one period is repaid in the next ones.
 const overdrawLook = time.Second
 
-// overdrawn says that a node that a freezer holds back uses more than its quota.
+// exceedsFreezerQuota returns a reason if a node used more CPU time than the quota that a freezer should enforce.
 func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
 	used, err := n.Group().CPUUsage()
 	if err != nil {
@@ -378,7 +381,7 @@ func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
 	now := time.Now()
 	w, ok := m.draws[n.Name()]
 	switch took := now.Sub(w.from); {
-	case !ok || now.Sub(w.called) > fault.WatchGap: // not asked for a while: it was not in force
+	case !ok || now.Sub(w.called) > fault.WatchGap: // a gap between calls means that the fault was inactive
 		w = draw{from: now, used: used}
 	case took >= max(overdrawLook, 10*own.period):
 		share := 100 * float64(used-w.used) / float64(took)
@@ -397,11 +400,11 @@ func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
 	return w.why
 }
 
-// raisedLook is for how long a raised quota is looked at.
+// raisedQuotaWindow is how long a raised quota is measured.
 const raisedLook = 500 * time.Millisecond
 
-// Raised reads the quota back from the kernel, and counts how often it still holds nodes
-// back. Where a freezer gives it, a spinning process must get more than before.
+// Raised reads the raised quota back from the kernel, and counts how often it still throttles the nodes. If a freezer
+// enforces the quota, a busy loop must get more than the old quota instead.
 func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	q, err := quotaOf(d, m.b.lastDemand())
 	if err != nil {

@@ -54,7 +54,7 @@ func SpinMain(args []string) int {
 	for range *threads {
 		wg.Go(func() {
 			for ctx.Err() == nil {
-				for range 10_000 { // some microseconds
+				for range 10_000 { // spins for a few microseconds
 				}
 			}
 		})
@@ -68,20 +68,19 @@ func SpinMain(args []string) int {
 	return 0
 }
 
-// spinReady is what a spinner says when all that is left to do is to spin.
+// spinReady is the line that a spinner prints when it has started up and waits for the signal to spin.
 const spinReady = "ready\n"
 
 // A spinner is a helper process that spins inside a node's cgroup.
 type spinner struct {
 	cmd *exec.Cmd
 	in  io.WriteCloser
-	out io.ReadCloser // a line, when it spins
+	out io.ReadCloser // the spinner's stdout, on which it prints a line when it starts to spin
 }
 
-// startSpin puts a spinner into a node's cgroup; begin lets it go. The caller
-// must stay on its OS thread until end: the death signal is the thread's. It gets
-// ready outside: a program's start takes 40 ms of CPU time, which is seconds in a
-// group that gets a hundredth of a CPU.
+// startSpin starts a spinner and moves it into a node's cgroup, where it waits for [spinner.begin]. The caller must
+// stay on its OS thread until [spinner.end], because Pdeathsig is tied to that thread. The spinner starts up outside
+// the cgroup: startup takes 40 ms of CPU time, which would be seconds under a quota of 1% of a CPU.
 func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (*spinner, error) {
 	cmd := exec.Command(exe, "_spin", "-threads", strconv.Itoa(threads), "-for", length.String())
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
@@ -108,36 +107,39 @@ func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (
 	return s, nil
 }
 
+// begin signals the spinner to start its busy loop.
 func (s *spinner) begin() error { _, err := s.in.Write([]byte("\n")); return err }
 
-// begun returns when it spins. It ends by itself, at the latest when it is killed.
+// waitUntilSpinning blocks until the spinner has started its busy loop, or until it exits or is killed.
 func (s *spinner) begun() error { _, err := s.out.Read(make([]byte, 1)); return err }
 
+// end kills the spinner and waits for its exit.
 func (s *spinner) end() {
 	s.in.Close()
 	_ = s.cmd.Process.Kill()
-	_ = s.cmd.Wait() // killed: what it says is known
+	_ = s.cmd.Wait() // the error only reports the kill
 }
 
-// A spinSample is what a node's cgroup got while a spinner wanted everything.
+// A spinSample is the CPU time that a node's cgroup got while a spinner ran in it.
 type spinSample struct {
-	percent   float64 // of one CPU, of the whole group
+	percent   float64 // CPU usage of the whole cgroup, in percent of one CPU
 	wall      time.Duration
 	periods   uint64
 	throttled uint64
-	beside    time.Duration // what others used in the same time, if that was asked
-	usage     time.Duration // and the group
-	stolen    float64       // of each CPU by the hypervisor, in percent: nobody here had it
+	beside    time.Duration // CPU time of the competing processes in the same interval, if requested
+	usage     time.Duration // CPU time of the cgroup
+	stolen    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
 }
 
-// spinSlack is what a look may take beyond its length on a busy CPU.
+// spinSlack is how much longer than requested a measurement may take on a busy CPU.
 const spinSlack = 50 * time.Millisecond
 
-// spin lets a spinner run for about length and measures between the ends of two
-// enforcement periods, because the group gets its share in lumps: one at the
-// begin of each period. If what others used is to be compared with it, their
-// clock is beside, and the look begins when the spinner has spun for settle; it is
-// shorter, down to a half, if the spinner took long to begin.
+// spin runs a spinner in a node's cgroup for about length, and measures the cgroup's CPU usage. It measures between two
+// quota period boundaries, because a throttled cgroup gets its CPU time in a burst at the start of each period.
+//
+// If competitorUsage is not nil, it returns the cumulative CPU time of the competing processes, which is measured too.
+// The measurement then starts after the spinner has run for settle. If the spinner was slow to start, the measurement
+// is shortened to meet ctx's deadline, to no less than half of length.
 func spin(
 	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
 	beside func() (time.Duration, error), settle time.Duration,
@@ -176,7 +178,7 @@ func spin(
 		if err := s.begun(); err != nil {
 			return look, fmt.Errorf("start spin probe: %w", err)
 		}
-		if end, ok := ctx.Deadline(); ok && settle > 0 { // on a CPU that others want to begin takes a while
+		if end, ok := ctx.Deadline(); ok && settle > 0 { // starting takes a while on a contended CPU
 			length = max(length/2, min(length, time.Until(end)-settle-spinSlack))
 		}
 		if !fault.Sleep(ctx, settle) {
@@ -188,7 +190,8 @@ func spin(
 		return look, err
 	}
 	begin.stolen = stolen(cpus)
-	var first, last at // right after a period's begin; the first two repay what was overrun before
+	// readings just after a period starts; the first two periods are skipped, as they repay earlier overruns
+	var first, last at
 	before := begin
 	for time.Since(begin.when) < length {
 		if !fault.Sleep(ctx, time.Millisecond) {
@@ -210,7 +213,7 @@ func spin(
 	before.stolen = stolen(cpus)
 	look.periods = before.periods - begin.periods
 	look.throttled = before.throttled - begin.throttled
-	if first.when.IsZero() || last.periods < first.periods+2 { // nothing enforces: the whole length will do
+	if first.when.IsZero() || last.periods < first.periods+2 { // no quota is enforced, so measure the whole length
 		first, last = begin, before
 	}
 	look.wall = last.when.Sub(first.when)
@@ -224,7 +227,7 @@ func spin(
 	return look, nil
 }
 
-// cpusOf are those that a node may use; none if nobody knows.
+// cpusOf returns the CPUs that a node may use, or nil if they cannot be read.
 func cpusOf(n *cluster.Node) []int {
 	list, err := AllowedCPUs(n)
 	if err != nil {
@@ -234,7 +237,7 @@ func cpusOf(n *cluster.Node) []int {
 	return cpus
 }
 
-// stolen is what the hypervisor has withheld from some CPUs so far, to a tick.
+// hypervisorSteal returns the cumulative steal time of the CPUs, accurate to one timer tick.
 func stolen(cpus []int) (sum time.Duration) {
 	h, err := proc.ReadHost()
 	if err != nil {

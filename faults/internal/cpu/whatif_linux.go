@@ -36,6 +36,7 @@ func (b *Bench) Slow(ctx context.Context, s *bpf.Slowdown, nodes []string) (faul
 	return l.Inject(ctx, nodes, nil, func(fault.Dose) (bool, error) { return true, nil })
 }
 
+// cgroupID returns the id of a node's v2 cgroup, which is the inode number of its directory.
 func cgroupID(n *cluster.Node) (uint64, error) {
 	dir, err := n.Group().V2Dir()
 	if err != nil {
