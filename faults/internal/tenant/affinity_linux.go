@@ -34,9 +34,9 @@ func SetAffinity(n *cluster.Node, cpus []int) error {
 
 // StrayCPUs returns the affinity of a node's thread that may run outside want, or "" if there is none.
 func StrayCPUs(n *cluster.Node, want []int) string {
-	pids, _ := n.Pids() // it may have no process just now
+	pids, _ := n.Pids() // an error means that the node has no process at the moment
 	for _, pid := range pids {
-		if pid == n.InitPid() || !InBox(n, pid) { // who starts it, or a probe of another fault
+		if pid == n.InitPid() || !InBox(n, pid) { // skip the node's init and the probes of other faults
 			continue
 		}
 		tids, _ := proc.Threads(pid)

@@ -12,10 +12,11 @@ import (
 	"brownout/internal/undo"
 )
 
+// Probes is a counter that gives unique numbers to temporary cgroups, probe files and other objects of this process.
 var Probes atomic.Int64
 
-// WithProbeGroup calls f with a temporary empty cgroup. The cgroup is a child of the run's, which the reaper removes if
-// this process is killed; without a run, it has a name that brownout clean recognises.
+// WithProbeGroup calls f with a temporary empty cgroup. During a run, the cgroup is a child of the run's cgroup, which
+// the reaper removes if this process is killed. Without a run, the cgroup has a name that "brownout clean" recognises.
 func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error) error {
 	id := "probe" + strconv.FormatInt(Probes.Add(1), 10)
 	var g *cgroup.Group
@@ -34,13 +35,13 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 	defer func() {
 		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 		defer cancel()
-		_ = g.Delete(ctx) // an empty group in the worst case
+		_ = g.Delete(ctx) // at worst, an empty cgroup is left behind
 	}()
 	return f(g)
 }
 
-// Controller returns the host's cgroups if a controller belongs to this cgroup version. Otherwise it returns a
-// [fault.Unsupported] for what, whose remedy is the other provider.
+// Controller returns the host's cgroups, and checks that the named controller belongs to the given cgroup version. If
+// it does not, the error is a [fault.Unsupported] for the feature what, which suggests the provider other.
 func Controller(name string, version int, what, other string) (*cgroup.Host, error) {
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -54,7 +55,8 @@ func Controller(name string, version int, what, other string) (*cgroup.Host, err
 	return h, err
 }
 
-// ProbeController calls try with an empty cgroup, if a controller belongs to this cgroup version.
+// ProbeController checks that the named controller belongs to the given cgroup version, and then calls try with a
+// temporary empty cgroup.
 func ProbeController(b *fault.Bench, kind, name string, version int, try func(*cgroup.Group) error) error {
 	h, err := Controller(name, version, fmt.Sprintf("%s by cgroup v%d", kind, version), fmt.Sprint("cgroup", 3-version))
 	if err != nil {

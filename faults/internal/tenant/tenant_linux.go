@@ -30,7 +30,7 @@ import (
 	"brownout/internal/undo"
 )
 
-// A Load is the resource usage that a tenant generates. The zero value is idle.
+// A Load is the resource usage that a load process (a [Tenant]) generates. The zero value is idle.
 type Load struct {
 	Burn   int    // number of busy threads
 	Hold   int64  // bytes of memory to touch repeatedly
@@ -45,7 +45,7 @@ type Load struct {
 	UDP    string // destination of UDP datagrams
 	Bits   int64  // UDP rate in bits per second
 	Probe  bool   // allocate continuously and report stalls
-	Remain bool   // do not volunteer as the OOM killer's first victim
+	Remain bool   // leave oom_score_adj alone; by default, the OOM killer picks this process first
 }
 
 func (a Load) args() []string {
@@ -79,7 +79,7 @@ func TenantMain(args []string) int {
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	if !a.Remain { // of all in its group, it shall die first
+	if !a.Remain { // make this process the OOM killer's first victim in its cgroup
 		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	}
 	in := make([]byte, 1)
@@ -90,7 +90,7 @@ func TenantMain(args []string) int {
 	for range a.Burn {
 		go func() {
 			for {
-				for range 10_000 { // some microseconds
+				for range 10_000 { // spins for a few microseconds
 				}
 			}
 		}()
@@ -126,11 +126,11 @@ func TenantMain(args []string) int {
 	return 0
 }
 
-// pages maps memory that the kernel hands out page by page.
+// mapSmallPages maps anonymous memory without huge pages, so that the kernel allocates it one page at a time.
 func pages(size int64) ([]byte, error) {
 	b, err := unix.Mmap(-1, 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err == nil {
-		if err = unix.Madvise(b, unix.MADV_NOHUGEPAGE); err == unix.EINVAL { // a kernel without huge pages
+		if err = unix.Madvise(b, unix.MADV_NOHUGEPAGE); err == unix.EINVAL { // the kernel has no huge pages
 			err = nil
 		}
 	}
@@ -139,8 +139,8 @@ func pages(size int64) ([]byte, error) {
 
 const pageSize = 4096
 
-// holdMemory touches all of it about twice a second. What the process holds
-// anyway counts.
+// holdMemory keeps size bytes resident by touching every page about twice a second. The private memory that the process
+// already uses counts towards size.
 func holdMemory(size int64) error {
 	var total, resident, shared int64
 	statm, err := os.ReadFile("/proc/self/statm")
@@ -179,12 +179,13 @@ func grabMemory(size int64) error {
 	select {}
 }
 
+// churnStep is the size in bytes of each read or write of churnFile.
 const churnStep = 256 << 10
 
-// churnFile goes through a file from its begin to its end for ever.
+// churnFile reads or writes the first a.Churn bytes of a file in an endless loop. It returns only on an error.
 func churnFile(f *os.File, a Load) error {
 	buf := make([]byte, churnStep)
-	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // no reading ahead beyond what is asked for
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // disable readahead
 	began := time.Now()
 	done := int64(0)
 	var last int64
@@ -209,7 +210,7 @@ func churnFile(f *os.File, a Load) error {
 				due := began.Add(time.Duration(float64(done) / float64(a.Pace) * 1e9))
 				if wait := time.Until(due); wait > 0 {
 					<-time.After(wait)
-				} else if wait < -time.Second { // what could not be had is not made up for
+				} else if wait < -time.Second { // more than a second behind schedule: do not try to catch up
 					began = time.Now()
 					done = 0
 					last = 0
@@ -219,17 +220,17 @@ func churnFile(f *os.File, a Load) error {
 	}
 }
 
-// datagram is the payload of one: with its headers a full frame of 1500 bytes.
+// datagramBytes is the UDP payload size that, with the UDP and IP headers, fills an MTU of 1500 bytes.
 const datagramBytes = 1472
 
-// sendDatagrams sends at a rate, counted with headers as on the wire.
+// sendDatagrams sends UDP datagrams at a rate in bits per second. The rate includes the UDP, IP and Ethernet headers.
 func sendDatagrams(to string, bits int64) error {
 	c, err := net.Dial("udp", to)
 	if err != nil {
 		return err
 	}
 	buf := make([]byte, datagramBytes)
-	const frame = (datagramBytes + 28 + 14) * 8 // bits
+	const frame = (datagramBytes + 28 + 14) * 8 // 28 bytes of UDP and IP headers, 14 of Ethernet header
 	began := time.Now()
 	sent := int64(0)
 	for {
@@ -240,7 +241,7 @@ func sendDatagrams(to string, bits int64) error {
 			}
 			sent++
 		}
-		if due-sent > bits/frame { // a second behind: it is not made up for
+		if due-sent > bits/frame { // more than a second behind schedule: do not try to catch up
 			began = time.Now()
 			sent = 0
 		}
@@ -248,24 +249,24 @@ func sendDatagrams(to string, bits int64) error {
 	}
 }
 
-// A MemoryGap is an allocation stall that a tenant reports, in nanoseconds of CLOCK_MONOTONIC.
+// A MemoryGap is an allocation stall that a load process reports, in nanoseconds of CLOCK_MONOTONIC.
 type MemoryGap struct{ From, To int64 }
 
 const (
-	probePages = 8192 // that the probe goes through before it gives them back
-	probeTouch = 32   // of them each millisecond
+	probePages = 8192 // pages that the memory probe touches before it releases them all
+	probeTouch = 32   // pages that the memory probe touches each millisecond
 	probeLeast = 5 * time.Millisecond
 
-	probeRounds = 30 // until all that it runs has been run once
+	probeRounds = 30 // rounds after which all of the probe's code has run once
 )
 
-// probeMemory takes new pages all the time and writes down gaps, and one however short
-// when it has begun. Until it has its pages it stands still, as anybody would in its group.
+// probeMemory continuously faults in new pages and writes each stall to stdout as a [MemoryGap]. After its warm-up it
+// writes one gap of any length, to signal that it has started. While it waits for pages it stalls like any other
+// process in its cgroup.
 //
-// It shall wait for them and for nothing else: code that the kernel has dropped, Go's
-// scheduler and its heap need memory, too, and who waits there is beside the clock. So
-// what it runs is locked, and from then on it calls the kernel without the scheduler
-// and allocates nothing.
+// The probe must wait only for those pages. Evicted code, the Go scheduler and the Go heap need memory too, and a wait
+// for them would fall outside the timed section. So the probe locks its own memory, and from then on it makes raw
+// system calls that bypass the scheduler, and allocates nothing.
 func probeMemory() error {
 	runtime.LockOSThread()
 	if err := unix.Mlockall(unix.MCL_CURRENT | unix.MCL_ONFAULT); err != nil {
@@ -276,12 +277,12 @@ func probeMemory() error {
 	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &preempt, nil); err != nil {
 		return fmt.Errorf("block signals: %w", err)
 	}
-	b, err := pages(probePages * pageSize) // not locked: they are given back
+	b, err := pages(probePages * pageSize) // not locked, because the probe releases these pages
 	if err != nil {
 		return err
 	}
 	var (
-		gaps [64]MemoryGap // not told yet: a pipe needs memory, too
+		gaps [64]MemoryGap // gaps not yet reported; a write to a pipe needs memory too, and may fail
 		n    int
 		ts   = new(unix.Timespec)
 		nap  = &unix.Timespec{Nsec: int64(time.Millisecond)}
@@ -316,11 +317,12 @@ func probeMemory() error {
 	}
 }
 
-// clockOf reads CLOCK_MONOTONIC, in nanoseconds, and gives the scheduler no occasion.
+// monotonicNanos reads CLOCK_MONOTONIC, in nanoseconds, without entering the Go scheduler.
 //
 //go:nosplit
 func clockOf(ts *unix.Timespec) int64 {
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(ts)), 0) // cannot fail
+	// this call cannot fail
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(ts)), 0)
 	return ts.Nano()
 }
 
@@ -329,8 +331,8 @@ type Tenant struct {
 	cmd  *exec.Cmd
 	in   io.WriteCloser
 	Out  io.ReadCloser // the process's stdout
-	done chan struct{} // closed when it has ended
-	err  error         // how; valid then
+	done chan struct{} // closed when the process has exited
+	err  error         // the result of waiting for the process; valid once done is closed
 
 	Helper Helper
 }
@@ -361,7 +363,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	begun := make(chan error, 1)
 	go func() {
 		defer close(t.done)
-		life := func() error { // on one thread, whose end would be the process's
+		life := func() error { // runs on one locked thread, because Pdeathsig kills the child when that thread exits
 			err := t.cmd.Start()
 			w.Close()
 			begun <- err
@@ -386,7 +388,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 		r.Close()
 		return nil, fmt.Errorf("start helper process: %w", err)
 	}
-	// Load processes compete with the nodes, so they do not keep the testbed's CPUs.
+	// Load processes must compete with the nodes, so they must not inherit the testbed's own CPU affinity.
 	if err := errors.Join(proc.Pin(t.Pid(), UsableCPUs()), g.Add(t.Pid())); err != nil {
 		t.End()
 		return nil, err
@@ -395,8 +397,10 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	return t, nil
 }
 
+// Pid returns the id of the process.
 func (t *Tenant) Pid() int { return t.cmd.Process.Pid }
 
+// Begin signals the process to start generating its load.
 func (t *Tenant) Begin() error {
 	if _, err := t.in.Write([]byte("\n")); err != nil {
 		return fmt.Errorf("signal helper process to start: %w", err)
@@ -404,14 +408,14 @@ func (t *Tenant) Begin() error {
 	return nil
 }
 
-// endWithin is how long a tenant that is killed may take to end. Whom somebody has
-// frozen does not end before its cgroup is deleted, which thaws it.
+// exitTimeout is how long [Tenant.End] waits for a killed process to exit. A frozen process does not exit until its
+// cgroup is deleted, which thaws it.
 const endWithin = 2 * time.Second
 
 // End kills the process and waits for its exit. After a timeout, it leaves the process to the removal of its cgroup.
 func (t *Tenant) End() {
 	t.in.Close()
-	_ = t.cmd.Process.Kill() // it may have ended
+	_ = t.cmd.Process.Kill() // the process may have exited already
 	select {
 	case <-t.done:
 	case <-time.After(endWithin):
@@ -429,28 +433,31 @@ func (t *Tenant) Alive() bool {
 	}
 }
 
-// loadGroups are the groups of tenants of which a meter of who takes a node's CPU
-// time leaves some out: those that are not there to take any, though they use some,
-// those that do so on CPUs on which the node is not, and those that did before.
+// loadGroups tracks the cgroups of all load processes of a run. A meter of CPU contention uses it to exclude the CPU
+// time of unrelated load: load that is not meant to take CPU time, load on other CPUs than the node's, and load that
+// started before the measured fault.
 type loadGroups struct {
 	mu     sync.Mutex
-	groups []*tenancy // also of those that are gone: what they used stays in the run's sum
+	groups []*tenancy // includes deleted cgroups, whose CPU time stays in the run's total
 }
 
+// LoadGroupsAt returns the registry of load cgroups for a bench, and creates it on first use.
 func LoadGroupsAt(b *fault.Bench) *loadGroups {
 	return fault.Keep(b, func(*fault.Bench) *loadGroups { return &loadGroups{} })
 }
 
-// A tenancy is the time of one group.
+// A loadGroup records the CPUs and the CPU time of one load cgroup.
 type tenancy struct {
-	group *cgroup.Group // nil when it is gone
-	takes string        // the CPUs that it takes time of, "" if it is not there to do so
-	used  time.Duration // when it went
+	group *cgroup.Group // nil after the cgroup has been deleted
+	takes string        // list of the CPUs that the load competes for; "" if it is not CPU load
+	used  time.Duration // total CPU time, recorded when the cgroup is deleted
 }
 
-// NewGroup makes the group of a tenant that takes time of some CPUs, or of none.
+// NewGroup creates a cgroup for a load process. cpuList names the CPUs that the load competes for, and is "" if the
+// load is not CPU load.
 func (s *loadGroups) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, error) {
-	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10)) // removed with the run's, in any case
+	// at the latest, it is removed with the run's cgroup
+	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10))
 	if err != nil {
 		return nil, err
 	}
@@ -460,19 +467,19 @@ func (s *loadGroups) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, erro
 	return g, nil
 }
 
-// Delete ends it, and everybody in it.
+// Delete records the final CPU time of a load cgroup, kills the processes in it, and removes it.
 func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
 	s.mu.Lock()
 	i := slices.IndexFunc(s.groups, func(t *tenancy) bool { return t.group == g })
 	if i >= 0 {
-		s.groups[i].used, _ = g.CPUUsage() // its tenants have ended: this is all
+		s.groups[i].used, _ = g.CPUUsage() // the load processes have exited, so this value is final
 		s.groups[i].group = nil
 	}
 	s.mu.Unlock()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 	defer cancel()
 	err := g.Delete(ctx)
-	if err != nil && i >= 0 { // it is there still
+	if err != nil && i >= 0 { // the cgroup still exists
 		s.mu.Lock()
 		s.groups[i].group = g
 		s.mu.Unlock()
@@ -480,15 +487,15 @@ func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
 	return err
 }
 
-// Count is how many there have been.
+// Count returns the number of load cgroups created so far, including deleted ones.
 func (s *loadGroups) Count() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.groups)
 }
 
-// Used is the CPU time, ever, of the first so many, and of all others that take none
-// of some CPUs.
+// Used returns the total CPU time of unrelated load: the earlierGroups oldest cgroups, and every later cgroup that
+// competes for none of cpus.
 func (s *loadGroups) Used(cpus []int, first int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -529,7 +536,7 @@ func ScratchFile(b *fault.Bench, n *cluster.Node, size int64) (*os.File, error) 
 	return f, nil
 }
 
-// EndAll ends tenants concurrently.
+// EndAll kills load processes concurrently and waits for them; see [Tenant.End].
 func EndAll(ts []*Tenant) {
 	var wg sync.WaitGroup
 	for _, t := range ts {
@@ -541,16 +548,17 @@ func EndAll(ts []*Tenant) {
 // A Helper monitors a process that causes a fault from its own cgroup.
 type Helper struct {
 	pid  int
-	done <-chan struct{} // closed when it has ended
-	home string          // its cgroups, as /proc/PID/cgroup has them
+	done <-chan struct{} // closed when the process has exited
+	home string          // contents of /proc/PID/cgroup when monitoring began
 }
 
+// NewHelper starts to monitor a process, which must already be in its cgroup. done must be closed when it exits.
 func NewHelper(pid int, done <-chan struct{}) Helper {
-	home, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // it may have ended
+	home, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // the process may have exited already
 	return Helper{pid, done, string(home)}
 }
 
-// Idle describes a helper that has exited, is stopped or has left its cgroup, or returns "".
+// Idle returns a reason if the helper has exited, is stopped or has left its cgroup, and "" otherwise.
 func (h Helper) Idle() string {
 	select {
 	case <-h.done:
@@ -573,6 +581,7 @@ func (h Helper) Idle() string {
 	return ""
 }
 
+// Idle returns the first reason that [Helper.Idle] gives for any of the load processes, or "".
 func Idle(ts []*Tenant) string {
 	for _, t := range ts {
 		if why := t.Helper.Idle(); why != "" {
@@ -582,8 +591,8 @@ func Idle(ts []*Tenant) string {
 	return ""
 }
 
-// hammerFile writes and fsyncs at a rate, as far as the device can. What it
-// could not is not made up for.
+// writeAndFsyncAtRate writes and syncs a.Fsyncs blocks per second, or as many as the device allows. When it falls more
+// than a second behind, it skips the missed writes.
 func hammerFile(f *os.File, a Load) error {
 	var turn atomic.Int64
 	began := time.Now()
@@ -613,7 +622,7 @@ func hammerFile(f *os.File, a Load) error {
 	return <-failed
 }
 
-// A hammered file is written in turns at so many places.
+// fsyncRegionBytes is the size of the file region that writeAndFsyncAtRate cycles through.
 const hammerSpan = 16 << 20
 
 // RandomBytes returns n pseudo-random bytes that differ on every call.
