@@ -32,6 +32,7 @@ type StatusError struct {
 
 func (e *StatusError) Error() string { return fmt.Sprintf("%d: %s", e.Code, e.text) }
 
+// Of returns a client for a node's admin socket.
 func Of(n *cluster.Node) *Client {
 	return &Client{http.Client{Transport: &http.Transport{
 		DisableKeepAlives: true,
@@ -87,10 +88,10 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 // GCStats are the GC cycles and pauses that a Go runtime reports.
 type GCStats struct {
 	Cycles int64
-	pauses []gcPause // of the last 256 cycles, latest first
+	pauses []gcPause // pauses of the last 256 cycles, latest first
 }
 
-// A gcPause is the time that one cycle stopped the world for.
+// A gcPause is the stop-the-world time of one GC cycle.
 type gcPause struct {
 	end    time.Time
 	length time.Duration
@@ -134,7 +135,7 @@ func parseGCStats(text string) (GCStats, error) {
 	if found != 3 || len(ends) == 0 || len(ends) != len(lengths) {
 		return GCStats{}, errors.New("parse heap profile: no GC pause statistics")
 	}
-	n := int64(len(lengths)) // a ring; cycle i (from 1) is at (i-1) mod n
+	n := int64(len(lengths)) // the lists are ring buffers; cycle i (counted from 1) is at index (i-1) mod n
 	for i := acc.Cycles; i > max(0, acc.Cycles-n); i-- {
 		at := (i - 1) % n
 		acc.pauses = append(acc.pauses, gcPause{time.Unix(0, ends[at]), time.Duration(lengths[at])})
@@ -154,10 +155,10 @@ func parseInts(s string) ([]int64, error) {
 	return out, nil
 }
 
-// Since returns the pauses after an earlier reading that were least or longer.
+// Since returns the pauses of at least minLength that happened after the reading before.
 func (a GCStats) Since(before GCStats, least time.Duration) (out []time.Duration) {
 	fresh := a.Cycles - before.Cycles
-	if fresh < 0 { // another process
+	if fresh < 0 { // the node has restarted, so all cycles are new
 		fresh = a.Cycles
 	}
 	for i, p := range a.pauses {

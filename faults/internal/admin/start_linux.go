@@ -10,13 +10,13 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// Some faults live in a node's program, which is asked for them: locks, codecs,
-// a wrong clock, a storm of its collector. Whoever kills the program takes them
-// with it, so the next one is asked again.
+// Some faults are implemented inside a node's process and requested through its admin socket: lock holds, slow codecs,
+// clock skew and GC storms. They are lost when the process is killed, so they are requested again after every start.
 
 const (
-	remindWithin = 2 * time.Second // of a program's start; it serves within a tenth of that
-	TellPoll     = 2 * time.Millisecond
+	remindWithin = 2 * time.Second // counted from the process's start; it normally serves within a tenth of this
+	// TellPoll is the interval at which a request is retried while a node is starting.
+	TellPoll = 2 * time.Millisecond
 )
 
 // Launch starts a node and requests its active faults again.
