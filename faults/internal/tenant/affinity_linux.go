@@ -52,7 +52,7 @@ func StrayCPUs(n *cluster.Node, want []int) string {
 
 // InBox reports whether a process is in a node's PID namespace, unlike probes, which only share its cgroup.
 func InBox(n *cluster.Node, pid int) bool {
-	own, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
-	its, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
-	return err1 == nil && err2 == nil && own == its
+	nodeNS, err1 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", n.InitPid()))
+	processNS, err2 := os.Readlink(fmt.Sprintf("/proc/%d/ns/pid", pid))
+	return err1 == nil && err2 == nil && nodeNS == processNS
 }

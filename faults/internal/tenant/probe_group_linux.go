@@ -24,9 +24,9 @@ func WithProbeGroup(b *fault.Bench, h *cgroup.Host, f func(*cgroup.Group) error)
 	if b != nil && b.Cluster != nil {
 		g, err = b.Cluster.Group().Child(id)
 	} else {
-		var own undo.Owner
-		if own, err = undo.Self(id); err == nil {
-			g, err = h.Create(own.String())
+		var owner undo.Owner
+		if owner, err = undo.Self(id); err == nil {
+			g, err = h.Create(owner.String())
 		}
 	}
 	if err != nil {

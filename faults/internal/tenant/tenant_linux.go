@@ -60,34 +60,34 @@ func (a Load) args() []string {
 // TenantMain is "brownout _tenant", which generates a [Load]. It starts when it reads a line from stdin, and exits when
 // stdin is closed or its parent dies. Its file is fd 3.
 func TenantMain(args []string) int {
-	var a Load
+	var load Load
 	fs := flag.NewFlagSet("_tenant", flag.ContinueOnError)
-	fs.IntVar(&a.Burn, "burn", 0, "number of busy threads")
-	fs.Int64Var(&a.Hold, "hold", 0, "bytes of memory to hold")
-	fs.Int64Var(&a.Grab, "grab", 0, "bytes of memory to allocate at once")
-	fs.Int64Var(&a.Churn, "churn", 0, "bytes of fd 3 to read or write in a loop")
-	fs.BoolVar(&a.Dirty, "dirty", false, "write instead of read")
-	fs.BoolVar(&a.Sync, "sync", false, "fsync after each MiB")
-	fs.Int64Var(&a.Pace, "pace", 0, "churn rate in bytes per second")
-	fs.Int64Var(&a.Fsyncs, "fsyncs", 0, "fsynced writes per second to fd 3")
-	fs.Int64Var(&a.Block, "block", 4096, "size of each fsynced write")
-	fs.IntVar(&a.Many, "many", 1, "number of concurrent fsynced writes")
-	fs.StringVar(&a.UDP, "udp", "", "destination of UDP datagrams")
-	fs.Int64Var(&a.Bits, "bits", 0, "UDP rate in bits per second")
-	fs.BoolVar(&a.Probe, "probe", false, "report allocation stalls")
-	fs.BoolVar(&a.Remain, "remain", false, "do not raise oom_score_adj")
+	fs.IntVar(&load.Burn, "burn", 0, "number of busy threads")
+	fs.Int64Var(&load.Hold, "hold", 0, "bytes of memory to hold")
+	fs.Int64Var(&load.Grab, "grab", 0, "bytes of memory to allocate at once")
+	fs.Int64Var(&load.Churn, "churn", 0, "bytes of fd 3 to read or write in a loop")
+	fs.BoolVar(&load.Dirty, "dirty", false, "write instead of read")
+	fs.BoolVar(&load.Sync, "sync", false, "fsync after each MiB")
+	fs.Int64Var(&load.Pace, "pace", 0, "churn rate in bytes per second")
+	fs.Int64Var(&load.Fsyncs, "fsyncs", 0, "fsynced writes per second to fd 3")
+	fs.Int64Var(&load.Block, "block", 4096, "size of each fsynced write")
+	fs.IntVar(&load.Many, "many", 1, "number of concurrent fsynced writes")
+	fs.StringVar(&load.UDP, "udp", "", "destination of UDP datagrams")
+	fs.Int64Var(&load.Bits, "bits", 0, "UDP rate in bits per second")
+	fs.BoolVar(&load.Probe, "probe", false, "report allocation stalls")
+	fs.BoolVar(&load.Remain, "remain", false, "do not raise oom_score_adj")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	if !a.Remain { // make this process the OOM killer's first victim in its cgroup
+	if !load.Remain { // make this process the OOM killer's first victim in its cgroup
 		_ = os.WriteFile("/proc/self/oom_score_adj", []byte("1000"), 0)
 	}
 	in := make([]byte, 1)
 	if _, err := os.Stdin.Read(in); err != nil {
 		return 1
 	}
-	runtime.GOMAXPROCS(a.Burn + 4)
-	for range a.Burn {
+	runtime.GOMAXPROCS(load.Burn + 4)
+	for range load.Burn {
 		go func() {
 			for {
 				for range 10_000 { // spins for a few microseconds
@@ -96,24 +96,24 @@ func TenantMain(args []string) int {
 		}()
 	}
 	failed := make(chan error, 4)
-	eat := func(f func() error) { go func() { failed <- f() }() }
-	if a.Hold > 0 {
-		eat(func() error { return holdMemory(a.Hold) })
+	startLoad := func(f func() error) { go func() { failed <- f() }() }
+	if load.Hold > 0 {
+		startLoad(func() error { return holdMemory(load.Hold) })
 	}
-	if a.Grab > 0 {
-		eat(func() error { return grabMemory(a.Grab) })
+	if load.Grab > 0 {
+		startLoad(func() error { return grabMemory(load.Grab) })
 	}
-	if a.Churn > 0 {
-		eat(func() error { return churnFile(os.NewFile(3, "churn"), a) })
+	if load.Churn > 0 {
+		startLoad(func() error { return churnFile(os.NewFile(3, "churn"), load) })
 	}
-	if a.Fsyncs > 0 {
-		eat(func() error { return hammerFile(os.NewFile(3, "hammer"), a) })
+	if load.Fsyncs > 0 {
+		startLoad(func() error { return writeAndFsyncAtRate(os.NewFile(3, "hammer"), load) })
 	}
-	if a.UDP != "" {
-		eat(func() error { return sendDatagrams(a.UDP, a.Bits) })
+	if load.UDP != "" {
+		startLoad(func() error { return sendDatagrams(load.UDP, load.Bits) })
 	}
-	if a.Probe {
-		eat(probeMemory)
+	if load.Probe {
+		startLoad(probeMemory)
 	}
 	go func() {
 		_, _ = io.Copy(io.Discard, os.Stdin)
@@ -127,7 +127,7 @@ func TenantMain(args []string) int {
 }
 
 // mapSmallPages maps anonymous memory without huge pages, so that the kernel allocates it one page at a time.
-func pages(size int64) ([]byte, error) {
+func mapSmallPages(size int64) ([]byte, error) {
 	b, err := unix.Mmap(-1, 0, int(size), unix.PROT_READ|unix.PROT_WRITE, unix.MAP_ANON|unix.MAP_PRIVATE)
 	if err == nil {
 		if err = unix.Madvise(b, unix.MADV_NOHUGEPAGE); err == unix.EINVAL { // the kernel has no huge pages
@@ -150,7 +150,7 @@ func holdMemory(size int64) error {
 	if err != nil {
 		return err
 	}
-	b, err := pages(max(size-(resident-shared)*pageSize, pageSize))
+	b, err := mapSmallPages(max(size-(resident-shared)*pageSize, pageSize))
 	if err != nil {
 		return err
 	}
@@ -230,18 +230,18 @@ func sendDatagrams(to string, bits int64) error {
 		return err
 	}
 	buf := make([]byte, datagramBytes)
-	const frame = (datagramBytes + 28 + 14) * 8 // 28 bytes of UDP and IP headers, 14 of Ethernet header
+	const frameBits = (datagramBytes + 28 + 14) * 8 // 28 bytes of UDP and IP headers, 14 of Ethernet header
 	began := time.Now()
 	sent := int64(0)
 	for {
-		due := int64(time.Since(began).Seconds() * float64(bits) / frame)
+		due := int64(time.Since(began).Seconds() * float64(bits) / frameBits)
 		for n := 0; sent < due && n < 256; n++ {
 			if _, err := c.Write(buf); err != nil && !errors.Is(err, syscall.ECONNREFUSED) && !errors.Is(err, syscall.ENOBUFS) {
 				return err
 			}
 			sent++
 		}
-		if due-sent > bits/frame { // more than a second behind schedule: do not try to catch up
+		if due-sent > bits/frameBits { // more than a second behind schedule: do not try to catch up
 			began = time.Now()
 			sent = 0
 		}
@@ -253,11 +253,11 @@ func sendDatagrams(to string, bits int64) error {
 type MemoryGap struct{ From, To int64 }
 
 const (
-	probePages = 8192 // pages that the memory probe touches before it releases them all
-	probeTouch = 32   // pages that the memory probe touches each millisecond
-	probeLeast = 5 * time.Millisecond
+	probePages         = 8192 // pages that the memory probe touches before it releases them all
+	probePagesPerRound = 32   // pages that the memory probe touches each millisecond
+	minReportedStall   = 5 * time.Millisecond
 
-	probeRounds = 30 // rounds after which all of the probe's code has run once
+	probeWarmupRounds = 30 // rounds after which all of the probe's code has run once
 )
 
 // probeMemory continuously faults in new pages and writes each stall to stdout as a [MemoryGap]. After its warm-up it
@@ -277,23 +277,23 @@ func probeMemory() error {
 	if err := unix.PthreadSigmask(unix.SIG_BLOCK, &preempt, nil); err != nil {
 		return fmt.Errorf("block signals: %w", err)
 	}
-	b, err := pages(probePages * pageSize) // not locked, because the probe releases these pages
+	b, err := mapSmallPages(probePages * pageSize) // not locked, because the probe releases these pages
 	if err != nil {
 		return err
 	}
 	var (
-		gaps [64]MemoryGap // gaps not yet reported; a write to a pipe needs memory too, and may fail
-		n    int
-		ts   = new(unix.Timespec)
-		nap  = &unix.Timespec{Nsec: int64(time.Millisecond)}
+		gaps     [64]MemoryGap // gaps not yet reported; a write to a pipe needs memory too, and may fail
+		n        int
+		ts       = new(unix.Timespec)
+		interval = &unix.Timespec{Nsec: int64(time.Millisecond)}
 	)
 	for at, rounds := 0, 0; ; rounds++ {
-		from := clockOf(ts)
-		for range probeTouch {
+		from := monotonicNanos(ts)
+		for range probePagesPerRound {
 			b[at*pageSize]++
 			at++
 		}
-		if to := clockOf(ts); n < len(gaps) && (rounds == probeRounds || to-from >= int64(probeLeast)) {
+		if to := monotonicNanos(ts); n < len(gaps) && (rounds == probeWarmupRounds || to-from >= int64(minReportedStall)) {
 			gaps[n] = MemoryGap{from, to}
 			n++
 		}
@@ -313,14 +313,14 @@ func probeMemory() error {
 				return err
 			}
 		}
-		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(nap)), 0, 0)
+		_, _, _ = unix.RawSyscall(unix.SYS_NANOSLEEP, uintptr(unsafe.Pointer(interval)), 0, 0)
 	}
 }
 
 // monotonicNanos reads CLOCK_MONOTONIC, in nanoseconds, without entering the Go scheduler.
 //
 //go:nosplit
-func clockOf(ts *unix.Timespec) int64 {
+func monotonicNanos(ts *unix.Timespec) int64 {
 	// this call cannot fail
 	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_MONOTONIC, uintptr(unsafe.Pointer(ts)), 0)
 	return ts.Nano()
@@ -328,11 +328,11 @@ func clockOf(ts *unix.Timespec) int64 {
 
 // A Tenant is a helper process in a cgroup.
 type Tenant struct {
-	cmd  *exec.Cmd
-	in   io.WriteCloser
-	Out  io.ReadCloser // the process's stdout
-	done chan struct{} // closed when the process has exited
-	err  error         // the result of waiting for the process; valid once done is closed
+	cmd   *exec.Cmd
+	stdin io.WriteCloser
+	Out   io.ReadCloser // the process's stdout
+	done  chan struct{} // closed when the process has exited
+	err   error         // the result of waiting for the process; valid once done is closed
 
 	Helper Helper
 }
@@ -351,7 +351,7 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	t.cmd.ExtraFiles = files
 	t.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 	var err error
-	if t.in, err = t.cmd.StdinPipe(); err != nil {
+	if t.stdin, err = t.cmd.StdinPipe(); err != nil {
 		return nil, err
 	}
 	r, w, err := os.Pipe()
@@ -360,31 +360,31 @@ func StartHelper(b *fault.Bench, g *cgroup.Group, args []string, ns *os.File, fi
 	}
 	t.Out = r
 	t.cmd.Stdout = w
-	begun := make(chan error, 1)
+	started := make(chan error, 1)
 	go func() {
 		defer close(t.done)
-		life := func() error { // runs on one locked thread, because Pdeathsig kills the child when that thread exits
+		startAndWait := func() error { // runs on one locked thread, because Pdeathsig kills the child when that thread exits
 			err := t.cmd.Start()
 			w.Close()
-			begun <- err
+			started <- err
 			if err != nil {
 				return nil
 			}
 			return t.cmd.Wait()
 		}
 		if ns != nil {
-			t.err = netns.Do(ns, life)
+			t.err = netns.Do(ns, startAndWait)
 		} else {
 			runtime.LockOSThread()
 			defer runtime.UnlockOSThread()
-			t.err = life()
+			t.err = startAndWait()
 		}
 		select {
-		case begun <- t.err: // the namespace could not be entered
+		case started <- t.err: // the namespace could not be entered
 		default:
 		}
 	}()
-	if err := <-begun; err != nil {
+	if err := <-started; err != nil {
 		r.Close()
 		return nil, fmt.Errorf("start helper process: %w", err)
 	}
@@ -402,7 +402,7 @@ func (t *Tenant) Pid() int { return t.cmd.Process.Pid }
 
 // Begin signals the process to start generating its load.
 func (t *Tenant) Begin() error {
-	if _, err := t.in.Write([]byte("\n")); err != nil {
+	if _, err := t.stdin.Write([]byte("\n")); err != nil {
 		return fmt.Errorf("signal helper process to start: %w", err)
 	}
 	return nil
@@ -410,15 +410,15 @@ func (t *Tenant) Begin() error {
 
 // exitTimeout is how long [Tenant.End] waits for a killed process to exit. A frozen process does not exit until its
 // cgroup is deleted, which thaws it.
-const endWithin = 2 * time.Second
+const exitTimeout = 2 * time.Second
 
 // End kills the process and waits for its exit. After a timeout, it leaves the process to the removal of its cgroup.
 func (t *Tenant) End() {
-	t.in.Close()
+	t.stdin.Close()
 	_ = t.cmd.Process.Kill() // the process may have exited already
 	select {
 	case <-t.done:
-	case <-time.After(endWithin):
+	case <-time.After(exitTimeout):
 	}
 	t.Out.Close()
 }
@@ -438,7 +438,7 @@ func (t *Tenant) Alive() bool {
 // started before the measured fault.
 type loadGroups struct {
 	mu     sync.Mutex
-	groups []*tenancy // includes deleted cgroups, whose CPU time stays in the run's total
+	groups []*loadGroup // includes deleted cgroups, whose CPU time stays in the run's total
 }
 
 // LoadGroupsAt returns the registry of load cgroups for a bench, and creates it on first use.
@@ -447,15 +447,15 @@ func LoadGroupsAt(b *fault.Bench) *loadGroups {
 }
 
 // A loadGroup records the CPUs and the CPU time of one load cgroup.
-type tenancy struct {
-	group *cgroup.Group // nil after the cgroup has been deleted
-	takes string        // list of the CPUs that the load competes for; "" if it is not CPU load
-	used  time.Duration // total CPU time, recorded when the cgroup is deleted
+type loadGroup struct {
+	group        *cgroup.Group // nil after the cgroup has been deleted
+	cpuList      string        // list of the CPUs that the load competes for; "" if it is not CPU load
+	finalCPUTime time.Duration // total CPU time, recorded when the cgroup is deleted
 }
 
 // NewGroup creates a cgroup for a load process. cpuList names the CPUs that the load competes for, and is "" if the
 // load is not CPU load.
-func (s *loadGroups) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, error) {
+func (s *loadGroups) NewGroup(b *fault.Bench, cpuList string) (*cgroup.Group, error) {
 	// at the latest, it is removed with the run's cgroup
 	g, err := b.Cluster.Group().Child("t" + strconv.FormatInt(Probes.Add(1), 10))
 	if err != nil {
@@ -463,16 +463,16 @@ func (s *loadGroups) NewGroup(b *fault.Bench, takes string) (*cgroup.Group, erro
 	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.groups = append(s.groups, &tenancy{group: g, takes: takes})
+	s.groups = append(s.groups, &loadGroup{group: g, cpuList: cpuList})
 	return g, nil
 }
 
 // Delete records the final CPU time of a load cgroup, kills the processes in it, and removes it.
 func (s *loadGroups) Delete(ctx context.Context, g *cgroup.Group) error {
 	s.mu.Lock()
-	i := slices.IndexFunc(s.groups, func(t *tenancy) bool { return t.group == g })
+	i := slices.IndexFunc(s.groups, func(t *loadGroup) bool { return t.group == g })
 	if i >= 0 {
-		s.groups[i].used, _ = g.CPUUsage() // the load processes have exited, so this value is final
+		s.groups[i].finalCPUTime, _ = g.CPUUsage() // the load processes have exited, so this value is final
 		s.groups[i].group = nil
 	}
 	s.mu.Unlock()
@@ -496,16 +496,16 @@ func (s *loadGroups) Count() int {
 
 // Used returns the total CPU time of unrelated load: the earlierGroups oldest cgroups, and every later cgroup that
 // competes for none of cpus.
-func (s *loadGroups) Used(cpus []int, first int) (sum time.Duration) {
+func (s *loadGroups) Used(cpus []int, earlierGroups int) (sum time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, t := range s.groups {
-		takes, err := ParseCPUs(t.takes)
-		if i >= first && t.takes != "" &&
-			(err != nil || slices.ContainsFunc(takes, func(c int) bool { return slices.Contains(cpus, c) })) {
+		loadCPUs, err := ParseCPUs(t.cpuList)
+		if i >= earlierGroups && t.cpuList != "" &&
+			(err != nil || slices.ContainsFunc(loadCPUs, func(c int) bool { return slices.Contains(cpus, c) })) {
 			continue
 		}
-		used := t.used
+		used := t.finalCPUTime
 		if t.group != nil {
 			used, _ = t.group.CPUUsage()
 		}
@@ -547,15 +547,15 @@ func EndAll(ts []*Tenant) {
 
 // A Helper monitors a process that causes a fault from its own cgroup.
 type Helper struct {
-	pid  int
-	done <-chan struct{} // closed when the process has exited
-	home string          // contents of /proc/PID/cgroup when monitoring began
+	pid            int
+	done           <-chan struct{} // closed when the process has exited
+	initialCgroups string          // contents of /proc/PID/cgroup when monitoring began
 }
 
 // NewHelper starts to monitor a process, which must already be in its cgroup. done must be closed when it exits.
 func NewHelper(pid int, done <-chan struct{}) Helper {
-	home, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // the process may have exited already
-	return Helper{pid, done, string(home)}
+	cgroups, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid)) // the process may have exited already
+	return Helper{pid, done, string(cgroups)}
 }
 
 // Idle returns a reason if the helper has exited, is stopped or has left its cgroup, and "" otherwise.
@@ -571,7 +571,7 @@ func (h Helper) Idle() string {
 	tids, _ := proc.Threads(h.pid)
 	for _, tid := range tids {
 		now, err := os.ReadFile(fmt.Sprintf("/proc/%d/task/%d/cgroup", h.pid, tid))
-		if err != nil || string(now) == h.home {
+		if err != nil || string(now) == h.initialCgroups {
 			continue
 		}
 		if st, err := proc.ReadStat(tid); err == nil && !Ended(st) {
@@ -593,22 +593,22 @@ func Idle(ts []*Tenant) string {
 
 // writeAndFsyncAtRate writes and syncs a.Fsyncs blocks per second, or as many as the device allows. When it falls more
 // than a second behind, it skips the missed writes.
-func hammerFile(f *os.File, a Load) error {
-	var turn atomic.Int64
+func writeAndFsyncAtRate(f *os.File, a Load) error {
+	var writeCount atomic.Int64
 	began := time.Now()
 	failed := make(chan error, a.Many)
-	places := max(hammerSpan/a.Block, 1)
+	blocks := max(fsyncRegionBytes/a.Block, 1)
 	for range a.Many {
 		go func() {
 			buf := RandomBytes(int(a.Block))
 			for {
-				i := turn.Add(1)
+				i := writeCount.Add(1)
 				due := began.Add(time.Duration(float64(i) / float64(a.Fsyncs) * 1e9))
 				<-time.After(time.Until(due))
 				if late := int64(time.Since(due).Seconds() * float64(a.Fsyncs)); late > a.Fsyncs {
-					turn.CompareAndSwap(i, i+late)
+					writeCount.CompareAndSwap(i, i+late)
 				}
-				_, err := f.WriteAt(buf, i%places*a.Block)
+				_, err := f.WriteAt(buf, i%blocks*a.Block)
 				if err == nil {
 					err = unix.Fdatasync(int(f.Fd()))
 				}
@@ -623,7 +623,7 @@ func hammerFile(f *os.File, a Load) error {
 }
 
 // fsyncRegionBytes is the size of the file region that writeAndFsyncAtRate cycles through.
-const hammerSpan = 16 << 20
+const fsyncRegionBytes = 16 << 20
 
 // RandomBytes returns n pseudo-random bytes that differ on every call.
 func RandomBytes(n int) []byte {
