@@ -66,8 +66,8 @@ func (a *Client) Call(ctx context.Context, method, path string, in, out any) err
 		return err
 	}
 	defer resp.Body.Close()
-	const most = 16 << 20
-	b, err := io.ReadAll(io.LimitReader(resp.Body, most))
+	const maxReplyBytes = 16 << 20
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxReplyBytes))
 	if err != nil {
 		return err
 	}
@@ -108,7 +108,7 @@ func (a *Client) GCStats(ctx context.Context) (GCStats, error) {
 }
 
 func parseGCStats(text string) (GCStats, error) {
-	var acc GCStats
+	var stats GCStats
 	var ends, lengths []int64
 	found := 0
 	for line := range strings.Lines(text) {
@@ -119,7 +119,7 @@ func parseGCStats(text string) (GCStats, error) {
 		var err error
 		switch name {
 		case "NumGC":
-			acc.Cycles, err = strconv.ParseInt(value, 10, 64)
+			stats.Cycles, err = strconv.ParseInt(value, 10, 64)
 		case "PauseNs":
 			lengths, err = parseInts(value)
 		case "PauseEnd":
@@ -136,11 +136,11 @@ func parseGCStats(text string) (GCStats, error) {
 		return GCStats{}, errors.New("parse heap profile: no GC pause statistics")
 	}
 	n := int64(len(lengths)) // the lists are ring buffers; cycle i (counted from 1) is at index (i-1) mod n
-	for i := acc.Cycles; i > max(0, acc.Cycles-n); i-- {
+	for i := stats.Cycles; i > max(0, stats.Cycles-n); i-- {
 		at := (i - 1) % n
-		acc.pauses = append(acc.pauses, gcPause{time.Unix(0, ends[at]), time.Duration(lengths[at])})
+		stats.pauses = append(stats.pauses, gcPause{time.Unix(0, ends[at]), time.Duration(lengths[at])})
 	}
-	return acc, nil
+	return stats, nil
 }
 
 func parseInts(s string) ([]int64, error) {
@@ -156,16 +156,16 @@ func parseInts(s string) ([]int64, error) {
 }
 
 // Since returns the pauses of at least minLength that happened after the reading before.
-func (a GCStats) Since(before GCStats, least time.Duration) (out []time.Duration) {
-	fresh := a.Cycles - before.Cycles
-	if fresh < 0 { // the node has restarted, so all cycles are new
-		fresh = a.Cycles
+func (a GCStats) Since(before GCStats, minLength time.Duration) (out []time.Duration) {
+	newCycles := a.Cycles - before.Cycles
+	if newCycles < 0 { // the node has restarted, so all cycles are new
+		newCycles = a.Cycles
 	}
 	for i, p := range a.pauses {
-		if int64(i) >= fresh {
+		if int64(i) >= newCycles {
 			break
 		}
-		if p.length >= least {
+		if p.length >= minLength {
 			out = append(out, p.length)
 		}
 	}

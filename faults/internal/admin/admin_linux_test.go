@@ -6,16 +6,16 @@ import (
 	"time"
 )
 
-func TestParseGCAccount(t *testing.T) {
+func TestParseGCStats(t *testing.T) {
 	const text = "heap profile: 1: 2 [3: 4] @ heap/1048576\n# runtime.MemStats\n# Alloc = 1\n# LastGC = 9\n# PauseNs = [100 200 300 0]\n# PauseEnd = [11 12 13 0]\n# NumGC = 3\n"
-	acc, err := parseGCStats(text)
+	stats, err := parseGCStats(text)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if got := acc.Since(GCStats{Cycles: 1}, 150); !slices.Equal(got, []time.Duration{300, 200}) {
+	if got := stats.Since(GCStats{Cycles: 1}, 150); !slices.Equal(got, []time.Duration{300, 200}) {
 		t.Errorf("since cycle 1 = %v, want 300 and 200", got)
 	}
-	if got := acc.Since(GCStats{Cycles: 9}, 0); len(got) != 3 {
+	if got := stats.Since(GCStats{Cycles: 9}, 0); len(got) != 3 {
 		t.Errorf("of a process that was restarted = %v, want all 3", got)
 	}
 	for _, bad := range []string{"", "# NumGC = x\n", "# NumGC = 1\n# PauseNs = [1]\n# PauseEnd = []\n"} {

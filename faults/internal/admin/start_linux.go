@@ -14,7 +14,7 @@ import (
 // clock skew and GC storms. They are lost when the process is killed, so they are requested again after every start.
 
 const (
-	remindWithin = 2 * time.Second // counted from the process's start; it normally serves within a tenth of this
+	reapplyTimeout = 2 * time.Second // counted from the process's start; it normally serves within a tenth of this
 	// TellPoll is the interval at which a request is retried while a node is starting.
 	TellPoll = 2 * time.Millisecond
 )
@@ -24,7 +24,7 @@ func Launch(ctx context.Context, b *fault.Bench, n *cluster.Node) error {
 	if err := n.Start(ctx); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, remindWithin)
+	ctx, cancel := context.WithTimeout(ctx, reapplyTimeout)
 	defer cancel()
 	b.HasStarted(ctx, n.Name())
 	return nil
@@ -41,14 +41,14 @@ func LivesOf(nodes []*cluster.Node) []int {
 
 // Tell posts a request to a node's admin socket and waits for a node that is still starting. A node that is down gets
 // the request when it starts; see [Launch].
-func Tell(ctx context.Context, b *fault.Bench, node, path string, ask any) error {
+func Tell(ctx context.Context, b *fault.Bench, node, path string, request any) error {
 	n, err := b.Node(node)
 	if err != nil {
 		return err
 	}
 	a := Of(n)
 	for {
-		err := a.Call(ctx, http.MethodPost, path, ask, nil)
+		err := a.Call(ctx, http.MethodPost, path, request, nil)
 		if err == nil || !n.Running() {
 			return nil
 		}
