@@ -37,39 +37,39 @@ func (g *Confinement) Lost(nodes []*cluster.Node, controllers ...string) string 
 // Settings remember the values of cgroup files as first read, or as brownout last wrote them. A change by another
 // program is reported from then on, even if it was reverted.
 type Settings struct {
-	was map[*cgroup.Group]setting
-	why string
+	snapshots map[*cgroup.Group]settingsSnapshot
+	why       string
 }
 
 // A settingsSnapshot is one reading of a cgroup's settings.
-type setting struct {
+type settingsSnapshot struct {
 	// files maps the name of each cgroup file to its contents.
 	files map[string]string
 	// ownWrites is the number of changes that brownout had made to the cgroup at the time.
-	own int
+	ownWrites int
 }
 
 // Altered describes an outside change to the settings of a cgroup or its ancestors, or returns "".
 func (s *Settings) Altered(g *cgroup.Group, controllers ...string) string {
 	for ; g != nil && s.why == ""; g = g.Parent() {
-		s.look(g, controllers)
+		s.checkGroup(g, controllers)
 	}
 	return s.why
 }
 
 // checkGroup takes a new snapshot of one cgroup, and sets s.why if a value has changed without a write by brownout.
-func (s *Settings) look(g *cgroup.Group, controllers []string) {
-	if s.was == nil {
-		s.was = map[*cgroup.Group]setting{}
+func (s *Settings) checkGroup(g *cgroup.Group, controllers []string) {
+	if s.snapshots == nil {
+		s.snapshots = map[*cgroup.Group]settingsSnapshot{}
 	}
-	files, own := g.Settings(controllers...)
-	was, ok := s.was[g]
-	s.was[g] = setting{files, own}
-	if !ok || was.own != own {
+	files, ownWrites := g.Settings(controllers...)
+	previous, ok := s.snapshots[g]
+	s.snapshots[g] = settingsSnapshot{files, ownWrites}
+	if !ok || previous.ownWrites != ownWrites {
 		return
 	}
 	for name, value := range files {
-		if before, ok := was.files[name]; ok && before != value {
+		if before, ok := previous.files[name]; ok && before != value {
 			s.why = fmt.Sprintf("%s of cgroup %s is %q, not %q", name, g.Name(), value, before)
 		}
 	}
@@ -80,42 +80,42 @@ type Members map[int]member // by pid
 
 // A member is a process that was seen in a node's cgroup.
 type member struct {
-	node  *cluster.Node
-	start uint64
-	in    map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
+	node        *cluster.Node
+	startTime   uint64
+	cgroupLines map[string]bool // the lines of the process's /proc/PID/cgroup that name the node's cgroup
 }
 
 // Escaped describes a process or thread that has left its node's cgroup, or returns "".
-func (in *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
-	if *in == nil {
-		*in = Members{}
+func (m *Members) Escaped(nodes []*cluster.Node, controllers ...string) string {
+	if *m == nil {
+		*m = Members{}
 	}
 	for _, n := range nodes {
 		pids, _ := n.Pids()
 		for _, pid := range pids {
-			if start, err := proc.StartTime(pid); err == nil && (*in)[pid].start != start {
-				(*in)[pid] = member{n, start, map[string]bool{}}
+			if start, err := proc.StartTime(pid); err == nil && (*m)[pid].startTime != start {
+				(*m)[pid] = member{n, start, map[string]bool{}}
 			}
 		}
 	}
-	for pid, was := range *in {
-		now := memberships(pid, was.node)
+	for pid, known := range *m {
+		current := nodeCgroupLines(pid, known.node)
 		// A process that exits also leaves its cgroups, which is not an escape.
-		if st, err := proc.ReadStat(pid); err != nil || st.Start != was.start || tenant.Ended(st) {
-			delete(*in, pid)
+		if st, err := proc.ReadStat(pid); err != nil || st.Start != known.startTime || tenant.Ended(st) {
+			delete(*m, pid)
 			continue
 		}
-		for line := range was.in {
-			if !now[line] {
-				return fmt.Sprintf("process %d has left %s's cgroup %s", pid, was.node.Name(), line)
+		for line := range known.cgroupLines {
+			if !current[line] {
+				return fmt.Sprintf("process %d has left %s's cgroup %s", pid, known.node.Name(), line)
 			}
 		}
-		for line := range now { // a new process joins the hierarchies one at a time
-			was.in[line] = true
+		for line := range current { // a new process joins the hierarchies one at a time
+			known.cgroupLines[line] = true
 		}
 		for _, c := range controllers {
-			if tid := strayThread(pid, was.node, c); tid != 0 {
-				return fmt.Sprintf("thread %d of process %d has left %s's cgroup of the %s controller", tid, pid, was.node.Name(), c)
+			if tid := strayThread(pid, known.node, c); tid != 0 {
+				return fmt.Sprintf("thread %d of process %d has left %s's cgroup of the %s controller", tid, pid, known.node.Name(), c)
 			}
 		}
 	}
@@ -145,7 +145,7 @@ func strayThread(pid int, n *cluster.Node, controller string) int {
 }
 
 // nodeCgroupLines returns the lines of /proc/PID/cgroup that name the node's cgroup, one for each hierarchy.
-func memberships(pid int, n *cluster.Node) map[string]bool {
+func nodeCgroupLines(pid int, n *cluster.Node) map[string]bool {
 	out := map[string]bool{}
 	b, _ := os.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	for line := range strings.Lines(string(b)) {
