@@ -35,20 +35,20 @@ func Signed(d fault.Dose) time.Duration {
 // probeOffset checks that time namespaces work: it starts a child in one and compares the child's uptime with this
 // process's.
 func (b *Bench) probeOffset(ctx context.Context) error {
-	no := func(err error) error {
+	unsupported := func(err error) error {
 		return &fault.Unsupported{What: "clock.offset by time namespaces", Why: err.Error(), Cure: "use Linux 5.6 or " +
 			"later with CONFIG_TIME_NS, and run as root"}
 	}
 	var err error
 	proc.OnSpareThread(func() {
 		if e := unix.Unshare(unix.CLONE_NEWTIME); e != nil {
-			err = no(fmt.Errorf("unshare: %w", e))
+			err = unsupported(fmt.Errorf("unshare: %w", e))
 			return
 		}
 		const shift = 100_000 // offset of the child's clocks, in seconds
 		text := fmt.Sprintf("monotonic %d 0\nboottime %d 0\n", shift, shift)
 		if e := os.WriteFile(fmt.Sprintf("/proc/%d/timens_offsets", unix.Gettid()), []byte(text), 0); e != nil {
-			err = no(e)
+			err = unsupported(e)
 			return
 		}
 		cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-uptime")
@@ -65,16 +65,16 @@ func (b *Bench) probeOffset(ctx context.Context) error {
 			err = fmt.Errorf("read a clock in a time namespace: %w", e)
 			return
 		}
-		theirs, e := strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
-		if off := (theirs - fault.Monotonic()) / int64(time.Second); e != nil || off < shift-5 || off > shift+5 {
-			err = no(fmt.Errorf("a child's clock offset is %ds instead of %ds (%v)", off, shift, e))
+		childUptime, e := strconv.ParseInt(strings.TrimSpace(string(out)), 10, 64)
+		if off := (childUptime - fault.Monotonic()) / int64(time.Second); e != nil || off < shift-5 || off > shift+5 {
+			err = unsupported(fmt.Errorf("a child's clock offset is %ds instead of %ds (%v)", off, shift, e))
 		}
 	})
 	return err
 }
 
 func (b *Bench) injectOffset(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return b.clocks.Inject(ctx, site.Nodes, d, offsetOf)
+	return b.offsets.Inject(ctx, site.Nodes, d, offsetOf)
 }
 
 // offsetOf returns the requested clock offset, or an error if it is zero or would make the monotonic clock negative.
@@ -91,14 +91,14 @@ func offsetOf(d fault.Dose) (time.Duration, error) {
 }
 
 // setClock restarts a node with its clocks shifted by the sum of the requested offsets.
-func (b *Bench) setClock(ctx context.Context, n *cluster.Node, asked []time.Duration) error {
+func (b *Bench) setClock(ctx context.Context, n *cluster.Node, requested []time.Duration) error {
 	var sum time.Duration
-	for _, off := range asked {
+	for _, off := range requested {
 		sum += off
 	}
-	if least := -time.Duration(fault.Monotonic()); sum < least { // offsets that are each valid may have an invalid sum
+	if minOffset := -time.Duration(fault.Monotonic()); sum < minOffset { // offsets that are each valid may have an invalid sum
 		return fmt.Errorf("cannot set the clocks of %s back by %v in total: the maximum is this host's uptime, %v",
-			n.Name(), -sum, -least)
+			n.Name(), -sum, -minOffset)
 	}
 	n.ShiftClocks(sum)
 	processes := process.At(b.Bench)
@@ -126,13 +126,13 @@ type Sample struct {
 const Samples = 15
 
 // Read returns a remote clock's offset from the local clock, from the sample with the shortest round trip.
-func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (int64, error)) (Sample, error) {
+func Read(ctx context.Context, local func() int64, remote func(context.Context) (int64, error)) (Sample, error) {
 	var best Sample
 	for i := range Samples {
-		before := ours()
+		before := local()
 		at := time.Now()
-		got, err := theirs(ctx)
-		after := ours()
+		got, err := remote(ctx)
+		after := local()
 		if err != nil {
 			return best, err
 		}
@@ -148,9 +148,9 @@ func Read(ctx context.Context, ours func() int64, theirs func(context.Context) (
 // An offsetMeter verifies clock.offset by reading the nodes' monotonic clocks through their admin sockets. For a target
 // that does not report its clocks, it reads the offset from the kernel.
 type offsetMeter struct {
-	b      *Bench
-	nodes  []*cluster.Node
-	others map[string]int // by node: number of other clock.offset faults that were active at baseline
+	b           *Bench
+	nodes       []*cluster.Node
+	otherFaults map[string]int // by node: number of other clock.offset faults that were active at baseline
 }
 
 func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -159,8 +159,8 @@ func meterOffset(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 }
 
 // readOffsets measures the offsets of a node's monotonic and boot clocks.
-func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
-	if !reports(n) {
+func (m *offsetMeter) readOffsets(ctx context.Context, n *cluster.Node) (mono, boot Sample, err error) {
+	if !servesClock(n) {
 		off, err := kernelOffset(n)
 		return Sample{When: time.Now(), Off: off}, Sample{When: time.Now(), Off: off}, err
 	}
@@ -179,7 +179,7 @@ func (m *offsetMeter) look(ctx context.Context, n *cluster.Node) (mono, boot Sam
 }
 
 // servesClock reports whether a node's target serves its clock readings at /clock.
-func reports(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
+func servesClock(n *cluster.Node) bool { return cluster.Serves(n.Target(), "/clock") }
 
 // kernelOffset returns by how much the kernel shifts the clocks of a node's processes, which must all agree.
 func kernelOffset(n *cluster.Node) (time.Duration, error) {
@@ -207,11 +207,11 @@ func kernelOffset(n *cluster.Node) (time.Duration, error) {
 }
 
 func (m *offsetMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.others = map[string]int{}
+	m.otherFaults = map[string]int{}
 	for _, n := range m.nodes {
-		m.others[n.Name()] = m.b.clocks.Asks(n.Name())
+		m.otherFaults[n.Name()] = m.b.offsets.Asks(n.Name())
 	}
-	mono, _, err := m.look(ctx, m.nodes[0])
+	mono, _, err := m.readOffsets(ctx, m.nodes[0])
 	return fault.Reading{Values: map[string]any{"off_ns": int64(mono.Off)}}, err
 }
 
@@ -228,7 +228,7 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	var all []time.Duration
 	var bad []string
 	for _, n := range m.nodes {
-		mono, boot, err := m.look(ctx, n)
+		mono, boot, err := m.readOffsets(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, fmt.Errorf("read the clocks of %s: %w", n.Name(), err)
 		}
@@ -243,7 +243,7 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	got := slices.Sorted(slices.Values(all))[len(all)/2]
 	n := len(all) * Samples
 	by := "read by the target"
-	if !reports(m.nodes[0]) {
+	if !servesClock(m.nodes[0]) {
 		n = len(all)
 		by = "reported by the kernel"
 	}
@@ -255,11 +255,11 @@ func (m *offsetMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 
 func (m *offsetMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, n := range m.nodes {
-		mono, _, err := m.look(ctx, n)
+		mono, _, err := m.readOffsets(ctx, n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.clocks.Still(n.Name(), m.others[n.Name()]) {
+		if !fault.Within(mono.Off, 0, 0, mono.Err+Least) && !m.b.offsets.Still(n.Name(), m.otherFaults[n.Name()]) {
 			return fault.No(map[string]any{"off_ns": int64(mono.Off)}, "%s: clock offset is still %s", n.Name(),
 				fault.Short(mono.Off))
 		}
@@ -274,7 +274,7 @@ func (m *offsetMeter) Undone(_ context.Context, d fault.Dose) string {
 	want := Signed(d)
 	for _, n := range m.nodes {
 		pids, err := n.Pids()
-		if err != nil || !m.b.clocks.Alone(n.Name()) {
+		if err != nil || !m.b.offsets.Alone(n.Name()) {
 			continue
 		}
 		for _, pid := range pids { // there are no processes while the node is down

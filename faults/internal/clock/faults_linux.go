@@ -12,9 +12,9 @@ import (
 // A Bench holds the state of clock faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	clocks fault.Ledger[string, time.Duration]
-	Walls  fault.Ledger[string, wallclock.Skew]
-	drifts sync.Map // by *cluster.Node: the part of the node's wallclock.Skew that is caused by drift rates
+	offsets fault.Ledger[string, time.Duration]
+	Walls   fault.Ledger[string, wallclock.Skew]
+	drifts  sync.Map // by *cluster.Node: the part of the node's wallclock.Skew that is caused by drift rates
 }
 
 // At returns the state of clock faults for a bench, and creates it on first use.
@@ -22,7 +22,7 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at}
-	b.clocks.Apply = fault.PerNode(at, b.setClock)
+	b.offsets.Apply = fault.PerNode(at, b.setClock)
 	b.Walls.Apply = fault.PerNode(at, b.setWall)
 	return b
 }

@@ -62,7 +62,7 @@ func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err er
 		if err != nil {
 			return s, err
 		}
-		if s, err = agree(all, b.drift(n).Rate); err != nil || s.Processes > 0 {
+		if s, err = consistentSample(all, b.drift(n).Rate); err != nil || s.Processes > 0 {
 			return s, err
 		}
 		if !fault.Sleep(ctx, fault.WatchEvery) {
@@ -72,7 +72,7 @@ func (b *Bench) ReadWall(ctx context.Context, n *cluster.Node) (s Sample, err er
 }
 
 // consistentSample returns the most precise reading, or an error if another reading contradicts it.
-func agree(all []wallclock.Reading, rate float64) (Sample, error) {
+func consistentSample(all []wallclock.Reading, rate float64) (Sample, error) {
 	for _, r := range all {
 		if r.Problem != "" {
 			return Sample{}, fmt.Errorf("cannot skew the clock of %s (process %d): %s", r.Name, r.PID, r.Problem)
@@ -82,18 +82,18 @@ func agree(all []wallclock.Reading, rate float64) (Sample, error) {
 	if len(all) == 0 {
 		return Sample{}, nil
 	}
-	within := func(r wallclock.Reading) time.Duration {
+	uncertainty := func(r wallclock.Reading) time.Duration {
 		return time.Duration(float64(r.Within) * (1 + math.Abs(rate)))
 	}
 	best := slices.MinFunc(all, func(a, b wallclock.Reading) int { return cmp.Compare(a.Within, b.Within) })
 	seen := wallclock.Skew{Offset: best.Offset, Rate: rate, Since: best.Host}
 	for _, r := range all {
-		if (r.Offset - seen.At(r.Host)).Abs() > 2*within(r)+LeastInProcess {
+		if (r.Offset - seen.At(r.Host)).Abs() > 2*uncertainty(r)+LeastInProcess {
 			return Sample{}, fmt.Errorf("%s has the clock offset %s, but %s has %s", best.Name,
 				fault.Short(best.Offset), r.Name, fault.Short(r.Offset))
 		}
 	}
-	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: within(best), Processes: len(all)}, nil
+	return Sample{When: time.Unix(0, best.Host), Off: best.Offset, Err: uncertainty(best), Processes: len(all)}, nil
 }
 
 // LeastInProcess is the absolute tolerance that replaces [Least] for a sample of [Bench.ReadWall].
