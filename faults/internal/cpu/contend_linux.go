@@ -21,19 +21,19 @@ type contendFault struct {
 	b       *Bench
 	kind    string
 	version int
-	want    func(fault.Dose) (burning, error)
+	specOf  func(fault.Dose) (burnSpec, error)
 }
 
 func newContend(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.contend", version, contentionOf} }
+	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.contend", version, contendSpecOf} }
 }
 
 func newSteal(version int) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.steal", version, stealOf} }
+	return func(b *Bench) fault.Provider { return &contendFault{b, "cpu.steal", version, stealSpecOf} }
 }
 
 // A burnSpec describes the CPU load that the burners on one list of CPUs generate.
-type burning struct {
+type burnSpec struct {
 	threads int // number of busy threads; 0 means one for each CPU
 	shares  int
 	percent float64       // quota in percent of each CPU; 0 means no limit
@@ -41,13 +41,13 @@ type burning struct {
 }
 
 // contendSpecOf returns the burner settings for a cpu.contend dose.
-func contentionOf(d fault.Dose) (burning, error) {
-	return burning{threads: max(int(d.Float("burners")), 1), shares: max(int(d.Float("weight")), cgroup.MinShares)}, nil
+func contendSpecOf(d fault.Dose) (burnSpec, error) {
+	return burnSpec{threads: max(int(d.Float("burners")), 1), shares: max(int(d.Float("weight")), cgroup.MinShares)}, nil
 }
 
 // stealSpecOf returns the burner settings for a cpu.steal dose: the maximum weight, limited by a quota.
-func stealOf(d fault.Dose) (burning, error) {
-	w := burning{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
+func stealSpecOf(d fault.Dose) (burnSpec, error) {
+	w := burnSpec{shares: cgroup.MaxShares, percent: d.Float("percent"), burst: d.Duration("burst")}
 	if w.burst == 0 {
 		w.burst = 10 * time.Millisecond
 	}
@@ -55,14 +55,14 @@ func stealOf(d fault.Dose) (burning, error) {
 		return w, fmt.Errorf("steal of %v%% is out of range: use 1%% to 95%%", w.percent)
 	}
 	// A long burst at a small percentage would need a longer period than the kernel allows.
-	if most := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > most {
-		return w, fmt.Errorf("steal of %v%% in bursts of %v: with this percentage, burst must be from %v to %v", w.percent, w.burst, cgroup.MinQuota, most.Round(time.Microsecond))
+	if maxBurst := time.Duration(w.percent / 100 * float64(cgroup.MaxPeriod)); w.burst > maxBurst {
+		return w, fmt.Errorf("steal of %v%% in bursts of %v: with this percentage, burst must be from %v to %v", w.percent, w.burst, cgroup.MinQuota, maxBurst.Round(time.Microsecond))
 	}
 	return w, nil
 }
 
 // quota returns the cgroup quota and period for burners on the given number of CPUs.
-func (w burning) quota(cpus int) (percent float64, period time.Duration) {
+func (w burnSpec) quota(cpus int) (percent float64, period time.Duration) {
 	return w.percent * float64(cpus), time.Duration(float64(w.burst) * 100 / w.percent)
 }
 
@@ -73,72 +73,72 @@ func (f *contendFault) Probe(context.Context) error {
 }
 
 func (f *contendFault) Bound(d fault.Dose) error {
-	_, err := f.b.places(nil, d.String("cpus"))
+	_, err := f.b.assignCPUs(nil, d.String("cpus"))
 	return err
 }
 
 // Inject pins the nodes to CPUs and starts burners on the same CPUs, one process for each list of CPUs.
 func (f *contendFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
-	w, err := f.want(d)
+	w, err := f.specOf(d)
 	if err != nil {
 		return nil, err
 	}
 	if _, err := f.b.Nodes(site.Nodes); err != nil {
 		return nil, err
 	}
-	at, err := f.b.places(site.Nodes, d.String("cpus"))
+	cpusByNode, err := f.b.assignCPUs(site.Nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	inj := &contendInjection{f: f, burners: map[string]*burners{}}
+	inj := &contendInjection{f: f, burners: map[string]*burnerProcess{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, inj.Heal(context.WithoutCancel(ctx)))
 		}
 	}()
-	if inj.lift, err = f.b.weights.Inject(ctx, []string{""}, nil,
+	if inj.runWeight, err = f.b.weights.Inject(ctx, []string{""}, nil,
 		func(fault.Dose) (bool, error) { return true, nil }); err != nil {
 		return nil, err
 	}
 	for _, n := range site.Nodes {
-		if leavesOut(at[n]) {
-			hold, err := f.b.pins.Inject(ctx, []string{n}, nil, func(fault.Dose) (pin, error) { return pin{at[n], pinner(f.b.Cluster.Group())}, nil })
+		if excludesSomeCPU(cpusByNode[n]) {
+			hold, err := f.b.pins.Inject(ctx, []string{n}, nil, func(fault.Dose) (pin, error) { return pin{cpusByNode[n], pinMechanism(f.b.Cluster.Group())}, nil })
 			if err != nil {
 				return nil, err
 			}
 			inj.pins = append(inj.pins, hold)
 		}
-		if inj.burners[at[n]] != nil {
+		if inj.burners[cpusByNode[n]] != nil {
 			continue
 		}
-		b, err := f.b.burn(at[n], w)
+		b, err := f.b.startBurners(cpusByNode[n], w)
 		if err != nil {
 			return nil, err
 		}
-		inj.burners[at[n]] = b
+		inj.burners[cpusByNode[n]] = b
 	}
 	return inj, nil
 }
 
 // A burnerProcess is a load process whose threads spin on a list of CPUs, in a cgroup of its own.
-type burners struct {
-	b     *Bench
-	cpus  int
-	group *cgroup.Group
-	t     *tenant.Tenant
-	w     burning
+type burnerProcess struct {
+	b        *Bench
+	cpuCount int
+	group    *cgroup.Group
+	process  *tenant.Tenant
+	spec     burnSpec
 }
 
 // startBurners starts a burner process on a list of CPUs, and waits until it uses CPU time.
-func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
+func (b *Bench) startBurners(list string, w burnSpec) (_ *burnerProcess, err error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
 		return nil, err
 	}
-	f := &burners{b: b, cpus: len(cpus)}
+	f := &burnerProcess{b: b, cpuCount: len(cpus)}
 	if f.group, err = tenant.LoadGroupsAt(b.Bench).NewGroup(b.Bench, list); err != nil {
 		return nil, err
 	}
@@ -150,8 +150,8 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 	if err := f.set(w); err != nil {
 		return nil, err
 	}
-	bind := pinner(f.group) != "affinity"
-	if bind {
+	useCpuset := pinMechanism(f.group) != "affinity"
+	if useCpuset {
 		if err := f.group.SetCPUs(list); err != nil {
 			return nil, err
 		}
@@ -160,35 +160,35 @@ func (b *Bench) burn(list string, w burning) (_ *burners, err error) {
 	if threads == 0 {
 		threads = len(cpus)
 	}
-	if f.t, err = tenant.StartTenant(b.Bench, f.group, tenant.Load{Burn: threads}, nil); err != nil {
+	if f.process, err = tenant.StartTenant(b.Bench, f.group, tenant.Load{Burn: threads}, nil); err != nil {
 		return nil, err
 	}
-	if !bind {
-		if err := proc.Pin(f.t.Pid(), cpus); err != nil {
+	if !useCpuset {
+		if err := proc.Pin(f.process.Pid(), cpus); err != nil {
 			return nil, err
 		}
 	}
-	if err := f.t.Begin(); err != nil {
+	if err := f.process.Begin(); err != nil {
 		return nil, err
 	}
-	return f, f.burning()
+	return f, f.waitUntilRunning()
 }
 
 const (
-	burnSeen   = 500 * time.Microsecond // CPU time after which the burners count as running
-	burnWithin = 3 * time.Second
+	minBurnerCPUTime   = 500 * time.Microsecond // CPU time after which the burners count as running
+	burnerStartTimeout = 3 * time.Second
 )
 
 // waitUntilRunning waits until the burners use CPU time. On a busy host, a process may be slow to start.
-func (f *burners) burning() error {
+func (f *burnerProcess) waitUntilRunning() error {
 	from, err := f.group.CPUUsage()
 	for begun := time.Now(); err == nil; {
 		var now time.Duration
-		if now, err = f.group.CPUUsage(); err == nil && now-from >= burnSeen {
+		if now, err = f.group.CPUUsage(); err == nil && now-from >= minBurnerCPUTime {
 			return nil
 		}
-		if time.Since(begun) > burnWithin {
-			return fmt.Errorf("the burners got only %v of CPU time in %v", now-from, burnWithin)
+		if time.Since(begun) > burnerStartTimeout {
+			return fmt.Errorf("the burners got only %v of CPU time in %v", now-from, burnerStartTimeout)
 		}
 		fault.Sleep(context.Background(), time.Millisecond)
 	}
@@ -196,27 +196,27 @@ func (f *burners) burning() error {
 }
 
 // set changes the weight and the quota of the burners' cgroup.
-func (f *burners) set(w burning) error {
-	f.w = w
+func (f *burnerProcess) set(w burnSpec) error {
+	f.spec = w
 	if err := f.group.SetCPUShares(w.shares); err != nil {
 		return err
 	}
 	if w.percent == 0 {
 		return nil
 	}
-	percent, period := w.quota(f.cpus)
+	percent, period := w.quota(f.cpuCount)
 	return f.group.SetCPUQuota(percent, period)
 }
 
 // end kills the burners and deletes their cgroup. It clears the quota first, because a throttled process cannot exit
 // until its next period.
-func (f *burners) end(ctx context.Context) error {
+func (f *burnerProcess) end(ctx context.Context) error {
 	var err error
-	if f.w.percent > 0 {
+	if f.spec.percent > 0 {
 		err = f.group.ClearCPUQuota()
 	}
-	if f.t != nil {
-		f.t.End()
+	if f.process != nil {
+		f.process.End()
 	}
 	return errors.Join(err, tenant.LoadGroupsAt(f.b.Bench).Delete(ctx, f.group))
 }
@@ -224,27 +224,27 @@ func (f *burners) end(ctx context.Context) error {
 // A contendInjection is an active cpu.contend or cpu.steal fault: the burners, and the pins that keep nodes on their
 // CPUs.
 type contendInjection struct {
-	f    *contendFault
-	lift fault.Injection // raises the CPU weight of the run's cgroup
-	pins []fault.Injection
+	f         *contendFault
+	runWeight fault.Injection // raises the CPU weight of the run's cgroup
+	pins      []fault.Injection
 
 	mu       sync.Mutex
-	burners  map[string]*burners // keyed by the list of CPUs
-	settings membership.Settings // used by Undone to detect changes to the burners' cgroups
+	burners  map[string]*burnerProcess // keyed by the list of CPUs
+	settings membership.Settings       // used by Undone to detect changes to the burners' cgroups
 }
 
 // Set changes the burners' weight and quota. Their number and their CPUs cannot change.
 func (f *contendInjection) Set(_ context.Context, d fault.Dose) error {
-	w, err := f.f.want(d)
+	w, err := f.f.specOf(d)
 	if err != nil {
 		return err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
-		if w.threads != b.w.threads && w.threads > 0 {
+		if w.threads != b.spec.threads && w.threads > 0 {
 			return fmt.Errorf("cannot change to %d burners: the number, %d, is fixed while the fault is active",
-				w.threads, b.w.threads)
+				w.threads, b.spec.threads)
 		}
 		if err := b.set(w); err != nil {
 			return err
@@ -267,8 +267,8 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 	for _, p := range f.pins {
 		errs = append(errs, p.Heal(ctx))
 	}
-	if f.lift != nil {
-		errs = append(errs, f.lift.Heal(ctx))
+	if f.runWeight != nil {
+		errs = append(errs, f.runWeight.Heal(ctx))
 	}
 	return errors.Join(errs...)
 }
@@ -277,29 +277,29 @@ func (f *contendInjection) Heal(ctx context.Context) error {
 // kernel threads have 1024. The burners should take CPU time from the nodes without losing much of it to the rest of
 // the host. But at the kernel's maximum weight, 256 times the default, file system journal threads waited for seconds,
 // and so did every fsync on the host.
-const burningWeight = 8 << 10
+const runWeightWithBurners = 8 << 10
 
 // setWeight gives the run's cgroup runWeightWithBurners while any burners are active, and restores its original weight
 // afterwards.
-func (b *Bench) setWeight(_ context.Context, _ string, asked []bool) error {
+func (b *Bench) setWeight(_ context.Context, _ string, requested []bool) error {
 	g := b.Cluster.Group()
-	if len(asked) > 0 {
-		if b.weight == 0 {
+	if len(requested) > 0 {
+		if b.originalWeight == 0 {
 			was, err := g.CPUShares()
 			if err != nil {
 				return err
 			}
-			b.weight = was
+			b.originalWeight = was
 		}
-		return g.SetCPUShares(burningWeight)
+		return g.SetCPUShares(runWeightWithBurners)
 	}
-	if b.weight == 0 {
+	if b.originalWeight == 0 {
 		return nil
 	}
-	if err := g.SetCPUShares(b.weight); err != nil {
+	if err := g.SetCPUShares(b.originalWeight); err != nil {
 		return err
 	}
-	b.weight = 0
+	b.originalWeight = 0
 	return nil
 }
 
@@ -308,7 +308,7 @@ func (f *contendInjection) Undone(context.Context, fault.Dose) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, b := range f.burners {
-		if why := cmp.Or(b.t.Helper.Idle(), f.settings.Altered(b.group, "cpu", "cpuset")); why != "" {
+		if why := cmp.Or(b.process.Helper.Idle(), f.settings.Altered(b.group, "cpu", "cpuset")); why != "" {
 			return why
 		}
 	}

@@ -19,11 +19,11 @@ import (
 // Tolerances of the CPU time that burners take from a node. The larger of the first two applies: percentage points of
 // one CPU, or a fraction of the requested percentage.
 const (
-	takePoints = 3.0
-	takeShare  = 0.1
+	contendTolerancePoints   = 3.0
+	contendToleranceFraction = 0.1
 
 	// The kernel accounts hypervisor steal late and in whole ticks, so the reported steal may be off by this fraction.
-	stealShare = 0.2
+	stealErrorFraction = 0.2
 )
 
 // A contendMeter runs a busy loop in each node's cgroup and measures the CPU time that it loses. None of the loss may
@@ -35,25 +35,25 @@ type contendMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 	// true for cpu.contend: compare the node's usage with the burners'
-	ratio bool
+	byWeight bool
 	// returns the percentage of each CPU that the burners should take, given the node's CPU count
-	expect func(fault.Dose, *cluster.Node, int) (float64, error)
+	expectedLoss func(fault.Dose, *cluster.Node, int) (float64, error)
 
-	cpus  map[string][]int // by node: the CPUs that the node runs on during the fault
-	spins []spinSample
-	taken []float64 // for each node: the CPU time that it lost, in percent
-	ours  []float64 // for each node: the burners' usage of each of its CPUs, in percent
-	base  float64   // percent of a CPU that a busy loop got at baseline, plus hypervisor steal
-	since []counted
-	waits []SchedWait
+	cpus            map[string][]int // by node: the CPUs that the node runs on during the fault
+	spins           []spinSample
+	lostPercent     []float64 // for each node: the CPU time that it lost, in percent
+	burnerPercent   []float64 // for each node: the burners' usage of each of its CPUs, in percent
+	baselinePercent float64   // percent of a CPU that a busy loop got at baseline, plus hypervisor steal
+	startCounters   []cpuCounters
+	waits           []SchedWait
 
-	earlier     int          // number of load cgroups that other faults had created at baseline
-	idle        []float64    // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
-	watched     []otherUsage // the usage at the start of Undone's current window
-	verdict     string       // Undone's result for the previous window
-	called      time.Time    // when Undone was last called
-	confinement membership.Confinement
-	pinned      map[string]int // by node: number of other faults that had pinned it at baseline
+	earlierLoadGroups int            // number of load cgroups that other faults had created at baseline
+	baselineNonNode   []float64      // for each node: the result of nonNodeCPUTime at baseline, as a percentage of one CPU
+	windowStart       []nonNodeUsage // the usage at the start of Undone's current window
+	undoneReason      string         // Undone's result for the previous window
+	lastCall          time.Time      // when Undone was last called
+	confinement       membership.Confinement
+	otherPins         map[string]int // by node: number of other faults that had pinned it at baseline
 }
 
 // A SchedWait is the cumulative run-queue wait of a node's threads at one time.
@@ -63,7 +63,7 @@ type SchedWait struct {
 }
 
 func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := stealOf(d); err != nil {
+	if _, err := stealSpecOf(d); err != nil {
 		return nil, err
 	}
 	return newContendMeter(b, site, d, false,
@@ -72,7 +72,7 @@ func meterSteal(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // stealPeriod returns the quota period of a cpu.steal dose, or 0 if the dose is invalid.
 func stealPeriod(d fault.Dose) time.Duration {
-	w, err := stealOf(d)
+	w, err := stealSpecOf(d)
 	if err != nil {
 		return 0
 	}
@@ -82,7 +82,7 @@ func stealPeriod(d fault.Dose) time.Duration {
 
 // roundToPeriods rounds d down to whole periods, but at least one, because the CPU share in a partial period is not
 // representative. It returns d if period is not positive.
-func whole(d, period time.Duration) time.Duration {
+func roundToPeriods(d, period time.Duration) time.Duration {
 	if period <= 0 {
 		return d
 	}
@@ -91,30 +91,30 @@ func whole(d, period time.Duration) time.Duration {
 
 func meterContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return newContendMeter(b, site, d, true, func(d fault.Dose, n *cluster.Node, cpus int) (float64, error) {
-		w, err := contentionOf(d)
+		w, err := contendSpecOf(d)
 		if err != nil {
 			return 0, err
 		}
 		own, err := n.Group().CPUShares()
 		// With fewer burners than CPUs, some CPUs stay free, and the node uses those.
-		reach := min(float64(w.threads)/float64(cpus), 1)
-		return reach * 100 * float64(w.shares) / float64(w.shares+own), err
+		contendedFraction := min(float64(w.threads)/float64(cpus), 1)
+		return contendedFraction * 100 * float64(w.shares) / float64(w.shares+own), err
 	})
 }
 
 func newContendMeter(
-	b *Bench, site fault.Site, d fault.Dose, ratio bool, expect func(fault.Dose, *cluster.Node, int) (float64, error),
+	b *Bench, site fault.Site, d fault.Dose, byWeight bool, expect func(fault.Dose, *cluster.Node, int) (float64, error),
 ) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	at, err := b.places(site.Nodes, d.String("cpus"))
+	cpusByNode, err := b.assignCPUs(site.Nodes, d.String("cpus"))
 	if err != nil {
 		return nil, err
 	}
-	m := &contendMeter{b: b, nodes: nodes, ratio: ratio, expect: expect, cpus: map[string][]int{}}
-	for name, list := range at {
+	m := &contendMeter{b: b, nodes: nodes, byWeight: byWeight, expectedLoss: expect, cpus: map[string][]int{}}
+	for name, list := range cpusByNode {
 		if m.cpus[name], err = tenant.ParseCPUs(list); err != nil {
 			return nil, err
 		}
@@ -123,38 +123,38 @@ func newContendMeter(
 }
 
 const (
-	baseSpin   = 150 * time.Millisecond // length of the busy loop at baseline and after the heal
-	takeLength = 1500 * time.Millisecond
+	baselineSpinLength = 150 * time.Millisecond // length of the busy loop at baseline and after the heal
+	contendSpinLength  = 1500 * time.Millisecond
 
 	// weightSettleTime lets the kernel's load averages settle, which have a half-life of 32 ms. Until they have, a new
 	// process gets a different CPU share than its weight implies.
-	weighSettle = 500 * time.Millisecond
+	weightSettleTime = 500 * time.Millisecond
 )
 
 func (m *contendMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	m.pinned = map[string]int{}
+	m.otherPins = map[string]int{}
 	for _, n := range m.nodes {
-		m.pinned[n.Name()] = m.b.pins.Asks(n.Name())
+		m.otherPins[n.Name()] = m.b.pins.Asks(n.Name())
 	}
-	m.earlier = tenant.LoadGroupsAt(m.b.Bench).Count()
-	was, err := m.shares()
+	m.earlierLoadGroups = tenant.LoadGroupsAt(m.b.Bench).Count()
+	was, err := m.sampleNonNodeUsage()
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	look, err := spin(ctx, m.b.Exe, m.nodes[0], 1, baseSpin, nil, 0)
+	sample, err := spin(ctx, m.b.Exe, m.nodes[0], 1, baselineSpinLength, nil, 0)
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	now, err := m.shares()
+	now, err := m.sampleNonNodeUsage()
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.base = look.percent + look.stolen
-	m.idle = make([]float64, len(m.nodes))
+	m.baselinePercent = sample.percent + sample.stealPercent
+	m.baselineNonNode = make([]float64, len(m.nodes))
 	for i := range m.nodes {
-		m.idle[i] = now[i].since(was[i])
+		m.baselineNonNode[i] = now[i].percentSince(was[i])
 	}
-	return fault.Reading{Values: map[string]any{"percent": fault.Round1(m.base)}}, nil
+	return fault.Reading{Values: map[string]any{"percent": fault.Round1(m.baselinePercent)}}, nil
 }
 
 func percentOf(used, of time.Duration) float64 { return 100 * float64(used) / float64(max(of, 1)) }
@@ -174,34 +174,34 @@ func WaitOf(n *cluster.Node) (SchedWait, error) {
 }
 
 // A nonNodeUsage is the cumulative CPU time of the run's cgroup outside its nodes, at one time.
-type otherUsage struct {
+type nonNodeUsage struct {
 	when time.Time
 	used time.Duration
 }
 
 // percentSince returns the CPU usage since an earlier sample, in percent of one CPU.
-func (s otherUsage) since(then otherUsage) float64 {
+func (s nonNodeUsage) percentSince(then nonNodeUsage) float64 {
 	return percentOf(s.used-then.used, s.when.Sub(then.when))
 }
 
 // sampleNonNodeUsage returns the current nonNodeCPUTime for each of the meter's nodes.
-func (m *contendMeter) shares() ([]otherUsage, error) {
-	out := make([]otherUsage, len(m.nodes))
+func (m *contendMeter) sampleNonNodeUsage() ([]nonNodeUsage, error) {
+	out := make([]nonNodeUsage, len(m.nodes))
 	for i, n := range m.nodes {
-		used, err := m.others(n)
+		used, err := m.nonNodeCPUTime(n)
 		if err != nil {
 			return nil, err
 		}
-		out[i] = otherUsage{time.Now(), used}
+		out[i] = nonNodeUsage{time.Now(), used}
 	}
 	return out, nil
 }
 
 // nonNodeCPUTime returns the CPU time of the run's cgroup outside its nodes. It excludes load that earlier faults
 // started, load that is not CPU load, and load on CPUs that n does not use.
-func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
+func (m *contendMeter) nonNodeCPUTime(n *cluster.Node) (time.Duration, error) {
 	sum, err := m.b.Cluster.Group().CPUUsage()
-	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlier)
+	sum -= tenant.LoadGroupsAt(m.b.Bench).Used(m.cpus[n.Name()], m.earlierLoadGroups)
 	for _, o := range m.b.Cluster.Boxes() {
 		used, e := o.Group().CPUUsage()
 		sum -= used
@@ -212,32 +212,32 @@ func (m *contendMeter) others(n *cluster.Node) (time.Duration, error) {
 
 func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if m.spins == nil {
-		length := takeLength
+		length := contendSpinLength
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)*3/4/time.Duration(len(m.nodes)))
 		}
 		settle := time.Duration(0)
-		if m.ratio {
-			settle = min(weighSettle, length/2)
+		if m.byWeight {
+			settle = min(weightSettleTime, length/2)
 			length -= settle
 		} else {
-			length = whole(length, stealPeriod(d))
+			length = roundToPeriods(length, stealPeriod(d))
 		}
-		m.since = nil
+		m.startCounters = nil
 		m.waits = nil
 		for _, n := range m.nodes {
-			before, err := count(n)
+			before, err := readCPUCounters(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			cpus := len(m.cpus[n.Name()])
-			look, err := spin(ctx, m.b.Exe, n, cpus, length, func() (time.Duration, error) { return m.others(n) }, settle)
+			sample, err := spin(ctx, m.b.Exe, n, cpus, length, func() (time.Duration, error) { return m.nonNodeCPUTime(n) }, settle)
 			if err != nil {
 				m.spins = nil
-				m.taken = nil
-				m.ours = nil
+				m.lostPercent = nil
+				m.burnerPercent = nil
 				if ctx.Err() != nil {
-					return fault.TooShort(2*time.Duration(len(m.nodes))*max(takeLength, length),
+					return fault.TooShort(2*time.Duration(len(m.nodes))*max(contendSpinLength, length),
 						"the probe did not finish")
 				}
 				return fault.Reading{}, fault.Answer{}, err
@@ -246,16 +246,16 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			taken := 100 - look.stolen - look.percent/float64(cpus)
-			if m.ratio {
-				taken = percentOf(look.beside, look.beside+look.usage)
+			taken := 100 - sample.stealPercent - sample.percent/float64(cpus)
+			if m.byWeight {
+				taken = percentOf(sample.competitorUsage, sample.competitorUsage+sample.usage)
 			}
-			m.taken = append(m.taken, taken)
+			m.lostPercent = append(m.lostPercent, taken)
 			// Subtract the run's baseline usage outside its nodes, which does not come from the burners.
-			burnt := percentOf(look.beside, look.wall) - m.idle[len(m.ours)]
-			m.ours = append(m.ours, burnt/float64(cpus))
-			m.spins = append(m.spins, look)
-			m.since = append(m.since, before)
+			burnt := percentOf(sample.competitorUsage, sample.wall) - m.baselineNonNode[len(m.burnerPercent)]
+			m.burnerPercent = append(m.burnerPercent, burnt/float64(cpus))
+			m.spins = append(m.spins, sample)
+			m.startCounters = append(m.startCounters, before)
 			m.waits = append(m.waits, wait)
 		}
 	}
@@ -264,14 +264,14 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	var throttled uint64
 	var bad []string
 	for i, n := range m.nodes {
-		stolen = max(stolen, m.spins[i].stolen)
+		stolen = max(stolen, m.spins[i].stealPercent)
 		cpus := len(m.cpus[n.Name()])
-		asked, err := m.expect(d, n, cpus)
+		requested, err := m.expectedLoss(d, n, cpus)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		taken := m.taken[i]
-		c, err := count(n)
+		taken := m.lostPercent[i]
+		c, err := readCPUCounters(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -281,28 +281,28 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 		}
 		waited += 100 * float64(wait.Wait-m.waits[i].Wait) / float64(max(wait.When.Sub(m.waits[i].When), 1)) / float64(len(m.nodes))
 		if own := 100 * n.Limits().CPUs; own == 0 {
-			throttled += c.throttled - m.since[i].throttled
-		} else if m.ratio { // the burners also get the CPU time that the node's own limit leaves unused
-			asked = max(asked, 100-own/float64(cpus))
+			throttled += c.throttled - m.startCounters[i].throttled
+		} else if m.byWeight { // the burners also get the CPU time that the node's own limit leaves unused
+			requested = max(requested, 100-own/float64(cpus))
 		}
-		had := taken
-		if !m.ratio { // for cpu.steal, report the burners' usage, because the node's loss includes host noise
-			had = m.ours[i]
+		measured := taken
+		if !m.byWeight { // for cpu.steal, report the burners' usage, because the node's loss includes host noise
+			measured = m.burnerPercent[i]
 			missing += taken / float64(len(m.nodes))
 		}
-		got, want = got+had/float64(len(m.nodes)), want+asked/float64(len(m.nodes))
-		tol := max(takePoints, takeShare*asked) + stealShare*m.spins[i].stolen
-		off := taken - asked
+		got, want = got+measured/float64(len(m.nodes)), want+requested/float64(len(m.nodes))
+		tol := max(contendTolerancePoints, contendToleranceFraction*requested) + stealErrorFraction*m.spins[i].stealPercent
+		off := taken - requested
 		// a larger loss is accepted: other nodes and clients use that CPU too, and host noise is judged separately
-		if !m.ratio {
+		if !m.byWeight {
 			off = min(off, 0)
 		}
 		if math.Abs(off) > tol {
 			bad = append(bad, fmt.Sprintf("%s: a busy loop lost %.1f%% of a CPU (requested %.4g%%, tolerance %.1f)",
-				n.Name(), taken, asked, tol))
-		} else if !m.ratio && math.Abs(m.ours[i]-asked) > tol {
+				n.Name(), taken, requested, tol))
+		} else if !m.byWeight && math.Abs(m.burnerPercent[i]-requested) > tol {
 			bad = append(bad, fmt.Sprintf("%s: other processes on the host took the CPU time: "+
-				"the burners used %.1f%% of a CPU", n.Name(), m.ours[i]))
+				"the burners used %.1f%% of a CPU", n.Name(), m.burnerPercent[i]))
 		}
 	}
 	if throttled > 0 {
@@ -311,12 +311,12 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	values := fault.Reading{Values: map[string]any{
 		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_wait_percent": fault.Round1(max(waited, 0)), "throttled_periods": int64(throttled), "n": len(m.spins),
 	}}
-	if !m.ratio {
+	if !m.byWeight {
 		values.Values["missing_percent"] = fault.Round1(missing)
 	}
 	why := fmt.Sprintf("%.1f%% of a CPU taken (requested %.4g%%); a busy loop got %.1f%% at baseline; "+
-		"the node's run-queue wait was %.1f%%", got, want, m.base, max(waited, 0))
-	if !m.ratio {
+		"the node's run-queue wait was %.1f%%", got, want, m.baselinePercent, max(waited, 0))
+	if !m.byWeight {
 		why += fmt.Sprintf("; the busy loop lost %.1f%%", missing)
 	}
 	if stolen >= 1 {
@@ -325,8 +325,8 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	if bad != nil {
 		// Discard the samples, so that the next call measures again.
 		m.spins = nil
-		m.taken = nil
-		m.ours = nil
+		m.lostPercent = nil
+		m.burnerPercent = nil
 	}
 	return fault.Judge(values.Values, why, bad)
 }
@@ -336,35 +336,35 @@ func (m *contendMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 func (m *contendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := fault.Reading{Values: map[string]any{}}
 	for _, n := range m.nodes {
-		look, err := spin(ctx, m.b.Exe, n, 1, baseSpin, nil, 0)
+		sample, err := spin(ctx, m.b.Exe, n, 1, baselineSpinLength, nil, 0)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
-		got := look.percent + look.stolen
+		got := sample.percent + sample.stealPercent
 		values.Values["percent"] = fault.Round1(got)
-		if least := min(m.base, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < least {
+		if minPercent := min(m.baselinePercent, 100, cmp.Or(100*n.Limits().CPUs, 100)) * 0.9; got < minPercent {
 			return fault.No(values.Values, "%s: a busy loop got only %.1f%% of a CPU (baseline %.1f%%)", n.Name(), got,
-				m.base)
+				m.baselinePercent)
 		}
 		cpus, err := AllowedCPUs(n)
-		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.pinned[n.Name()]) {
+		if err == nil && cpus != tenant.FormatCPUs(n.CPUs()) && !m.b.pins.Still(n.Name(), m.otherPins[n.Name()]) {
 			return fault.No(values.Values, "%s is still pinned to CPUs %s", n.Name(), cpus)
 		}
 	}
-	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"], m.base)
+	return fault.Yes(values.Values, "a busy loop got %v%% of a CPU (baseline %.1f%%)", values.Values["percent"], m.baselinePercent)
 }
 
 func (m *contendMeter) Close() error { return nil }
 
 // A usageWindow is the window over which [quotaMeter.exceedsFreezerQuota] measures a node's CPU usage.
-type draw struct {
-	from, called time.Time
-	used         time.Duration
-	why          string // the result for the previous window; "" if the node kept to its quota
+type usageWindow struct {
+	from, lastCall time.Time
+	usageAtStart   time.Duration
+	why            string // the result for the previous window; "" if the node kept to its quota
 }
 
 const (
-	takeLook = 250 * time.Millisecond // Undone averages the burners' usage over this time, several of their periods
+	burnerUsageWindow = 250 * time.Millisecond // Undone averages the burners' usage over this time, several of their periods
 )
 
 // Undone returns a reason if the nodes have left the burners' CPUs, if their weights have changed, or if the run's CPU
@@ -373,37 +373,37 @@ func (m *contendMeter) Undone(_ context.Context, d fault.Dose) string {
 	if why := m.confinement.Lost(m.nodes, "cpu", "cpuset"); why != "" {
 		return why
 	}
-	now, err := m.shares()
+	now, err := m.sampleNonNodeUsage()
 	if err != nil {
 		return ""
 	}
-	look := takeLook
-	if m.ratio { // a process that has just become busy gets more than its share for a while
-		look += weighSettle
+	window := burnerUsageWindow
+	if m.byWeight { // a process that has just become busy gets more than its share for a while
+		window += weightSettleTime
 	}
-	was := m.watched
-	called := m.called
-	m.called = now[0].when
+	was := m.windowStart
+	called := m.lastCall
+	m.lastCall = now[0].when
 	switch {
-	case was == nil || m.called.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
-		m.watched = now
-		m.verdict = ""
+	case was == nil || m.lastCall.Sub(called) > fault.WatchGap: // a gap between calls means that the fault was inactive
+		m.windowStart = now
+		m.undoneReason = ""
 		return ""
-	case m.called.Sub(was[0].when) < look:
-		return m.verdict
+	case m.lastCall.Sub(was[0].when) < window:
+		return m.undoneReason
 	}
-	m.watched = now
-	m.verdict = ""
+	m.windowStart = now
+	m.undoneReason = ""
 	for i, n := range m.nodes {
 		cpus := len(m.cpus[n.Name()])
-		asked, err := m.expect(d, n, cpus)
+		requested, err := m.expectedLoss(d, n, cpus)
 		if err != nil {
 			return ""
 		}
-		if used := (now[i].since(was[i]) - m.idle[i]) / float64(cpus); used < asked/4 {
-			m.verdict = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(), max(used, 0),
-				asked)
+		if used := (now[i].percentSince(was[i]) - m.baselineNonNode[i]) / float64(cpus); used < requested/4 {
+			m.undoneReason = fmt.Sprintf("%s: the burners used %.1f%% of a CPU (requested %.4g%%)", n.Name(), max(used, 0),
+				requested)
 		}
 	}
-	return m.verdict
+	return m.undoneReason
 }

@@ -16,11 +16,11 @@ import (
 // A Bench holds the state of CPU faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	quotas  fault.Ledger[string, quota]
-	pins    fault.Ledger[string, pin]
-	weights fault.Ledger[string, bool] // requests to raise the CPU weight of the run's cgroup, all under the key ""
-	weight  int                        // the run's original weight while it is raised; otherwise 0
-	demand  demand
+	quotas         fault.Ledger[string, quota]
+	pins           fault.Ledger[string, pin]
+	weights        fault.Ledger[string, bool] // requests to raise the CPU weight of the run's cgroup, all under the key ""
+	originalWeight int                        // the run's original weight while it is raised; otherwise 0
+	usageHistory   usageHistory
 }
 
 // At returns the state of CPU faults for a bench, and creates it on first use.
@@ -52,8 +52,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup1", newContend(1)),
 		},
 		Trial: fault.Trial[Bench]{
-			Hold: 2 * time.Second, Print: printTaken,
-			Doses: []fault.Dose{contention(4, 128), contention(4, 512), contention(4, 1024), contention(4, 4096), contention(1, 16384)},
+			Hold: 2 * time.Second, Print: printCPULoss,
+			Doses: []fault.Dose{contendDose(4, 128), contendDose(4, 512), contendDose(4, 1024), contendDose(4, 4096), contendDose(1, 16384)},
 		},
 	},
 	{
@@ -62,7 +62,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup2", newSteal(2)),
 			fault.By("cgroup1", newSteal(1)),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90), Print: printTaken},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(10, 30, 50, 70, 90), Print: printCPULoss},
 	},
 	{
 		Kind: "cpu.pin", Meter: meterPin,
@@ -71,16 +71,16 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 			fault.By("cgroup1", newPin("cgroup1")),
 			fault.By("affinity", newPin("affinity")),
 		},
-		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: pins(), Print: printPin},
+		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: singleCPUDoses(), Print: printPin},
 	},
 })
 
-func contention(burners, weight int64) fault.Dose {
+func contendDose(burners, weight int64) fault.Dose {
 	return fault.Dose{"burners": burners, "weight": weight}
 }
 
 // singleCPUDoses returns one cpu.pin dose for each usable CPU, at most five.
-func pins() (out []fault.Dose) {
+func singleCPUDoses() (out []fault.Dose) {
 	for _, c := range tenant.UsableCPUs() {
 		if len(out) < 5 {
 			out = append(out, fault.Dose{"cpus": strconv.Itoa(c)})
@@ -89,7 +89,7 @@ func pins() (out []fault.Dose) {
 	return out
 }
 
-func printTaken(r *fault.Row, _, v fault.Dose) {
+func printCPULoss(r *fault.Row, _, v fault.Dose) {
 	r.Compare(v.Float("asked_percent"), v.Float("percent"), fault.Unit("%", 1))
 }
 

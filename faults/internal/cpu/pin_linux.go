@@ -14,7 +14,7 @@ import (
 )
 
 // parseUsableCPUs parses a list of CPUs. It returns an error that names the usable CPUs if the list has any other.
-func cpuList(list string) ([]int, error) {
+func parseUsableCPUs(list string) ([]int, error) {
 	cpus, err := tenant.ParseCPUs(list)
 	if err != nil {
 		return nil, err
@@ -30,10 +30,10 @@ func cpuList(list string) ([]int, error) {
 
 // assignCPUs returns the list of CPUs for each node, for faults that take CPU time from some nodes only. All nodes get
 // list if it is not empty. Otherwise each node gets a single CPU.
-func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
+func (b *Bench) assignCPUs(nodes []string, list string) (map[string]string, error) {
 	out := map[string]string{}
 	if list != "" {
-		cpus, err := cpuList(list)
+		cpus, err := parseUsableCPUs(list)
 		for _, n := range nodes {
 			out[n] = tenant.FormatCPUs(cpus)
 		}
@@ -50,16 +50,16 @@ func (b *Bench) places(nodes []string, list string) (map[string]string, error) {
 }
 
 // excludesSomeCPU reports whether a list omits at least one usable CPU.
-func leavesOut(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
+func excludesSomeCPU(list string) bool { return list != tenant.FormatCPUs(tenant.UsableCPUs()) }
 
 // A pinFault provides cpu.pin, which restricts nodes to some CPUs.
 type pinFault struct {
-	b   *Bench
-	how string
+	b         *Bench
+	mechanism string
 }
 
-func newPin(how string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pinFault{b, how} }
+func newPin(mechanism string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &pinFault{b, mechanism} }
 }
 
 func (f *pinFault) Probe(context.Context) error {
@@ -67,16 +67,16 @@ func (f *pinFault) Probe(context.Context) error {
 		return &fault.Unsupported{What: "cpu.pin", Why: "this host has one CPU", Cure: "use a host with at least two " +
 			"CPUs"}
 	}
-	if f.how == "affinity" {
+	if f.mechanism == "affinity" {
 		return nil // a process that can start a node may also set the affinity of its threads
 	}
 	version := 2
 	other := "cgroup1"
-	if f.how == other {
+	if f.mechanism == other {
 		version = 1
 		other = "cgroup2"
 	}
-	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.how, other)
+	h, err := tenant.Controller("cpuset", version, "cpu.pin by "+f.mechanism, other)
 	if err != nil {
 		return err
 	}
@@ -86,34 +86,34 @@ func (f *pinFault) Probe(context.Context) error {
 }
 
 func (f *pinFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.pins.Inject(ctx, site.Nodes, d, f.ask)
+	return f.b.pins.Inject(ctx, site.Nodes, d, f.pinOf)
 }
 
 // pinOf returns the pin that a dose requests, or an error if its list of CPUs is invalid or excludes no CPU.
-func (f *pinFault) ask(d fault.Dose) (pin, error) {
-	cpus, err := cpuList(d.String("cpus"))
-	if err == nil && !leavesOut(tenant.FormatCPUs(cpus)) {
+func (f *pinFault) pinOf(d fault.Dose) (pin, error) {
+	cpus, err := parseUsableCPUs(d.String("cpus"))
+	if err == nil && !excludesSomeCPU(tenant.FormatCPUs(cpus)) {
 		err = fmt.Errorf("cpus %s: the list has all of the host's CPUs; leave at least one out", d.String("cpus"))
 	}
-	return pin{tenant.FormatCPUs(cpus), f.how}, err
+	return pin{tenant.FormatCPUs(cpus), f.mechanism}, err
 }
 
-func (f *pinFault) Bound(d fault.Dose) error { _, err := f.ask(d); return err }
+func (f *pinFault) Bound(d fault.Dose) error { _, err := f.pinOf(d); return err }
 
 // A pin is a list of CPUs and the mechanism that binds a node to them: "cgroup1", "cgroup2" or "affinity".
-type pin struct{ cpus, how string }
+type pin struct{ cpus, mechanism string }
 
 // setPin binds a node to the CPUs of the latest pin, or unpins it if there is none. A pin survives a restart of the
 // node if it uses the node's cgroup.
-func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
-	if len(asked) == 0 {
+func (b *Bench) setPin(_ context.Context, n *cluster.Node, requested []pin) error {
+	if len(requested) == 0 {
 		if err := n.Group().ClearCPUs(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 		return tenant.SetAffinity(n, n.CPUs())
 	}
-	p := asked[len(asked)-1]
-	if p.how != "affinity" {
+	p := requested[len(requested)-1]
+	if p.mechanism != "affinity" {
 		if err := n.Group().SetCPUs(p.cpus); err != nil || n.OwnCPUs() == 0 {
 			return err // a node with CPUs of its own also needs a new affinity, or the old one would narrow the cpuset
 		}
@@ -126,7 +126,7 @@ func (b *Bench) setPin(_ context.Context, n *cluster.Node, asked []pin) error {
 }
 
 // pinMechanism returns how this host binds a node to CPUs: "cgroup1", "cgroup2" or "affinity".
-func pinner(g *cgroup.Group) string {
+func pinMechanism(g *cgroup.Group) string {
 	if _, version, err := g.Dir("cpuset"); err == nil {
 		return fmt.Sprintf("cgroup%d", version)
 	}

@@ -26,7 +26,7 @@ type pinMeter struct {
 }
 
 func meterPin(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if _, err := cpuList(d.String("cpus")); err != nil {
+	if _, err := parseUsableCPUs(d.String("cpus")); err != nil {
 		return nil, err
 	}
 	nodes, err := b.Nodes(site.Nodes)
@@ -40,15 +40,15 @@ type pinSample struct {
 }
 
 const (
-	pinSpin  = 300 * time.Millisecond
-	pinLooks = 2 * time.Millisecond
+	pinSpinLength     = 300 * time.Millisecond
+	pinSampleInterval = 2 * time.Millisecond
 )
 
 // sampleCPUs starts one busy thread per usable CPU in the node's cgroup, and samples where threads run for length.
-func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
+func (m *pinMeter) sampleCPUs(ctx context.Context, n *cluster.Node, length time.Duration) (pinSample, error) {
 	l := pinSample{spinner: map[int]int{}, node: map[int]int{}}
 	g := n.Group()
-	own, err := n.Pids()
+	nodePids, err := n.Pids()
 	if err != nil {
 		return l, err
 	}
@@ -57,7 +57,7 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 		return l, err
 	}
 	defer t.End()
-	if err := joinCPUs(t.Pid(), n); err != nil {
+	if err := copyNodeAffinity(t.Pid(), n); err != nil {
 		return l, err
 	}
 	if err := t.Begin(); err != nil {
@@ -69,11 +69,11 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 	if from, err = g.CPUUsage(); err != nil {
 		return l, err
 	}
-	for time.Since(begun) < length && fault.Sleep(ctx, pinLooks) {
-		if err := whereabouts([]int{t.Pid()}, l.spinner); err != nil {
+	for time.Since(begun) < length && fault.Sleep(ctx, pinSampleInterval) {
+		if err := countRunningThreads([]int{t.Pid()}, l.spinner); err != nil {
 			return l, err
 		}
-		if err := whereabouts(own, l.node); err != nil {
+		if err := countRunningThreads(nodePids, l.node); err != nil {
 			return l, err
 		}
 	}
@@ -83,7 +83,7 @@ func (m *pinMeter) look(ctx context.Context, n *cluster.Node, length time.Durati
 }
 
 // countRunningThreads increments countByCPU for the CPU of each running thread of the processes.
-func whereabouts(pids []int, on map[int]int) error {
+func countRunningThreads(pids []int, countByCPU map[int]int) error {
 	for _, pid := range pids {
 		tids, err := proc.Threads(pid)
 		if errors.Is(err, os.ErrNotExist) {
@@ -95,7 +95,7 @@ func whereabouts(pids []int, on map[int]int) error {
 		for _, tid := range tids {
 			st, err := proc.ReadStat(tid)
 			if err == nil && st.State == 'R' && st.CPU >= 0 {
-				on[st.CPU]++
+				countByCPU[st.CPU]++
 			}
 		}
 	}
@@ -118,7 +118,7 @@ func AllowedCPUs(n *cluster.Node) (string, error) {
 
 // copyNodeAffinity gives a probe process the CPU affinity of the node. Joining the node's cgroup is not enough, since
 // the node may be pinned by affinity.
-func joinCPUs(pid int, n *cluster.Node) error {
+func copyNodeAffinity(pid int, n *cluster.Node) error {
 	list, err := AllowedCPUs(n)
 	if err != nil {
 		return err
@@ -131,17 +131,17 @@ func joinCPUs(pid int, n *cluster.Node) error {
 }
 
 func (m *pinMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	l, err := m.look(ctx, m.nodes[0], pinSpin/3)
+	l, err := m.sampleCPUs(ctx, m.nodes[0], pinSpinLength/3)
 	cpus := tenant.FormatCPUs(slices.Sorted(maps.Keys(l.spinner)))
 	return fault.Reading{Values: map[string]any{"cpus": cpus, "percent": fault.Round1(l.percent)}}, err
 }
 
 func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	want, err := cpuList(d.String("cpus"))
+	want, err := parseUsableCPUs(d.String("cpus"))
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	length := pinSpin
+	length := pinSpinLength
 	if at, ok := ctx.Deadline(); ok {
 		length = min(length, time.Until(at)*2/3/time.Duration(len(m.nodes)))
 	}
@@ -150,7 +150,7 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 	var seen []int
 	n := 0
 	for _, node := range m.nodes {
-		l, err := m.look(ctx, node, length)
+		l, err := m.sampleCPUs(ctx, node, length)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -163,12 +163,12 @@ func (m *pinMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fa
 				}
 			}
 		}
-		if most := 100*float64(len(want)) + 5; l.percent > most {
+		if maxPercent := 100*float64(len(want)) + 5; l.percent > maxPercent {
 			bad = append(bad, fmt.Sprintf("%s: its cgroup used %.1f%% of a CPU, more than %d CPUs provide", node.Name(),
 				l.percent, len(want)))
 		}
 		// On a busy host, the scheduler may keep all threads on the requested CPUs without any pin.
-		if why := m.unpinned(node, want); why != "" {
+		if why := m.unpinnedReason(node, want); why != "" {
 			bad = append(bad, why)
 		}
 		if len(l.spinner) == 0 {
@@ -189,7 +189,7 @@ func (m *pinMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, err
 	values := map[string]any{}
 	for _, node := range m.nodes {
 		all := node.CPUs()
-		l, err := m.look(ctx, node, pinSpin/3)
+		l, err := m.sampleCPUs(ctx, node, pinSpinLength/3)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -208,7 +208,7 @@ func (m *pinMeter) Close() error { return nil }
 
 // Undone returns a reason if a node's process has left its cgroup, or may run outside the requested CPUs.
 func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
-	want, err := cpuList(d.String("cpus"))
+	want, err := parseUsableCPUs(d.String("cpus"))
 	if err != nil {
 		return ""
 	}
@@ -216,16 +216,16 @@ func (m *pinMeter) Undone(_ context.Context, d fault.Dose) string {
 		return why
 	}
 	for _, n := range m.nodes {
-		if why := m.unpinned(n, want); why != "" {
+		if why := m.unpinnedReason(n, want); why != "" {
 			return why
 		}
 	}
 	return ""
 }
 
-// unpinned returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other pin
+// unpinnedReason returns a reason if the kernel lets a thread of the node run outside the wanted CPUs, and no other pin
 // explains that.
-func (m *pinMeter) unpinned(n *cluster.Node, want []int) string {
+func (m *pinMeter) unpinnedReason(n *cluster.Node, want []int) string {
 	if list := tenant.StrayCPUs(n, want); list != "" && m.b.pins.Alone(n.Name()) {
 		return fmt.Sprintf("%s may run on CPUs %s", n.Name(), list)
 	}

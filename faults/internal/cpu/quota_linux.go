@@ -23,25 +23,25 @@ import (
 
 // A quota is a share of CPU time; the zero value is no limit.
 type quota struct {
-	percent float64 // the limit, in percent of one CPU
-	period  time.Duration
-	burst   time.Duration
-	demand  float64            // alternative to percent: the limit in percent of the node's baseline usage
-	used    map[string]float64 // by node: baseline CPU usage, in percent of one CPU
-	lifted  bool               // no limit at all, whatever else is requested; see [Bench.Lift]
+	percent         float64 // the limit, in percent of one CPU
+	period          time.Duration
+	burst           time.Duration
+	percentOfDemand float64            // alternative to percent: the limit in percent of the node's baseline usage
+	baselineUsage   map[string]float64 // by node: baseline CPU usage, in percent of one CPU
+	lifted          bool               // no limit at all, whatever else is requested; see [Bench.Lift]
 }
 
 // forNode returns the quota of one node, with of_demand converted to percent. It returns an error if the kernel would
 // refuse that quota.
-func (q quota) of(node string) (quota, error) {
-	if q.demand > 0 {
-		used, ok := q.used[node]
+func (q quota) forNode(node string) (quota, error) {
+	if q.percentOfDemand > 0 {
+		used, ok := q.baselineUsage[node]
 		if !ok {
 			return q, fmt.Errorf("of_demand: the baseline CPU usage of %s was not measured", node)
 		}
-		q.percent = used * q.demand / 100
-		q.demand = 0
-		q.used = nil
+		q.percent = used * q.percentOfDemand / 100
+		q.percentOfDemand = 0
+		q.baselineUsage = nil
 		if _, err := cgroup.QuotaFor(q.percent, q.period); err != nil {
 			return q, fmt.Errorf("of_demand: %s used %.2f %% of a CPU: %w", node, used, err)
 		}
@@ -53,14 +53,14 @@ func (q quota) of(node string) (quota, error) {
 
 // quotaOf returns the quota that a dose requests. used is the nodes' baseline CPU usage, which only of_demand needs.
 func quotaOf(d fault.Dose, used map[string]float64) (quota, error) {
-	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), demand: d.Float("of_demand"), used: used}
+	q := quota{percent: d.Float("percent"), period: d.Duration("period"), burst: d.Duration("burst"), percentOfDemand: d.Float("of_demand"), baselineUsage: used}
 	if q.period == 0 {
 		q.period = cgroup.DefaultPeriod
 	}
-	if (q.percent > 0) == (q.demand > 0) {
+	if (q.percent > 0) == (q.percentOfDemand > 0) {
 		return q, errors.New("cpu.quota: set either percent or of_demand")
 	}
-	if q.demand > 0 {
+	if q.percentOfDemand > 0 {
 		return q, nil // the percentage depends on the node, so forNode validates it
 	}
 	c, err := cgroup.QuotaFor(q.percent, q.period)
@@ -90,15 +90,15 @@ func (b *Bench) injectQuota(ctx context.Context, site fault.Site, d fault.Dose) 
 }
 
 // setQuota limits a node; the cgroup package reads back what it wrote.
-func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) error {
+func (b *Bench) setQuota(_ context.Context, n *cluster.Node, requested []quota) error {
 	g := n.Group()
 	if err := g.SetCPUBurst(0); err != nil { // clear the burst first, because it must never exceed the quota
 		return err
 	}
-	if anyLifted(asked) {
+	if anyLifted(requested) {
 		return g.LiftCPUQuota()
 	}
-	q, err := lowestOf(n.Name(), asked)
+	q, err := lowestQuota(n.Name(), requested)
 	if err != nil {
 		return err
 	}
@@ -112,9 +112,9 @@ func (b *Bench) setQuota(_ context.Context, n *cluster.Node, asked []quota) erro
 }
 
 // lowestQuota returns the lowest of the requested quotas for one node, or the zero quota if there is none.
-func lowestOf(node string, asked []quota) (low quota, err error) {
-	for _, q := range asked {
-		if q, err = q.of(node); err != nil {
+func lowestQuota(node string, requested []quota) (low quota, err error) {
+	for _, q := range requested {
+		if q, err = q.forNode(node); err != nil {
 			return quota{}, err
 		}
 		if low.percent == 0 || q.percent < low.percent {
@@ -126,44 +126,44 @@ func lowestOf(node string, asked []quota) (low quota, err error) {
 
 // A usageHistory holds periodic samples of the nodes' CPU usage, for quotas that are a percentage of that usage
 // (of_demand).
-type demand struct {
-	mu    sync.Mutex
-	marks []usageMark
-	last  map[string]float64 // by node: the CPU usage that the latest of_demand quota was based on
+type usageHistory struct {
+	mu         sync.Mutex
+	samples    []usageSample
+	lastDemand map[string]float64 // by node: the CPU usage that the latest of_demand quota was based on
 }
 
 // A usageSample is the cumulative CPU time of each node at one time.
-type usageMark struct {
+type usageSample struct {
 	when time.Time
 	used map[string]time.Duration
 }
 
 const (
-	demandEvery = 200 * time.Millisecond
-	demandLook  = 5 * time.Second // how much recent usage counts if the run has no baseline phase
-	demandLeast = 400 * time.Millisecond
-	demandMarks = 4096 // covers about 13 minutes; the usage of an older baseline is lost
+	usageSampleInterval = 200 * time.Millisecond
+	recentUsageWindow   = 5 * time.Second // how much recent usage counts if the run has no baseline phase
+	minUsageWindow      = 400 * time.Millisecond
+	maxUsageSamples     = 4096 // covers about 13 minutes; the usage of an older baseline is lost
 )
 
 // WatchDemand samples the nodes' CPU usage until ctx ends, for quotas with of_demand.
 func (b *Bench) WatchDemand(ctx context.Context) {
-	tick := beat.New(demandEvery, 0)
+	tick := beat.New(usageSampleInterval, 0)
 	defer tick.Stop()
 	files := proc.NewReader()
 	defer files.Close()
 	for ctx.Err() == nil {
-		m := usageMark{time.Now(), map[string]time.Duration{}}
+		m := usageSample{time.Now(), map[string]time.Duration{}}
 		for _, n := range b.Cluster.Boxes() {
 			if u, err := n.Group().CPUUsageBy(files); err == nil {
 				m.used[n.Name()] = u
 			}
 		}
-		b.demand.mu.Lock()
-		if len(b.demand.marks) == demandMarks {
-			b.demand.marks = append(b.demand.marks[:0], b.demand.marks[1:]...)
+		b.usageHistory.mu.Lock()
+		if len(b.usageHistory.samples) == maxUsageSamples {
+			b.usageHistory.samples = append(b.usageHistory.samples[:0], b.usageHistory.samples[1:]...)
 		}
-		b.demand.marks = append(b.demand.marks, m)
-		b.demand.mu.Unlock()
+		b.usageHistory.samples = append(b.usageHistory.samples, m)
+		b.usageHistory.mu.Unlock()
 		select {
 		case <-ctx.Done():
 		case <-tick.C:
@@ -177,15 +177,15 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 	if !d.Has("of_demand") {
 		return nil, nil
 	}
-	from, to := time.Now().Add(-demandLook), time.Now()
+	from, to := time.Now().Add(-recentUsageWindow), time.Now()
 	if l := b.Started.Load(); l != nil && b.Baseline.End > b.Baseline.Start {
 		from, to = l.Time(b.Baseline.Start), l.Time(b.Baseline.End)
 	}
-	b.demand.mu.Lock()
-	defer b.demand.mu.Unlock()
-	var first, last *usageMark
-	for i := range b.demand.marks {
-		m := &b.demand.marks[i]
+	b.usageHistory.mu.Lock()
+	defer b.usageHistory.mu.Unlock()
+	var first, last *usageSample
+	for i := range b.usageHistory.samples {
+		m := &b.usageHistory.samples[i]
 		if m.when.Before(from) || m.when.After(to) {
 			continue
 		}
@@ -194,41 +194,41 @@ func (b *Bench) demandOf(_ context.Context, nodes []string, d fault.Dose) (map[s
 		}
 		last = m
 	}
-	if first == nil || last.when.Sub(first.when) < demandLeast {
+	if first == nil || last.when.Sub(first.when) < minUsageWindow {
 		return nil, errors.New("of_demand: the baseline is too short to measure CPU usage; " +
 			"use a baseline of 1s or more")
 	}
 	used := map[string]float64{}
-	if b.demand.last == nil {
-		b.demand.last = map[string]float64{}
+	if b.usageHistory.lastDemand == nil {
+		b.usageHistory.lastDemand = map[string]float64{}
 	}
 	for _, n := range nodes {
 		used[n] = 100 * float64(last.used[n]-first.used[n]) / float64(last.when.Sub(first.when))
-		b.demand.last[n] = used[n]
+		b.usageHistory.lastDemand[n] = used[n]
 	}
 	return used, nil
 }
 
 // lastDemand returns the CPU usage by node that the latest of_demand was based on.
 func (b *Bench) lastDemand() map[string]float64 {
-	b.demand.mu.Lock()
-	defer b.demand.mu.Unlock()
-	return maps.Clone(b.demand.last)
+	b.usageHistory.mu.Lock()
+	defer b.usageHistory.mu.Unlock()
+	return maps.Clone(b.usageHistory.lastDemand)
 }
 
 // A freezerQuota provides cpu.quota without the bandwidth controller. It polls a node's CPU usage, and once the node
 // has used its quota, freezes it for the rest of the period.
 type freezerQuota struct {
-	b   *Bench
-	how string
+	b       *Bench
+	freezer string
 }
 
-func newQuotaByFreezer(how string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &freezerQuota{b, how} }
+func newQuotaByFreezer(freezer string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &freezerQuota{b, freezer} }
 }
 
 func (f *freezerQuota) Probe(ctx context.Context) error {
-	if err := process.NewPause(f.how)(process.At(f.b.Bench)).Probe(ctx); err != nil {
+	if err := process.NewPause(f.freezer)(process.At(f.b.Bench)).Probe(ctx); err != nil {
 		return err
 	}
 	h, err := cgroup.Discover()
@@ -248,7 +248,7 @@ func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	if err != nil {
 		return nil, err
 	}
-	r := &regulation{f: f, nodes: nodes, used: used}
+	r := &quotaEnforcer{f: f, nodes: nodes, baselineUsage: used}
 	if err := r.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -258,34 +258,34 @@ func (f *freezerQuota) Inject(ctx context.Context, site fault.Site, d fault.Dose
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	r.cancel = cancel
 	for _, n := range nodes {
-		r.wg.Go(func() { r.regulate(own, n) })
+		r.wg.Go(func() { r.enforce(own, n) })
 	}
 	return r, nil
 }
 
 // A quotaEnforcer is an active freezerQuota fault. It enforces the quota by freezing nodes.
-type regulation struct {
-	f      *freezerQuota
-	nodes  []*cluster.Node
-	used   map[string]float64
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
+type quotaEnforcer struct {
+	f             *freezerQuota
+	nodes         []*cluster.Node
+	baselineUsage map[string]float64
+	cancel        context.CancelFunc
+	wg            sync.WaitGroup
 
 	mu  sync.Mutex
 	q   quota
 	err error
 }
 
-func (r *regulation) Set(_ context.Context, d fault.Dose) error {
-	q, err := quotaOf(d, r.used)
+func (r *quotaEnforcer) Set(_ context.Context, d fault.Dose) error {
+	q, err := quotaOf(d, r.baselineUsage)
 	if err != nil {
 		return err
 	}
-	if err := fault.Cannot("cpu.quota", r.f.how, d); err != nil {
+	if err := fault.Cannot("cpu.quota", r.f.freezer, d); err != nil {
 		return err
 	}
 	for _, n := range r.nodes {
-		if _, err := q.of(n.Name()); err != nil {
+		if _, err := q.forNode(n.Name()); err != nil {
 			return err
 		}
 	}
@@ -295,7 +295,7 @@ func (r *regulation) Set(_ context.Context, d fault.Dose) error {
 	return nil
 }
 
-func (r *regulation) Heal(context.Context) error {
+func (r *quotaEnforcer) Heal(context.Context) error {
 	r.cancel()
 	r.wg.Wait()
 	r.mu.Lock()
@@ -304,12 +304,12 @@ func (r *regulation) Heal(context.Context) error {
 }
 
 // minEnforcePollInterval is the shortest time between two reads of a node's CPU usage.
-const regulatePoll = plan.FreezerPeriod / 4
+const minEnforcePollInterval = plan.FreezerPeriod / 4
 
 // enforce freezes a node whenever it has used its quota for the current period, until ctx ends. Any overrun is
 // subtracted from the next period's budget.
-func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
-	l := process.At(r.f.b.Bench).Frozen[r.f.how]
+func (r *quotaEnforcer) enforce(ctx context.Context, n *cluster.Node) {
+	l := process.At(r.f.b.Bench).Frozen[r.f.freezer]
 	hold := l.Post([]string{n.Name()}, func(fault.Dose) (bool, error) { return true, nil })
 	defer func() {
 		if err := hold.Heal(context.WithoutCancel(ctx)); err != nil {
@@ -326,7 +326,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 	from, err := n.Group().CPUUsage()
 	for err == nil && ctx.Err() == nil {
 		r.mu.Lock()
-		q, _ := r.q.of(n.Name()) // Set has validated the quota for this node
+		q, _ := r.q.forNode(n.Name()) // Set has validated the quota for this node
 		r.mu.Unlock()
 		end := begin.Add(q.period)
 		budget := time.Duration(q.percent/100*float64(q.period)) - debt
@@ -337,8 +337,8 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 				break
 			}
 			// The node cannot use up its remaining budget sooner, even on all CPUs.
-			wait := max((budget-used)/time.Duration(Usable()), regulatePoll)
-			doze(min(wait, time.Until(end)))
+			wait := max((budget-used)/time.Duration(Usable()), minEnforcePollInterval)
+			nanosleep(min(wait, time.Until(end)))
 			if ctx.Err() != nil {
 				return
 			}
@@ -350,7 +350,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 			if err = hold.Set(ctx, nil); err != nil {
 				break
 			}
-			doze(time.Until(end)) // sleeps for at most one period
+			nanosleep(time.Until(end)) // sleeps for at most one period
 			if err = hold.Heal(context.WithoutCancel(ctx)); err != nil {
 				break
 			}
@@ -373,7 +373,7 @@ func (r *regulation) regulate(ctx context.Context, n *cluster.Node) {
 
 // nanosleep sleeps in the kernel. A Go timer would first wake another thread, which would have to wait for a CPU behind
 // the node that it is meant to freeze.
-func doze(d time.Duration) {
+func nanosleep(d time.Duration) {
 	if d > 0 {
 		ts := unix.NsecToTimespec(int64(d))
 		_ = unix.Nanosleep(&ts, nil) // a signal may end the sleep early; the caller reads the clock again
@@ -381,7 +381,7 @@ func doze(d time.Duration) {
 }
 
 // fail records an error for Heal to return.
-func (r *regulation) fail(err error) {
+func (r *quotaEnforcer) fail(err error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.err = errors.Join(r.err, err)

@@ -15,15 +15,15 @@ import (
 // Tolerances of a quota. The kernel lets a group overrun by up to a tick in
 // each period.
 const (
-	quotaPoints = 3.0 // absolute tolerance in percentage points; quotaTolerance combines it with the relative one
-	quotaShare  = 0.1
-	spinLength  = 500 * time.Millisecond
+	quotaTolerancePoints   = 3.0 // absolute tolerance in percentage points; quotaTolerance combines it with the relative one
+	quotaToleranceFraction = 0.1
+	spinLength             = 500 * time.Millisecond
 
 	// A node that is throttled in nearly all periods acts as a busy loop itself, so its usage can extend the
 	// measurement. That helps because half a second of probing covers only a few periods, each of which may overrun and
 	// be repaid in the next.
-	busyShare   = 0.9
-	busyPeriods = 10
+	minBusyThrottledFraction = 0.9
+	minBusyPeriods           = 10
 )
 
 // A quotaMeter checks that a busy loop gets exactly the quota, and that the node itself was throttled. A quota that the
@@ -32,38 +32,38 @@ const (
 // The busy loop runs in the node's cgroup and shares its quota, for [quotaMeter.probeLength] after the injection. The
 // node's throttling is nr_throttled outside that time.
 type quotaMeter struct {
-	b      *Bench
-	nodes  []*cluster.Node
-	dose   fault.Dose
-	asked  []float64 // for each node: the quota in percent of one CPU; set by Measure
-	period time.Duration
+	b         *Bench
+	nodes     []*cluster.Node
+	dose      fault.Dose
+	requested []float64 // for each node: the quota in percent of one CPU; set by Measure
+	period    time.Duration
 
-	spins []spinSample // one probe result for each node; nil until the probes have run
-	since []counted    // for each node: its counters right after the probe
-	last  []counted
+	spins         []spinSample  // one probe result for each node; nil until the probes have run
+	startCounters []cpuCounters // for each node: its counters right after the probe
+	endCounters   []cpuCounters
 
-	kernelQuota bool // Measure found the quota in the bandwidth controller
-	resource    bool // the quota is part of the baseline, so the node need not reach it
+	kernelQuota     bool // Measure found the quota in the bandwidth controller
+	isBaselineLimit bool // the quota is part of the baseline, so the node need not reach it
 
 	// The remaining fields are the state of Undone.
 	byController bool // the quota was read back from the bandwidth controller
 	confinement  membership.Confinement
-	draws        map[string]draw // by node: the current window of exceedsFreezerQuota
+	usageWindows map[string]usageWindow // by node: the current window of exceedsFreezerQuota
 }
 
 // quotaTolerance returns how many percentage points the measured usage may differ from a quota of percent.
 func quotaTolerance(percent float64) float64 {
-	return max(min(quotaPoints, percent), quotaShare*percent)
+	return max(min(quotaTolerancePoints, percent), quotaToleranceFraction*percent)
 }
 
 // cpuCounters are a cgroup's CPU counters at one time. If a freezer enforces the quota, the kernel counts no
 // throttling, so periods and throttled count the polls of the freezer and those that found it frozen.
-type counted struct {
-	when      time.Time
-	usage     time.Duration
-	periods   uint64
-	throttled uint64
-	stalled   time.Duration
+type cpuCounters struct {
+	when          time.Time
+	usage         time.Duration
+	periods       uint64
+	throttled     uint64
+	throttledTime time.Duration
 }
 
 func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -75,27 +75,27 @@ func meterQuota(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	return &quotaMeter{b: b, nodes: nodes, dose: d, period: q.period}, err
 }
 
-func count(n *cluster.Node) (counted, error) {
+func readCPUCounters(n *cluster.Node) (cpuCounters, error) {
 	st, err := n.Group().Stat()
 	if err == nil && !st.Has.CPU {
 		err = fmt.Errorf("%s: its cgroup has no CPU accounting", n.Name())
 	}
-	return counted{time.Now(), st.Usage, st.Periods, st.Throttled, st.ThrottledTime}, err
+	return cpuCounters{time.Now(), st.Usage, st.Periods, st.Throttled, st.ThrottledTime}, err
 }
 
 // Baseline reads what the nodes use unthrottled, for the report only.
 func (m *quotaMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	if m.resource {
+	if m.isBaselineLimit {
 		return fault.Reading{}, nil
 	}
 	var sum float64
 	for _, n := range m.nodes {
-		a, err := count(n)
+		a, err := readCPUCounters(n)
 		if err != nil {
 			return fault.Reading{}, err
 		}
 		fault.Sleep(ctx, 300*time.Millisecond/time.Duration(len(m.nodes)))
-		b, err := count(n)
+		b, err := readCPUCounters(n)
 		if err != nil {
 			return fault.Reading{}, err
 		}
@@ -111,17 +111,17 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		m.dose = d
-		m.asked = nil
+		m.requested = nil
 		length := m.probeLength()
 		if at, ok := ctx.Deadline(); ok {
 			length = min(length, time.Until(at)/3)
 		}
 		for _, n := range m.nodes {
-			own, err := q.of(n.Name())
+			own, err := q.forNode(n.Name())
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.asked = append(m.asked, own.percent)
+			m.requested = append(m.requested, own.percent)
 			// A freezer's quota needs a longer probe, because an overrun is repaid over several periods.
 			if k, err := n.Group().CPUQuota(); err == nil && k.Quota >= 0 {
 				m.kernelQuota = true
@@ -130,41 +130,41 @@ func (m *quotaMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 					length = max(length, min(time.Until(at)*2/3/time.Duration(len(m.nodes)), 3*spinLength))
 				}
 			}
-			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
+			sample, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), length, nil, 0)
 			if err != nil && ctx.Err() == nil {
 				// Discard the samples of the earlier nodes.
 				m.spins = nil
-				m.since = nil
-				m.last = nil
+				m.startCounters = nil
+				m.endCounters = nil
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			if err == nil {
-				m.spins = append(m.spins, look)
+				m.spins = append(m.spins, sample)
 			}
-			c, err := count(n)
+			c, err := readCPUCounters(n)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			m.since = append(m.since, c)
-			m.last = append(m.last, c)
+			m.startCounters = append(m.startCounters, c)
+			m.endCounters = append(m.endCounters, c)
 		}
 		if len(m.spins) < len(m.nodes) {
 			m.spins = nil
-			return fault.TooShort(m.timeToSpin(), "the probe did not finish")
+			return fault.TooShort(m.minFaultDuration(), "the probe did not finish")
 		}
 	}
-	if m.resource {
+	if m.isBaselineLimit {
 		return m.judge()
 	}
-	frozen := m.lookFrozen(ctx)
+	frozen := m.pollFreezers(ctx)
 	for i, n := range m.nodes {
-		c, err := count(n)
-		c.periods += frozen[i].looks
-		c.throttled += frozen[i].yes
+		c, err := readCPUCounters(n)
+		c.periods += frozen[i].polls
+		c.throttled += frozen[i].frozen
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		m.last[i] = c
+		m.endCounters[i] = c
 	}
 	return m.judge()
 }
@@ -175,26 +175,26 @@ func (m *quotaMeter) probeLength() time.Duration { return max(spinLength, 5*m.pe
 
 // minFaultDuration returns how long the fault must last to run a probe on each node. Each probe has to start up under
 // the quota.
-func (m *quotaMeter) timeToSpin() time.Duration {
+func (m *quotaMeter) minFaultDuration() time.Duration {
 	return 2*time.Second + 2*time.Duration(len(m.nodes))*max(3*spinLength, 3*m.period)
 }
 
 // frozenSamples counts how often a cgroup was polled, and how often it was found frozen.
-type frozenSamples struct{ looks, yes uint64 }
+type frozenSamples struct{ polls, frozen uint64 }
 
 // pollFreezers polls until ctx ends whether each node is frozen. It skips nodes whose quota the bandwidth controller
 // enforces.
-func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
+func (m *quotaMeter) pollFreezers(ctx context.Context) []frozenSamples {
 	out := make([]frozenSamples, len(m.nodes))
-	const every = 7 * time.Millisecond // chosen not to align with the quota period
-	for fault.Sleep(ctx, every) {
+	const interval = 7 * time.Millisecond // chosen not to align with the quota period
+	for fault.Sleep(ctx, interval) {
 		for i, n := range m.nodes {
 			if q, err := n.Group().CPUQuota(); err == nil && q.Quota >= 0 {
 				continue
 			}
-			out[i].looks++
+			out[i].polls++
 			if Stopped(n) != "" {
-				out[i].yes++
+				out[i].frozen++
 			}
 		}
 	}
@@ -204,24 +204,24 @@ func (m *quotaMeter) lookFrozen(ctx context.Context) []frozenSamples {
 // judge compares the collected samples with the requested quota.
 func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	var want, got, used float64
-	var looked time.Duration // how long the first node was measured
+	var measured time.Duration // how long the first node was measured
 	var throttled, periods uint64
 	var stalled time.Duration
 	var found fault.Findings
 	for i, n := range m.nodes {
-		asked := m.asked[i]
-		tol := quotaTolerance(asked)
+		requested := m.requested[i]
+		tol := quotaTolerance(requested)
 		s := m.spins[i]
-		want += asked / float64(len(m.nodes))
-		a, b := m.since[i], m.last[i]
+		want += requested / float64(len(m.nodes))
+		a, b := m.startCounters[i], m.endCounters[i]
 		share := 100 * float64(b.usage-a.usage) / float64(max(b.when.Sub(a.when), 1))
 		used += share / float64(len(m.nodes))
 		nodeThrottled := b.throttled - a.throttled
 		nodePeriods := b.periods - a.periods
 		throttled += nodeThrottled
 		periods += nodePeriods
-		stalled = stalled + b.stalled - a.stalled
-		busy := nodePeriods >= busyPeriods && float64(nodeThrottled) >= busyShare*float64(nodePeriods)
+		stalled = stalled + b.throttledTime - a.throttledTime
+		busy := nodePeriods >= minBusyPeriods && float64(nodeThrottled) >= minBusyThrottledFraction*float64(nodePeriods)
 		best := s.percent
 		wall := s.wall
 		if busy { // the node was always busy, so include its usage, which repays any overrun of the probe
@@ -229,38 +229,38 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 			best = percentOf(s.usage+b.usage-a.usage, wall)
 		}
 		if i == 0 {
-			looked = wall
+			measured = wall
 		}
 		got += best / float64(len(m.nodes))
 		switch own := 100 * n.Limits().CPUs; {
-		case !m.resource && own > 0 && own <= asked:
+		case !m.isBaselineLimit && own > 0 && own <= requested:
 			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node's own limit is %.4g%%",
-				n.Name(), asked, own)
-		case busy && math.Abs(best-asked) <= tol:
-		case s.percent > asked+tol:
+				n.Name(), requested, own)
+		case busy && math.Abs(best-requested) <= tol:
+		case s.percent > requested+tol:
 			found.Wrong("%s: a busy loop got %.1f%% of a CPU, above the quota of %.4g%% (tolerance %.1f)", n.Name(),
-				s.percent, asked, tol)
-		case s.percent < asked-tol && s.throttled == 0 && nodeThrottled == 0:
+				s.percent, requested, tol)
+		case s.percent < requested-tol && s.throttled == 0 && nodeThrottled == 0:
 			found.NoEffect(run.NotReached, "%s: this host gave a busy loop only %.1f%% of a CPU, "+
-				"so a quota of %.4g%% had no effect", n.Name(), s.percent, asked)
-		case s.percent < asked-tol:
+				"so a quota of %.4g%% had no effect", n.Name(), s.percent, requested)
+		case s.percent < requested-tol:
 			found.Wrong("%s: a busy loop got %.1f%% of a CPU, below the quota of %.4g%% (tolerance %.1f)", n.Name(),
-				s.percent, asked, tol)
-		case nodeThrottled == 0 && !m.resource:
+				s.percent, requested, tol)
+		case nodeThrottled == 0 && !m.isBaselineLimit:
 			found.NoEffect(run.NotReached, "%s: a quota of %.4g%% had no effect: the node used only %.1f%%",
-				n.Name(), asked, share)
+				n.Name(), requested, share)
 		}
 	}
 	values := fault.Reading{Values: map[string]any{
-		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(looked / m.period),
+		"percent": fault.Round1(got), "asked_percent": fault.Round1(want), "node_percent": fault.Round1(used), "n": int(measured / m.period),
 		"throttled_periods": int64(throttled), "periods": int64(periods), "throttled_ns": int64(stalled),
 	}}
 	why := fmt.Sprintf("CPU usage %.1f%% (requested quota %.4g%%); n=%d periods of %s; the node was throttled in %d "+
-		"of %d periods and used %.1f%%", got, want, int(looked/m.period), m.period, throttled, periods, used)
-	if m.resource {
-		values.Values = map[string]any{"percent": fault.Round1(got), "n": int(looked / m.period)}
+		"of %d periods and used %.1f%%", got, want, int(measured/m.period), m.period, throttled, periods, used)
+	if m.isBaselineLimit {
+		values.Values = map[string]any{"percent": fault.Round1(got), "n": int(measured / m.period)}
 		why = fmt.Sprintf("a busy loop got %.1f%% of a CPU (limit %.4g%%); n=%d periods of %s", got, want,
-			int(looked/m.period), m.period)
+			int(measured/m.period), m.period)
 	}
 	if m.dose.Has("of_demand") {
 		why = fmt.Sprintf("%.4g%% of baseline CPU usage: ", m.dose.Float("of_demand")) + why
@@ -268,8 +268,8 @@ func (m *quotaMeter) judge() (fault.Reading, fault.Answer, error) {
 	if !found.None() {
 		// Discard the samples, so that the next call measures again.
 		m.spins = nil
-		m.since = nil
-		m.last = nil
+		m.startCounters = nil
+		m.endCounters = nil
 	}
 	return found.Answer(values.Values, why)
 }
@@ -283,7 +283,7 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	}
 	values := map[string]any{}
 	for _, n := range m.nodes {
-		own, err := q.of(n.Name())
+		own, err := q.forNode(n.Name())
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -291,13 +291,13 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if !m.kernelQuota {
 			threads = SpinThreads(own.percent)
 		}
-		look, err := spin(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
+		sample, err := spin(ctx, m.b.Exe, n, threads, max(2*m.period, 100*time.Millisecond), nil, 0)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		values["percent"] = fault.Round1(look.percent)
-		values["throttled_periods"] = int64(look.throttled)
-		most := own.percent + quotaTolerance(own.percent)
+		values["percent"] = fault.Round1(sample.percent)
+		values["throttled_periods"] = int64(sample.throttled)
+		maxPercent := own.percent + quotaTolerance(own.percent)
 		now, err := n.Group().CPUQuota()
 		cpus := n.Limits().CPUs
 		switch why := Stopped(n); {
@@ -305,14 +305,14 @@ func (m *quotaMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 			return fault.No(values, "%s: %s", n.Name(), why)
 		case cpus > 0 && err == nil && m.kernelQuota && now.Quota >= 0 && now.Percent() >= 99*cpus:
 			// The node is back at its own limit, which may throttle the busy loop.
-		case look.throttled > 0 && cpus == 0:
-			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(), look.throttled,
-				look.periods)
-		case err == nil && now.Quota >= 0 && now.Percent() <= most:
+		case sample.throttled > 0 && cpus == 0:
+			return fault.No(values, "%s: a busy loop is still throttled in %d of %d periods", n.Name(), sample.throttled,
+				sample.periods)
+		case err == nil && now.Quota >= 0 && now.Percent() <= maxPercent:
 			return fault.No(values, "%s's cgroup still has a CPU quota of %s", n.Name(), now)
-		case (err != nil || !m.kernelQuota) && look.percent <= most:
+		case (err != nil || !m.kernelQuota) && sample.percent <= maxPercent:
 			return fault.CannotTell(run.ProbeStarved, values, "%s: a busy loop got %.1f%% of a CPU, "+
-				"which is within the quota", n.Name(), look.percent)
+				"which is within the quota", n.Name(), sample.percent)
 		}
 	}
 	return fault.Yes(values, "a busy loop got %.1f%% of a CPU, and the fault's quota is gone", values["percent"])
@@ -345,7 +345,7 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 		return why
 	}
 	for _, n := range m.nodes {
-		own, err := q.of(n.Name())
+		own, err := q.forNode(n.Name())
 		if err != nil || anyLifted(m.b.quotas.Timeline(n.Name()).At(time.Now())) {
 			continue
 		}
@@ -356,12 +356,12 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 		case now.Quota >= 0:
 			m.byController = true
 		case !m.byController:
-			if why := m.overdrawn(n, own); why != "" {
+			if why := m.exceedsFreezerQuota(n, own); why != "" {
 				return why
 			}
 			continue
 		}
-		if now.Percent() > own.percent*(1+quotaShare) {
+		if now.Percent() > own.percent*(1+quotaToleranceFraction) {
 			return fmt.Sprintf("%s's CPU quota is now: %s (requested %.4g%%)", n.Name(), now, own.percent)
 		}
 	}
@@ -370,38 +370,38 @@ func (m *quotaMeter) Undone(_ context.Context, d fault.Dose) string {
 
 // freezerUsageWindow is the minimum time over which a node's usage is compared with a freezer's quota. It spans many
 // periods, because an overrun in one period is repaid in the next ones.
-const overdrawLook = time.Second
+const freezerUsageWindow = time.Second
 
 // exceedsFreezerQuota returns a reason if a node used more CPU time than the quota that a freezer should enforce.
-func (m *quotaMeter) overdrawn(n *cluster.Node, own quota) string {
+func (m *quotaMeter) exceedsFreezerQuota(n *cluster.Node, own quota) string {
 	used, err := n.Group().CPUUsage()
 	if err != nil {
 		return ""
 	}
 	now := time.Now()
-	w, ok := m.draws[n.Name()]
+	w, ok := m.usageWindows[n.Name()]
 	switch took := now.Sub(w.from); {
-	case !ok || now.Sub(w.called) > fault.WatchGap: // a gap between calls means that the fault was inactive
-		w = draw{from: now, used: used}
-	case took >= max(overdrawLook, 10*own.period):
-		share := 100 * float64(used-w.used) / float64(took)
+	case !ok || now.Sub(w.lastCall) > fault.WatchGap: // a gap between calls means that the fault was inactive
+		w = usageWindow{from: now, usageAtStart: used}
+	case took >= max(freezerUsageWindow, 10*own.period):
+		share := 100 * float64(used-w.usageAtStart) / float64(took)
 		why := ""
 		if share > own.percent+2*quotaTolerance(own.percent) {
 			why = fmt.Sprintf("%s used %.1f%% of a CPU over %s (quota %.4g%%)", n.Name(), share, fault.Short(took),
 				own.percent)
 		}
-		w = draw{from: now, used: used, why: why}
+		w = usageWindow{from: now, usageAtStart: used, why: why}
 	}
-	w.called = now
-	if m.draws == nil {
-		m.draws = map[string]draw{}
+	w.lastCall = now
+	if m.usageWindows == nil {
+		m.usageWindows = map[string]usageWindow{}
 	}
-	m.draws[n.Name()] = w
+	m.usageWindows[n.Name()] = w
 	return w.why
 }
 
 // raisedQuotaWindow is how long a raised quota is measured.
-const raisedLook = 500 * time.Millisecond
+const raisedQuotaWindow = 500 * time.Millisecond
 
 // Raised reads the raised quota back from the kernel, and counts how often it still throttles the nodes. If a freezer
 // enforces the quota, a busy loop must get more than the old quota instead.
@@ -414,47 +414,47 @@ func (m *quotaMeter) Raised(ctx context.Context, d fault.Dose) (fault.Reading, f
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	var least float64
+	var minPercent float64
 	var periods, throttled uint64
 	for i, n := range m.nodes {
-		own, err := q.of(n.Name())
+		own, err := q.forNode(n.Name())
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		before, err := old.of(n.Name())
+		before, err := old.forNode(n.Name())
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		now, err := n.Group().CPUQuota()
 		got := now.Percent()
-		wanted := own.percent * (1 - quotaShare)
+		wanted := own.percent * (1 - quotaToleranceFraction)
 		if err != nil || now.Quota < 0 {
 			wanted = before.percent + quotaTolerance(before.percent)
-			look, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedLook, nil, 0)
+			sample, err := spin(ctx, m.b.Exe, n, SpinThreads(own.percent), raisedQuotaWindow, nil, 0)
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			got = look.percent
+			got = sample.percent
 		}
-		a, err := count(n)
+		a, err := readCPUCounters(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		fault.Sleep(ctx, raisedLook/time.Duration(len(m.nodes)))
-		b, err := count(n)
+		fault.Sleep(ctx, raisedQuotaWindow/time.Duration(len(m.nodes)))
+		b, err := readCPUCounters(n)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		periods = periods + b.periods - a.periods
 		throttled = throttled + b.throttled - a.throttled
-		if i == 0 || got < least {
-			least = got
+		if i == 0 || got < minPercent {
+			minPercent = got
 		}
 		if got < wanted {
 			return fault.No(map[string]any{"percent": fault.Round1(got)}, "%s gets %.4g%% of a CPU (requested %.4g%%)",
 				n.Name(), got, own.percent)
 		}
 	}
-	values := map[string]any{"percent": fault.Round1(least), "throttled_periods": int64(throttled), "periods": int64(periods)}
-	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", least, throttled, periods)
+	values := map[string]any{"percent": fault.Round1(minPercent), "throttled_periods": int64(throttled), "periods": int64(periods)}
+	return fault.Yes(values, "CPU quota is now %.4g%%; throttled in %d of %d periods since", minPercent, throttled, periods)
 }

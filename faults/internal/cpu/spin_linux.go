@@ -100,7 +100,7 @@ func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (
 		s.end()
 		return nil, fmt.Errorf("start spin probe: %w", err)
 	}
-	if err := errors.Join(n.Group().Add(cmd.Process.Pid), joinCPUs(cmd.Process.Pid, n)); err != nil {
+	if err := errors.Join(n.Group().Add(cmd.Process.Pid), copyNodeAffinity(cmd.Process.Pid, n)); err != nil {
 		s.end()
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func startSpin(exe string, n *cluster.Node, threads int, length time.Duration) (
 func (s *spinner) begin() error { _, err := s.in.Write([]byte("\n")); return err }
 
 // waitUntilSpinning blocks until the spinner has started its busy loop, or until it exits or is killed.
-func (s *spinner) begun() error { _, err := s.out.Read(make([]byte, 1)); return err }
+func (s *spinner) waitUntilSpinning() error { _, err := s.out.Read(make([]byte, 1)); return err }
 
 // end kills the spinner and waits for its exit.
 func (s *spinner) end() {
@@ -122,13 +122,13 @@ func (s *spinner) end() {
 
 // A spinSample is the CPU time that a node's cgroup got while a spinner ran in it.
 type spinSample struct {
-	percent   float64 // CPU usage of the whole cgroup, in percent of one CPU
-	wall      time.Duration
-	periods   uint64
-	throttled uint64
-	beside    time.Duration // CPU time of the competing processes in the same interval, if requested
-	usage     time.Duration // CPU time of the cgroup
-	stolen    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
+	percent         float64 // CPU usage of the whole cgroup, in percent of one CPU
+	wall            time.Duration
+	periods         uint64
+	throttled       uint64
+	competitorUsage time.Duration // CPU time of the competing processes in the same interval, if requested
+	usage           time.Duration // CPU time of the cgroup
+	stealPercent    float64       // hypervisor steal, in percent of each CPU; no process on this host got that time
 }
 
 // spinSlack is how much longer than requested a measurement may take on a busy CPU.
@@ -142,67 +142,67 @@ const spinSlack = 50 * time.Millisecond
 // is shortened to meet ctx's deadline, to no less than half of length.
 func spin(
 	ctx context.Context, exe string, n *cluster.Node, threads int, length time.Duration,
-	beside func() (time.Duration, error), settle time.Duration,
-) (look spinSample, err error) {
+	competitorUsage func() (time.Duration, error), settle time.Duration,
+) (sample spinSample, err error) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	s, err := startSpin(exe, n, threads, settle+length+time.Second)
 	if err != nil {
-		return look, err
+		return sample, err
 	}
 	defer s.end()
 	if err := s.begin(); err != nil {
-		return look, fmt.Errorf("start spin probe: %w", err)
+		return sample, fmt.Errorf("start spin probe: %w", err)
 	}
-	type at struct {
-		when      time.Time
-		usage     time.Duration
-		periods   uint64
-		throttled uint64
-		beside    time.Duration
-		stolen    time.Duration
+	type reading struct {
+		when            time.Time
+		usage           time.Duration
+		periods         uint64
+		throttled       uint64
+		competitorUsage time.Duration
+		stolen          time.Duration
 	}
 	cpus := cpusOf(n)
-	read := func() (a at, err error) {
+	read := func() (a reading, err error) {
 		st, err := n.Group().Stat()
 		if err == nil && !st.Has.CPU {
 			err = errors.New("the cgroup has no CPU accounting")
 		}
-		a = at{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
-		if err == nil && beside != nil {
-			a.beside, err = beside()
+		a = reading{when: time.Now(), usage: st.Usage, periods: st.Periods, throttled: st.Throttled}
+		if err == nil && competitorUsage != nil {
+			a.competitorUsage, err = competitorUsage()
 		}
 		return a, err
 	}
-	if beside != nil {
-		if err := s.begun(); err != nil {
-			return look, fmt.Errorf("start spin probe: %w", err)
+	if competitorUsage != nil {
+		if err := s.waitUntilSpinning(); err != nil {
+			return sample, fmt.Errorf("start spin probe: %w", err)
 		}
 		if end, ok := ctx.Deadline(); ok && settle > 0 { // starting takes a while on a contended CPU
 			length = max(length/2, min(length, time.Until(end)-settle-spinSlack))
 		}
 		if !fault.Sleep(ctx, settle) {
-			return look, ctx.Err()
+			return sample, ctx.Err()
 		}
 	}
 	begin, err := read()
 	if err != nil {
-		return look, err
+		return sample, err
 	}
-	begin.stolen = stolen(cpus)
+	begin.stolen = hypervisorSteal(cpus)
 	// readings just after a period starts; the first two periods are skipped, as they repay earlier overruns
-	var first, last at
+	var first, last reading
 	before := begin
 	for time.Since(begin.when) < length {
 		if !fault.Sleep(ctx, time.Millisecond) {
-			return look, ctx.Err()
+			return sample, ctx.Err()
 		}
 		now, err := read()
 		if err != nil {
-			return look, err
+			return sample, err
 		}
 		if now.periods > before.periods {
-			now.stolen = stolen(cpus)
+			now.stolen = hypervisorSteal(cpus)
 			if first.when.IsZero() && now.periods >= begin.periods+2 {
 				first = now
 			}
@@ -210,21 +210,21 @@ func spin(
 		}
 		before = now
 	}
-	before.stolen = stolen(cpus)
-	look.periods = before.periods - begin.periods
-	look.throttled = before.throttled - begin.throttled
+	before.stolen = hypervisorSteal(cpus)
+	sample.periods = before.periods - begin.periods
+	sample.throttled = before.throttled - begin.throttled
 	if first.when.IsZero() || last.periods < first.periods+2 { // no quota is enforced, so measure the whole length
 		first, last = begin, before
 	}
-	look.wall = last.when.Sub(first.when)
-	look.usage = last.usage - first.usage
-	look.beside = last.beside - first.beside
-	if look.wall <= 0 {
-		return look, errors.New("too short to measure: no time was left for the probe")
+	sample.wall = last.when.Sub(first.when)
+	sample.usage = last.usage - first.usage
+	sample.competitorUsage = last.competitorUsage - first.competitorUsage
+	if sample.wall <= 0 {
+		return sample, errors.New("too short to measure: no time was left for the probe")
 	}
-	look.percent = percentOf(look.usage, look.wall)
-	look.stolen = min(100, percentOf(last.stolen-first.stolen, look.wall)/float64(max(len(cpus), 1)))
-	return look, nil
+	sample.percent = percentOf(sample.usage, sample.wall)
+	sample.stealPercent = min(100, percentOf(last.stolen-first.stolen, sample.wall)/float64(max(len(cpus), 1)))
+	return sample, nil
 }
 
 // cpusOf returns the CPUs that a node may use, or nil if they cannot be read.
@@ -238,7 +238,7 @@ func cpusOf(n *cluster.Node) []int {
 }
 
 // hypervisorSteal returns the cumulative steal time of the CPUs, accurate to one timer tick.
-func stolen(cpus []int) (sum time.Duration) {
+func hypervisorSteal(cpus []int) (sum time.Duration) {
 	h, err := proc.ReadHost()
 	if err != nil {
 		return 0

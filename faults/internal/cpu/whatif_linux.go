@@ -16,19 +16,19 @@ func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, erro
 	return b.quotas.Inject(ctx, nodes, nil, func(fault.Dose) (quota, error) { return quota{lifted: true}, nil })
 }
 
-func anyLifted(asked []quota) bool {
-	return slices.ContainsFunc(asked, func(q quota) bool { return q.lifted })
+func anyLifted(requested []quota) bool {
+	return slices.ContainsFunc(requested, func(q quota) bool { return q.lifted })
 }
 
 // Slow adds nodes to a slowdown until the result is healed.
 func (b *Bench) Slow(ctx context.Context, s *bpf.Slowdown, nodes []string) (fault.Injection, error) {
 	l := &fault.Ledger[string, bool]{}
-	l.Apply = fault.PerNode(b.Bench, func(_ context.Context, n *cluster.Node, asked []bool) error {
+	l.Apply = fault.PerNode(b.Bench, func(_ context.Context, n *cluster.Node, requested []bool) error {
 		id, err := cgroupID(n)
 		if err != nil {
 			return err
 		}
-		if len(asked) == 0 {
+		if len(requested) == 0 {
 			return s.Remove(id)
 		}
 		return s.Add(id)
