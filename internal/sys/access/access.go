@@ -1,6 +1,6 @@
 // Package access is the dialer that all of brownout's clients and probes share. It holds a target's credentials, adds
-// TLS to connections, and tells a refused login or certificate from a failure of the store. Each protocol sends the
-// login itself.
+// TLS to connections, and distinguishes a refused login or certificate from a failure of the store. Each protocol sends
+// the login itself.
 package access
 
 import (
@@ -11,13 +11,14 @@ import (
 	"sync"
 )
 
-// An Access is what a client needs to be admitted. A nil *Access has neither a login nor TLS, and all methods accept
-// it. Its JSON has the secrets: it goes to helper processes, and never into a file.
+// An Access holds the credentials and TLS settings that a client needs to connect to a target. A nil *Access has
+// neither a login nor TLS, and all methods accept it. Its JSON encoding contains the secrets: it is sent to helper
+// processes, and must never be written to a file.
 type Access struct {
 	Auth Login `json:"auth,omitzero"`
 	TLS  *TLS  `json:"tls,omitempty"`
 
-	plain sync.Map // addresses that answered a handshake without TLS; see [Access.DialAny]
+	plain sync.Map // set of addresses that turned out not to use TLS; see [Access.DialAny]
 }
 
 // A Login is a password with an optional user, or a token.
@@ -27,10 +28,10 @@ type Login struct {
 	Token    string `json:"token,omitempty"`
 }
 
-// A DialFunc opens a connection. Where one is a parameter, nil stands for a [net.Dialer].
+// A DialFunc opens a connection. A nil DialFunc argument means the default [net.Dialer].
 type DialFunc = func(ctx context.Context, network, addr string) (net.Conn, error)
 
-// Login returns the credentials; the zero value if there are none.
+// Login returns the credentials, or the zero value if there are none.
 func (a *Access) Login() Login {
 	if a == nil {
 		return Login{}
@@ -55,10 +56,11 @@ func (a *Access) Authorize(req *http.Request) {
 	}
 }
 
-// A RefusedError is a refused login or certificate. The scenario is wrong, not the store, and no retry helps.
+// A RefusedError reports a refused login or certificate. It indicates a mistake in the scenario rather than a failure
+// of the store, so a retry does not help.
 type RefusedError struct {
-	What   string // what happened, with the server's answer
-	Remedy string // names the scenario's field
+	What   string // the failure, including the server's reply
+	Remedy string // how to fix the failure, naming the scenario field to change
 }
 
 func (e *RefusedError) Error() string { return e.What + "; " + e.Remedy }
@@ -69,7 +71,8 @@ func Refused(err error) bool {
 	return ok
 }
 
-// LoginRefused returns the error for a server that rejects the credentials, or their absence, with an answer.
+// LoginRefused returns the error for a server that rejects the credentials, or requires missing ones. answer is the
+// server's reply.
 func (a *Access) LoginRefused(addr, answer string) error {
 	e := &RefusedError{What: addr + " refused the login (" + answer + ")"}
 	switch l := a.Login(); {
@@ -86,7 +89,7 @@ func (a *Access) LoginRefused(addr, answer string) error {
 	return e
 }
 
-// Forbidden returns the error for a server that admits the client and denies it a request.
+// Forbidden returns the error for a server that accepts the login but denies a request.
 func Forbidden(addr, answer string) error {
 	return &RefusedError{addr + " denied a request (" + answer + ")", "set target.auth to a user with that permission"}
 }

@@ -14,10 +14,10 @@ import (
 	"time"
 )
 
-// TLS holds PEM text. A server's certificate must chain to CA. Its name is checked only against ServerName, because no
-// real certificate has the addresses of a testbed.
+// TLS holds a client's TLS settings, with certificates and key as PEM text. A server's certificate must chain to CA.
+// Its name is checked only against ServerName, because no real certificate has the addresses of a testbed.
 type TLS struct {
-	CA         []byte `json:"ca,omitempty"` // nil for the host's roots
+	CA         []byte `json:"ca,omitempty"` // nil means the host's root certificates
 	Cert       []byte `json:"cert,omitempty"`
 	Key        []byte `json:"key,omitempty"`
 	ServerName string `json:"server_name,omitempty"`
@@ -29,7 +29,7 @@ type TLS struct {
 	err   error
 }
 
-// Check returns an error, and the field that has it, if the PEM text is unusable.
+// Check parses the PEM text. If the text is unusable, Check returns the name of the invalid field and an error.
 func (t *TLS) Check() (field string, err error) {
 	t.parse.Do(func() { t.field, t.err = t.load() })
 	return t.field, t.err
@@ -112,8 +112,8 @@ func (a *Access) DialAny(base DialFunc) DialFunc {
 	}
 }
 
-// Secure starts TLS on raw, or returns raw if there is no TLS. It closes raw on error. In TLS 1.3, a server refuses
-// the client's certificate after the handshake, so the first read or write may return the [RefusedError].
+// Secure starts TLS on raw, or returns raw if TLS is not configured. It closes raw on error. In TLS 1.3, a server
+// refuses the client's certificate after the handshake, so the first read or write may return the [RefusedError].
 func (a *Access) Secure(ctx context.Context, raw net.Conn, alpn ...string) (net.Conn, error) {
 	if !a.HasTLS() {
 		return raw, nil
@@ -133,7 +133,7 @@ func (a *Access) handshake(ctx context.Context, raw net.Conn, alpn []string) (ne
 	c := &secured{of: t, addr: raw.RemoteAddr().String()}
 	c.Conn = tls.Client(raw, c.config(alpn))
 	if err := c.HandshakeContext(ctx); err != nil {
-		_ = raw.Close() // the handshake's error is the cause
+		_ = raw.Close() // the handshake error is the one to report
 		return nil, c.classify(err)
 	}
 	return c, nil
@@ -145,18 +145,18 @@ func (a *Access) ForDriver(raw net.Conn) (config *tls.Config, explain func(error
 	if !a.HasTLS() {
 		return nil, func(err error) error { return err }
 	}
-	_, _ = a.TLS.Check() // it parses the files, which were checked when they were read
+	_, _ = a.TLS.Check() // only to parse the PEM text, which was validated when the files were read
 	c := &secured{of: a.TLS, addr: raw.RemoteAddr().String()}
 	return c.config(nil), c.classify
 }
 
-// A secured is a TLS connection that turns the server's alerts about the handshake into refusals.
+// A tlsConn is a TLS connection that converts the server's handshake alerts to a [RefusedError].
 type secured struct {
 	*tls.Conn
 	of        *TLS
 	addr      string
-	requested bool        // the server asked for a certificate; constant after the handshake
-	admitted  atomic.Bool // it has sent data, so a later alert is no refusal
+	requested bool        // the server requested a client certificate; constant after the handshake
+	admitted  atomic.Bool // the server has sent data, so a later alert is not a refusal
 	refusal   atomic.Pointer[RefusedError]
 }
 
@@ -195,9 +195,11 @@ func (c *secured) Write(p []byte) (int, error) {
 	return n, err
 }
 
-// Close sends no close_notify, which would block on a connection that a fault has filled.
+// Close closes the socket without sending close_notify, which would block if a fault has filled the send buffer.
 func (c *secured) Close() error { return c.NetConn().Close() }
 
+// classify converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [RefusalOn]. It
+// returns other errors unchanged.
 func (c *secured) classify(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
 	if !ok || op.Op != "remote error" || c.admitted.Load() {
@@ -207,7 +209,8 @@ func (c *secured) classify(err error) error {
 	addr := c.addr
 	var e RefusedError
 	switch {
-	case strings.Contains(alert, "record"), strings.Contains(alert, "internal error"): // a fault can cause these
+	case strings.Contains(alert, "record"), strings.Contains(alert, "internal error"):
+		// a fault can also cause these alerts
 		return err
 	case !c.requested:
 		e = RefusedError{addr + " refused the TLS handshake", "check target.tls; the node must support TLS 1.2 or 1.3"}
@@ -221,7 +224,8 @@ func (c *secured) classify(err error) error {
 	return &e
 }
 
-// RefusalOn returns the refusal that a read of conn has met, or nil. It serves libraries that flatten errors to text.
+// RefusalOn returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with libraries that
+// flatten errors to text.
 func RefusalOn(conn net.Conn) error {
 	if c, ok := conn.(*secured); ok && c.refusal.Load() != nil {
 		return c.refusal.Load()
@@ -229,7 +233,7 @@ func RefusalOn(conn net.Conn) error {
 	return nil
 }
 
-// Socket returns the connection below TLS, or conn itself.
+// Socket returns the underlying connection of a TLS connection, or conn itself if it does not use TLS.
 func Socket(conn net.Conn) net.Conn {
 	if c, ok := conn.(*secured); ok {
 		return c.NetConn()
@@ -237,12 +241,12 @@ func Socket(conn net.Conn) net.Conn {
 	return conn
 }
 
-// TLSRequired returns the error for a server that speaks only TLS to a client without it.
+// TLSRequired returns the error for a server that requires TLS when the client has none configured.
 func TLSRequired(addr string) error {
 	return &RefusedError{addr + " requires TLS", "add target.tls with ca, and with cert and key for mutual TLS"}
 }
 
-// TLSUnsupported returns the error for a server without TLS and a client with it.
+// TLSUnsupported returns the error for a server that does not support TLS when the client has it configured.
 func TLSUnsupported(addr string) error {
 	return &RefusedError{addr + " does not speak TLS", "remove target.tls, or set port to the node's TLS port"}
 }
@@ -250,8 +254,9 @@ func TLSUnsupported(addr string) error {
 // detectWithin bounds [Access.MissingTLS]. A server without TLS may never answer a handshake.
 const detectWithin = 200 * time.Millisecond
 
-// MissingTLS returns [TLSRequired] if a has no TLS and the server at addr presents a certificate, and otherwise nil.
-// Call it after the server has dropped a request, which is all that a client without TLS sees.
+// MissingTLS returns [TLSRequired] if TLS is not configured and the server at addr presents a certificate, and
+// otherwise nil. Call it after the server has dropped a request, which is the only symptom that a client without TLS
+// sees.
 func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) error {
 	if a.HasTLS() {
 		return nil
