@@ -9,16 +9,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A clockFile is a timerfd. The runtime's own timers wake a process twice: it sleeps
-// for whole milliseconds, and then for the rest. And ordinary system calls wake the
-// runtime's watch for calls that block, which these never do.
+// A timerfdAlarm is an alarm backed by a timerfd. The runtime's own timers wake a process twice: it sleeps for whole
+// milliseconds, and then for the remainder. The alarm uses raw system calls, because ordinary ones wake the runtime's
+// sysmon thread, which watches for blocking calls.
 type clockFile struct {
 	file *os.File
 	conn syscall.RawConn
 	fd   int
 
-	read  func(fd uintptr) bool // expired, bound once
-	times uint64                // that it has gone off since it was set
+	read  func(fd uintptr) bool // the method value of expired, created only once
+	times uint64                // number of expirations since the timer was set
 }
 
 func newAlarm() alarm {
@@ -39,7 +39,7 @@ func newAlarm() alarm {
 
 func (c *clockFile) set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
-	// Fails for no time that is positive.
+	// timerfd_settime cannot fail for a positive duration.
 	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(c.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 }
 

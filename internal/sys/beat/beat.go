@@ -1,7 +1,7 @@
 // Package beat provides tickers that fire together.
 //
-// Waking a sleeping process costs more than most of the work that follows. Ten tickers of package time wake it ten
-// times; these wake it once.
+// Waking a sleeping process costs more than most of the work that follows. Ten tickers of package time wake the process
+// ten times; ten tickers of this package wake it once.
 package beat
 
 import (
@@ -15,13 +15,14 @@ type Ticker struct {
 	C            <-chan time.Time // the scheduled time of each tick
 	c            chan time.Time
 	every, phase time.Duration
-	due          time.Duration // since zero
-	late         time.Duration // at most, since it was asked for; negative if it did not go off
+	due          time.Duration // time of the next tick, relative to epoch
+	// longest wake-up delay since the last call of Late; negative if the ticker has not fired since
+	late time.Duration
 }
 
 // An alarm wakes one goroutine.
 type alarm interface {
-	set(d time.Duration) // again, if it is set already
+	set(d time.Duration) // schedules the alarm to fire after d, replacing any earlier setting
 	wait() error
 	close()
 }
@@ -30,7 +31,7 @@ var (
 	zero    = time.Now()
 	mu      sync.Mutex
 	tickers []*Ticker
-	next    alarm // nil while nobody waits for it
+	next    alarm // shared by all tickers; nil while the dispatchTicks goroutine is not running
 )
 
 // New returns a ticker that fires phase after each multiple of its period. Stop it when it is no longer needed.
@@ -52,7 +53,7 @@ func New(every, phase time.Duration) *Ticker {
 	return t
 }
 
-// Stop ends a ticker.
+// Stop turns off the ticker.
 func (t *Ticker) Stop() {
 	mu.Lock()
 	defer mu.Unlock()
@@ -62,16 +63,16 @@ func (t *Ticker) Stop() {
 	}
 }
 
-// Ticks is [New] as a channel and a stop function.
+// Ticks is like [New], but returns the ticker's channel and its Stop method.
 func Ticks(every, phase time.Duration) (c <-chan time.Time, stop func()) {
 	t := New(every, phase)
 	return t.C, t.Stop
 }
 
-// Number returns the number of a tick. Tickers with the same period and phase agree on it.
+// Number returns the sequence number of a tick. Tickers with the same period and phase return the same number.
 func (t *Ticker) Number(tick time.Time) int64 { return int64(tick.Sub(zero) / t.every) }
 
-// from sets the first due time after now.
+// scheduleAfter sets t.due to the first tick time after now.
 func (t *Ticker) from(now time.Duration) {
 	t.due = (now-t.phase+t.every)/t.every*t.every + t.phase
 }
@@ -86,7 +87,8 @@ func (t *Ticker) Late() (d time.Duration, ok bool) {
 	return max(d, 0), d >= 0
 }
 
-// arm sets the alarm to the first ticker; without any, to now, so that run ends.
+// armAlarm sets the alarm to the earliest due time. If there are no tickers, it fires the alarm immediately, so that
+// dispatchTicks returns.
 func arm() {
 	first := time.Duration(0)
 	if len(tickers) > 0 {
@@ -95,7 +97,7 @@ func arm() {
 	next.set(max(first-time.Since(zero), 1))
 }
 
-// run tells tickers until there are none.
+// dispatchTicks waits for the alarm and sends ticks to the tickers that are due, until no tickers remain.
 func run(a alarm) {
 	for {
 		err := a.wait()
@@ -106,7 +108,7 @@ func run(a alarm) {
 			mu.Unlock()
 			return
 		}
-		if err != nil { // cannot happen
+		if err != nil { // should not happen; fall back to a runtime timer
 			a.close()
 			a = newTimer()
 			next = a
@@ -119,7 +121,7 @@ func run(a alarm) {
 			t.late = max(t.late, now-t.due)
 			select {
 			case t.c <- zero.Add(t.due):
-			default: // it is late, and misses one
+			default: // the receiver is behind, so drop this tick
 			}
 			t.from(now)
 		}
@@ -128,7 +130,7 @@ func run(a alarm) {
 	}
 }
 
-// A timer is an alarm for any system.
+// A runtimeAlarm is a portable alarm backed by a [time.Timer].
 type timer struct{ *time.Timer }
 
 func newTimer() alarm { return timer{time.NewTimer(time.Hour)} }

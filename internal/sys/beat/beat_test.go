@@ -9,7 +9,7 @@ func TestTickersGoOffTogether(t *testing.T) {
 	const period = 30 * time.Millisecond
 	first := New(period, 0)
 	defer first.Stop()
-	time.Sleep(3 * time.Millisecond) // an ordinary ticker would keep this distance
+	time.Sleep(3 * time.Millisecond) // a time.Ticker would keep this offset from the first ticker
 	second := New(period, 0)
 	defer second.Stop()
 	for _, k := range []*Ticker{first, second, first, second} {
@@ -24,7 +24,7 @@ func TestTickersGoOffTogether(t *testing.T) {
 }
 
 func TestAfterTheLastTickerNothingRuns(t *testing.T) {
-	for range 20 { // of which some begin while the last one's end is on its way
+	for range 20 { // some tickers start while dispatchTicks is about to return
 		k := New(time.Millisecond, 0)
 		<-k.C
 		k.Stop()
@@ -47,7 +47,7 @@ func TestATickerThatIsLateMissesTicks(t *testing.T) {
 	defer k.Stop()
 	time.Sleep(40 * time.Millisecond)
 	resumed := time.Now()
-	for range 3 { // one is buffered, one may be on its way, and one may be overdue
+	for range 3 { // one tick is buffered, one may be in flight, and one may be overdue
 		<-k.C
 	}
 	if due := <-k.C; due.Before(resumed) {
@@ -73,7 +73,7 @@ func TestPhaseAndLateness(t *testing.T) {
 	}
 }
 
-// TestNoTickIsTheLast has the alarm go off while it is being waited for, and before.
+// TestTickerKeepsFiring checks that no wake-up is lost, whether the alarm fires before or during the wait for it.
 func TestNoTickIsTheLast(t *testing.T) {
 	k := New(50*time.Microsecond, 0)
 	defer k.Stop()
