@@ -1,19 +1,17 @@
-// Package bpf steers frames between the ports of a switch with two small eBPF
-// programs, written as instructions: no compiler, no object files.
+// Package bpf steers frames between the ports of a switch with two small eBPF programs. They are written as
+// instructions, so they need no compiler or object files.
 //
-// The pair program runs on what comes in at a port. It looks up the rule of
-// the frame's directed pair: pass (go on to the bridge), drop, or wire (send it
-// to the TAP behind which frames are held back). The out program runs on what
-// the wire writes to its TAP and sends it to the port it is for. Both count.
+// The pair program runs on the ingress of a port. It looks up the rule of the frame's directed (source, destination)
+// pair: pass (continue to the bridge), drop, or wire (redirect to the TAP of the userspace link emulator, which delays
+// frames). The out program runs on the frames that the link emulator writes to its TAP, and sends each to its
+// destination port. Both programs update counters.
 //
-// A frame's pair is read from its MAC addresses, see [MAC]. Frames to a group
-// (broadcast, multicast) have no pair and are dropped, which is what makes a
-// partition complete: everybody knows everybody by permanent neighbours.
+// A frame's pair is read from its MAC addresses; see [MAC]. Broadcast and multicast frames have no pair and are
+// dropped, so that a partition is complete. Address resolution does not need them, because every node has permanent
+// neighbour entries for all others.
 //
-// The programs are attached to the device's clsact hook by netlink, not as TCX
-// links: attaching a TCX link waits for an RCU grace period under the lock that
-// all of the system's network configuration shares (8 to 16 ms a port, against
-// 0.15 ms), closing it waits for another one, and a link
-// falls off with the process that made it, so that a partition would heal by
-// a crash.
+// The programs are attached to the device's clsact hook by netlink, not as TCX links. Attaching a TCX link waits for an
+// RCU grace period under the lock that all of the system's network configuration shares (8 to 16 ms per port, compared
+// with 0.15 ms), and closing it waits for another one. A link is also detached when the process that created it exits,
+// so a crash would heal a partition.
 package bpf

@@ -14,18 +14,19 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Slots is the number of filters of a directed pair. A set of them is a mask, with bit i for slot i.
+// Slots is the number of filter slots of a directed pair of ports. A set of slots is a mask, with bit i for slot i.
 const Slots = 8
 
 // A Slot is a packet filter and its action. The zero value is a free slot.
 type Slot struct {
-	Ports    []uint16 // source or destination; none for all
+	Ports    []uint16 // source or destination ports to match; empty matches all ports
 	Protocol uint8    // TCP, UDP, or 0 for all
-	Above    int      // the IP packet has more bytes than this
+	Above    int      // match only IP packets larger than this many bytes
 	Action   Rule     // Drop, Wire or Device
 }
 
-// Device is the action that sends a packet out of the device for all such slots that it matches.
+// Device is the action that redirects a packet to a network device. The device is chosen by the set of all Device slots
+// that the packet matches; see [Filters.Set].
 const Device = Wire + 1
 
 // Filters is a variant of the pair program that also classifies packets. Only ports with filters run it. It finds the
@@ -33,12 +34,14 @@ const Device = Wire + 1
 // concurrent use.
 type Filters struct {
 	pairs  *ebpf.Map // pair → pairMasks
-	values *ebpf.Map // pair and port → mask; pair, deviceKey and mask → device
-	counts *ebpf.Map // pair → packets by slot
+	values *ebpf.Map // (pair, port) → slot mask, and (pair, deviceKey, slot mask) → device index
+	counts *ebpf.Map // pair → number of matched packets for each slot
 	prog   *ebpf.Program
-	keys   map[uint32]map[uint32]uint32 // contents of values, by pair
+	keys   map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
 
+// pairMasks is the map value that describes the filters of one pair. Above holds the size threshold of each slot. Every
+// other field is a mask of the slots that accept that protocol or any port, or that have that action.
 type pairMasks struct {
 	Above                    [Slots]uint32
 	TCP, UDP, Other, AnyPort uint32
@@ -48,11 +51,11 @@ type pairMasks struct {
 const (
 	pairShift  = 17
 	deviceKey  = 1 << 16
-	skbGSOSize = 176 // Linux 5.7
-	wireMask   = -28 // stack offset of the matched slots that the wire serves
+	skbGSOSize = 176 // offset of gso_size in struct __sk_buff (Linux 5.7)
+	wireMask   = -28 // stack offset of the mask of matched slots whose action is Wire
 )
 
-// LoadFilters loads the program; it is attached nowhere yet.
+// LoadFilters loads the filter program without attaching it.
 func (s *Steering) LoadFilters() (_ *Filters, err error) {
 	f := &Filters{keys: map[uint32]map[uint32]uint32{}}
 	hash := func(name string, size uintptr, entries uint32) (m *ebpf.Map) {
@@ -93,8 +96,8 @@ func (f *Filters) Attach(c *link.Conn, index int) error {
 	return c.ReplaceProgram(index, f.prog.FD(), "bo_pair")
 }
 
-// Set replaces the filters of a pair. devices has a device index for each set of [Device] slots. A slot that does not
-// change applies to every packet meanwhile.
+// Set replaces the filters of a pair. devices maps each mask of [Device] slots to a device index. A slot that does not
+// change keeps applying to every packet during the update.
 func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) error {
 	pair := key(src, dst)
 	values := map[uint32]uint32{}
@@ -133,7 +136,7 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	errs = append(errs, f.pairs.Put(pair, &m))
 	for k := range f.keys[pair] {
 		if _, stays := values[k]; !stays {
-			_ = f.values.Delete(k) // it fails only if an earlier Put did
+			_ = f.values.Delete(k) // Delete fails only if an earlier Put failed
 		}
 	}
 	f.keys[pair] = values
@@ -143,9 +146,9 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 	return nil
 }
 
-// Matched returns how many packets have ever matched each slot of a pair, without link probes.
+// Matched returns the total number of packets that have matched each slot of a pair, excluding link probes.
 func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
-	_ = f.counts.Lookup(key(src, dst), &packets) // none for a pair that never had a filter
+	_ = f.counts.Lookup(key(src, dst), &packets) // a pair that never had a filter has no entry
 	return packets
 }
 
@@ -156,11 +159,11 @@ const (
 	valueKey                               = -72
 )
 
-// label is a place to jump to. It clobbers R0.
+// label returns a named jump target. It clobbers R0.
 func label(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymbol(name) }
 
-// parse leaves the IP protocol in R9, the packet's size on a wire in R1, and ports and TTL on the stack. Later
-// fragments have no ports.
+// parseHeaders returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
+// on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
 func parse(notIP string) asm.Instructions {
 	const ip = 14
 	return asm.Instructions{
@@ -216,7 +219,8 @@ func parse(notIP string) asm.Instructions {
 	}
 }
 
-// value looks up the pair's entry for R1 in values, and leaves it in R0.
+// lookupValue returns code that looks up the pair's entry for R1 in f.values and leaves it in R0. The code jumps to
+// missing if there is no entry.
 func (f *Filters) value(missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.RFP, -4, asm.Word),
@@ -237,11 +241,12 @@ func maskAt(to asm.Register, offset uintptr) asm.Instruction {
 	return asm.LoadMem(to, asm.R8, int16(offset), asm.Word)
 }
 
-// match follows parse, and leaves the matching slots in R7.
+// matchSlots returns code that leaves the mask of matching slots in R7. The code must follow that of parseHeaders.
 func (f *Filters) match() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
-	for i := range int32(Slots) { // by the sign of the difference: branches would multiply the verifier's work
+	// compare sizes by the sign of their difference, since branches would multiply the verifier's work
+	for i := range int32(Slots) {
 		code = append(code,
 			maskAt(asm.R2, uintptr(4*i)),
 			asm.Sub.Reg(asm.R2, asm.R1),
@@ -266,7 +271,7 @@ func (f *Filters) match() asm.Instructions {
 	return append(code, asm.And.Reg(asm.R7, asm.R9))
 }
 
-// count adds the packet to the counters of the slots in R7, unless it is a probe.
+// countMatches returns code that adds the packet to the counters of the slots in R7, unless the packet is a probe.
 func (f *Filters) count() asm.Instructions {
 	code := append(asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, ttl, asm.Word),
@@ -285,7 +290,8 @@ func (f *Filters) count() asm.Instructions {
 	return append(code, label("counted"))
 }
 
-// classify follows [Steering.pairOf]. It replaces the rule in R9 by that of the matching slots, and sets wireMask.
+// classify returns code that replaces the rule in R9 by that of the matching slots, and sets wireMask. The code must
+// follow that of [Steering.lookupPair].
 func (f *Filters) classify() asm.Instructions {
 	var m pairMasks
 	return join(

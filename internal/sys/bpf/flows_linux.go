@@ -13,7 +13,8 @@ import (
 	"brownout/internal/sys/link"
 )
 
-// A Flow is one direction of a TCP connection. With a port of 0, it matches the SYN packets that have any port there.
+// A Flow is one direction of a TCP connection. A port of 0 is a wildcard, and a flow with a wildcard matches only SYN
+// packets.
 type Flow struct{ Src, Dst netip.AddrPort }
 
 // Flows drops the packets of single TCP connections at the ports of a switch,
@@ -24,11 +25,11 @@ type Flows struct {
 }
 
 const (
-	flowKeySize = 40 // source, destination (16 bytes each, an IPv4 address in the first four), ports, nothing
+	flowKeySize = 40 // source and destination (16 bytes each, IPv4 in the first four), two ports, and padding
 	maxFlows    = 1 << 16
 )
 
-// LoadFlows loads the program; it is attached nowhere yet.
+// LoadFlows loads the flow program without attaching it.
 func LoadFlows() (_ *Flows, err error) {
 	f := &Flows{}
 	defer func() {
@@ -74,7 +75,7 @@ func (f *Flows) Cut(flow Flow) error {
 	return nil
 }
 
-// Heal lets a flow pass again; one that passes is no error.
+// Heal stops dropping the packets of a flow. Healing a flow that is not cut is not an error.
 func (f *Flows) Heal(flow Flow) error {
 	if err := f.cut.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
@@ -106,8 +107,8 @@ func flowKey(f Flow) (k [flowKeySize]byte) {
 	return k
 }
 
-// code looks the frame's flow up, whose key it builds behind FP-40. LoadAbs and
-// LoadInd give numbers in the host's byte order; they are turned back.
+// code returns the program, which builds the key of the frame's flow at FP-40 and looks it up. LoadAbs and LoadInd
+// return numbers in host byte order, so the program converts them back to network byte order.
 func (f *Flows) code() asm.Instructions {
 	const key = -flowKeySize
 	store := func(offset int32, at int16, size asm.Size) asm.Instructions {
@@ -120,7 +121,7 @@ func (f *Flows) code() asm.Instructions {
 		}
 		return ins
 	}
-	look := func(ports int32) asm.Instructions { // with these bits of the ports in R8
+	look := func(ports int32) asm.Instructions { // looks up the flow with the two ports in R8 masked by portMask
 		return asm.Instructions{
 			asm.Mov.Reg(asm.R0, asm.R8),
 			asm.And.Imm(asm.R0, ports),
@@ -150,7 +151,7 @@ func (f *Flows) code() asm.Instructions {
 			asm.JNE.Imm(asm.R0, tcp, "pass"),
 			asm.LoadAbs(etherLen+6, asm.Half),
 			asm.And.Imm(asm.R0, fragment),
-			asm.JNE.Imm(asm.R0, 0, "pass"), // a later fragment has no ports
+			asm.JNE.Imm(asm.R0, 0, "pass"), // a fragment after the first has no ports
 			asm.LoadAbs(etherLen, asm.Byte),
 			asm.And.Imm(asm.R0, 0xf),
 			asm.LSh.Imm(asm.R0, 2),
@@ -167,7 +168,7 @@ func (f *Flows) code() asm.Instructions {
 		words(etherLen+8, 0, 4),
 		words(etherLen+24, 16, 4),
 		asm.Instructions{
-			asm.LoadInd(asm.R0, asm.R7, etherLen, asm.Word).WithSymbol("ports"), // both
+			asm.LoadInd(asm.R0, asm.R7, etherLen, asm.Word).WithSymbol("ports"), // loads both ports at once
 			asm.Mov.Reg(asm.R8, asm.R0),
 			asm.LoadInd(asm.R0, asm.R7, etherLen+13, asm.Byte),
 			asm.JSet.Imm(asm.R0, syn, "new"),

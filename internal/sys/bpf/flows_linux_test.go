@@ -11,7 +11,8 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// segment is a TCP packet in an Ethernet frame, IPv4 with options if words > 5.
+// tcpFrame returns an Ethernet frame that holds a TCP packet. words is the length of an IPv4 header in 32-bit words;
+// more than 5 adds options.
 func segment(src, dst netip.AddrPort, words int, flags byte) []byte {
 	b := make([]byte, 14)
 	if src.Addr().Is4() {
@@ -80,7 +81,7 @@ func TestFlowsAreDroppedOneByOne(t *testing.T) {
 				t.Skip("needs BPF_PROG_TEST_RUN")
 			}
 			if tt.want == 0 && got != shot && err == nil {
-				return // what cannot be read is not dropped by us, nor is the frame let through twice
+				return // for a truncated frame, any result other than a drop is acceptable
 			}
 			if err != nil || got != tt.want {
 				t.Errorf("program returned %d, %v; want %d", int32(got), err, int32(tt.want))
@@ -90,7 +91,7 @@ func TestFlowsAreDroppedOneByOne(t *testing.T) {
 	if n, ok := f.Dropped(Flow{a, b}); n != 2 || !ok {
 		t.Errorf("%d packets were dropped, %v; want 2", n, ok)
 	}
-	for range 2 { // healing twice is no error
+	for range 2 { // healing twice is not an error
 		if err := f.Heal(Flow{a, b}); err != nil {
 			t.Error(err)
 		}

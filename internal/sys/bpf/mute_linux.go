@@ -8,8 +8,8 @@ import (
 
 const skbMark = 8 // offset in struct __sk_buff
 
-// Mute drops every frame that leaves a device with an Ingress hook, except the frames of
-// sockets that have the mark, until [link.Conn.RemoveEgress].
+// Mute drops every frame that leaves a device, except those from sockets with the given mark, until
+// [link.Conn.RemoveEgress] is called. The device must have the hook that [link.Conn.Ingress] adds.
 func Mute(c *link.Conn, index int, mark int32) error {
 	p, err := program("bo_mute", asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, skbMark, asm.Word),
@@ -21,6 +21,6 @@ func Mute(c *link.Conn, index int, mark int32) error {
 	if err != nil {
 		return explain(err)
 	}
-	defer p.Close() // the device holds it
+	defer p.Close() // the device keeps its own reference to the program
 	return c.EgressProgram(index, p.FD(), "bo_mute")
 }

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	slowPeriod = 240 * time.Microsecond // shorter than the CPU time of most requests, and no divisor of a kernel tick
+	slowPeriod = 240 * time.Microsecond // shorter than the CPU time of most requests; does not divide a kernel tick
 	slowGroups = 64
 	slowLoops  = 4000 // bounds the busy wait; the verifier follows each iteration
 )
@@ -25,7 +25,8 @@ type Slowdown struct {
 	timers []int
 }
 
-// NewSlowdown starts the timers on these CPUs. The CPU time of an added cgroup rises by the share by, from 0 to 1.
+// NewSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
+// to 1.
 func NewSlowdown(cpus []int, by float64) (_ *Slowdown, err error) {
 	s := &Slowdown{}
 	defer func() {
@@ -46,7 +47,7 @@ func NewSlowdown(cpus []int, by float64) (_ *Slowdown, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("load program bo_slow: %w", err)
 	}
-	defer p.Close() // the timers hold it
+	defer p.Close() // the timers keep their own references to the program
 	attr := unix.PerfEventAttr{
 		Type: unix.PERF_TYPE_SOFTWARE, Config: unix.PERF_COUNT_SW_CPU_CLOCK, Sample: uint64(slowPeriod),
 		Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})), Bits: unix.PerfBitExcludeIdle,
@@ -84,6 +85,7 @@ func (s *Slowdown) Close() {
 	s.groups.Close()
 }
 
+// busyWait returns the timer handler, which spins for the duration wait if the current task's cgroup is in groups.
 func busyWait(groups *ebpf.Map, wait time.Duration) asm.Instructions {
 	return asm.Instructions{
 		asm.FnGetCurrentCgroupId.Call(),
@@ -99,7 +101,7 @@ func busyWait(groups *ebpf.Map, wait time.Duration) asm.Instructions {
 		asm.Mov.Imm(asm.R7, slowLoops),
 		asm.Sub.Imm(asm.R7, 1).WithSymbol("wait"),
 		asm.JEq.Imm(asm.R7, 0, "return"),
-		asm.FnKtimeGetNs.Call(), // three readings make an iteration long enough on a fast host
+		asm.FnKtimeGetNs.Call(), // three clock reads make an iteration long enough on a fast host
 		asm.FnKtimeGetNs.Call(),
 		asm.FnKtimeGetNs.Call(),
 		asm.JLT.Reg(asm.R0, asm.R6, "wait"),

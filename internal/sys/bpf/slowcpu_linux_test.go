@@ -45,7 +45,8 @@ func TestASlowdownRaisesOnlyItsCgroupsCPUTime(t *testing.T) {
 		}
 		return cmd.ProcessState.UserTime() + cmd.ProcessState.SystemTime()
 	}
-	slowed, outside, restored := time.Hour, time.Hour, time.Hour // the least of several: noise only adds
+	// keep the minimum of several runs, since noise only adds time
+	slowed, outside, restored := time.Hour, time.Hour, time.Hour
 	for range 3 {
 		if err := s.Add(st.Ino); err != nil {
 			t.Fatal(err)

@@ -29,23 +29,22 @@ type Rule uint32
 // The rules. NB: the eBPF programs below compare against these values.
 const (
 	Pass Rule = iota // forward to the bridge
-	Drop             // drop, also frames that the wire still holds
-	Wire             // redirect to the TAP
+	Drop             // drop, including frames that the link emulator still holds
+	Wire             // redirect to the link emulator's TAP
 )
 
-// To is the rule that sends a pair's frames out of a device of the switch's
-// namespace, whose index must be more than 2.
+// To returns the rule that sends a pair's frames out of a device in the switch's namespace. index must be greater than
+// 2.
 func To(index int) Rule { return Rule(index) }
 
-// Counters count packets, as a network without offloads would carry them: a
-// super-packet counts as its segments. Bytes are those of Ethernet frames, a
-// super-packet's without the repeated headers.
-// NB: the order of fields is that of the programs below.
+// Counters holds the packet counts of a directed pair of ports, as a network without offloads would carry the packets:
+// a GSO super-packet counts as its segments. Bytes counts the bytes of Ethernet frames, with a super-packet's headers
+// counted only once. NB: the programs below depend on the order of the fields.
 type Counters struct {
-	Seen    uint64 // packets that came in at the source's port
+	Seen    uint64 // packets received at the source port
 	Bytes   uint64
-	Dropped uint64 // packets dropped at the port or on their return from the wire
-	Wired   uint64 // packets sent to the wire, or out of a device by To
+	Dropped uint64 // packets dropped at the port or on their return from the link emulator
+	Wired   uint64 // packets sent to the link emulator, or out of a device by a To rule
 }
 
 const (
@@ -54,17 +53,17 @@ const (
 	pairs                                   = 64 * 64
 	wireSlot                                = 0
 
-	actUnspec = -1 // TC_ACT_UNSPEC: no opinion, the frame goes on
+	actUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
 	actShot   = 2  // TC_ACT_SHOT
 
 	skbLen     = 0   // offsets in struct __sk_buff, include/uapi/linux/bpf.h
-	skbGSOSegs = 164 // Linux 5.1
+	skbGSOSegs = 164 // requires Linux 5.1
 
-	frameMark = 12 // bytes of [Mark], in place of both MAC addresses
+	frameMark = 12 // size in bytes of the header for the link emulator that overwrites both MAC addresses
 )
 
-// A Steering is one switch's programs with their tables. It is safe for
-// concurrent use; a change of a rule is one atomic store.
+// A Steering holds the eBPF programs and maps of one switch. It is safe for concurrent use; changing a rule is one
+// atomic store.
 type Steering struct {
 	rules, counts, ports *ebpf.Map
 	pair, out            *ebpf.Program
@@ -105,7 +104,7 @@ func load() (_ *Steering, err error) {
 			return nil, fmt.Errorf("make map %s: %w", m.name, err)
 		}
 	}
-	for src := range uint32(MaxPorts + 1) { // groups
+	for src := range uint32(MaxPorts + 1) { // drop broadcast and multicast frames, whose destination number is 0
 		if err := s.rules.Put(src<<6, Drop); err != nil {
 			return nil, fmt.Errorf("fill map bo_rules: %w", err)
 		}
@@ -113,8 +112,8 @@ func load() (_ *Steering, err error) {
 	if s.pair, err = program("bo_pair", s.pairCode(nil)); err != nil {
 		return nil, err
 	}
-	// Straight into the tenant's device, which saves a third of the wire's time;
-	// before Linux 5.10, out of the port.
+	// Redirect straight into the peer device in the destination's namespace, which saves a third of the link emulator's
+	// time. Before Linux 5.10, redirect out of the port instead.
 	if s.out, err = program("bo_out", s.outCode(asm.FnRedirectPeer)); err != nil {
 		s.out, err = program("bo_out", s.outCode(asm.FnRedirect))
 	}
@@ -122,7 +121,7 @@ func load() (_ *Steering, err error) {
 }
 
 func program(name string, code asm.Instructions) (*ebpf.Program, error) {
-	// Dual, because the kernel lends some of its helpers to GPL programs only.
+	// The licence is dual because the kernel offers some helper functions only to GPL programs.
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: name, Type: ebpf.SchedCLS, License: "Dual MIT/GPL", Instructions: code})
 	if err != nil {
 		return nil, fmt.Errorf("load program %s: %w", name, err)
@@ -181,7 +180,7 @@ func attach(c *link.Conn, index int, p *ebpf.Program, name string) error {
 
 func key(src, dst int) uint32 { return uint32(src+1)<<6 | uint32(dst+1) }
 
-// Set changes the rule of a directed pair of ports, at once for all CPUs.
+// Set changes the rule of a directed pair of ports, atomically for all CPUs.
 func (s *Steering) Set(src, dst int, r Rule) error {
 	if err := s.rules.Put(key(src, dst), r); err != nil {
 		return fmt.Errorf("set rule of %d to %d: %w", src, dst, err)
@@ -192,7 +191,7 @@ func (s *Steering) Set(src, dst int, r Rule) error {
 // Counters reads the counters of a directed pair of ports.
 func (s *Steering) Counters(src, dst int) (Counters, error) { return s.read(key(src, dst)) }
 
-// Groups reads the counters of what port src sent to broadcast and multicast addresses.
+// Groups reads the counters of the broadcast and multicast frames that port src sent.
 func (s *Steering) Groups(src int) (Counters, error) { return s.read(uint32(src+1) << 6) }
 
 func (s *Steering) read(key uint32) (c Counters, err error) {
@@ -202,8 +201,8 @@ func (s *Steering) read(key uint32) (c Counters, err error) {
 	return c, nil
 }
 
-// lookup leaves the key src<<6|dst in R7 and on the stack, a pointer to the
-// value of m in R0, and jumps to missing without one.
+// lookup returns code that looks up the key at FP-4 in m and leaves a pointer to the value in R0. The code jumps to
+// missing if there is no entry.
 func lookup(m *ebpf.Map, missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMapPtr(asm.R1, m.FD()),
@@ -214,12 +213,13 @@ func lookup(m *ebpf.Map, missing string) asm.Instructions {
 	}
 }
 
+// addToCounter returns an instruction that atomically adds src to the counter at offset off from R8.
 func add(off int16, src asm.Register) asm.Instruction {
 	return asm.AddAtomic.Mem(asm.R8, src, asm.DWord, off)
 }
 
-// pairOf puts the rule of the frame's pair into R9, a pointer to its counters
-// into R8, the number of its packets into R7 and the destination at FP-8. R6 is the context.
+// lookupPair returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8, the
+// frame's packet count into R7 and the destination port number at FP-8. It saves the context in R6.
 func (s *Steering) pairOf() asm.Instructions {
 	return join(
 		asm.Instructions{
@@ -229,7 +229,7 @@ func (s *Steering) pairOf() asm.Instructions {
 			asm.LoadAbs(5, asm.Byte),
 			asm.Mov.Reg(asm.R7, asm.R0),
 			asm.And.Imm(asm.R7, MaxPorts),
-			asm.And.Imm(asm.R8, 1), // the group bit
+			asm.And.Imm(asm.R8, 1), // the multicast bit of the destination address
 			asm.JEq.Imm(asm.R8, 0, "unicast"),
 			asm.Mov.Imm(asm.R7, 0),
 			asm.LoadAbs(11, asm.Byte).WithSymbol("unicast"),
@@ -248,7 +248,7 @@ func (s *Steering) pairOf() asm.Instructions {
 			asm.LoadMem(asm.R7, asm.R6, skbGSOSegs, asm.Word),
 			asm.JNE.Imm(asm.R7, 0, "super"),
 			asm.Mov.Imm(asm.R7, 1),
-			asm.Mov.Reg(asm.R1, asm.R7).WithSymbol("super"), // a place to jump to
+			asm.Mov.Reg(asm.R1, asm.R7).WithSymbol("super"), // serves only as a jump target
 		},
 	)
 }
@@ -282,9 +282,9 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 			asm.Return(),
 
 			add(offWired, asm.R7).WithSymbol("wire"),
-			// The MAC addresses say no more than two numbers; their place takes
-			// the time, so that the wire's own wake-up never adds to a delay.
-			// Built behind FP-24: destination, source, matched filters, a byte of nothing, time.
+			// The MAC addresses encode only two port numbers, so overwrite them with a header that also holds the
+			// arrival time. The link emulator's own wake-up latency then never adds to a delay. The header is built at
+			// FP-24: destination, source, matched filters, one byte of padding, and the time.
 			asm.FnKtimeGetNs.Call(),
 			asm.StoreMem(asm.RFP, -20, asm.R0, asm.Word),
 			asm.RSh.Imm(asm.R0, 32),
@@ -325,8 +325,8 @@ func (s *Steering) outCode(redirect asm.BuiltinFunc) asm.Instructions {
 	)
 }
 
-// finish redirects the frame to the device whose index R0 points to, if there
-// is one; "drop" counts it in R8 and "shot" does not.
+// redirectOrDrop returns code that redirects the frame to the device whose index R0 points to, or drops it if the index
+// is 0. The label "drop" counts the drop in the counters at R8; the label "shot" drops without counting.
 func finish(redirect asm.BuiltinFunc) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.Word),
@@ -347,7 +347,8 @@ func join(parts ...asm.Instructions) (all asm.Instructions) {
 	return all
 }
 
-// Probe tries every step of steering in a private namespace. [errors.ErrUnsupported] names a missing feature.
+// Probe tries every step of steering in a private namespace. If a feature is missing, the error names it and matches
+// [errors.ErrUnsupported].
 func Probe() error {
 	s, err := Load()
 	if err != nil {
@@ -371,7 +372,8 @@ func Probe() error {
 	return attach(c, loopback, s.pair, "bo_pair")
 }
 
-// explain turns what the kernel answers when it lacks something into words.
+// asUnsupported converts an error caused by a missing privilege or kernel feature to an [unsupported.Error] with a
+// remedy. It returns other errors unchanged.
 func explain(err error) error {
 	lacks := func(why, cure string) error {
 		return &unsupported.Error{What: "eBPF steering", Why: why, Cure: cure}

@@ -20,13 +20,12 @@ func TestProbeAnswersOnThisHost(t *testing.T) {
 	}
 }
 
-// TestWithoutPrivilegesItIsUnsupported asks from a thread that gave its
-// capabilities away.
+// TestLoadWithoutPrivilegesIsUnsupported loads the programs from a thread that has dropped its capabilities.
 func TestWithoutPrivilegesItIsUnsupported(t *testing.T) {
 	needs.Host(t, needs.Root)
 	answer := make(chan error)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread ends here
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
 		var none [2]unix.CapUserData
 		if err := unix.Capset(&header, &none[0]); err != nil {
@@ -41,7 +40,7 @@ func TestWithoutPrivilegesItIsUnsupported(t *testing.T) {
 	}
 }
 
-// TestProgramsDecide runs both programs on frames without any device.
+// TestSteeringProgramVerdictsAndCounters runs both programs on test frames, without attaching them to a device.
 func TestProgramsDecide(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()
