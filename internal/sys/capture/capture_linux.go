@@ -15,8 +15,8 @@ import (
 
 // A Frame is a captured Ethernet frame.
 type Frame struct {
-	At     time.Duration // CLOCK_REALTIME
-	Out    bool          // sent by the namespace, not received
+	At     time.Duration // capture time on CLOCK_REALTIME
+	Out    bool          // true if the namespace sent the frame, false if it received it
 	Data   []byte        // valid during the callback only
 	Length int
 }
@@ -31,7 +31,7 @@ type Socket struct {
 
 const (
 	buffer   = 16 << 20
-	maxFrame = 70 << 10 // a super-packet and its headers
+	maxFrame = 70 << 10 // large enough for a GSO super-packet and its headers
 )
 
 // Open listens on a device of ns.
@@ -43,7 +43,7 @@ func Open(ns *os.File, device string) (*Socket, error) {
 			return err
 		}
 		all := binary.NativeEndian.Uint16([]byte{unix.ETH_P_ALL >> 8, unix.ETH_P_ALL & 0xff})
-		// With no protocol nothing comes in before it is bound to its device.
+		// With protocol 0, the socket receives nothing until it is bound to its device.
 		s.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 		if err != nil {
 			return err
@@ -64,10 +64,10 @@ func Open(ns *os.File, device string) (*Socket, error) {
 	return s, nil
 }
 
-// mostFrames is more than the buffer holds. It ends a read that cannot keep up.
+// maxFramesPerRead is more than the receive buffer holds. It ends a Read that cannot keep up with the traffic.
 const mostFrames = 1 << 16
 
-// Read passes on the frames captured since the last call. It does not block.
+// Read calls f for each frame captured since the last call. It does not block.
 func (s *Socket) Read(f func(Frame)) error {
 	for range mostFrames {
 		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.oob, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
@@ -88,6 +88,8 @@ func (s *Socket) Read(f func(Frame)) error {
 	return nil
 }
 
+// parseTimestamp returns the SO_TIMESTAMPNS timestamp in the control messages oob, or the current time if there is
+// none.
 func stampOf(oob []byte) time.Duration {
 	for len(oob) > 0 {
 		h, data, rest, err := unix.ParseOneSocketControlMessage(oob)
@@ -106,7 +108,7 @@ func stampOf(oob []byte) time.Duration {
 // Lost returns the number of frames dropped because the buffer was full.
 func (s *Socket) Lost() uint64 {
 	if st, err := unix.GetsockoptTpacketStats(s.fd, unix.SOL_PACKET, unix.PACKET_STATISTICS); err == nil {
-		s.lost += uint64(st.Drops) // the kernel starts anew when it is asked
+		s.lost += uint64(st.Drops) // the kernel resets its counter on each read
 	}
 	return s.lost
 }
