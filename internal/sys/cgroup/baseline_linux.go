@@ -56,11 +56,11 @@ func (g *Group) AtOwnQuota() bool {
 // A View is a group's directory in one hierarchy.
 type View struct {
 	Path        string
-	Controllers []string // of a v1 hierarchy; nil on v2
+	Controllers []string // the controllers of a v1 hierarchy; nil on v2
 }
 
-// Views returns the directories in which a program finds the group's limits: those of the v1 controllers, or else
-// the one of v2.
+// Views returns the directories in which a program finds the group's limits: those of the v1 controllers, or the v2
+// directory if there are none.
 func (g *Group) Views() (views []View) {
 	for _, d := range g.dirs {
 		if d.h.version == 1 && len(d.h.controllers) > 0 {

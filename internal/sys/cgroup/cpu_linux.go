@@ -27,7 +27,7 @@ func (g *Group) SetCPUQuota(percent float64, period time.Duration) error {
 	return g.setQuota(q)
 }
 
-// ClearCPUQuota returns to the [Baseline]. Without one it lifts the limit, and the period stays.
+// ClearCPUQuota restores the quota of the [Baseline]. Without a baseline, it removes the limit and keeps the period.
 func (g *Group) ClearCPUQuota() error {
 	q, err := g.CPUQuota()
 	if err != nil {
@@ -73,10 +73,10 @@ func (g *Group) setQuota2(q Quota) error {
 	return g.uni.Update(&cgroup2.Resources{CPU: &cgroup2.CPU{Max: cgroup2.NewCPUMax(quota, &period)}})
 }
 
-// setQuota1 takes three writes: quota and period are two files in v1, and the
-// kernel checks each write against the other's old value and against the
-// parent's ratio. Without a quota every period is fine. One update of
-// containerd/cgroups writes period before quota, but does not clear first.
+// setQuotaV1 sets a v1 quota in three writes: it clears the quota, sets the period, and then sets the quota. Quota and
+// period are separate files in v1, and the kernel checks each write against the other file's old value and against the
+// parent's ratio. Without a quota, every period is valid. A single Update of containerd/cgroups writes the period
+// before the quota, but does not clear the quota first.
 func (g *Group) setQuota1(dir string, q Quota) error {
 	none := int64(-1)
 	period := uint64(q.Period.Microseconds())
@@ -186,7 +186,7 @@ func (g *Group) SetCPUShares(shares int) error {
 	return nil
 }
 
-// CPUShares reads what [Group.SetCPUShares] set.
+// CPUShares returns the group's CPU weight, in the unit of [Group.SetCPUShares].
 func (g *Group) CPUShares() (int, error) {
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
@@ -236,7 +236,7 @@ func (g *Group) SetCPUs(list string) error {
 	if err := write(filepath.Join(dir, "cpuset.cpus"), list); err != nil {
 		return fmt.Errorf("pin group %s to CPUs %s: %w", g.name, list, err)
 	}
-	if version == 2 { // it takes any list, and what comes of it is another file
+	if version == 2 { // v2 accepts any list, so read the effective list from another file
 		got, err := g.CPUs()
 		if err != nil {
 			return err
@@ -248,7 +248,7 @@ func (g *Group) SetCPUs(list string) error {
 	return nil
 }
 
-// ClearCPUs lets the group run wherever its parent may.
+// ClearCPUs lets the group run on all of its parent's CPUs.
 func (g *Group) ClearCPUs() error {
 	defer g.changing()()
 	dir, version, err := g.Dir("cpuset")
@@ -257,7 +257,8 @@ func (g *Group) ClearCPUs() error {
 	}
 	file := filepath.Join(dir, "cpuset.cpus")
 	if version == 2 {
-		// Kernels may refuse to forget the list of a group that has processes, and take the whole one.
+		// Some kernels refuse to clear the list of a group that has processes. They do accept the parent's full list,
+		// which is written below.
 		if err = write(file, "\n"); !errors.Is(err, unix.ENOSPC) {
 			return g.anywhere(err)
 		}

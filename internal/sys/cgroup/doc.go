@@ -14,5 +14,5 @@
 // parent. In a container on a v2-only host, it moves that parent's processes to [Leaf] while runs are active.
 package cgroup
 
-// Prefix begins the name of every group that this package makes or removes.
+// Prefix begins the name of every group that this package creates or removes.
 const Prefix = "bo-"

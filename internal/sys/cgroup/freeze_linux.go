@@ -15,7 +15,7 @@ import (
 
 // A Freezer stops all processes of a group with the freezer of one cgroup version.
 type Freezer struct {
-	Version int // 2, or 1
+	Version int // cgroup version, 1 or 2
 	file    string
 	g       *Group
 }
@@ -78,8 +78,8 @@ func (f *Freezer) Freeze(ctx context.Context) error {
 	return f.FreezeOr(ctx, func() bool { return false })
 }
 
-// FreezeOr is like Freeze, but also returns, leaving the freeze on, when enough reports that the remaining tasks cannot
-// run: a task in uninterruptible sleep freezes only when it leaves the kernel.
+// FreezeOr is like Freeze, but also returns, leaving the freeze on, when enough returns true. The caller uses enough to
+// report that the remaining tasks cannot run: a task in uninterruptible sleep freezes only when it leaves the kernel.
 func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
 	err := f.set(ctx, true, enough)
 	if err != nil {
@@ -106,7 +106,7 @@ func (f *Freezer) set(ctx context.Context, frozen bool, enough func() bool) erro
 		value = map[bool]string{true: "FROZEN", false: "THAWED"}[frozen]
 	}
 	for pause := 100 * time.Microsecond; ; pause = min(2*pause, 5*time.Millisecond) {
-		// Once is enough for v2; v1 asks to write again while it says FREEZING
+		// One write is enough for v2. On v1, the write must be repeated while the state is FREEZING
 		// (Documentation/admin-guide/cgroup-v1/freezer-subsystem.rst).
 		if err := write(f.file, value); err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
@@ -138,7 +138,7 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 	return string(bytes.TrimSpace(b)) == "FROZEN", err
 }
 
-// FrozenBy reports whether the freezer of either version holds the group. It fails if neither can be read.
+// FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It fails if neither can be read.
 func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	err = errors.ErrUnsupported
 	for _, f := range []Freezer{{2, g.v2() + "/cgroup.freeze", g}, {1, g.v1("freezer") + "/freezer.state", g}} {
@@ -153,7 +153,7 @@ func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	return frozen, err
 }
 
-// FrozenTime returns how long the v2 freezer has held the group. ok is false before Linux 6.18.
+// FrozenTime returns how long the group has been frozen by the v2 freezer. ok is false before Linux 6.18.
 func (g *Group) FrozenTime(files *proc.Reader) (d time.Duration, ok bool) {
 	b, _ := files.Read(g.v2() + "/cgroup.stat.local")
 	_, err := fmt.Sscanf(string(b), "frozen_usec %d", &d)

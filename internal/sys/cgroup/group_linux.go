@@ -23,33 +23,32 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// A Group is one name in every hierarchy that can be written to.
+// A Group is a cgroup that has the same name in every writable hierarchy.
 //
-// On v2 a group that has children must hold no processes itself (the rule of
-// "no internal processes"): put processes into leaves only. The same layout
-// works on v1.
+// On v2 a group that has children must hold no processes itself (the "no internal processes" rule), so put processes
+// into leaves only. The same layout works on v1.
 //
 // Methods may be called concurrently; the kernel orders them.
 type Group struct {
 	host   *Host
-	parent *Group // whose Child it is; nil if it is nobody's
+	parent *Group // the group whose Child method created this one; nil otherwise
 	name   string
 	dirs   []dir
 	lib    cgroup1.Cgroup   // the v1 hierarchies that containerd/cgroups can find; nil if there are none
 	uni    *cgroup2.Manager // the v2 hierarchy; nil if there is none
 
-	change  sync.Mutex // held while a setting is changed
+	change  sync.Mutex // held while a setting is changed; guards numChanges
 	changes int
 
 	baseQuota  Quota // see SetBaseline; zero without one
 	baseMemory int64
 }
 
-// A dir is the group in one hierarchy.
+// A groupDir is a group's directory in one hierarchy.
 type dir struct {
 	path string
 	h    *hierarchy
-	lib  bool // containerd/cgroups does this one
+	lib  bool // containerd/cgroups manages this directory
 }
 
 // Create creates a group named "bo-<id>", or "bo-<id>/n1" with its parents. The error matches [os.ErrExist] if the
@@ -70,7 +69,8 @@ func (h *Host) Create(name string) (*Group, error) {
 	return g, nil
 }
 
-// createInOrder makes the group, and room for it if it is a run's. On error nothing is left.
+// createOrRollBack creates the group. For a top-level group in a container on v2, it first moves the container's
+// processes to [Leaf]. On error it undoes its changes.
 func (g *Group) createInOrder() error {
 	var top *hierarchy
 	if g.atTop() {
@@ -99,7 +99,7 @@ func (g *Group) createInOrder() error {
 	return err
 }
 
-// atTop says whether the group is a run's, not one below it.
+// isTopLevel reports whether the group is a run's top-level group rather than a descendant of one.
 func (g *Group) atTop() bool { return !strings.Contains(g.name, "/") }
 
 // Open returns a group that exists in at least one hierarchy, or an error
@@ -129,7 +129,7 @@ func (h *Host) Open(name string) (*Group, error) {
 	return g, nil
 }
 
-// group names the group's directories.
+// newGroup returns a Group with its directory paths filled in. It does not create the directories.
 func (h *Host) group(name string) (*Group, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
@@ -151,8 +151,8 @@ func (h *Host) group(name string) (*Group, error) {
 	return g, nil
 }
 
-// standard says whether containerd/cgroups finds the hierarchy: it takes all v1
-// controllers to be below one directory, each by its own name.
+// hasStandardLayout reports whether containerd/cgroups can find the hierarchy. That library assumes that all v1
+// controllers are mounted below one directory, each under its own name.
 func standard(h *hierarchy) bool {
 	at, err := os.Stat(h.dir)
 	if err != nil {
@@ -167,9 +167,9 @@ func standard(h *hierarchy) bool {
 	return true
 }
 
-// subsystems are the controllers that containerd/cgroups shall use. By itself
-// it would take all it finds below the first cgroup mount, whichever that is,
-// and create parents in all of them (cgroup1.Default).
+// subsystems returns the controllers that containerd/cgroups should use. By default (cgroup1.Default), the library
+// would use every controller that it finds below the first cgroup mount, whichever that is, and create parent groups in
+// all of them.
 func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 	var ss []cgroup1.Subsystem
 	for _, d := range g.dirs {
@@ -191,7 +191,7 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 				ss = append(ss, cgroup1.NewPids(root))
 			case "blkio":
 				ss = append(ss, cgroup1.NewBlkio(root))
-			case "cpuset": // takes CPUs and memory nodes over from the parent, without which nobody can enter
+			case "cpuset": // copies the parent's CPUs and memory nodes, without which no process can join
 				ss = append(ss, cgroup1.NewCpuset(root))
 			}
 		}
@@ -209,7 +209,7 @@ func (g *Group) create() (err error) {
 	for _, d := range g.dirs {
 		switch {
 		case d.lib:
-		case d.h.version == 1: // mounted where containerd/cgroups does not look
+		case d.h.version == 1: // the hierarchy is mounted where containerd/cgroups cannot find it
 			if err := os.MkdirAll(d.path, 0o755); err != nil {
 				return err
 			}
@@ -224,7 +224,7 @@ func (g *Group) create() (err error) {
 			}
 		}
 	}
-	for _, d := range g.dirs { // read back: a directory can be made anywhere
+	for _, d := range g.dirs { // verify the file system type, since mkdir also succeeds outside of a cgroup file system
 		if v := g.host.k.version(d.path); v != d.h.version {
 			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.h.version)
 		}
@@ -232,8 +232,8 @@ func (g *Group) create() (err error) {
 	return nil
 }
 
-// inheritCPUs gives a v1 cpuset and those above it, up to the hierarchy's root,
-// what their parents have: nobody can enter one that is empty.
+// inheritCPUs fills a v1 cpuset, and each ancestor up to the hierarchy's root, with its parent's CPUs and memory nodes
+// if it has none. No process can join an empty cpuset.
 func inheritCPUs(d dir) error {
 	rel, err := filepath.Rel(d.h.dir, d.path)
 	if err != nil {
@@ -262,10 +262,9 @@ func inheritCPUs(d dir) error {
 	return nil
 }
 
-// createUnified makes the group in the v2 hierarchy with those of our
-// controllers that are there. On hybrid hosts that is none of them, and
-// cgroup2's NewManager would fail with ENOENT when asked for any, so it makes
-// the directory only and the controllers are chosen here.
+// createUnified creates the group in the v2 hierarchy and enables those of usedControllers that the hierarchy offers.
+// Hybrid hosts offer none of them, and cgroup2.NewManager would fail with ENOENT if any were requested. NewManager
+// therefore only creates the directory, and the controllers are chosen here.
 func (g *Group) createUnified(d dir) (err error) {
 	if g.uni, err = cgroup2.NewManager(d.h.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
 		return enableError(d.h.dir, err)
@@ -293,9 +292,8 @@ func (g *Group) createUnified(d dir) (err error) {
 	return nil
 }
 
-// enableError says what can be done when controllers cannot be handed on to
-// children. The kernel refuses with EBUSY while processes live in the parent,
-// unless that is the root of all.
+// enableError adds a remedy to an error from enabling controllers for the children of parent. The kernel returns EBUSY
+// while parent contains processes, unless parent is the host's root cgroup.
 func enableError(parent string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):
@@ -320,7 +318,7 @@ func enableError(parent string, err error) error {
 	return err
 }
 
-// Child makes a group below this one.
+// Child creates a group below this one.
 func (g *Group) Child(name string) (*Group, error) {
 	c, err := g.host.Create(g.name + "/" + name)
 	if err != nil {
@@ -330,10 +328,10 @@ func (g *Group) Child(name string) (*Group, error) {
 	return c, nil
 }
 
-// Parent returns the group of which this one was made by [Group.Child], nil for none.
+// Parent returns the group whose [Group.Child] method created g, or nil.
 func (g *Group) Parent() *Group { return g.parent }
 
-// Name returns the group's name, with those of its parents.
+// Name returns the group's full name, which includes the names of its parents.
 func (g *Group) Name() string { return g.name }
 
 // Paths returns the group's directories, v1 and v2.
@@ -354,7 +352,7 @@ func (g *Group) Dir(controller string) (path string, version int, err error) {
 	return filepath.Join(c.Dir, g.name), c.Version, nil
 }
 
-// v2 returns the group's directory in the unified hierarchy, "" if there is none.
+// v2Path returns the group's directory in the unified hierarchy, or "" if there is none.
 func (g *Group) v2() string {
 	for _, d := range g.dirs {
 		if d.h.version == 2 {
@@ -364,7 +362,7 @@ func (g *Group) v2() string {
 	return ""
 }
 
-// v1 returns the group's directory of a v1 controller, "" if there is none.
+// v1Path returns the group's directory for a v1 controller, or "" if there is none.
 func (g *Group) v1(controller string) string {
 	for _, d := range g.dirs {
 		if d.h.version == 1 && slices.Contains(d.h.controllers, controller) {
@@ -380,9 +378,8 @@ func (g *Group) ProcsFiles() ([]*os.File, error) {
 	return g.open("cgroup.procs", func(dir) bool { return true })
 }
 
-// TasksFiles opens the tasks file of every v1 hierarchy for writing. A thread
-// that writes "0" to each is in the group alone, without the rest of its
-// process, and so are the processes that it starts. For v2, see V2Dir.
+// TasksFiles opens the tasks file of every v1 hierarchy for writing. A thread that writes "0" to each joins the group
+// without the rest of its process. The processes that the thread then starts are in the group too. For v2, see V2Dir.
 func (g *Group) TasksFiles() ([]*os.File, error) {
 	return g.open("tasks", func(d dir) bool { return d.h.version == 1 })
 }
@@ -405,9 +402,8 @@ func (g *Group) open(name string, which func(dir) bool) ([]*os.File, error) {
 	return fs, nil
 }
 
-// V2Dir opens the group's directory in the v2 hierarchy, for
-// [syscall.SysProcAttr].CgroupFD: a process can be born in it. It returns nil
-// and no error on hosts without one.
+// V2Dir opens the group's directory in the v2 hierarchy, for use as [syscall.SysProcAttr].CgroupFD to start a process
+// in the group. It returns nil and no error on hosts without a v2 hierarchy.
 func (g *Group) V2Dir() (*os.File, error) {
 	p := g.v2()
 	if p == "" {
@@ -447,7 +443,7 @@ func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	dir := cmp.Or(g.v2(), g.dirs[0].path)
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil || st.Nlink != 2 {
-		return g.Pids() // there are groups below it
+		return g.Pids() // the group has child groups
 	}
 	ps, err := pids(files, filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
@@ -457,12 +453,12 @@ func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 	return ps, nil
 }
 
-// tree returns dir and all groups below it, parents first. What vanishes
-// meanwhile is left out.
+// subtreeDirs returns dir and the directories of all groups below it, parents first. It omits groups that are removed
+// during the walk.
 func tree(dir string) []string {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err == nil && st.Nlink == 2 {
-		return []string{dir} // each group below it would be one more link
+		return []string{dir} // no child groups: each would add one to the link count
 	}
 	var ds []string
 	_ = filepath.WalkDir(dir, func(p string, e fs.DirEntry, err error) error {
@@ -474,22 +470,19 @@ func tree(dir string) []string {
 	return ds
 }
 
-// Kill sends SIGKILL to every process in the group and below it, also to those
-// that they start meanwhile. A process that a v1 freezer holds dies when it is
-// thawed. It does not wait.
+// Kill sends SIGKILL to every process in the group and below it, including those that are started meanwhile. A process
+// frozen by the v1 freezer dies when it is thawed. Kill does not wait for the processes to exit.
 //
-// NB: cgroup.kill would do it at once, but is not used: in a group that it was
-// ever written to, every process that is born there later by CLONE_INTO_CGROUP
-// is killed at its birth (seen on Linux 6.18; the kernel compares the group's
-// count of kills with that of the parent's group), so a node could not be
-// started again.
+// NB: cgroup.kill would do this in one step, but is not used. Once it has been written, every process that is later
+// started in the group with CLONE_INTO_CGROUP is killed immediately (seen on Linux 6.18; the kernel compares the
+// group's kill count with that of the parent process's group), so a node could not be restarted.
 func (g *Group) Kill() error {
 	if in, err := g.holds(os.Getpid()); err != nil || in {
 		return fmt.Errorf("kill group %s: this process is in it: %w", g.name, cmp.Or(err, error(syscall.EDEADLK)))
 	}
 	var errs []error
 	seen := map[int]bool{}
-	for range 100 { // who forks faster than that is for Delete
+	for range 100 { // bounded; Delete retries if processes fork faster than they are killed
 		ps, err := g.Pids()
 		if err != nil {
 			return err
@@ -512,11 +505,11 @@ func (g *Group) Kill() error {
 	return errors.Join(errs...)
 }
 
-// kill kills a process if it is in the group still: by the time it is opened
-// its number may be that of another.
+// killIfMember kills a process if it is still in the group. By the time the process is opened, its PID may have been
+// reused.
 func (g *Group) kill(pid int) error {
 	p, err := proc.Open(pid)
-	if errors.Is(err, syscall.EINVAL) { // what older kernels return for a process that is being reaped
+	if errors.Is(err, syscall.EINVAL) { // older kernels return EINVAL for a process that is being reaped
 		err = os.ErrNotExist
 	}
 	if err != nil {
@@ -530,10 +523,10 @@ func (g *Group) kill(pid int) error {
 	return p.Signal(syscall.SIGKILL)
 }
 
-// holds says whether a process is in the group or below it, in any hierarchy.
+// contains reports whether a process is in the group or below it, in any hierarchy.
 func (g *Group) holds(pid int) (bool, error) {
 	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
-	if errors.Is(err, syscall.ESRCH) { // it was reaped after the file's lookup
+	if errors.Is(err, syscall.ESRCH) { // the process was reaped after the file was looked up
 		err = os.ErrNotExist
 	}
 	if err != nil {
@@ -544,7 +537,7 @@ func (g *Group) holds(pid int) (bool, error) {
 		return false, err
 	}
 	for _, p := range own {
-		// The start of the path depends on where the hierarchy is mounted; our name does not.
+		// Match the group's name anywhere in the path, since the prefix depends on where the hierarchy is mounted.
 		if strings.Contains(p+"/", "/"+g.name+"/") {
 			return true, nil
 		}
@@ -552,7 +545,7 @@ func (g *Group) holds(pid int) (bool, error) {
 	return false, nil
 }
 
-// DeleteWithin bounds [Group.Delete] when its context does not.
+// DeleteWithin is the timeout of [Group.Delete], unless its context ends earlier.
 const DeleteWithin = 5 * time.Second
 
 // Delete kills the group's processes and removes it with its descendants. It thaws them first, since processes frozen
@@ -577,7 +570,7 @@ func (g *Group) Delete(ctx context.Context) error {
 	}
 }
 
-// restoreTop undoes what was done to make room for the run's group, if it was the last.
+// restoreTop moves a container's processes back from [Leaf] if g was the last top-level group.
 func (g *Group) restoreTop() error {
 	if !g.atTop() {
 		return nil
@@ -602,11 +595,12 @@ func (g *Group) remove() (left int, err error) {
 	return len(errs), errors.Join(errs...)
 }
 
-// release lets go of everybody that is held by the group itself.
+// unblockProcesses removes the I/O limits, the freeze and the OOM pause of the group and its descendants, so that
+// killed processes can exit.
 func (g *Group) release() {
 	for _, d := range g.dirs {
 		for _, sub := range tree(d.path) {
-			unthrottle(sub) // who waits for a slow device dies when it has had its turn
+			unthrottle(sub) // a process that waits for throttled I/O dies only once that I/O completes
 			if d.h.version == 2 {
 				_ = write(filepath.Join(sub, "cgroup.freeze"), "0")
 				continue
@@ -615,7 +609,7 @@ func (g *Group) release() {
 				_ = write(filepath.Join(sub, "freezer.state"), "THAWED")
 			}
 			if slices.Contains(d.h.controllers, "memory") {
-				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes who waits for memory
+				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
 	}
@@ -633,8 +627,8 @@ func wait(ctx context.Context, d time.Duration) error {
 	}
 }
 
-// write writes a value to a cgroup file in one call. Unlike [os.WriteFile] it
-// does not create: in a directory that is not a cgroup that would succeed.
+// write writes a value to a cgroup file in one call. Unlike [os.WriteFile], it does not create the file, because that
+// would succeed silently in a directory that is not a cgroup.
 func write(file, value string) error {
 	f, err := os.OpenFile(file, os.O_WRONLY, 0)
 	if err != nil {

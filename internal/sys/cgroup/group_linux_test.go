@@ -24,42 +24,42 @@ import (
 
 var sink int
 
-// Helper processes of the tests below.
+// TestMain runs the tests, or acts as one of their helper processes if BROWNOUT_TEST_CHILD is set.
 func TestMain(m *testing.M) {
 	cgrouptest.Main()
 	if os.Getenv("BROWNOUT_TEST_CHILD") != "" {
-		// Not before it has been moved to its group: what it starts must be born there.
+		// Wait until the test has moved this process to its group, so that its children start there too.
 		_, _ = os.Stdin.Read(make([]byte, 1))
 	}
 	switch os.Getenv("BROWNOUT_TEST_CHILD") {
-	case "spin": // until killed
+	case "spin": // burns CPU until killed
 		fmt.Println("ready")
 		for n := 0; ; n++ {
 			sink = n
 		}
 	case "tick": // prints the gap of a 1 ms ticker whenever it exceeds 30 ms
 		last := time.Now()
-		fmt.Println("ready") // what comes between counts
+		fmt.Println("ready") // printed after the clock is read, so that a freeze right after it counts as a gap
 		for now := range time.Tick(time.Millisecond) {
 			if now = time.Now(); now.Sub(last) > 30*time.Millisecond {
 				fmt.Println(now.Sub(last).Microseconds())
 			}
 			last = now
 		}
-	case "tree": // a child that ignores its parent's end
+	case "tree": // starts a child process that outlives its parent
 		c := exec.Command("/proc/self/exe")
 		c.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD=spin")
 		c.SysProcAttr = &syscall.SysProcAttr{Setsid: true}
 		_ = c.Start()
 		fmt.Println("ready")
-		time.Sleep(time.Hour) // an empty select would be a deadlock to the runtime, which ends it
-	case "forks": // until killed
+		time.Sleep(time.Hour) // the runtime would treat an empty select as a deadlock and exit
+	case "forks": // starts short-lived processes until killed
 		for {
 			c := exec.Command("/proc/self/exe", "-test.run=^$")
 			c.Env = []string{}
 			_ = c.Run()
 		}
-	case "write": // to a device, past the cache
+	case "write": // writes to a device, bypassing the page cache
 		fmt.Println("ready")
 		f, err := os.OpenFile(os.Getenv("BROWNOUT_TEST_DEVICE"), os.O_WRONLY|unix.O_DIRECT, 0)
 		if err != nil {
@@ -92,8 +92,8 @@ func testHost(t *testing.T) *Host {
 
 var tests atomic.Int32
 
-// testName is a name as runs have them, bo-ID-PID-BORN: what looks for the
-// groups of dead runs meanwhile sees that this one lives.
+// uniqueGroupName returns a name in the format that runs use, bo-ID-PID-STARTTIME, so that a concurrent cleanup of dead
+// runs' groups sees that the owner is alive.
 func testName(tb testing.TB) string {
 	born, err := proc.StartTime(os.Getpid())
 	if err != nil {
@@ -102,7 +102,7 @@ func testName(tb testing.TB) string {
 	return fmt.Sprintf("bo-test%d-%d-%d", tests.Add(1), os.Getpid(), born)
 }
 
-// testGroup makes a group that is deleted with the test.
+// testGroup creates a group that is deleted when the test ends.
 func testGroup(t *testing.T, h *Host) *Group {
 	t.Helper()
 	g, err := h.Create(testName(t))
@@ -122,7 +122,7 @@ func testGroup(t *testing.T, h *Host) *Group {
 	return g
 }
 
-// start runs a helper in g and waits until it is ready.
+// startHelper runs a helper process in g and waits until it is ready. mode selects its behaviour; see TestMain.
 func start(t *testing.T, g *Group, what string) (*exec.Cmd, io.Reader) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
@@ -202,8 +202,8 @@ func TestCreateMakesWhatItPlanned(t *testing.T) {
 	}
 }
 
-// TestThreadEntersAlone is how a node's init starts its target inside the
-// limits without entering them itself.
+// TestChildOfThreadThatJoinedGroupIsInGroup does what a node's init process does to start its target inside the limits
+// while it stays outside of them itself.
 func TestThreadEntersAlone(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
@@ -227,7 +227,7 @@ func TestThreadEntersAlone(t *testing.T) {
 	}
 	done := make(chan error)
 	go func() {
-		// A thread of its own that ends here; never the first one, see proc.OnSpareThread.
+		// Use a dedicated thread that exits afterwards and is not the main thread; see proc.OnSpareThread.
 		done <- onThread(func() error {
 			for _, f := range files {
 				_, err := f.WriteString("0")
@@ -276,7 +276,7 @@ func TestQuotaThrottles(t *testing.T) {
 		return 100 * float64(b.Usage-a.Usage) / float64(time.Since(begin)), b
 	}
 	free, before := share(500 * time.Millisecond)
-	const quota = 5 // percent: a process reaches it on a busy host too
+	const quota = 5 // percent of one CPU; low enough that a process reaches it on a busy host too
 	if err := n.SetCPUQuota(quota, 100*time.Millisecond); err != nil {
 		t.Fatal(err)
 	}
@@ -287,17 +287,17 @@ func TestQuotaThrottles(t *testing.T) {
 	if err := n.ClearCPUQuota(); err != nil {
 		t.Fatal(err)
 	}
-	lifted, err := n.Stat() // periods may have passed since the last look
+	lifted, err := n.Stat() // more periods may have been throttled since the last sample
 	if err != nil {
 		t.Fatal(err)
 	}
 	again, end := share(500 * time.Millisecond)
 	t.Logf("free %.1f%%, with the quota %.2f%%, lifted %.1f%%; %d of %d periods throttled", free, held, again, after.Throttled-before.Throttled, after.Periods-before.Periods)
-	if held <= 0 || held > 2*quota { // a busy host can only lower it
+	if held <= 0 || held > 2*quota { // no tight lower bound, since a busy host can lower the usage
 		t.Errorf("with the quota it got %.2f%%", held)
 	}
-	// What others leave of the CPU changes from one moment to the next: the kernel's
-	// own count says whether the quota is gone. The period under way may still end throttled.
+	// The CPU time that other processes leave free varies, so use the kernel's throttle count to verify that the quota
+	// is gone. The current period may still end throttled.
 	if end.Throttled > lifted.Throttled+1 {
 		t.Errorf("throttled in %d periods after the quota was taken away (it got %.2f%%, with it %.2f%%)", end.Throttled-lifted.Throttled, again, held)
 	}
@@ -328,7 +328,8 @@ func TestQuotaRefusals(t *testing.T) {
 	if q, err := g.CPUQuota(); err != nil || q.Quota >= 0 {
 		t.Errorf("quota = %v, %v; want none", q, err)
 	}
-	// From a long period to a short one and back: in one step the kernel would refuse some of these.
+	// Alternate between long and short periods. The kernel would refuse some of these changes if they were made in one
+	// step.
 	for _, tt := range []struct {
 		percent float64
 		period  time.Duration
@@ -339,7 +340,7 @@ func TestQuotaRefusals(t *testing.T) {
 	}
 }
 
-// A frozen process is a gap in its own time line.
+// The helper process reports the gaps between its ticks. A freeze must cause a gap of about its own length.
 func TestFreezeIsAGap(t *testing.T) {
 	h := testHost(t)
 	for _, version := range []int{2, 1} {
@@ -389,7 +390,7 @@ func TestFreezeIsAGap(t *testing.T) {
 				}
 			}
 			t.Logf("frozen for %v, gap %v", held, longest)
-			if err := g.Delete(ctx); err != nil { // ends the helper, and with it the reader above
+			if err := g.Delete(ctx); err != nil { // kills the helper, which ends the reader goroutine above
 				t.Error(err)
 			}
 			for range gaps {
@@ -408,7 +409,7 @@ func TestDeleteWithEverybodyAlive(t *testing.T) {
 				t.Fatal(err)
 			}
 			start(t, n, "tree")
-			awaitPids(t, g, 2) // the child of what was started comes a moment later
+			awaitPids(t, g, 2) // the helper's child process appears a moment later
 			if frozen != 0 {
 				f, err := n.Freezer(frozen)
 				needs.Supported(t, err)

@@ -65,7 +65,7 @@ func discover(mountinfo, own string, k kernel) (*Host, error) {
 	return h, nil
 }
 
-// thisKernel answers for the kernel we run on.
+// realKernel implements the kernel interface by querying the running kernel.
 type thisKernel struct{}
 
 func (thisKernel) version(dir string) int {
@@ -199,8 +199,8 @@ func (h *Host) List() ([]string, error) {
 	return names, errors.Join(errs...)
 }
 
-// pids reads a cgroup.procs file. Processes of PID namespaces that we cannot
-// see are 0 there and left out.
+// readPids reads a cgroup.procs file. It omits processes that are invisible in this PID namespace, which the file lists
+// as 0.
 func pids(files *proc.Reader, file string) ([]int, error) {
 	b, err := files.Read(file)
 	if err != nil {

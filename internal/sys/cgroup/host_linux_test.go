@@ -16,7 +16,7 @@ func TestControllerSaysWhyNot(t *testing.T) {
 		k              fakeKernel
 		ask            string
 		mode           Mode
-		want           string // in the error; "" for none
+		want           string // expected substring of the error; "" if no error is expected
 	}{
 		{"v2 has it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "cpu io"}, "cpu", V2, ""},
 		{"blkio is called io on v2", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "cpu io"}, "blkio", V2, ""},

@@ -12,9 +12,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Found is a cgroup that a user named. It can only be listed.
+// A Found is an existing cgroup that [Host.Find] looked up by a user-supplied name. It only allows listing the cgroup's
+// processes.
 type Found struct {
-	Path  string // as in /proc/PID/cgroup
+	Path  string // the cgroup's path, as /proc/PID/cgroup shows it
 	group Group
 }
 
@@ -55,7 +56,7 @@ func (h *Host) Find(name string) (*Found, error) {
 	return &Found{g.name, Group{host: h, name: g.name, dirs: g.dirs}}, nil
 }
 
-// existing returns the group of a path, with the directories that it has.
+// existingGroup returns a Group for a cgroup path, with only those of its directories that exist.
 func (h *Host) existing(path string) *Group {
 	g := &Group{host: h, name: filepath.Join("/", path)}
 	for i := range h.hs {
@@ -66,13 +67,14 @@ func (h *Host) existing(path string) *Group {
 	return g
 }
 
-// locate returns the directory of a path in a hierarchy.
+// locate returns the directory of a cgroup path in a hierarchy, and reports whether the cgroup exists there.
 func (h *Host) locate(hi *hierarchy, path string) (at string, ok bool) {
 	at = filepath.Join(hi.dir, strings.TrimPrefix(path, hi.root))
 	return at, below(path, hi.root) && h.k.version(at+"/.") == hi.version
 }
 
-// named returns the paths of the outermost cgroups that have the name of a unit or the id of a container.
+// findByUnitOrContainer returns the paths of the outermost cgroups that match name, which is the name of a systemd unit
+// or the id of a container.
 func (h *Host) named(name string) (paths []string) {
 	isID := len(name) >= shortID && strings.Trim(name, "0123456789abcdef") == ""
 	for _, hi := range h.hs {
@@ -92,8 +94,8 @@ func (h *Host) named(name string) (paths []string) {
 
 // Limits are the lowest limits of a process's cgroups and their ancestors.
 type Limits struct {
-	CPU    float64 // percent of one CPU; 0 for none
-	Memory int64   // bytes; 0 for none
+	CPU    float64 // percent of one CPU; 0 means no limit
+	Memory int64   // bytes; 0 means no limit
 }
 
 // Of opens the cgroups of a process, whose paths may differ between hierarchies. For the CPU controller it opens the
@@ -125,7 +127,7 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 				at = up
 			}
 			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
-				n, err := readInt(filepath.Join(up, file)) // "max" is an error
+				n, err := readInt(filepath.Join(up, file)) // "max" (no limit) fails to parse and is skipped
 				if err == nil && n < unlimited && (limits.Memory == 0 || n < limits.Memory) {
 					limits.Memory = n
 				}
@@ -141,7 +143,7 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 	return g.Reader(), limits, nil
 }
 
-// quotaIn returns the CPU quota of a directory in percent, or 0.
+// quotaPercent returns the CPU quota of a cgroup directory in percent of one CPU, or 0 if it has none.
 func quotaIn(dir string) float64 {
 	for version := 1; version <= 2; version++ {
 		if q, err := readQuota(dir, version); err == nil && !math.IsInf(q.Percent(), 1) {

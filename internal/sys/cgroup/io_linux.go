@@ -20,7 +20,7 @@ import (
 // included, is not attributed; on v2 it is, if the file system supports that (ext4, btrfs, xfs).
 type IOLimit struct{ ReadBytes, WriteBytes, ReadOps, WriteOps int64 }
 
-// Names of an IOLimit's values, in order: v1's file and v2's key of each.
+// The v1 file names and v2 io.max keys of an IOLimit's values, in the order of its fields.
 var (
 	throttleFiles = [4]string{"read_bps", "write_bps", "read_iops", "write_iops"}
 	maxKeys       = [4]string{"rbps", "wbps", "riops", "wiops"}
@@ -51,7 +51,7 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 		err = write(filepath.Join(dir, "io.max"), strings.Join(words, " "))
 	} else {
 		for i, v := range l.values() {
-			if err = write(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 takes it away
+			if err = write(throttleFile(dir, i), fmt.Sprintf("%s %d", name, v)); err != nil { // 0 removes the limit
 				break
 			}
 		}
@@ -66,8 +66,7 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 	return nil
 }
 
-// unthrottle lifts the limits of all devices in one directory of a group, as far
-// as it has any.
+// clearIOLimits removes the I/O limits of all devices in one cgroup directory, if it has any.
 func unthrottle(dir string) {
 	lift := func(file, value string) {
 		b, _ := proc.ReadFile(file)
@@ -121,7 +120,7 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 // An IOAccount names the files in which the kernel counts a group's block I/O.
 type IOAccount struct {
 	Ops, Bytes string // file paths; the same file on v2
-	Asked      bool   // queued requests are counted (v1), not only dispatched ones (v2)
+	Asked      bool   // true if requests count when they are queued (v1), false if only when dispatched (v2)
 }
 
 // IOAccount locates the group's I/O counters.
@@ -157,7 +156,8 @@ func Account(text string, dev uint64, word, key string) (int64, error) {
 	return 0, nil
 }
 
-// ioMax finds one key of a device in io.max: "7:0 rbps=max wbps=1048576 …".
+// parseIOMax returns the value of one key for a device in io.max, whose lines look like "7:0 rbps=max wbps=1048576 …".
+// It returns 0 if there is no limit.
 func ioMax(text, device, key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
@@ -173,7 +173,8 @@ func ioMax(text, device, key string) (int64, error) {
 	return 0, nil
 }
 
-// throttled finds a device in a file of blkio.throttle: "7:0 1048576".
+// parseThrottleLimit returns a device's limit in a blkio.throttle file, whose lines look like "7:0 1048576". It returns
+// 0 if the device is not listed.
 func throttled(text, device string) (int64, error) {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) == 2 && f[0] == device {
@@ -183,7 +184,7 @@ func throttled(text, device string) (int64, error) {
 	return 0, nil
 }
 
-// ioDir returns the group's directory of the controller, and checks that it can limit.
+// ioDir returns the group's directory for the I/O controller, and checks that the kernel supports I/O throttling.
 func (g *Group) ioDir() (dir string, version int, err error) {
 	dir, version, err = g.Dir("io")
 	if err != nil {

@@ -31,8 +31,7 @@ func testDevice(t *testing.T) (path string, dev uint64) {
 	return loop.Path(), st.Rdev
 }
 
-// TestWhoWaitsForASlowDeviceIsDeletedAtOnce: at this limit the write would take
-// minutes, and nothing interrupts who waits for it.
+// At this limit the helper's write would take minutes, and no signal interrupts it. Delete must remove the limit first.
 func TestWhoWaitsForASlowDeviceIsDeletedAtOnce(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	path, dev := testDevice(t)

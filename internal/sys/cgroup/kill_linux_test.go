@@ -10,10 +10,10 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// A worker may exit with its parent while Kill looks at it. That must not fail the kill.
+// A worker may exit together with its parent while Kill is inspecting it. That must not make Kill fail.
 func TestKillRacesWithAnExit(t *testing.T) {
-	needs.Host(t, needs.Program("true")) // the machine of make vmtest has no programs
-	empty := &Group{name: "bo-empty"}    // it holds no process, so no signal is sent
+	needs.Host(t, needs.Program("true")) // the virtual machine of "make vmtest" has no programs installed
+	empty := &Group{name: "bo-empty"}    // the group has no processes, so no signal is sent
 	for range 200 {
 		cmd := exec.Command("true")
 		if err := cmd.Start(); err != nil {

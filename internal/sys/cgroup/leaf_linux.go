@@ -27,21 +27,21 @@ const Leaf = Prefix + "init"
 // ownContainer is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
 const ownContainer = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
 
-// moveWithin bounds the wait until a group is empty: its processes may start others while they are moved.
+// moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
 const moveWithin = 2 * time.Second
 
-// errShared keeps the leaf where it is, which does no harm.
+// errControllersInUse means that the processes must stay in [Leaf], which is harmless.
 var errShared = errors.New("sibling cgroups that brownout did not create use controllers")
 
-// lockTop keeps others from changing what is at the top of the v2 hierarchy until unlock is
-// called. At the root of the host, and on v1, there is nothing to keep in order: ok is false.
+// lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
+// lock is needed: at the host's root cgroup, or without a writable v2 hierarchy.
 func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	top = h.v2()
 	if top == nil || !top.writable {
 		return nil, func() {}, nil
 	}
 	if _, err := os.Stat(filepath.Join(top.dir, "cgroup.type")); errors.Is(err, os.ErrNotExist) {
-		return nil, func() {}, nil // only the root of the host has no type
+		return nil, func() {}, nil // only the host's root cgroup has no cgroup.type file
 	}
 	f, err := os.Open(top.dir)
 	if err != nil {
@@ -59,7 +59,8 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 	return top, func() { f.Close() }, nil
 }
 
-// makeRoom empties the group at the top, so that it can hand controllers on. The top must be locked.
+// moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
+// caller must hold the lock of lockTop.
 func (h *hierarchy) makeRoom() error {
 	if ps, err := members(h.dir); err != nil || len(ps) == 0 {
 		return err
@@ -85,7 +86,7 @@ func (h *hierarchy) makeRoom() error {
 	return nil
 }
 
-// foreign says why the processes at the top are not ours to move; "" if they are.
+// whyNotMovable returns the reason why brownout must not move the processes of the top cgroup, or "" if it may.
 func (h *hierarchy) foreign() string {
 	if !h.inside {
 		return "this process is outside of it"
@@ -99,8 +100,8 @@ func (h *hierarchy) foreign() string {
 	return ""
 }
 
-// restore moves processes back from the leaf to the top, if no run's group is left
-// there. The top must be locked.
+// restore moves the processes back from [Leaf] to the top cgroup, unless a run's group still exists. The caller must
+// hold the lock of lockTop.
 func (h *hierarchy) restore() error {
 	leaf := filepath.Join(h.dir, Leaf)
 	if _, err := os.Stat(leaf); errors.Is(err, os.ErrNotExist) {
@@ -112,10 +113,10 @@ func (h *hierarchy) restore() error {
 	}
 	for _, e := range es {
 		if e.IsDir() && e.Name() != Leaf && checkName(e.Name()) == nil {
-			return nil // the last one does it
+			return nil // deleting the last run's group will move the processes back
 		}
 	}
-	// None was handed on before there was the leaf: processes were at the top.
+	// Disable all controllers. None was delegated before the leaf existed, because the top cgroup held processes.
 	file := filepath.Join(h.dir, "cgroup.subtree_control")
 	on, err := proc.ReadFile(file)
 	if err != nil {
@@ -140,7 +141,7 @@ func (h *hierarchy) restore() error {
 	}
 }
 
-// moveAll moves processes from one group to another until the first is empty: those that
+// moveAll moves processes from one group to another. It repeats until the first group is empty, because processes that
 // fork meanwhile leave children behind.
 func moveAll(from, to string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), moveWithin)
@@ -153,7 +154,7 @@ func moveAll(from, to string) error {
 		var stuck error
 		for _, pid := range ps {
 			if pid == 0 {
-				// As are those that a container's runtime starts for "exec", for a moment.
+				// This is briefly the case for a process that a container runtime starts for "exec".
 				stuck = errors.New("it contains a process of another PID namespace")
 				continue
 			}
@@ -161,7 +162,7 @@ func moveAll(from, to string) error {
 				stuck = fmt.Errorf("move process %d to %s: %w", pid, to, err)
 			}
 		}
-		if stuck == nil { // but some may have been born meanwhile
+		if stuck == nil { // all were moved, but new processes may have started meanwhile
 			if ctx.Err() != nil {
 				return fmt.Errorf("processes fork faster than they can be moved to %s", to)
 			}
@@ -173,7 +174,7 @@ func moveAll(from, to string) error {
 	}
 }
 
-// members lists the processes in a group itself, 0 for those that this PID namespace does not show.
+// members lists the processes directly in a group. A process that is invisible in this PID namespace is listed as 0.
 func members(dir string) ([]int, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
@@ -190,9 +191,9 @@ func members(dir string) ([]int, error) {
 	return ps, nil
 }
 
-// Restore moves a container's processes back from [Leaf], as deleting the last run's
-// group does, for when a run was killed before it had one. It returns
-// [os.ErrNotExist] if there is no leaf, and does nothing while there are runs.
+// Restore moves a container's processes back from [Leaf], as deleting the last run's group does. It is needed when a
+// run was killed before it created its group. It returns [os.ErrNotExist] if there is no leaf, and does nothing while a
+// run's group exists.
 func (h *Host) Restore() error {
 	top, unlock, err := h.lockTop()
 	if err != nil {

@@ -60,7 +60,7 @@ func insideContainer(t *testing.T) {
 		t.Fatal(err)
 	}
 	top := h.v2()
-	if len(top.handed()) == 0 { // on hosts that have the usual ones in v1
+	if len(top.handed()) == 0 { // the host has the usual controllers in v1, so use any that v2 offers
 		used = append(used, top.controllers...)
 	}
 	state := func() string {
@@ -82,7 +82,7 @@ func insideContainer(t *testing.T) {
 	}
 	want("at first", before)
 
-	// A shell that starts processes all the time.
+	// Start a helper process that forks continuously, as a shell might.
 	forks := exec.Command("/proc/self/exe")
 	forks.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD=forks")
 	if stdin, err := forks.StdinPipe(); err != nil || forks.Start() != nil || stdin.Close() != nil {
@@ -125,7 +125,7 @@ func insideContainer(t *testing.T) {
 	wg.Wait()
 	want("after the last run", before)
 
-	// Killed between the leaf and the run's group.
+	// Simulate a run that was killed after it created the leaf, but before it created its group.
 	if err := top.makeRoom(); err != nil {
 		t.Fatal(err)
 	}
@@ -138,7 +138,7 @@ func insideContainer(t *testing.T) {
 		t.Errorf("restored twice: %v", err)
 	}
 
-	// Another group's controllers are not taken from it.
+	// Controllers stay enabled while a group that brownout did not create uses them.
 	g, err := h.Create(testName(t))
 	if err != nil {
 		t.Fatal(err)
@@ -171,7 +171,7 @@ func TestForeignProcessesAreNotMoved(t *testing.T) {
 		{"/docker/x", "/docker/x", true},
 		{"/docker/x/bo-init", "/docker/x", true},
 		{"/docker/xy", "/docker/x", false},
-		{"", "/", false}, // not known
+		{"", "/", false}, // the process's cgroup is unknown
 	} {
 		if got := below(tt.own, tt.root); got != tt.want {
 			t.Errorf("below(%q, %q) = %v", tt.own, tt.root, got)

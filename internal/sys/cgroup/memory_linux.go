@@ -25,7 +25,7 @@ type Memory struct {
 // NoLimit means no memory limit.
 const NoLimit = int64(-1)
 
-// memory returns the directory of the memory controller.
+// memoryDir returns the group's directory for the memory controller, and the cgroup version.
 func (g *Group) memory() (dir string, version int, err error) { return g.Dir("memory") }
 
 // Memory reads the group's usage. Hits counts how often it reached its limit (v1 failcnt; v2 max and high events).
@@ -111,9 +111,9 @@ func limit2(dir string, bytes int64) error {
 	return write(filepath.Join(dir, "memory.max"), value)
 }
 
-// limit1 keeps the group out of swap by its swappiness. A limit of memory and
-// swap together would do it, too, but its counter is charged first, and since
-// Linux 6.14 does not count when it fails.
+// setMemoryLimitV1 sets a v1 memory limit, and keeps the group out of swap by setting its swappiness to 0. A combined
+// memory and swap limit would also prevent swapping, but its counter is charged first, and since Linux 6.14 it does not
+// count failed charges.
 func limit1(dir string, bytes int64) error {
 	swappiness := []byte("0")
 	if bytes == NoLimit {
@@ -128,7 +128,8 @@ func limit1(dir string, bytes int64) error {
 	return write(filepath.Join(dir, "memory.limit_in_bytes"), strconv.FormatInt(bytes, 10))
 }
 
-// unlimited is what v1 reads for no limit: the largest number of whole pages.
+// unlimitedThreshold is the value from which a v1 memory limit means no limit. v1 reports no limit as the largest
+// possible number of whole pages.
 const unlimited = int64(1) << 62
 
 // MemoryLimit reads the group's own limit, or [NoLimit].
@@ -175,7 +176,7 @@ func (g *Group) SetOOMPause(on bool) error {
 	return nil
 }
 
-// SetMemoryHigh throttles processes that allocate beyond bytes; [NoLimit] ends that. It needs v2.
+// SetMemoryHigh throttles processes that allocate beyond bytes; [NoLimit] removes the threshold. It needs v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
 	defer g.changing()()
 	dir, version, err := g.memory()

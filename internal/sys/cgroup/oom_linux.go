@@ -4,9 +4,9 @@ import "brownout/internal/sys/proc"
 
 // An OOM holds the counters that distinguish a kill at a group's own limit from one by the host or an outer group.
 type OOM struct {
-	Kills   uint64 // of the group's processes, by any OOM killer
+	Kills   uint64 // number of the group's processes killed by any OOM killer
 	AtLimit uint64 // allocations that the group's own limit refused; v1 includes those that reclaim then satisfied
-	Limit   int64  // or [NoLimit]
+	Limit   int64  // the group's own memory limit in bytes, or [NoLimit]
 }
 
 // OOM reads the group's counters.

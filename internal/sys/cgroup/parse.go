@@ -10,14 +10,14 @@ import (
 	"sync"
 )
 
-// A Mode says which versions of cgroups a host has mounted.
+// A Mode identifies the cgroup versions that a host has mounted.
 type Mode string
 
 // Modes of a host.
 const (
 	V1     Mode = "v1"
 	V2     Mode = "v2"
-	Hybrid Mode = "hybrid" // both: most often all controllers in v1 beside an empty v2
+	Hybrid Mode = "hybrid" // both versions; usually all controllers are in v1, and v2 has none
 )
 
 // A Controller is the location of one cgroup controller.
@@ -28,16 +28,16 @@ type Controller struct {
 	Writable bool
 }
 
-// used are the controllers we put groups in where they exist. Others (devices,
-// net_cls, perf_event, ...) are left to the group the process is in anyway.
+// usedControllers are the controllers in which brownout creates groups, if the host has them. For the others (devices,
+// net_cls, perf_event, ...), a process stays in its current group.
 var used = []string{"cpu", "cpuacct", "memory", "freezer", "pids", "blkio", "io", "cpuset"}
 
 // A mount is a line of /proc/self/mountinfo that shows a cgroup hierarchy.
 type mount struct {
-	root    string // of the hierarchy, as seen from the mount's own namespace
+	root    string // the cgroup that is mounted, as seen from the mount's own namespace
 	point   string
 	v2      bool
-	options []string // of the superblock: v1 controllers are among them
+	options []string // superblock options, which include the v1 controllers
 }
 
 // parseMounts finds the mounted hierarchies in the text of /proc/self/mountinfo, proc_pid_mountinfo(5).
@@ -48,7 +48,7 @@ func parseMounts(mountinfo string) ([]mount, error) {
 		if line == "" {
 			continue
 		}
-		head, tail, ok := strings.Cut(line, " - ") // between them are optional fields
+		head, tail, ok := strings.Cut(line, " - ") // the separator follows a variable number of optional fields
 		h := strings.Fields(head)
 		t := strings.Fields(tail)
 		if !ok || len(h) < 6 || len(t) < 2 {
@@ -75,8 +75,8 @@ func unescape(s string) string {
 	})
 }
 
-// parseOwn maps each v1 controller, and "" for v2, to the path of a process's
-// group, from the text of /proc/PID/cgroup (cgroups(7)).
+// parseProcCgroup parses the text of /proc/PID/cgroup (cgroups(7)). It maps each v1 controller, and "" for v2, to the
+// path of the process's group.
 func parseOwn(text string) (map[string]string, error) {
 	own := map[string]string{}
 	for line := range strings.Lines(text) {
@@ -98,15 +98,15 @@ func parseOwn(text string) (map[string]string, error) {
 // A hierarchy is one tree of groups.
 type hierarchy struct {
 	version     int
-	dir         string // mount point: our groups are made in it
+	dir         string // mount point, in which brownout creates its groups
 	controllers []string
 	writable    bool
 	root        string // the group at dir, as seen from this process's cgroup namespace
-	inside      bool   // this process is in that group, or below it
+	inside      bool   // this process is in the cgroup at root, or in a descendant
 }
 
-// below says whether a group is another one or below it; both as /proc/PID/cgroup
-// writes them: those outside of the cgroup namespace begin with /..
+// isAtOrBelow reports whether group is root or a descendant of it. Both are paths in the format of /proc/PID/cgroup, in
+// which a path outside of the cgroup namespace begins with "/..".
 func below(group, root string) bool {
 	if root == "/" {
 		return group != "" && !strings.HasPrefix(group, "/..")
@@ -114,28 +114,27 @@ func below(group, root string) bool {
 	return strings.HasPrefix(group+"/", root+"/")
 }
 
-// handed are the controllers that a v2 hierarchy hands on to our groups.
+// delegatedControllers returns the controllers that a v2 hierarchy delegates to brownout's groups.
 func (h *hierarchy) handed() []string {
 	return slices.DeleteFunc(slices.Clone(h.controllers), func(c string) bool { return !slices.Contains(used, c) })
 }
 
-// A kernel answers what cannot be read from mountinfo.
+// A kernel provides the facts about a mount that mountinfo does not contain.
 type kernel interface {
 	// version returns 1 or 2 for a directory that really is in a cgroup file
 	// system of that version, else 0.
 	version(dir string) int
 	writable(dir string) bool
-	// controllers returns those that v2 offers in a directory.
+	// controllers returns the controllers that v2 offers in a directory.
 	controllers(dir string) ([]string, error)
 }
 
-// layOut finds the hierarchies that can be used. Groups are made at the top of
-// what is mounted: on a host that is the root of the hierarchy, in a container
-// it is the container's own group, whatever /proc/self/cgroup calls it. So a
-// later process finds them without knowing where an earlier one lived.
+// findHierarchies returns the usable hierarchies. Groups are created at the top of each mount: on a host that is the
+// root of the hierarchy, and in a container it is the container's own group, whatever its path in /proc/self/cgroup. A
+// later process can thus find the groups without knowing the cgroup of the process that created them.
 func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 	var hs []hierarchy
-	seen := map[string]int{} // controllers, or "" for v2, to place in hs
+	seen := map[string]int{} // maps a hierarchy's controller list, or "" for v2, to its index in hs
 	for _, m := range ms {
 		h := hierarchy{version: 1, dir: m.point, root: m.root}
 		if m.v2 {
@@ -148,11 +147,11 @@ func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 				}
 			}
 			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers, func(c string) bool { return slices.Contains(used, c) }) {
-				continue // name=systemd, or nothing we use
+				continue // name=systemd, or no controller that brownout uses
 			}
 		}
 		if k.version(m.point) != h.version {
-			continue // another mount covers it
+			continue // another mount hides this one
 		}
 		h.writable = k.writable(m.point)
 		if h.version == 2 {
@@ -181,7 +180,7 @@ func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 
 var element = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,126}$`) })
 
-// checkName refuses names that are not ours.
+// checkName returns an error unless name is a valid name for one of brownout's groups.
 func checkName(name string) error {
 	if !strings.HasPrefix(name, Prefix) || path.Clean(name) != name {
 		return fmt.Errorf("cgroup %q does not begin with %s", name, Prefix)
@@ -194,8 +193,8 @@ func checkName(name string) error {
 	return nil
 }
 
-// parseFlat takes a flat keyed file apart: cpu.stat, cgroup.events, memory.events.
-// Lines that are not a word and a number are left alone.
+// parseFlat parses a flat keyed file, such as cpu.stat, cgroup.events or memory.events. It ignores lines that do not
+// start with a key and a number.
 func parseFlat(b []byte) map[string]uint64 {
 	kv := map[string]uint64{}
 	for line := range strings.Lines(string(b)) {

@@ -95,7 +95,7 @@ func TestParseCPUMax(t *testing.T) {
 	}
 }
 
-// The law: what was parsed is among the lines, and no more than them.
+// FuzzParse checks that every parsed value occurs in the input, and that there are no more mounts than lines.
 func FuzzParse(f *testing.F) {
 	f.Add("4:memory:/a\n0::/\n", "31 23 0:28 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n")
 	f.Fuzz(func(t *testing.T, own, mountinfo string) {
@@ -112,9 +112,9 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// fakeKernel is a tree that was recorded.
+// A fakeKernel implements the kernel interface from a recorded cgroup layout.
 type fakeKernel struct {
-	versions map[string]int // by directory; 0 where something covers it
+	versions map[string]int // cgroup version by directory; 0 if another mount hides the directory
 	readOnly map[string]bool
 	offers   string // cgroup.controllers at the top of v2
 }

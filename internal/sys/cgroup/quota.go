@@ -17,7 +17,7 @@ const (
 	// by up to a timer tick and repays it over several periods, in stalls far longer than the period.
 	FairQuota = 5 * time.Millisecond
 
-	DefaultPeriod = 100 * time.Millisecond // the kernel's own
+	DefaultPeriod = 100 * time.Millisecond // the kernel's default
 )
 
 // A Quota is CPU time granted in each period.
@@ -26,7 +26,7 @@ type Quota struct {
 	Period time.Duration
 }
 
-// Percent of one CPU that q grants; +Inf without a limit.
+// Percent returns the percentage of one CPU that q grants, or +Inf if there is no limit.
 func (q Quota) Percent() float64 {
 	if q.Quota < 0 || q.Period <= 0 {
 		return math.Inf(1)
@@ -41,8 +41,8 @@ func (q Quota) String() string {
 	return fmt.Sprintf("%v in each %v (%.4g%% of one CPU)", q.Quota, q.Period, q.Percent())
 }
 
-// QuotaFor returns the quota that grants percent of one CPU in each period, in
-// whole microseconds, or says why the kernel would refuse it.
+// QuotaFor returns the quota that grants percent of one CPU in each period, in whole microseconds, or an error that
+// explains why the kernel would refuse it.
 func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 	if math.IsNaN(percent) || percent <= 0 || percent > 100*8192 {
 		return Quota{}, fmt.Errorf("cpu quota of %v%%: not in 0..819200%%", percent)
@@ -59,7 +59,8 @@ func QuotaFor(percent float64, period time.Duration) (Quota, error) {
 	return Quota{Quota: quota, Period: period}, nil
 }
 
-// Fair checks that q throttles evenly; otherwise it explains why and names a period that does. See [FairQuota].
+// Fair reports whether q throttles evenly. If not, the string explains why and suggests a period that does. See
+// [FairQuota].
 func (q Quota) Fair() (bool, string) {
 	if q.Quota < 0 || q.Quota >= FairQuota {
 		return true, ""
@@ -68,7 +69,7 @@ func (q Quota) Fair() (bool, string) {
 		q.Quota, FairQuota, minPeriod(q.Percent(), FairQuota))
 }
 
-// minPeriod is the shortest period in which percent is at least quota.
+// minPeriod returns the shortest period in which percent of one CPU amounts to at least quota.
 func minPeriod(percent float64, quota time.Duration) time.Duration {
 	return time.Duration(math.Ceil(float64(quota.Microseconds())*100/percent)) * time.Microsecond
 }

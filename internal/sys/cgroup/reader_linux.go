@@ -8,7 +8,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Reader reads the statistics of a cgroup, whoever created it. Unlike a [Group], it cannot change the cgroup.
+// A Reader reads the statistics of any cgroup, not only those that brownout created. Unlike a [Group], it cannot change
+// the cgroup.
 type Reader struct{ statistics }
 
 // statistics are the read-only methods of a [Group].

@@ -7,8 +7,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// settingFiles are those that limit a group or weigh it, by controller. A kernel
-// has those of its version.
+// settingFiles lists, by controller, the files that hold a group's limits and weights. Only the files of the
+// controller's cgroup version exist on a host.
 var settingFiles = map[string][]string{
 	"cpu":    {"cpu.cfs_quota_us", "cpu.cfs_period_us", "cpu.cfs_burst_us", "cpu.shares", "cpu.max", "cpu.max.burst", "cpu.weight", "cpu.idle"},
 	"cpuset": {"cpuset.cpus"},
@@ -19,8 +19,8 @@ var settingFiles = map[string][]string{
 	},
 }
 
-// Settings reads the limits and weights of some controllers, by file, and returns the number of changes made through
-// this Group. Values that differ at the same count were changed by another program.
+// Settings returns the limits and weights of the given controllers, by file name, and the number of changes made
+// through this Group. If two calls return the same number but different values, another program changed them.
 func (g *Group) Settings(controllers ...string) (now map[string]string, own int) {
 	g.change.Lock()
 	defer g.change.Unlock()
@@ -39,8 +39,8 @@ func (g *Group) Settings(controllers ...string) (now map[string]string, own int)
 	return now, g.changes
 }
 
-// changing is to be called before a setting is changed, and what it returns after
-// that: whoever asks for the settings gets none that are half changed.
+// beginChange must be called before a setting is changed, and the function that it returns afterwards. It holds a lock
+// in between, so that [Group.Settings] never sees a partial change.
 func (g *Group) changing() (changed func()) {
 	g.change.Lock()
 	return func() {

@@ -18,7 +18,7 @@ type Stat struct {
 	Usage, User, System time.Duration // CPU time; the kernel estimates User and System from ticks
 	Periods             uint64        // CPU quota periods in which a task ran
 	Throttled           uint64        // periods that ended throttled
-	ThrottledTime       time.Duration // summed over CPUs: divide by them and by the wall time
+	ThrottledTime       time.Duration // summed over CPUs; divide by the CPU count and the wall time for a fraction
 	MemoryBytes         uint64        // current usage, page cache included
 	OOMKills            uint64
 	ReadBytes           uint64 // block-layer bytes; v1 does not count writeback
@@ -61,7 +61,7 @@ func flat(files *proc.Reader, file string) (map[string]uint64, error) {
 
 func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 	const us = time.Microsecond
-	if p := g.v2(); p != "" { // usage is counted in every v2 group, the controller being there or not
+	if p := g.v2(); p != "" { // every v2 group counts CPU usage, even without the cpu controller
 		kv, err := flat(files, p+"/cpu.stat")
 		if err != nil {
 			return err
@@ -80,7 +80,7 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 		if err != nil {
 			return err
 		}
-		// ns: finer than v2's µs
+		// Prefer the v1 counter: it is in nanoseconds, and the v2 counter is in microseconds.
 		s.Usage = time.Duration(n)
 		s.Has.CPU = true
 		if kv, err := flat(files, p+"/cpuacct.stat"); err == nil {
@@ -187,7 +187,7 @@ func parseBlkio(b []byte) (read, write uint64) {
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) != 3 {
-			continue // the line of the total
+			continue // skip the "Total" line
 		}
 		n, err := strconv.ParseUint(f[2], 10, 64)
 		if err != nil {

@@ -7,7 +7,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// onThread runs f on a thread that ends with it and is not the process's first.
+// onSpareThread runs f on a thread that is not the main thread and that exits afterwards.
 func onThread(f func() error) error {
 	done := make(chan error)
 	go func() {
