@@ -1,5 +1,5 @@
-// Package cgrouptest starts processes as container runtimes do on hosts with cgroup v2
-// alone, for tests: in a group that they see as the root of all.
+// Package cgrouptest starts processes for tests as container runtimes do on hosts that have only cgroup v2: in a group
+// that the processes see as the root cgroup.
 package cgrouptest
 
 import (
@@ -16,13 +16,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// inside is argv[0] of a process that is about to become a container's.
+// containerArgv0 is argv[0] of a process that is about to set up a container and execute the command in it.
 const inside = "cgrouptest-inside"
 
-// Container makes the group dir, which must be right below the root of the v2 hierarchy,
-// and returns a command that runs argv in it, with PID, mount and cgroup namespaces of
-// its own and the group's files at /sys/fs/cgroup. The caller removes dir. The program
-// that calls this must call [Main] first of all when it starts.
+// Container creates the group dir, which must be directly below the root of the v2 hierarchy, and returns a command
+// that runs argv in it. The command has its own PID, mount and cgroup namespaces, and the group's files at
+// /sys/fs/cgroup. The caller removes dir. The calling program must call [Main] first when it starts.
 func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, error) {
 	top := filepath.Dir(dir)
 	all, err := os.ReadFile(filepath.Join(top, "cgroup.controllers"))
@@ -59,13 +58,14 @@ func become(dir string, argv []string) error {
 	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), []byte("0"), 0); err != nil {
 		return err
 	}
-	runtime.LockOSThread() // a namespace is its thread's until that calls exec
+	runtime.LockOSThread() // the new namespace applies only to this thread, which must also call exec
 	if err := unix.Unshare(unix.CLONE_NEWCGROUP); err != nil {
 		return fmt.Errorf("unshare: %w", err)
 	}
 	const groups = "/sys/fs/cgroup"
 	if err := errors.Join(
-		unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""), // what follows is for this process alone
+		// keep the following mounts from propagating to the host
+		unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""),
 		unix.Mount("proc", "/proc", "proc", 0, ""),
 		unix.Unmount(groups, unix.MNT_DETACH),
 		unix.Mount("cgroup2", groups, "cgroup2", 0, ""),

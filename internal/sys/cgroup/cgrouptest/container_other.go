@@ -2,5 +2,5 @@
 
 package cgrouptest
 
-// Main returns at once: there are no containers here.
+// Main does nothing, because containers require Linux.
 func Main() {}
