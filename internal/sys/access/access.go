@@ -18,7 +18,7 @@ type Access struct {
 	Auth Login `json:"auth,omitzero"`
 	TLS  *TLS  `json:"tls,omitempty"`
 
-	plain sync.Map // set of addresses that turned out not to use TLS; see [Access.DialAny]
+	plaintextAddrs sync.Map // set of addresses that turned out not to use TLS; see [Access.DialAny]
 }
 
 // A Login is a password with an optional user, or a token.

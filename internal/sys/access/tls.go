@@ -22,34 +22,34 @@ type TLS struct {
 	Key        []byte `json:"key,omitempty"`
 	ServerName string `json:"server_name,omitempty"`
 
-	parse sync.Once // sets the fields below
-	roots *x509.CertPool
-	pair  tls.Certificate
-	field string
-	err   error
+	parseOnce    sync.Once // sets the fields below
+	roots        *x509.CertPool
+	keyPair      tls.Certificate
+	invalidField string
+	parseErr     error
 }
 
 // Check parses the PEM text. If the text is unusable, Check returns the name of the invalid field and an error.
 func (t *TLS) Check() (field string, err error) {
-	t.parse.Do(func() { t.field, t.err = t.load() })
-	return t.field, t.err
+	t.parseOnce.Do(func() { t.invalidField, t.parseErr = t.parsePEM() })
+	return t.invalidField, t.parseErr
 }
 
-func (t *TLS) load() (field string, err error) {
-	none := errors.New("the file has no PEM certificate")
+func (t *TLS) parsePEM() (field string, err error) {
+	errNoCert := errors.New("the file has no PEM certificate")
 	if t.CA != nil {
 		t.roots = x509.NewCertPool()
 		if !t.roots.AppendCertsFromPEM(t.CA) {
-			return "ca", none
+			return "ca", errNoCert
 		}
 	}
 	if t.Cert == nil {
 		return "", nil
 	}
 	if !x509.NewCertPool().AppendCertsFromPEM(t.Cert) {
-		return "cert", none
+		return "cert", errNoCert
 	}
-	if t.pair, err = tls.X509KeyPair(t.Cert, t.Key); err != nil {
+	if t.keyPair, err = tls.X509KeyPair(t.Cert, t.Key); err != nil {
 		return "key", fmt.Errorf("want the unencrypted PEM key of cert: %w", err)
 	}
 	return "", nil
@@ -74,7 +74,7 @@ func (t *TLS) verify(addr string, chain []*x509.Certificate) error {
 	return &RefusedError{fmt.Sprintf("the certificate of %s does not verify (%v)", addr, err), remedy}
 }
 
-func orDefault(dial DialFunc) DialFunc {
+func dialOrDefault(dial DialFunc) DialFunc {
 	if dial == nil {
 		return new(net.Dialer).DialContext
 	}
@@ -84,7 +84,7 @@ func orDefault(dial DialFunc) DialFunc {
 // Dial returns a function that connects with base, and then calls [Access.Secure].
 func (a *Access) Dial(base DialFunc, alpn ...string) DialFunc {
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
-		raw, err := orDefault(base)(ctx, network, addr)
+		raw, err := dialOrDefault(base)(ctx, network, addr)
 		if err != nil {
 			return nil, err
 		}
@@ -94,18 +94,18 @@ func (a *Access) Dial(base DialFunc, alpn ...string) DialFunc {
 
 // DialAny is [Access.Dial] for an HTTP port that may lack TLS although the store has it, as an exporter's does.
 func (a *Access) DialAny(base DialFunc) DialFunc {
-	base = orDefault(base)
+	base = dialOrDefault(base)
 	if !a.HasTLS() {
 		return base
 	}
 	return func(ctx context.Context, network, addr string) (net.Conn, error) {
 		raw, err := base(ctx, network, addr)
-		if _, plain := a.plain.Load(addr); plain || err != nil {
+		if _, plain := a.plaintextAddrs.Load(addr); plain || err != nil {
 			return raw, err
 		}
 		conn, err := a.handshake(ctx, raw, nil)
 		if _, plain := errors.AsType[tls.RecordHeaderError](err); plain {
-			a.plain.Store(addr, true)
+			a.plaintextAddrs.Store(addr, true)
 			return base(ctx, network, addr)
 		}
 		return conn, err
@@ -130,7 +130,7 @@ func (a *Access) handshake(ctx context.Context, raw net.Conn, alpn []string) (ne
 	if _, err := t.Check(); err != nil {
 		return nil, errors.Join(err, raw.Close())
 	}
-	c := &secured{of: t, addr: raw.RemoteAddr().String()}
+	c := &tlsConn{settings: t, addr: raw.RemoteAddr().String()}
 	c.Conn = tls.Client(raw, c.config(alpn))
 	if err := c.HandshakeContext(ctx); err != nil {
 		_ = raw.Close() // the handshake error is the one to report
@@ -146,22 +146,22 @@ func (a *Access) ForDriver(raw net.Conn) (config *tls.Config, explain func(error
 		return nil, func(err error) error { return err }
 	}
 	_, _ = a.TLS.Check() // only to parse the PEM text, which was validated when the files were read
-	c := &secured{of: a.TLS, addr: raw.RemoteAddr().String()}
+	c := &tlsConn{settings: a.TLS, addr: raw.RemoteAddr().String()}
 	return c.config(nil), c.classify
 }
 
 // A tlsConn is a TLS connection that converts the server's handshake alerts to a [RefusedError].
-type secured struct {
+type tlsConn struct {
 	*tls.Conn
-	of        *TLS
-	addr      string
-	requested bool        // the server requested a client certificate; constant after the handshake
-	admitted  atomic.Bool // the server has sent data, so a later alert is not a refusal
-	refusal   atomic.Pointer[RefusedError]
+	settings      *TLS
+	addr          string
+	certRequested bool        // the server requested a client certificate; constant after the handshake
+	receivedData  atomic.Bool // the server has sent data, so a later alert is not a refusal
+	refusal       atomic.Pointer[RefusedError]
 }
 
-func (c *secured) config(alpn []string) *tls.Config {
-	t := c.of
+func (c *tlsConn) config(alpn []string) *tls.Config {
+	t := c.settings
 	return &tls.Config{
 		ServerName: t.ServerName, NextProtos: alpn,
 		InsecureSkipVerify: true, // VerifyConnection replaces the default check, which insists on a name
@@ -169,23 +169,23 @@ func (c *secured) config(alpn []string) *tls.Config {
 			return t.verify(c.addr, s.PeerCertificates)
 		},
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
-			c.requested = true
-			return &t.pair, nil
+			c.certRequested = true
+			return &t.keyPair, nil
 		},
 	}
 }
 
-func (c *secured) Read(p []byte) (int, error) {
+func (c *tlsConn) Read(p []byte) (int, error) {
 	n, err := c.Conn.Read(p)
 	if n > 0 {
-		c.admitted.Store(true)
+		c.receivedData.Store(true)
 	}
 	return n, c.classify(err)
 }
 
-func (c *secured) Write(p []byte) (int, error) {
+func (c *tlsConn) Write(p []byte) (int, error) {
 	n, err := c.Conn.Write(p)
-	if err != nil && !c.admitted.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
+	if err != nil && !c.receivedData.Load() && !errors.Is(err, os.ErrDeadlineExceeded) {
 		// The server has closed the connection, and its alert may be unread.
 		_ = c.SetReadDeadline(time.Now().Add(100 * time.Millisecond))
 		if _, alert := c.Read(make([]byte, 1)); Refused(alert) {
@@ -196,13 +196,13 @@ func (c *secured) Write(p []byte) (int, error) {
 }
 
 // Close closes the socket without sending close_notify, which would block if a fault has filled the send buffer.
-func (c *secured) Close() error { return c.NetConn().Close() }
+func (c *tlsConn) Close() error { return c.NetConn().Close() }
 
 // classify converts a TLS alert that refuses the handshake to a [RefusedError] and records it for [RefusalOn]. It
 // returns other errors unchanged.
-func (c *secured) classify(err error) error {
+func (c *tlsConn) classify(err error) error {
 	op, ok := errors.AsType[*net.OpError](err)
-	if !ok || op.Op != "remote error" || c.admitted.Load() {
+	if !ok || op.Op != "remote error" || c.receivedData.Load() {
 		return err
 	}
 	alert := op.Err.Error()
@@ -212,9 +212,9 @@ func (c *secured) classify(err error) error {
 	case strings.Contains(alert, "record"), strings.Contains(alert, "internal error"):
 		// a fault can also cause these alerts
 		return err
-	case !c.requested:
+	case !c.certRequested:
 		e = RefusedError{addr + " refused the TLS handshake", "check target.tls; the node must support TLS 1.2 or 1.3"}
-	case c.of.Cert == nil:
+	case c.settings.Cert == nil:
 		e = RefusedError{addr + " requires a client certificate", "add target.tls.cert and target.tls.key"}
 	default:
 		e = RefusedError{addr + " refused the client certificate", "correct target.tls.cert and target.tls.key"}
@@ -227,7 +227,7 @@ func (c *secured) classify(err error) error {
 // RefusalOn returns the [RefusedError] that occurred while reading from conn, or nil. It is for use with libraries that
 // flatten errors to text.
 func RefusalOn(conn net.Conn) error {
-	if c, ok := conn.(*secured); ok && c.refusal.Load() != nil {
+	if c, ok := conn.(*tlsConn); ok && c.refusal.Load() != nil {
 		return c.refusal.Load()
 	}
 	return nil
@@ -235,7 +235,7 @@ func RefusalOn(conn net.Conn) error {
 
 // Socket returns the underlying connection of a TLS connection, or conn itself if it does not use TLS.
 func Socket(conn net.Conn) net.Conn {
-	if c, ok := conn.(*secured); ok {
+	if c, ok := conn.(*tlsConn); ok {
 		return c.NetConn()
 	}
 	return conn
@@ -251,8 +251,8 @@ func TLSUnsupported(addr string) error {
 	return &RefusedError{addr + " does not speak TLS", "remove target.tls, or set port to the node's TLS port"}
 }
 
-// detectWithin bounds [Access.MissingTLS]. A server without TLS may never answer a handshake.
-const detectWithin = 200 * time.Millisecond
+// detectTLSTimeout bounds [Access.MissingTLS]. A server without TLS may never answer a handshake.
+const detectTLSTimeout = 200 * time.Millisecond
 
 // MissingTLS returns [TLSRequired] if TLS is not configured and the server at addr presents a certificate, and
 // otherwise nil. Call it after the server has dropped a request, which is the only symptom that a client without TLS
@@ -261,9 +261,9 @@ func (a *Access) MissingTLS(ctx context.Context, base DialFunc, addr string) err
 	if a.HasTLS() {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, detectWithin)
+	ctx, cancel := context.WithTimeout(ctx, detectTLSTimeout)
 	defer cancel()
-	raw, err := orDefault(base)(ctx, "tcp", addr)
+	raw, err := dialOrDefault(base)(ctx, "tcp", addr)
 	if err != nil {
 		return nil
 	}

@@ -15,8 +15,8 @@ import (
 	"brownout/internal/sys/access/accesstest"
 )
 
-// serve runs an HTTP server, with mutual TLS unless files is nil.
-func serve(t *testing.T, files *access.TLS) (addr string) {
+// startServer runs an HTTP server, with mutual TLS unless files is nil.
+func startServer(t *testing.T, files *access.TLS) (addr string) {
 	s := httptest.NewUnstartedServer(http.NotFoundHandler())
 	s.Config.ErrorLog = log.New(io.Discard, "", 0)
 	t.Cleanup(s.Close)
@@ -36,7 +36,7 @@ func serve(t *testing.T, files *access.TLS) (addr string) {
 	return s.Listener.Addr().String()
 }
 
-func get(t *testing.T, dial access.DialFunc, addr string) error {
+func httpGet(t *testing.T, dial access.DialFunc, addr string) error {
 	conn, err := dial(t.Context(), "tcp", addr)
 	if err != nil {
 		return err
@@ -49,10 +49,10 @@ func get(t *testing.T, dial access.DialFunc, addr string) error {
 	return err
 }
 
-func TestARefusalNamesItsField(t *testing.T) {
+func TestTLSRefusalNamesTheScenarioFieldToFix(t *testing.T) {
 	own := accesstest.TLS(t)
 	other := accesstest.TLS(t)
-	secure := serve(t, own)
+	secure := startServer(t, own)
 	for name, tt := range map[string]struct {
 		files *access.TLS
 		want  string
@@ -66,7 +66,7 @@ func TestARefusalNamesItsField(t *testing.T) {
 	} {
 		a := &access.Access{TLS: tt.files}
 		for _, dial := range []access.DialFunc{a.Dial(nil), a.DialAny(nil)} {
-			err := get(t, dial, secure)
+			err := httpGet(t, dial, secure)
 			named := access.Refused(err) && strings.Contains(err.Error(), tt.want)
 			if (err == nil) != (tt.want == "") || err != nil && !named {
 				t.Errorf("%s: %v, want %q", name, err, tt.want)
@@ -76,12 +76,12 @@ func TestARefusalNamesItsField(t *testing.T) {
 }
 
 func TestOnlyDialAnyAcceptsAServerWithoutTLS(t *testing.T) {
-	plain := serve(t, nil)
+	plain := startServer(t, nil)
 	a := &access.Access{TLS: accesstest.TLS(t)}
-	if err := get(t, a.DialAny(nil), plain); err != nil {
+	if err := httpGet(t, a.DialAny(nil), plain); err != nil {
 		t.Errorf("DialAny: %v", err)
 	}
-	if err := get(t, a.Dial(nil), plain); !access.Refused(err) {
+	if err := httpGet(t, a.Dial(nil), plain); !access.Refused(err) {
 		t.Errorf("Dial: %v, want a refusal", err)
 	}
 	if err := new(access.Access).MissingTLS(t.Context(), nil, plain); err != nil {
