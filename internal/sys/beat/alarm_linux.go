@@ -12,42 +12,42 @@ import (
 // A timerfdAlarm is an alarm backed by a timerfd. The runtime's own timers wake a process twice: it sleeps for whole
 // milliseconds, and then for the remainder. The alarm uses raw system calls, because ordinary ones wake the runtime's
 // sysmon thread, which watches for blocking calls.
-type clockFile struct {
+type timerfdAlarm struct {
 	file *os.File
 	conn syscall.RawConn
 	fd   int
 
-	read  func(fd uintptr) bool // the method value of expired, created only once
-	times uint64                // number of expirations since the timer was set
+	read        func(fd uintptr) bool // the method value of expired, created only once
+	expirations uint64                // number of expirations since the timer was set
 }
 
 func newAlarm() alarm {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
-		return newTimer()
+		return newRuntimeAlarm()
 	}
 	f := os.NewFile(uintptr(fd), "timerfd")
 	conn, err := f.SyscallConn()
 	if err != nil {
 		f.Close()
-		return newTimer()
+		return newRuntimeAlarm()
 	}
-	c := &clockFile{file: f, conn: conn, fd: fd}
+	c := &timerfdAlarm{file: f, conn: conn, fd: fd}
 	c.read = c.expired
 	return c
 }
 
-func (c *clockFile) set(d time.Duration) {
+func (c *timerfdAlarm) set(d time.Duration) {
 	spec := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(d))}
 	// timerfd_settime cannot fail for a positive duration.
 	_, _, _ = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(c.fd), 0, uintptr(unsafe.Pointer(&spec)), 0, 0, 0)
 }
 
-func (c *clockFile) wait() error { return c.conn.Read(c.read) }
+func (c *timerfdAlarm) wait() error { return c.conn.Read(c.read) }
 
-func (c *clockFile) expired(fd uintptr) bool {
-	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&c.times)), unsafe.Sizeof(c.times))
-	return n == unsafe.Sizeof(c.times)
+func (c *timerfdAlarm) expired(fd uintptr) bool {
+	n, _, _ := unix.RawSyscall(unix.SYS_READ, fd, uintptr(unsafe.Pointer(&c.expirations)), unsafe.Sizeof(c.expirations))
+	return n == unsafe.Sizeof(c.expirations)
 }
 
-func (c *clockFile) close() { c.file.Close() }
+func (c *timerfdAlarm) close() { c.file.Close() }

@@ -2,4 +2,4 @@
 
 package beat
 
-func newAlarm() alarm { return newTimer() }
+func newAlarm() alarm { return newRuntimeAlarm() }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTickersGoOffTogether(t *testing.T) {
+func TestTickersFireAtMultiplesOfThePeriod(t *testing.T) {
 	const period = 30 * time.Millisecond
 	first := New(period, 0)
 	defer first.Stop()
@@ -17,13 +17,13 @@ func TestTickersGoOffTogether(t *testing.T) {
 		if d := time.Since(due); d < 0 {
 			t.Errorf("%v early", -d)
 		}
-		if at := due.Sub(zero); at%period != 0 {
+		if at := due.Sub(epoch); at%period != 0 {
 			t.Errorf("due at %v, which is no multiple of %v", at, period)
 		}
 	}
 }
 
-func TestAfterTheLastTickerNothingRuns(t *testing.T) {
+func TestAlarmIsClosedAfterLastTickerStops(t *testing.T) {
 	for range 20 { // some tickers start while dispatchTicks is about to return
 		k := New(time.Millisecond, 0)
 		<-k.C
@@ -31,7 +31,7 @@ func TestAfterTheLastTickerNothingRuns(t *testing.T) {
 	}
 	for until := time.Now().Add(5 * time.Second); ; time.Sleep(time.Millisecond) {
 		mu.Lock()
-		ended := next == nil
+		ended := sharedAlarm == nil
 		mu.Unlock()
 		if ended {
 			return
@@ -42,7 +42,7 @@ func TestAfterTheLastTickerNothingRuns(t *testing.T) {
 	}
 }
 
-func TestATickerThatIsLateMissesTicks(t *testing.T) {
+func TestTickerDropsTicksForSlowReceiver(t *testing.T) {
 	k := New(5*time.Millisecond, 0)
 	defer k.Stop()
 	time.Sleep(40 * time.Millisecond)
@@ -55,7 +55,7 @@ func TestATickerThatIsLateMissesTicks(t *testing.T) {
 	}
 }
 
-func TestPhaseAndLateness(t *testing.T) {
+func TestTickerHonorsPhaseAndReportsDelay(t *testing.T) {
 	k := New(20*time.Millisecond, 25*time.Millisecond)
 	defer k.Stop()
 	idle := New(time.Hour, 0)
@@ -64,7 +64,7 @@ func TestPhaseAndLateness(t *testing.T) {
 		t.Error("late before it went off")
 	}
 	for range 3 {
-		if at := (<-k.C).Sub(zero) % (20 * time.Millisecond); at != 5*time.Millisecond {
+		if at := (<-k.C).Sub(epoch) % (20 * time.Millisecond); at != 5*time.Millisecond {
 			t.Errorf("due %v after a multiple of 20ms, want 5ms", at)
 		}
 	}
@@ -74,7 +74,7 @@ func TestPhaseAndLateness(t *testing.T) {
 }
 
 // TestTickerKeepsFiring checks that no wake-up is lost, whether the alarm fires before or during the wait for it.
-func TestNoTickIsTheLast(t *testing.T) {
+func TestTickerKeepsFiring(t *testing.T) {
 	k := New(50*time.Microsecond, 0)
 	defer k.Stop()
 	for i := range 5000 {
