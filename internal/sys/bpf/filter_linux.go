@@ -33,11 +33,11 @@ const Device = Wire + 1
 // slots that accept a packet's size, its protocol and its ports, and intersects the three masks. It is not safe for
 // concurrent use.
 type Filters struct {
-	pairs  *ebpf.Map // pair → pairMasks
-	values *ebpf.Map // (pair, port) → slot mask, and (pair, deviceKey, slot mask) → device index
-	counts *ebpf.Map // pair → number of matched packets for each slot
-	prog   *ebpf.Program
-	keys   map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
+	pairs        *ebpf.Map // pair → pairMasks
+	values       *ebpf.Map // (pair, port) → slot mask, and (pair, deviceKey, slot mask) → device index
+	counts       *ebpf.Map // pair → number of matched packets for each slot
+	prog         *ebpf.Program
+	valuesByPair map[uint32]map[uint32]uint32 // a copy of the entries in values, indexed by pair
 }
 
 // pairMasks is the map value that describes the filters of one pair. Above holds the size threshold of each slot. Every
@@ -57,7 +57,7 @@ const (
 
 // LoadFilters loads the filter program without attaching it.
 func (s *Steering) LoadFilters() (_ *Filters, err error) {
-	f := &Filters{keys: map[uint32]map[uint32]uint32{}}
+	f := &Filters{valuesByPair: map[uint32]map[uint32]uint32{}}
 	hash := func(name string, size uintptr, entries uint32) (m *ebpf.Map) {
 		if err == nil {
 			m, err = ebpf.NewMap(&ebpf.MapSpec{
@@ -67,11 +67,11 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 		}
 		return m
 	}
-	f.pairs = hash("bo_filters", unsafe.Sizeof(pairMasks{}), pairs)
-	f.values = hash("bo_values", 4, 32*pairs)
-	f.counts = hash("bo_matched", 8*Slots, pairs)
+	f.pairs = hash("bo_filters", unsafe.Sizeof(pairMasks{}), maxPairs)
+	f.values = hash("bo_values", 4, 32*maxPairs)
+	f.counts = hash("bo_matched", 8*Slots, maxPairs)
 	if err == nil {
-		f.prog, err = program("bo_pair", s.pairCode(f.classify()))
+		f.prog, err = loadProgram("bo_pair", s.pairCode(f.classify()))
 	}
 	if err == nil {
 		return f, nil
@@ -80,7 +80,7 @@ func (s *Steering) LoadFilters() (_ *Filters, err error) {
 	if _, rejected := errors.AsType[*ebpf.VerifierError](err); rejected {
 		return nil, &unsupported.Error{What: "packet filter", Why: err.Error(), Cure: "a kernel of 5.7 or later"}
 	}
-	return nil, explain(err)
+	return nil, asUnsupported(err)
 }
 
 // Close releases the program and its maps. It stays active where it is attached.
@@ -99,7 +99,7 @@ func (f *Filters) Attach(c *link.Conn, index int) error {
 // Set replaces the filters of a pair. devices maps each mask of [Device] slots to a device index. A slot that does not
 // change keeps applying to every packet during the update.
 func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) error {
-	pair := key(src, dst)
+	pair := pairKey(src, dst)
 	values := map[uint32]uint32{}
 	for mask, index := range devices {
 		values[pair<<pairShift|deviceKey|uint32(mask)] = uint32(index)
@@ -109,8 +109,8 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 		if s.Action == Pass {
 			continue
 		}
-		include := func(mask *uint32, is bool) {
-			if is {
+		include := func(mask *uint32, matches bool) {
+			if matches {
 				*mask |= 1 << i
 			}
 		}
@@ -127,19 +127,19 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 		}
 	}
 	var errs []error
-	if f.keys[pair] == nil {
+	if f.valuesByPair[pair] == nil {
 		errs = append(errs, f.counts.Put(pair, [Slots]uint64{}))
 	}
 	for k, v := range values {
 		errs = append(errs, f.values.Put(k, v))
 	}
 	errs = append(errs, f.pairs.Put(pair, &m))
-	for k := range f.keys[pair] {
+	for k := range f.valuesByPair[pair] {
 		if _, stays := values[k]; !stays {
 			_ = f.values.Delete(k) // Delete fails only if an earlier Put failed
 		}
 	}
-	f.keys[pair] = values
+	f.valuesByPair[pair] = values
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("set filters of %d to %d: %w", src, dst, err)
 	}
@@ -148,7 +148,7 @@ func (f *Filters) Set(src, dst int, slots [Slots]Slot, devices map[uint8]int) er
 
 // Matched returns the total number of packets that have matched each slot of a pair, excluding link probes.
 func (f *Filters) Matched(src, dst int) (packets [Slots]uint64) {
-	_ = f.counts.Lookup(key(src, dst), &packets) // a pair that never had a filter has no entry
+	_ = f.counts.Lookup(pairKey(src, dst), &packets) // a pair that never had a filter has no entry
 	return packets
 }
 
@@ -164,7 +164,7 @@ func label(name string) asm.Instruction { return asm.Mov.Imm(asm.R0, 0).WithSymb
 
 // parseHeaders returns code that leaves the IP protocol in R9, the packet's on-wire size in R1, and the ports and TTL
 // on the stack. Fragments after the first have no ports. The code jumps to notIP for a non-IP frame.
-func parse(notIP string) asm.Instructions {
+func parseHeaders(notIP string) asm.Instructions {
 	const ip = 14
 	return asm.Instructions{
 		asm.StoreImm(asm.RFP, sourcePort, 0, asm.Word),
@@ -221,7 +221,7 @@ func parse(notIP string) asm.Instructions {
 
 // lookupValue returns code that looks up the pair's entry for R1 in f.values and leaves it in R0. The code jumps to
 // missing if there is no entry.
-func (f *Filters) value(missing string) asm.Instructions {
+func (f *Filters) lookupValue(missing string) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R2, asm.RFP, -4, asm.Word),
 		asm.LSh.Imm(asm.R2, pairShift),
@@ -236,43 +236,43 @@ func (f *Filters) value(missing string) asm.Instructions {
 	}
 }
 
-// maskAt loads a field of the pairMasks that R8 points to.
-func maskAt(to asm.Register, offset uintptr) asm.Instruction {
+// loadMask loads a field of the pairMasks that R8 points to.
+func loadMask(to asm.Register, offset uintptr) asm.Instruction {
 	return asm.LoadMem(to, asm.R8, int16(offset), asm.Word)
 }
 
 // matchSlots returns code that leaves the mask of matching slots in R7. The code must follow that of parseHeaders.
-func (f *Filters) match() asm.Instructions {
+func (f *Filters) matchSlots() asm.Instructions {
 	var m pairMasks
 	code := asm.Instructions{asm.Mov.Imm(asm.R7, 0)}
 	// compare sizes by the sign of their difference, since branches would multiply the verifier's work
 	for i := range int32(Slots) {
 		code = append(code,
-			maskAt(asm.R2, uintptr(4*i)),
+			loadMask(asm.R2, uintptr(4*i)),
 			asm.Sub.Reg(asm.R2, asm.R1),
 			asm.RSh.Imm(asm.R2, 63),
 			asm.LSh.Imm(asm.R2, i),
 			asm.Or.Reg(asm.R7, asm.R2))
 	}
 	code = append(code,
-		maskAt(asm.R2, unsafe.Offsetof(m.TCP)),
+		loadMask(asm.R2, unsafe.Offsetof(m.TCP)),
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_TCP, "protocol"),
-		maskAt(asm.R2, unsafe.Offsetof(m.UDP)),
+		loadMask(asm.R2, unsafe.Offsetof(m.UDP)),
 		asm.JEq.Imm(asm.R9, unix.IPPROTO_UDP, "protocol"),
-		maskAt(asm.R2, unsafe.Offsetof(m.Other)),
+		loadMask(asm.R2, unsafe.Offsetof(m.Other)),
 		asm.And.Reg(asm.R7, asm.R2).WithSymbol("protocol"),
-		maskAt(asm.R9, unsafe.Offsetof(m.AnyPort)))
+		loadMask(asm.R9, unsafe.Offsetof(m.AnyPort)))
 	for _, port := range []int16{sourcePort, destinationPort} {
 		unlisted := fmt.Sprint("unlisted", port)
 		code = append(code, asm.LoadMem(asm.R1, asm.RFP, port, asm.Word))
-		code = append(code, f.value(unlisted)...)
+		code = append(code, f.lookupValue(unlisted)...)
 		code = append(code, asm.Or.Reg(asm.R9, asm.R0), label(unlisted))
 	}
 	return append(code, asm.And.Reg(asm.R7, asm.R9))
 }
 
 // countMatches returns code that adds the packet to the counters of the slots in R7, unless the packet is a probe.
-func (f *Filters) count() asm.Instructions {
+func (f *Filters) countMatches() asm.Instructions {
 	code := append(asm.Instructions{
 		asm.LoadMem(asm.R1, asm.RFP, ttl, asm.Word),
 		asm.JEq.Imm(asm.R1, netns.ProbeTTL, "counted"),
@@ -294,7 +294,7 @@ func (f *Filters) count() asm.Instructions {
 // follow that of [Steering.lookupPair].
 func (f *Filters) classify() asm.Instructions {
 	var m pairMasks
-	return join(
+	return concatCode(
 		asm.Instructions{asm.StoreImm(asm.RFP, wireMask, 0, asm.Word)},
 		lookup(f.pairs, "classified"),
 		asm.Instructions{
@@ -303,26 +303,26 @@ func (f *Filters) classify() asm.Instructions {
 			asm.StoreMem(asm.RFP, savedRule, asm.R9, asm.DWord),
 			asm.Mov.Reg(asm.R8, asm.R0),
 		},
-		parse("unmatched"),
-		f.match(),
+		parseHeaders("unmatched"),
+		f.matchSlots(),
 		asm.Instructions{asm.JEq.Imm(asm.R7, 0, "unmatched")},
-		f.count(),
+		f.countMatches(),
 		asm.Instructions{
 			asm.LoadMem(asm.R9, asm.RFP, savedRule, asm.DWord),
 			asm.JEq.Imm(asm.R9, int32(Drop), "restore"),
 			asm.Mov.Imm(asm.R9, int32(Drop)),
-			maskAt(asm.R1, unsafe.Offsetof(m.Drop)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Drop)),
 			asm.JSet.Reg(asm.R1, asm.R7, "restore"),
 			asm.Mov.Imm(asm.R9, int32(Wire)),
-			maskAt(asm.R1, unsafe.Offsetof(m.Wire)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Wire)),
 			asm.And.Reg(asm.R1, asm.R7),
 			asm.StoreMem(asm.RFP, wireMask, asm.R1, asm.Word),
 			asm.JNE.Imm(asm.R1, 0, "restore"),
-			maskAt(asm.R1, unsafe.Offsetof(m.Device)),
+			loadMask(asm.R1, unsafe.Offsetof(m.Device)),
 			asm.And.Reg(asm.R1, asm.R7),
 			asm.Or.Imm(asm.R1, deviceKey),
 		},
-		f.value("unmatched"),
+		f.lookupValue("unmatched"),
 		asm.Instructions{
 			asm.Mov.Reg(asm.R9, asm.R0),
 			asm.Ja.Label("restore"),

@@ -20,8 +20,8 @@ type Flow struct{ Src, Dst netip.AddrPort }
 // Flows drops the packets of single TCP connections at the ports of a switch,
 // before [Steering] sees them. It is safe for concurrent use.
 type Flows struct {
-	cut  *ebpf.Map // flow → packets dropped
-	prog *ebpf.Program
+	cutFlows *ebpf.Map // flow → packets dropped
+	prog     *ebpf.Program
 }
 
 const (
@@ -35,21 +35,21 @@ func LoadFlows() (_ *Flows, err error) {
 	defer func() {
 		if err != nil {
 			f.Close()
-			err = explain(err)
+			err = asUnsupported(err)
 		}
 	}()
-	f.cut, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8, MaxEntries: maxFlows})
+	f.cutFlows, err = ebpf.NewMap(&ebpf.MapSpec{Name: "bo_flows", Type: ebpf.Hash, KeySize: flowKeySize, ValueSize: 8, MaxEntries: maxFlows})
 	if err != nil {
 		return nil, fmt.Errorf("make map bo_flows: %w", err)
 	}
-	f.prog, err = program("bo_flow", f.code())
+	f.prog, err = loadProgram("bo_flow", f.code())
 	return f, err
 }
 
 // Close releases the program and its map. Where the program is attached, it keeps dropping the flows that were cut.
 func (f *Flows) Close() {
-	if f.cut != nil {
-		f.cut.Close()
+	if f.cutFlows != nil {
+		f.cutFlows.Close()
 	}
 	if f.prog != nil {
 		f.prog.Close()
@@ -59,7 +59,7 @@ func (f *Flows) Close() {
 // Attach runs the program on the ingress of device index in c's namespace, before that of [Steering.AttachPort].
 func (f *Flows) Attach(c *link.Conn, index int) error {
 	if err := c.FirstProgram(index, f.prog.FD(), "bo_flow"); err != nil {
-		return explain(err)
+		return asUnsupported(err)
 	}
 	return nil
 }
@@ -69,7 +69,7 @@ func (f *Flows) Detach(c *link.Conn, index int) error { return c.RemoveFirst(ind
 
 // Cut drops the packets of a flow from now on.
 func (f *Flows) Cut(flow Flow) error {
-	if err := f.cut.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil && !errors.Is(err, ebpf.ErrKeyExist) {
+	if err := f.cutFlows.Update(flowKey(flow), uint64(0), ebpf.UpdateNoExist); err != nil && !errors.Is(err, ebpf.ErrKeyExist) {
 		return fmt.Errorf("cut flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
@@ -77,7 +77,7 @@ func (f *Flows) Cut(flow Flow) error {
 
 // Heal stops dropping the packets of a flow. Healing a flow that is not cut is not an error.
 func (f *Flows) Heal(flow Flow) error {
-	if err := f.cut.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
+	if err := f.cutFlows.Delete(flowKey(flow)); err != nil && !errors.Is(err, ebpf.ErrKeyNotExist) {
 		return fmt.Errorf("heal flow %s to %s: %w", flow.Src, flow.Dst, err)
 	}
 	return nil
@@ -85,7 +85,7 @@ func (f *Flows) Heal(flow Flow) error {
 
 // Dropped returns the number of packets dropped since a flow was cut; ok is false if it is not cut.
 func (f *Flows) Dropped(flow Flow) (n uint64, ok bool) {
-	err := f.cut.Lookup(flowKey(flow), &n)
+	err := f.cutFlows.Lookup(flowKey(flow), &n)
 	return n, err == nil
 }
 
@@ -115,19 +115,19 @@ func (f *Flows) code() asm.Instructions {
 		ins := asm.Instructions{asm.LoadAbs(offset, size)}
 		return append(ins, asm.HostTo(asm.BE, asm.R0, size), asm.StoreMem(asm.RFP, key+at, asm.R0, size))
 	}
-	words := func(offset int32, at int16, n int) (ins asm.Instructions) {
+	storeWords := func(offset int32, at int16, n int) (ins asm.Instructions) {
 		for i := range n {
 			ins = append(ins, store(offset+int32(4*i), at+int16(4*i), asm.Word)...)
 		}
 		return ins
 	}
-	look := func(ports int32) asm.Instructions { // looks up the flow with the two ports in R8 masked by portMask
+	lookupFlow := func(portMask int32) asm.Instructions { // looks up the flow with the two ports in R8 masked by portMask
 		return asm.Instructions{
 			asm.Mov.Reg(asm.R0, asm.R8),
-			asm.And.Imm(asm.R0, ports),
+			asm.And.Imm(asm.R0, portMask),
 			asm.HostTo(asm.BE, asm.R0, asm.Word),
 			asm.StoreMem(asm.RFP, key+32, asm.R0, asm.Word),
-			asm.LoadMapPtr(asm.R1, f.cut.FD()),
+			asm.LoadMapPtr(asm.R1, f.cutFlows.FD()),
 			asm.Mov.Reg(asm.R2, asm.RFP),
 			asm.Add.Imm(asm.R2, key),
 			asm.FnMapLookupElem.Call(),
@@ -135,7 +135,7 @@ func (f *Flows) code() asm.Instructions {
 		}
 	}
 	const etherLen, tcp, fragment, syn = 14, unix.IPPROTO_TCP, 0x1fff, 2
-	return join(
+	return concatCode(
 		asm.Instructions{
 			asm.Mov.Reg(asm.R6, asm.R1),
 			asm.Mov.Imm(asm.R0, 0),
@@ -157,27 +157,27 @@ func (f *Flows) code() asm.Instructions {
 			asm.LSh.Imm(asm.R0, 2),
 			asm.Mov.Reg(asm.R7, asm.R0),
 		},
-		words(etherLen+12, 0, 1),
-		words(etherLen+16, 16, 1),
+		storeWords(etherLen+12, 0, 1),
+		storeWords(etherLen+16, 16, 1),
 		asm.Instructions{asm.Ja.Label("ports")},
 		asm.Instructions{
 			asm.LoadAbs(etherLen+6, asm.Byte).WithSymbol("six"),
 			asm.JNE.Imm(asm.R0, tcp, "pass"),
 			asm.Mov.Imm(asm.R7, 40),
 		},
-		words(etherLen+8, 0, 4),
-		words(etherLen+24, 16, 4),
+		storeWords(etherLen+8, 0, 4),
+		storeWords(etherLen+24, 16, 4),
 		asm.Instructions{
 			asm.LoadInd(asm.R0, asm.R7, etherLen, asm.Word).WithSymbol("ports"), // loads both ports at once
 			asm.Mov.Reg(asm.R8, asm.R0),
 			asm.LoadInd(asm.R0, asm.R7, etherLen+13, asm.Byte),
 			asm.JSet.Imm(asm.R0, syn, "new"),
 		},
-		look(-1),
+		lookupFlow(-1),
 		asm.Instructions{asm.Ja.Label("pass"), label("new")},
-		look(0),
-		look(0xffff),
-		look(^0xffff),
+		lookupFlow(0),
+		lookupFlow(0xffff),
+		lookupFlow(^0xffff),
 		asm.Instructions{
 			asm.Ja.Label("pass"),
 			asm.Mov.Imm(asm.R1, 1).WithSymbol("cut"),

@@ -13,7 +13,7 @@ import (
 
 // tcpFrame returns an Ethernet frame that holds a TCP packet. words is the length of an IPv4 header in 32-bit words;
 // more than 5 adds options.
-func segment(src, dst netip.AddrPort, words int, flags byte) []byte {
+func tcpFrame(src, dst netip.AddrPort, words int, flags byte) []byte {
 	b := make([]byte, 14)
 	if src.Addr().Is4() {
 		b[12], b[13] = 0x08, 0x00
@@ -37,7 +37,7 @@ func segment(src, dst netip.AddrPort, words int, flags byte) []byte {
 	return append(b, tcp...)
 }
 
-func TestFlowsAreDroppedOneByOne(t *testing.T) {
+func TestFlowsDropsOnlyPacketsOfCutFlows(t *testing.T) {
 	needs.Host(t, needs.Root)
 	f, err := LoadFlows()
 	needs.Supported(t, err)
@@ -53,27 +53,27 @@ func TestFlowsAreDroppedOneByOne(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	udp := segment(a, b, 5, ack)
+	udp := tcpFrame(a, b, 5, ack)
 	udp[23] = 17
-	fragment := segment(a, b, 5, ack)
+	fragment := tcpFrame(a, b, 5, ack)
 	fragment[21] = 9
 	for _, tt := range []struct {
 		name  string
 		frame []byte
 		want  uint32
 	}{
-		{"the flow", segment(a, b, 5, ack), shot},
-		{"the flow, with IP options", segment(a, b, 8, ack), shot},
-		{"its other direction", segment(b, a, 5, ack), next},
-		{"another port", segment(other, b, 5, ack), next},
-		{"a new connection in its direction", segment(a, b, 5, syn), next},
-		{"a new connection where none may begin", segment(b, a, 5, syn), shot},
-		{"the answer to one", segment(b, other, 5, syn|ack), shot},
-		{"IPv6", segment(a6, b6, 0, ack), shot},
-		{"IPv6, its other direction", segment(b6, a6, 0, ack), next},
+		{"the flow", tcpFrame(a, b, 5, ack), shot},
+		{"the flow, with IP options", tcpFrame(a, b, 8, ack), shot},
+		{"its other direction", tcpFrame(b, a, 5, ack), next},
+		{"another port", tcpFrame(other, b, 5, ack), next},
+		{"a new connection in its direction", tcpFrame(a, b, 5, syn), next},
+		{"a new connection where none may begin", tcpFrame(b, a, 5, syn), shot},
+		{"the answer to one", tcpFrame(b, other, 5, syn|ack), shot},
+		{"IPv6", tcpFrame(a6, b6, 0, ack), shot},
+		{"IPv6, its other direction", tcpFrame(b6, a6, 0, ack), next},
 		{"UDP", udp, next},
 		{"a later fragment", fragment, next},
-		{"a stump", segment(a, b, 5, ack)[:40], 0},
+		{"a stump", tcpFrame(a, b, 5, ack)[:40], 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := f.prog.Run(&ebpf.RunOptions{Data: tt.frame})
@@ -96,7 +96,7 @@ func TestFlowsAreDroppedOneByOne(t *testing.T) {
 			t.Error(err)
 		}
 	}
-	if got, err := f.prog.Run(&ebpf.RunOptions{Data: segment(a, b, 5, ack)}); err == nil && got != next {
+	if got, err := f.prog.Run(&ebpf.RunOptions{Data: tcpFrame(a, b, 5, ack)}); err == nil && got != next {
 		t.Errorf("a healed flow: %d", int32(got))
 	}
 }

@@ -11,7 +11,7 @@ const skbMark = 8 // offset in struct __sk_buff
 // Mute drops every frame that leaves a device, except those from sockets with the given mark, until
 // [link.Conn.RemoveEgress] is called. The device must have the hook that [link.Conn.Ingress] adds.
 func Mute(c *link.Conn, index int, mark int32) error {
-	p, err := program("bo_mute", asm.Instructions{
+	p, err := loadProgram("bo_mute", asm.Instructions{
 		asm.LoadMem(asm.R2, asm.R1, skbMark, asm.Word),
 		asm.Mov.Imm(asm.R0, actUnspec),
 		asm.JEq.Imm(asm.R2, mark, "return"),
@@ -19,7 +19,7 @@ func Mute(c *link.Conn, index int, mark int32) error {
 		asm.Return().WithSymbol("return"),
 	})
 	if err != nil {
-		return explain(err)
+		return asUnsupported(err)
 	}
 	defer p.Close() // the device keeps its own reference to the program
 	return c.EgressProgram(index, p.FD(), "bo_mute")

@@ -12,9 +12,9 @@ import (
 )
 
 const (
-	slowPeriod = 240 * time.Microsecond // shorter than the CPU time of most requests; does not divide a kernel tick
-	slowGroups = 64
-	slowLoops  = 4000 // bounds the busy wait; the verifier follows each iteration
+	slowdownPeriod   = 240 * time.Microsecond // shorter than the CPU time of most requests; does not divide a kernel tick
+	maxSlowedCgroups = 64
+	maxBusyWaitLoops = 4000 // bounds the busy wait; the verifier follows each iteration
 )
 
 // A Slowdown makes the CPU slower for the tasks of some cgroups. A timer interrupts each CPU every 240 µs. If the
@@ -27,7 +27,7 @@ type Slowdown struct {
 
 // NewSlowdown starts the timers on the given CPUs. The CPU time of an added cgroup rises by the given fraction, from 0
 // to 1.
-func NewSlowdown(cpus []int, by float64) (_ *Slowdown, err error) {
+func NewSlowdown(cpus []int, fraction float64) (_ *Slowdown, err error) {
 	s := &Slowdown{}
 	defer func() {
 		if err != nil {
@@ -35,21 +35,21 @@ func NewSlowdown(cpus []int, by float64) (_ *Slowdown, err error) {
 		}
 	}()
 	s.groups, err = ebpf.NewMap(&ebpf.MapSpec{
-		Name: "bo_slow", Type: ebpf.Hash, KeySize: 8, ValueSize: 4, MaxEntries: slowGroups,
+		Name: "bo_slow", Type: ebpf.Hash, KeySize: 8, ValueSize: 4, MaxEntries: maxSlowedCgroups,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("create a BPF map: %w", err)
 	}
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{
 		Name: "bo_slow", Type: ebpf.PerfEvent, License: "Dual MIT/GPL",
-		Instructions: busyWait(s.groups, time.Duration(float64(slowPeriod)*by/(1+by))),
+		Instructions: busyWait(s.groups, time.Duration(float64(slowdownPeriod)*fraction/(1+fraction))),
 	})
 	if err != nil {
 		return nil, fmt.Errorf("load program bo_slow: %w", err)
 	}
 	defer p.Close() // the timers keep their own references to the program
 	attr := unix.PerfEventAttr{
-		Type: unix.PERF_TYPE_SOFTWARE, Config: unix.PERF_COUNT_SW_CPU_CLOCK, Sample: uint64(slowPeriod),
+		Type: unix.PERF_TYPE_SOFTWARE, Config: unix.PERF_COUNT_SW_CPU_CLOCK, Sample: uint64(slowdownPeriod),
 		Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})), Bits: unix.PerfBitExcludeIdle,
 	}
 	for _, cpu := range cpus {
@@ -98,7 +98,7 @@ func busyWait(groups *ebpf.Map, wait time.Duration) asm.Instructions {
 		asm.FnKtimeGetNs.Call(),
 		asm.Mov.Reg(asm.R6, asm.R0),
 		asm.Add.Imm(asm.R6, int32(wait)),
-		asm.Mov.Imm(asm.R7, slowLoops),
+		asm.Mov.Imm(asm.R7, maxBusyWaitLoops),
 		asm.Sub.Imm(asm.R7, 1).WithSymbol("wait"),
 		asm.JEq.Imm(asm.R7, 0, "return"),
 		asm.FnKtimeGetNs.Call(), // three clock reads make an iteration long enough on a fast host

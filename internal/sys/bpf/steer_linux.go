@@ -50,8 +50,8 @@ type Counters struct {
 const (
 	offSeen, offBytes, offDropped, offWired = 0, 8, 16, 24
 	countersSize                            = 32
-	pairs                                   = 64 * 64
-	wireSlot                                = 0
+	maxPairs                                = 64 * 64
+	wirePortNumber                          = 0
 
 	actUnspec = -1 // TC_ACT_UNSPEC: no verdict, so processing of the frame continues
 	actShot   = 2  // TC_ACT_SHOT
@@ -59,14 +59,14 @@ const (
 	skbLen     = 0   // offsets in struct __sk_buff, include/uapi/linux/bpf.h
 	skbGSOSegs = 164 // requires Linux 5.1
 
-	frameMark = 12 // size in bytes of the header for the link emulator that overwrites both MAC addresses
+	wireHeaderSize = 12 // size in bytes of the header for the link emulator that overwrites both MAC addresses
 )
 
 // A Steering holds the eBPF programs and maps of one switch. It is safe for concurrent use; changing a rule is one
 // atomic store.
 type Steering struct {
 	rules, counts, ports *ebpf.Map
-	pair, out            *ebpf.Program
+	pairProg, outProg    *ebpf.Program
 }
 
 // Load loads the programs without attaching them. The error is [errors.ErrUnsupported] if eBPF is unavailable.
@@ -78,7 +78,7 @@ func Load() (*Steering, error) {
 		}
 	}
 	if err != nil {
-		return nil, explain(err)
+		return nil, asUnsupported(err)
 	}
 	return s, nil
 }
@@ -95,8 +95,8 @@ func load() (_ *Steering, err error) {
 		name          string
 		size, entries uint32
 	}{
-		{&s.rules, "bo_rules", 4, pairs},
-		{&s.counts, "bo_counts", countersSize, pairs},
+		{&s.rules, "bo_rules", 4, maxPairs},
+		{&s.counts, "bo_counts", countersSize, maxPairs},
 		{&s.ports, "bo_ports", 4, MaxPorts + 1},
 	} {
 		*m.to, err = ebpf.NewMap(&ebpf.MapSpec{Name: m.name, Type: ebpf.Array, KeySize: 4, ValueSize: m.size, MaxEntries: m.entries})
@@ -109,18 +109,18 @@ func load() (_ *Steering, err error) {
 			return nil, fmt.Errorf("fill map bo_rules: %w", err)
 		}
 	}
-	if s.pair, err = program("bo_pair", s.pairCode(nil)); err != nil {
+	if s.pairProg, err = loadProgram("bo_pair", s.pairCode(nil)); err != nil {
 		return nil, err
 	}
 	// Redirect straight into the peer device in the destination's namespace, which saves a third of the link emulator's
 	// time. Before Linux 5.10, redirect out of the port instead.
-	if s.out, err = program("bo_out", s.outCode(asm.FnRedirectPeer)); err != nil {
-		s.out, err = program("bo_out", s.outCode(asm.FnRedirect))
+	if s.outProg, err = loadProgram("bo_out", s.outCode(asm.FnRedirectPeer)); err != nil {
+		s.outProg, err = loadProgram("bo_out", s.outCode(asm.FnRedirect))
 	}
 	return s, err
 }
 
-func program(name string, code asm.Instructions) (*ebpf.Program, error) {
+func loadProgram(name string, code asm.Instructions) (*ebpf.Program, error) {
 	// The licence is dual because the kernel offers some helper functions only to GPL programs.
 	p, err := ebpf.NewProgram(&ebpf.ProgramSpec{Name: name, Type: ebpf.SchedCLS, License: "Dual MIT/GPL", Instructions: code})
 	if err != nil {
@@ -136,7 +136,7 @@ func (s *Steering) Close() {
 			m.Close()
 		}
 	}
-	for _, p := range []*ebpf.Program{s.pair, s.out} {
+	for _, p := range []*ebpf.Program{s.pairProg, s.outProg} {
 		if p != nil {
 			p.Close()
 		}
@@ -148,7 +148,7 @@ func (s *Steering) AttachPort(c *link.Conn, i, index int) error {
 	if err := s.ports.Put(uint32(i+1), uint32(index)); err != nil {
 		return fmt.Errorf("register port %d: %w", i, err)
 	}
-	return attach(c, index, s.pair, "bo_pair")
+	return attach(c, index, s.pairProg, "bo_pair")
 }
 
 // AttachWire runs the out program on the ingress of device index, and redirects [Wire] frames to that device.
@@ -156,7 +156,7 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 	if err := s.AttachOut(c, index); err != nil {
 		return err
 	}
-	if err := s.ports.Put(uint32(wireSlot), uint32(index)); err != nil {
+	if err := s.ports.Put(uint32(wirePortNumber), uint32(index)); err != nil {
 		return fmt.Errorf("register wire: %w", err)
 	}
 	return nil
@@ -165,36 +165,36 @@ func (s *Steering) AttachWire(c *link.Conn, index int) error {
 // AttachOut runs the out program on the ingress of device index, so that frames redirected by [To] reach their
 // destination.
 func (s *Steering) AttachOut(c *link.Conn, index int) error {
-	return attach(c, index, s.out, "bo_out")
+	return attach(c, index, s.outProg, "bo_out")
 }
 
 func attach(c *link.Conn, index int, p *ebpf.Program, name string) error {
 	if err := c.Ingress(index); err != nil {
-		return explain(err)
+		return asUnsupported(err)
 	}
 	if err := c.Program(index, p.FD(), name); err != nil {
-		return explain(err)
+		return asUnsupported(err)
 	}
 	return nil
 }
 
-func key(src, dst int) uint32 { return uint32(src+1)<<6 | uint32(dst+1) }
+func pairKey(src, dst int) uint32 { return uint32(src+1)<<6 | uint32(dst+1) }
 
 // Set changes the rule of a directed pair of ports, atomically for all CPUs.
 func (s *Steering) Set(src, dst int, r Rule) error {
-	if err := s.rules.Put(key(src, dst), r); err != nil {
+	if err := s.rules.Put(pairKey(src, dst), r); err != nil {
 		return fmt.Errorf("set rule of %d to %d: %w", src, dst, err)
 	}
 	return nil
 }
 
 // Counters reads the counters of a directed pair of ports.
-func (s *Steering) Counters(src, dst int) (Counters, error) { return s.read(key(src, dst)) }
+func (s *Steering) Counters(src, dst int) (Counters, error) { return s.readCounters(pairKey(src, dst)) }
 
 // Groups reads the counters of the broadcast and multicast frames that port src sent.
-func (s *Steering) Groups(src int) (Counters, error) { return s.read(uint32(src+1) << 6) }
+func (s *Steering) Groups(src int) (Counters, error) { return s.readCounters(uint32(src+1) << 6) }
 
-func (s *Steering) read(key uint32) (c Counters, err error) {
+func (s *Steering) readCounters(key uint32) (c Counters, err error) {
 	if err := s.counts.Lookup(key, &c); err != nil {
 		return c, fmt.Errorf("read counters: %w", err)
 	}
@@ -214,14 +214,14 @@ func lookup(m *ebpf.Map, missing string) asm.Instructions {
 }
 
 // addToCounter returns an instruction that atomically adds src to the counter at offset off from R8.
-func add(off int16, src asm.Register) asm.Instruction {
+func addToCounter(off int16, src asm.Register) asm.Instruction {
 	return asm.AddAtomic.Mem(asm.R8, src, asm.DWord, off)
 }
 
 // lookupPair returns code that puts the rule of the frame's pair into R9, a pointer to the pair's counters into R8, the
 // frame's packet count into R7 and the destination port number at FP-8. It saves the context in R6.
-func (s *Steering) pairOf() asm.Instructions {
-	return join(
+func (s *Steering) lookupPair() asm.Instructions {
+	return concatCode(
 		asm.Instructions{
 			asm.Mov.Reg(asm.R6, asm.R1),
 			asm.LoadAbs(0, asm.Byte),
@@ -262,26 +262,26 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 			asm.StoreMem(asm.RFP, -22, asm.R1, asm.Byte),
 		}
 	}
-	return join(
-		s.pairOf(),
+	return concatCode(
+		s.lookupPair(),
 		classify,
 		asm.Instructions{
-			add(offSeen, asm.R7),
+			addToCounter(offSeen, asm.R7),
 			asm.LoadMem(asm.R1, asm.R6, skbLen, asm.Word),
-			add(offBytes, asm.R1),
+			addToCounter(offBytes, asm.R1),
 			asm.JEq.Imm(asm.R9, int32(Drop), "drop"),
 			asm.JEq.Imm(asm.R9, int32(Wire), "wire"),
 			asm.JGT.Imm(asm.R9, int32(Wire), "device"),
 			asm.Mov.Imm(asm.R0, actUnspec),
 			asm.Return(),
 
-			add(offWired, asm.R7).WithSymbol("device"),
+			addToCounter(offWired, asm.R7).WithSymbol("device"),
 			asm.Mov.Reg(asm.R1, asm.R9),
 			asm.Mov.Imm(asm.R2, 0),
 			asm.FnRedirect.Call(),
 			asm.Return(),
 
-			add(offWired, asm.R7).WithSymbol("wire"),
+			addToCounter(offWired, asm.R7).WithSymbol("wire"),
 			// The MAC addresses encode only two port numbers, so overwrite them with a header that also holds the
 			// arrival time. The link emulator's own wake-up latency then never adds to a delay. The header is built at
 			// FP-24: destination, source, matched filters, one byte of padding, and the time.
@@ -301,46 +301,46 @@ func (s *Steering) pairCode(classify asm.Instructions) asm.Instructions {
 			asm.Mov.Imm(asm.R2, 0),
 			asm.Mov.Reg(asm.R3, asm.RFP),
 			asm.Add.Imm(asm.R3, -24),
-			asm.Mov.Imm(asm.R4, frameMark),
+			asm.Mov.Imm(asm.R4, wireHeaderSize),
 			asm.Mov.Imm(asm.R5, 0),
 			asm.FnSkbStoreBytes.Call(),
 			asm.JNE.Imm(asm.R0, 0, "drop"),
-			asm.StoreImm(asm.RFP, -4, wireSlot, asm.Word),
+			asm.StoreImm(asm.RFP, -4, wirePortNumber, asm.Word),
 		},
 		lookup(s.ports, "drop"),
-		finish(asm.FnRedirect),
+		redirectOrDrop(asm.FnRedirect),
 	)
 }
 
 func (s *Steering) outCode(redirect asm.BuiltinFunc) asm.Instructions {
-	return join(
-		s.pairOf(),
+	return concatCode(
+		s.lookupPair(),
 		asm.Instructions{
 			asm.JEq.Imm(asm.R9, int32(Drop), "drop"),
 			asm.LoadMem(asm.R1, asm.RFP, -8, asm.Word),
 			asm.StoreMem(asm.RFP, -4, asm.R1, asm.Word),
 		},
 		lookup(s.ports, "drop"),
-		finish(redirect),
+		redirectOrDrop(redirect),
 	)
 }
 
 // redirectOrDrop returns code that redirects the frame to the device whose index R0 points to, or drops it if the index
 // is 0. The label "drop" counts the drop in the counters at R8; the label "shot" drops without counting.
-func finish(redirect asm.BuiltinFunc) asm.Instructions {
+func redirectOrDrop(redirect asm.BuiltinFunc) asm.Instructions {
 	return asm.Instructions{
 		asm.LoadMem(asm.R1, asm.R0, 0, asm.Word),
 		asm.JEq.Imm(asm.R1, 0, "drop"),
 		asm.Mov.Imm(asm.R2, 0),
 		redirect.Call(),
 		asm.Return(),
-		add(offDropped, asm.R7).WithSymbol("drop"),
+		addToCounter(offDropped, asm.R7).WithSymbol("drop"),
 		asm.Mov.Imm(asm.R0, actShot).WithSymbol("shot"),
 		asm.Return(),
 	}
 }
 
-func join(parts ...asm.Instructions) (all asm.Instructions) {
+func concatCode(parts ...asm.Instructions) (all asm.Instructions) {
 	for _, p := range parts {
 		all = append(all, p...)
 	}
@@ -369,22 +369,22 @@ func Probe() error {
 	}
 	defer c.Close()
 	const loopback = 1
-	return attach(c, loopback, s.pair, "bo_pair")
+	return attach(c, loopback, s.pairProg, "bo_pair")
 }
 
 // asUnsupported converts an error caused by a missing privilege or kernel feature to an [unsupported.Error] with a
 // remedy. It returns other errors unchanged.
-func explain(err error) error {
-	lacks := func(why, cure string) error {
-		return &unsupported.Error{What: "eBPF steering", Why: why, Cure: cure}
+func asUnsupported(err error) error {
+	unsupportedErr := func(why, remedy string) error {
+		return &unsupported.Error{What: "eBPF steering", Why: why, Cure: remedy}
 	}
 	switch {
 	case errors.Is(err, fs.ErrPermission):
-		return lacks(err.Error(), "run as root; in a container add --cap-add BPF,NET_ADMIN,SYS_ADMIN and allow bpf(2) in seccomp")
+		return unsupportedErr(err.Error(), "run as root; in a container add --cap-add BPF,NET_ADMIN,SYS_ADMIN and allow bpf(2) in seccomp")
 	case errors.Is(err, unix.ENOSYS), errors.Is(err, ebpf.ErrNotSupported):
-		return lacks("the kernel has no bpf(2): "+err.Error(), "a kernel of 5.1 or later with CONFIG_BPF_SYSCALL=y")
+		return unsupportedErr("the kernel has no bpf(2): "+err.Error(), "a kernel of 5.1 or later with CONFIG_BPF_SYSCALL=y")
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.EOPNOTSUPP):
-		return lacks("the kernel has no clsact or cls_bpf: "+err.Error(), "modprobe sch_ingress cls_bpf (CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF, CONFIG_NET_CLS_ACT)")
+		return unsupportedErr("the kernel has no clsact or cls_bpf: "+err.Error(), "modprobe sch_ingress cls_bpf (CONFIG_NET_SCH_INGRESS, CONFIG_NET_CLS_BPF, CONFIG_NET_CLS_ACT)")
 	}
 	return err
 }

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestProbeAnswersOnThisHost(t *testing.T) {
+func TestProbeSucceedsOrReportsUnsupported(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := Probe(); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("probe failed: %v", err)
@@ -21,7 +21,7 @@ func TestProbeAnswersOnThisHost(t *testing.T) {
 }
 
 // TestLoadWithoutPrivilegesIsUnsupported loads the programs from a thread that has dropped its capabilities.
-func TestWithoutPrivilegesItIsUnsupported(t *testing.T) {
+func TestLoadWithoutPrivilegesIsUnsupported(t *testing.T) {
 	needs.Host(t, needs.Root)
 	answer := make(chan error)
 	go func() {
@@ -33,7 +33,7 @@ func TestWithoutPrivilegesItIsUnsupported(t *testing.T) {
 			return
 		}
 		_, err := load()
-		answer <- explain(err)
+		answer <- asUnsupported(err)
 	}()
 	if err := <-answer; !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("load = %v, want unsupported", err)
@@ -41,7 +41,7 @@ func TestWithoutPrivilegesItIsUnsupported(t *testing.T) {
 }
 
 // TestSteeringProgramVerdictsAndCounters runs both programs on test frames, without attaching them to a device.
-func TestProgramsDecide(t *testing.T) {
+func TestSteeringProgramVerdictsAndCounters(t *testing.T) {
 	needs.Host(t, needs.Root)
 	s, err := Load()
 	if errors.Is(err, errors.ErrUnsupported) {
@@ -74,12 +74,12 @@ func TestProgramsDecide(t *testing.T) {
 		src, dst int
 		counted  Counters
 	}{
-		{"a healthy pair goes on to the bridge", s.pair, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
-		{"a cut pair is dropped", s.pair, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"the wire without a device drops", s.pair, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
-		{"a group is dropped", s.pair, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
-		{"what comes back to a cut pair is dropped", s.out, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
-		{"what comes back to a port without a tenant is dropped", s.out, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
+		{"a healthy pair goes on to the bridge", s.pairProg, frame(1, 0), next, 1, 0, Counters{Seen: 1, Bytes: 64}},
+		{"a cut pair is dropped", s.pairProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"the wire without a device drops", s.pairProg, frame(0, 2), shot, 0, 2, Counters{Seen: 1, Bytes: 64, Wired: 1, Dropped: 1}},
+		{"a group is dropped", s.pairProg, broadcast, shot, 3, -1, Counters{Seen: 1, Bytes: 64, Dropped: 1}},
+		{"what comes back to a cut pair is dropped", s.outProg, frame(0, 1), shot, 0, 1, Counters{Seen: 1, Bytes: 64, Dropped: 2}},
+		{"what comes back to a port without a tenant is dropped", s.outProg, frame(5, 6), shot, 5, 6, Counters{Dropped: 1}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			got, err := tt.program.Run(&ebpf.RunOptions{Data: tt.frame})
@@ -96,13 +96,13 @@ func TestProgramsDecide(t *testing.T) {
 	}
 }
 
-func TestWhatTheKernelLacksIsSaidInWords(t *testing.T) {
+func TestMissingKernelFeatureBecomesUnsupportedError(t *testing.T) {
 	for _, err := range []error{unix.EPERM, unix.ENOSYS, unix.ENOENT, ebpf.ErrNotSupported, fs.ErrPermission} {
-		if got := explain(fmt.Errorf("x: %w", err)); !errors.Is(got, errors.ErrUnsupported) {
+		if got := asUnsupported(fmt.Errorf("x: %w", err)); !errors.Is(got, errors.ErrUnsupported) {
 			t.Errorf("%v became %v", err, got)
 		}
 	}
-	if got := explain(unix.ENOMEM); errors.Is(got, errors.ErrUnsupported) {
+	if got := asUnsupported(unix.ENOMEM); errors.Is(got, errors.ErrUnsupported) {
 		t.Errorf("no memory became %v", got)
 	}
 }
