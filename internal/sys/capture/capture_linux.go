@@ -23,35 +23,35 @@ type Frame struct {
 
 // A Socket captures the frames of one device, in both directions.
 type Socket struct {
-	fd   int
-	buf  []byte
-	oob  []byte
-	lost uint64
+	fd         int
+	buf        []byte
+	oob        []byte
+	lostFrames uint64
 }
 
 const (
-	buffer   = 16 << 20
-	maxFrame = 70 << 10 // large enough for a GSO super-packet and its headers
+	recvBufferSize = 16 << 20
+	maxFrameSize   = 70 << 10 // large enough for a GSO super-packet and its headers
 )
 
 // Open listens on a device of ns.
 func Open(ns *os.File, device string) (*Socket, error) {
-	s := &Socket{fd: -1, buf: make([]byte, maxFrame), oob: make([]byte, 128)}
+	s := &Socket{fd: -1, buf: make([]byte, maxFrameSize), oob: make([]byte, 128)}
 	err := netns.Do(ns, func() (err error) {
 		dev, err := net.InterfaceByName(device)
 		if err != nil {
 			return err
 		}
-		all := binary.NativeEndian.Uint16([]byte{unix.ETH_P_ALL >> 8, unix.ETH_P_ALL & 0xff})
+		allProtocols := binary.NativeEndian.Uint16([]byte{unix.ETH_P_ALL >> 8, unix.ETH_P_ALL & 0xff})
 		// With protocol 0, the socket receives nothing until it is bound to its device.
 		s.fd, err = unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 		if err != nil {
 			return err
 		}
 		err = errors.Join(
-			unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, buffer),
+			unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, recvBufferSize),
 			unix.SetsockoptInt(s.fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
-			unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: dev.Index}),
+			unix.Bind(s.fd, &unix.SockaddrLinklayer{Protocol: allProtocols, Ifindex: dev.Index}),
 		)
 		if err != nil {
 			unix.Close(s.fd)
@@ -65,11 +65,11 @@ func Open(ns *os.File, device string) (*Socket, error) {
 }
 
 // maxFramesPerRead is more than the receive buffer holds. It ends a Read that cannot keep up with the traffic.
-const mostFrames = 1 << 16
+const maxFramesPerRead = 1 << 16
 
 // Read calls f for each frame captured since the last call. It does not block.
 func (s *Socket) Read(f func(Frame)) error {
-	for range mostFrames {
+	for range maxFramesPerRead {
 		n, oobn, _, from, err := unix.Recvmsg(s.fd, s.buf, s.oob, unix.MSG_DONTWAIT|unix.MSG_TRUNC)
 		switch {
 		case errors.Is(err, unix.EAGAIN):
@@ -79,7 +79,7 @@ func (s *Socket) Read(f func(Frame)) error {
 		case err != nil:
 			return fmt.Errorf("listen: %w", err)
 		}
-		fr := Frame{At: stampOf(s.oob[:oobn]), Data: s.buf[:min(n, len(s.buf))], Length: n}
+		fr := Frame{At: parseTimestamp(s.oob[:oobn]), Data: s.buf[:min(n, len(s.buf))], Length: n}
 		if ll, ok := from.(*unix.SockaddrLinklayer); ok {
 			fr.Out = ll.Pkttype == unix.PACKET_OUTGOING
 		}
@@ -90,7 +90,7 @@ func (s *Socket) Read(f func(Frame)) error {
 
 // parseTimestamp returns the SO_TIMESTAMPNS timestamp in the control messages oob, or the current time if there is
 // none.
-func stampOf(oob []byte) time.Duration {
+func parseTimestamp(oob []byte) time.Duration {
 	for len(oob) > 0 {
 		h, data, rest, err := unix.ParseOneSocketControlMessage(oob)
 		if err != nil {
@@ -108,9 +108,9 @@ func stampOf(oob []byte) time.Duration {
 // Lost returns the number of frames dropped because the buffer was full.
 func (s *Socket) Lost() uint64 {
 	if st, err := unix.GetsockoptTpacketStats(s.fd, unix.SOL_PACKET, unix.PACKET_STATISTICS); err == nil {
-		s.lost += uint64(st.Drops) // the kernel resets its counter on each read
+		s.lostFrames += uint64(st.Drops) // the kernel resets its counter on each read
 	}
-	return s.lost
+	return s.lostFrames
 }
 
 // Close stops listening.

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/stamp"
 )
 
-func TestFramesAreHeardInBothDirections(t *testing.T) {
+func TestSocketCapturesFramesInBothDirections(t *testing.T) {
 	ns := netnstest.Loopback(t)
 	if _, err := Open(ns, "eth7"); err == nil {
 		t.Error("a device that there is not was opened")
@@ -28,12 +28,12 @@ func TestFramesAreHeardInBothDirections(t *testing.T) {
 	}
 	defer u.Close()
 	before := time.Duration(time.Now().UnixNano())
-	word := []byte("a word of its own")
-	u.Send(u.Addr(), [][]byte{word})
+	payload := []byte("a word of its own")
+	u.Send(u.Addr(), [][]byte{payload})
 	var in, out int
 	for end := time.Now().Add(5 * time.Second); (in == 0 || out == 0) && time.Now().Before(end); {
 		err := s.Read(func(f Frame) {
-			if !bytes.HasSuffix(f.Data, word) || f.Length != len(f.Data) {
+			if !bytes.HasSuffix(f.Data, payload) || f.Length != len(f.Data) {
 				return
 			}
 			if now := time.Duration(time.Now().UnixNano()); f.At < before || f.At > now {
