@@ -63,12 +63,12 @@ type View struct {
 // directory if there are none.
 func (g *Group) Views() (views []View) {
 	for _, d := range g.dirs {
-		if d.h.version == 1 && len(d.h.controllers) > 0 {
-			views = append(views, View{d.path, d.h.controllers})
+		if d.hierarchy.version == 1 && len(d.hierarchy.controllers) > 0 {
+			views = append(views, View{d.path, d.hierarchy.controllers})
 		}
 	}
-	if views == nil && g.v2() != "" {
-		return []View{{Path: g.v2()}}
+	if views == nil && g.v2Path() != "" {
+		return []View{{Path: g.v2Path()}}
 	}
 	return views
 }

@@ -37,7 +37,7 @@ func (g *Group) ClearCPUQuota() error {
 }
 
 func (g *Group) setQuota(q Quota) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	if g.baseQuota.Percent() < q.Percent() {
 		q = g.baseQuota
 	}
@@ -46,9 +46,9 @@ func (g *Group) setQuota(q Quota) error {
 		return err
 	}
 	if version == 2 {
-		err = g.setQuota2(q)
+		err = g.setQuotaV2(q)
 	} else {
-		err = g.setQuota1(dir, q)
+		err = g.setQuotaV1(dir, q)
 	}
 	if err != nil {
 		return fmt.Errorf("set cpu quota of group %s to %v: %w", g.name, q, err)
@@ -63,21 +63,21 @@ func (g *Group) setQuota(q Quota) error {
 	return nil
 }
 
-func (g *Group) setQuota2(q Quota) error {
+func (g *Group) setQuotaV2(q Quota) error {
 	period := uint64(q.Period.Microseconds())
 	var quota *int64
 	if q.Quota >= 0 {
 		us := q.Quota.Microseconds()
 		quota = &us
 	}
-	return g.uni.Update(&cgroup2.Resources{CPU: &cgroup2.CPU{Max: cgroup2.NewCPUMax(quota, &period)}})
+	return g.v2Manager.Update(&cgroup2.Resources{CPU: &cgroup2.CPU{Max: cgroup2.NewCPUMax(quota, &period)}})
 }
 
 // setQuotaV1 sets a v1 quota in three writes: it clears the quota, sets the period, and then sets the quota. Quota and
 // period are separate files in v1, and the kernel checks each write against the other file's old value and against the
 // parent's ratio. Without a quota, every period is valid. A single Update of containerd/cgroups writes the period
 // before the quota, but does not clear the quota first.
-func (g *Group) setQuota1(dir string, q Quota) error {
+func (g *Group) setQuotaV1(dir string, q Quota) error {
 	none := int64(-1)
 	period := uint64(q.Period.Microseconds())
 	quota := q.Quota.Microseconds()
@@ -86,8 +86,8 @@ func (g *Group) setQuota1(dir string, q Quota) error {
 		steps = append(steps, &specs.LinuxCPU{Quota: &quota})
 	}
 	for _, s := range steps {
-		if g.lib != nil && standard(g.host.v1("cpu")) {
-			if err := g.lib.Update(&specs.LinuxResources{CPU: s}); err != nil {
+		if g.v1Manager != nil && hasStandardLayout(g.host.v1Hierarchy("cpu")) {
+			if err := g.v1Manager.Update(&specs.LinuxResources{CPU: s}); err != nil {
 				return err
 			}
 			continue
@@ -140,9 +140,9 @@ func readQuota(dir string, version int) (_ Quota, err error) {
 	return q, nil
 }
 
-func readInt(file string) (int64, error) { return readIntBy(nil, file) }
+func readInt(file string) (int64, error) { return readIntWith(nil, file) }
 
-func readIntBy(files *proc.Reader, file string) (int64, error) {
+func readIntWith(files *proc.Reader, file string) (int64, error) {
 	b, err := files.Read(file)
 	if err != nil {
 		return 0, err
@@ -164,7 +164,7 @@ const (
 // SetCPUShares sets the group's CPU weight among its siblings, in v1's unit (default 1024). On v2 it sets the nearest
 // weight from 1 to 10000.
 func (g *Group) SetCPUShares(shares int) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	if shares < MinShares || shares > MaxShares {
 		return fmt.Errorf("cpu shares of %d: the kernel accepts %d to %d", shares, MinShares, MaxShares)
 	}
@@ -203,7 +203,7 @@ func (g *Group) CPUShares() (int, error) {
 // SetCPUBurst lets the group accumulate unused quota up to a limit and spend it later. The kernel accepts at most the
 // quota itself (Documentation/scheduler/sched-bwc.rst; Linux 5.14).
 func (g *Group) SetCPUBurst(burst time.Duration) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	dir, version, err := g.Dir("cpu")
 	if err != nil {
 		return err
@@ -228,7 +228,7 @@ func (g *Group) SetCPUBurst(burst time.Duration) error {
 
 // SetCPUs lets the group run on a list of CPUs only, as in "0" or "0-2,4".
 func (g *Group) SetCPUs(list string) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	dir, version, err := g.Dir("cpuset")
 	if err != nil {
 		return err
@@ -250,7 +250,7 @@ func (g *Group) SetCPUs(list string) error {
 
 // ClearCPUs lets the group run on all of its parent's CPUs.
 func (g *Group) ClearCPUs() error {
-	defer g.changing()()
+	defer g.beginChange()()
 	dir, version, err := g.Dir("cpuset")
 	if err != nil {
 		return err
@@ -260,18 +260,18 @@ func (g *Group) ClearCPUs() error {
 		// Some kernels refuse to clear the list of a group that has processes. They do accept the parent's full list,
 		// which is written below.
 		if err = write(file, "\n"); !errors.Is(err, unix.ENOSPC) {
-			return g.anywhere(err)
+			return g.wrapUnpinError(err)
 		}
 	}
 	from := map[int]string{1: "cpuset.cpus", 2: "cpuset.cpus.effective"}[version]
 	list, err := proc.ReadFile(filepath.Join(filepath.Dir(dir), from))
 	if err != nil {
-		return g.anywhere(err)
+		return g.wrapUnpinError(err)
 	}
-	return g.anywhere(write(file, strings.TrimSpace(string(list))+"\n"))
+	return g.wrapUnpinError(write(file, strings.TrimSpace(string(list))+"\n"))
 }
 
-func (g *Group) anywhere(err error) error {
+func (g *Group) wrapUnpinError(err error) error {
 	if err != nil {
 		return fmt.Errorf("unpin group %s: %w", g.name, err)
 	}

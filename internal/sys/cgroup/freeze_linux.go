@@ -27,7 +27,7 @@ type Freezer struct {
 func (g *Group) Freezer(version int) (*Freezer, error) {
 	switch version {
 	case 2:
-		p := g.v2()
+		p := g.v2Path()
 		if p == "" {
 			return nil, &unsupported.Error{What: "cgroup v2 freezer", Why: "no writable cgroup2 is mounted", Cure: "mount -t cgroup2 cgroup2 /sys/fs/cgroup/unified"}
 		}
@@ -37,7 +37,7 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 		}
 		return &Freezer{2, f, g}, nil
 	case 1:
-		p := g.v1("freezer")
+		p := g.v1Path("freezer")
 		if p == "" {
 			return nil, &unsupported.Error{What: "cgroup v1 freezer", Why: "no writable v1 hierarchy has it", Cure: "use the v2 freezer, or signals"}
 		}
@@ -49,7 +49,7 @@ func (g *Group) Freezer(version int) (*Freezer, error) {
 // Freeze stops every process in and below the group, by v2 if available, and returns when all are frozen. On error it
 // thaws them.
 func (g *Group) Freeze(ctx context.Context) error {
-	f, err := g.freezer()
+	f, err := g.preferredFreezer()
 	if err != nil {
 		return err
 	}
@@ -58,14 +58,14 @@ func (g *Group) Freeze(ctx context.Context) error {
 
 // Thaw resumes all processes and returns when they run. Thawing a running group is not an error.
 func (g *Group) Thaw(ctx context.Context) error {
-	f, err := g.freezer()
+	f, err := g.preferredFreezer()
 	if err != nil {
 		return err
 	}
 	return f.Thaw(ctx)
 }
 
-func (g *Group) freezer() (*Freezer, error) {
+func (g *Group) preferredFreezer() (*Freezer, error) {
 	f, err := g.Freezer(2)
 	if errors.Is(err, errors.ErrUnsupported) {
 		return g.Freezer(1)
@@ -81,7 +81,7 @@ func (f *Freezer) Freeze(ctx context.Context) error {
 // FreezeOr is like Freeze, but also returns, leaving the freeze on, when enough returns true. The caller uses enough to
 // report that the remaining tasks cannot run: a task in uninterruptible sleep freezes only when it leaves the kernel.
 func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
-	err := f.set(ctx, true, enough)
+	err := f.setFrozen(ctx, true, enough)
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 		defer cancel()
@@ -92,10 +92,10 @@ func (f *Freezer) FreezeOr(ctx context.Context, enough func() bool) error {
 
 // Thaw lets all processes run.
 func (f *Freezer) Thaw(ctx context.Context) error {
-	return f.set(ctx, false, func() bool { return false })
+	return f.setFrozen(ctx, false, func() bool { return false })
 }
 
-func (f *Freezer) set(ctx context.Context, frozen bool, enough func() bool) error {
+func (f *Freezer) setFrozen(ctx context.Context, frozen bool, enough func() bool) error {
 	verb := "thaw"
 	value := "0"
 	if frozen {
@@ -111,14 +111,14 @@ func (f *Freezer) set(ctx context.Context, frozen bool, enough func() bool) erro
 		if err := write(f.file, value); err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
 		}
-		is, err := f.Frozen()
+		isFrozen, err := f.Frozen()
 		if err != nil {
 			return fmt.Errorf("%s group %s: %w", verb, f.g.name, err)
 		}
-		if is == frozen || enough() {
+		if isFrozen == frozen || enough() {
 			return nil
 		}
-		if err := wait(ctx, pause); err != nil {
+		if err := sleepContext(ctx, pause); err != nil {
 			return fmt.Errorf("%s group %s: incomplete (cgroup v%d): %w", verb, f.g.name, f.Version, err)
 		}
 	}
@@ -141,12 +141,12 @@ func (f *Freezer) FrozenBy(files *proc.Reader) (bool, error) {
 // FrozenBy reports whether the group is frozen by the v1 or the v2 freezer. It fails if neither can be read.
 func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 	err = errors.ErrUnsupported
-	for _, f := range []Freezer{{2, g.v2() + "/cgroup.freeze", g}, {1, g.v1("freezer") + "/freezer.state", g}} {
+	for _, f := range []Freezer{{2, g.v2Path() + "/cgroup.freeze", g}, {1, g.v1Path("freezer") + "/freezer.state", g}} {
 		if filepath.Dir(f.file) == "/" {
 			continue // no hierarchy of this version
 		}
-		if is, e := f.FrozenBy(files); e == nil {
-			frozen = frozen || is
+		if isFrozen, e := f.FrozenBy(files); e == nil {
+			frozen = frozen || isFrozen
 			err = nil
 		}
 	}
@@ -155,7 +155,7 @@ func (g *Group) FrozenBy(files *proc.Reader) (frozen bool, err error) {
 
 // FrozenTime returns how long the group has been frozen by the v2 freezer. ok is false before Linux 6.18.
 func (g *Group) FrozenTime(files *proc.Reader) (d time.Duration, ok bool) {
-	b, _ := files.Read(g.v2() + "/cgroup.stat.local")
+	b, _ := files.Read(g.v2Path() + "/cgroup.stat.local")
 	_, err := fmt.Sscanf(string(b), "frozen_usec %d", &d)
 	return d * time.Microsecond, err == nil
 }

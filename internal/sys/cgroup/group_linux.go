@@ -30,31 +30,31 @@ import (
 //
 // Methods may be called concurrently; the kernel orders them.
 type Group struct {
-	host   *Host
-	parent *Group // the group whose Child method created this one; nil otherwise
-	name   string
-	dirs   []dir
-	lib    cgroup1.Cgroup   // the v1 hierarchies that containerd/cgroups can find; nil if there are none
-	uni    *cgroup2.Manager // the v2 hierarchy; nil if there is none
+	host      *Host
+	parent    *Group // the group whose Child method created this one; nil otherwise
+	name      string
+	dirs      []groupDir
+	v1Manager cgroup1.Cgroup   // the v1 hierarchies that containerd/cgroups can find; nil if there are none
+	v2Manager *cgroup2.Manager // the v2 hierarchy; nil if there is none
 
-	change  sync.Mutex // held while a setting is changed; guards numChanges
-	changes int
+	changeMu   sync.Mutex // held while a setting is changed; guards numChanges
+	numChanges int
 
 	baseQuota  Quota // see SetBaseline; zero without one
 	baseMemory int64
 }
 
 // A groupDir is a group's directory in one hierarchy.
-type dir struct {
-	path string
-	h    *hierarchy
-	lib  bool // containerd/cgroups manages this directory
+type groupDir struct {
+	path          string
+	hierarchy     *hierarchy
+	viaContainerd bool // containerd/cgroups manages this directory
 }
 
 // Create creates a group named "bo-<id>", or "bo-<id>/n1" with its parents. The error matches [os.ErrExist] if the
 // group exists. On error the last element of name is removed again.
 func (h *Host) Create(name string) (*Group, error) {
-	g, err := h.group(name)
+	g, err := h.newGroup(name)
 	if err != nil {
 		return nil, err
 	}
@@ -63,7 +63,7 @@ func (h *Host) Create(name string) (*Group, error) {
 			return nil, fmt.Errorf("create cgroup %s: %w", d.path, os.ErrExist)
 		}
 	}
-	if err := g.createInOrder(); err != nil {
+	if err := g.createOrRollBack(); err != nil {
 		return nil, fmt.Errorf("create cgroup %s: %w", name, err)
 	}
 	return g, nil
@@ -71,17 +71,17 @@ func (h *Host) Create(name string) (*Group, error) {
 
 // createOrRollBack creates the group. For a top-level group in a container on v2, it first moves the container's
 // processes to [Leaf]. On error it undoes its changes.
-func (g *Group) createInOrder() error {
+func (g *Group) createOrRollBack() error {
 	var top *hierarchy
-	if g.atTop() {
+	if g.isTopLevel() {
 		t, unlock, err := g.host.lockTop()
 		if err != nil {
 			return err
 		}
 		defer unlock()
 		top = t
-		if top != nil && len(top.handed()) > 0 {
-			if err := top.makeRoom(); err != nil {
+		if top != nil && len(top.delegatedControllers()) > 0 {
+			if err := top.moveToLeaf(); err != nil {
 				return err
 			}
 		}
@@ -100,29 +100,29 @@ func (g *Group) createInOrder() error {
 }
 
 // isTopLevel reports whether the group is a run's top-level group rather than a descendant of one.
-func (g *Group) atTop() bool { return !strings.Contains(g.name, "/") }
+func (g *Group) isTopLevel() bool { return !strings.Contains(g.name, "/") }
 
 // Open returns a group that exists in at least one hierarchy, or an error
 // matching [os.ErrNotExist].
 func (h *Host) Open(name string) (*Group, error) {
-	g, err := h.group(name)
+	g, err := h.newGroup(name)
 	if err != nil {
 		return nil, err
 	}
-	if !slices.ContainsFunc(g.dirs, func(d dir) bool { _, err := os.Lstat(d.path); return err == nil }) {
+	if !slices.ContainsFunc(g.dirs, func(d groupDir) bool { _, err := os.Lstat(d.path); return err == nil }) {
 		return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 	}
-	if slices.ContainsFunc(g.dirs, func(d dir) bool { return d.lib }) {
+	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
 		lib, err := cgroup1.Load(cgroup1.StaticPath("/"+name), cgroup1.WithHierarchy(g.subsystems))
 		if err != nil && !errors.Is(err, cgroup1.ErrCgroupDeleted) {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
 		if err == nil {
-			g.lib = lib
+			g.v1Manager = lib
 		}
 	}
-	if v2 := h.v2(); v2 != nil && v2.writable {
-		if g.uni, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(v2.dir)); err != nil {
+	if v2 := h.v2Hierarchy(); v2 != nil && v2.writable {
+		if g.v2Manager, err = cgroup2.Load("/"+name, cgroup2.WithMountpoint(v2.dir)); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, err)
 		}
 	}
@@ -130,15 +130,15 @@ func (h *Host) Open(name string) (*Group, error) {
 }
 
 // newGroup returns a Group with its directory paths filled in. It does not create the directories.
-func (h *Host) group(name string) (*Group, error) {
+func (h *Host) newGroup(name string) (*Group, error) {
 	if err := checkName(name); err != nil {
 		return nil, err
 	}
 	g := &Group{host: h, name: name}
-	for i := range h.hs {
-		hi := &h.hs[i]
+	for i := range h.hierarchies {
+		hi := &h.hierarchies[i]
 		if hi.writable {
-			g.dirs = append(g.dirs, dir{path: filepath.Join(hi.dir, name), h: hi, lib: hi.version == 1 && standard(hi)})
+			g.dirs = append(g.dirs, groupDir{path: filepath.Join(hi.dir, name), hierarchy: hi, viaContainerd: hi.version == 1 && hasStandardLayout(hi)})
 		}
 	}
 	if len(g.dirs) == 0 {
@@ -153,14 +153,14 @@ func (h *Host) group(name string) (*Group, error) {
 
 // hasStandardLayout reports whether containerd/cgroups can find the hierarchy. That library assumes that all v1
 // controllers are mounted below one directory, each under its own name.
-func standard(h *hierarchy) bool {
-	at, err := os.Stat(h.dir)
+func hasStandardLayout(h *hierarchy) bool {
+	mounted, err := os.Stat(h.dir)
 	if err != nil {
 		return false
 	}
 	for _, c := range h.controllers {
-		by, err := os.Stat(filepath.Join(filepath.Dir(h.dir), c))
-		if err != nil || !os.SameFile(at, by) {
+		byName, err := os.Stat(filepath.Join(filepath.Dir(h.dir), c))
+		if err != nil || !os.SameFile(mounted, byName) {
 			return false
 		}
 	}
@@ -173,11 +173,11 @@ func standard(h *hierarchy) bool {
 func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 	var ss []cgroup1.Subsystem
 	for _, d := range g.dirs {
-		if !d.lib {
+		if !d.viaContainerd {
 			continue
 		}
-		root := filepath.Dir(d.h.dir)
-		for _, c := range d.h.controllers {
+		root := filepath.Dir(d.hierarchy.dir)
+		for _, c := range d.hierarchy.controllers {
 			switch c {
 			case "cpu":
 				ss = append(ss, cgroup1.NewCpu(root))
@@ -200,20 +200,20 @@ func (g *Group) subsystems() ([]cgroup1.Subsystem, error) {
 }
 
 func (g *Group) create() (err error) {
-	if slices.ContainsFunc(g.dirs, func(d dir) bool { return d.lib }) {
-		g.lib, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{}, cgroup1.WithHierarchy(g.subsystems))
+	if slices.ContainsFunc(g.dirs, func(d groupDir) bool { return d.viaContainerd }) {
+		g.v1Manager, err = cgroup1.New(cgroup1.StaticPath("/"+g.name), &specs.LinuxResources{}, cgroup1.WithHierarchy(g.subsystems))
 		if err != nil {
 			return err
 		}
 	}
 	for _, d := range g.dirs {
 		switch {
-		case d.lib:
-		case d.h.version == 1: // the hierarchy is mounted where containerd/cgroups cannot find it
+		case d.viaContainerd:
+		case d.hierarchy.version == 1: // the hierarchy is mounted where containerd/cgroups cannot find it
 			if err := os.MkdirAll(d.path, 0o755); err != nil {
 				return err
 			}
-			if slices.Contains(d.h.controllers, "cpuset") {
+			if slices.Contains(d.hierarchy.controllers, "cpuset") {
 				if err := inheritCPUs(d); err != nil {
 					return err
 				}
@@ -225,8 +225,8 @@ func (g *Group) create() (err error) {
 		}
 	}
 	for _, d := range g.dirs { // verify the file system type, since mkdir also succeeds outside of a cgroup file system
-		if v := g.host.k.version(d.path); v != d.h.version {
-			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.h.version)
+		if v := g.host.kernel.version(d.path); v != d.hierarchy.version {
+			return fmt.Errorf("%s is not in a cgroup v%d file system", d.path, d.hierarchy.version)
 		}
 	}
 	return nil
@@ -234,19 +234,19 @@ func (g *Group) create() (err error) {
 
 // inheritCPUs fills a v1 cpuset, and each ancestor up to the hierarchy's root, with its parent's CPUs and memory nodes
 // if it has none. No process can join an empty cpuset.
-func inheritCPUs(d dir) error {
-	rel, err := filepath.Rel(d.h.dir, d.path)
+func inheritCPUs(d groupDir) error {
+	rel, err := filepath.Rel(d.hierarchy.dir, d.path)
 	if err != nil {
 		return err
 	}
-	at := d.h.dir
+	parent := d.hierarchy.dir
 	for part := range strings.SplitSeq(rel, "/") {
 		for _, file := range []string{"cpuset.cpus", "cpuset.mems"} {
-			b, err := proc.ReadFile(filepath.Join(at, file))
+			b, err := proc.ReadFile(filepath.Join(parent, file))
 			if err != nil {
 				return err
 			}
-			own := filepath.Join(at, part, file)
+			own := filepath.Join(parent, part, file)
 			if has, err := proc.ReadFile(own); err != nil || len(strings.TrimSpace(string(has))) > 0 {
 				if err != nil {
 					return err
@@ -257,7 +257,7 @@ func inheritCPUs(d dir) error {
 				return err
 			}
 		}
-		at = filepath.Join(at, part)
+		parent = filepath.Join(parent, part)
 	}
 	return nil
 }
@@ -265,18 +265,18 @@ func inheritCPUs(d dir) error {
 // createUnified creates the group in the v2 hierarchy and enables those of usedControllers that the hierarchy offers.
 // Hybrid hosts offer none of them, and cgroup2.NewManager would fail with ENOENT if any were requested. NewManager
 // therefore only creates the directory, and the controllers are chosen here.
-func (g *Group) createUnified(d dir) (err error) {
-	if g.uni, err = cgroup2.NewManager(d.h.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
-		return enableError(d.h.dir, err)
+func (g *Group) createUnified(d groupDir) (err error) {
+	if g.v2Manager, err = cgroup2.NewManager(d.hierarchy.dir, "/"+g.name, &cgroup2.Resources{}); err != nil {
+		return enableError(d.hierarchy.dir, err)
 	}
-	want := d.h.handed()
+	want := d.hierarchy.delegatedControllers()
 	if len(want) == 0 {
 		return nil
 	}
-	if err := g.uni.ToggleControllers(want, cgroup2.Enable); err != nil {
+	if err := g.v2Manager.ToggleControllers(want, cgroup2.Enable); err != nil {
 		return enableError(filepath.Dir(d.path), err)
 	}
-	got, err := g.uni.Controllers()
+	got, err := g.v2Manager.Controllers()
 	if err != nil {
 		return err
 	}
@@ -285,7 +285,7 @@ func (g *Group) createUnified(d dir) (err error) {
 			return &unsupported.Error{
 				What: c + " controller",
 				Why:  fmt.Sprintf("%s was enabled for %s, but is not listed there", c, d.path),
-				Cure: "run it again: another program has just changed " + d.h.dir + "/cgroup.subtree_control",
+				Cure: "run it again: another program has just changed " + d.hierarchy.dir + "/cgroup.subtree_control",
 			}
 		}
 	}
@@ -300,7 +300,7 @@ func enableError(parent string, err error) error {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers (%v)", parent, err),
-			Cure: ownContainer,
+			Cure: ownContainerRemedy,
 		}
 	case errors.Is(err, syscall.EOPNOTSUPP):
 		return &unsupported.Error{
@@ -353,9 +353,9 @@ func (g *Group) Dir(controller string) (path string, version int, err error) {
 }
 
 // v2Path returns the group's directory in the unified hierarchy, or "" if there is none.
-func (g *Group) v2() string {
+func (g *Group) v2Path() string {
 	for _, d := range g.dirs {
-		if d.h.version == 2 {
+		if d.hierarchy.version == 2 {
 			return d.path
 		}
 	}
@@ -363,9 +363,9 @@ func (g *Group) v2() string {
 }
 
 // v1Path returns the group's directory for a v1 controller, or "" if there is none.
-func (g *Group) v1(controller string) string {
+func (g *Group) v1Path(controller string) string {
 	for _, d := range g.dirs {
-		if d.h.version == 1 && slices.Contains(d.h.controllers, controller) {
+		if d.hierarchy.version == 1 && slices.Contains(d.hierarchy.controllers, controller) {
 			return d.path
 		}
 	}
@@ -375,19 +375,19 @@ func (g *Group) v1(controller string) string {
 // ProcsFiles opens cgroup.procs of every hierarchy for writing. A process that
 // holds them moves itself into the group by writing "0" to each.
 func (g *Group) ProcsFiles() ([]*os.File, error) {
-	return g.open("cgroup.procs", func(dir) bool { return true })
+	return g.openInHierarchies("cgroup.procs", func(groupDir) bool { return true })
 }
 
 // TasksFiles opens the tasks file of every v1 hierarchy for writing. A thread that writes "0" to each joins the group
 // without the rest of its process. The processes that the thread then starts are in the group too. For v2, see V2Dir.
 func (g *Group) TasksFiles() ([]*os.File, error) {
-	return g.open("tasks", func(d dir) bool { return d.h.version == 1 })
+	return g.openInHierarchies("tasks", func(d groupDir) bool { return d.hierarchy.version == 1 })
 }
 
-func (g *Group) open(name string, which func(dir) bool) ([]*os.File, error) {
+func (g *Group) openInHierarchies(name string, include func(groupDir) bool) ([]*os.File, error) {
 	var fs []*os.File
 	for _, d := range g.dirs {
-		if !which(d) {
+		if !include(d) {
 			continue
 		}
 		f, err := os.OpenFile(filepath.Join(d.path, name), os.O_WRONLY, 0)
@@ -405,7 +405,7 @@ func (g *Group) open(name string, which func(dir) bool) ([]*os.File, error) {
 // V2Dir opens the group's directory in the v2 hierarchy, for use as [syscall.SysProcAttr].CgroupFD to start a process
 // in the group. It returns nil and no error on hosts without a v2 hierarchy.
 func (g *Group) V2Dir() (*os.File, error) {
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return nil, nil
 	}
@@ -426,8 +426,8 @@ func (g *Group) Add(pid int) error {
 func (g *Group) Pids() ([]int, error) {
 	var all []int
 	for _, d := range g.dirs {
-		for _, sub := range tree(d.path) {
-			ps, err := pids(nil, filepath.Join(sub, "cgroup.procs"))
+		for _, sub := range subtreeDirs(d.path) {
+			ps, err := readPids(nil, filepath.Join(sub, "cgroup.procs"))
 			if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENODEV) {
 				return nil, fmt.Errorf("list group %s: %w", g.name, err)
 			}
@@ -440,12 +440,12 @@ func (g *Group) Pids() ([]int, error) {
 
 // PidsBy is [Group.Pids] for frequent polling. It reads one hierarchy, so all must hold the same processes.
 func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
-	dir := cmp.Or(g.v2(), g.dirs[0].path)
+	dir := cmp.Or(g.v2Path(), g.dirs[0].path)
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err != nil || st.Nlink != 2 {
 		return g.Pids() // the group has child groups
 	}
-	ps, err := pids(files, filepath.Join(dir, "cgroup.procs"))
+	ps, err := readPids(files, filepath.Join(dir, "cgroup.procs"))
 	if err != nil {
 		return g.Pids()
 	}
@@ -455,7 +455,7 @@ func (g *Group) PidsBy(files *proc.Reader) ([]int, error) {
 
 // subtreeDirs returns dir and the directories of all groups below it, parents first. It omits groups that are removed
 // during the walk.
-func tree(dir string) []string {
+func subtreeDirs(dir string) []string {
 	var st unix.Stat_t
 	if err := unix.Stat(dir, &st); err == nil && st.Nlink == 2 {
 		return []string{dir} // no child groups: each would add one to the link count
@@ -477,7 +477,7 @@ func tree(dir string) []string {
 // started in the group with CLONE_INTO_CGROUP is killed immediately (seen on Linux 6.18; the kernel compares the
 // group's kill count with that of the parent process's group), so a node could not be restarted.
 func (g *Group) Kill() error {
-	if in, err := g.holds(os.Getpid()); err != nil || in {
+	if in, err := g.contains(os.Getpid()); err != nil || in {
 		return fmt.Errorf("kill group %s: this process is in it: %w", g.name, cmp.Or(err, error(syscall.EDEADLK)))
 	}
 	var errs []error
@@ -487,18 +487,18 @@ func (g *Group) Kill() error {
 		if err != nil {
 			return err
 		}
-		fresh := false
+		foundNew := false
 		for _, pid := range ps {
 			if seen[pid] {
 				continue
 			}
 			seen[pid] = true
-			fresh = true
-			if err := g.kill(pid); err != nil && !errors.Is(err, os.ErrNotExist) {
+			foundNew = true
+			if err := g.killIfMember(pid); err != nil && !errors.Is(err, os.ErrNotExist) {
 				errs = append(errs, err)
 			}
 		}
-		if !fresh {
+		if !foundNew {
 			break
 		}
 	}
@@ -507,7 +507,7 @@ func (g *Group) Kill() error {
 
 // killIfMember kills a process if it is still in the group. By the time the process is opened, its PID may have been
 // reused.
-func (g *Group) kill(pid int) error {
+func (g *Group) killIfMember(pid int) error {
 	p, err := proc.Open(pid)
 	if errors.Is(err, syscall.EINVAL) { // older kernels return EINVAL for a process that is being reaped
 		err = os.ErrNotExist
@@ -516,7 +516,7 @@ func (g *Group) kill(pid int) error {
 		return err
 	}
 	defer p.Close()
-	in, err := g.holds(pid)
+	in, err := g.contains(pid)
 	if err != nil || !in {
 		return err
 	}
@@ -524,7 +524,7 @@ func (g *Group) kill(pid int) error {
 }
 
 // contains reports whether a process is in the group or below it, in any hierarchy.
-func (g *Group) holds(pid int) (bool, error) {
+func (g *Group) contains(pid int) (bool, error) {
 	b, err := proc.ReadFile(fmt.Sprintf("/proc/%d/cgroup", pid))
 	if errors.Is(err, syscall.ESRCH) { // the process was reaped after the file was looked up
 		err = os.ErrNotExist
@@ -532,7 +532,7 @@ func (g *Group) holds(pid int) (bool, error) {
 	if err != nil {
 		return false, err
 	}
-	own, err := parseOwn(string(b))
+	own, err := parseProcCgroup(string(b))
 	if err != nil {
 		return false, err
 	}
@@ -555,16 +555,16 @@ func (g *Group) Delete(ctx context.Context) error {
 	defer cancel()
 	var last error
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
-		left, err := g.remove()
+		left, err := g.removeDirs()
 		if left == 0 {
 			return g.restoreTop()
 		}
 		last = err
-		g.release()
+		g.unblockProcesses()
 		if err := g.Kill(); err != nil {
 			last = errors.Join(last, err)
 		}
-		if err := wait(ctx, pause); err != nil {
+		if err := sleepContext(ctx, pause); err != nil {
 			return fmt.Errorf("delete group %s: %w (%w)", g.name, last, err)
 		}
 	}
@@ -572,20 +572,20 @@ func (g *Group) Delete(ctx context.Context) error {
 
 // restoreTop moves a container's processes back from [Leaf] if g was the last top-level group.
 func (g *Group) restoreTop() error {
-	if !g.atTop() {
+	if !g.isTopLevel() {
 		return nil
 	}
-	if err := g.host.Restore(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errShared) {
+	if err := g.host.Restore(); err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, errControllersInUse) {
 		return fmt.Errorf("delete group %s: %w", g.name, err)
 	}
 	return nil
 }
 
-// remove tries to remove every directory, deepest first.
-func (g *Group) remove() (left int, err error) {
+// removeDirs tries to remove every directory, deepest first.
+func (g *Group) removeDirs() (left int, err error) {
 	var errs []error
 	for _, d := range g.dirs {
-		for _, sub := range slices.Backward(tree(d.path)) {
+		for _, sub := range slices.Backward(subtreeDirs(d.path)) {
 			// rmdir(2) itself: os.Remove would try unlink first, os.RemoveAll the files inside.
 			if err := unix.Rmdir(sub); err != nil && !errors.Is(err, unix.ENOENT) {
 				errs = append(errs, &os.PathError{Op: "remove", Path: sub, Err: err})
@@ -597,26 +597,26 @@ func (g *Group) remove() (left int, err error) {
 
 // unblockProcesses removes the I/O limits, the freeze and the OOM pause of the group and its descendants, so that
 // killed processes can exit.
-func (g *Group) release() {
+func (g *Group) unblockProcesses() {
 	for _, d := range g.dirs {
-		for _, sub := range tree(d.path) {
-			unthrottle(sub) // a process that waits for throttled I/O dies only once that I/O completes
-			if d.h.version == 2 {
+		for _, sub := range subtreeDirs(d.path) {
+			clearIOLimits(sub) // a process that waits for throttled I/O dies only once that I/O completes
+			if d.hierarchy.version == 2 {
 				_ = write(filepath.Join(sub, "cgroup.freeze"), "0")
 				continue
 			}
-			if slices.Contains(d.h.controllers, "freezer") {
+			if slices.Contains(d.hierarchy.controllers, "freezer") {
 				_ = write(filepath.Join(sub, "freezer.state"), "THAWED")
 			}
-			if slices.Contains(d.h.controllers, "memory") {
+			if slices.Contains(d.hierarchy.controllers, "memory") {
 				_ = write(filepath.Join(sub, "memory.oom_control"), "0") // wakes processes that wait for memory
 			}
 		}
 	}
 }
 
-// wait returns after d, or earlier with ctx's error.
-func wait(ctx context.Context, d time.Duration) error {
+// sleepContext returns after d, or earlier with ctx's error.
+func sleepContext(ctx context.Context, d time.Duration) error {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

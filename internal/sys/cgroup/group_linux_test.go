@@ -90,22 +90,22 @@ func testHost(t *testing.T) *Host {
 	return h
 }
 
-var tests atomic.Int32
+var groupCounter atomic.Int32
 
 // uniqueGroupName returns a name in the format that runs use, bo-ID-PID-STARTTIME, so that a concurrent cleanup of dead
 // runs' groups sees that the owner is alive.
-func testName(tb testing.TB) string {
-	born, err := proc.StartTime(os.Getpid())
+func uniqueGroupName(tb testing.TB) string {
+	startTime, err := proc.StartTime(os.Getpid())
 	if err != nil {
 		tb.Fatal(err)
 	}
-	return fmt.Sprintf("bo-test%d-%d-%d", tests.Add(1), os.Getpid(), born)
+	return fmt.Sprintf("bo-test%d-%d-%d", groupCounter.Add(1), os.Getpid(), startTime)
 }
 
 // testGroup creates a group that is deleted when the test ends.
 func testGroup(t *testing.T, h *Host) *Group {
 	t.Helper()
-	g, err := h.Create(testName(t))
+	g, err := h.Create(uniqueGroupName(t))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -123,11 +123,11 @@ func testGroup(t *testing.T, h *Host) *Group {
 }
 
 // startHelper runs a helper process in g and waits until it is ready. mode selects its behaviour; see TestMain.
-func start(t *testing.T, g *Group, what string) (*exec.Cmd, io.Reader) {
+func startHelper(t *testing.T, g *Group, mode string) (*exec.Cmd, io.Reader) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD="+what, "GOMAXPROCS=1")
+	cmd.Env = append(os.Environ(), "BROWNOUT_TEST_CHILD="+mode, "GOMAXPROCS=1")
 	out, err := cmd.StdoutPipe()
 	if err != nil {
 		t.Fatal(err)
@@ -161,7 +161,7 @@ func start(t *testing.T, g *Group, what string) (*exec.Cmd, io.Reader) {
 	return cmd, out
 }
 
-func TestDiscoverThisHost(t *testing.T) {
+func TestDiscoverFindsControllersOnThisHost(t *testing.T) {
 	h := testHost(t)
 	t.Logf("%s: %v", h.Mode(), h.Controllers())
 	if h.Mode() == "" || len(h.Controllers()) == 0 {
@@ -169,7 +169,7 @@ func TestDiscoverThisHost(t *testing.T) {
 	}
 }
 
-func TestCreateMakesWhatItPlanned(t *testing.T) {
+func TestCreateMakesTheDirectoriesThatPlanReturns(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	if want := h.Plan(g.Name()); !slices.Equal(g.Paths(), want) {
@@ -204,7 +204,7 @@ func TestCreateMakesWhatItPlanned(t *testing.T) {
 
 // TestChildOfThreadThatJoinedGroupIsInGroup does what a node's init process does to start its target inside the limits
 // while it stays outside of them itself.
-func TestThreadEntersAlone(t *testing.T) {
+func TestChildOfThreadThatJoinedGroupIsInGroup(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	files, err := g.TasksFiles()
@@ -228,7 +228,7 @@ func TestThreadEntersAlone(t *testing.T) {
 	done := make(chan error)
 	go func() {
 		// Use a dedicated thread that exits afterwards and is not the main thread; see proc.OnSpareThread.
-		done <- onThread(func() error {
+		done <- onSpareThread(func() error {
 			for _, f := range files {
 				_, err := f.WriteString("0")
 				if err := errors.Join(err, f.Close()); err != nil {
@@ -248,20 +248,20 @@ func TestThreadEntersAlone(t *testing.T) {
 		t.Errorf("pids = %v, %v; want %d in it", ps, err, cmd.Process.Pid)
 	}
 	for _, p := range g.Paths() {
-		if ps, err := pids(nil, filepath.Join(p, "cgroup.procs")); err != nil || !slices.Contains(ps, cmd.Process.Pid) {
+		if ps, err := readPids(nil, filepath.Join(p, "cgroup.procs")); err != nil || !slices.Contains(ps, cmd.Process.Pid) {
 			t.Errorf("%s holds %v, %v; want %d in it", p, ps, err, cmd.Process.Pid)
 		}
 	}
 }
 
-func TestQuotaThrottles(t *testing.T) {
+func TestCPUQuotaThrottlesUntilCleared(t *testing.T) {
 	h := testHost(t)
 	g := testGroup(t, h)
 	n, err := g.Child("n1")
 	if err != nil {
 		t.Fatal(err)
 	}
-	start(t, n, "spin")
+	startHelper(t, n, "spin")
 	share := func(d time.Duration) (percent float64, s Stat) {
 		a, err := n.Stat()
 		if err != nil {
@@ -315,7 +315,7 @@ func TestQuotaThrottles(t *testing.T) {
 	}
 }
 
-func TestQuotaRefusals(t *testing.T) {
+func TestSetCPUQuotaRejectsOnlyInvalidQuotas(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	for _, tt := range []struct {
 		percent float64
@@ -341,14 +341,14 @@ func TestQuotaRefusals(t *testing.T) {
 }
 
 // The helper process reports the gaps between its ticks. A freeze must cause a gap of about its own length.
-func TestFreezeIsAGap(t *testing.T) {
+func TestFreezePausesProcessUntilThaw(t *testing.T) {
 	h := testHost(t)
 	for _, version := range []int{2, 1} {
 		t.Run(fmt.Sprintf("v%d", version), func(t *testing.T) {
 			g := testGroup(t, h)
 			f, err := g.Freezer(version)
 			needs.Supported(t, err)
-			_, out := start(t, g, "tick")
+			_, out := startHelper(t, g, "tick")
 			ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 			defer cancel()
 			if err := f.Freeze(ctx); err != nil {
@@ -399,7 +399,7 @@ func TestFreezeIsAGap(t *testing.T) {
 	}
 }
 
-func TestDeleteWithEverybodyAlive(t *testing.T) {
+func TestDeleteKillsRunningAndFrozenProcesses(t *testing.T) {
 	h := testHost(t)
 	for _, frozen := range []int{0, 1, 2} {
 		t.Run(fmt.Sprintf("freezer v%d", frozen), func(t *testing.T) {
@@ -408,7 +408,7 @@ func TestDeleteWithEverybodyAlive(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			start(t, n, "tree")
+			startHelper(t, n, "tree")
 			awaitPids(t, g, 2) // the helper's child process appears a moment later
 			if frozen != 0 {
 				f, err := n.Freezer(frozen)
@@ -428,7 +428,7 @@ func TestDeleteWithEverybodyAlive(t *testing.T) {
 			t.Logf("deleted in %v", time.Since(begin))
 			for _, p := range ps {
 				if err := unix.Kill(p, 0); err == nil {
-					if b, _ := os.ReadFile("/proc/" + strconv.Itoa(p) + "/wchan"); len(b) > 0 && !zombie(p) {
+					if b, _ := os.ReadFile("/proc/" + strconv.Itoa(p) + "/wchan"); len(b) > 0 && !isZombie(p) {
 						t.Errorf("process %d lives", p)
 					}
 				}
@@ -454,7 +454,7 @@ func awaitPids(t *testing.T, g *Group, n int) {
 	}
 }
 
-func zombie(pid int) bool {
+func isZombie(pid int) bool {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 	if err != nil {
 		return true
@@ -473,7 +473,7 @@ func BenchmarkStat(b *testing.B) {
 	if err != nil {
 		b.Fatal(err)
 	}
-	g, err := h.Create(testName(b))
+	g, err := h.Create(uniqueGroupName(b))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -492,7 +492,7 @@ func BenchmarkCreateDelete(b *testing.B) {
 		b.Fatal(err)
 	}
 	for b.Loop() {
-		g, err := h.Create(testName(b))
+		g, err := h.Create(uniqueGroupName(b))
 		if err != nil {
 			b.Fatal(err)
 		}

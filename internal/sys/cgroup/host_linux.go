@@ -17,9 +17,9 @@ import (
 
 // A Host records where this host's cgroup controllers are mounted. It is immutable.
 type Host struct {
-	mode Mode
-	hs   []hierarchy
-	k    kernel
+	mode        Mode
+	hierarchies []hierarchy
+	kernel      kernel
 }
 
 // Discover locates the controllers. A host without cgroups is not an error; an unreadable /proc is.
@@ -30,12 +30,12 @@ func Discover() (*Host, error) {
 	}
 	own, err := os.ReadFile("/proc/self/cgroup")
 	if errors.Is(err, os.ErrNotExist) {
-		return &Host{k: thisKernel{}}, nil // kernel without cgroups
+		return &Host{kernel: realKernel{}}, nil // kernel without cgroups
 	}
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	return discover(string(mountinfo), string(own), thisKernel{})
+	return discover(string(mountinfo), string(own), realKernel{})
 }
 
 func discover(mountinfo, own string, k kernel) (*Host, error) {
@@ -43,15 +43,15 @@ func discover(mountinfo, own string, k kernel) (*Host, error) {
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	paths, err := parseOwn(own)
+	paths, err := parseProcCgroup(own)
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	hs, err := layOut(ms, paths, k)
+	hs, err := findHierarchies(ms, paths, k)
 	if err != nil {
 		return nil, fmt.Errorf("discover cgroups: %w", err)
 	}
-	h := &Host{hs: hs, k: k}
+	h := &Host{hierarchies: hs, kernel: k}
 	v1 := slices.ContainsFunc(hs, func(h hierarchy) bool { return h.version == 1 })
 	v2 := slices.ContainsFunc(hs, func(h hierarchy) bool { return h.version == 2 })
 	switch {
@@ -66,9 +66,9 @@ func discover(mountinfo, own string, k kernel) (*Host, error) {
 }
 
 // realKernel implements the kernel interface by querying the running kernel.
-type thisKernel struct{}
+type realKernel struct{}
 
-func (thisKernel) version(dir string) int {
+func (realKernel) version(dir string) int {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
 		return 0
@@ -82,9 +82,9 @@ func (thisKernel) version(dir string) int {
 	return 0
 }
 
-func (thisKernel) writable(dir string) bool { return unix.Access(dir, unix.W_OK) == nil }
+func (realKernel) writable(dir string) bool { return unix.Access(dir, unix.W_OK) == nil }
 
-func (thisKernel) controllers(dir string) ([]string, error) {
+func (realKernel) controllers(dir string) ([]string, error) {
 	b, err := os.ReadFile(filepath.Join(dir, "cgroup.controllers"))
 	return strings.Fields(string(b)), err
 }
@@ -96,7 +96,7 @@ func (h *Host) Mode() Mode { return h.mode }
 // which can still freeze, kill and report pressure, is "unified:v2".
 func (h *Host) Controllers() []string {
 	var cs []string
-	for _, hi := range h.hs {
+	for _, hi := range h.hierarchies {
 		names := hi.controllers
 		if hi.version == 2 && len(names) == 0 {
 			names = []string{"unified"}
@@ -117,7 +117,7 @@ func (h *Host) Controllers() []string {
 // "blkio" (v1) and "io" (v2) are synonyms.
 func (h *Host) Controller(name string) (Controller, error) {
 	alias := map[string]string{"blkio": "io", "io": "blkio"}[name]
-	for _, hi := range h.hs {
+	for _, hi := range h.hierarchies {
 		for _, c := range hi.controllers {
 			if c != name && c != alias {
 				continue
@@ -139,7 +139,7 @@ func (h *Host) Controller(name string) (Controller, error) {
 		e.Why = "no cgroup file system is mounted"
 		e.Cure = "mount cgroup2 on /sys/fs/cgroup"
 	case V2:
-		e.Why = "not among the controllers of " + h.v2().dir
+		e.Why = "not among the controllers of " + h.v2Hierarchy().dir
 		e.Cure = "in a container: --privileged --cgroupns=host; on a host: boot without cgroup_disable=" + name
 	default:
 		e.Why = "in no mounted hierarchy of cgroup v1 or v2"
@@ -148,21 +148,21 @@ func (h *Host) Controller(name string) (Controller, error) {
 	return Controller{}, e
 }
 
-// v2 returns the unified hierarchy, or nil.
-func (h *Host) v2() *hierarchy {
-	for i := range h.hs {
-		if h.hs[i].version == 2 {
-			return &h.hs[i]
+// v2Hierarchy returns the unified hierarchy, or nil.
+func (h *Host) v2Hierarchy() *hierarchy {
+	for i := range h.hierarchies {
+		if h.hierarchies[i].version == 2 {
+			return &h.hierarchies[i]
 		}
 	}
 	return nil
 }
 
-// v1 returns the v1 hierarchy of a controller, or nil.
-func (h *Host) v1(controller string) *hierarchy {
-	for i := range h.hs {
-		if h.hs[i].version == 1 && slices.Contains(h.hs[i].controllers, controller) {
-			return &h.hs[i]
+// v1Hierarchy returns the v1 hierarchy of a controller, or nil.
+func (h *Host) v1Hierarchy(controller string) *hierarchy {
+	for i := range h.hierarchies {
+		if h.hierarchies[i].version == 1 && slices.Contains(h.hierarchies[i].controllers, controller) {
+			return &h.hierarchies[i]
 		}
 	}
 	return nil
@@ -171,7 +171,7 @@ func (h *Host) v1(controller string) *hierarchy {
 // Plan returns the directories that Create would make for name, so that they can be journaled first.
 func (h *Host) Plan(name string) []string {
 	var dirs []string
-	for _, hi := range h.hs {
+	for _, hi := range h.hierarchies {
 		if hi.writable {
 			dirs = append(dirs, filepath.Join(hi.dir, name))
 		}
@@ -183,7 +183,7 @@ func (h *Host) Plan(name string) []string {
 func (h *Host) List() ([]string, error) {
 	var names []string
 	var errs []error
-	for _, hi := range h.hs {
+	for _, hi := range h.hierarchies {
 		es, err := os.ReadDir(hi.dir)
 		if err != nil {
 			errs = append(errs, err)
@@ -201,7 +201,7 @@ func (h *Host) List() ([]string, error) {
 
 // readPids reads a cgroup.procs file. It omits processes that are invisible in this PID namespace, which the file lists
 // as 0.
-func pids(files *proc.Reader, file string) ([]int, error) {
+func readPids(files *proc.Reader, file string) ([]int, error) {
 	b, err := files.Read(file)
 	if err != nil {
 		return nil, err

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-func TestControllerSaysWhyNot(t *testing.T) {
+func TestControllerErrorExplainsWhyItIsUnavailable(t *testing.T) {
 	const v2 = "29 23 0:26 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n"
 	for _, tt := range []struct {
 		name           string
@@ -18,10 +18,10 @@ func TestControllerSaysWhyNot(t *testing.T) {
 		mode           Mode
 		want           string // expected substring of the error; "" if no error is expected
 	}{
-		{"v2 has it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "cpu io"}, "cpu", V2, ""},
-		{"blkio is called io on v2", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "cpu io"}, "blkio", V2, ""},
-		{"v2 was not given it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
-		{"v2 is read-only", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, offers: "cpu"}, "cpu", V2, "cpu controller: v2 at /sys/fs/cgroup is read-only (run as root"},
+		{"v2 has it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "cpu", V2, ""},
+		{"blkio is called io on v2", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpu io"}, "blkio", V2, ""},
+		{"v2 was not given it", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "memory"}, "cpu", V2, "cpu controller: not among the controllers of /sys/fs/cgroup (in a container: --privileged"},
+		{"v2 is read-only", v2, "0::/\n", fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu"}, "cpu", V2, "cpu controller: v2 at /sys/fs/cgroup is read-only (run as root"},
 		{"v1 lacks it", "33 32 0:30 / /c/cpu rw - cgroup cgroup rw,cpu\n", "1:cpu:/\n", fakeKernel{versions: map[string]int{"/c/cpu": 1}}, "memory", V1, "mount -t cgroup -o memory"},
 		{"nothing is mounted", "", "", fakeKernel{}, "cpu", "", "no cgroup file system is mounted"},
 	} {

@@ -22,32 +22,32 @@ type Found struct {
 // Pids returns the processes of the cgroup and of those below it.
 func (f *Found) Pids() ([]int, error) { return f.group.Pids() }
 
-// shortID is the length to which container runtimes abbreviate an id.
-const shortID = 12
+// shortContainerIDLen is the length to which container runtimes abbreviate an id.
+const shortContainerIDLen = 12
 
 // Find opens a cgroup by its directory, by its path in /proc/PID/cgroup, by the name of a systemd unit, or by the id of
 // a container. The error matches [os.ErrNotExist] if there is none.
 func (h *Host) Find(name string) (*Found, error) {
-	if at, err := filepath.Abs(name); err == nil && h.k.version(at) != 0 {
+	if at, err := filepath.Abs(name); err == nil && h.kernel.version(at) != 0 {
 		if _, err := os.Stat(filepath.Join(at, "cgroup.procs")); err != nil {
 			return nil, fmt.Errorf("open cgroup %s: %w", name, os.ErrNotExist)
 		}
-		f := &Found{at, Group{host: h, name: at, dirs: []dir{{path: at}}}}
-		for _, hi := range h.hs {
-			if below(at, hi.dir) {
+		f := &Found{at, Group{host: h, name: at, dirs: []groupDir{{path: at}}}}
+		for _, hi := range h.hierarchies {
+			if isAtOrBelow(at, hi.dir) {
 				f.Path = filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
 			}
 		}
 		return f, nil
 	}
-	g := h.existing(name)
+	g := h.existingGroup(name)
 	if g.dirs == nil && !strings.Contains(name, "/") {
-		switch paths := h.named(name); {
+		switch paths := h.findByUnitOrContainer(name); {
 		case len(paths) > 1:
 			return nil, fmt.Errorf("%d cgroups match %s: give one of %s", len(paths), name,
 				strings.Join(paths[:min(len(paths), 5)], ", "))
 		case len(paths) == 1:
-			g = h.existing(paths[0])
+			g = h.existingGroup(paths[0])
 		}
 	}
 	if g.dirs == nil {
@@ -57,11 +57,11 @@ func (h *Host) Find(name string) (*Found, error) {
 }
 
 // existingGroup returns a Group for a cgroup path, with only those of its directories that exist.
-func (h *Host) existing(path string) *Group {
+func (h *Host) existingGroup(path string) *Group {
 	g := &Group{host: h, name: filepath.Join("/", path)}
-	for i := range h.hs {
-		if at, ok := h.locate(&h.hs[i], g.name); ok {
-			g.dirs = append(g.dirs, dir{path: at, h: &h.hs[i]})
+	for i := range h.hierarchies {
+		if at, ok := h.locate(&h.hierarchies[i], g.name); ok {
+			g.dirs = append(g.dirs, groupDir{path: at, hierarchy: &h.hierarchies[i]})
 		}
 	}
 	return g
@@ -70,21 +70,21 @@ func (h *Host) existing(path string) *Group {
 // locate returns the directory of a cgroup path in a hierarchy, and reports whether the cgroup exists there.
 func (h *Host) locate(hi *hierarchy, path string) (at string, ok bool) {
 	at = filepath.Join(hi.dir, strings.TrimPrefix(path, hi.root))
-	return at, below(path, hi.root) && h.k.version(at+"/.") == hi.version
+	return at, isAtOrBelow(path, hi.root) && h.kernel.version(at+"/.") == hi.version
 }
 
 // findByUnitOrContainer returns the paths of the outermost cgroups that match name, which is the name of a systemd unit
 // or the id of a container.
-func (h *Host) named(name string) (paths []string) {
-	isID := len(name) >= shortID && strings.Trim(name, "0123456789abcdef") == ""
-	for _, hi := range h.hs {
-		for _, at := range tree(hi.dir) {
+func (h *Host) findByUnitOrContainer(name string) (paths []string) {
+	isID := len(name) >= shortContainerIDLen && strings.Trim(name, "0123456789abcdef") == ""
+	for _, hi := range h.hierarchies {
+		for _, at := range subtreeDirs(hi.dir) {
 			base := filepath.Base(at)
 			path := filepath.Join(hi.root, strings.TrimPrefix(at, hi.dir))
 			id := base[strings.LastIndexByte(base, '-')+1:] // as in docker-ID.scope
 			matches := base == name || base == name+".service" || base == name+".scope" ||
 				isID && strings.HasPrefix(id, name) && !strings.Contains(base, "conmon")
-			if matches && at != hi.dir && !slices.ContainsFunc(paths, func(p string) bool { return below(path, p) }) {
+			if matches && at != hi.dir && !slices.ContainsFunc(paths, func(p string) bool { return isAtOrBelow(path, p) }) {
 				paths = append(paths, path)
 			}
 		}
@@ -106,13 +106,13 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 	if err != nil {
 		return nil, limits, err
 	}
-	paths, err := parseOwn(string(b))
+	paths, err := parseProcCgroup(string(b))
 	if err != nil {
 		return nil, limits, err
 	}
 	g := &Group{host: h, name: "of process " + strconv.Itoa(pid)}
-	for i := range h.hs {
-		hi := &h.hs[i]
+	for i := range h.hierarchies {
+		hi := &h.hierarchies[i]
 		key := ""
 		if hi.version == 1 {
 			key = hi.controllers[0]
@@ -121,20 +121,20 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 		if !ok {
 			continue
 		}
-		for up := at; below(up, hi.dir); up = filepath.Dir(up) {
-			if percent := quotaIn(up); percent > 0 && (limits.CPU == 0 || percent < limits.CPU) {
+		for up := at; isAtOrBelow(up, hi.dir); up = filepath.Dir(up) {
+			if percent := quotaPercent(up); percent > 0 && (limits.CPU == 0 || percent < limits.CPU) {
 				limits.CPU = percent
 				at = up
 			}
 			for _, file := range []string{"memory.limit_in_bytes", "memory.max", "memory.high"} {
 				n, err := readInt(filepath.Join(up, file)) // "max" (no limit) fails to parse and is skipped
-				if err == nil && n < unlimited && (limits.Memory == 0 || n < limits.Memory) {
+				if err == nil && n < unlimitedThreshold && (limits.Memory == 0 || n < limits.Memory) {
 					limits.Memory = n
 				}
 			}
 		}
 		if !isRoot(at, hi.version) {
-			g.dirs = append(g.dirs, dir{path: at, h: hi})
+			g.dirs = append(g.dirs, groupDir{path: at, hierarchy: hi})
 		}
 	}
 	if g.dirs == nil {
@@ -144,7 +144,7 @@ func (h *Host) Of(pid int) (r *Reader, limits Limits, err error) {
 }
 
 // quotaPercent returns the CPU quota of a cgroup directory in percent of one CPU, or 0 if it has none.
-func quotaIn(dir string) float64 {
+func quotaPercent(dir string) float64 {
 	for version := 1; version <= 2; version++ {
 		if q, err := readQuota(dir, version); err == nil && !math.IsInf(q.Percent(), 1) {
 			return q.Percent()

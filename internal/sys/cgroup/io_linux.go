@@ -23,7 +23,7 @@ type IOLimit struct{ ReadBytes, WriteBytes, ReadOps, WriteOps int64 }
 // The v1 file names and v2 io.max keys of an IOLimit's values, in the order of its fields.
 var (
 	throttleFiles = [4]string{"read_bps", "write_bps", "read_iops", "write_iops"}
-	maxKeys       = [4]string{"rbps", "wbps", "riops", "wiops"}
+	ioMaxKeys     = [4]string{"rbps", "wbps", "riops", "wiops"}
 )
 
 func (l IOLimit) values() [4]int64 {
@@ -33,7 +33,7 @@ func (l IOLimit) values() [4]int64 {
 // SetIOLimit replaces the limits of a device ([unix.Stat_t].Rdev) and reads them back. The error matches
 // [errors.ErrUnsupported] if the controller is missing.
 func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	dir, version, err := g.ioDir()
 	if err != nil {
 		return err
@@ -46,7 +46,7 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 			if v > 0 {
 				value = strconv.FormatInt(v, 10)
 			}
-			words = append(words, maxKeys[i]+"="+value)
+			words = append(words, ioMaxKeys[i]+"="+value)
 		}
 		err = write(filepath.Join(dir, "io.max"), strings.Join(words, " "))
 	} else {
@@ -67,7 +67,7 @@ func (g *Group) SetIOLimit(dev uint64, l IOLimit) error {
 }
 
 // clearIOLimits removes the I/O limits of all devices in one cgroup directory, if it has any.
-func unthrottle(dir string) {
+func clearIOLimits(dir string) {
 	lift := func(file, value string) {
 		b, _ := proc.ReadFile(file)
 		for line := range strings.Lines(string(b)) {
@@ -79,8 +79,8 @@ func unthrottle(dir string) {
 	for i := range throttleFiles {
 		lift(throttleFile(dir, i), "0")
 	}
-	none := make([]string, len(maxKeys))
-	for i, key := range maxKeys {
+	none := make([]string, len(ioMaxKeys))
+	for i, key := range ioMaxKeys {
 		none[i] = key + "=max"
 	}
 	lift(filepath.Join(dir, "io.max"), strings.Join(none, " "))
@@ -98,8 +98,8 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 		if err != nil {
 			return IOLimit{}, fmt.Errorf("read io.max of group %s: %w", g.name, err)
 		}
-		for i, key := range maxKeys {
-			if v[i], err = ioMax(string(b), deviceName(dev), key); err != nil {
+		for i, key := range ioMaxKeys {
+			if v[i], err = parseIOMax(string(b), deviceName(dev), key); err != nil {
 				return IOLimit{}, err
 			}
 		}
@@ -109,7 +109,7 @@ func (g *Group) IOLimit(dev uint64) (IOLimit, error) {
 			if err != nil {
 				return IOLimit{}, fmt.Errorf("read limits of group %s: %w", g.name, err)
 			}
-			if v[i], err = throttled(string(b), deviceName(dev)); err != nil {
+			if v[i], err = parseThrottleLimit(string(b), deviceName(dev)); err != nil {
 				return IOLimit{}, err
 			}
 		}
@@ -158,7 +158,7 @@ func Account(text string, dev uint64, word, key string) (int64, error) {
 
 // parseIOMax returns the value of one key for a device in io.max, whose lines look like "7:0 rbps=max wbps=1048576 …".
 // It returns 0 if there is no limit.
-func ioMax(text, device, key string) (int64, error) {
+func parseIOMax(text, device, key string) (int64, error) {
 	for line := range strings.Lines(text) {
 		fields := strings.Fields(line)
 		if len(fields) == 0 || fields[0] != device {
@@ -175,7 +175,7 @@ func ioMax(text, device, key string) (int64, error) {
 
 // parseThrottleLimit returns a device's limit in a blkio.throttle file, whose lines look like "7:0 1048576". It returns
 // 0 if the device is not listed.
-func throttled(text, device string) (int64, error) {
+func parseThrottleLimit(text, device string) (int64, error) {
 	for line := range strings.Lines(text) {
 		if f := strings.Fields(line); len(f) == 2 && f[0] == device {
 			return strconv.ParseInt(f[1], 10, 64)

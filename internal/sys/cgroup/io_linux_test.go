@@ -32,12 +32,12 @@ func testDevice(t *testing.T) (path string, dev uint64) {
 }
 
 // At this limit the helper's write would take minutes, and no signal interrupts it. Delete must remove the limit first.
-func TestWhoWaitsForASlowDeviceIsDeletedAtOnce(t *testing.T) {
+func TestDeleteKillsProcessBlockedOnThrottledIO(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	path, dev := testDevice(t)
 	needs.Supported(t, g.SetIOLimit(dev, IOLimit{WriteBytes: 4096}))
 	t.Setenv("BROWNOUT_TEST_DEVICE", path)
-	start(t, g, "write")
+	startHelper(t, g, "write")
 	time.Sleep(200 * time.Millisecond)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
@@ -46,7 +46,7 @@ func TestWhoWaitsForASlowDeviceIsDeletedAtOnce(t *testing.T) {
 	}
 }
 
-func TestLimitsOfDevicesAreReadBack(t *testing.T) {
+func TestIOLimitsAreReadBack(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	_, dev := testDevice(t)
 	for _, l := range []IOLimit{{WriteBytes: 1 << 20}, {ReadBytes: 4096, ReadOps: 2, WriteOps: 20}, {}} {
@@ -57,15 +57,15 @@ func TestLimitsOfDevicesAreReadBack(t *testing.T) {
 	}
 }
 
-func TestOneDeviceIsFoundAmongLimits(t *testing.T) {
+func TestIOLimitParsersSelectTheRequestedDevice(t *testing.T) {
 	const text = "7:1 rbps=max wbps=5 riops=max wiops=max\n7:11 rbps=4096 wbps=max riops=max wiops=20\n"
-	if got, err := ioMax(text, "7:11", "wiops"); got != 20 || err != nil {
+	if got, err := parseIOMax(text, "7:11", "wiops"); got != 20 || err != nil {
 		t.Errorf("wiops of 7:11 = %d, %v; want 20", got, err)
 	}
-	if got, err := ioMax(text, "7:11", "wbps"); got != 0 || err != nil {
+	if got, err := parseIOMax(text, "7:11", "wbps"); got != 0 || err != nil {
 		t.Errorf("wbps of 7:11 = %d, %v; want none", got, err)
 	}
-	if got, err := throttled("7:1 5\n7:11 4096\n", "7:11"); got != 4096 || err != nil {
+	if got, err := parseThrottleLimit("7:1 5\n7:11 4096\n", "7:11"); got != 4096 || err != nil {
 		t.Errorf("7:11 = %d, %v; want 4096", got, err)
 	}
 }

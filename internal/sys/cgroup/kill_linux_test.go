@@ -24,7 +24,7 @@ func TestKillRacesWithAnExit(t *testing.T) {
 		reaped.Go(func() { _ = cmd.Wait() })
 		var err error
 		for err == nil {
-			err = empty.kill(pid)
+			err = empty.killIfMember(pid)
 		}
 		reaped.Wait()
 		if !errors.Is(err, os.ErrNotExist) {

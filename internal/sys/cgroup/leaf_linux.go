@@ -24,19 +24,19 @@ import (
 // created, and back after the last one is deleted.
 const Leaf = Prefix + "init"
 
-// ownContainer is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
-const ownContainer = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
+// ownContainerRemedy is the remedy for a top cgroup whose processes brownout cannot move to [Leaf].
+const ownContainerRemedy = "run brownout on the host, or in a container with its own cgroup namespace (--cgroupns=private)"
 
 // moveTimeout bounds the wait for a group to become empty, since its processes may fork while they are being moved.
-const moveWithin = 2 * time.Second
+const moveTimeout = 2 * time.Second
 
 // errControllersInUse means that the processes must stay in [Leaf], which is harmless.
-var errShared = errors.New("sibling cgroups that brownout did not create use controllers")
+var errControllersInUse = errors.New("sibling cgroups that brownout did not create use controllers")
 
 // lockTop takes an exclusive file lock on the top cgroup of the v2 hierarchy, until unlock is called. top is nil if no
 // lock is needed: at the host's root cgroup, or without a writable v2 hierarchy.
 func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
-	top = h.v2()
+	top = h.v2Hierarchy()
 	if top == nil || !top.writable {
 		return nil, func() {}, nil
 	}
@@ -61,15 +61,15 @@ func (h *Host) lockTop() (top *hierarchy, unlock func(), err error) {
 
 // moveToLeaf moves the processes of the top cgroup to [Leaf], so that the top cgroup can delegate controllers. The
 // caller must hold the lock of lockTop.
-func (h *hierarchy) makeRoom() error {
+func (h *hierarchy) moveToLeaf() error {
 	if ps, err := members(h.dir); err != nil || len(ps) == 0 {
 		return err
 	}
-	if why := h.foreign(); why != "" {
+	if why := h.whyNotMovable(); why != "" {
 		return &unsupported.Error{
 			What: "cgroup v2 controllers",
 			Why:  fmt.Sprintf("%s contains processes, so it cannot delegate controllers, and %s", h.dir, why),
-			Cure: ownContainer,
+			Cure: ownContainerRemedy,
 		}
 	}
 	leaf := filepath.Join(h.dir, Leaf)
@@ -87,14 +87,14 @@ func (h *hierarchy) makeRoom() error {
 }
 
 // whyNotMovable returns the reason why brownout must not move the processes of the top cgroup, or "" if it may.
-func (h *hierarchy) foreign() string {
-	if !h.inside {
+func (h *hierarchy) whyNotMovable() string {
+	if !h.containsThisProcess {
 		return "this process is outside of it"
 	}
 	name, _ := os.ReadFile("/proc/1/comm")
 	own, _ := os.ReadFile("/proc/1/cgroup")
-	paths, err := parseOwn(string(own))
-	if err == nil && strings.TrimSpace(string(name)) == "systemd" && below(paths[""], h.root) {
+	paths, err := parseProcCgroup(string(own))
+	if err == nil && strings.TrimSpace(string(name)) == "systemd" && isAtOrBelow(paths[""], h.root) {
 		return "systemd manages it"
 	}
 	return ""
@@ -118,16 +118,16 @@ func (h *hierarchy) restore() error {
 	}
 	// Disable all controllers. None was delegated before the leaf existed, because the top cgroup held processes.
 	file := filepath.Join(h.dir, "cgroup.subtree_control")
-	on, err := proc.ReadFile(file)
+	enabled, err := proc.ReadFile(file)
 	if err != nil {
 		return err
 	}
-	if cs := strings.Fields(string(on)); len(cs) > 0 {
+	if cs := strings.Fields(string(enabled)); len(cs) > 0 {
 		if err := write(file, "-"+strings.Join(cs, " -")); err != nil {
-			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errShared, err)
+			return fmt.Errorf("move processes back from %s: %w (%w)", leaf, errControllersInUse, err)
 		}
 	}
-	for deadline := time.Now().Add(moveWithin); ; {
+	for deadline := time.Now().Add(moveTimeout); ; {
 		if err := moveAll(leaf, h.dir); err != nil {
 			return err
 		}
@@ -144,7 +144,7 @@ func (h *hierarchy) restore() error {
 // moveAll moves processes from one group to another. It repeats until the first group is empty, because processes that
 // fork meanwhile leave children behind.
 func moveAll(from, to string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), moveWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), moveTimeout)
 	defer cancel()
 	for pause := time.Millisecond; ; pause = min(2*pause, 50*time.Millisecond) {
 		ps, err := members(from)
@@ -168,7 +168,7 @@ func moveAll(from, to string) error {
 			}
 			continue
 		}
-		if wait(ctx, pause) != nil {
+		if sleepContext(ctx, pause) != nil {
 			return stuck
 		}
 	}

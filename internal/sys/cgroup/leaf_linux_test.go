@@ -21,8 +21,8 @@ import (
 
 // TestRunsInAContainer runs itself again as a container's first process.
 func TestRunsInAContainer(t *testing.T) {
-	if os.Getenv(inContainer) != "" {
-		insideContainer(t)
+	if os.Getenv(inContainerEnv) != "" {
+		runContainerChecks(t)
 		return
 	}
 	needs.Host(t, needs.Root)
@@ -30,19 +30,19 @@ func TestRunsInAContainer(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	v2 := h.v2()
+	v2 := h.v2Hierarchy()
 	needs.Host(t, needs.Need{Name: "cgroup2", Check: func() string {
 		if v2 == nil || len(v2.controllers) == 0 {
 			return "no hierarchy of v2 with a controller"
 		}
 		return ""
 	}})
-	dir := filepath.Join(v2.dir, testName(t))
+	dir := filepath.Join(v2.dir, uniqueGroupName(t))
 	cmd, err := cgrouptest.Container(t.Context(), dir, "/proc/self/exe", "-test.run=^TestRunsInAContainer$", "-test.v")
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd.Env = append(os.Environ(), inContainer+"=1")
+	cmd.Env = append(os.Environ(), inContainerEnv+"=1")
 	out, err := cmd.CombinedOutput()
 	if err != nil || !bytes.Contains(out, []byte("--- PASS: TestRunsInAContainer")) {
 		t.Errorf("%v\n%s", err, out)
@@ -52,16 +52,16 @@ func TestRunsInAContainer(t *testing.T) {
 	}
 }
 
-const inContainer = "BROWNOUT_TEST_CONTAINER"
+const inContainerEnv = "BROWNOUT_TEST_CONTAINER"
 
-func insideContainer(t *testing.T) {
+func runContainerChecks(t *testing.T) {
 	h, err := Discover()
 	if err != nil {
 		t.Fatal(err)
 	}
-	top := h.v2()
-	if len(top.handed()) == 0 { // the host has the usual controllers in v1, so use any that v2 offers
-		used = append(used, top.controllers...)
+	top := h.v2Hierarchy()
+	if len(top.delegatedControllers()) == 0 { // the host has the usual controllers in v1, so use any that v2 offers
+		usedControllers = append(usedControllers, top.controllers...)
 	}
 	state := func() string {
 		t.Helper()
@@ -94,7 +94,7 @@ func insideContainer(t *testing.T) {
 	groups := make([]*Group, several)
 	var wg sync.WaitGroup
 	for i := range groups {
-		name := testName(t)
+		name := uniqueGroupName(t)
 		wg.Go(func() {
 			g, err := h.Create(name)
 			if err == nil {
@@ -110,11 +110,11 @@ func insideContainer(t *testing.T) {
 	if t.Failed() {
 		return
 	}
-	want("with runs", fmt.Sprintf("here false, handed on %d, groups %d", len(top.handed()), several+1))
+	want("with runs", fmt.Sprintf("here false, handed on %d, groups %d", len(top.delegatedControllers()), several+1))
 	if err := h.Restore(); err != nil {
 		t.Error(err)
 	}
-	want("restored too early", fmt.Sprintf("here false, handed on %d, groups %d", len(top.handed()), several+1))
+	want("restored too early", fmt.Sprintf("here false, handed on %d, groups %d", len(top.delegatedControllers()), several+1))
 	for _, g := range groups {
 		wg.Go(func() {
 			if err := g.Delete(t.Context()); err != nil {
@@ -126,7 +126,7 @@ func insideContainer(t *testing.T) {
 	want("after the last run", before)
 
 	// Simulate a run that was killed after it created the leaf, but before it created its group.
-	if err := top.makeRoom(); err != nil {
+	if err := top.moveToLeaf(); err != nil {
 		t.Fatal(err)
 	}
 	want("killed early", "here false, handed on 0, groups 1")
@@ -139,19 +139,19 @@ func insideContainer(t *testing.T) {
 	}
 
 	// Controllers stay enabled while a group that brownout did not create uses them.
-	g, err := h.Create(testName(t))
+	g, err := h.Create(uniqueGroupName(t))
 	if err != nil {
 		t.Fatal(err)
 	}
 	other := filepath.Join(top.dir, "other")
-	if err := errors.Join(os.Mkdir(other, 0o755), write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.handed()[0])); err != nil {
+	if err := errors.Join(os.Mkdir(other, 0o755), write(filepath.Join(other, "cgroup.subtree_control"), "+"+top.delegatedControllers()[0])); err != nil {
 		t.Fatal(err)
 	}
 	if err := g.Delete(t.Context()); err != nil {
 		t.Error(err)
 	}
-	want("beside a group that uses controllers", fmt.Sprintf("here false, handed on %d, groups 1", len(top.handed())))
-	if err := h.Restore(); !errors.Is(err, errShared) {
+	want("beside a group that uses controllers", fmt.Sprintf("here false, handed on %d, groups 1", len(top.delegatedControllers())))
+	if err := h.Restore(); !errors.Is(err, errControllersInUse) {
 		t.Errorf("restore beside a group that uses controllers: %v", err)
 	}
 	if err := errors.Join(unix.Rmdir(other), h.Restore()); err != nil {
@@ -160,7 +160,7 @@ func insideContainer(t *testing.T) {
 	want("at the end", before)
 }
 
-func TestForeignProcessesAreNotMoved(t *testing.T) {
+func TestTopCgroupProcessesAreNotMovedFromOutside(t *testing.T) {
 	for _, tt := range []struct {
 		own, root string
 		want      bool
@@ -173,11 +173,11 @@ func TestForeignProcessesAreNotMoved(t *testing.T) {
 		{"/docker/xy", "/docker/x", false},
 		{"", "/", false}, // the process's cgroup is unknown
 	} {
-		if got := below(tt.own, tt.root); got != tt.want {
+		if got := isAtOrBelow(tt.own, tt.root); got != tt.want {
 			t.Errorf("below(%q, %q) = %v", tt.own, tt.root, got)
 		}
 	}
-	if why := (&hierarchy{dir: "/sys/fs/cgroup", root: "/"}).foreign(); why == "" {
+	if why := (&hierarchy{dir: "/sys/fs/cgroup", root: "/"}).whyNotMovable(); why == "" {
 		t.Error("processes of a group that we are not in may be moved")
 	}
 }

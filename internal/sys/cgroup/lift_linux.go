@@ -3,7 +3,7 @@ package cgroup
 // LiftCPUQuota removes the CPU quota, that of the [Baseline] too. The next change of the quota applies the baseline
 // again.
 func (g *Group) LiftCPUQuota() error {
-	defer g.changing()()
+	defer g.beginChange()()
 	q, err := g.CPUQuota()
 	if err != nil {
 		return err
@@ -14,7 +14,7 @@ func (g *Group) LiftCPUQuota() error {
 	}
 	q.Quota = -1
 	if version == 2 {
-		return g.setQuota2(q)
+		return g.setQuotaV2(q)
 	}
-	return g.setQuota1(dir, q)
+	return g.setQuotaV1(dir, q)
 }

@@ -28,7 +28,7 @@ func TestWeightsBurstsAndCPUsAreReadBack(t *testing.T) {
 	}
 	all, err := g.CPUs()
 	needs.Supported(t, err)
-	start(t, g, "spin") // the kernel restricts cpuset changes more if the group has processes
+	startHelper(t, g, "spin") // the kernel restricts cpuset changes more if the group has processes
 	if err := g.SetCPUs("0"); err != nil {
 		t.Fatal(err)
 	}

@@ -26,11 +26,11 @@ type Memory struct {
 const NoLimit = int64(-1)
 
 // memoryDir returns the group's directory for the memory controller, and the cgroup version.
-func (g *Group) memory() (dir string, version int, err error) { return g.Dir("memory") }
+func (g *Group) memoryDir() (dir string, version int, err error) { return g.Dir("memory") }
 
 // Memory reads the group's usage. Hits counts how often it reached its limit (v1 failcnt; v2 max and high events).
 func (g *Group) Memory() (Memory, error) {
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return Memory{}, err
 	}
@@ -46,14 +46,14 @@ func (g *Group) Memory() (Memory, error) {
 	if m.Usage, err = readInt(filepath.Join(dir, used)); err != nil {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
 	}
-	kv, err := flat(nil, filepath.Join(dir, "memory.stat"))
+	kv, err := readFlatFile(nil, filepath.Join(dir, "memory.stat"))
 	if err != nil {
 		return m, fmt.Errorf("read memory of group %s: %w", g.name, err)
 	}
 	m.Anon = int64(kv[anon])
 	m.File = int64(kv[file])
 	if version == 2 {
-		kv, err = flat(nil, filepath.Join(dir, "memory.events"))
+		kv, err = readFlatFile(nil, filepath.Join(dir, "memory.events"))
 		m.Hits = kv["max"] + kv["high"]
 		m.OOMKills = kv["oom_kill"]
 		return m, err
@@ -62,7 +62,7 @@ func (g *Group) Memory() (Memory, error) {
 	if err != nil {
 		return m, err
 	}
-	kv, err = flat(nil, filepath.Join(dir, "memory.oom_control"))
+	kv, err = readFlatFile(nil, filepath.Join(dir, "memory.oom_control"))
 	m.Hits = uint64(hits)
 	m.OOMKills = kv["oom_kill"]
 	m.UnderOOM = kv["under_oom"] == 1
@@ -72,18 +72,18 @@ func (g *Group) Memory() (Memory, error) {
 // SetMemoryLimit limits the group to bytes without swap, or lifts the limit with [NoLimit]. If the kernel cannot
 // reclaim enough, v1 returns EBUSY and v2 kills. The limit never exceeds the [Baseline].
 func (g *Group) SetMemoryLimit(bytes int64) error {
-	defer g.changing()()
+	defer g.beginChange()()
 	if g.baseMemory > 0 && (bytes == NoLimit || bytes > g.baseMemory) {
 		bytes = g.baseMemory
 	}
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return err
 	}
 	if version == 2 {
-		err = limit2(dir, bytes)
+		err = setMemoryLimitV2(dir, bytes)
 	} else {
-		err = limit1(dir, bytes)
+		err = setMemoryLimitV1(dir, bytes)
 	}
 	if err != nil {
 		return fmt.Errorf("limit memory of group %s to %d bytes: %w", g.name, bytes, err)
@@ -98,7 +98,7 @@ func (g *Group) SetMemoryLimit(bytes int64) error {
 	return nil
 }
 
-func limit2(dir string, bytes int64) error {
+func setMemoryLimitV2(dir string, bytes int64) error {
 	value := strconv.FormatInt(bytes, 10)
 	swap := "0"
 	if bytes == NoLimit {
@@ -114,7 +114,7 @@ func limit2(dir string, bytes int64) error {
 // setMemoryLimitV1 sets a v1 memory limit, and keeps the group out of swap by setting its swappiness to 0. A combined
 // memory and swap limit would also prevent swapping, but its counter is charged first, and since Linux 6.14 it does not
 // count failed charges.
-func limit1(dir string, bytes int64) error {
+func setMemoryLimitV1(dir string, bytes int64) error {
 	swappiness := []byte("0")
 	if bytes == NoLimit {
 		var err error
@@ -130,13 +130,13 @@ func limit1(dir string, bytes int64) error {
 
 // unlimitedThreshold is the value from which a v1 memory limit means no limit. v1 reports no limit as the largest
 // possible number of whole pages.
-const unlimited = int64(1) << 62
+const unlimitedThreshold = int64(1) << 62
 
 // MemoryLimit reads the group's own limit, or [NoLimit].
 func (g *Group) MemoryLimit() (int64, error) { return g.memoryLimit(nil) }
 
 func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return 0, err
 	}
@@ -148,10 +148,10 @@ func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
 		if string(b) == "max\n" {
 			return NoLimit, nil
 		}
-		return readIntBy(files, dir+"/memory.max")
+		return readIntWith(files, dir+"/memory.max")
 	}
-	n, err := readIntBy(files, dir+"/memory.limit_in_bytes")
-	if n >= unlimited {
+	n, err := readIntWith(files, dir+"/memory.limit_in_bytes")
+	if n >= unlimitedThreshold {
 		n = NoLimit
 	}
 	return n, err
@@ -159,7 +159,7 @@ func (g *Group) memoryLimit(files *proc.Reader) (int64, error) {
 
 // SetOOMPause makes processes at the memory limit wait instead of being killed. It needs v1.
 func (g *Group) SetOOMPause(on bool) error {
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return err
 	}
@@ -178,8 +178,8 @@ func (g *Group) SetOOMPause(on bool) error {
 
 // SetMemoryHigh throttles processes that allocate beyond bytes; [NoLimit] removes the threshold. It needs v2.
 func (g *Group) SetMemoryHigh(bytes int64) error {
-	defer g.changing()()
-	dir, version, err := g.memory()
+	defer g.beginChange()()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return err
 	}

@@ -11,7 +11,7 @@ type OOM struct {
 
 // OOM reads the group's counters.
 func (g *Group) OOM(files *proc.Reader) (o OOM, err error) {
-	dir, version, err := g.memory()
+	dir, version, err := g.memoryDir()
 	if err != nil {
 		return o, err
 	}
@@ -19,13 +19,13 @@ func (g *Group) OOM(files *proc.Reader) (o OOM, err error) {
 		return o, err
 	}
 	if version == 2 {
-		kv, err := flat(files, dir+"/memory.events")
+		kv, err := readFlatFile(files, dir+"/memory.events")
 		return OOM{kv["oom_kill"], kv["oom"], o.Limit}, err
 	}
-	kv, err := flat(files, dir+"/memory.oom_control")
+	kv, err := readFlatFile(files, dir+"/memory.oom_control")
 	if err != nil {
 		return o, err
 	}
-	hits, err := readIntBy(files, dir+"/memory.failcnt")
+	hits, err := readIntWith(files, dir+"/memory.failcnt")
 	return OOM{kv["oom_kill"], uint64(hits), o.Limit}, err
 }

@@ -28,7 +28,7 @@ func OuterQuotas() []OuterQuota {
 
 func outerQuotas(mountinfo, own string) (out []OuterQuota) {
 	mounts, _ := parseMounts(mountinfo) // [Discover] reports these errors
-	paths, _ := parseOwn(own)
+	paths, _ := parseProcCgroup(own)
 	path, v1 := paths["cpu"]
 	version := 1
 	if !v1 {
@@ -36,7 +36,7 @@ func outerQuotas(mountinfo, own string) (out []OuterQuota) {
 		version = 2
 	}
 	for _, m := range mounts {
-		if m.v2 == v1 || v1 && !slices.Contains(m.options, "cpu") || !below(path, m.root) || out != nil {
+		if m.v2 == v1 || v1 && !slices.Contains(m.options, "cpu") || !isAtOrBelow(path, m.root) || out != nil {
 			continue
 		}
 		for rel := filepath.Join("/", strings.TrimPrefix(path, m.root)); ; rel = filepath.Dir(rel) {
@@ -55,7 +55,7 @@ func outerQuotas(mountinfo, own string) (out []OuterQuota) {
 // Throttled returns two counters. Each grows by at least the time for which the quota stalls a thread: the throttled
 // time summed over CPUs, and the length of the periods that ended throttled. Both are 0 if they cannot be read.
 func (q OuterQuota) Throttled() (overCPUs, periods time.Duration) {
-	kv, _ := flat(nil, filepath.Join(q.Dir, "cpu.stat"))
+	kv, _ := readFlatFile(nil, filepath.Join(q.Dir, "cpu.stat"))
 	overCPUs = time.Duration(kv["throttled_time"]) + time.Duration(kv["throttled_usec"])*time.Microsecond
 	return overCPUs, time.Duration(kv["nr_throttled"]) * q.Quota.Period
 }

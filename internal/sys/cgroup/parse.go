@@ -30,7 +30,7 @@ type Controller struct {
 
 // usedControllers are the controllers in which brownout creates groups, if the host has them. For the others (devices,
 // net_cls, perf_event, ...), a process stays in its current group.
-var used = []string{"cpu", "cpuacct", "memory", "freezer", "pids", "blkio", "io", "cpuset"}
+var usedControllers = []string{"cpu", "cpuacct", "memory", "freezer", "pids", "blkio", "io", "cpuset"}
 
 // A mount is a line of /proc/self/mountinfo that shows a cgroup hierarchy.
 type mount struct {
@@ -66,18 +66,18 @@ func parseMounts(mountinfo string) ([]mount, error) {
 	return ms, nil
 }
 
-var escaped = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\[0-7]{3}`) })
+var octalEscapeRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`\\[0-7]{3}`) })
 
 // unescape undoes the octal escapes of mountinfo for space, tab, newline and backslash.
 func unescape(s string) string {
-	return escaped().ReplaceAllStringFunc(s, func(e string) string {
+	return octalEscapeRegexp().ReplaceAllStringFunc(s, func(e string) string {
 		return string([]byte{(e[1]-'0')<<6 | (e[2]-'0')<<3 | (e[3] - '0')})
 	})
 }
 
 // parseProcCgroup parses the text of /proc/PID/cgroup (cgroups(7)). It maps each v1 controller, and "" for v2, to the
 // path of the process's group.
-func parseOwn(text string) (map[string]string, error) {
+func parseProcCgroup(text string) (map[string]string, error) {
 	own := map[string]string{}
 	for line := range strings.Lines(text) {
 		line = strings.TrimSuffix(line, "\n")
@@ -97,17 +97,17 @@ func parseOwn(text string) (map[string]string, error) {
 
 // A hierarchy is one tree of groups.
 type hierarchy struct {
-	version     int
-	dir         string // mount point, in which brownout creates its groups
-	controllers []string
-	writable    bool
-	root        string // the group at dir, as seen from this process's cgroup namespace
-	inside      bool   // this process is in the cgroup at root, or in a descendant
+	version             int
+	dir                 string // mount point, in which brownout creates its groups
+	controllers         []string
+	writable            bool
+	root                string // the group at dir, as seen from this process's cgroup namespace
+	containsThisProcess bool   // this process is in the cgroup at root, or in a descendant
 }
 
 // isAtOrBelow reports whether group is root or a descendant of it. Both are paths in the format of /proc/PID/cgroup, in
 // which a path outside of the cgroup namespace begins with "/..".
-func below(group, root string) bool {
+func isAtOrBelow(group, root string) bool {
 	if root == "/" {
 		return group != "" && !strings.HasPrefix(group, "/..")
 	}
@@ -115,8 +115,8 @@ func below(group, root string) bool {
 }
 
 // delegatedControllers returns the controllers that a v2 hierarchy delegates to brownout's groups.
-func (h *hierarchy) handed() []string {
-	return slices.DeleteFunc(slices.Clone(h.controllers), func(c string) bool { return !slices.Contains(used, c) })
+func (h *hierarchy) delegatedControllers() []string {
+	return slices.DeleteFunc(slices.Clone(h.controllers), func(c string) bool { return !slices.Contains(usedControllers, c) })
 }
 
 // A kernel provides the facts about a mount that mountinfo does not contain.
@@ -132,21 +132,21 @@ type kernel interface {
 // findHierarchies returns the usable hierarchies. Groups are created at the top of each mount: on a host that is the
 // root of the hierarchy, and in a container it is the container's own group, whatever its path in /proc/self/cgroup. A
 // later process can thus find the groups without knowing the cgroup of the process that created them.
-func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
+func findHierarchies(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 	var hs []hierarchy
 	seen := map[string]int{} // maps a hierarchy's controller list, or "" for v2, to its index in hs
 	for _, m := range ms {
 		h := hierarchy{version: 1, dir: m.point, root: m.root}
 		if m.v2 {
 			h.version = 2
-			h.inside = below(own[""], m.root)
+			h.containsThisProcess = isAtOrBelow(own[""], m.root)
 		} else {
 			for _, o := range m.options {
 				if _, is := own[o]; is && o != "" {
 					h.controllers = append(h.controllers, o)
 				}
 			}
-			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers, func(c string) bool { return slices.Contains(used, c) }) {
+			if len(h.controllers) == 0 || !slices.ContainsFunc(h.controllers, func(c string) bool { return slices.Contains(usedControllers, c) }) {
 				continue // name=systemd, or no controller that brownout uses
 			}
 		}
@@ -178,7 +178,7 @@ func layOut(ms []mount, own map[string]string, k kernel) ([]hierarchy, error) {
 	return hs, nil
 }
 
-var element = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,126}$`) })
+var nameElementRegexp = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,126}$`) })
 
 // checkName returns an error unless name is a valid name for one of brownout's groups.
 func checkName(name string) error {
@@ -186,7 +186,7 @@ func checkName(name string) error {
 		return fmt.Errorf("cgroup %q does not begin with %s", name, Prefix)
 	}
 	for e := range strings.SplitSeq(name, "/") {
-		if !element().MatchString(e) {
+		if !nameElementRegexp().MatchString(e) {
 			return fmt.Errorf("cgroup %q: %q is not a plain name", name, e)
 		}
 	}

@@ -99,7 +99,7 @@ func TestParseCPUMax(t *testing.T) {
 func FuzzParse(f *testing.F) {
 	f.Add("4:memory:/a\n0::/\n", "31 23 0:28 / /sys/fs/cgroup rw - cgroup2 cgroup2 rw\n")
 	f.Fuzz(func(t *testing.T, own, mountinfo string) {
-		if m, err := parseOwn(own); err == nil {
+		if m, err := parseProcCgroup(own); err == nil {
 			for c, p := range m {
 				if !strings.Contains(own, c) || !strings.Contains(own, p) {
 					t.Fatalf("%q: %q is not in %q", c, p, own)
@@ -114,18 +114,18 @@ func FuzzParse(f *testing.F) {
 
 // A fakeKernel implements the kernel interface from a recorded cgroup layout.
 type fakeKernel struct {
-	versions map[string]int // cgroup version by directory; 0 if another mount hides the directory
-	readOnly map[string]bool
-	offers   string // cgroup.controllers at the top of v2
+	versions      map[string]int // cgroup version by directory; 0 if another mount hides the directory
+	readOnly      map[string]bool
+	v2Controllers string // cgroup.controllers at the top of v2
 }
 
 func (k fakeKernel) version(dir string) int   { return k.versions[dir] }
 func (k fakeKernel) writable(dir string) bool { return !k.readOnly[dir] }
 func (k fakeKernel) controllers(string) ([]string, error) {
-	return strings.Fields(k.offers), nil
+	return strings.Fields(k.v2Controllers), nil
 }
 
-func TestLayOut(t *testing.T) {
+func TestFindHierarchies(t *testing.T) {
 	for _, tt := range []struct {
 		name           string
 		mountinfo, own string
@@ -147,7 +147,7 @@ func TestLayOut(t *testing.T) {
 			fakeKernel{versions: map[string]int{
 				"/sys/fs/cgroup/cpu": 1, "/sys/fs/cgroup/cpuacct": 1, "/sys/fs/cgroup/memory": 1, "/sys/fs/cgroup/freezer": 1,
 				"/sys/fs/cgroup/systemd": 1, "/sys/fs/cgroup/cpuset": 1, "/sys/fs/cgroup/unified": 2,
-			}, offers: "hugetlb"},
+			}, v2Controllers: "hugetlb"},
 			[]string{"1 /sys/fs/cgroup/cpu cpu", "1 /sys/fs/cgroup/cpuacct cpuacct", "1 /sys/fs/cgroup/cpuset cpuset", "1 /sys/fs/cgroup/memory memory", "1 /sys/fs/cgroup/freezer freezer", "2 /sys/fs/cgroup/unified hugetlb"},
 		},
 		{
@@ -162,21 +162,21 @@ func TestLayOut(t *testing.T) {
 			"12:net_cls,net_prio:/\n11:blkio:/user.slice\n4:cpu,cpuacct:/user.slice\n1:name=systemd:/user.slice/session-1.scope\n0::/user.slice/session-1.scope\n",
 			fakeKernel{versions: map[string]int{
 				"/sys/fs/cgroup/cpu,cpuacct": 1, "/sys/fs/cgroup/blkio": 1, "/sys/fs/cgroup/unified": 2, "/sys/fs/cgroup/net_cls,net_prio": 1,
-			}, offers: "memory"},
+			}, v2Controllers: "memory"},
 			[]string{"2 /sys/fs/cgroup/unified memory", "1 /sys/fs/cgroup/cpu,cpuacct cpu,cpuacct", "1 /sys/fs/cgroup/blkio blkio"},
 		},
 		{
 			"v2 alone under systemd",
 			"29 23 0:26 / /sys/fs/cgroup rw,nosuid,nodev,noexec,relatime shared:4 - cgroup2 cgroup2 rw,nsdelegate,memory_recursiveprot\n",
 			"0::/user.slice/user-1000.slice/session-3.scope\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, offers: "cpuset cpu io memory hugetlb pids rdma misc"},
+			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, v2Controllers: "cpuset cpu io memory hugetlb pids rdma misc"},
 			[]string{"2 /sys/fs/cgroup cpu,cpuset,hugetlb,io,memory,misc,pids,rdma"},
 		},
 		{
 			"v2 in an unprivileged container with its own cgroup namespace",
 			"1503 1502 0:26 / /sys/fs/cgroup ro,nosuid,nodev,noexec,relatime - cgroup2 cgroup rw,nsdelegate\n",
 			"0::/\n",
-			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, offers: "cpu io memory pids"},
+			fakeKernel{versions: map[string]int{"/sys/fs/cgroup": 2}, readOnly: map[string]bool{"/sys/fs/cgroup": true}, v2Controllers: "cpu io memory pids"},
 			[]string{"2 /sys/fs/cgroup cpu,io,memory,pids ro"},
 		},
 		{
@@ -215,11 +215,11 @@ func TestLayOut(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			own, err := parseOwn(tt.own)
+			own, err := parseProcCgroup(tt.own)
 			if err != nil {
 				t.Fatal(err)
 			}
-			hs, err := layOut(ms, own, tt.k)
+			hs, err := findHierarchies(ms, own, tt.k)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -238,14 +238,14 @@ func TestLayOut(t *testing.T) {
 	}
 }
 
-func TestBrokenFilesAreErrors(t *testing.T) {
+func TestParsersRejectMalformedProcFiles(t *testing.T) {
 	for _, bad := range []string{"31 23 0:28 / /sys/fs/cgroup rw\n", "x\n", "31 23 - cgroup\n"} {
 		if ms, err := parseMounts(bad); err == nil {
 			t.Errorf("parseMounts(%q) = %v, want an error", bad, ms)
 		}
 	}
 	for _, bad := range []string{"1:cpu\n", "x\n", "1:cpu:relative\n"} {
-		if m, err := parseOwn(bad); err == nil {
+		if m, err := parseProcCgroup(bad); err == nil {
 			t.Errorf("parseOwn(%q) = %v, want an error", bad, m)
 		}
 	}

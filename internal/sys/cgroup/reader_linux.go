@@ -26,7 +26,7 @@ func (g *Group) Reader() *Reader { return &Reader{g} }
 // Reader opens any cgroup by its path in /proc/PID/cgroup, such as /system.slice/etcd.service.
 // Read-only hierarchies work too. The error matches [os.ErrNotExist] if no hierarchy has the cgroup.
 func (h *Host) Reader(path string) (*Reader, error) {
-	g := h.existing(path)
+	g := h.existingGroup(path)
 	if g.dirs == nil {
 		return nil, fmt.Errorf("open cgroup %s: %w", path, os.ErrNotExist)
 	}

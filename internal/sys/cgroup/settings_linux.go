@@ -21,10 +21,10 @@ var settingFiles = map[string][]string{
 
 // Settings returns the limits and weights of the given controllers, by file name, and the number of changes made
 // through this Group. If two calls return the same number but different values, another program changed them.
-func (g *Group) Settings(controllers ...string) (now map[string]string, own int) {
-	g.change.Lock()
-	defer g.change.Unlock()
-	now = map[string]string{}
+func (g *Group) Settings(controllers ...string) (values map[string]string, ownChanges int) {
+	g.changeMu.Lock()
+	defer g.changeMu.Unlock()
+	values = map[string]string{}
 	for _, c := range controllers {
 		dir, _, err := g.Dir(c)
 		if err != nil {
@@ -32,30 +32,30 @@ func (g *Group) Settings(controllers ...string) (now map[string]string, own int)
 		}
 		for _, file := range settingFiles[c] {
 			if b, err := proc.ReadFile(filepath.Join(dir, file)); err == nil {
-				now[file] = strings.TrimSpace(string(b))
+				values[file] = strings.TrimSpace(string(b))
 			}
 		}
 	}
-	return now, g.changes
+	return values, g.numChanges
 }
 
 // beginChange must be called before a setting is changed, and the function that it returns afterwards. It holds a lock
 // in between, so that [Group.Settings] never sees a partial change.
-func (g *Group) changing() (changed func()) {
-	g.change.Lock()
+func (g *Group) beginChange() (endChange func()) {
+	g.changeMu.Lock()
 	return func() {
-		g.changes++
-		g.change.Unlock()
+		g.numChanges++
+		g.changeMu.Unlock()
 	}
 }
 
 // Threads returns the threads in the group of a v1 controller. ok is false on v2, where threads stay with their
 // process.
 func (g *Group) Threads(controller string) (tids []int, ok bool) {
-	dir := g.v1(controller)
+	dir := g.v1Path(controller)
 	if dir == "" {
 		return nil, false
 	}
-	tids, err := pids(nil, filepath.Join(dir, "tasks"))
+	tids, err := readPids(nil, filepath.Join(dir, "tasks"))
 	return tids, err == nil
 }

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestSettingsTellWhatSomebodyElseChanged(t *testing.T) {
+func TestSettingsDistinguishesExternalChanges(t *testing.T) {
 	g := testGroup(t, testHost(t))
 	before, own := g.Settings("cpu")
 	if len(before) == 0 {
@@ -39,16 +39,16 @@ func TestSettingsTellWhatSomebodyElseChanged(t *testing.T) {
 	}
 }
 
-func TestThreadsCanLeaveAloneOnlyOnV1(t *testing.T) {
+func TestThreadsOmitsThreadThatLeftV1Group(t *testing.T) {
 	g := testGroup(t, testHost(t))
-	cmd, _ := start(t, g, "spin")
+	cmd, _ := startHelper(t, g, "spin")
 	pid := cmd.Process.Pid
 	all, err := proc.Threads(pid)
 	if err != nil {
 		t.Fatal(err)
 	}
 	inside, ok := g.Threads("cpu")
-	dir := g.v1("cpu")
+	dir := g.v1Path("cpu")
 	if ok != (dir != "") {
 		t.Fatalf("ok = %v, directory %q", ok, dir)
 	}

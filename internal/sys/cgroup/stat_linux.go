@@ -51,7 +51,7 @@ func (g *Group) StatBy(files *proc.Reader) (Stat, error) {
 	return s, nil
 }
 
-func flat(files *proc.Reader, file string) (map[string]uint64, error) {
+func readFlatFile(files *proc.Reader, file string) (map[string]uint64, error) {
 	b, err := files.Read(file)
 	if err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func flat(files *proc.Reader, file string) (map[string]uint64, error) {
 
 func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 	const us = time.Microsecond
-	if p := g.v2(); p != "" { // every v2 group counts CPU usage, even without the cpu controller
-		kv, err := flat(files, p+"/cpu.stat")
+	if p := g.v2Path(); p != "" { // every v2 group counts CPU usage, even without the cpu controller
+		kv, err := readFlatFile(files, p+"/cpu.stat")
 		if err != nil {
 			return err
 		}
@@ -70,25 +70,25 @@ func (g *Group) statCPU(files *proc.Reader, s *Stat) error {
 			s.Usage, s.User, s.System = time.Duration(n)*us, time.Duration(kv["user_usec"])*us, time.Duration(kv["system_usec"])*us
 			s.Has.CPU = true
 		}
-		if n, ok := kv["nr_periods"]; ok && g.host.v1("cpu") == nil {
+		if n, ok := kv["nr_periods"]; ok && g.host.v1Hierarchy("cpu") == nil {
 			s.Periods, s.Throttled, s.ThrottledTime = n, kv["nr_throttled"], time.Duration(kv["throttled_usec"])*us
 			s.Has.Throttling = true
 		}
 	}
-	if p := g.v1("cpuacct"); p != "" {
-		n, err := readIntBy(files, p+"/cpuacct.usage")
+	if p := g.v1Path("cpuacct"); p != "" {
+		n, err := readIntWith(files, p+"/cpuacct.usage")
 		if err != nil {
 			return err
 		}
 		// Prefer the v1 counter: it is in nanoseconds, and the v2 counter is in microseconds.
 		s.Usage = time.Duration(n)
 		s.Has.CPU = true
-		if kv, err := flat(files, p+"/cpuacct.stat"); err == nil {
+		if kv, err := readFlatFile(files, p+"/cpuacct.stat"); err == nil {
 			s.User, s.System = time.Duration(kv["user"])*proc.Tick, time.Duration(kv["system"])*proc.Tick
 		}
 	}
-	if p := g.v1("cpu"); p != "" {
-		kv, err := flat(files, p+"/cpu.stat")
+	if p := g.v1Path("cpu"); p != "" {
+		kv, err := readFlatFile(files, p+"/cpu.stat")
 		if err != nil {
 			return err
 		}
@@ -103,15 +103,15 @@ func (g *Group) CPUUsage() (time.Duration, error) { return g.CPUUsageBy(nil) }
 
 // CPUUsageBy is [Group.CPUUsage] for frequent polling.
 func (g *Group) CPUUsageBy(files *proc.Reader) (time.Duration, error) {
-	if p := g.v1("cpuacct"); p != "" {
-		n, err := readIntBy(files, p+"/cpuacct.usage")
+	if p := g.v1Path("cpuacct"); p != "" {
+		n, err := readIntWith(files, p+"/cpuacct.usage")
 		return time.Duration(n), err
 	}
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return 0, fmt.Errorf("read CPU time of group %s: %w", g.name, errors.ErrUnsupported)
 	}
-	kv, err := flat(files, p+"/cpu.stat")
+	kv, err := readFlatFile(files, p+"/cpu.stat")
 	return time.Duration(kv["usage_usec"]) * time.Microsecond, err
 }
 
@@ -120,43 +120,43 @@ func (g *Group) Throttling() (time.Duration, error) { return g.ThrottlingBy(nil)
 
 // ThrottlingBy is [Group.Throttling] for frequent polling.
 func (g *Group) ThrottlingBy(files *proc.Reader) (time.Duration, error) {
-	if p := g.v1("cpu"); p != "" {
-		kv, err := flat(files, p+"/cpu.stat")
+	if p := g.v1Path("cpu"); p != "" {
+		kv, err := readFlatFile(files, p+"/cpu.stat")
 		return time.Duration(kv["throttled_time"]), err
 	}
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return 0, fmt.Errorf("read throttling of group %s: %w", g.name, errors.ErrUnsupported)
 	}
-	kv, err := flat(files, p+"/cpu.stat")
+	kv, err := readFlatFile(files, p+"/cpu.stat")
 	return time.Duration(kv["throttled_usec"]) * time.Microsecond, err
 }
 
 func (g *Group) statMemory(files *proc.Reader, s *Stat) error {
 	used := ""
 	events := ""
-	if p := g.v1("memory"); p != "" {
+	if p := g.v1Path("memory"); p != "" {
 		used = p + "/memory.usage_in_bytes"
 		events = p + "/memory.oom_control"
-	} else if p := g.v2(); p != "" {
+	} else if p := g.v2Path(); p != "" {
 		used = p + "/memory.current"
 		events = p + "/memory.events"
 	} else {
 		return nil
 	}
-	n, err := readIntBy(files, used)
+	n, err := readIntWith(files, used)
 	if err != nil {
 		return err
 	}
 	s.MemoryBytes = uint64(n)
 	s.Has.Memory = true
-	kv, err := flat(files, events)
+	kv, err := readFlatFile(files, events)
 	s.OOMKills = kv["oom_kill"]
 	return err
 }
 
 func (g *Group) statIO(files *proc.Reader, s *Stat) error {
-	if p := g.v1("blkio"); p != "" {
+	if p := g.v1Path("blkio"); p != "" {
 		b, err := files.Read(p + "/blkio.throttle.io_service_bytes_recursive")
 		if err != nil {
 			return err
@@ -169,7 +169,7 @@ func (g *Group) statIO(files *proc.Reader, s *Stat) error {
 		s.Has.IO = true
 		return nil
 	}
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return nil
 	}
@@ -225,7 +225,7 @@ func parseIOStat(b []byte, s *Stat) {
 }
 
 func (g *Group) statPressure(files *proc.Reader, s *Stat) error {
-	p := g.v2()
+	p := g.v2Path()
 	if p == "" {
 		return nil
 	}

@@ -8,12 +8,12 @@ import (
 )
 
 // onSpareThread runs f on a thread that is not the main thread and that exits afterwards.
-func onThread(f func() error) error {
+func onSpareThread(f func() error) error {
 	done := make(chan error)
 	go func() {
 		runtime.LockOSThread()
 		if unix.Gettid() == os.Getpid() {
-			done <- onThread(f)
+			done <- onSpareThread(f)
 			runtime.UnlockOSThread()
 			return
 		}
