@@ -17,7 +17,7 @@ import (
 )
 
 // containerArgv0 is argv[0] of a process that is about to set up a container and execute the command in it.
-const inside = "cgrouptest-inside"
+const containerArgv0 = "cgrouptest-inside"
 
 // Container creates the group dir, which must be directly below the root of the v2 hierarchy, and returns a command
 // that runs argv in it. The command has its own PID, mount and cgroup namespaces, and the group's files at
@@ -37,21 +37,21 @@ func Container(ctx context.Context, dir string, argv ...string) (*exec.Cmd, erro
 		return nil, err
 	}
 	cmd := exec.CommandContext(ctx, "/proc/self/exe")
-	cmd.Args = append([]string{inside, dir}, argv...)
+	cmd.Args = append([]string{containerArgv0, dir}, argv...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Cloneflags: unix.CLONE_NEWPID | unix.CLONE_NEWNS, Pdeathsig: syscall.SIGKILL}
 	return cmd, nil
 }
 
 // Main returns at once, unless [Container] started this process: then it executes the requested command.
 func Main() {
-	if os.Args[0] != inside {
+	if os.Args[0] != containerArgv0 {
 		return
 	}
-	fmt.Fprintln(os.Stderr, "start a container:", become(os.Args[1], os.Args[2:]))
+	fmt.Fprintln(os.Stderr, "start a container:", execInContainer(os.Args[1], os.Args[2:]))
 	os.Exit(125)
 }
 
-func become(dir string, argv []string) error {
+func execInContainer(dir string, argv []string) error {
 	if len(argv) == 0 {
 		return errors.New("no command given")
 	}
