@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// Build compiles a version, or version prefix, from the Go module proxy into [Dir], unless it is already there.
-// Progress messages go to talk.
+// Build downloads a version of the program from the Go module proxy and compiles it into [Dir], unless it is already
+// there. version may be a prefix of a known version. Build writes progress messages to progress.
 func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Program, error) {
 	name := r.Name
 	version, err := r.resolve(version)
@@ -38,12 +38,13 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	if err := mkdirAll(dir); err != nil {
 		return Program{}, err
 	}
-	work, err := os.MkdirTemp(dir, ".build-") // beside the result, so that it can be renamed into place
+	// Build in the destination directory, so that the result can be renamed into place.
+	work, err := os.MkdirTemp(dir, ".build-")
 	if err != nil {
 		return Program{}, err
 	}
 	defer os.RemoveAll(work)
-	inheritOwner(work) // so that the user can remove it if brownout is killed
+	inheritOwner(work) // The user must be able to remove the directory if brownout is killed.
 	g := goTool{toolchain: tool, dir: work, env: env}
 	fmt.Fprintf(talk, "building %s %s from %s: one to three minutes the first time\n", name, version, r.Package)
 	if err := os.WriteFile(filepath.Join(work, "go.mod"), []byte("module target\n"), 0o644); err != nil {
@@ -60,15 +61,16 @@ func (r Recipe) Build(ctx context.Context, version string, talk io.Writer) (Prog
 	return p, errors.Join(os.Chmod(made, 0o755), os.Rename(made, p.Path))
 }
 
-// goEnv returns the environment of the go command. The module is brownout's own, so the user's settings for other
-// modules and installations do not apply. A program without cgo runs with any C library.
+// goEnv returns the environment for the go command. brownout builds in a temporary module of its own, so it overrides
+// the settings that the user has for other modules and Go installations. It disables cgo, so that the program runs with
+// any C library.
 func goEnv() []string {
 	return append(withRootsCaches(os.Environ()),
 		"GOFLAGS=-mod=mod -buildvcs=false", "GOWORK=off", "GOROOT=",
 		"CGO_ENABLED=0", "GOOS=linux", "GOARCH="+runtime.GOARCH)
 }
 
-// A goTool is the go command in the directory of a module.
+// A goTool runs the go command in the directory of a module.
 type goTool struct {
 	toolchain
 	dir string
@@ -79,7 +81,8 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	cmd := exec.CommandContext(ctx, g.path, args...)
 	cmd.Dir = g.dir
 	cmd.Env = g.env
-	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) } // so that it ends its compilers
+	// Interrupt the go command instead of killing it, so that it stops its compiler processes.
+	cmd.Cancel = func() error { return cmd.Process.Signal(os.Interrupt) }
 	cmd.WaitDelay = 5 * time.Second
 	out, err := cmd.CombinedOutput()
 	if ctx.Err() != nil {
@@ -95,7 +98,7 @@ func (g goTool) run(ctx context.Context, args ...string) error {
 	return nil
 }
 
-// A goError is what the go command said of its failure.
+// A goError is a failure of the go command, with the relevant part of its output.
 type goError struct {
 	said string
 	err  error
@@ -115,19 +118,20 @@ func (e *goError) Error() string {
 
 func (e *goError) Unwrap() error { return e.err }
 
-// Is makes a host without a module proxy match [errors.ErrUnsupported].
+// Is makes the error match [errors.ErrUnsupported] if the module proxy is unreachable.
 func (e *goError) Is(target error) bool { return target == errors.ErrUnsupported && e.unreached() }
 
 func (e *goError) unreached() bool {
 	return says(e.said, "dial tcp", "proxyconnect", "GOPROXY=off", "i/o timeout", "TLS handshake", "connection reset")
 }
 
-// says reports whether a text has one of some signs.
+// containsAny reports whether text contains any of the substrings.
 func says(text string, signs ...string) bool {
 	return slices.ContainsFunc(signs, func(sign string) bool { return strings.Contains(text, sign) })
 }
 
-// reason takes what matters out of the go command's output, which tells each download, too.
+// summarizeOutput returns up to 10 lines of the go command's output, joined into one. It omits progress messages, such
+// as those about downloads.
 func reason(out string) string {
 	var lines []string
 	for line := range strings.Lines(out) {

@@ -1,3 +1,3 @@
-// Package install finds targets' programs on this host, and builds those that are Go modules into [Dir]. It builds and
-// downloads only on request.
+// Package install finds the programs of targets on this host. It can also build the programs that are Go modules into
+// [Dir]. It builds and downloads only on request.
 package install

@@ -32,8 +32,8 @@ func Dir() (string, error) {
 	return filepath.Join(cache, "brownout", "targets"), nil
 }
 
-// dirs are the directories in which built programs are looked for. A program is built by a user and
-// run by root: with sudo, the user's directory counts, too.
+// searchDirs returns the directories to search for built programs. A program is usually built by an ordinary user and
+// run by root, so under sudo the result includes the invoking user's directory.
 func dirs() (all []string) {
 	if dir, err := Dir(); err == nil {
 		all = append(all, dir)
@@ -55,10 +55,10 @@ type Program struct {
 	Path    string `json:"path"`
 }
 
-// Built returns the programs of a recipe that were built, oldest version first.
+// Built returns the built programs of the recipe called name, oldest version first.
 func Built(name string) (all []Program) {
 	for _, dir := range dirs() {
-		files, _ := os.ReadDir(dir) // it need not be there
+		files, _ := os.ReadDir(dir) // The directory may not exist.
 		for _, f := range files {
 			version, ok := strings.CutPrefix(f.Name(), name+"-")
 			if ok && full.MatchString(version) && f.Type().IsRegular() {
@@ -108,10 +108,10 @@ func (r Recipe) Find(version string) (path, found string, err error) {
 	return "", "", kind.Missing("%s: brownout target build %s", what, build)
 }
 
-// askWithin bounds the question to a program which version it is.
+// versionQueryTimeout limits how long a program may take to print its version.
 const askWithin = 10 * time.Second
 
-// version asks an installed program which one it is.
+// queryVersion runs an installed program with --version and returns the version that it prints.
 func (r Recipe) version(path string) (string, error) {
 	if err := runs(path); err != nil {
 		return "", err
@@ -128,13 +128,14 @@ func (r Recipe) version(path string) (string, error) {
 	return "", fmt.Errorf("%s --version: no version in its output", path)
 }
 
-// machines are the names that programs have for Go's architectures.
+// elfMachines maps each GOARCH value to its ELF machine type.
 var machines = map[string]elf.Machine{
 	"386": elf.EM_386, "amd64": elf.EM_X86_64, "arm": elf.EM_ARM, "arm64": elf.EM_AARCH64,
 	"loong64": elf.EM_LOONGARCH, "ppc64le": elf.EM_PPC64, "riscv64": elf.EM_RISCV, "s390x": elf.EM_S390,
 }
 
-// runs says why this host's processor cannot run a program. What is no ELF file may be a script.
+// checkArchitecture returns an error if a program cannot be opened or was built for another processor architecture. It
+// accepts a file that is not ELF, which may be a script.
 func runs(path string) error {
 	file, err := os.Open(path)
 	if err != nil {

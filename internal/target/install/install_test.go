@@ -24,7 +24,7 @@ func TestVersions(t *testing.T) {
 		{"3", "3.8.0-rc.0"},
 		{"3.6", "3.6.17"},
 		{"3.6.9", "3.6.9"},
-		{"3.6.1", ""}, // is not a part of 3.6.17
+		{"3.6.1", ""}, // 3.6.1 must not match 3.6.17.
 		{"4", ""},
 	} {
 		if got := newest(all, tt.wanted); got != tt.want {
@@ -50,7 +50,8 @@ func TestResolveSaysWhatIsKnown(t *testing.T) {
 	}
 }
 
-// shelf makes a directory of built programs, and leaves nothing on the PATH.
+// setUpBuiltPrograms creates a directory of built programs that holds the given files, and points PATH at an empty
+// directory.
 func shelf(t *testing.T, files ...string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -105,7 +106,7 @@ func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	self[0x12] ^= 0xff // e_machine
+	self[0x12] ^= 0xff // Change the e_machine field of the ELF header.
 	if err := os.WriteFile(filepath.Join(dir, "etcd-3.6.17"), self, 0o755); err != nil {
 		t.Fatal(err)
 	}
@@ -115,7 +116,7 @@ func TestFindRefusesAnotherMachinesProgram(t *testing.T) {
 	}
 }
 
-// proxy makes a module proxy of files, with one program in one version.
+// newFileProxy creates a file-based module proxy that serves one version of one program, and returns its URL.
 func proxy(t *testing.T, module, version, source string) string {
 	t.Helper()
 	dir := t.TempDir()
@@ -157,7 +158,8 @@ func TestBuild(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "targets")
 	t.Setenv(DirEnv, dir)
 	t.Setenv("GOMODCACHE", filepath.Join(t.TempDir(), "mod"))
-	t.Cleanup(func() { _ = exec.Command(tool.path, "clean", "-modcache").Run() }) // its files are read-only
+	// The module cache is read-only, so the go command must remove it.
+	t.Cleanup(func() { _ = exec.Command(tool.path, "clean", "-modcache").Run() })
 	t.Setenv("GOSUMDB", "off")
 	t.Setenv("GOPROXY", "off")
 	if _, err := store.Build(t.Context(), "", io.Discard); !errors.Is(err, errors.ErrUnsupported) ||
@@ -170,7 +172,7 @@ func TestBuild(t *testing.T) {
 		t.Errorf("a version that does not exist: %v", err)
 	}
 	want := Program{"store", "1.2.3", filepath.Join(dir, "store-1.2.3")}
-	for _, version := range []string{"1.2", "1.2.3"} { // the second time without a proxy
+	for _, version := range []string{"1.2", "1.2.3"} { // The second build must succeed without a proxy.
 		if p, err := store.Build(t.Context(), version, io.Discard); p != want || err != nil {
 			t.Fatalf("build: %+v, %v; want %+v", p, err, want)
 		}
@@ -202,7 +204,7 @@ func TestReason(t *testing.T) {
 	}
 }
 
-// A run is root's, and the program was built by who called sudo.
+// brownout runs as root, but the user who invoked sudo built the program.
 func TestDirsWithSudo(t *testing.T) {
 	me, err := user.Current()
 	if err != nil {

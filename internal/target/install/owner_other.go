@@ -4,5 +4,5 @@ package install
 
 import "io/fs"
 
-// ownerOf is never reached: no process is root on this system.
+// ownerOf is never called on this system, because no process is root.
 func ownerOf(fs.FileInfo) fileOwner { return fileOwner{} }

@@ -7,13 +7,14 @@ import (
 
 // A Recipe describes how to find or build a target's program.
 type Recipe struct {
-	Name    string   // as in "brownout target build NAME@VERSION"
+	Name    string   // the NAME in "brownout target build NAME@VERSION"
 	Program string   // name of the executable on the PATH
-	Package string   // import path of its main package
+	Package string   // import path of the program's main package
 	Known   []string // tested versions, oldest first
 }
 
-// resolve returns the full version that is meant by a part of one, by "latest" or by nothing.
+// resolveVersion returns a full version unchanged. For a version prefix, "latest" or "", it returns the newest known
+// version that matches.
 func (r Recipe) resolve(version string) (string, error) {
 	if full.MatchString(version) {
 		return version, nil

@@ -11,8 +11,8 @@ import (
 // A fileOwner is the user and group of a file.
 type fileOwner struct{ uid, gid int }
 
-// ordinaryOwner returns the owner of a path, or of its nearest parent that exists. ok is true only if this process is
-// root and the owner is not, as with the home directory that `sudo -E` keeps.
+// nonRootOwner returns the owner of a path, or of its nearest existing parent. ok is true only if this process is root
+// and the owner is not, as with the home directory that `sudo -E` keeps.
 func ordinaryOwner(path string) (owner fileOwner, ok bool) {
 	if os.Geteuid() != 0 || !filepath.IsAbs(path) {
 		return fileOwner{}, false
@@ -28,10 +28,10 @@ func ordinaryOwner(path string) (owner fileOwner, ok bool) {
 	return owner, owner.uid != 0
 }
 
-// inheritOwner gives a file that root has created in an ordinary user's directory to that user.
+// inheritOwner changes the owner of a file that root has created in an ordinary user's directory to that user.
 func inheritOwner(path string) {
 	if owner, ok := ordinaryOwner(filepath.Dir(path)); ok {
-		_ = os.Lchown(path, owner.uid, owner.gid) // a file system without owners is no error
+		_ = os.Lchown(path, owner.uid, owner.gid) // Ignore the error, because some file systems have no owners.
 	}
 }
 
@@ -50,8 +50,9 @@ func mkdirAll(dir string) error {
 	return nil
 }
 
-// withRootsCaches changes an environment so that Go, when run by root, writes nothing into an ordinary user's
-// directories. That user could not add to a module cache with root's directories in it. .ci/with-go does the same.
+// withRootCaches returns a copy of env with which Go, when run by root, writes nothing into an ordinary user's
+// directories. That user could not add to a module cache that contains root-owned directories. The script .ci/with-go
+// does the same.
 func withRootsCaches(env []string) []string {
 	env = slices.DeleteFunc(slices.Clone(env), func(variable string) bool {
 		name, value, _ := strings.Cut(variable, "=")

@@ -16,14 +16,14 @@ import (
 )
 
 const (
-	// wantedGo builds every tested version of every store. It is the version in brownout's go.mod.
+	// preferredGoVersion can build every tested version of every store. It is the version in brownout's go.mod.
 	wantedGo = "go1.26.0"
-	// switchingGo is the first version that downloads a newer toolchain when a module requires one.
+	// minSwitchingGoVersion is the first Go version that downloads a newer toolchain when a module requires one.
 	switchingGo = "go1.21.0"
 )
 
-// systemGoRoots and homeGoRoots are patterns for the usual places of Go, most of which sudo's secure_path hides.
-// .ci/find-go has the same lists.
+// systemGoRoots and homeGoRoots are glob patterns for the usual Go installation directories, most of which are not on
+// sudo's secure_path. The script .ci/find-go has the same lists.
 var (
 	systemGoRoots = []string{
 		"/usr/local/go", "/usr/local", "/usr/lib/go*", "/snap", "/opt/go*", "/opt/hostedtoolcache/go/*/*",
@@ -45,7 +45,8 @@ func (t toolchain) String() string {
 	return t.path + " is " + cmp.Or(t.version, "not a working Go")
 }
 
-// goCandidates lists where a go command may be, in order of preference. $GO replaces the search.
+// goCandidates returns the possible paths of the go command, in order of preference. If $GO is set, it is the only
+// candidate.
 func goCandidates() []string {
 	if name := os.Getenv("GO"); name != "" {
 		return []string{name}
@@ -76,8 +77,9 @@ func goCandidates() []string {
 	return paths
 }
 
-// findGo returns the first candidate that is at least [wantedGo], or else the newest one that can switch toolchains.
-// If there is neither, the error matches [errors.ErrUnsupported]. The candidates run with the environment env.
+// findGo returns the first candidate whose version is at least [preferredGoVersion], or else the newest one that can
+// switch toolchains. If there is neither, the error matches [errors.ErrUnsupported]. The candidates run with the
+// environment env.
 func findGo(ctx context.Context, candidates, env []string) (toolchain, error) {
 	var newest toolchain
 	var found []string

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// fakeGo writes dir/go, which reports a version and then runs a script.
+// fakeGo writes a fake go command to dir/go. The command prints version for "go version", and otherwise runs script.
 func fakeGo(t *testing.T, dir, version, script string) string {
 	t.Helper()
 	path := filepath.Join(dir, "go")
@@ -29,8 +29,8 @@ func TestFindGo(t *testing.T) {
 	for _, tt := range []struct {
 		name     string
 		versions []string
-		want     int    // index of the chosen one
-		wantErr  string // part of the error
+		want     int    // index of the version that findGo must choose
+		wantErr  string // expected substring of the error
 	}{
 		{"the first that is new enough", []string{"go1.19.8", "go1.24.1", "go1.26.0", "go1.27.2"}, 2, ""},
 		{"a release candidate is older", []string{"go1.26rc1", "go1.100.0"}, 1, ""},

@@ -8,21 +8,22 @@ import (
 	"strings"
 )
 
-// full is a whole version, as 3.6.17 or 3.8.0-alpha.0.
+// fullVersionPattern matches a complete version, such as 3.6.17 or 3.8.0-alpha.0.
 var full = regexp.MustCompile(`^\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`)
 
-// versionInText finds a version in what a program prints.
+// versionInText finds a version in a program's output.
 var versionInText = regexp.MustCompile(`\d+\.\d+\.\d+(-[0-9A-Za-z.-]+)?`)
 
-// latest stands for the newest version that is known, or there.
+// latest is the keyword for the newest known or installed version.
 const latest = "latest"
 
-// means reports whether a version is meant by wanted: 3.6 means 3.6.17, and nothing means any.
+// versionMatches reports whether version satisfies wanted. For example, "3.6" matches 3.6.17, and "" and "latest" match
+// every version.
 func means(wanted, version string) bool {
 	return wanted == "" || wanted == latest || version == wanted || strings.HasPrefix(version, wanted+".")
 }
 
-// newest returns the newest of some versions that wanted means, "" if there is none.
+// newestMatching returns the newest of the versions that match wanted, or "" if there is none.
 func newest(versions []string, wanted string) (best string) {
 	for _, v := range versions {
 		if means(wanted, v) && (best == "" || compare(v, best) > 0) {
@@ -32,7 +33,7 @@ func newest(versions []string, wanted string) (best string) {
 	return best
 }
 
-// compare orders full versions. One with a suffix, as 3.8.0-rc.0, comes before the same without.
+// compareVersions orders two full versions. A pre-release, such as 3.8.0-rc.0, sorts before its release.
 func compare(a, b string) int {
 	a, atail, _ := strings.Cut(a, "-")
 	b, btail, _ := strings.Cut(b, "-")
