@@ -2,16 +2,16 @@ package kind
 
 import "brownout/internal/run"
 
-// PowerCuts are the faults that drop unsynced data.
+// PowerCuts lists the fault kinds that drop unsynced data.
 var PowerCuts = []string{"power.loss", "disk.torn"}
 
-// Promised returns a documented guarantee that holds except after the given faults.
+// Promised returns a claim that the store documents a guarantee, which holds except after the given faults.
 func Promised(text string, except ...string) run.Claim {
 	return run.Claim{Promised: run.PromisedYes, Text: text, Except: except}
 }
 
-// NotPromised returns a property that the store's documentation disclaims.
+// NotPromised returns a claim that the store's documentation disclaims a guarantee.
 func NotPromised(text string) run.Claim { return run.Claim{Promised: run.PromisedNo, Text: text} }
 
-// Undeclared returns a property for which the store's guarantee is unknown.
+// Undeclared returns a claim for a property that the store is not known to either guarantee or disclaim.
 func Undeclared(text string) run.Claim { return run.Claim{Promised: run.Undeclared, Text: text} }

@@ -12,15 +12,18 @@ import (
 	"brownout/cluster"
 )
 
-// Installed is embedded by targets that run a program of the host.
+// Installed holds the program and the settings of a target that runs a program installed on the host. Such targets
+// embed it.
 type Installed struct {
-	Path, Version string            // of the program; the path is the same in sandboxes
+	Path, Version string            // the program's path (the same in sandboxes) and version
 	Config        map[string]string // all active settings, defaults included
-	Nodes         NodeSettings      // of restarted nodes
+	Nodes         NodeSettings      // settings that restarts override for individual nodes
 
-	// Find returns the program for the setting version; nil if the target has no such setting.
-	Find     func(version string) (path, found string, err error)
-	programs map[string]installed // that restarts need, by requested and by found version
+	// Find returns the path and the full version of the program that matches the "version" setting. It is nil if the
+	// target has no such setting.
+	Find func(version string) (path, found string, err error)
+	// programs that planned restarts need, keyed by both the requested and the full version
+	programs map[string]installed
 }
 
 type installed struct{ path, version string }
@@ -39,7 +42,8 @@ func (t *Installed) Prepare(settings map[string]string) error {
 	return err
 }
 
-// Reset implements [cluster.Resettable]. A version must have been prepared, or be the first one.
+// Reset implements [cluster.Resettable]. A version in settings must have been passed to Prepare, or be the target's
+// initial version.
 func (t *Installed) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	settings = maps.Clone(settings)
 	if p, ok := t.programs[settings["version"]]; ok {
@@ -49,7 +53,7 @@ func (t *Installed) Reset(n *cluster.Node, settings map[string]string) (map[stri
 	return settings, nil
 }
 
-// Start returns the program and the settings for a start of n.
+// Start returns the program and the settings with which to start n, and records them as n's current settings.
 func (t *Installed) Start(n *cluster.Node) (path string, config map[string]string) {
 	config = t.Nodes.Start(n.Name(), t.Config)
 	if p, ok := t.programs[config["version"]]; ok && config["version"] != t.Config["version"] {
@@ -61,7 +65,8 @@ func (t *Installed) Start(n *cluster.Node) (path string, config map[string]strin
 // Program implements [cluster.Installed].
 func (t *Installed) Program() (path, version string) { return t.Path, t.Version }
 
-// Furniture implements [cluster.Furnished]: the program may be outside the system directories.
+// Furniture implements [cluster.Furnished]. It mounts the target's programs in the sandboxes, because they may be
+// outside the system directories.
 func (t *Installed) Furniture() cluster.Furniture {
 	show := []string{t.Path}
 	for _, p := range t.programs {
@@ -75,9 +80,10 @@ func (t *Installed) Settings() (config, downstream map[string]string, err error)
 	return maps.Clone(t.Config), nil, nil
 }
 
-// GoEnv returns a Go program's environment: GOMAXPROCS is the setting procs, or else n's share of the CPUs.
+// GoEnv returns the environment variables for a Go program on n. GOMAXPROCS is the "procs" setting, or else n's share
+// of the CPUs.
 func (t *Installed) GoEnv(n *cluster.Node) []string {
-	procs, _ := strconv.Atoi(t.Nodes.Started(n.Name(), t.Config)["procs"]) // validated
+	procs, _ := strconv.Atoi(t.Nodes.Started(n.Name(), t.Config)["procs"]) // the setting has already been validated
 	if nodes := len(n.Peers()); procs == 0 {
 		procs = cmp.Or(n.OwnCPUs(), (runtime.NumCPU()+nodes-1)/nodes)
 	}

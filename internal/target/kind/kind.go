@@ -19,35 +19,42 @@ type Kind struct {
 	Name     string
 	Doc      string    // one-line description
 	Client   string    // example client command, with NODE for the node's name; optional
-	Settings []Setting // fields of target.config
+	Settings []Setting // the fields that target.config accepts
 
-	// Check validates the combination of settings; it may be nil.
+	// Check validates the settings in combination. It may be nil.
 	Check func(config map[string]string) []Mistake
-	// Cache lists the fields of target.downstream; nil if the target cannot write through to a cache.
+	// Cache lists the fields of target.downstream. It is nil if the target cannot write through to a cache.
 	Cache []Setting
-	// Admin lists the endpoints of its admin socket, which some faults and fixes need; see [cluster.Administered].
+	// Admin lists the endpoints of the target's admin socket, which some faults and fixes need. See
+	// [cluster.Administered].
 	Admin []string
-	// Workloads lists the workload kinds beyond kv that its client supports, and Operations the optional operations.
+	// Workloads lists the workload kinds other than kv that the target's client supports. Operations lists the optional
+	// operations that the client supports.
 	Workloads, Operations []string
-	// Actions lists the operator actions that it implements, beyond exec and a plain node.restart, which all have.
+	// Actions lists the operator actions that the target implements, other than exec and a plain node.restart, which
+	// every target supports.
 	Actions []string
-	// Refuses explains why one of Actions does not work with full settings, or returns ""; it may be nil.
+	// Refuses explains why one of Actions does not work with config, which includes the defaults. It returns an empty
+	// msg if the action works. Refuses may be nil.
 	Refuses func(action string, config map[string]string, nodes int) (msg, hint string)
-	// NoRejoin explains why member.add cannot bring back a removed node; "" if it can.
+	// NoRejoin explains why member.add cannot bring back a removed node. It is empty if a removed node can rejoin.
 	NoRejoin string
-	// Fixed lists the settings that a restart cannot change; nil if a restart cannot change any setting.
+	// Fixed lists the settings that a restart cannot change. A nil list means that a restart cannot change any setting.
 	Fixed []string
 
-	// Logins lists the forms of target.auth that brownout can configure its nodes for. With none, it has no TLS either.
+	// Logins lists the forms of target.auth that brownout can configure on the target's nodes. If the list is empty,
+	// the target does not support TLS either.
 	Logins []string
 
-	// Guarantees returns the documented guarantees for full settings; nil if the scenario must declare them.
+	// Guarantees returns the guarantees that the store documents for config, which includes the defaults. It is nil if
+	// the scenario must declare the guarantees.
 	Guarantees func(config map[string]string, nodes int) run.Guarantees
-	// Failover returns how long the store's own timeouts may delay its recovery; nil if no setting affects that.
+	// Failover returns how long the store's own timeouts may delay its recovery. It is nil if no setting affects that
+	// delay.
 	Failover func(config map[string]string) time.Duration
 }
 
-// Forms of target.auth.
+// The forms of credentials that target.auth can hold, for [Kind.Logins].
 const (
 	Password     = "password"
 	UserPassword = "user and password"
@@ -57,7 +64,7 @@ const (
 // A Constructor returns the target for a plan. Relative paths in the plan are resolved against dir.
 type Constructor func(t plan.Target, dir string) (cluster.Target, error)
 
-// Validate returns all errors in config, of single settings and of their combination.
+// Validate returns all errors in config, both in individual settings and in their combination.
 func (k Kind) Validate(config map[string]string) error {
 	mistakes := Check(k.Settings, config, k.Name)
 	if k.Check != nil {
@@ -70,7 +77,8 @@ func (k Kind) Validate(config map[string]string) error {
 	return errors.Join(errs...)
 }
 
-// WithDefaults returns all settings that have a value, in their canonical form.
+// WithDefaults returns config with the defaults filled in and each value in canonical form. It omits settings that have
+// no value.
 func (k Kind) WithDefaults(config map[string]string) map[string]string {
 	all := map[string]string{}
 	for _, s := range k.Settings {
@@ -86,11 +94,12 @@ func (k Kind) WithDefaults(config map[string]string) map[string]string {
 	return all
 }
 
-// A FieldError is a field of target that this host cannot satisfy, such as a missing program.
+// A FieldError reports a field of the scenario's target section that this host cannot satisfy, such as a missing
+// program.
 type FieldError struct {
 	Field string
 	Err   error
-	Group string // the group whose program has the field, its own or inherited; may be empty
+	Group string // node group whose program sets or inherits the field; may be empty
 }
 
 func (e *FieldError) Error() string { return "target." + e.Field + ": " + e.Err.Error() }
@@ -113,5 +122,5 @@ func named(all []Setting, name string) (Setting, bool) {
 	return all[i], true
 }
 
-// Serves reports whether its nodes serve a request on their admin socket.
+// Serves reports whether the target's nodes serve path on their admin socket.
 func (k Kind) Serves(path string) bool { return slices.Contains(k.Admin, path) }

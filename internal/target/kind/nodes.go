@@ -5,14 +5,15 @@ import (
 	"sync"
 )
 
-// NodeSettings holds the settings in which restarted nodes differ from their target. The zero value is ready for
+// NodeSettings holds the settings that restarts have overridden for individual nodes. The zero value is ready for
 // concurrent use.
 type NodeSettings struct {
-	mu        sync.Mutex
-	next, now map[string]map[string]string // by node: for its next start, and of its latest one
+	mu sync.Mutex
+	// overrides by node name, for the node's next start and as of its latest start
+	next, now map[string]map[string]string
 }
 
-// Set overrides settings from a node's next start on.
+// Set overrides a node's settings, beginning with its next start.
 func (s *NodeSettings) Set(node string, settings map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -23,7 +24,7 @@ func (s *NodeSettings) Set(node string, settings map[string]string) {
 	s.next[node] = merged(s.next[node], settings)
 }
 
-// Start returns the settings for a start of a node.
+// Start makes a node's pending overrides current, and returns base with those overrides applied.
 func (s *NodeSettings) Start(node string, base map[string]string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -33,7 +34,7 @@ func (s *NodeSettings) Start(node string, base map[string]string) map[string]str
 	return merged(base, s.next[node])
 }
 
-// Started returns the settings of a node's latest start.
+// Started returns base with the overrides of the node's latest start applied.
 func (s *NodeSettings) Started(node string, base map[string]string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -15,13 +15,13 @@ import (
 // A Form is the type of a setting's value.
 type Form int
 
-// Forms of settings.
+// The types that a setting's value can have.
 const (
-	Count Form = iota // 8, 2k
-	Word              // one of Words
-	Time              // 20ms
-	Bytes             // 64MiB
-	Text              // anything
+	Count Form = iota // an integer, such as 8 or 2k
+	Word              // one of the values in [Setting.Words]
+	Time              // a duration, such as 20ms
+	Bytes             // a size, such as 64MiB
+	Text              // any text that is not blank
 )
 
 // A Setting is one field of target.config.
@@ -29,16 +29,17 @@ type Setting struct {
 	Name, Doc   string
 	Form        Form
 	Words       []string
-	Least, Most int64 // bounds of a count, size in bytes or duration in ns; both 0: none
+	Least, Most int64 // minimum and maximum of a count, a size in bytes or a duration in ns; unbounded if both are 0
 	Default     string
 }
 
-// An Error is an invalid value of a setting, with a hint.
+// An Error describes an invalid value of a setting, with a hint on how to correct it.
 type Error struct{ Msg, Hint string }
 
 func (e *Error) Error() string { return e.Msg }
 
-// Canonical returns a value in the form that targets read; a size becomes a number of bytes.
+// Canonical validates the value t and returns it in the form that targets read. For example, a size becomes a number of
+// bytes.
 func (s Setting) Canonical(t string) (string, error) {
 	switch s.Form {
 	case Word:
@@ -73,7 +74,7 @@ func (s Setting) within(v int64) bool {
 	return s.Least == 0 && s.Most == 0 || v >= s.Least && v <= s.Most
 }
 
-// number parses a count, or a size, which is its bytes once it is canonical.
+// parseNumber parses a count or a size. A size may be a bare number of bytes, which is its canonical form.
 func (s Setting) number(t string) (int64, error) {
 	if s.Form == Bytes {
 		if v, err := strconv.ParseInt(t, 10, 64); err == nil {
@@ -84,7 +85,7 @@ func (s Setting) number(t string) (int64, error) {
 	return quantity.ParseCount(t)
 }
 
-// Check validates each setting of config on its own; of names the target.
+// Check validates each setting of config individually. targetName is used in error messages.
 func Check(known []Setting, config map[string]string, of string) (out []Mistake) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
 		s, ok := named(known, name)

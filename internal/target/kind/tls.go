@@ -2,14 +2,15 @@ package kind
 
 import "brownout/cluster"
 
-// Paths of the files of target.tls in the sandbox of a built-in target, whose nodes use the clients' certificate.
+// The paths at which the files of target.tls appear in the sandbox of a built-in target. The nodes use the same
+// certificate as the clients.
 const (
 	CAFile   = "/run/tls/ca.pem"
 	CertFile = "/run/tls/cert.pem"
 	KeyFile  = "/run/tls/key.pem"
 )
 
-// WithTLSFiles adds those files to a command's, if n has TLS.
+// WithTLSFiles adds the CA, certificate and key to the files of a node's command if n uses TLS, and returns files.
 func WithTLSFiles(n *cluster.Node, files map[string][]byte) map[string][]byte {
 	if a := n.Access(); a.HasTLS() {
 		files[CAFile[1:]] = a.TLS.CA
