@@ -27,10 +27,11 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{New: func(to workload.Cluster) (client.Caller, error) { return &caller{to: to}, nil }}
 }
 
-// A caller has at most one connection: a second one would hold prefetched messages without a reader.
+// A caller implements [client.Caller] for AMQP. It has at most one connection, because a second one would hold
+// prefetched messages that no consumer reads.
 type caller struct {
 	to   workload.Cluster
-	conn *connection // nil if there is none
+	conn *connection // nil while the caller is not connected
 }
 
 // Supports implements [client.Extender].
@@ -52,11 +53,11 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) (err
 
 // Close implements [client.Caller].
 func (c *caller) Close() error {
-	if c.conn != nil { // without the closing handshake, the broker logs a warning
+	if c.conn != nil { // Perform the closing handshake, or the broker logs a warning.
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
 		defer c.conn.cutAt(ctx)()
-		_ = c.conn.broker.Close() // the broker may be gone
+		_ = c.conn.broker.Close() // The broker may already be down.
 	}
 	c.drop()
 	return nil
@@ -69,17 +70,18 @@ func (c *caller) drop() {
 	}
 }
 
-// Limits of [caller.Start].
+// The timeout of each step of [caller.Start], and the maximum number of queues that it declares.
 const (
 	startWithin = 10 * time.Second
 	startQueues = 16
 )
 
-// starting makes clients declare one after the other: a quorum queue refuses requests while it is being created.
+// declareMu makes starting clients declare their queues one at a time, because a quorum queue refuses requests while it
+// is being created.
 var starting sync.Mutex
 
-// Start implements [client.Starter]: it declares the first queues, so that no latency includes their creation. The
-// operations repeat what fails here, and report it.
+// Start implements [client.Starter]. It declares the first queues, so that no measured latency includes their creation.
+// It ignores failures, because the operations retry the same steps and report the errors.
 func (c *caller) Start(ctx context.Context, addr string) error {
 	if c.Open(ctx, addr, time.Now().Add(startWithin)) != nil {
 		return nil

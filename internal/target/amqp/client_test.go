@@ -17,7 +17,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// A frame is its type and its payload.
+// A frame is an AMQP frame, reduced to its type and its payload.
 type frame struct {
 	kind byte
 	body string
@@ -29,7 +29,8 @@ func method(class, id byte, args string) frame {
 
 func zeros(n int) string { return strings.Repeat("\x00", n) }
 
-// A script has a broker's replies, by the class and id of a method, or "body" for the end of a publish.
+// A brokerScript holds the replies of a fake broker. A key is the "class.id" of a method, "header" for the protocol
+// header, or "body" for the end of a publish.
 type script map[string][]frame
 
 var (
@@ -50,7 +51,8 @@ var (
 	}
 )
 
-// serve follows the script, and otherwise the usual one.
+// serve acts as a broker on conn. It replies according to the script, and uses defaultScript for requests that the
+// script does not list.
 func (s script) serve(conn net.Conn, published *atomic.Int64) {
 	defer conn.Close()
 	head := make([]byte, 7)
@@ -65,11 +67,11 @@ func (s script) serve(conn net.Conn, published *atomic.Int64) {
 				return
 			}
 			channel := head[1:3]
-			if f.kind == 1 && f.body[1] == 10 { // methods of the connection use channel 0
+			if f.kind == 1 && f.body[1] == 10 { // Methods of the connection class use channel 0.
 				channel = []byte{0, 0}
 			}
 			out := binary.BigEndian.AppendUint32([]byte{f.kind, channel[0], channel[1]}, uint32(len(f.body)))
-			_, _ = conn.Write(append(out, f.body+"\xce"...)) // the next read fails too
+			_, _ = conn.Write(append(out, f.body+"\xce"...)) // If the write fails, the next read fails too.
 		}
 		if _, err := io.ReadFull(conn, head); err != nil {
 			return
@@ -107,7 +109,7 @@ func TestOutcomes(t *testing.T) {
 		name      string
 		broker    script
 		req       history.Request
-		want      string // outcome and data
+		want      string // the outcome followed by the reply's data
 		published int64
 	}{
 		{"confirmed", nil, enqueue, "ok", 1},
@@ -164,7 +166,7 @@ func TestABlockedPublishNamesTheAlarm(t *testing.T) {
 func TestRefusals(t *testing.T) {
 	for _, tt := range []struct {
 		broker script
-		field  string // that the remedy names; "" for no refusal
+		field  string // the scenario field that the remedy must name; "" if no refusal is expected
 	}{
 		{nil, ""},
 		{script{"10.11": nil}, ""},

@@ -15,29 +15,31 @@ import (
 	"brownout/internal/workload"
 )
 
-// heartbeat lets the broker drop the connection of a consumer that a partition has cut off, within a drain's patience.
+// heartbeatInterval is short enough for the broker to drop the connection of a partitioned consumer before the drain
+// times out.
 const heartbeat = 10 * time.Second
 
-// A connection belongs to one goroutine. Only its socket may be closed from another.
+// A connection is a logged-in connection to a broker. It belongs to one goroutine, but another goroutine may close its
+// socket.
 type connection struct {
-	alarm atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked
+	alarm atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked notification
 
 	addr      string
 	queueType string
 	socket    net.Conn
 	broker    *amqp091.Connection
 
-	channel *amqp091.Channel // for publishes, of which at most one is unconfirmed
+	channel *amqp091.Channel // used for publishing; at most one publish is unconfirmed at a time
 	returns chan amqp091.Return
 	closed  chan *amqp091.Error
 
 	declared      map[string]bool
-	subscriptions map[string]*subscription // by queue
+	subscriptions map[string]*subscription // keyed by queue name
 }
 
-// connect logs in to a broker. ctx has a deadline.
+// connect opens a connection to a broker and logs in. ctx must have a deadline.
 func connect(ctx context.Context, to workload.Cluster, addr string) (*connection, error) {
-	// A node that does not answer must leave time for the others.
+	// Dial for only half of the remaining time, so that an unresponsive node leaves time to try the others.
 	deadline, _ := ctx.Deadline()
 	dial, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
@@ -68,7 +70,7 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 	if err != nil {
 		return err
 	}
-	go func(notices chan amqp091.Blocking) { // the library closes the channel with the connection
+	go func(notices chan amqp091.Blocking) { // The library closes notices when the connection closes.
 		for notice := range notices {
 			c.alarm.Store(&notice)
 		}
@@ -81,13 +83,13 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 	return c.channel.Confirm(false)
 }
 
-// cutAt closes the socket when ctx ends, because the library's calls have no deadline. keep prevents that, and
-// reports whether it came in time.
+// closeWhenDone closes the socket when ctx ends, because the library's calls have no deadline. Calling stop cancels the
+// close, and returns false if ctx has already triggered it.
 func (c *connection) cutAt(ctx context.Context) (keep func() bool) {
 	return context.AfterFunc(ctx, func() { c.socket.Close() })
 }
 
-// declare creates a durable queue unless it exists. One that the user has created keeps its type and arguments.
+// declare creates a durable queue unless it exists. A queue that the user has created keeps its type and arguments.
 func (c *connection) declare(queue string) error {
 	if c.declared[queue] {
 		return nil
@@ -98,7 +100,9 @@ func (c *connection) declare(queue string) error {
 	})
 	if codeOf(err) == amqp091.NotFound {
 		args := amqp091.Table{amqp091.QueueTypeArg: c.queueType}
-		if c.queueType == "quorum" { // RabbitMQ 4 drops a message after 20 deliveries, and 3 does not know -1
+		// RabbitMQ 4 drops a message after 20 deliveries by default. RabbitMQ 3 does not support -1 for "no limit", so
+		// set a very high limit.
+		if c.queueType == "quorum" {
 			args["x-delivery-limit"] = int32(1 << 30)
 		}
 		err = c.onSpareChannel(func(ch *amqp091.Channel) error {
@@ -110,7 +114,8 @@ func (c *connection) declare(queue string) error {
 	return err
 }
 
-// onSpareChannel runs a request whose refusal closes its channel.
+// onTemporaryChannel runs a request on a channel of its own, because the broker closes the channel if it refuses the
+// request.
 func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error {
 	ch, err := c.broker.Channel()
 	if err != nil {
@@ -120,7 +125,7 @@ func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error 
 	return request(ch)
 }
 
-// codeOf returns the reply code of an error, or 0.
+// replyCode returns the AMQP reply code of an error, or 0 if it has none.
 func codeOf(err error) int {
 	if e, ok := errors.AsType[*amqp091.Error](err); ok {
 		return e.Code

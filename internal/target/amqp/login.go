@@ -12,13 +12,13 @@ import (
 	"brownout/internal/workload"
 )
 
-// OptionVirtualHost tells clients the virtual host; "" stands for /.
+// OptionVirtualHost is the client option that holds the virtual host. An empty value means "/".
 const OptionVirtualHost = "vhost"
 
-// defaultLogin is the user and the password of a new RabbitMQ.
+// defaultLogin is both the user name and the password of a fresh RabbitMQ installation.
 const defaultLogin = "guest"
 
-// mechanisms returns the ways to log in, in the order of preference.
+// saslMechanisms returns the authentication mechanisms to offer, in order of preference.
 func mechanisms(a *access.Access) []amqp091.Authentication {
 	login := a.Login()
 	plain := &amqp091.PlainAuth{
@@ -32,8 +32,8 @@ func mechanisms(a *access.Access) []amqp091.Authentication {
 
 func virtualHost(to workload.Cluster) string { return cmp.Or(to.Options[OptionVirtualHost], "/") }
 
-// Admit implements [client.Admitter]. RabbitMQ refuses a login by closing the connection, which during the load may
-// also be a crash, so only this method reports it as a refusal.
+// Admit implements [client.Admitter]. RabbitMQ refuses a login by closing the connection. During the load, a closed
+// connection may also mean a crash, so only this method reports it as a refusal.
 func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	deadline, _ := ctx.Deadline()
 	err := c.Open(ctx, addr, deadline)

@@ -15,15 +15,16 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// deliveryIDs numbers the deliveries of this process. Delivery tags would repeat on a new channel.
+// deliveryIDs generates a unique ID for each delivery in this process. Delivery tags are unsuitable, because they
+// repeat on a new channel.
 var deliveryIDs atomic.Int64
 
 // A subscription is the channel on which a client receives the messages of one queue.
 type subscription struct {
 	channel    *amqp091.Channel
 	deliveries <-chan amqp091.Delivery // nil if the channel has no consumer
-	held       map[string]uint64       // delivery tags by id
-	probing    bool                    // the drain has found nothing, and has cancelled the consumer
+	held       map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
+	probing    bool                    // the drain found no message and has cancelled the consumer
 }
 
 func answered(data history.Data) client.Attempt {
@@ -50,10 +51,11 @@ func (c *connection) send(req history.Request) client.Attempt {
 	return answered(catalog.Encode(batch))
 }
 
-// publish waits for the confirm. After any error the outcome is unknown: a broker may deliver what it has nacked, and
-// the library reports a lost connection as a nack.
+// publish sends a message and waits for the broker's confirm. After any error the outcome is unknown, because a broker
+// may deliver a message that it has nacked, and the library reports a lost connection as a nack.
 func (c *connection) publish(req history.Request) error {
-	const mandatory = true // a message without a queue is confirmed too, but first returned
+	// The broker confirms even an unroutable message. With this flag, it returns the message first.
+	const mandatory = true
 	message := amqp091.Publishing{DeliveryMode: amqp091.Persistent, Body: []byte(req.Value)}
 	confirm, err := c.channel.PublishWithDeferredConfirm("", req.Key, mandatory, false, message)
 	if err != nil {
@@ -85,7 +87,7 @@ func (c *connection) dequeue(queue string, p payload.Pull) (batch payload.Pulled
 	if err != nil || len(batch.Messages) > 0 || !p.Drain {
 		return batch, err
 	}
-	if err := s.channel.Close(); err != nil { // which requeues the messages that are on their way
+	if err := s.channel.Close(); err != nil { // Closing the channel requeues the messages that are in flight.
 		return batch, err
 	}
 	if s, err = c.newSubscription(queue); err != nil {
@@ -103,13 +105,14 @@ func (c *connection) newSubscription(queue string) (*subscription, error) {
 	return c.subscriptions[queue], nil
 }
 
-// Waits of a consumer.
+// How long a consumer waits for messages.
 const (
-	nextWithin  = 200 * time.Microsecond // for the library to pass on a message that it has buffered
-	drainWithin = 250 * time.Millisecond // at least, in the drain: an ack must reach the queue before more arrive
+	nextWithin = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
+	// minimum wait during the drain, since an ack must reach the queue before more messages arrive
+	drainWithin = 250 * time.Millisecond
 )
 
-// receive waits for a first message, and adds those that have arrived with it.
+// receive waits for the first message, and returns it together with the messages that arrived at the same time.
 func (s *subscription) receive(queue string, p payload.Pull) (items []payload.Item, err error) {
 	if s.deliveries == nil {
 		s.probing = false
@@ -142,8 +145,9 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 	return items, nil
 }
 
-// probe finds out whether a queue is empty. AMQP does not count unacknowledged messages, but a queue without consumers
-// has none. The counts alone prove nothing: RabbitMQ reports zeros for a quorum queue whose leader does not answer.
+// pollForEmpty fetches one message, or else determines whether the queue is empty. AMQP does not count unacknowledged
+// messages, but a queue without consumers has none. The counts alone prove nothing, because RabbitMQ reports zeros for
+// a quorum queue whose leader does not respond.
 func (s *subscription) probe(queue string) (payload.Pulled, error) {
 	state, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 	if err != nil {
@@ -157,13 +161,14 @@ func (s *subscription) probe(queue string) (payload.Pulled, error) {
 	return payload.Pulled{Messages: []payload.Item{}, Empty: new(state.Messages+state.Consumers == 0)}, err
 }
 
+// trackDelivery records a delivery as unacknowledged, and returns it as an item with a new ID.
 func (s *subscription) hold(d amqp091.Delivery) payload.Item {
 	id := strconv.FormatInt(deliveryIDs.Add(1), 10)
 	s.held[id] = d.DeliveryTag
 	return payload.Item{ID: id, Value: string(d.Body)}
 }
 
-// answer sends an ack or nack for each delivery. The broker confirms neither.
+// sendAckOrNack sends an ack or a nack for each delivery that req lists. The broker confirms neither.
 func (c *connection) answer(req history.Request) client.Attempt {
 	s := c.subscriptions[req.Key]
 	ids := catalog.IDsOf(req)
