@@ -18,20 +18,20 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// Within is the timeout of a query; the node may be frozen.
+// Within is the timeout of a query. A query needs a timeout because the node may be frozen.
 const Within = 500 * time.Millisecond
 
-// Dial opens a connection to an address in the node's own namespace. An IPv4 address that the node had earlier stands
-// for its current one, so a client that reconnects by itself follows the node.
+// Dial opens a connection to an address in the node's own namespace. It replaces an earlier IPv4 address of the node
+// with the current one, so that a client that reconnects automatically still reaches the node.
 func Dial(ctx context.Context, n *cluster.Node, addr string) (net.Conn, error) {
-	to, _ := netip.ParseAddrPort(addr) // netns.Dial reports a bad one
+	to, _ := netip.ParseAddrPort(addr) // netns.Dial reports an invalid address.
 	if to.Addr().Is4() && slices.Contains(n.ReservedAddrs(), to.Addr()) {
 		addr = n.Addr(int(to.Port()))
 	}
 	return netns.Dial(ctx, n.NetNS(), "tcp", addr)
 }
 
-// Dialer returns [Dial] for one node.
+// Dialer returns a function that calls [Dial] for the node n.
 func Dialer(n *cluster.Node) access.DialFunc {
 	return func(ctx context.Context, _, addr string) (net.Conn, error) { return Dial(ctx, n, addr) }
 }
@@ -39,10 +39,10 @@ func Dialer(n *cluster.Node) access.DialFunc {
 // HTTP is a client with keep-alive connections to each node. The zero value is ready for concurrent use.
 type HTTP struct {
 	mu      sync.Mutex
-	clients map[string]*http.Client // by node
+	clients map[string]*http.Client // keyed by node name
 }
 
-// A StatusError is a response other than 200.
+// A StatusError reports an HTTP response with a status other than 200.
 type StatusError struct {
 	URL  string
 	Code int
@@ -53,10 +53,11 @@ func (e *StatusError) Error() string {
 	return fmt.Sprintf("GET %s: %d %s: %s", e.URL, e.Code, http.StatusText(e.Code), secret.Cut(e.Text, 200))
 }
 
-// longest answer that is read.
+// maxBodyBytes limits how much of a response body is read.
 const longest = 16 << 20
 
-// Get returns the response body for url, whose host must be an address. It uses the node's login and TLS.
+// Get returns the response body for url, whose host must be an IP address. It uses the node's credentials and TLS
+// settings.
 func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, Within)
 	defer cancel()
