@@ -1,6 +1,5 @@
-// Package resp is the client's side of the Redis serialization protocol, version 2
-// (https://redis.io/docs/latest/develop/reference/protocol-spec), which kvserver, Redis and
-// Valkey speak.
+// Package resp implements the client side of the Redis serialization protocol, version 2
+// (https://redis.io/docs/latest/develop/reference/protocol-spec), which kvserver, Redis and Valkey use.
 package resp
 
 import (
@@ -14,19 +13,19 @@ import (
 	"brownout/internal/history"
 )
 
-// Bounds of a reply.
+// Limits on the size of a reply.
 const (
 	maxBulk     = 64 << 20
 	maxElements = 1 << 16
-	maxDepth    = 5 // of XREAD
+	maxDepth    = 5 // the nesting depth of an XREAD reply
 )
 
-// A Reply is one value of the protocol.
+// A Reply is one RESP value.
 type Reply struct {
-	Kind byte // + - : $ *
+	Kind byte // the type byte: '+' simple string, '-' error, ':' integer, '$' bulk string or '*' array
 	Null bool
-	Text string // of + - $
-	N    int64  // of :
+	Text string // the value of a simple string, an error or a bulk string
+	N    int64  // the value of an integer
 	List []Reply
 }
 
@@ -99,7 +98,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 	var bulk []byte
 	if n+2 <= int64(in.Size()) {
 		bulk, err = in.Peek(int(n) + 2)
-		_, _ = in.Discard(len(bulk)) // they are buffered
+		_, _ = in.Discard(len(bulk)) // Discard cannot fail, because the bytes are buffered.
 	} else {
 		bulk = make([]byte, n+2)
 		_, err = io.ReadFull(in, bulk)
@@ -114,7 +113,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 	return r, nil
 }
 
-// unexpected makes an end in the middle of a reply one.
+// asUnexpectedEOF converts io.EOF to io.ErrUnexpectedEOF, for a stream that ends in the middle of a reply.
 func unexpected(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
@@ -146,7 +145,7 @@ func (r Reply) String() string {
 	return strings.Join(lines, "\n")
 }
 
-// Into returns a function that reads one reply into each of its arguments.
+// Into returns a function that reads one reply into each element of replies, in order.
 func Into(replies ...*Reply) func(*bufio.Reader) error {
 	return func(in *bufio.Reader) (err error) {
 		for i := 0; i < len(replies) && err == nil; i++ {
@@ -156,7 +155,8 @@ func Into(replies ...*Reply) func(*bufio.Reader) error {
 	}
 }
 
-// AppendRequest encodes an operation. cas is the start of the server's compare-and-set command.
+// AppendRequest appends the command for an operation to b. cas holds the leading arguments of the server's
+// compare-and-set command.
 func AppendRequest(b []byte, req history.Request, cas ...string) []byte {
 	switch req.Kind {
 	case history.Put:
@@ -166,7 +166,8 @@ func AppendRequest(b []byte, req history.Request, cas ...string) []byte {
 	case history.Append:
 		return AppendCommand(b, "APPEND", req.Key, req.Value)
 	case history.Delete:
-		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
+		// Write the tombstone as an ordinary value, so that a read identifies the delete that it observed.
+		if req.Value != "" {
 			return AppendCommand(b, "SET", req.Key, req.Value)
 		}
 		return AppendCommand(b, "DEL", req.Key)
@@ -174,7 +175,7 @@ func AppendRequest(b []byte, req history.Request, cas ...string) []byte {
 	return AppendCommand(b, "GET", req.Key)
 }
 
-// ReadResult reads one reply and decodes it.
+// ReadResult reads one reply and decodes it with [Decode].
 func ReadResult(req history.Request, in *bufio.Reader) (history.Reply, error) {
 	r, err := Read(in)
 	if err != nil {
@@ -183,7 +184,8 @@ func ReadResult(req history.Request, in *bufio.Reader) (history.Reply, error) {
 	return Decode(req, r)
 }
 
-// Decode returns the result of req, or an error if r is an error or does not fit req.
+// Decode converts the reply r to the result of req. It returns an error if r is an error reply or has the wrong type
+// for req.
 func Decode(req history.Request, r Reply) (history.Reply, error) {
 	rep := history.Reply{Outcome: history.OK}
 	set := req.Kind == history.Put || req.Kind == history.Delete && req.Value != ""

@@ -42,7 +42,7 @@ func TestReadReply(t *testing.T) {
 	}
 }
 
-// FuzzReadReply: what is read is written and read the same.
+// FuzzReadReply checks that every reply that Read accepts is unchanged after being encoded and read again.
 func FuzzReadReply(f *testing.F) {
 	for _, s := range []string{"+OK\r\n", ":12\r\n", "$3\r\nabc\r\n", "*2\r\n:1\r\n$-1\r\n", "-ERR x\r\n"} {
 		f.Add([]byte(s))
