@@ -23,7 +23,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// Main is a target's TestMain. It lets the test binary run as a cluster's helpers and as the load generator.
+// Main implements TestMain for a target's package. It lets the test binary also run as a cluster's helper processes and
+// as the load generator.
 func Main(m *testing.M, protocol string, d workload.Dialer) {
 	switch args := append(os.Args, ""); args[1] {
 	case "_load":
@@ -41,7 +42,8 @@ func Main(m *testing.M, protocol string, d workload.Dialer) {
 	os.Exit(m.Run())
 }
 
-// Up runs three nodes of target, or cfg.Groups, until the test ends. cfg may set further fields.
+// Up starts three nodes of target, or cfg.Groups if that is set, and stops them when the test ends. The caller may set
+// other fields of cfg.
 func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Cluster {
 	tb.Helper()
 	cfg.ID = fmt.Sprint("t", clock.Raw())
@@ -59,7 +61,8 @@ func Up(tb testing.TB, target cluster.Target, cfg cluster.Config) *cluster.Clust
 	return c
 }
 
-// Clients returns what a client in the test's own process needs to reach the leader of a [cluster.Speaker].
+// Clients returns the configuration with which a client in the test process reaches the leader. The cluster's target
+// must be a [cluster.Speaker].
 func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	to.Prefer = "leader"
 	to.Access = c.Nodes()[0].Access()
@@ -73,8 +76,9 @@ func Clients(c *cluster.Cluster) (to workload.Cluster) {
 	return to
 }
 
-// Conform runs every operation against c while its leader is killed and restarted. The cluster must recover,
-// the history must be linearizable, and the replicas of a [cluster.Replicated] target must be equal.
+// Conform is the conformance test of a target. It runs every key-value operation against c while the leader is killed
+// and restarted. The cluster must recover, the history must be linearizable, and the replicas of a [cluster.Replicated]
+// target must be equal.
 func Conform(t *testing.T, c *cluster.Cluster) {
 	ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 	defer cancel()
@@ -122,7 +126,7 @@ func Conform(t *testing.T, c *cluster.Cluster) {
 		must(t, errors.Join(err1, err2))
 		if slices.Equal(a, b) {
 			i++
-		} else if a[0].Applied == b[0].Applied { // otherwise one is still catching up
+		} else if a[0].Applied == b[0].Applied { // If the applied indexes differ, one replica is still catching up.
 			t.Fatalf("replicas differ: %v, %v", a, b)
 		}
 	}

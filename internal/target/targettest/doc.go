@@ -1,2 +1,2 @@
-// Package targettest has the test that every target shares: a failover under load.
+// Package targettest provides the tests that all targets share, such as a failover under load.
 package targettest

@@ -11,12 +11,12 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Queues tests the operations of the queue workload with two clients of a store. It closes a.
+// Queues tests the operations of the queue workload with two clients of a store. It closes the client a.
 func Queues(t *testing.T, a, b workload.Client) {
 	request := func(kind history.Kind, data any) history.Request {
 		return history.Request{Kind: kind, Key: "jobs", Data: catalog.Encode(data)}
 	}
-	// await dequeues until a value arrives, or with "" until the queue is empty.
+	// await dequeues until a message arrives. If value is "", it dequeues until the queue is empty.
 	await := func(c workload.Client, value string) payload.Receipt {
 		t.Helper()
 		pull := request(history.Dequeue, payload.Pull{Max: 2, WaitMS: 20, AckTimeoutMS: 200, Drain: true})
@@ -42,7 +42,7 @@ func Queues(t *testing.T, a, b workload.Client) {
 	exchange[any](t, b, history.Request{Kind: history.Enqueue, Key: "jobs", Value: "v1"})
 	exchange[any](t, a, request(history.Nack, await(a, "v1")))
 	await(a, "v1")
-	must(t, a.Close()) // with the message unacknowledged
+	must(t, a.Close()) // Close the client while its message is still unacknowledged.
 	exchange[any](t, b, request(history.Ack, await(b, "v1")))
 	await(b, "")
 }

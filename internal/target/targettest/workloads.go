@@ -12,7 +12,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// exchange sends an operation that must succeed, and returns the payload of its reply.
+// mustDo sends an operation that must succeed, and returns the decoded payload of its reply.
 func exchange[T any](t *testing.T, c workload.Client, req history.Request) (reply T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
@@ -71,7 +71,7 @@ func Streams(t *testing.T, c workload.Client) {
 	}
 	for skip, from := range []int64{0, want[1].Offset} {
 		var got []catalog.Message
-		for tries := 0; len(got) < len(want)-skip && tries < 500; tries++ { // a replica may lag
+		for tries := 0; len(got) < len(want)-skip && tries < 500; tries++ { // Retry, because a replica may lag.
 			got = append(got, fetch(from)...)
 			if len(got) > 0 {
 				from = got[len(got)-1].Offset + 1
