@@ -11,10 +11,11 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// maxPEM bounds a file of target.tls.
+// maxPEM is the size limit, in bytes, of each PEM file that target.tls names.
 const maxPEM = 1 << 20
 
-// Access reads the files of a target's TLS, relative to dir. It returns nil for a target with neither auth nor tls.
+// Access returns the credentials and TLS settings of a target. It reads the files of target.tls, resolving relative
+// paths against dir. It returns nil for a target with neither auth nor tls.
 func Access(t plan.Target, dir string) (*access.Access, error) {
 	if t.Auth == nil && t.TLS == nil {
 		return nil, nil

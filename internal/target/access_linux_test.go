@@ -19,8 +19,8 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-// TestExternalLoginAndTLS runs one node of each real store. The right client is served, and a client
-// without the login is refused.
+// TestExternalLoginAndTLS runs one node of each real store. A client with the correct credentials must be served, and a
+// client without credentials must be refused.
 func TestExternalLoginAndTLS(t *testing.T) {
 	needs.Host(t, needs.Root)
 	for _, name := range []string{"redis", "etcd", "nats", "zookeeper"} {
@@ -49,7 +49,7 @@ func TestExternalLoginAndTLS(t *testing.T) {
 			if err == nil || !strings.Contains(err.Error(), "target.auth") {
 				t.Errorf("without the login: %v, want a refusal that names target.auth", err)
 			}
-			if name != "etcd" { // only its logins outlive a connection
+			if name != "etcd" { // Only etcd's logins outlive a connection, so only etcd needs the restart below.
 				return
 			}
 			n := c.Nodes()[0]

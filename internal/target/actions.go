@@ -6,7 +6,8 @@ import (
 	"brownout/internal/selector"
 )
 
-// AddSpares gives the groups the sandboxes of the members that a plan adds.
+// AddSpares sets each group's number of spare nodes. A spare is an extra sandbox for a member that the plan adds during
+// the run.
 func AddSpares(groups []cluster.Group, p *plan.Plan) {
 	spares := p.Layout().Where(func(n plan.Node) bool { return n.Spare })
 	for i, g := range groups {
@@ -14,7 +15,8 @@ func AddSpares(groups []cluster.Group, p *plan.Plan) {
 	}
 }
 
-// PrepareAction mounts the programs that one of a plan's actions or fixes needs, before the sandboxes are built.
+// PrepareAction adds the programs that an operator action or a fix needs to the mounts of the affected groups. It must
+// be called before the sandboxes are built.
 func PrepareAction(groups []cluster.Group, p *plan.Plan, f plan.Fix) error {
 	on := f.On
 	if f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove {

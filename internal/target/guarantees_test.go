@@ -19,7 +19,7 @@ func TestGuarantees(t *testing.T) {
 	for _, tt := range []struct {
 		kind          string
 		nodes         int
-		setting       string // NAME:VALUE
+		setting       string // one setting, written as NAME:VALUE
 		reads, writes string
 	}{
 		{"kvserver", 3, "", "yes", "yes"},

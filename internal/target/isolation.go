@@ -7,7 +7,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// GuaranteesFor is [Guarantees] with the isolation that an SQL database documents for a load's transactions.
+// GuaranteesFor returns the result of [Guarantees], extended with the isolation level that an SQL database documents
+// for the transactions of the load l.
 func GuaranteesFor(t plan.Target, l plan.Load) *run.Guarantees {
 	all := Guarantees(t)
 	for _, g := range t.NodeGroups() {

@@ -27,10 +27,11 @@ import (
 	"brownout/scenarios/scenariotest"
 )
 
-// This file adds a whole target: an in-memory register store with its own line protocol.
+// This file defines a complete extra target, "memo": an in-memory register store with its own line protocol.
 
 func TestMain(m *testing.M) {
-	target.Defs = append(target.Defs, target.Def{Kind: memoKind, New: openMemo, Dialer: memoDialer}) // the one row
+	// Appending this row is all that it takes to register a target.
+	target.Defs = append(target.Defs, target.Def{Kind: memoKind, New: openMemo, Dialer: memoDialer})
 	if len(os.Args) == 3 && os.Args[1] == "_memo" {
 		fmt.Fprintln(os.Stderr, serveMemo(os.Args[2]))
 		os.Exit(1)
@@ -68,7 +69,8 @@ func (t *memo) Status(ctx context.Context, n *cluster.Node) (cluster.Status, err
 	return cluster.Status{Ready: true}, conn.Close()
 }
 
-// serveMemo answers each line "put KEY VALUE" or "get KEY" with a JSON line: the value that a get found, or null.
+// serveMemo runs the memo server. It replies to each line "put KEY VALUE" or "get KEY" with a line of JSON: the value
+// that a get found, or null.
 func serveMemo(addr string) error {
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
@@ -139,7 +141,7 @@ func TestOneFileAndOneRowAddATarget(t *testing.T) {
 	t.Run("run", func(t *testing.T) {
 		needs.Host(t, needs.Root)
 		res := scenariotest.Run(t, file)
-		// A busy host may make the run inconclusive; the history is checked regardless.
+		// A busy host may make the run inconclusive. The history is checked in that case too.
 		if res.Verdict != scenariotest.Pass && res.Verdict != scenariotest.Inconclusive {
 			t.Errorf("%s: %s", res.Verdict, res.Why)
 		}

@@ -10,12 +10,12 @@ import (
 	"brownout/internal/target/program"
 )
 
-// A NodeCommand is what one node of a plan will run.
+// A NodeCommand describes the command that one node of a plan will run.
 type NodeCommand struct {
 	Node, Group string
 	Addr        string // client address; only the IP address if the port is unknown
 	Argv        []string
-	Init        []string // runs first if the disk is empty; may be nil
+	Init        []string // command that runs before Argv if the node's disk is empty; may be nil
 }
 
 // Commands returns each node's expanded command without starting anything. It needs neither root nor Linux: if
@@ -24,7 +24,8 @@ func Commands(t plan.Target, dir string) (out []NodeCommand) {
 	places := program.Planned(t)
 	var nodes []*cluster.Node
 	container := func(g plan.Group) bool { return g.Program != nil && g.Program.Container != nil }
-	if !slices.ContainsFunc(t.Groups, container) { // their constructor unpacks images
+	// Do not construct container targets for a preview, because their constructor unpacks images.
+	if !slices.ContainsFunc(t.Groups, container) {
 		if groups, err := Groups(t, dir); err == nil {
 			nodes = cluster.NewNodes(".", groups)
 			places = program.Places(nodes[0])
@@ -54,7 +55,7 @@ func Commands(t plan.Target, dir string) (out []NodeCommand) {
 	return out
 }
 
-// Installed returns an error with the remedy if this host lacks the program of the target called name.
+// Installed returns an error if this host lacks the program of the target called name. The error includes the remedy.
 func Installed(name string) error {
 	if _, err := New(plan.Target{Kind: name, Nodes: 1}, "."); errors.Is(err, errors.ErrUnsupported) {
 		return err

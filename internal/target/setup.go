@@ -22,7 +22,8 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 	return steps
 }
 
-// stepsOn returns t's setup steps. Those that cannot run on g have no command, so that g need not have their programs.
+// setupStepsForGroup returns a copy of t's setup steps. It clears the command of each step that cannot run on g, so
+// that g does not need that step's program.
 func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 	steps := slices.Clone(t.Setup)
 	nodes := t.Layout()
@@ -34,7 +35,7 @@ func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 	return steps
 }
 
-// selects reports whether a selector can pick a node of g. The empty selector picks the first replica.
+// canSelectGroup reports whether the selector on can pick a node of g. The empty selector picks the first replica.
 func selects(on string, g plan.Group, nodes plan.Layout) bool {
 	return nodes.Candidates(selector.Parse(cmp.Or(on, nodes.Example(0)))).InGroup(g.Name) != nil
 }

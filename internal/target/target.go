@@ -1,5 +1,5 @@
-// Package target is the table of systems under test. Each has its own package with its scenario settings
-// (a kind.Kind), the code that starts and queries a node (a cluster.Target), and its client (a client.Caller).
+// Package target is the registry of systems under test. Each target has its own package, which holds its scenario
+// settings (a kind.Kind), the code that starts and queries a node (a cluster.Target), and its client (a client.Caller).
 package target
 
 import (
@@ -28,21 +28,22 @@ import (
 	"brownout/internal/workload"
 )
 
-// Default is the target of a scenario that names none.
+// Default is the target that a scenario uses if it does not name one.
 const Default = "kvserver"
 
 // A Def defines a target. Only Kind and New are required.
 type Def struct {
 	kind.Kind
-	New      kind.Constructor
-	Dialer   workload.Dialer // creates its clients; nil if it speaks another row's protocol (see [cluster.Speaker])
+	New kind.Constructor
+	// creates the target's clients; nil if the target uses the protocol of another Def (see [cluster.Speaker])
+	Dialer   workload.Dialer
 	Protocol string          // name of Dialer's protocol; default: the target's name
-	Recipe   *install.Recipe // for "brownout target build"; nil if it cannot be built
+	Recipe   *install.Recipe // build recipe for "brownout target build"; nil if the target cannot be built
 
-	RecoverWithin time.Duration     // recovery timeout of a hunt; 0 for the hunt's default
-	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the defaults do
-	// Variants returns groups of --set overrides that make a hunt's nth run cover rare code paths,
-	// and the moments (see package hunt) that cannot occur with them. It may be nil.
+	RecoverWithin time.Duration     // time that a hunt allows the target to recover; 0 for the hunt's default
+	DurableConfig map[string]string // settings that make writes wait for fsync; nil if the default settings already do
+	// Variants returns groups of --set overrides that make the nth run of a hunt cover rare code paths. It also returns
+	// the moments (see package hunt) that cannot occur with those overrides. Variants may be nil.
 	Variants func(n int) (overrides [][]string, unreachable []string)
 }
 
@@ -64,7 +65,7 @@ var Defs = []Def{
 	{Kind: compose.Kind, New: compose.Open},
 }
 
-// Lookup returns the row of the target called name.
+// Lookup returns the definition of the target called name, and reports whether it exists.
 func Lookup(name string) (Def, bool) {
 	i := slices.IndexFunc(Defs, func(d Def) bool { return d.Name == name })
 	if i < 0 {
@@ -101,7 +102,7 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	if err != nil {
 		return nil, err
 	}
-	layout := map[string]plan.Node{} // by group
+	layout := map[string]plan.Node{} // one node of each group, keyed by group name
 	for _, n := range t.Layout() {
 		layout[n.Group] = n
 	}
@@ -131,7 +132,7 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	return groups, nil
 }
 
-// dialers are the clients that belong to no row of [Defs], by protocol.
+// standaloneDialers maps a protocol name to its dialer, for the protocols that belong to no entry of [Defs].
 var dialers = map[string]workload.Dialer{
 	httpload.Protocol: httpload.NewDialer(),
 	amqp.Protocol:     amqp.NewDialer(),
@@ -165,7 +166,8 @@ func Recipe(name string) (*install.Recipe, error) {
 	return nil, fmt.Errorf("%q cannot be built: want %s", name, strings.Join(names, " or "))
 }
 
-// Guarantees returns what a target documents for its settings, or what the scenario declares for its program.
+// Guarantees returns the guarantees that a built-in target documents for its settings. For a user's program, it returns
+// the guarantees that the scenario declares.
 func Guarantees(t plan.Target) *run.Guarantees {
 	if k, ok := Named(t.Kind); ok && k.Guarantees != nil {
 		return new(k.Guarantees(k.WithDefaults(t.Config), t.Nodes))

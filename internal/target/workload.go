@@ -2,7 +2,7 @@ package target
 
 import "brownout/cluster"
 
-// PrepareWorkload names the workload to the targets whose servers need a different setup for it.
+// PrepareWorkload passes the workload's name to each target whose servers need a different setup for some workloads.
 func PrepareWorkload(groups []cluster.Group, name string) {
 	for _, g := range groups {
 		if t, ok := g.Target.(interface{ ServeWorkload(name string) }); ok {
