@@ -7,14 +7,15 @@ import (
 	"brownout/internal/workload"
 )
 
-// An Admitter is a [Caller] whose server refuses a client only at its first request.
+// An Admitter is a [Caller] whose server checks a client's credentials only when the first request arrives.
 type Admitter interface {
-	// Admit sends a request that changes nothing. key is one of the workload's, and ctx has a deadline.
+	// Admit sends a request without side effects, to test whether the server accepts the client. key is one of the
+	// workload's keys. ctx has a deadline.
 	Admit(ctx context.Context, addr, key string) error
 }
 
-// CheckAccess connects to a node as the load does, and returns an [access.RefusedError] or nil. Any other failure is
-// left for the operations to report. ctx must have a deadline.
+// CheckAccess connects to a node in the same way as the load, to test the credentials and TLS settings. It returns an
+// [access.RefusedError] or nil. Any other failure is left for the operations to report. ctx must have a deadline.
 func (d *Dialer) CheckAccess(ctx context.Context, to workload.Cluster, addr, key string) error {
 	call, err := d.New(to)
 	if err != nil {

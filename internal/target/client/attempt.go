@@ -1,6 +1,7 @@
 package client
 
-// NoReply returns the attempt for a request that got no reply. Its outcome is unknown if any of it was sent.
+// NoReply returns the Attempt for a request that got no reply. The outcome is unknown if any part of the request was
+// sent.
 func NoReply(sent bool, err error) Attempt {
 	if sent {
 		return Attempt{Result: Maybe, Err: err, Broken: true}

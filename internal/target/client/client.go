@@ -15,7 +15,7 @@ import (
 // A Caller sends operations to the nodes of one kind of target, with at most one connection
 // to each. It is used by one goroutine at a time.
 type Caller interface {
-	// Call sends an operation once and returns by the deadline. addr is an endpoint's.
+	// Call sends an operation once and returns by the deadline. addr is the address of one of the endpoints.
 	Call(ctx context.Context, addr string, deadline time.Time, req history.Request) Attempt
 	Close() error
 }
@@ -24,33 +24,33 @@ type Caller interface {
 type Opener interface {
 	// IsOpen reports whether there is a usable connection to a node.
 	IsOpen(addr string) bool
-	// Open connects to a node, and sends no operation.
+	// Open connects to a node without sending an operation.
 	Open(ctx context.Context, addr string, deadline time.Time) error
 }
 
 // An Asker is a [Caller] that can ask a node for the leader.
 type Asker interface {
 	Caller
-	// Leaders returns the address of each shard's leader as the node at addr reports it, "" for
-	// none. A node that does not lead may leave the leader unnamed.
+	// Leaders returns the address of each shard's leader as the node at addr reports it, or "" for a shard without one.
+	// A follower may return "" even if a leader exists.
 	Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error)
 }
 
-// A Starter is a [Caller] that must start up before its first operation.
+// A Starter is a [Caller] that must be initialized before its first operation.
 type Starter interface {
-	// Start returns when the caller has talked to the node at addr. An error ends the run.
+	// Start returns once the caller has communicated with the node at addr. An error ends the run.
 	Start(ctx context.Context, addr string) error
 }
 
-// A Spreader is a [Caller] whose settings send some operations to replicas.
+// A Spreader is a [Caller] that can be configured to send some operations to replicas instead of the leader.
 type Spreader interface {
-	// Spreads reports whether Call chooses a replica itself, so that no leader is needed.
+	// Spreads reports whether Call chooses a replica for req itself, so that no leader is needed.
 	Spreads(req history.Request) bool
 }
 
 // A Sharder is a [Caller] whose store has several shards.
 type Sharder interface {
-	// ShardOf returns a key's shard, which is below shards.
+	// ShardOf returns the index of a key's shard, in the range [0, shards).
 	ShardOf(key string, shards int) int
 }
 
@@ -63,67 +63,67 @@ type Extender interface {
 // An Attempt is the result of sending an operation once.
 type Attempt struct {
 	Result  Result
-	Reply   history.Reply // set if Answered; the client fills in its node
-	Err     error         // set for every other result
-	To      string        // for Moved: the address to try next, "" if unknown
-	From    string        // the address that replied, if not the requested one, as for a replica read
-	Broken  bool          // the node did not reply at all; try another next
-	Elected bool          // the answer shows that there was an election
+	Reply   history.Reply // set if Result is Answered; the Client fills in Reply.Node
+	Err     error         // set unless Result is Answered
+	To      string        // for Moved, the address to try next, or "" if it is unknown
+	From    string        // the address that replied, if it differs from the requested one, as for a replica read
+	Broken  bool          // the node did not reply at all, so the next attempt should use another node
+	Elected bool          // the reply shows that a leader election has taken place
 }
 
 // A Result classifies an attempt.
 type Result int
 
-// Results of an attempt.
+// The possible results of an attempt. Answered means that the node returned the operation's result.
 const (
 	Answered Result = iota
-	Never           // not applied and never will be; safe to retry
-	Moved           // like Never, and another node serves it
-	Refused         // like Never, but a retry is pointless
-	Maybe           // unknown outcome: it may have been applied, or may still be
+	Never           // the operation was not applied and never will be, so a retry is safe
+	Moved           // not applied; the node redirected the client to another node
+	Refused         // not applied, and a retry is pointless
+	Maybe           // unknown outcome: the operation may have been applied, or may be applied later
 )
 
-// maxRedirects bounds how often one operation follows a redirect without a
-// pause in between: during an election two nodes may point at each other.
+// maxRedirects limits how many redirects one operation follows without a backoff. During an election, two nodes may
+// redirect to each other.
 const maxRedirects = 3
 
-// Bounds of the pause before an operation that certainly did not happen is tried again.
+// The limits of the exponential backoff before the client retries an operation that certainly was not applied.
 const (
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = 100 * time.Millisecond
 )
 
-// connectWithin bounds each step by which a client connects before the load.
+// warmupStepTimeout limits each leader lookup and each connection attempt before the load starts.
 const connectWithin = 2 * time.Second
 
 // A Client implements [workload.Client] for any target.
 type Client struct {
 	call      Caller
-	opener    Opener // call, if it is one
+	opener    Opener // caller as an Opener, or nil if it is not one
 	shared    *shared
-	release   func()     // of shared
-	discovery *discovery // nil: the leader is guessed
+	release   func()     // drops this client's reference to shared
+	discovery *discovery // nil if the leader cannot be queried and must be guessed
 	endpoints []workload.Endpoint
 	roster    roster
 	direct    direct
 	shardOf   func(key string) int
 
-	home      int  // endpoint to ask first
-	rotates   bool // endpoints: round_robin
-	sticky    bool // endpoints: leader
-	driven    bool // endpoints: client
-	fixed     bool // never leave home but by redirect
-	redirects bool // followers serve nothing, and name the leader
-	recheck   bool // see recheckEvery
-	lingers   bool // stays for one more timeout with a replaced leader that still claims to lead
-	lingering bool // and does so now
+	home      int  // index of the endpoint to try first
+	rotates   bool // set for "endpoints: round_robin"
+	sticky    bool // set for "endpoints: leader"
+	driven    bool // set for "endpoints: client", where the caller chooses the node
+	fixed     bool // the client leaves its home endpoint only to follow a redirect
+	redirects bool // followers serve no operations and redirect to the leader
+	recheck   bool // the client queries the nodes' roles every recheckInterval
+	lingers   bool // the client stays for one more timeout with a replaced leader that still claims to lead
+	lingering bool // the client is currently staying with a replaced leader
 
-	redirected bool        // for a client that rotates: the latest attempt ended in a redirect
-	failed     []time.Time // by endpoint: when it last did not reply; nil until one does not
+	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
+	failed     []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
-	leaders  []string  // by shard: the address in use, "" for none
-	suspects []suspect // by shard: the leader that failed last
-	wrote    string    // address of the last acknowledged write
+	leaders  []string  // for each shard, the leader address in use, or "" if there is none
+	suspects []suspect // for each shard, the leader that most recently failed an attempt
+	wrote    string    // address of the node that acknowledged the latest write
 }
 
 // Close implements [workload.Client].
@@ -183,8 +183,8 @@ func (c *Client) Warm(ctx context.Context) error {
 	return nil
 }
 
-// Do implements [workload.Client]. It tries again for as long as ctx allows,
-// but only while it is certain that no earlier attempt happened.
+// Do implements [workload.Client]. It retries for as long as ctx allows, but only while it is certain that no earlier
+// attempt was applied.
 func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	if e, ok := c.call.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
 		return failed(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
@@ -206,7 +206,8 @@ func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
 	return reply
 }
 
-// repeat sends a request until the outcome is final. It notes the sends and the first refusal in tries.
+// sendWithRetries sends a request until the outcome is final. It records the number of sends and the first refusal in
+// retryStats.
 func (c *Client) repeat(
 	ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply,
 ) history.Reply {
@@ -215,7 +216,7 @@ func (c *Client) repeat(
 	for pause := minBackoff; ; {
 		hurried := last.Err != nil && time.Until(deadline) < pause
 		a, err := c.try(ctx, deadline, shard, req)
-		if err != nil { // the error of a node that was asked says more than that there is no leader
+		if err != nil { // Prefer the error of an earlier attempt, which is more informative than the lack of a leader.
 			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
 		}
 		tries.Sends++
@@ -224,7 +225,7 @@ func (c *Client) repeat(
 			return a.Reply
 		}
 		if hurried && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
-			a = last // a retry that had no time to connect says less than the attempt before it
+			a = last // This retry had no time to connect, so report the more informative previous attempt.
 		}
 		last = a
 		answered := time.Now()
@@ -238,7 +239,7 @@ func (c *Client) repeat(
 	}
 }
 
-// delegate sends an operation once, through a caller that chooses the node and names it in its reply.
+// sendUnrouted sends an operation once, through a caller that chooses the node itself and names it in the reply.
 func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
 	a := c.call.Call(ctx, c.endpoints[0].Addr, deadline, req)
 	if a.Result == Answered {
@@ -249,8 +250,8 @@ func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.R
 	return reply
 }
 
-// try routes an operation, sends it and follows redirects. It sets the attempt's From. An error
-// means that there was no node to send it to.
+// routeAndSend chooses a node, sends the operation and follows redirects. It sets the attempt's From field. An error
+// means that there was no node to send the operation to.
 func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
 	c.followMembers()
 	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
@@ -289,7 +290,7 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		if err == nil {
 			a = c.call.Call(ctx, addr, deadline, req)
 		}
-		// Only known nodes are followed: anything else would be a damaged answer.
+		// Follow redirects only to known nodes. Any other address means that the reply is corrupt.
 		if a.Result == Moved && (c.node(a.To) == "" || redirects == maxRedirects) {
 			a.Result = Never
 		}
@@ -302,7 +303,7 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 	}
 }
 
-// open connects to a node unless the client is connected.
+// open connects to a node unless the client is already connected to it.
 func (c *Client) open(ctx context.Context, addr string, deadline time.Time) error {
 	if c.opener == nil || c.opener.IsOpen(addr) {
 		return nil
@@ -322,7 +323,7 @@ func failed(r Result, node string, err error) history.Reply {
 	return history.Reply{Outcome: outcome, Node: node, Err: err}
 }
 
-// node is the name of the node at an address, "" if there is none.
+// nodeName returns the name of the node at addr, or "" if there is none.
 func (c *Client) node(addr string) string {
 	for _, e := range c.endpoints {
 		if e.Addr == addr {
@@ -332,7 +333,8 @@ func (c *Client) node(addr string) string {
 	return ""
 }
 
-// wait pauses before the next try; it reports whether there is time for one.
+// backOff sleeps for *pause before a retry, and doubles *pause up to maxBackoff. It returns false if ctx ends or if the
+// deadline leaves no time for the retry.
 func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 	if time.Until(deadline) <= *pause {
 		return false
@@ -348,7 +350,7 @@ func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 	}
 }
 
-// unknownNode is the error of a preference that names no node.
+// unknownNodeError returns the error for an endpoints setting that is neither a routing mode nor a node name.
 func unknownNode(prefer string) error {
 	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
 }

@@ -13,46 +13,47 @@ import (
 )
 
 const (
-	idleCheck = 20 * time.Millisecond // connections unused for longer are looked at before they are used
+	idleCheck = 20 * time.Millisecond // a connection that was idle for longer is checked before it is reused
 	minDial   = 20 * time.Millisecond
 )
 
-// Conns are a client's connections, at most one to each address, for request-response protocols.
+// Conns holds a client's connections for a request-response protocol, at most one to each address.
 type Conns struct {
-	// Connect opens connections, for clients outside of the clients' namespace; nil for the usual way.
+	// Connect opens connections for a client that runs outside the clients' network namespace. If it is nil, a
+	// net.Dialer is used.
 	Connect func(ctx context.Context, network, addr string) (net.Conn, error)
-	// Greet performs the handshake on each new connection; nil for none.
+	// Greet performs the protocol's handshake on each new connection. It is nil if there is no handshake.
 	Greet func(c *Conn) error
-	// Unasked reads unsolicited messages on an idle connection and reports whether it is still usable; nil if servers
-	// send none.
+	// Unasked reads unsolicited messages on an idle connection and reports whether the connection is still usable. It
+	// is nil if the servers send no such messages.
 	Unasked func(c *Conn) bool
 
 	open map[string]*Conn
 }
 
-// A Conn is a connection with its reader.
+// A Conn is a connection together with its buffered reader.
 type Conn struct {
 	net.Conn
 	In     *bufio.Reader
 	socket socket
 	used   time.Time
-	inStep bool // the latest question got its answer, so nothing is on its way
-	late   bool // the answer to the latest question may still come
+	inStep bool // the latest request got its reply, so no reply is in flight
+	late   bool // the latest request timed out, and its reply may still arrive
 
-	// For the load generator's event loop; see [workload.Direct].
-	fd      int    // -1 if there is none
-	written int    // bytes of the next question that it has sent
-	unread  []byte // of the answer, which it has received
+	// The following fields serve the load generator's event loop. See [workload.Direct].
+	fd      int    // the socket's file descriptor, or -1 if it is not available
+	written int    // number of bytes of the current request that the event loop has already sent
+	unread  []byte // reply bytes that the event loop has received and In has not yet read
 }
 
-// Use sets the underlying connection. A handshake may replace it, to start TLS, while nothing is buffered.
+// Use sets the underlying connection. A handshake may call Use to switch to TLS, provided that no input is buffered.
 func (c *Conn) Use(conn net.Conn) {
 	c.Conn = conn
 	c.socket = newSocket(conn)
 	c.fd = descriptor(conn)
 }
 
-// A connReader reads a connection, beginning with what the event loop has received.
+// A connReader reads from a connection, starting with the bytes that the event loop has already received.
 type connReader struct{ *Conn }
 
 func (r connReader) Read(p []byte) (int, error) {
@@ -69,16 +70,17 @@ func descriptor(conn net.Conn) int {
 	fd := -1
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
-			_ = raw.Control(func(f uintptr) { fd = int(f) }) // it fails on a closed connection
+			// Control fails on a closed connection, which leaves fd at -1.
+			_ = raw.Control(func(f uintptr) { fd = int(f) })
 		}
 	}
 	return fd
 }
 
-// A socket is the part of a connection that every operation uses.
+// A socket holds the two connection methods that every operation uses, so that they can have a faster implementation.
 type socket interface {
 	io.Reader
-	// request writes a question. It may wait until the reply begins to arrive.
+	// sendRequest writes a request. It may block until the reply begins to arrive.
 	request(question []byte) (n int, err error)
 }
 
@@ -99,7 +101,7 @@ func (cs *Conns) Close() error {
 // To returns the connection to an address, or nil.
 func (cs *Conns) To(addr string) *Conn { return cs.open[addr] }
 
-// Drop closes the connection to an address, whose replies can no longer be matched to requests.
+// Drop closes and forgets the connection to an address. Call it when replies can no longer be matched to requests.
 func (cs *Conns) Drop(addr string) {
 	if conn := cs.open[addr]; conn != nil {
 		_ = conn.Close()
@@ -122,7 +124,8 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 		cs.Drop(addr)
 		return written > 0, err
 	}
-	defer conn.SetDeadline(time.Time{}) // else its timer wakes the process for an idle connection
+	// Clear the deadline afterwards, or its timer would wake the process for an idle connection.
+	defer conn.SetDeadline(time.Time{})
 	if workload.Cancellable(ctx) {
 		defer context.AfterFunc(ctx, func() { _ = conn.SetDeadline(time.Unix(1, 0)) })()
 	}
@@ -147,15 +150,16 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 		}
 		return true, &NoAnswerError{err}
 	}
-	if conn.In.Buffered()+len(conn.unread) > 0 { // more answers than questions
+	if conn.In.Buffered()+len(conn.unread) > 0 { // The server sent more replies than there were requests.
 		cs.Drop(addr)
 	}
 	conn.used = time.Now()
 	return true, nil
 }
 
-// Await waits for the first byte of a message. Readers call it if their protocol can skip late replies. The connection
-// then survives a timeout, which spares a slow node a handshake from every client.
+// Await waits for the first byte of a message. A read function passed to [Conns.Ask] calls Await if its protocol can
+// skip late replies. The connection then survives a timeout, which spares a slow node a new handshake from every
+// client.
 func Await(in *bufio.Reader) error {
 	_, err := in.Peek(1)
 	if errors.Is(err, os.ErrDeadlineExceeded) {
@@ -164,7 +168,7 @@ func Await(in *bufio.Reader) error {
 	return err
 }
 
-// A lateError is a timeout between two messages.
+// A lateError is a timeout that occurred between messages, so the stream is still usable.
 type lateError struct{ error }
 
 func (e lateError) Unwrap() error { return e.error }
@@ -188,7 +192,7 @@ func (cs *Conns) IsOpen(addr string) bool {
 	if conn == nil || time.Since(conn.used) <= idleCheck {
 		return conn != nil
 	}
-	// Closed by the other side while nothing was asked: better found now than after sending.
+	// The peer may have closed the idle connection. Detect that before sending, while a retry is still safe.
 	if stale(conn.Conn) && (cs.Unasked == nil || !cs.Unasked(conn) || stale(conn.Conn)) {
 		cs.Drop(addr)
 		return false
@@ -197,10 +201,11 @@ func (cs *Conns) IsOpen(addr string) bool {
 	return true
 }
 
-// Stale reports whether the peer has closed an idle connection, or has sent something on it. It does not wait.
+// Stale reports whether the peer has closed an idle connection or has sent data on it. It does not block.
 func Stale(conn net.Conn) bool { return stale(conn) }
 
-// readable tells the late answer from the end of the connection, when one of them has arrived.
+// readable reports whether a late reply can be read, as opposed to the end of the stream. Call it only once one of the
+// two has arrived.
 func (c *Conn) readable() bool {
 	return c.SetDeadline(time.Now().Add(idleCheck)) == nil && Await(c.In) == nil
 }
@@ -211,12 +216,12 @@ func (cs *Conns) Open(ctx context.Context, addr string, deadline time.Time) erro
 	return err
 }
 
-// connect returns the connection to an address, which it opens if necessary.
+// connect returns the connection to an address, opening it if necessary.
 func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (*Conn, error) {
 	if cs.IsOpen(addr) {
 		return cs.open[addr], nil
 	}
-	// Half of the time left: a node that does not answer must leave some for the others.
+	// Dial for only half of the remaining time, so that an unresponsive node leaves time to try the others.
 	dial, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
 	defer cancel()
 	connect := cs.Connect

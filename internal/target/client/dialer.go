@@ -14,31 +14,33 @@ import (
 	"brownout/internal/workload"
 )
 
-// OptionForeign marks a server that speaks the protocol of another program. Clients send it
-// operations only, and learn of its leader by [workload.Cluster.LeaderOf].
+// OptionForeign is the client option that marks a third-party server, which only speaks the protocol of a built-in
+// target. Clients send such a server nothing but operations, and find its leader with [workload.Cluster.LeaderOf].
 const OptionForeign = "foreign"
 
-// A Dialer makes clients of one kind of target. Its zero value with New is ready for use.
+// A Dialer creates clients for one kind of target. Only the New field is required.
 type Dialer struct {
 	New func(to workload.Cluster) (Caller, error)
-	// Redirects reports whether followers serve no operation and name the leader instead; nil
-	// for a target whose followers do serve.
+	// Redirects reports whether followers serve no operations and redirect to the leader instead. It is nil for a
+	// target whose followers serve operations.
 	Redirects func(to workload.Cluster) bool
 
-	// Most limits the clients of the final reads; 0 for no limit.
+	// Most is the maximum number of clients that perform the final reads, or 0 for no limit.
 	Most int
 
 	clients, leaderClients atomic.Int64
 	mu                     sync.Mutex
-	shared                 map[string]*shared // by the endpoints' addresses, while there are clients
+	// state of each cluster that has open clients, keyed by the cluster's endpoints
+	shared map[string]*shared
 }
 
-// Dial implements [workload.Dialer]. It connects to no node, except to find the nearest one.
+// Dial implements [workload.Dialer]. It does not connect to any node, except to find the nearest one.
 //
-// A "leader" client sends only to a node that claims to lead or that a redirect names, and stays while the connection
-// lasts and the node serves. An "any" client has a node of its own, and leaves it only for a moment when it does not
-// reply. A client of a named node stays forever. Both try their node first even after a redirect, since it may have
-// become the leader. A "round_robin" client moves on after each request.
+// A "leader" client sends only to a node that claims to lead or that a redirect names. It keeps using that node while
+// the connection lasts and the node serves requests. An "any" client is assigned one node, and avoids it only briefly
+// after the node fails to reply. A client of a named node never switches to another node. These last two kinds try
+// their own node first even after a redirect, since it may have become the leader. A "round_robin" client moves to the
+// next node after each request.
 func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client, error) {
 	if len(to.Endpoints) == 0 {
 		return nil, errors.New("no endpoints")
@@ -88,7 +90,8 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	return c, nil
 }
 
-// share returns the state that a cluster's clients have in common. The last release ends it.
+// acquireShared returns the state that a cluster's clients have in common, and creates it if necessary. The last call
+// of release closes the state.
 func (d *Dialer) share(to workload.Cluster, asks bool) (s *shared, release func()) {
 	id := fmt.Sprint(to.Endpoints)
 	d.mu.Lock()
@@ -130,7 +133,7 @@ func (d *Dialer) share(to workload.Cluster, asks bool) (s *shared, release func(
 // MostClients implements [workload.Costly].
 func (d *Dialer) MostClients() int { return d.Most }
 
-// findNearest connects to all nodes and returns the one whose handshake was fastest.
+// findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.
 func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
 	best := 0
 	least := time.Hour

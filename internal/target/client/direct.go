@@ -10,26 +10,26 @@ import (
 	"brownout/internal/workload"
 )
 
-// A Simple caller's operations are one request and one reply on a [Conn], so the load generator's event loop can send
-// them.
+// Simple is implemented by a [Caller] whose operations consist of one request and one reply on a [Conn]. The load
+// generator's event loop can send such operations itself.
 type Simple interface {
-	// Encode appends the bytes that Call would send first, and returns their connection. That is nil if there is none,
-	// or if Call would do more than that request and Decode.
+	// Encode appends to b the bytes that Call would send first, and returns the connection to send them on. The
+	// connection is nil if none is open, or if Call would do more than send that request and call Decode.
 	Encode(b []byte, addr string, req history.Request) (*Conn, []byte)
-	// Decode reads a reply. It fails for any that is no success.
+	// Decode reads a reply. It returns an error for every reply that is not a success.
 	Decode(req history.Request, in *bufio.Reader) (history.Reply, error)
 }
 
-// A direct implements [workload.Direct].
+// A directClient implements [workload.Direct]. It lets the load generator's event loop send a Client's operations.
 type direct struct {
 	c      *Client
 	simple Simple
 
-	// Of the latest request.
+	// The following fields describe the most recently prepared request.
 	shard   int
 	addr    string
 	conn    *Conn
-	resumed time.Time // when it was sent, if the next Do continues it
+	resumed time.Time // when the request was sent, if the next Do must continue it; otherwise zero
 }
 
 // Direct implements [workload.Director].
@@ -54,7 +54,7 @@ func (d *direct) Prepare(req history.Request, b []byte) (fd int, request []byte)
 	return d.conn.fd, request
 }
 
-// A parser reads replies from memory.
+// A replyParser is a reusable reader for decoding replies that are already in memory.
 type parser struct {
 	from bytes.Reader
 	in   *bufio.Reader

@@ -11,61 +11,65 @@ import (
 	"brownout/internal/workload"
 )
 
-// Timing of leader discovery. It is the same for one client and for ten thousand.
+// The timing of leader discovery. It does not depend on the number of clients.
 const (
-	askEvery   = 25 * time.Millisecond  // each node, while a client waits for a leader
-	askOverlap = 150 * time.Millisecond // a node that has not answered is asked on another connection
-	askWithin  = 3 * time.Second        // bounds one question
-	freshFor   = 200 * time.Millisecond // a client may connect on the strength of an answer
-	votesFor   = time.Second            // an answer counts in the choice among several leaders
+	askEvery   = 25 * time.Millisecond  // how often each node is queried while a client waits for a leader
+	askOverlap = 150 * time.Millisecond // time without a reply after which a node is also queried on another connection
+	askWithin  = 3 * time.Second        // time limit of one query
+	freshFor   = 200 * time.Millisecond // how long a node's claim to lead is fresh enough for a client to connect to it
+	votesFor   = time.Second            // how long a reply counts as a vote in the choice among several leaders
 )
 
-// ErrNoRoles is the answer of a server that has no notion of a leader.
+// ErrNoRoles is the result of a leader query to a server that has no notion of a leader.
 var ErrNoRoles = errors.New("the server does not report roles")
 
-// An askFunc asks one node for the address of each shard's leader, "" where it names none.
+// A leaderQueryFunc asks one node for the address of each shard's leader. An address is "" if the node names no leader
+// for that shard.
 type askFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
 
-// A discovery finds leaders for all clients of a cluster. Only a node's own claim counts, since followers keep naming a
-// leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive one delays
-// nothing.
+// A discovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since followers
+// keep naming a leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive
+// node does not delay the others.
 type discovery struct {
 	ask askFunc
-	ctx context.Context // of all questions
+	ctx context.Context // parent context of all queries
 	end context.CancelFunc
 	run sync.WaitGroup
 
 	mu      sync.Mutex
 	nodes   []nodeView
-	waiting int             // clients
-	polling bool            // a goroutine asks for them
-	found   []chan struct{} // by shard; closed and replaced when waiting clients should look again
+	waiting int             // number of clients that are waiting for a leader
+	polling bool            // the poll goroutine is running
+	found   []chan struct{} // one per shard; closed and replaced to wake the waiting clients
 	noRoles bool            // no node reports roles
 }
 
-// A suspect is a leader that has failed an attempt. It must claim its shard again, after since.
+// A suspect is a leader that has failed an attempt. The client uses it again only if it claims its shard in a reply
+// received after the time since.
 type suspect struct {
 	addr     string
 	since    time.Time
 	timedOut bool
 }
 
-// newSuspect counts from the middle of the attempt. A leader that is only slow has answered the
-// discovery since then, and the client's next operation need not wait for it to answer again.
+// newSuspect returns a suspect whose suspicion starts at the midpoint of the failed attempt. A leader that is merely
+// slow has replied to a leader query since then, so the client's next operation does not have to wait for another
+// reply.
 func newSuspect(addr string, sent time.Time, timedOut bool) suspect {
 	return suspect{addr, sent.Add(time.Since(sent) / 2), timedOut}
 }
 
-// A nodeView is the latest answer of a node.
+// A nodeView holds a node's latest reply to a leader query.
 type nodeView struct {
 	workload.Endpoint
 	leaders  []string
 	err      error
-	question time.Time // when the answered question was asked
-	at       time.Time // when the answer came; zero before the first
-	asked    time.Time // when the latest question was asked
+	question time.Time // when the query that produced this reply was sent
+	at       time.Time // when the reply arrived; zero before the first reply
+	asked    time.Time // when the latest query was sent
 }
 
+// reportedLeader returns the address that the node named as the shard's leader, or "" if it named none.
 func (v *nodeView) names(shard int) string {
 	if shard < len(v.leaders) {
 		return v.leaders[shard]
@@ -73,8 +77,8 @@ func (v *nodeView) names(shard int) string {
 	return ""
 }
 
-// leads reports whether the node claims a shard. Among followers that report roles, a node that
-// reports none is taken for their leader.
+// claimsLead reports whether the node claims to lead a shard. If the other nodes report roles, a node that reports no
+// role is assumed to be their leader.
 func (v *nodeView) leads(shard int) bool {
 	return v.names(shard) == v.Addr || errors.Is(v.err, ErrNoRoles)
 }
@@ -96,8 +100,8 @@ func (d *discovery) close() {
 	d.run.Wait()
 }
 
-// find waits until a node claims a shard, and returns its address. The error is [ErrNoRoles] if
-// any node will do.
+// findLeader waits until a node claims to lead a shard, and returns its address. It returns [ErrNoRoles] if the store
+// has no leaders, so that any node can be used.
 func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, failed suspect) (string, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
@@ -132,7 +136,7 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, fai
 	}
 }
 
-// stillLeads reports whether a suspect claims a shard again. It waits only briefly for the answer.
+// stillLeads reports whether a suspect claims to lead a shard again. It waits only briefly for the suspect's reply.
 func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) bool {
 	end := time.Now().Add(2 * askEvery)
 	for pause := time.Millisecond; ; {
@@ -147,7 +151,8 @@ func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) b
 	}
 }
 
-// best returns the node that claims a shard and that most nodes name; nil if none claims it.
+// bestLeader returns the node that the most nodes name as a shard's leader, among the nodes that claim to lead it. It
+// returns nil if there is no such claim.
 func (d *discovery) best(shard int, suspect string) (best *nodeView) {
 	recent := func(v *nodeView) bool { return time.Since(v.at) < votesFor }
 	most := 0
@@ -179,7 +184,7 @@ func (d *discovery) allAnswered() bool {
 	return true
 }
 
-// noLeader is the error of an operation that found no leader in its time.
+// noLeaderError returns the error for an operation that found no leader before its deadline.
 func (d *discovery) noLeader() error {
 	var views []string
 	for _, v := range d.nodes {
@@ -196,9 +201,9 @@ func (d *discovery) noLeader() error {
 	return fmt.Errorf("no node is the leader (%s)", strings.Join(views, "; "))
 }
 
-// deposed reports whether a client must leave a node: the node has said that it does not lead,
-// or it is unreachable and another one leads. Clients stay with a leader that is only cut off
-// from its peers, as real ones do.
+// isDeposed reports whether a client must stop using a node as the leader. That is the case if the node has reported
+// that it does not lead, or if it is unreachable and another node leads. Like real clients, these clients stay with a
+// leader that is only cut off from its peers.
 func (d *discovery) deposed(shard int, addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -217,8 +222,8 @@ func (d *discovery) deposed(shard int, addr string) bool {
 	return false
 }
 
-// unreachable voids what a node has said: a client got no answer from it. A node that has just
-// answered is only slow.
+// markUnreachable discards a node's latest reply because a client got no response from the node. It does nothing if the
+// node has just replied to a leader query, because the node is then merely slow.
 func (d *discovery) unreachable(failed suspect, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -229,14 +234,14 @@ func (d *discovery) unreachable(failed suspect, err error) {
 	}
 }
 
-// refresh asks, in the background, the nodes that were not asked for some time.
+// refresh starts a background query to each node that has not been queried within interval.
 func (d *discovery) refresh(every time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.askAll(every)
 }
 
-// sinceAsked returns how long ago a node was last asked.
+// sinceLastQuery returns how long ago a node was last queried.
 func (d *discovery) sinceAsked(addr string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -249,10 +254,10 @@ func (d *discovery) view(addr string) *nodeView {
 			return &d.nodes[i]
 		}
 	}
-	panic("client: no endpoint " + addr) // clients use endpoints only
+	panic("client: no endpoint " + addr) // Clients only use the addresses of endpoints.
 }
 
-// poll asks the nodes for as long as clients wait.
+// poll queries the nodes periodically for as long as any client is waiting for a leader.
 func (d *discovery) poll() {
 	tick := time.NewTicker(askEvery)
 	defer tick.Stop()
@@ -265,14 +270,14 @@ func (d *discovery) poll() {
 		d.mu.Lock()
 		more = d.waiting > 0
 		if more {
-			d.askAll(askEvery / 2) // ticks are not evenly spaced
+			d.askAll(askEvery / 2) // Use half the interval, because ticks are not evenly spaced.
 		}
 		d.polling = more
 		d.mu.Unlock()
 	}
 }
 
-// askAll starts a question to each node that was not asked within every.
+// queryAll starts a query to each node that has not been queried within interval. d.mu must be held.
 func (d *discovery) askAll(every time.Duration) {
 	now := time.Now()
 	for i := range d.nodes {
@@ -292,12 +297,12 @@ func (d *discovery) askAll(every time.Duration) {
 	}
 }
 
-// record keeps an answer, and wakes the clients that it is of use to.
+// recordReply stores a node's reply to a leader query, and wakes the waiting clients that may be able to proceed.
 func (d *discovery) record(v *nodeView, question time.Time, leaders []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if question.Before(v.question) {
-		return // a later question was answered first
+		return // The reply to a later query has already arrived.
 	}
 	first := v.at.IsZero()
 	v.leaders = leaders

@@ -6,21 +6,21 @@ import (
 	"brownout/internal/workload"
 )
 
-// A roster tracks which endpoints are members of the store. The endpoints of a run that changes the membership include
-// nodes that are not yet, or no longer, members.
+// A membership tracks which endpoints are currently members of the store. If a run changes the membership, its
+// endpoints include nodes that have not joined yet or have been removed.
 type roster struct {
-	nodes   func() []workload.Node // the members; nil if all endpoints are
+	nodes   func() []workload.Node // returns the current members; nil if every endpoint is a member
 	seen    []workload.Node
-	members []int // indexes of endpoints
-	place   int   // of an "any" client among the members
+	members []int // indexes of the endpoints that are members
+	place   int   // sequence number that assigns an "any" or "round_robin" client to a member; -1 for other clients
 }
 
-// has reports whether an endpoint is a member.
+// isMember reports whether the endpoint with the given index is a member.
 func (r *roster) has(endpoint int) bool {
 	return r.members == nil || slices.Contains(r.members, endpoint)
 }
 
-// update reports whether the members have changed.
+// update refreshes the list of members and reports whether it has changed.
 func (r *roster) update(endpoints []workload.Endpoint) bool {
 	now := r.nodes()
 	if len(now) == 0 || len(now) == len(r.seen) && &now[0] == &r.seen[0] {
@@ -38,8 +38,8 @@ func (r *roster) update(endpoints []workload.Endpoint) bool {
 	return changed
 }
 
-// followMembers moves the client off a node that is not a member. After each change, "any" clients spread over the
-// members again, so that a new member gets its share.
+// followMembers moves the client off a node that is not a member. After each membership change, "any" clients are
+// redistributed over the members, so that a new member gets its share of the load.
 func (c *Client) followMembers() {
 	r := &c.roster
 	if r.nodes == nil {

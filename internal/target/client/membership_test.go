@@ -17,7 +17,7 @@ func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		members []string
-		want    []int // clients by endpoint
+		want    []int // number of clients at each endpoint
 	}{
 		{[]string{"n1", "n2", "n3"}, []int{2, 2, 2, 0}},
 		{[]string{"n1", "n3"}, []int{3, 0, 3, 0}},

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// recheckEvery is how often the supervisor is asked for roles while all goes well: an unknown
-// store may demote its leader without an error that a client would see.
+// recheckInterval is how often the supervisor is asked for the nodes' roles while operations succeed. A third-party
+// store may demote its leader without returning any error to the clients.
 const recheckEvery = 250 * time.Millisecond
 
 // knownRoute returns the node to send an operation to, or "" if the leader must be found first. opener may be nil if
@@ -27,9 +27,10 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 	case c.redirects && addr == "" && c.suspects[shard].addr == "":
 		return c.endpoints[c.home].Addr
 	}
-	// A new connection may reach a node that has restarted as a follower.
+	// Stay only while the connection is open, because a new one may reach a node that has restarted as a follower.
 	stay := addr != "" && (opener == nil || opener.IsOpen(addr)) && !d.deposed(shard, addr)
-	if !stay || c.recheck && d.sinceAsked(addr) >= 2*recheckEvery { // all clients were idle
+	// The roles are out of date if all clients have been idle.
+	if !stay || c.recheck && d.sinceAsked(addr) >= 2*recheckEvery {
 		return ""
 	}
 	if c.recheck {
@@ -38,8 +39,8 @@ func (c *Client) knownRoute(shard int, req history.Request, opener Opener) strin
 	return addr
 }
 
-// route returns the node to send an operation to. For endpoints: leader it waits until there is
-// a leader, and fails at the deadline.
+// route returns the address of the node to send an operation to. With "endpoints: leader", it waits until there is a
+// leader, and fails at the deadline.
 func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req history.Request) (string, error) {
 	if addr := c.knownRoute(shard, req, c.opener); addr != "" {
 		return addr, nil
@@ -54,8 +55,8 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 		return c.guess(shard, req), nil
 	}
 	if failed := c.suspects[shard]; err == nil && failed.timedOut && addr != failed.addr {
-		// Two nodes may claim to lead. If all clients left the old one in the same instant, none
-		// would see it serve stale reads. So every other client stays until its next timeout.
+		// Two nodes may claim to lead. If all clients left the old leader at the same instant, none would observe its
+		// stale reads. Every second client therefore stays until its next timeout.
 		c.lingering = c.lingers && !c.lingering && d.stillLeads(ctx, shard, failed)
 		if c.lingering {
 			addr = failed.addr
@@ -68,8 +69,9 @@ func (c *Client) route(ctx context.Context, deadline time.Time, shard int, req h
 	return addr, err
 }
 
-// guess routes to a store that cannot be asked for its leader. Once the store has redirected a
-// client it is known to have followers: writes then search for the leader, and reads follow them.
+// guessLeader chooses a node of a store that cannot be asked for its leader. Once the store has redirected a client, it
+// is known to have followers. From then on, writes search for the leader, and reads go to the node that the writes
+// found.
 func (c *Client) guess(shard int, req history.Request) string {
 	addr := c.leaders[shard]
 	if req.Kind.IsRead() && len(c.leaders) == 1 && (addr == "" || addr != c.wrote) {
@@ -83,7 +85,7 @@ func (c *Client) guess(shard int, req history.Request) string {
 	return c.endpoints[c.home].Addr
 }
 
-// learn updates the routing with the result of an attempt at addr.
+// updateRouting updates the client's routing state with the result of an attempt at addr.
 func (c *Client) learn(shard int, addr string, sent time.Time, req history.Request, a Attempt) {
 	if !c.sticky {
 		c.learnNode(addr, a)

@@ -13,19 +13,19 @@ import (
 	"brownout/internal/workload"
 )
 
-// A store is three nodes in memory. Followers serve stale reads and redirect writes. The tests
-// run in virtual time.
+// A fakeStore simulates three nodes in memory. Followers serve stale reads and redirect writes. The tests run in
+// virtual time.
 type store struct {
 	mu         sync.Mutex
-	leader     string          // that claims it
-	cutOff     string          // claims it too, serves reads and commits nothing
-	named      string          // by followers
-	down       map[string]bool // refuses connections
-	silent     map[string]bool // answers nothing, and never will to what it is asked meanwhile
-	slow       bool            // the leader answers questions after 100 ms, and operations never
-	sent       int             // operations that a slow leader got
-	life       map[string]int  // connections to an earlier one are closed
-	atFollower int             // operations
+	leader     string          // the node that claims to lead
+	cutOff     string          // a partitioned node that also claims to lead; it serves reads but commits no writes
+	named      string          // the leader that the followers report
+	down       map[string]bool // nodes that refuse connections
+	silent     map[string]bool // nodes that never reply to the requests that they receive while listed here
+	slow       bool            // if set, leader queries take 100 ms and operations never get a reply
+	sent       int             // number of operations that a slow or partitioned leader received
+	life       map[string]int  // number of restarts of each node; a restart closes the node's connections
+	atFollower int             // number of operations that followers received
 	dials      int
 	questions  int
 }
@@ -44,7 +44,7 @@ func (s *store) with(f func()) {
 	f()
 }
 
-// reach counts an attempt and returns the error of a node that cannot be reached.
+// contact increments *count and simulates contacting a node. It returns an error if the node cannot be reached.
 func (s *store) reach(ctx context.Context, addr string, count *int) error {
 	var down, silent bool
 	s.with(func() { *count++; down, silent = s.down[addr], s.silent[addr] })
@@ -75,7 +75,7 @@ func (s *store) leaderOf(ctx context.Context, node string) (leader string, err e
 	return leader, nil
 }
 
-// A program is a caller that manages its connections itself, as an exec client does.
+// An execCaller is a caller that manages its connections itself, as an exec client does.
 type program struct{ *store }
 
 func (program) Close() error { return nil }
@@ -103,7 +103,7 @@ func (p program) Call(ctx context.Context, addr string, _ time.Time, req history
 	return a
 }
 
-// A native is a caller that connects and asks for the leader.
+// A nativeCaller is a caller that also implements [Opener] and [Asker].
 type native struct {
 	program
 	open map[string]int
@@ -127,7 +127,8 @@ func (n native) Leaders(ctx context.Context, addr string, _ time.Time) ([]string
 	return []string{leader}, err
 }
 
-// dial makes n warm clients. how says who asks for the leader: "client", "supervisor" or "none".
+// dial returns n clients that have been warmed up. leaderSource selects the component that queries the leader:
+// "client", "supervisor" or "none".
 func (s *store) dial(t *testing.T, how, prefer string, n int) (clients []workload.Client) {
 	d := &Dialer{New: func(workload.Cluster) (Caller, error) {
 		if how == "client" {
@@ -154,7 +155,8 @@ func (s *store) dial(t *testing.T, how, prefer string, n int) (clients []workloa
 	return clients
 }
 
-// all has each client do one operation with a timeout of 1 s, and counts outcomes as "ok n1".
+// doOnAll runs one operation on each client, with a timeout of 1 s. It counts the results by outcome, as in "ok", and
+// the successes also by node, as in "ok n1".
 func all(clients []workload.Client, kind history.Kind) map[string]int {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -195,7 +197,8 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 			if most := 2 * len(nodes) * int(2*time.Second/askEvery); s.questions > most {
 				t.Errorf("%d questions for the leader in 2 s, want at most %d", s.questions, most)
 			}
-			s.down["n2"], s.leader = false, "" // it is back as a follower, and the others still name it
+			// n2 is back as a follower, but the other nodes still name it as the leader.
+			s.down["n2"], s.leader = false, ""
 		})
 		time.AfterFunc(500*time.Millisecond, func() { s.with(func() { s.leader = "n3" }) })
 		began := time.Now()
@@ -210,7 +213,7 @@ func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
 }
 
 func TestASilentLeaderCostsOneTimeout(t *testing.T) {
-	for _, next := range []string{"n1", "n3"} { // it restarts, or is replaced
+	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
 		eachWayToAsk(t, func(t *testing.T, how string) {
 			s := newStore("n1")
 			clients := s.dial(t, how, "leader", 10)
@@ -222,7 +225,7 @@ func TestASilentLeaderCostsOneTimeout(t *testing.T) {
 			time.AfterFunc(outage, func() { s.with(func() { s.leader, s.silent[next] = next, false }) })
 			began := time.Now()
 			all(clients[:1], history.Put)
-			got := all(clients, history.Put) // the idle clients do not try the dead connection
+			got := all(clients, history.Put) // The idle clients must not try the dead connection.
 			if took := time.Since(began); got["ok "+next] != len(clients) || took > outage+askOverlap+askEvery {
 				t.Errorf("%v after %v, want all at %s soon after %v", got, took, next, outage)
 			}
@@ -394,7 +397,7 @@ func TestARepeatedRequestReportsItsSendsAndFirstRefusal(t *testing.T) {
 		s.with(func() { s.down["n1"] = true })
 		began := time.Now()
 		time.AfterFunc(12*time.Millisecond, func() { s.with(func() { s.down["n1"] = false }) })
-		rep := c.Do(t.Context(), get) // at 0, 5 and 15 ms
+		rep := c.Do(t.Context(), get) // The client sends at 0, 5 and 15 ms.
 		if rep.Outcome != history.OK || rep.Sends != 3 || !rep.RefusedAt.Equal(began) || rep.Refusal == nil {
 			t.Errorf("%+v, want success at the third send, and a refusal at once", rep)
 		}

@@ -8,25 +8,26 @@ import (
 	"brownout/internal/workload"
 )
 
-// redialEvery is how often all clients together try to connect to a node that is down. Attempts
-// may overlap, so a node that is back is noticed within this time even if earlier ones hang.
+// redialInterval is how often the clients, taken together, try to connect to a node that is down. Attempts may overlap,
+// so a recovered node is noticed within this time even if earlier attempts hang.
 const redialEvery = 20 * time.Millisecond
 
-// A shared holds the state common to all clients of one cluster.
+// A sharedState holds the state common to all clients of one cluster.
 type shared struct {
-	users     int        // guarded by the dialer's mutex
+	users     int        // number of open clients; guarded by the Dialer's mutex
 	discovery *discovery // nil if there is one node, or no way to ask for the leader
 	measure   sync.Once
-	nearest   int // index of the endpoint, measured once
+	nearest   int // index of the nearest endpoint, measured once
 
 	mu     sync.Mutex
-	down   map[string]outage    // by address
-	opened map[string]time.Time // the latest connection, by address
-	askers map[string][]Asker   // idle ones, by address
-	named  string               // the leader by redirects and acknowledged writes; "" before the first redirect
+	down   map[string]outage    // nodes that are unreachable, by address
+	opened map[string]time.Time // time of the latest successful connection, by address
+	askers map[string][]Asker   // idle callers for leader queries, by address
+	// the leader according to redirects and acknowledged writes; "" before the first redirect
+	named string
 }
 
-// An outage is a node that the latest attempt could not connect to.
+// An outage records that the latest attempt to connect to a node failed.
 type outage struct {
 	err   error
 	tried time.Time
@@ -38,13 +39,13 @@ func (s *shared) close() {
 	}
 	for _, idle := range s.askers {
 		for _, a := range idle {
-			_ = a.Close() // nothing was written through it
+			_ = a.Close() // The error does not matter, because an Asker sends no writes.
 		}
 	}
 }
 
-// open connects a client to a node. While the node is down, most attempts end at once with the
-// error of the latest real one.
+// open connects a client to a node. While the node is down, most calls do not dial, and immediately return the error
+// that marked the node as down.
 func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.Time) error {
 	s.mu.Lock()
 	if o, down := s.down[addr]; down {
@@ -68,7 +69,8 @@ func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.
 	return err
 }
 
-// askBy asks nodes for the leader through callers of their own, whose connections are kept.
+// queryWithAskers returns a function that queries nodes for the leader through dedicated callers. The callers are
+// pooled, so that their connections are reused.
 func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
 	return func(ctx context.Context, node workload.Endpoint) (leaders []string, err error) {
 		var a Asker
@@ -92,7 +94,7 @@ func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
 	}
 }
 
-// askSupervisor asks nodes for the leader through [workload.Cluster.LeaderOf].
+// queryViaSupervisor returns a function that queries nodes for the leader through [workload.Cluster.LeaderOf].
 func askSupervisor(to workload.Cluster) askFunc {
 	return func(ctx context.Context, node workload.Endpoint) ([]string, error) {
 		name, err := to.LeaderOf(ctx, node.Node)
@@ -105,7 +107,8 @@ func askSupervisor(to workload.Cluster) askFunc {
 	}
 }
 
-// sawLeader notes a node that a redirect named, or that acknowledged a write.
+// recordLeader records that a redirect named the node at addr, or that the node acknowledged a write. Writes count only
+// after the first redirect.
 func (s *shared) sawLeader(addr string, redirect bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -13,14 +13,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A fastSocket needs two system calls for a request and its reply. They never block, so they bypass the Go scheduler,
-// which would wake its monitor thread for each. The race detector cannot follow them.
+// A fastSocket sends a request and reads its reply with only two system calls. The calls never block, so they bypass
+// the Go scheduler, which would wake its monitor thread for each call. The race detector cannot track them.
 type fastSocket struct {
 	net.Conn
 	raw        syscall.RawConn
-	send, recv func(fd uintptr) bool // bound once, to save allocations
+	send, recv func(fd uintptr) bool // callbacks for raw, created once to avoid allocations
 
-	// The current system call.
+	// The following fields hold the buffer and the result of the current system call.
 	buf   []byte
 	n     int
 	errno syscall.Errno
@@ -61,13 +61,14 @@ func (s *fastSocket) call(trap, fd, flags uintptr) {
 	}
 }
 
-// request writes within the wait for the reply. No reply can then precede the wait, and no read has to rule that out.
+// sendRequest writes the request from inside the raw read that waits for the reply. The reply then cannot arrive before
+// the wait starts, which saves the read system call that would check for that case.
 func (s *fastSocket) request(question []byte) (int, error) {
 	s.buf = question
 	s.n = 0
 	s.errno = 0
 	s.tried = false
-	_ = s.raw.Read(s.send) // the write below or the next read repeats the error
+	_ = s.raw.Read(s.send) // The Write below or the next Read returns the same error.
 	switch {
 	case s.n == len(question):
 		return s.n, nil
@@ -91,7 +92,7 @@ func (s *fastSocket) Read(p []byte) (int, error) {
 	return s.n, nil
 }
 
-// failed returns the error that package net would.
+// opError wraps err in the same way as package net.
 func (s *fastSocket) failed(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
 }
@@ -113,7 +114,7 @@ func Fast(conn net.Conn) net.Conn {
 
 type fastConn struct {
 	*fastSocket
-	out   fastSocket // only the state of its system call
+	out   fastSocket // holds only the state of the write system call
 	write func(fd uintptr) bool
 }
 

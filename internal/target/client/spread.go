@@ -7,12 +7,13 @@ import (
 	"brownout/internal/workload"
 )
 
-// avoidFor is how long a client that does not follow the leader avoids a node that did not reply. It then tries the
-// node again: only requests can show that a node is wrong after a restart.
+// avoidDuration is how long a client that does not follow the leader avoids a node that failed to reply. The client
+// then tries the node again, because only requests can reveal that a node returns wrong results after a restart.
 const avoidFor = time.Second
 
-// next returns the endpoint for such a client's next request: its home, or the first one after it that has not failed
-// lately. If all have, it returns the one that failed first.
+// nextEndpoint returns the endpoint index for the next request of a client that does not follow the leader. That is the
+// home endpoint, or the first one after it that has not failed recently. If all have failed recently, it returns the
+// one with the oldest failure.
 func (c *Client) next() int {
 	if c.failed == nil || c.fixed {
 		return c.home
@@ -31,7 +32,8 @@ func (c *Client) next() int {
 	return best
 }
 
-// learnNode updates the routing of such a client with the result of an attempt at addr.
+// updateNonLeaderRouting updates the routing state of a client that does not follow the leader with the result of an
+// attempt at addr.
 func (c *Client) learnNode(addr string, a Attempt) {
 	if !a.Broken && !c.rotates {
 		return
@@ -46,7 +48,7 @@ func (c *Client) learnNode(addr string, a Attempt) {
 		}
 		c.failed[at] = time.Now()
 	}
-	if c.rotates && !c.redirected { // the target of a redirect has not had its turn
+	if c.rotates && !c.redirected { // An attempt that followed a redirect does not advance the rotation.
 		c.home = (at + 1) % len(c.endpoints)
 	}
 	c.redirected = a.Result == Moved

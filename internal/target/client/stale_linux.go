@@ -10,8 +10,7 @@ import (
 	"brownout/internal/sys/epoll"
 )
 
-// stale says whether an idle connection was closed by the other side, or has
-// bytes that nobody asked for. It does not wait.
+// stale reports whether the peer has closed an idle connection or has sent unsolicited bytes on it. It does not block.
 func stale(conn net.Conn) bool {
 	sc, ok := access.Socket(conn).(syscall.Conn)
 	if !ok {
@@ -22,7 +21,7 @@ func stale(conn net.Conn) bool {
 		return true
 	}
 	gone := false
-	// Not Read, which fails once the last deadline has passed.
+	// Use Control, because raw.Read fails once the previous deadline has passed.
 	err = raw.Control(func(fd uintptr) { gone = !epoll.Quiet(int(fd)) })
 	return gone || err != nil
 }
@@ -39,7 +38,7 @@ func Retransmitting(conn net.Conn) bool {
 		return true
 	}
 	unanswered := true
-	_ = raw.Control(func(fd uintptr) { // it fails on a closed connection
+	_ = raw.Control(func(fd uintptr) { // Control fails on a closed connection, which then counts as retransmitting.
 		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
 		unanswered = err != nil || info.Retransmits > 0
 	})
