@@ -13,8 +13,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// connector returns the function that opens a load's connections. target.tls describes the client port of the replicas.
-// Any other server, such as an application in front of them, may lack TLS unless the load names its scheme.
+// dialFuncFor returns the function that opens a load's connections. target.tls describes the client port of the
+// replicas. Any other server, such as an application in front of them, may lack TLS unless the load sets its scheme.
 func connector(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	isReplica := func(n workload.Node) bool { return n.Replica && n.Addr == to.Endpoints[0].Addr }
 	switch {
@@ -26,10 +26,10 @@ func connector(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	return to.Access.DialAny(to.Connect)
 }
 
-// Admit returns an [access.RefusedError] if the server refuses the login or the TLS settings of a request. It sends a
-// request that may change something only after the server has refused a HEAD of its path.
+// Admit returns an [access.RefusedError] if the server refuses the credentials or the TLS settings of a request. Admit
+// sends a request with possible side effects only after the server has refused a HEAD request for the same path.
 //
-// Only Admit takes a 401 for a refusal. During the load, a fault of the application's user store can cause one.
+// Only Admit treats a 401 as a refusal. During the load, a fault in the application's user store can cause a 401.
 func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	deadline, _ := ctx.Deadline()
 	op := history.Request{Key: key, Value: "v0"}
@@ -60,7 +60,8 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	return nil
 }
 
-// loginRefused names the field that holds the credentials of a request.
+// loginRefusedError returns the error for a rejected login. The error names the scenario field that holds the request's
+// credentials.
 func (c *caller) loginRefused(addr string, r plan.HTTPRequest) error {
 	answer := "HTTP 401 to the request " + r.Name
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {

@@ -1,7 +1,7 @@
-// Package httpload is the client of an HTTP load.
+// Package httpload is the client for HTTP workloads.
 //
-// It writes requests and reads responses with net/http, on the connections of package client. It uses no
-// http.Transport and no http.Client, so it never resends a request, follows no redirect and knows no proxy.
+// It writes requests and reads responses with net/http, on the connections of package client. It uses neither
+// http.Transport nor http.Client, so it never resends a request, follows a redirect or uses a proxy.
 package httpload
 
 import (
@@ -23,22 +23,23 @@ import (
 	"brownout/internal/workload"
 )
 
-// Protocol names the dialer.
+// Protocol is the name under which the HTTP dialer is registered.
 const Protocol = "http"
 
 const (
 	optionLoad = "http"
-	// OptionProbe makes a client accept every status below 500. A probe asks whether the application serves, and a
-	// correct one may reject a request that it has seen before.
+	// OptionProbe makes a client accept every status below 500. A probe only tests whether the application is serving,
+	// and a correct application may reject a request that it has seen before.
 	OptionProbe = "http_probe"
 )
 
-// maxHeaderBytes bounds the header of a response. Bodies are discarded as they arrive.
+// maxHeaderBytes limits the size of a response's header. Bodies need no limit, because they are discarded as they
+// arrive.
 const maxHeaderBytes = 1 << 20
 
 // Options returns the client options for a load.
 func Options(load plan.HTTPLoad) map[string]string {
-	text, _ := json.Marshal(load) // plain data
+	text, _ := json.Marshal(load) // Marshaling plain data cannot fail.
 	return map[string]string{optionLoad: string(text)}
 }
 
@@ -96,7 +97,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, op h
 	return c.classify(planned, status)
 }
 
-// send returns the status of the response, or else the attempt that got none.
+// send sends one request and returns the status of the response. If there is no response, it returns a failed attempt
+// instead.
 func (c *caller) send(
 	ctx context.Context, addr string, deadline time.Time, planned plan.HTTPRequest, op history.Request,
 ) (status int, failed client.Attempt) {
@@ -140,14 +142,16 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 	}
 }
 
-// classify never returns [client.Never], which the client would send again.
+// classify converts a response status to an Attempt. It never returns [client.Never], because the client would then
+// send the request again.
 func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
 	if accepts(r, status) || c.probe && status < http.StatusInternalServerError {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 	}
 	a := client.Attempt{Result: client.Maybe, Err: fmt.Errorf("%s: HTTP %d %s", r.Name, status, http.StatusText(status))}
-	// After any other status, such as a proxy's 504, the application may have done the work.
+	// Only reads and 4xx responses certainly had no effect. After any other status, such as a proxy's 504, the
+	// application may have done the work.
 	if isRead(r) || status/100 == 4 {
 		a.Result = client.Refused
 	}

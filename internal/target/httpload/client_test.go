@@ -43,7 +43,8 @@ func dial(t *testing.T, to workload.Cluster) func(key string) history.Reply {
 	}
 }
 
-// Each request follows a success, so it uses an idle connection, on which http.Transport would send a GET again.
+// Each tested request follows a successful one, so it uses an idle connection. On such a connection, http.Transport
+// would resend a failed GET.
 func TestEachOperationIsOneRequest(t *testing.T) {
 	seen := make(chan string, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -152,7 +153,7 @@ func TestAdmitNamesTheField(t *testing.T) {
 	}
 }
 
-// A valid request is exactly one request on the wire, with its body.
+// FuzzRequest checks that every valid request is serialized as exactly one HTTP request with the expected body.
 func FuzzRequest(f *testing.F) {
 	f.Add("POST", "/a/{key}?b={id}", "X-A", "{value}", `{"a":{id}}`)
 	f.Add("GET", "/a b", "Content-Length", "1\r\n", "")

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Placeholders lists the placeholders of a request.
+// Placeholders lists the placeholders that a request may contain, for use in messages.
 const Placeholders = "{key}, {key.number}, {id} and {value}"
 
 func lazy(expr string) func() *regexp.Regexp {
@@ -33,7 +33,8 @@ var (
 	statusOrAny = lazy(`^[1-5](\d\d|xx)$`)
 )
 
-// Expand replaces the placeholders of a text for an operation. {{id}} is the text {id}, and other braces stay.
+// Expand replaces the placeholders in text with the values of an operation. {{id}} yields the literal text {id}. Other
+// braces are left unchanged.
 func Expand(text string, op history.Request) string {
 	return placeholder().ReplaceAllStringFunc(text, func(name string) string {
 		switch name {
@@ -50,7 +51,8 @@ func Expand(text string, op history.Request) string {
 	})
 }
 
-// idOf returns the number of an operation's first attempt. The value is v, the attempt's number, and padding.
+// operationID returns the ID of an operation's first attempt. It parses op.Value, which consists of "v", the ID of the
+// current attempt, and padding.
 func idOf(op history.Request) int64 {
 	rest := strings.TrimPrefix(op.Value, "v")
 	padding := strings.TrimLeft(rest, "0123456789")
@@ -58,7 +60,7 @@ func idOf(op history.Request) int64 {
 	return id % history.Again
 }
 
-// isRead reports whether a request's method is defined to change nothing.
+// isRead reports whether HTTP defines the request's method as free of side effects.
 func isRead(r plan.HTTPRequest) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
 }
@@ -68,7 +70,7 @@ func accepts(r plan.HTTPRequest, status int) bool {
 	return slices.Contains(r.Status, code) || slices.Contains(r.Status, code[:1]+"xx")
 }
 
-// newRequest returns the request of an operation. Its URL only fills the request line and the Host header.
+// newRequest builds the HTTP request for an operation. The URL is used only for the request line and the Host header.
 func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Request, error) {
 	body := Expand(r.Body, op)
 	req, err := http.NewRequest(r.Method, "http://"+host+Expand(r.Path, op), strings.NewReader(body))
@@ -89,7 +91,8 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 	return req, nil
 }
 
-// Check validates a request, but not its name. Each Mistake's Setting is a field of the request.
+// Check validates every field of a request except its name. The Setting of each returned Mistake names a field of the
+// request.
 func Check(r plan.HTTPRequest) (out []kind.Mistake) {
 	bad := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
