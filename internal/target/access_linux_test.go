@@ -28,8 +28,8 @@ func TestExternalLoginAndTLS(t *testing.T) {
 			t.Parallel()
 			groups, err := target.Groups(plan.Target{Kind: name, Nodes: 1}, ".")
 			needs.Supported(t, err)
-			right := &access.Access{Auth: access.Login{User: "app", Password: `a "b" \$c`}, TLS: accesstest.TLS(t)}
-			groups[0].Access = right
+			validAccess := &access.Access{Auth: access.Login{User: "app", Password: `a "b" \$c`}, TLS: accesstest.TLS(t)}
+			groups[0].Access = validAccess
 			c := targettest.Up(t, nil, cluster.Config{Groups: groups, Disk: cluster.DiskPlain, Ready: 2 * time.Minute})
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			defer cancel()
@@ -44,7 +44,7 @@ func TestExternalLoginAndTLS(t *testing.T) {
 			if rep := writer.Do(ctx, put); rep.Outcome != history.OK {
 				t.Fatalf("put: %v", rep.Err)
 			}
-			to.Access = &access.Access{TLS: right.TLS}
+			to.Access = &access.Access{TLS: validAccess.TLS}
 			err = dialer.(*client.Dialer).CheckAccess(ctx, to, to.Endpoints[0].Addr, put.Key)
 			if err == nil || !strings.Contains(err.Error(), "target.auth") {
 				t.Errorf("without the login: %v, want a refusal that names target.auth", err)

@@ -24,17 +24,17 @@ func PrepareAction(groups []cluster.Group, p *plan.Plan, f plan.Fix) error {
 	}
 	nodes := p.Layout()
 	for i, g := range p.Target.NodeGroups() {
-		if !selects(on, g, nodes) {
+		if !canSelectGroup(on, g, nodes) {
 			continue
 		}
-		if err := prepare(groups[i].Target, f); err != nil {
+		if err := prepareTarget(groups[i].Target, f); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-func prepare(t cluster.Target, f plan.Fix) error {
+func prepareTarget(t cluster.Target, f plan.Fix) error {
 	if m, ok := t.(interface{ AllowMemberChanges() }); ok && (f.Kind == plan.MemberAdd || f.Kind == plan.MemberRemove) {
 		m.AllowMemberChanges()
 	}

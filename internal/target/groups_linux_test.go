@@ -8,7 +8,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestGroupsGetTheirOwnTargets(t *testing.T) {
+func TestGroupsCreatesOneTargetPerGroup(t *testing.T) {
 	proxy := &plan.Program{Command: []string{"sh", "{name}", "{peers <ip>}"}, Port: 80, Client: []string{"redis"}}
 	groups, err := Groups(plan.Target{
 		Kind: "kvserver", Nodes: 3, Config: map[string]string{"log": "bolt"}, Downstream: map[string]string{},
@@ -43,7 +43,7 @@ func TestGroupsGetTheirOwnTargets(t *testing.T) {
 	}
 }
 
-func TestExecRunsThisBinaryWithoutThePath(t *testing.T) {
+func TestExecTargetFindsBrownoutBinaryWithoutPATH(t *testing.T) {
 	t.Setenv("PATH", t.TempDir())
 	p := &plan.Program{Command: []string{"brownout", "kvserver"}, Port: 80, Client: []string{"redis"}}
 	target, err := New(plan.Target{Kind: "exec", Program: p}, ".")

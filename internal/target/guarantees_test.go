@@ -9,13 +9,13 @@ import (
 )
 
 func TestGuarantees(t *testing.T) {
-	short := func(c run.Claim) string {
+	summarize := func(c run.Claim) string {
 		if c.Text == "" {
 			t.Errorf("a claim without a text: %+v", c)
 		}
 		return strings.Join(append([]string{string(c.Promised)}, c.Except[:min(len(c.Except), 1)]...), " except ")
 	}
-	tried := map[string]bool{}
+	tested := map[string]bool{}
 	for _, tt := range []struct {
 		kind          string
 		nodes         int
@@ -51,13 +51,13 @@ func TestGuarantees(t *testing.T) {
 			Kind: tt.kind, Nodes: tt.nodes, Config: set,
 			Program: &plan.Program{Guarantees: set},
 		})
-		if reads, writes := short(g.Consistency), short(g.Durability); reads != tt.reads || writes != tt.writes {
+		if reads, writes := summarize(g.Consistency), summarize(g.Durability); reads != tt.reads || writes != tt.writes {
 			t.Errorf("%d of %s, %s: reads %s, writes %s", tt.nodes, tt.kind, tt.setting, reads, writes)
 		}
-		tried[tt.kind] = true
+		tested[tt.kind] = true
 	}
 	for _, d := range Defs {
-		if d.Guarantees != nil && !tried[d.Name] {
+		if d.Guarantees != nil && !tested[d.Name] {
 			t.Errorf("the guarantees of %s are not tested", d.Name)
 		}
 	}

@@ -44,24 +44,24 @@ var memoKind = kind.Kind{
 	Settings: []kind.Setting{{Name: "port", Least: 1024, Most: 65535, Default: "7000", Doc: "client port"}},
 }
 
-type memo struct {
+type memoTarget struct {
 	kind.Installed
 	port int
 }
 
 func openMemo(p plan.Target, _ string) (cluster.Target, error) {
-	t := &memo{Installed: kind.Installed{Path: "/bin/sh", Config: memoKind.WithDefaults(p.Config)}}
+	t := &memoTarget{Installed: kind.Installed{Path: "/bin/sh", Config: memoKind.WithDefaults(p.Config)}}
 	_, err := fmt.Sscan(t.Config["port"], &t.port)
 	return t, errors.Join(memoKind.Validate(p.Config), err)
 }
 
-func (t *memo) ClientPort() int { return t.port }
+func (t *memoTarget) ClientPort() int { return t.port }
 
-func (t *memo) Command(n *cluster.Node) cluster.Command {
+func (t *memoTarget) Command(n *cluster.Node) cluster.Command {
 	return cluster.Command{Argv: []string{"/bin/brownout", "_memo", n.Addr(t.port)}}
 }
 
-func (t *memo) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
+func (t *memoTarget) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	conn, err := inside.Dial(ctx, n, n.Addr(t.port))
 	if err != nil {
 		return cluster.Status{}, err
@@ -126,7 +126,7 @@ timeline: {warmup: 200ms, baseline: 1s}
 expect: [linearizable]
 `
 
-func TestOneFileAndOneRowAddATarget(t *testing.T) {
+func TestTargetAppendedToDefsCanBeLoadedAndRun(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "memo.yaml")
 	if err := os.WriteFile(file, []byte(memoScenario), 0o644); err != nil {
 		t.Fatal(err)

@@ -24,11 +24,11 @@ func Setup(t plan.Target) (steps []cluster.Step) {
 
 // setupStepsForGroup returns a copy of t's setup steps. It clears the command of each step that cannot run on g, so
 // that g does not need that step's program.
-func stepsOn(t plan.Target, g plan.Group) []plan.Step {
+func setupStepsForGroup(t plan.Target, g plan.Group) []plan.Step {
 	steps := slices.Clone(t.Setup)
 	nodes := t.Layout()
 	for i, s := range steps {
-		if !selects(s.On, g, nodes) {
+		if !canSelectGroup(s.On, g, nodes) {
 			steps[i].Command = nil
 		}
 	}
@@ -36,6 +36,6 @@ func stepsOn(t plan.Target, g plan.Group) []plan.Step {
 }
 
 // canSelectGroup reports whether the selector on can pick a node of g. The empty selector picks the first replica.
-func selects(on string, g plan.Group, nodes plan.Layout) bool {
+func canSelectGroup(on string, g plan.Group, nodes plan.Layout) bool {
 	return nodes.Candidates(selector.Parse(cmp.Or(on, nodes.Example(0)))).InGroup(g.Name) != nil
 }

@@ -108,9 +108,9 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 	}
 	for _, g := range t.NodeGroups() {
 		spec := t.Of(g)
-		spec.Setup = stepsOn(t, g)
-		made, err := New(spec, dir)
-		if c, ok := made.(cluster.Caching); ok && err == nil && g.Serves && t.Downstream != nil {
+		spec.Setup = setupStepsForGroup(t, g)
+		groupTarget, err := New(spec, dir)
+		if c, ok := groupTarget.(cluster.Caching); ok && err == nil && g.Serves && t.Downstream != nil {
 			err = c.Through(t.Downstream)
 		}
 		if field, ok := errors.AsType[*kind.FieldError](err); ok && g.Program != nil {
@@ -124,7 +124,7 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 		}
 		groups = append(groups, cluster.Group{
 			Access: login, Restart: g.Restart,
-			Name: g.Name, Count: g.Count, Target: made, Serves: g.Serves, Hostname: g.Hostname,
+			Name: g.Name, Count: g.Count, Target: groupTarget, Serves: g.Serves, Hostname: g.Hostname,
 			Set: layout[g.Name].Set, Leaders: layout[g.Name].Leaders,
 			After: g.After, Job: g.Job, StartTimeout: g.StartTimeout,
 		})
@@ -133,7 +133,7 @@ func Groups(t plan.Target, dir string) (groups []cluster.Group, err error) {
 }
 
 // standaloneDialers maps a protocol name to its dialer, for the protocols that belong to no entry of [Defs].
-var dialers = map[string]workload.Dialer{
+var standaloneDialers = map[string]workload.Dialer{
 	httpload.Protocol: httpload.NewDialer(),
 	amqp.Protocol:     amqp.NewDialer(),
 	sqldb.Postgres:    sqldb.NewDialer(sqldb.Postgres),
@@ -142,7 +142,7 @@ var dialers = map[string]workload.Dialer{
 
 // Dialer returns the dialer for a client protocol.
 func Dialer(protocol string) (workload.Dialer, error) {
-	if d, ok := dialers[protocol]; ok {
+	if d, ok := standaloneDialers[protocol]; ok {
 		return d, nil
 	}
 	for _, d := range Defs {
