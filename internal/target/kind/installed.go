@@ -23,10 +23,10 @@ type Installed struct {
 	// target has no such setting.
 	Find func(version string) (path, found string, err error)
 	// programs that planned restarts need, keyed by both the requested and the full version
-	programs map[string]installed
+	programs map[string]installedProgram
 }
 
-type installed struct{ path, version string }
+type installedProgram struct{ path, version string }
 
 // Prepare implements [cluster.Upgradable].
 func (t *Installed) Prepare(settings map[string]string) error {
@@ -35,10 +35,10 @@ func (t *Installed) Prepare(settings map[string]string) error {
 	}
 	path, found, err := t.Find(settings["version"])
 	if t.programs == nil {
-		t.programs = map[string]installed{}
+		t.programs = map[string]installedProgram{}
 	}
-	t.programs[settings["version"]] = installed{path, found}
-	t.programs[found] = installed{path, found}
+	t.programs[settings["version"]] = installedProgram{path, found}
+	t.programs[found] = installedProgram{path, found}
 	return err
 }
 

@@ -112,9 +112,9 @@ type Mistake struct {
 }
 
 // Setting returns the setting called name.
-func (k Kind) Setting(name string) (Setting, bool) { return named(k.Settings, name) }
+func (k Kind) Setting(name string) (Setting, bool) { return findSetting(k.Settings, name) }
 
-func named(all []Setting, name string) (Setting, bool) {
+func findSetting(all []Setting, name string) (Setting, bool) {
 	i := slices.IndexFunc(all, func(s Setting) bool { return s.Name == name })
 	if i < 0 {
 		return Setting{}, false

@@ -10,40 +10,40 @@ import (
 type NodeSettings struct {
 	mu sync.Mutex
 	// overrides by node name, for the node's next start and as of its latest start
-	next, now map[string]map[string]string
+	pending, current map[string]map[string]string
 }
 
 // Set overrides a node's settings, beginning with its next start.
 func (s *NodeSettings) Set(node string, settings map[string]string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.next == nil {
-		s.next = map[string]map[string]string{}
-		s.now = map[string]map[string]string{}
+	if s.pending == nil {
+		s.pending = map[string]map[string]string{}
+		s.current = map[string]map[string]string{}
 	}
-	s.next[node] = merged(s.next[node], settings)
+	s.pending[node] = mergeSettings(s.pending[node], settings)
 }
 
 // Start makes a node's pending overrides current, and returns base with those overrides applied.
 func (s *NodeSettings) Start(node string, base map[string]string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.next != nil {
-		s.now[node] = s.next[node]
+	if s.pending != nil {
+		s.current[node] = s.pending[node]
 	}
-	return merged(base, s.next[node])
+	return mergeSettings(base, s.pending[node])
 }
 
 // Started returns base with the overrides of the node's latest start applied.
 func (s *NodeSettings) Started(node string, base map[string]string) map[string]string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return merged(base, s.now[node])
+	return mergeSettings(base, s.current[node])
 }
 
-func merged(base, more map[string]string) map[string]string {
+func mergeSettings(base, overrides map[string]string) map[string]string {
 	all := map[string]string{}
 	maps.Copy(all, base)
-	maps.Copy(all, more)
+	maps.Copy(all, overrides)
 	return all
 }

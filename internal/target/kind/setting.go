@@ -57,25 +57,25 @@ func (s Setting) Canonical(t string) (string, error) {
 		return t, nil
 	case Time:
 		v, err := quantity.ParseDuration(t)
-		if err == nil && !s.within(int64(v)) {
+		if err == nil && !s.inRange(int64(v)) {
 			err = fmt.Errorf("%s is not in %s..%s", t, quantity.Duration(time.Duration(s.Least)), quantity.Duration(time.Duration(s.Most)))
 		}
 		return quantity.Duration(v), err
 	case Count, Bytes:
 	}
-	v, err := s.number(t)
-	if err == nil && !s.within(v) {
+	v, err := s.parseNumber(t)
+	if err == nil && !s.inRange(v) {
 		err = fmt.Errorf("%s is not in %d..%d", t, s.Least, s.Most)
 	}
 	return strconv.FormatInt(v, 10), err
 }
 
-func (s Setting) within(v int64) bool {
+func (s Setting) inRange(v int64) bool {
 	return s.Least == 0 && s.Most == 0 || v >= s.Least && v <= s.Most
 }
 
 // parseNumber parses a count or a size. A size may be a bare number of bytes, which is its canonical form.
-func (s Setting) number(t string) (int64, error) {
+func (s Setting) parseNumber(t string) (int64, error) {
 	if s.Form == Bytes {
 		if v, err := strconv.ParseInt(t, 10, 64); err == nil {
 			return v, nil
@@ -86,11 +86,11 @@ func (s Setting) number(t string) (int64, error) {
 }
 
 // Check validates each setting of config individually. targetName is used in error messages.
-func Check(known []Setting, config map[string]string, of string) (out []Mistake) {
+func Check(known []Setting, config map[string]string, targetName string) (out []Mistake) {
 	for _, name := range slices.Sorted(maps.Keys(config)) {
-		s, ok := named(known, name)
+		s, ok := findSetting(known, name)
 		if !ok {
-			out = append(out, Mistake{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, of)})
+			out = append(out, Mistake{Setting: name, Msg: fmt.Sprintf("unknown setting %q of %s", name, targetName)})
 			continue
 		}
 		if _, err := s.Canonical(config[name]); err != nil {
