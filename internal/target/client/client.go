@@ -94,52 +94,52 @@ const (
 )
 
 // warmupStepTimeout limits each leader lookup and each connection attempt before the load starts.
-const connectWithin = 2 * time.Second
+const warmupStepTimeout = 2 * time.Second
 
 // A Client implements [workload.Client] for any target.
 type Client struct {
-	call      Caller
-	opener    Opener // caller as an Opener, or nil if it is not one
-	shared    *shared
-	release   func()     // drops this client's reference to shared
-	discovery *discovery // nil if the leader cannot be queried and must be guessed
-	endpoints []workload.Endpoint
-	roster    roster
-	direct    direct
-	shardOf   func(key string) int
+	caller        Caller
+	opener        Opener // caller as an Opener, or nil if it is not one
+	shared        *sharedState
+	releaseShared func()     // drops this client's reference to shared
+	discovery     *discovery // nil if the leader cannot be queried and must be guessed
+	endpoints     []workload.Endpoint
+	membership    membership
+	direct        directClient
+	shardOf       func(key string) int
 
-	home      int  // index of the endpoint to try first
-	rotates   bool // set for "endpoints: round_robin"
-	sticky    bool // set for "endpoints: leader"
-	driven    bool // set for "endpoints: client", where the caller chooses the node
-	fixed     bool // the client leaves its home endpoint only to follow a redirect
-	redirects bool // followers serve no operations and redirect to the leader
-	recheck   bool // the client queries the nodes' roles every recheckInterval
-	lingers   bool // the client stays for one more timeout with a replaced leader that still claims to lead
-	lingering bool // the client is currently staying with a replaced leader
+	homeIndex            int  // index of the endpoint to try first
+	roundRobin           bool // set for "endpoints: round_robin"
+	followsLeader        bool // set for "endpoints: leader"
+	callerRoutes         bool // set for "endpoints: client", where the caller chooses the node
+	pinned               bool // the client leaves its home endpoint only to follow a redirect
+	followersRedirect    bool // followers serve no operations and redirect to the leader
+	recheckRoles         bool // the client queries the nodes' roles every recheckInterval
+	mayStayWithOldLeader bool // the client stays for one more timeout with a replaced leader that still claims to lead
+	stayingWithOldLeader bool // the client is currently staying with a replaced leader
 
 	redirected bool        // the latest attempt ended in a redirect; used only for round-robin routing
-	failed     []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
+	failedAt   []time.Time // for each endpoint, when it last failed to reply; nil until the first such failure
 
-	leaders  []string  // for each shard, the leader address in use, or "" if there is none
-	suspects []suspect // for each shard, the leader that most recently failed an attempt
-	wrote    string    // address of the node that acknowledged the latest write
+	leaders       []string  // for each shard, the leader address in use, or "" if there is none
+	suspects      []suspect // for each shard, the leader that most recently failed an attempt
+	lastWriteAddr string    // address of the node that acknowledged the latest write
 }
 
 // Close implements [workload.Client].
 func (c *Client) Close() error {
-	c.release()
-	return c.call.Close()
+	c.releaseShared()
+	return c.caller.Close()
 }
 
 // Pin implements [workload.Pinner].
 func (c *Client) Pin(node string) {
 	if i := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Node == node }); i >= 0 {
-		c.home = i
-		c.fixed = true
-		c.sticky = false
-		c.rotates = false
-		c.roster.place = -1
+		c.homeIndex = i
+		c.pinned = true
+		c.followsLeader = false
+		c.roundRobin = false
+		c.membership.clientIndex = -1
 	}
 }
 
@@ -151,34 +151,34 @@ func (c *Client) ShardOf(key string) int { return c.shardOf(key) }
 func (c *Client) Warm(ctx context.Context) error {
 	c.followMembers()
 	var addrs []string
-	if !c.sticky {
-		addrs = append(addrs, c.endpoints[c.home].Addr)
+	if !c.followsLeader {
+		addrs = append(addrs, c.endpoints[c.homeIndex].Addr)
 	}
-	for i := 0; c.rotates && i < len(c.endpoints); i++ {
-		if c.roster.has(i) {
+	for i := 0; c.roundRobin && i < len(c.endpoints); i++ {
+		if c.membership.isMember(i) {
 			addrs = append(addrs, c.endpoints[i].Addr)
 		}
 	}
 	for shard := range c.leaders {
 		switch {
-		case c.discovery != nil && (c.sticky || c.redirects):
-			addr, err := c.discovery.find(ctx, time.Now().Add(connectWithin), shard, suspect{})
+		case c.discovery != nil && (c.followsLeader || c.followersRedirect):
+			addr, err := c.discovery.findLeader(ctx, time.Now().Add(warmupStepTimeout), shard, suspect{})
 			if errors.Is(err, ErrNoRoles) {
-				addr = c.endpoints[c.home].Addr
+				addr = c.endpoints[c.homeIndex].Addr
 			}
 			if addr != "" {
 				c.leaders[shard] = addr
 				addrs = append(addrs, addr)
 			}
-		case c.sticky:
-			addrs = append(addrs, c.guess(shard, history.Request{Kind: history.Get}))
+		case c.followsLeader:
+			addrs = append(addrs, c.guessLeader(shard, history.Request{Kind: history.Get}))
 		}
 	}
-	if s, ok := c.call.(Starter); ok && len(addrs) > 0 {
+	if s, ok := c.caller.(Starter); ok && len(addrs) > 0 {
 		return s.Start(ctx, addrs[0])
 	}
 	for _, addr := range addrs {
-		_ = c.open(ctx, addr, time.Now().Add(connectWithin))
+		_ = c.open(ctx, addr, time.Now().Add(warmupStepTimeout))
 	}
 	return nil
 }
@@ -186,77 +186,77 @@ func (c *Client) Warm(ctx context.Context) error {
 // Do implements [workload.Client]. It retries for as long as ctx allows, but only while it is certain that no earlier
 // attempt was applied.
 func (c *Client) Do(ctx context.Context, req history.Request) history.Reply {
-	if e, ok := c.call.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
-		return failed(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
+	if e, ok := c.caller.(Extender); !req.Kind.KeyValue() && (!ok || !e.Supports(req.Kind)) {
+		return failureReply(Refused, "", fmt.Errorf("this target's client does not support the operation %q", req.Kind))
 	}
 	deadline, ok := ctx.Deadline()
 	if !ok {
 		deadline = time.Now().Add(10 * time.Second)
 	}
-	if c.driven {
-		return c.delegate(ctx, deadline, req)
+	if c.callerRoutes {
+		return c.sendUnrouted(ctx, deadline, req)
 	}
-	var tries history.Reply
-	reply := c.repeat(ctx, deadline, req, &tries)
-	if tries.Refusal != nil {
-		reply.Sends = tries.Sends
-		reply.Refusal = tries.Refusal
-		reply.RefusedAt = tries.RefusedAt
+	var retryStats history.Reply
+	reply := c.sendWithRetries(ctx, deadline, req, &retryStats)
+	if retryStats.Refusal != nil {
+		reply.Sends = retryStats.Sends
+		reply.Refusal = retryStats.Refusal
+		reply.RefusedAt = retryStats.RefusedAt
 	}
 	return reply
 }
 
 // sendWithRetries sends a request until the outcome is final. It records the number of sends and the first refusal in
 // retryStats.
-func (c *Client) repeat(
-	ctx context.Context, deadline time.Time, req history.Request, tries *history.Reply,
+func (c *Client) sendWithRetries(
+	ctx context.Context, deadline time.Time, req history.Request, retryStats *history.Reply,
 ) history.Reply {
 	shard := c.shardOf(req.Key)
 	var last Attempt
 	for pause := minBackoff; ; {
-		hurried := last.Err != nil && time.Until(deadline) < pause
-		a, err := c.try(ctx, deadline, shard, req)
+		nearDeadline := last.Err != nil && time.Until(deadline) < pause
+		a, err := c.routeAndSend(ctx, deadline, shard, req)
 		if err != nil { // Prefer the error of an earlier attempt, which is more informative than the lack of a leader.
-			return failed(Never, c.node(last.From), cmp.Or(last.Err, err))
+			return failureReply(Never, c.nodeName(last.From), cmp.Or(last.Err, err))
 		}
-		tries.Sends++
+		retryStats.Sends++
 		if a.Result == Answered {
-			a.Reply.Node = c.node(a.From)
+			a.Reply.Node = c.nodeName(a.From)
 			return a.Reply
 		}
-		if hurried && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
+		if nearDeadline && a.Result == Never && errors.Is(a.Err, context.DeadlineExceeded) {
 			a = last // This retry had no time to connect, so report the more informative previous attempt.
 		}
 		last = a
 		answered := time.Now()
-		if a.Result != Never || !wait(ctx, deadline, &pause) {
-			return failed(a.Result, c.node(a.From), a.Err)
+		if a.Result != Never || !backOff(ctx, deadline, &pause) {
+			return failureReply(a.Result, c.nodeName(a.From), a.Err)
 		}
-		if tries.Refusal == nil {
-			tries.Refusal = a.Err
-			tries.RefusedAt = answered
+		if retryStats.Refusal == nil {
+			retryStats.Refusal = a.Err
+			retryStats.RefusedAt = answered
 		}
 	}
 }
 
 // sendUnrouted sends an operation once, through a caller that chooses the node itself and names it in the reply.
-func (c *Client) delegate(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
-	a := c.call.Call(ctx, c.endpoints[0].Addr, deadline, req)
+func (c *Client) sendUnrouted(ctx context.Context, deadline time.Time, req history.Request) history.Reply {
+	a := c.caller.Call(ctx, c.endpoints[0].Addr, deadline, req)
 	if a.Result == Answered {
 		return a.Reply
 	}
-	reply := failed(a.Result, cmp.Or(a.Reply.Node, "the client program"), a.Err)
+	reply := failureReply(a.Result, cmp.Or(a.Reply.Node, "the client program"), a.Err)
 	reply.Node = a.Reply.Node
 	return reply
 }
 
 // routeAndSend chooses a node, sends the operation and follows redirects. It sets the attempt's From field. An error
 // means that there was no node to send the operation to.
-func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
+func (c *Client) routeAndSend(ctx context.Context, deadline time.Time, shard int, req history.Request) (Attempt, error) {
 	c.followMembers()
-	if s, ok := c.call.(Spreader); ok && s.Spreads(req) {
-		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.next()].Addr)
-		a := c.call.Call(ctx, addr, deadline, req)
+	if s, ok := c.caller.(Spreader); ok && s.Spreads(req) {
+		addr := cmp.Or(c.leaders[shard], c.suspects[shard].addr, c.endpoints[c.nextEndpoint()].Addr)
+		a := c.caller.Call(ctx, addr, deadline, req)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result == Moved {
 			a.Result = Never
@@ -264,9 +264,9 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		return a, nil
 	}
 	addr := c.direct.addr
-	sent := c.direct.resumed
+	sent := c.direct.resumedSentAt
 	resumed := !sent.IsZero()
-	c.direct.resumed = (time.Time{})
+	c.direct.resumedSentAt = (time.Time{})
 	if !resumed {
 		var err error
 		routed := req
@@ -282,19 +282,19 @@ func (c *Client) try(ctx context.Context, deadline time.Time, shard int, req his
 		if !resumed || redirects > 0 {
 			sent = time.Now()
 			err = c.open(ctx, addr, deadline)
-			if held := workload.BeforeSend(ctx, c.node(addr)); held != nil {
-				return Attempt{Result: Refused, Err: held, From: addr}, nil
+			if vetoErr := workload.BeforeSend(ctx, c.nodeName(addr)); vetoErr != nil {
+				return Attempt{Result: Refused, Err: vetoErr, From: addr}, nil
 			}
 		}
 		a := Attempt{Result: Never, Err: err, Broken: true}
 		if err == nil {
-			a = c.call.Call(ctx, addr, deadline, req)
+			a = c.caller.Call(ctx, addr, deadline, req)
 		}
 		// Follow redirects only to known nodes. Any other address means that the reply is corrupt.
-		if a.Result == Moved && (c.node(a.To) == "" || redirects == maxRedirects) {
+		if a.Result == Moved && (c.nodeName(a.To) == "" || redirects == maxRedirects) {
 			a.Result = Never
 		}
-		c.learn(shard, addr, sent, req, a)
+		c.updateRouting(shard, addr, sent, req, a)
 		a.From = cmp.Or(a.From, addr)
 		if a.Result != Moved {
 			return a, nil
@@ -311,20 +311,20 @@ func (c *Client) open(ctx context.Context, addr string, deadline time.Time) erro
 	return c.shared.open(ctx, c.opener, addr, deadline)
 }
 
-func failed(r Result, node string, err error) history.Reply {
+func failureReply(r Result, node string, err error) history.Reply {
 	outcome := history.Fail
 	if r == Maybe {
 		outcome = history.Unknown
 	}
-	var silent *NoAnswerError
-	if errors.As(err, &silent) {
-		err = fmt.Errorf("no answer from %s: %w", node, silent.Err)
+	var noAnswer *NoAnswerError
+	if errors.As(err, &noAnswer) {
+		err = fmt.Errorf("no answer from %s: %w", node, noAnswer.Err)
 	}
 	return history.Reply{Outcome: outcome, Node: node, Err: err}
 }
 
 // nodeName returns the name of the node at addr, or "" if there is none.
-func (c *Client) node(addr string) string {
+func (c *Client) nodeName(addr string) string {
 	for _, e := range c.endpoints {
 		if e.Addr == addr {
 			return e.Node
@@ -335,7 +335,7 @@ func (c *Client) node(addr string) string {
 
 // backOff sleeps for *pause before a retry, and doubles *pause up to maxBackoff. It returns false if ctx ends or if the
 // deadline leaves no time for the retry.
-func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
+func backOff(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 	if time.Until(deadline) <= *pause {
 		return false
 	}
@@ -351,6 +351,6 @@ func wait(ctx context.Context, deadline time.Time, pause *time.Duration) bool {
 }
 
 // unknownNodeError returns the error for an endpoints setting that is neither a routing mode nor a node name.
-func unknownNode(prefer string) error {
+func unknownNodeError(prefer string) error {
 	return fmt.Errorf("endpoints: %q is not leader, any, round_robin, nearest or a node", prefer)
 }

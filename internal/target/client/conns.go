@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	idleCheck = 20 * time.Millisecond // a connection that was idle for longer is checked before it is reused
-	minDial   = 20 * time.Millisecond
+	idleCheckThreshold = 20 * time.Millisecond // a connection that was idle for longer is checked before it is reused
+	minDialTimeout     = 20 * time.Millisecond
 )
 
 // Conns holds a client's connections for a request-response protocol, at most one to each address.
@@ -28,17 +28,17 @@ type Conns struct {
 	// is nil if the servers send no such messages.
 	Unasked func(c *Conn) bool
 
-	open map[string]*Conn
+	byAddr map[string]*Conn
 }
 
 // A Conn is a connection together with its buffered reader.
 type Conn struct {
 	net.Conn
-	In     *bufio.Reader
-	socket socket
-	used   time.Time
-	inStep bool // the latest request got its reply, so no reply is in flight
-	late   bool // the latest request timed out, and its reply may still arrive
+	In                  *bufio.Reader
+	socket              socket
+	lastUsed            time.Time
+	lastRequestAnswered bool // the latest request got its reply, so no reply is in flight
+	replyOverdue        bool // the latest request timed out, and its reply may still arrive
 
 	// The following fields serve the load generator's event loop. See [workload.Direct].
 	fd      int    // the socket's file descriptor, or -1 if it is not available
@@ -50,7 +50,7 @@ type Conn struct {
 func (c *Conn) Use(conn net.Conn) {
 	c.Conn = conn
 	c.socket = newSocket(conn)
-	c.fd = descriptor(conn)
+	c.fd = fileDescriptor(conn)
 }
 
 // A connReader reads from a connection, starting with the bytes that the event loop has already received.
@@ -65,8 +65,8 @@ func (r connReader) Read(p []byte) (int, error) {
 	return n, nil
 }
 
-// descriptor returns a connection's file descriptor, or -1.
-func descriptor(conn net.Conn) int {
+// fileDescriptor returns a connection's file descriptor, or -1.
+func fileDescriptor(conn net.Conn) int {
 	fd := -1
 	if tcp, ok := conn.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
@@ -81,44 +81,44 @@ func descriptor(conn net.Conn) int {
 type socket interface {
 	io.Reader
 	// sendRequest writes a request. It may block until the reply begins to arrive.
-	request(question []byte) (n int, err error)
+	sendRequest(question []byte) (n int, err error)
 }
 
 type plainSocket struct{ net.Conn }
 
-func (s plainSocket) request(question []byte) (int, error) { return s.Write(question) }
+func (s plainSocket) sendRequest(request []byte) (int, error) { return s.Write(request) }
 
 // Close closes all connections.
 func (cs *Conns) Close() error {
 	var errs []error
-	for addr, conn := range cs.open {
+	for addr, conn := range cs.byAddr {
 		errs = append(errs, conn.Close())
-		delete(cs.open, addr)
+		delete(cs.byAddr, addr)
 	}
 	return errors.Join(errs...)
 }
 
 // To returns the connection to an address, or nil.
-func (cs *Conns) To(addr string) *Conn { return cs.open[addr] }
+func (cs *Conns) To(addr string) *Conn { return cs.byAddr[addr] }
 
 // Drop closes and forgets the connection to an address. Call it when replies can no longer be matched to requests.
 func (cs *Conns) Drop(addr string) {
-	if conn := cs.open[addr]; conn != nil {
+	if conn := cs.byAddr[addr]; conn != nil {
 		_ = conn.Close()
-		delete(cs.open, addr)
+		delete(cs.byAddr, addr)
 	}
 }
 
 // Ask sends a request to an address and calls read for the reply. On failure the connection is dropped unless [Await]
 // timed out, and sent reports whether any part of the request may have arrived.
-func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, question []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
-	conn := cs.open[addr]
+func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, request []byte, read func(in *bufio.Reader) error) (sent bool, err error) {
+	conn := cs.byAddr[addr]
 	if conn == nil || conn.written == 0 {
 		if conn, err = cs.connect(ctx, addr, deadline); err != nil {
 			return false, err
 		}
 	}
-	written := min(conn.written, len(question))
+	written := min(conn.written, len(request))
 	conn.written = 0
 	if err := conn.SetDeadline(deadline); err != nil {
 		cs.Drop(addr)
@@ -131,21 +131,21 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 	}
 	var n int
 	switch {
-	case written == len(question):
-	case written == 0 && conn.inStep:
-		n, err = conn.socket.request(question)
+	case written == len(request):
+	case written == 0 && conn.lastRequestAnswered:
+		n, err = conn.socket.sendRequest(request)
 	default:
-		n, err = conn.Write(question[written:])
+		n, err = conn.Write(request[written:])
 	}
 	if err != nil {
 		cs.Drop(addr)
 		return written+n > 0, err
 	}
 	err = read(conn.In)
-	conn.inStep = err == nil
-	_, conn.late = errors.AsType[lateError](err)
+	conn.lastRequestAnswered = err == nil
+	_, conn.replyOverdue = errors.AsType[lateError](err)
 	if err != nil {
-		if !conn.late {
+		if !conn.replyOverdue {
 			cs.Drop(addr)
 		}
 		return true, &NoAnswerError{err}
@@ -153,7 +153,7 @@ func (cs *Conns) Ask(ctx context.Context, addr string, deadline time.Time, quest
 	if conn.In.Buffered()+len(conn.unread) > 0 { // The server sent more replies than there were requests.
 		cs.Drop(addr)
 	}
-	conn.used = time.Now()
+	conn.lastUsed = time.Now()
 	return true, nil
 }
 
@@ -181,15 +181,15 @@ func (e *NoAnswerError) Unwrap() error { return e.Err }
 
 // IsOpen implements [Opener].
 func (cs *Conns) IsOpen(addr string) bool {
-	conn := cs.open[addr]
-	if conn != nil && conn.late {
+	conn := cs.byAddr[addr]
+	if conn != nil && conn.replyOverdue {
 		if Retransmitting(conn.Conn) || stale(conn.Conn) && !conn.readable() {
 			cs.Drop(addr)
 			return false
 		}
 		return true
 	}
-	if conn == nil || time.Since(conn.used) <= idleCheck {
+	if conn == nil || time.Since(conn.lastUsed) <= idleCheckThreshold {
 		return conn != nil
 	}
 	// The peer may have closed the idle connection. Detect that before sending, while a retry is still safe.
@@ -197,7 +197,7 @@ func (cs *Conns) IsOpen(addr string) bool {
 		cs.Drop(addr)
 		return false
 	}
-	conn.used = time.Now()
+	conn.lastUsed = time.Now()
 	return true
 }
 
@@ -207,7 +207,7 @@ func Stale(conn net.Conn) bool { return stale(conn) }
 // readable reports whether a late reply can be read, as opposed to the end of the stream. Call it only once one of the
 // two has arrived.
 func (c *Conn) readable() bool {
-	return c.SetDeadline(time.Now().Add(idleCheck)) == nil && Await(c.In) == nil
+	return c.SetDeadline(time.Now().Add(idleCheckThreshold)) == nil && Await(c.In) == nil
 }
 
 // Open implements [Opener].
@@ -219,10 +219,10 @@ func (cs *Conns) Open(ctx context.Context, addr string, deadline time.Time) erro
 // connect returns the connection to an address, opening it if necessary.
 func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (*Conn, error) {
 	if cs.IsOpen(addr) {
-		return cs.open[addr], nil
+		return cs.byAddr[addr], nil
 	}
 	// Dial for only half of the remaining time, so that an unresponsive node leaves time to try the others.
-	dial, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDial))
+	dial, cancel := context.WithTimeout(ctx, max(time.Until(deadline)/2, minDialTimeout))
 	defer cancel()
 	connect := cs.Connect
 	if connect == nil {
@@ -241,10 +241,10 @@ func (cs *Conns) connect(ctx context.Context, addr string, deadline time.Time) (
 			return nil, errors.Join(err, raw.Close())
 		}
 	}
-	if cs.open == nil {
-		cs.open = map[string]*Conn{}
+	if cs.byAddr == nil {
+		cs.byAddr = map[string]*Conn{}
 	}
-	cs.open[addr] = conn
-	conn.used = time.Now()
+	cs.byAddr[addr] = conn
+	conn.lastUsed = time.Now()
 	return conn, nil
 }

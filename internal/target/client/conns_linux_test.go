@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-func TestAConnectionOutlivesATimeoutBetweenMessages(t *testing.T) {
+func TestConnectionSurvivesTimeoutBetweenMessages(t *testing.T) {
 	for _, tt := range []struct {
 		name, before string // what the server sends before the timeout
 		after        func(net.Conn)
@@ -38,7 +38,7 @@ func TestAConnectionOutlivesATimeoutBetweenMessages(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer server.Close()
-			raw := cs.open[addr].Conn
+			raw := cs.byAddr[addr].Conn
 			deadline := time.Now().Add(time.Minute)
 			sent, err := cs.Ask(t.Context(), addr, deadline, []byte("q\n"), func(in *bufio.Reader) error {
 				if _, _ = io.WriteString(server, tt.before); tt.before != "" {
@@ -64,7 +64,7 @@ func TestAConnectionOutlivesATimeoutBetweenMessages(t *testing.T) {
 	}
 }
 
-func TestFastConnCarriesMoreThanItsBuffers(t *testing.T) {
+func TestFastConnTransfersDataLargerThanSocketBuffers(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)

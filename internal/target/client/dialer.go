@@ -31,7 +31,7 @@ type Dialer struct {
 	clients, leaderClients atomic.Int64
 	mu                     sync.Mutex
 	// state of each cluster that has open clients, keyed by the cluster's endpoints
-	shared map[string]*shared
+	shared map[string]*sharedState
 }
 
 // Dial implements [workload.Dialer]. It does not connect to any node, except to find the nearest one.
@@ -48,78 +48,78 @@ func (d *Dialer) Dial(ctx context.Context, to workload.Cluster) (workload.Client
 	shards := max(1, to.Shards)
 	c := &Client{
 		endpoints: to.Endpoints, leaders: make([]string, shards), suspects: make([]suspect, shards),
-		shardOf: func(string) int { return 0 }, redirects: d.Redirects != nil && d.Redirects(to),
-		recheck: to.LeaderOf != nil, roster: roster{nodes: to.Nodes, place: -1},
+		shardOf: func(string) int { return 0 }, followersRedirect: d.Redirects != nil && d.Redirects(to),
+		recheckRoles: to.LeaderOf != nil, membership: membership{nodes: to.Nodes, clientIndex: -1},
 	}
 	switch to.Prefer {
 	case "leader", "":
-		c.sticky = true
-		c.lingers = d.leaderClients.Add(1)%2 == 0
+		c.followsLeader = true
+		c.mayStayWithOldLeader = d.leaderClients.Add(1)%2 == 0
 	case plan.RouteAny, plan.RouteRoundRobin:
-		c.rotates = to.Prefer == plan.RouteRoundRobin
-		c.roster.place = int(d.clients.Add(1) - 1)
-		c.home = c.roster.place % len(to.Endpoints)
+		c.roundRobin = to.Prefer == plan.RouteRoundRobin
+		c.membership.clientIndex = int(d.clients.Add(1) - 1)
+		c.homeIndex = c.membership.clientIndex % len(to.Endpoints)
 	case "nearest":
 	case workload.ByClient:
-		c.driven = true
+		c.callerRoutes = true
 		to.LeaderOf = nil
 	default:
-		c.home = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
-		c.fixed = true
-		if c.home < 0 {
-			return nil, unknownNode(to.Prefer)
+		c.homeIndex = slices.IndexFunc(to.Endpoints, func(e workload.Endpoint) bool { return e.Node == to.Prefer })
+		c.pinned = true
+		if c.homeIndex < 0 {
+			return nil, unknownNodeError(to.Prefer)
 		}
 	}
 	var err error
-	if c.call, err = d.New(to); err != nil {
+	if c.caller, err = d.New(to); err != nil {
 		return nil, err
 	}
-	if s, ok := c.call.(Sharder); ok && shards > 1 {
+	if s, ok := c.caller.(Sharder); ok && shards > 1 {
 		c.shardOf = func(key string) int { return s.ShardOf(key, shards) }
 	}
-	c.opener, _ = c.call.(Opener)
+	c.opener, _ = c.caller.(Opener)
 	c.direct.c = c
-	c.direct.simple, _ = c.call.(Simple)
-	_, asks := c.call.(Asker)
-	c.shared, c.release = d.share(to, asks)
+	c.direct.simple, _ = c.caller.(Simple)
+	_, canQueryLeader := c.caller.(Asker)
+	c.shared, c.releaseShared = d.acquireShared(to, canQueryLeader)
 	c.discovery = c.shared.discovery
 	if to.Prefer == "nearest" {
-		c.shared.measure.Do(func() { c.shared.nearest = findNearest(ctx, to.Endpoints) })
-		c.home = c.shared.nearest
+		c.shared.nearestOnce.Do(func() { c.shared.nearest = findNearest(ctx, to.Endpoints) })
+		c.homeIndex = c.shared.nearest
 	}
 	return c, nil
 }
 
 // acquireShared returns the state that a cluster's clients have in common, and creates it if necessary. The last call
 // of release closes the state.
-func (d *Dialer) share(to workload.Cluster, asks bool) (s *shared, release func()) {
+func (d *Dialer) acquireShared(to workload.Cluster, canQueryLeader bool) (s *sharedState, release func()) {
 	id := fmt.Sprint(to.Endpoints)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	s = d.shared[id]
 	if s == nil {
-		s = &shared{down: map[string]outage{}, opened: map[string]time.Time{}, askers: map[string][]Asker{}}
+		s = &sharedState{down: map[string]outage{}, connectedAt: map[string]time.Time{}, idleAskers: map[string][]Asker{}}
 		switch {
 		case len(to.Endpoints) == 1:
 		case to.LeaderOf != nil:
-			s.discovery = newDiscovery(to, askSupervisor(to))
-		case asks && to.Options[OptionForeign] == "":
-			s.discovery = newDiscovery(to, s.askBy(func() (Asker, error) {
+			s.discovery = newDiscovery(to, queryViaSupervisor(to))
+		case canQueryLeader && to.Options[OptionForeign] == "":
+			s.discovery = newDiscovery(to, s.queryWithAskers(func() (Asker, error) {
 				c, err := d.New(to)
 				a, _ := c.(Asker)
 				return a, err
 			}))
 		}
 		if d.shared == nil {
-			d.shared = map[string]*shared{}
+			d.shared = map[string]*sharedState{}
 		}
 		d.shared[id] = s
 	}
-	s.users++
+	s.refCount++
 	return s, sync.OnceFunc(func() {
 		d.mu.Lock()
-		s.users--
-		last := s.users == 0
+		s.refCount--
+		last := s.refCount == 0
 		if last {
 			delete(d.shared, id)
 		}
@@ -136,7 +136,7 @@ func (d *Dialer) MostClients() int { return d.Most }
 // findNearest connects to every node and returns the index of the endpoint with the fastest TCP handshake.
 func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
 	best := 0
-	least := time.Hour
+	fastest := time.Hour
 	for range 3 {
 		for i, e := range endpoints {
 			began := time.Now()
@@ -144,9 +144,9 @@ func findNearest(ctx context.Context, endpoints []workload.Endpoint) int {
 			if err != nil {
 				continue
 			}
-			if took := time.Since(began); took < least {
+			if took := time.Since(began); took < fastest {
 				best = i
-				least = took
+				fastest = took
 			}
 			conn.Close()
 		}

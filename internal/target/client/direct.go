@@ -21,26 +21,26 @@ type Simple interface {
 }
 
 // A directClient implements [workload.Direct]. It lets the load generator's event loop send a Client's operations.
-type direct struct {
+type directClient struct {
 	c      *Client
 	simple Simple
 
 	// The following fields describe the most recently prepared request.
-	shard   int
-	addr    string
-	conn    *Conn
-	resumed time.Time // when the request was sent, if the next Do must continue it; otherwise zero
+	shard         int
+	addr          string
+	conn          *Conn
+	resumedSentAt time.Time // when the request was sent, if the next Do must continue it; otherwise zero
 }
 
 // Direct implements [workload.Director].
 func (c *Client) Direct() workload.Direct {
-	if c.direct.simple == nil || c.driven {
+	if c.direct.simple == nil || c.callerRoutes {
 		return nil
 	}
 	return &c.direct
 }
 
-func (d *direct) Prepare(req history.Request, b []byte) (fd int, request []byte) {
+func (d *directClient) Prepare(req history.Request, b []byte) (fd int, request []byte) {
 	if !req.Kind.KeyValue() {
 		return 0, nil
 	}
@@ -48,36 +48,36 @@ func (d *direct) Prepare(req history.Request, b []byte) (fd int, request []byte)
 	d.shard = d.c.shardOf(req.Key)
 	d.addr = d.c.knownRoute(d.shard, req, nil)
 	d.conn, request = d.simple.Encode(b, d.addr, req)
-	if d.conn == nil || d.conn.late || d.conn.fd < 0 {
+	if d.conn == nil || d.conn.replyOverdue || d.conn.fd < 0 {
 		return 0, nil
 	}
 	return d.conn.fd, request
 }
 
 // A replyParser is a reusable reader for decoding replies that are already in memory.
-type parser struct {
-	from bytes.Reader
-	in   *bufio.Reader
+type replyParser struct {
+	source bytes.Reader
+	in     *bufio.Reader
 }
 
-var parsers = sync.Pool{New: func() any { return &parser{in: bufio.NewReader(nil)} }}
+var replyParserPool = sync.Pool{New: func() any { return &replyParser{in: bufio.NewReader(nil)} }}
 
-func (d *direct) Parse(req history.Request, received []byte) (history.Reply, bool) {
-	p := parsers.Get().(*parser)
-	defer parsers.Put(p)
-	p.from.Reset(received)
-	p.in.Reset(&p.from)
+func (d *directClient) Parse(req history.Request, received []byte) (history.Reply, bool) {
+	p := replyParserPool.Get().(*replyParser)
+	defer replyParserPool.Put(p)
+	p.source.Reset(received)
+	p.in.Reset(&p.source)
 	rep, err := d.simple.Decode(req, p.in)
-	if err != nil || p.in.Buffered()+p.from.Len() > 0 {
+	if err != nil || p.in.Buffered()+p.source.Len() > 0 {
 		return rep, false
 	}
-	d.c.learn(d.shard, d.addr, time.Time{}, req, Attempt{Result: Answered})
-	rep.Node = d.c.node(d.addr)
+	d.c.updateRouting(d.shard, d.addr, time.Time{}, req, Attempt{Result: Answered})
+	rep.Node = d.c.nodeName(d.addr)
 	return rep, true
 }
 
-func (d *direct) Resume(sent time.Time, written int, received []byte) {
-	d.resumed = sent
+func (d *directClient) Resume(sent time.Time, written int, received []byte) {
+	d.resumedSentAt = sent
 	d.conn.written = written
 	d.conn.unread = received
 }

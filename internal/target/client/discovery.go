@@ -13,11 +13,11 @@ import (
 
 // The timing of leader discovery. It does not depend on the number of clients.
 const (
-	askEvery   = 25 * time.Millisecond  // how often each node is queried while a client waits for a leader
-	askOverlap = 150 * time.Millisecond // time without a reply after which a node is also queried on another connection
-	askWithin  = 3 * time.Second        // time limit of one query
-	freshFor   = 200 * time.Millisecond // how long a node's claim to lead is fresh enough for a client to connect to it
-	votesFor   = time.Second            // how long a reply counts as a vote in the choice among several leaders
+	queryInterval     = 25 * time.Millisecond  // how often each node is queried while a client waits for a leader
+	queryOverlapDelay = 150 * time.Millisecond // time without a reply after which a node is also queried on another connection
+	queryTimeout      = 3 * time.Second        // time limit of one query
+	maxClaimAge       = 200 * time.Millisecond // how long a node's claim to lead is fresh enough for a client to connect to it
+	maxVoteAge        = time.Second            // how long a reply counts as a vote in the choice among several leaders
 )
 
 // ErrNoRoles is the result of a leader query to a server that has no notion of a leader.
@@ -25,23 +25,23 @@ var ErrNoRoles = errors.New("the server does not report roles")
 
 // A leaderQueryFunc asks one node for the address of each shard's leader. An address is "" if the node names no leader
 // for that shard.
-type askFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
+type leaderQueryFunc func(ctx context.Context, node workload.Endpoint) ([]string, error)
 
 // A discovery finds the leaders for all clients of a cluster. Only a node's own claim to lead counts, since followers
 // keep naming a leader that is down or has rejoined as a follower. Nodes are polled independently, so an unresponsive
 // node does not delay the others.
 type discovery struct {
-	ask askFunc
-	ctx context.Context // parent context of all queries
-	end context.CancelFunc
-	run sync.WaitGroup
+	query  leaderQueryFunc
+	ctx    context.Context // parent context of all queries
+	cancel context.CancelFunc
+	wg     sync.WaitGroup
 
-	mu      sync.Mutex
-	nodes   []nodeView
-	waiting int             // number of clients that are waiting for a leader
-	polling bool            // the poll goroutine is running
-	found   []chan struct{} // one per shard; closed and replaced to wake the waiting clients
-	noRoles bool            // no node reports roles
+	mu         sync.Mutex
+	nodes      []nodeView
+	numWaiting int             // number of clients that are waiting for a leader
+	polling    bool            // the poll goroutine is running
+	wakeups    []chan struct{} // one per shard; closed and replaced to wake the waiting clients
+	noRoles    bool            // no node reports roles
 }
 
 // A suspect is a leader that has failed an attempt. The client uses it again only if it claims its shard in a reply
@@ -62,15 +62,15 @@ func newSuspect(addr string, sent time.Time, timedOut bool) suspect {
 // A nodeView holds a node's latest reply to a leader query.
 type nodeView struct {
 	workload.Endpoint
-	leaders  []string
-	err      error
-	question time.Time // when the query that produced this reply was sent
-	at       time.Time // when the reply arrived; zero before the first reply
-	asked    time.Time // when the latest query was sent
+	leaders     []string
+	err         error
+	queriedAt   time.Time // when the query that produced this reply was sent
+	repliedAt   time.Time // when the reply arrived; zero before the first reply
+	lastQueryAt time.Time // when the latest query was sent
 }
 
 // reportedLeader returns the address that the node named as the shard's leader, or "" if it named none.
-func (v *nodeView) names(shard int) string {
+func (v *nodeView) reportedLeader(shard int) string {
 	if shard < len(v.leaders) {
 		return v.leaders[shard]
 	}
@@ -79,30 +79,30 @@ func (v *nodeView) names(shard int) string {
 
 // claimsLead reports whether the node claims to lead a shard. If the other nodes report roles, a node that reports no
 // role is assumed to be their leader.
-func (v *nodeView) leads(shard int) bool {
-	return v.names(shard) == v.Addr || errors.Is(v.err, ErrNoRoles)
+func (v *nodeView) claimsLead(shard int) bool {
+	return v.reportedLeader(shard) == v.Addr || errors.Is(v.err, ErrNoRoles)
 }
 
-func newDiscovery(to workload.Cluster, ask askFunc) *discovery {
-	d := &discovery{ask: ask}
-	d.ctx, d.end = context.WithCancel(context.Background())
+func newDiscovery(to workload.Cluster, ask leaderQueryFunc) *discovery {
+	d := &discovery{query: ask}
+	d.ctx, d.cancel = context.WithCancel(context.Background())
 	for _, e := range to.Endpoints {
 		d.nodes = append(d.nodes, nodeView{Endpoint: e})
 	}
 	for range max(1, to.Shards) {
-		d.found = append(d.found, make(chan struct{}))
+		d.wakeups = append(d.wakeups, make(chan struct{}))
 	}
 	return d
 }
 
 func (d *discovery) close() {
-	d.end()
-	d.run.Wait()
+	d.cancel()
+	d.wg.Wait()
 }
 
 // findLeader waits until a node claims to lead a shard, and returns its address. It returns [ErrNoRoles] if the store
 // has no leaders, so that any node can be used.
-func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, failed suspect) (string, error) {
+func (d *discovery) findLeader(ctx context.Context, deadline time.Time, shard int, failed suspect) (string, error) {
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	began := time.Now()
@@ -112,19 +112,19 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, fai
 		if d.noRoles {
 			return "", ErrNoRoles
 		}
-		v := d.best(shard, failed.addr)
-		if v != nil && began.Sub(v.at) < freshFor && (v.Addr != failed.addr || v.at.After(failed.since)) {
+		v := d.bestLeader(shard, failed.addr)
+		if v != nil && began.Sub(v.repliedAt) < maxClaimAge && (v.Addr != failed.addr || v.repliedAt.After(failed.since)) {
 			return v.Addr, nil
 		}
 		if ctx.Err() != nil {
-			return "", d.noLeader()
+			return "", d.noLeaderError()
 		}
-		found := d.found[shard]
-		d.waiting++
-		d.askAll(askEvery)
+		found := d.wakeups[shard]
+		d.numWaiting++
+		d.queryAll(queryInterval)
 		if !d.polling {
 			d.polling = true
-			d.run.Go(d.poll)
+			d.wg.Go(d.poll)
 		}
 		d.mu.Unlock()
 		select {
@@ -132,20 +132,20 @@ func (d *discovery) find(ctx context.Context, deadline time.Time, shard int, fai
 		case <-ctx.Done():
 		}
 		d.mu.Lock()
-		d.waiting--
+		d.numWaiting--
 	}
 }
 
 // stillLeads reports whether a suspect claims to lead a shard again. It waits only briefly for the suspect's reply.
 func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) bool {
-	end := time.Now().Add(2 * askEvery)
+	end := time.Now().Add(2 * queryInterval)
 	for pause := time.Millisecond; ; {
 		d.mu.Lock()
-		v := d.view(failed.addr)
-		answered := v.at.After(failed.since)
-		leads := v.leads(shard)
+		v := d.viewOf(failed.addr)
+		answered := v.repliedAt.After(failed.since)
+		leads := v.claimsLead(shard)
 		d.mu.Unlock()
-		if answered || !wait(ctx, end, &pause) {
+		if answered || !backOff(ctx, end, &pause) {
 			return answered && leads
 		}
 	}
@@ -153,23 +153,23 @@ func (d *discovery) stillLeads(ctx context.Context, shard int, failed suspect) b
 
 // bestLeader returns the node that the most nodes name as a shard's leader, among the nodes that claim to lead it. It
 // returns nil if there is no such claim.
-func (d *discovery) best(shard int, suspect string) (best *nodeView) {
-	recent := func(v *nodeView) bool { return time.Since(v.at) < votesFor }
-	most := 0
+func (d *discovery) bestLeader(shard int, suspect string) (best *nodeView) {
+	recent := func(v *nodeView) bool { return time.Since(v.repliedAt) < maxVoteAge }
+	maxVotes := 0
 	for i := range d.nodes {
 		v := &d.nodes[i]
-		if !v.leads(shard) || !recent(v) || v.err != nil && !d.allAnswered() {
+		if !v.claimsLead(shard) || !recent(v) || v.err != nil && !d.allAnswered() {
 			continue
 		}
 		votes := 0
 		for k := range d.nodes {
-			if o := &d.nodes[k]; recent(o) && o.names(shard) == v.Addr {
+			if o := &d.nodes[k]; recent(o) && o.reportedLeader(shard) == v.Addr {
 				votes++
 			}
 		}
-		if best == nil || votes > most || votes == most && best.Addr == suspect {
+		if best == nil || votes > maxVotes || votes == maxVotes && best.Addr == suspect {
 			best = v
-			most = votes
+			maxVotes = votes
 		}
 	}
 	return best
@@ -177,7 +177,7 @@ func (d *discovery) best(shard int, suspect string) (best *nodeView) {
 
 func (d *discovery) allAnswered() bool {
 	for i := range d.nodes {
-		if d.nodes[i].at.IsZero() {
+		if d.nodes[i].repliedAt.IsZero() {
 			return false
 		}
 	}
@@ -185,13 +185,13 @@ func (d *discovery) allAnswered() bool {
 }
 
 // noLeaderError returns the error for an operation that found no leader before its deadline.
-func (d *discovery) noLeader() error {
+func (d *discovery) noLeaderError() error {
 	var views []string
 	for _, v := range d.nodes {
 		switch {
 		case v.err != nil:
 			views = append(views, v.Node+": "+v.err.Error())
-		case v.asked.After(v.at) && time.Since(v.at) > askOverlap:
+		case v.lastQueryAt.After(v.repliedAt) && time.Since(v.repliedAt) > queryOverlapDelay:
 			views = append(views, v.Node+": no answer")
 		}
 	}
@@ -204,18 +204,18 @@ func (d *discovery) noLeader() error {
 // isDeposed reports whether a client must stop using a node as the leader. That is the case if the node has reported
 // that it does not lead, or if it is unreachable and another node leads. Like real clients, these clients stay with a
 // leader that is only cut off from its peers.
-func (d *discovery) deposed(shard int, addr string) bool {
+func (d *discovery) isDeposed(shard int, addr string) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	v := d.view(addr)
-	if d.noRoles || v.at.IsZero() || v.leads(shard) {
+	v := d.viewOf(addr)
+	if d.noRoles || v.repliedAt.IsZero() || v.claimsLead(shard) {
 		return false
 	}
 	if v.err == nil {
 		return true
 	}
 	for i := range d.nodes {
-		if o := &d.nodes[i]; o.leads(shard) && o.at.After(v.question) {
+		if o := &d.nodes[i]; o.claimsLead(shard) && o.repliedAt.After(v.queriedAt) {
 			return true
 		}
 	}
@@ -224,31 +224,31 @@ func (d *discovery) deposed(shard int, addr string) bool {
 
 // markUnreachable discards a node's latest reply because a client got no response from the node. It does nothing if the
 // node has just replied to a leader query, because the node is then merely slow.
-func (d *discovery) unreachable(failed suspect, err error) {
+func (d *discovery) markUnreachable(failed suspect, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if v := d.view(failed.addr); v.err == nil && !v.at.IsZero() && v.at.Before(failed.since) &&
-		time.Since(v.at) > 2*askEvery {
+	if v := d.viewOf(failed.addr); v.err == nil && !v.repliedAt.IsZero() && v.repliedAt.Before(failed.since) &&
+		time.Since(v.repliedAt) > 2*queryInterval {
 		v.leaders = nil
 		v.err = err
 	}
 }
 
 // refresh starts a background query to each node that has not been queried within interval.
-func (d *discovery) refresh(every time.Duration) {
+func (d *discovery) refresh(interval time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.askAll(every)
+	d.queryAll(interval)
 }
 
 // sinceLastQuery returns how long ago a node was last queried.
-func (d *discovery) sinceAsked(addr string) time.Duration {
+func (d *discovery) sinceLastQuery(addr string) time.Duration {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return time.Since(d.view(addr).asked)
+	return time.Since(d.viewOf(addr).lastQueryAt)
 }
 
-func (d *discovery) view(addr string) *nodeView {
+func (d *discovery) viewOf(addr string) *nodeView {
 	for i := range d.nodes {
 		if d.nodes[i].Addr == addr {
 			return &d.nodes[i]
@@ -259,7 +259,7 @@ func (d *discovery) view(addr string) *nodeView {
 
 // poll queries the nodes periodically for as long as any client is waiting for a leader.
 func (d *discovery) poll() {
-	tick := time.NewTicker(askEvery)
+	tick := time.NewTicker(queryInterval)
 	defer tick.Stop()
 	for more := true; more; {
 		select {
@@ -268,9 +268,9 @@ func (d *discovery) poll() {
 			return
 		}
 		d.mu.Lock()
-		more = d.waiting > 0
+		more = d.numWaiting > 0
 		if more {
-			d.askAll(askEvery / 2) // Use half the interval, because ticks are not evenly spaced.
+			d.queryAll(queryInterval / 2) // Use half the interval, because ticks are not evenly spaced.
 		}
 		d.polling = more
 		d.mu.Unlock()
@@ -278,49 +278,49 @@ func (d *discovery) poll() {
 }
 
 // queryAll starts a query to each node that has not been queried within interval. d.mu must be held.
-func (d *discovery) askAll(every time.Duration) {
+func (d *discovery) queryAll(interval time.Duration) {
 	now := time.Now()
 	for i := range d.nodes {
 		v := &d.nodes[i]
-		since := now.Sub(v.asked)
-		answered := !v.question.Before(v.asked)
-		if d.noRoles || since < every || !answered && since < askOverlap {
+		since := now.Sub(v.lastQueryAt)
+		answered := !v.queriedAt.Before(v.lastQueryAt)
+		if d.noRoles || since < interval || !answered && since < queryOverlapDelay {
 			continue
 		}
-		v.asked = now
-		d.run.Go(func() {
-			ctx, cancel := context.WithTimeout(d.ctx, askWithin)
+		v.lastQueryAt = now
+		d.wg.Go(func() {
+			ctx, cancel := context.WithTimeout(d.ctx, queryTimeout)
 			defer cancel()
-			leaders, err := d.ask(ctx, v.Endpoint)
-			d.record(v, now, leaders, err)
+			leaders, err := d.query(ctx, v.Endpoint)
+			d.recordReply(v, now, leaders, err)
 		})
 	}
 }
 
 // recordReply stores a node's reply to a leader query, and wakes the waiting clients that may be able to proceed.
-func (d *discovery) record(v *nodeView, question time.Time, leaders []string, err error) {
+func (d *discovery) recordReply(v *nodeView, queriedAt time.Time, leaders []string, err error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if question.Before(v.question) {
+	if queriedAt.Before(v.queriedAt) {
 		return // The reply to a later query has already arrived.
 	}
-	first := v.at.IsZero()
+	first := v.repliedAt.IsZero()
 	v.leaders = leaders
 	v.err = err
-	v.question = question
-	v.at = time.Now()
+	v.queriedAt = queriedAt
+	v.repliedAt = time.Now()
 	if d.allAnswered() {
-		with := false
-		without := false
+		someHaveRoles := false
+		someLackRoles := false
 		for i := range d.nodes {
-			with, without = with || d.nodes[i].err == nil, without || errors.Is(d.nodes[i].err, ErrNoRoles)
+			someHaveRoles, someLackRoles = someHaveRoles || d.nodes[i].err == nil, someLackRoles || errors.Is(d.nodes[i].err, ErrNoRoles)
 		}
-		d.noRoles = d.noRoles || without && !with
+		d.noRoles = d.noRoles || someLackRoles && !someHaveRoles
 	}
-	for shard, found := range d.found {
-		if first || d.noRoles || v.leads(shard) {
+	for shard, found := range d.wakeups {
+		if first || d.noRoles || v.claimsLead(shard) {
 			close(found)
-			d.found[shard] = make(chan struct{})
+			d.wakeups[shard] = make(chan struct{})
 		}
 	}
 }

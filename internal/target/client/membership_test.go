@@ -12,8 +12,8 @@ func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
 	var members []workload.Node
 	var clients []*Client
 	for i := range 6 {
-		r := roster{nodes: func() []workload.Node { return members }, place: i}
-		clients = append(clients, &Client{endpoints: endpoints, home: i % len(endpoints), roster: r})
+		r := membership{nodes: func() []workload.Node { return members }, clientIndex: i}
+		clients = append(clients, &Client{endpoints: endpoints, homeIndex: i % len(endpoints), membership: r})
 	}
 	for _, tt := range []struct {
 		members []string
@@ -30,7 +30,7 @@ func TestClientsSpreadOverTheCurrentMembers(t *testing.T) {
 		got := make([]int, len(endpoints))
 		for _, c := range clients {
 			c.followMembers()
-			got[c.home]++
+			got[c.homeIndex]++
 		}
 		if !slices.Equal(got, tt.want) {
 			t.Errorf("members %v: clients by node %v, want %v", tt.members, got, tt.want)

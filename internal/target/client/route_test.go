@@ -16,38 +16,38 @@ import (
 // A fakeStore simulates three nodes in memory. Followers serve stale reads and redirect writes. The tests run in
 // virtual time.
 type store struct {
-	mu         sync.Mutex
-	leader     string          // the node that claims to lead
-	cutOff     string          // a partitioned node that also claims to lead; it serves reads but commits no writes
-	named      string          // the leader that the followers report
-	down       map[string]bool // nodes that refuse connections
-	silent     map[string]bool // nodes that never reply to the requests that they receive while listed here
-	slow       bool            // if set, leader queries take 100 ms and operations never get a reply
-	sent       int             // number of operations that a slow or partitioned leader received
-	life       map[string]int  // number of restarts of each node; a restart closes the node's connections
-	atFollower int             // number of operations that followers received
-	dials      int
-	questions  int
+	mu                sync.Mutex
+	leader            string          // the node that claims to lead
+	partitionedLeader string          // a partitioned node that also claims to lead; it serves reads but commits no writes
+	reportedLeader    string          // the leader that the followers report
+	down              map[string]bool // nodes that refuse connections
+	silent            map[string]bool // nodes that never reply to the requests that they receive while listed here
+	slow              bool            // if set, leader queries take 100 ms and operations never get a reply
+	hungOps           int             // number of operations that a slow or partitioned leader received
+	restarts          map[string]int  // number of restarts of each node; a restart closes the node's connections
+	followerOps       int             // number of operations that followers received
+	dials             int
+	leaderQueries     int
 }
 
-var nodes = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", Addr: "n2"}, {Node: "n3", Addr: "n3"}}
+var testEndpoints = []workload.Endpoint{{Node: "n1", Addr: "n1"}, {Node: "n2", Addr: "n2"}, {Node: "n3", Addr: "n3"}}
 
-func newStore(leader string) *store {
+func newFakeStore(leader string) *store {
 	return &store{
-		leader: leader, named: leader, down: map[string]bool{}, silent: map[string]bool{}, life: map[string]int{},
+		leader: leader, reportedLeader: leader, down: map[string]bool{}, silent: map[string]bool{}, restarts: map[string]int{},
 	}
 }
 
-func (s *store) with(f func()) {
+func (s *store) withLock(f func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	f()
 }
 
 // contact increments *count and simulates contacting a node. It returns an error if the node cannot be reached.
-func (s *store) reach(ctx context.Context, addr string, count *int) error {
+func (s *store) contact(ctx context.Context, addr string, count *int) error {
 	var down, silent bool
-	s.with(func() { *count++; down, silent = s.down[addr], s.silent[addr] })
+	s.withLock(func() { *count++; down, silent = s.down[addr], s.silent[addr] })
 	switch {
 	case silent:
 		<-ctx.Done()
@@ -59,85 +59,85 @@ func (s *store) reach(ctx context.Context, addr string, count *int) error {
 }
 
 func (s *store) leaderOf(ctx context.Context, node string) (leader string, err error) {
-	if err := s.reach(ctx, node, &s.questions); err != nil {
+	if err := s.contact(ctx, node, &s.leaderQueries); err != nil {
 		return "", err
 	}
 	if s.slow {
 		time.Sleep(100 * time.Millisecond)
 	}
-	s.with(func() {
-		if node == s.leader || node == s.cutOff {
+	s.withLock(func() {
+		if node == s.leader || node == s.partitionedLeader {
 			leader = node
-		} else if node != s.named {
-			leader = s.named
+		} else if node != s.reportedLeader {
+			leader = s.reportedLeader
 		}
 	})
 	return leader, nil
 }
 
 // An execCaller is a caller that manages its connections itself, as an exec client does.
-type program struct{ *store }
+type execCaller struct{ *store }
 
-func (program) Close() error { return nil }
+func (execCaller) Close() error { return nil }
 
-func (p program) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
-	if err := p.reach(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
+func (p execCaller) Call(ctx context.Context, addr string, _ time.Time, req history.Request) (a Attempt) {
+	if err := p.contact(ctx, addr, new(int)); err != nil && ctx.Err() != nil {
 		return Attempt{Result: Maybe, Err: err, Broken: true}
 	} else if err != nil {
 		return Attempt{Result: Never, Err: err}
 	}
-	if p.slow || addr == p.cutOff && req.Kind != history.Get {
-		p.with(func() { p.sent++ })
+	if p.slow || addr == p.partitionedLeader && req.Kind != history.Get {
+		p.withLock(func() { p.hungOps++ })
 		<-ctx.Done()
 		return Attempt{Result: Maybe, Err: ctx.Err(), Broken: true}
 	}
 	a.Reply.Outcome = history.OK
-	p.with(func() {
+	p.withLock(func() {
 		if addr == p.leader {
 			return
 		}
-		if p.atFollower++; req.Kind != history.Get {
-			a = Attempt{Result: Moved, To: p.named, Err: errors.New("read-only")}
+		if p.followerOps++; req.Kind != history.Get {
+			a = Attempt{Result: Moved, To: p.reportedLeader, Err: errors.New("read-only")}
 		}
 	})
 	return a
 }
 
 // A nativeCaller is a caller that also implements [Opener] and [Asker].
-type native struct {
-	program
-	open map[string]int
+type nativeCaller struct {
+	execCaller
+	connEpoch map[string]int
 }
 
-func (n native) IsOpen(addr string) (open bool) {
-	n.with(func() { open = n.open[addr] == n.life[addr]+1 })
+func (n nativeCaller) IsOpen(addr string) (open bool) {
+	n.withLock(func() { open = n.connEpoch[addr] == n.restarts[addr]+1 })
 	return open
 }
 
-func (n native) Open(ctx context.Context, addr string, _ time.Time) error {
-	err := n.reach(ctx, addr, &n.dials)
+func (n nativeCaller) Open(ctx context.Context, addr string, _ time.Time) error {
+	err := n.contact(ctx, addr, &n.dials)
 	if err == nil {
-		n.with(func() { n.open[addr] = n.life[addr] + 1 })
+		n.withLock(func() { n.connEpoch[addr] = n.restarts[addr] + 1 })
 	}
 	return err
 }
 
-func (n native) Leaders(ctx context.Context, addr string, _ time.Time) ([]string, error) {
+func (n nativeCaller) Leaders(ctx context.Context, addr string, _ time.Time) ([]string, error) {
 	leader, err := n.leaderOf(ctx, addr)
 	return []string{leader}, err
 }
 
 // dial returns n clients that have been warmed up. leaderSource selects the component that queries the leader:
 // "client", "supervisor" or "none".
-func (s *store) dial(t *testing.T, how, prefer string, n int) (clients []workload.Client) {
+func (s *store) dial(t *testing.T, leaderSource, prefer string, n int) (clients []workload.Client) {
 	d := &Dialer{New: func(workload.Cluster) (Caller, error) {
-		if how == "client" {
-			return native{program{s}, map[string]int{}}, nil
+		if leaderSource == "client" {
+			return nativeCaller{execCaller{s}, map[string]int{}}, nil
 		}
-		return program{s}, nil
+		return execCaller{s}, nil
 	}}
-	to := workload.Cluster{Endpoints: nodes, Prefer: prefer}
-	if how == "supervisor" {
+	to := workload.Cluster{Endpoints: testEndpoints, Prefer: prefer}
+	if leaderSource == "supervisor" {
 		to.LeaderOf = s.leaderOf
 	}
 	for range n {
@@ -157,7 +157,7 @@ func (s *store) dial(t *testing.T, how, prefer string, n int) (clients []workloa
 
 // doOnAll runs one operation on each client, with a timeout of 1 s. It counts the results by outcome, as in "ok", and
 // the successes also by node, as in "ok n1".
-func all(clients []workload.Client, kind history.Kind) map[string]int {
+func doOnAll(clients []workload.Client, kind history.Kind) map[string]int {
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	got := map[string]int{}
@@ -177,65 +177,65 @@ func all(clients []workload.Client, kind history.Kind) map[string]int {
 	return got
 }
 
-func eachWayToAsk(t *testing.T, test func(t *testing.T, how string)) {
+func forEachLeaderSource(t *testing.T, test func(t *testing.T, how string)) {
 	for _, how := range []string{"client", "supervisor"} {
 		t.Run(how, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { test(t, how) }) })
 	}
 }
 
 func TestNoOperationGoesToAFollowerWhileTheLeaderIsDown(t *testing.T) {
-	eachWayToAsk(t, func(t *testing.T, how string) {
-		s := newStore("n2")
+	forEachLeaderSource(t, func(t *testing.T, how string) {
+		s := newFakeStore("n2")
 		clients := s.dial(t, how, "leader", 200)
-		s.with(func() { s.down["n2"], s.questions = true, 0; s.life["n2"]++ })
+		s.withLock(func() { s.down["n2"], s.leaderQueries = true, 0; s.restarts["n2"]++ })
 		for _, kind := range []history.Kind{history.Get, history.Put} {
-			if got := all(clients, kind); got["fail"] != len(clients) {
+			if got := doOnAll(clients, kind); got["fail"] != len(clients) {
 				t.Errorf("%s without a leader: %v, want that all fail", kind, got)
 			}
 		}
-		s.with(func() {
-			if most := 2 * len(nodes) * int(2*time.Second/askEvery); s.questions > most {
-				t.Errorf("%d questions for the leader in 2 s, want at most %d", s.questions, most)
+		s.withLock(func() {
+			if maxQueries := 2 * len(testEndpoints) * int(2*time.Second/queryInterval); s.leaderQueries > maxQueries {
+				t.Errorf("%d questions for the leader in 2 s, want at most %d", s.leaderQueries, maxQueries)
 			}
 			// n2 is back as a follower, but the other nodes still name it as the leader.
 			s.down["n2"], s.leader = false, ""
 		})
-		time.AfterFunc(500*time.Millisecond, func() { s.with(func() { s.leader = "n3" }) })
+		time.AfterFunc(500*time.Millisecond, func() { s.withLock(func() { s.leader = "n3" }) })
 		began := time.Now()
-		got := all(clients, history.Get)
-		if took := time.Since(began); got["ok n3"] != len(clients) || took > 500*time.Millisecond+askEvery {
-			t.Errorf("%v after %v, want all at n3 within %v of its election", got, took, askEvery)
+		got := doOnAll(clients, history.Get)
+		if took := time.Since(began); got["ok n3"] != len(clients) || took > 500*time.Millisecond+queryInterval {
+			t.Errorf("%v after %v, want all at n3 within %v of its election", got, took, queryInterval)
 		}
-		if s.atFollower > 0 {
-			t.Errorf("%d operations went to a follower", s.atFollower)
+		if s.followerOps > 0 {
+			t.Errorf("%d operations went to a follower", s.followerOps)
 		}
 	})
 }
 
-func TestASilentLeaderCostsOneTimeout(t *testing.T) {
+func TestClientsRecoverFromUnresponsiveLeaderAfterOneTimeout(t *testing.T) {
 	for _, next := range []string{"n1", "n3"} { // The leader either restarts or is replaced.
-		eachWayToAsk(t, func(t *testing.T, how string) {
-			s := newStore("n1")
+		forEachLeaderSource(t, func(t *testing.T, how string) {
+			s := newFakeStore("n1")
 			clients := s.dial(t, how, "leader", 10)
-			s.with(func() { s.silent["n1"] = true })
-			if got := all(clients[:1], history.Put); got["unknown"] != 1 {
+			s.withLock(func() { s.silent["n1"] = true })
+			if got := doOnAll(clients[:1], history.Put); got["unknown"] != 1 {
 				t.Fatalf("a put to a silent leader: %v", got)
 			}
 			const outage = 400 * time.Millisecond
-			time.AfterFunc(outage, func() { s.with(func() { s.leader, s.silent[next] = next, false }) })
+			time.AfterFunc(outage, func() { s.withLock(func() { s.leader, s.silent[next] = next, false }) })
 			began := time.Now()
-			all(clients[:1], history.Put)
-			got := all(clients, history.Put) // The idle clients must not try the dead connection.
-			if took := time.Since(began); got["ok "+next] != len(clients) || took > outage+askOverlap+askEvery {
+			doOnAll(clients[:1], history.Put)
+			got := doOnAll(clients, history.Put) // The idle clients must not try the dead connection.
+			if took := time.Since(began); got["ok "+next] != len(clients) || took > outage+queryOverlapDelay+queryInterval {
 				t.Errorf("%v after %v, want all at %s soon after %v", got, took, next, outage)
 			}
 		})
 	}
 }
 
-func TestASlowLeaderStillGetsTheLoad(t *testing.T) {
+func TestClientsKeepSendingToSlowLeader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n1")
+		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "leader", 200)
 		s.slow = true
 		const each = 5
@@ -244,62 +244,62 @@ func TestASlowLeaderStillGetsTheLoad(t *testing.T) {
 			wg.Go(func() {
 				time.Sleep(time.Duration(i) * 5 * time.Millisecond)
 				for range each {
-					all(clients[i:i+1], history.Put)
+					doOnAll(clients[i:i+1], history.Put)
 				}
 			})
 		}
 		wg.Wait()
-		if s.sent != each*len(clients) {
-			t.Errorf("the leader got %d of %d operations", s.sent, each*len(clients))
+		if s.hungOps != each*len(clients) {
+			t.Errorf("the leader got %d of %d operations", s.hungOps, each*len(clients))
 		}
 	})
 }
 
-func TestSomeClientsSeeASplitBrainAndAllLeaveIt(t *testing.T) {
-	eachWayToAsk(t, func(t *testing.T, how string) {
-		s := newStore("n1")
+func TestSomeClientsReadFromOldLeaderBeforeAllSwitchToNewLeader(t *testing.T) {
+	forEachLeaderSource(t, func(t *testing.T, how string) {
+		s := newFakeStore("n1")
 		clients := s.dial(t, how, "leader", 10)
-		s.with(func() { s.cutOff, s.leader, s.named = "n1", "n2", "n2" })
-		all(clients, history.Put)
+		s.withLock(func() { s.partitionedLeader, s.leader, s.reportedLeader = "n1", "n2", "n2" })
+		doOnAll(clients, history.Put)
 		synctest.Wait()
-		if got := all(clients, history.Get); got["ok n1"] == 0 || got["ok n2"] == 0 {
+		if got := doOnAll(clients, history.Get); got["ok n1"] == 0 || got["ok n2"] == 0 {
 			t.Errorf("after one timeout: %v, want reads at both leaders", got)
 		}
-		all(clients, history.Put)
+		doOnAll(clients, history.Put)
 		synctest.Wait()
-		if got := all(clients, history.Put); got["ok n2"] != len(clients) {
+		if got := doOnAll(clients, history.Put); got["ok n2"] != len(clients) {
 			t.Errorf("after two: %v, want all at n2", got)
 		}
 	})
 }
 
-func TestAnIdleClientNoticesADemotion(t *testing.T) {
-	eachWayToAsk(t, func(t *testing.T, how string) {
-		s := newStore("n1")
+func TestIdleClientDetectsLeaderChange(t *testing.T) {
+	forEachLeaderSource(t, func(t *testing.T, how string) {
+		s := newFakeStore("n1")
 		clients := s.dial(t, how, "leader", 1)
-		s.with(func() { s.leader, s.named = "n2", "n2"; s.life["n1"]++ })
+		s.withLock(func() { s.leader, s.reportedLeader = "n2", "n2"; s.restarts["n1"]++ })
 		time.Sleep(time.Second)
-		if got := all(clients, history.Get); got["ok n2"] != 1 {
+		if got := doOnAll(clients, history.Get); got["ok n2"] != 1 {
 			t.Errorf("%v, want the new leader n2", got)
 		}
 	})
 }
 
-func TestReadsFollowWritesOnceAStoreHasRedirected(t *testing.T) {
+func TestReadsUseLeaderLearnedFromWriteRedirects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n2")
+		s := newFakeStore("n2")
 		clients := s.dial(t, "none", "leader", 5)
-		all(clients[:1], history.Put)
-		if got := all(clients, history.Get); got["ok n2"] != len(clients) {
+		doOnAll(clients[:1], history.Put)
+		if got := doOnAll(clients, history.Get); got["ok n2"] != len(clients) {
 			t.Errorf("after a redirect: %v, want all at n2", got)
 		}
-		s.with(func() { s.down["n2"] = true })
-		if got := all(clients, history.Get); got["fail"] != len(clients) {
+		s.withLock(func() { s.down["n2"] = true })
+		if got := doOnAll(clients, history.Get); got["fail"] != len(clients) {
 			t.Errorf("without a leader: %v, want that all fail", got)
 		}
-		s.with(func() { s.leader, s.named = "n3", "n3" })
-		all(clients[:1], history.Put)
-		if got := all(clients, history.Get); got["ok n3"] != len(clients) {
+		s.withLock(func() { s.leader, s.reportedLeader = "n3", "n3" })
+		doOnAll(clients[:1], history.Put)
+		if got := doOnAll(clients, history.Get); got["ok n3"] != len(clients) {
 			t.Errorf("after a failover: %v, want all at n3", got)
 		}
 	})
@@ -308,52 +308,52 @@ func TestReadsFollowWritesOnceAStoreHasRedirected(t *testing.T) {
 func TestClientsConnectBeforeTheLoad(t *testing.T) {
 	for _, prefer := range []string{"leader", "any", "n3"} {
 		synctest.Test(t, func(t *testing.T) {
-			s := newStore("n2")
+			s := newFakeStore("n2")
 			clients := s.dial(t, "client", prefer, 100)
-			questions := s.questions
+			questions := s.leaderQueries
 			time.Sleep(time.Second)
-			got := all(clients, history.Get)
-			if got["ok"] != 100 || s.dials != 100 || s.questions != questions || questions > len(nodes) {
-				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions, s.questions)
+			got := doOnAll(clients, history.Get)
+			if got["ok"] != 100 || s.dials != 100 || s.leaderQueries != questions || questions > len(testEndpoints) {
+				t.Errorf("%s: %v; %d connections; %d, then %d questions", prefer, got, s.dials, questions, s.leaderQueries)
 			}
 		})
 	}
 }
 
-func TestReconnectsBackOffTogether(t *testing.T) {
+func TestClientsShareReconnectRateLimit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n1")
+		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "n1", 300)
-		s.with(func() { s.down["n1"] = true; s.life["n1"]++ })
-		all(clients[:1], history.Get)
+		s.withLock(func() { s.down["n1"] = true; s.restarts["n1"]++ })
+		doOnAll(clients[:1], history.Get)
 		const outage = 600 * time.Millisecond
 		s.dials = 0
 		time.AfterFunc(outage, func() {
-			s.with(func() {
-				if s.down["n1"] = false; s.dials > int(outage/redialEvery)+1 {
+			s.withLock(func() {
+				if s.down["n1"] = false; s.dials > int(outage/redialInterval)+1 {
 					t.Errorf("%d attempts to connect in %v", s.dials, outage)
 				}
 			})
 		})
 		began := time.Now()
-		got := all(clients, history.Get)
+		got := doOnAll(clients, history.Get)
 		if took := time.Since(began); got["ok n1"] != len(clients) || took > outage+2*maxBackoff {
 			t.Errorf("%v after %v, want all served soon after %v", got, took, outage)
 		}
 	})
 }
 
-func TestAnyClientsReturnToTheirNode(t *testing.T) {
+func TestAnyRoutingReturnsToHomeNodeAfterOutage(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n1")
+		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "any", 3)
-		s.with(func() { s.down["n2"] = true; s.life["n2"]++ })
-		if got := all(clients, history.Get); got["ok"] != 3 || got["ok n2"] != 0 {
+		s.withLock(func() { s.down["n2"] = true; s.restarts["n2"]++ })
+		if got := doOnAll(clients, history.Get); got["ok"] != 3 || got["ok n2"] != 0 {
 			t.Errorf("while n2 is down: %v, want 3 reads from the other nodes", got)
 		}
-		s.with(func() { s.down["n2"] = false })
-		time.Sleep(avoidFor)
-		if got := all(clients, history.Get); got["ok n1"] != 1 || got["ok n2"] != 1 || got["ok n3"] != 1 {
+		s.withLock(func() { s.down["n2"] = false })
+		time.Sleep(avoidDuration)
+		if got := doOnAll(clients, history.Get); got["ok n1"] != 1 || got["ok n2"] != 1 || got["ok n3"] != 1 {
 			t.Errorf("after n2 is back: %v, want one read from each node", got)
 		}
 	})
@@ -361,7 +361,7 @@ func TestAnyClientsReturnToTheirNode(t *testing.T) {
 
 func TestRoundRobinRotatesOverTheNodesThatReply(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n1")
+		s := newFakeStore("n1")
 		clients := s.dial(t, "client", "round_robin", 1)
 		served := func() (got []string) {
 			for range 6 {
@@ -372,31 +372,31 @@ func TestRoundRobinRotatesOverTheNodesThatReply(t *testing.T) {
 		if got := fmt.Sprint(served()); got != "[n1 n2 n3 n1 n2 n3]" {
 			t.Errorf("reads went to %s", got)
 		}
-		s.with(func() { s.atFollower = 0 })
+		s.withLock(func() { s.followerOps = 0 })
 		for range 6 {
-			all(clients, history.Put)
+			doOnAll(clients, history.Put)
 		}
-		if s.atFollower != 4 {
-			t.Errorf("followers redirected %d of 6 writes, want 4", s.atFollower)
+		if s.followerOps != 4 {
+			t.Errorf("followers redirected %d of 6 writes, want 4", s.followerOps)
 		}
-		s.with(func() { s.down["n2"] = true; s.life["n2"]++ })
+		s.withLock(func() { s.down["n2"] = true; s.restarts["n2"]++ })
 		if got := fmt.Sprint(served()); got != "[n1 n3 n1 n3 n1 n3]" {
 			t.Errorf("while n2 is down, reads went to %s", got)
 		}
 	})
 }
 
-func TestARepeatedRequestReportsItsSendsAndFirstRefusal(t *testing.T) {
+func TestRetriedRequestReportsSendCountAndFirstRefusal(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		s := newStore("n1")
+		s := newFakeStore("n1")
 		c := s.dial(t, "program", "n1", 1)[0]
 		get := history.Request{Kind: history.Get, Key: "k"}
 		if rep := c.Do(t.Context(), get); rep.Refusal != nil || rep.Sends != 0 {
 			t.Errorf("a request that was sent once: %+v", rep)
 		}
-		s.with(func() { s.down["n1"] = true })
+		s.withLock(func() { s.down["n1"] = true })
 		began := time.Now()
-		time.AfterFunc(12*time.Millisecond, func() { s.with(func() { s.down["n1"] = false }) })
+		time.AfterFunc(12*time.Millisecond, func() { s.withLock(func() { s.down["n1"] = false }) })
 		rep := c.Do(t.Context(), get) // The client sends at 0, 5 and 15 ms.
 		if rep.Outcome != history.OK || rep.Sends != 3 || !rep.RefusedAt.Equal(began) || rep.Refusal == nil {
 			t.Errorf("%+v, want success at the third send, and a refusal at once", rep)

@@ -10,34 +10,34 @@ import (
 
 // redialInterval is how often the clients, taken together, try to connect to a node that is down. Attempts may overlap,
 // so a recovered node is noticed within this time even if earlier attempts hang.
-const redialEvery = 20 * time.Millisecond
+const redialInterval = 20 * time.Millisecond
 
 // A sharedState holds the state common to all clients of one cluster.
-type shared struct {
-	users     int        // number of open clients; guarded by the Dialer's mutex
-	discovery *discovery // nil if there is one node, or no way to ask for the leader
-	measure   sync.Once
-	nearest   int // index of the nearest endpoint, measured once
+type sharedState struct {
+	refCount    int        // number of open clients; guarded by the Dialer's mutex
+	discovery   *discovery // nil if there is one node, or no way to ask for the leader
+	nearestOnce sync.Once
+	nearest     int // index of the nearest endpoint, measured once
 
-	mu     sync.Mutex
-	down   map[string]outage    // nodes that are unreachable, by address
-	opened map[string]time.Time // time of the latest successful connection, by address
-	askers map[string][]Asker   // idle callers for leader queries, by address
+	mu          sync.Mutex
+	down        map[string]outage    // nodes that are unreachable, by address
+	connectedAt map[string]time.Time // time of the latest successful connection, by address
+	idleAskers  map[string][]Asker   // idle callers for leader queries, by address
 	// the leader according to redirects and acknowledged writes; "" before the first redirect
-	named string
+	knownLeader string
 }
 
 // An outage records that the latest attempt to connect to a node failed.
 type outage struct {
-	err   error
-	tried time.Time
+	err        error
+	lastDialAt time.Time
 }
 
-func (s *shared) close() {
+func (s *sharedState) close() {
 	if s.discovery != nil {
 		s.discovery.close()
 	}
-	for _, idle := range s.askers {
+	for _, idle := range s.idleAskers {
 		for _, a := range idle {
 			_ = a.Close() // The error does not matter, because an Asker sends no writes.
 		}
@@ -46,10 +46,10 @@ func (s *shared) close() {
 
 // open connects a client to a node. While the node is down, most calls do not dial, and immediately return the error
 // that marked the node as down.
-func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.Time) error {
+func (s *sharedState) open(ctx context.Context, c Opener, addr string, deadline time.Time) error {
 	s.mu.Lock()
 	if o, down := s.down[addr]; down {
-		if time.Since(o.tried) < redialEvery {
+		if time.Since(o.lastDialAt) < redialInterval {
 			s.mu.Unlock()
 			return o.err
 		}
@@ -62,8 +62,8 @@ func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.
 	defer s.mu.Unlock()
 	if err == nil {
 		delete(s.down, addr)
-		s.opened[addr] = time.Now()
-	} else if _, down := s.down[addr]; !down && s.opened[addr].Before(began) {
+		s.connectedAt[addr] = time.Now()
+	} else if _, down := s.down[addr]; !down && s.connectedAt[addr].Before(began) {
 		s.down[addr] = outage{err, time.Now()}
 	}
 	return err
@@ -71,13 +71,13 @@ func (s *shared) open(ctx context.Context, c Opener, addr string, deadline time.
 
 // queryWithAskers returns a function that queries nodes for the leader through dedicated callers. The callers are
 // pooled, so that their connections are reused.
-func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
+func (s *sharedState) queryWithAskers(newAsker func() (Asker, error)) leaderQueryFunc {
 	return func(ctx context.Context, node workload.Endpoint) (leaders []string, err error) {
 		var a Asker
 		s.mu.Lock()
-		if idle := s.askers[node.Addr]; len(idle) > 0 {
+		if idle := s.idleAskers[node.Addr]; len(idle) > 0 {
 			a = idle[len(idle)-1]
-			s.askers[node.Addr] = idle[:len(idle)-1]
+			s.idleAskers[node.Addr] = idle[:len(idle)-1]
 		}
 		s.mu.Unlock()
 		if a == nil {
@@ -89,13 +89,13 @@ func (s *shared) askBy(newAsker func() (Asker, error)) askFunc {
 		leaders, err = a.Leaders(ctx, node.Addr, deadline)
 		s.mu.Lock()
 		defer s.mu.Unlock()
-		s.askers[node.Addr] = append(s.askers[node.Addr], a)
+		s.idleAskers[node.Addr] = append(s.idleAskers[node.Addr], a)
 		return leaders, err
 	}
 }
 
 // queryViaSupervisor returns a function that queries nodes for the leader through [workload.Cluster.LeaderOf].
-func askSupervisor(to workload.Cluster) askFunc {
+func queryViaSupervisor(to workload.Cluster) leaderQueryFunc {
 	return func(ctx context.Context, node workload.Endpoint) ([]string, error) {
 		name, err := to.LeaderOf(ctx, node.Node)
 		for _, e := range to.Endpoints {
@@ -109,16 +109,16 @@ func askSupervisor(to workload.Cluster) askFunc {
 
 // recordLeader records that a redirect named the node at addr, or that the node acknowledged a write. Writes count only
 // after the first redirect.
-func (s *shared) sawLeader(addr string, redirect bool) {
+func (s *sharedState) recordLeader(addr string, redirect bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if redirect || s.named != "" {
-		s.named = addr
+	if redirect || s.knownLeader != "" {
+		s.knownLeader = addr
 	}
 }
 
-func (s *shared) lastLeader() string {
+func (s *sharedState) lastLeader() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.named
+	return s.knownLeader
 }

@@ -21,10 +21,10 @@ type fastSocket struct {
 	send, recv func(fd uintptr) bool // callbacks for raw, created once to avoid allocations
 
 	// The following fields hold the buffer and the result of the current system call.
-	buf   []byte
-	n     int
-	errno syscall.Errno
-	tried bool
+	buf       []byte
+	n         int
+	errno     syscall.Errno
+	attempted bool
 }
 
 func newSocket(conn net.Conn) socket {
@@ -38,44 +38,44 @@ func newSocket(conn net.Conn) socket {
 	}
 	s := &fastSocket{Conn: conn, raw: raw}
 	s.send = func(fd uintptr) bool {
-		if s.tried {
+		if s.attempted {
 			return true
 		}
-		s.call(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
+		s.rawSyscall(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
 		return s.n < len(s.buf)
 	}
 	s.recv = func(fd uintptr) bool {
-		s.call(unix.SYS_RECVFROM, fd, 0)
+		s.rawSyscall(unix.SYS_RECVFROM, fd, 0)
 		return s.errno != unix.EAGAIN
 	}
 	return s
 }
 
-func (s *fastSocket) call(trap, fd, flags uintptr) {
+func (s *fastSocket) rawSyscall(trap, fd, flags uintptr) {
 	for s.errno = unix.EINTR; s.errno == unix.EINTR; {
 		var n uintptr
 		n, _, s.errno = unix.RawSyscall6(trap, fd, uintptr(unsafe.Pointer(unsafe.SliceData(s.buf))),
 			uintptr(len(s.buf)), flags, 0, 0)
 		s.n = max(int(n), 0)
-		s.tried = true
+		s.attempted = true
 	}
 }
 
 // sendRequest writes the request from inside the raw read that waits for the reply. The reply then cannot arrive before
 // the wait starts, which saves the read system call that would check for that case.
-func (s *fastSocket) request(question []byte) (int, error) {
-	s.buf = question
+func (s *fastSocket) sendRequest(request []byte) (int, error) {
+	s.buf = request
 	s.n = 0
 	s.errno = 0
-	s.tried = false
+	s.attempted = false
 	_ = s.raw.Read(s.send) // The Write below or the next Read returns the same error.
 	switch {
-	case s.n == len(question):
+	case s.n == len(request):
 		return s.n, nil
 	case s.errno != 0 && s.errno != unix.EAGAIN:
-		return 0, s.failed("write", os.NewSyscallError("write", s.errno))
+		return 0, s.opError("write", os.NewSyscallError("write", s.errno))
 	}
-	n, err := s.Write(question[s.n:])
+	n, err := s.Write(request[s.n:])
 	return s.n + n, err
 }
 
@@ -83,9 +83,9 @@ func (s *fastSocket) Read(p []byte) (int, error) {
 	s.buf = p
 	switch err := s.raw.Read(s.recv); {
 	case err != nil:
-		return 0, s.failed("read", errors.Unwrap(err))
+		return 0, s.opError("read", errors.Unwrap(err))
 	case s.errno != 0:
-		return 0, s.failed("read", os.NewSyscallError("read", s.errno))
+		return 0, s.opError("read", os.NewSyscallError("read", s.errno))
 	case s.n == 0 && len(p) > 0:
 		return 0, io.EOF
 	}
@@ -93,7 +93,7 @@ func (s *fastSocket) Read(p []byte) (int, error) {
 }
 
 // opError wraps err in the same way as package net.
-func (s *fastSocket) failed(op string, err error) error {
+func (s *fastSocket) opError(op string, err error) error {
 	return &net.OpError{Op: op, Net: "tcp", Source: s.LocalAddr(), Addr: s.RemoteAddr(), Err: err}
 }
 
@@ -106,7 +106,7 @@ func Fast(conn net.Conn) net.Conn {
 	}
 	c := &fastConn{fastSocket: in}
 	c.write = func(fd uintptr) bool {
-		c.out.call(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
+		c.out.rawSyscall(unix.SYS_SENDTO, fd, unix.MSG_NOSIGNAL)
 		return c.out.errno != unix.EAGAIN
 	}
 	return c
@@ -122,10 +122,10 @@ func (c *fastConn) Write(p []byte) (n int, err error) {
 	for n < len(p) {
 		c.out.buf = p[n:]
 		if err := c.raw.Write(c.write); err != nil {
-			return n, c.failed("write", errors.Unwrap(err))
+			return n, c.opError("write", errors.Unwrap(err))
 		}
 		if c.out.errno != 0 {
-			return n, c.failed("write", os.NewSyscallError("write", c.out.errno))
+			return n, c.opError("write", os.NewSyscallError("write", c.out.errno))
 		}
 		n += c.out.n
 	}

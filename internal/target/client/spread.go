@@ -9,23 +9,23 @@ import (
 
 // avoidDuration is how long a client that does not follow the leader avoids a node that failed to reply. The client
 // then tries the node again, because only requests can reveal that a node returns wrong results after a restart.
-const avoidFor = time.Second
+const avoidDuration = time.Second
 
 // nextEndpoint returns the endpoint index for the next request of a client that does not follow the leader. That is the
 // home endpoint, or the first one after it that has not failed recently. If all have failed recently, it returns the
 // one with the oldest failure.
-func (c *Client) next() int {
-	if c.failed == nil || c.fixed {
-		return c.home
+func (c *Client) nextEndpoint() int {
+	if c.failedAt == nil || c.pinned {
+		return c.homeIndex
 	}
-	best := c.home
+	best := c.homeIndex
 	for step := range len(c.endpoints) {
-		i := (c.home + step) % len(c.endpoints)
+		i := (c.homeIndex + step) % len(c.endpoints)
 		switch {
-		case !c.roster.has(i):
-		case time.Since(c.failed[i]) >= avoidFor:
+		case !c.membership.isMember(i):
+		case time.Since(c.failedAt[i]) >= avoidDuration:
 			return i
-		case c.failed[i].Before(c.failed[best]):
+		case c.failedAt[i].Before(c.failedAt[best]):
 			best = i
 		}
 	}
@@ -34,8 +34,8 @@ func (c *Client) next() int {
 
 // updateNonLeaderRouting updates the routing state of a client that does not follow the leader with the result of an
 // attempt at addr.
-func (c *Client) learnNode(addr string, a Attempt) {
-	if !a.Broken && !c.rotates {
+func (c *Client) updateNonLeaderRouting(addr string, a Attempt) {
+	if !a.Broken && !c.roundRobin {
 		return
 	}
 	at := slices.IndexFunc(c.endpoints, func(e workload.Endpoint) bool { return e.Addr == addr })
@@ -43,13 +43,13 @@ func (c *Client) learnNode(addr string, a Attempt) {
 		return
 	}
 	if a.Broken {
-		if c.failed == nil {
-			c.failed = make([]time.Time, len(c.endpoints))
+		if c.failedAt == nil {
+			c.failedAt = make([]time.Time, len(c.endpoints))
 		}
-		c.failed[at] = time.Now()
+		c.failedAt[at] = time.Now()
 	}
-	if c.rotates && !c.redirected { // An attempt that followed a redirect does not advance the rotation.
-		c.home = (at + 1) % len(c.endpoints)
+	if c.roundRobin && !c.redirected { // An attempt that followed a redirect does not advance the rotation.
+		c.homeIndex = (at + 1) % len(c.endpoints)
 	}
 	c.redirected = a.Result == Moved
 }
