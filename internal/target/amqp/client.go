@@ -44,7 +44,7 @@ func (c *caller) IsOpen(addr string) bool {
 
 // Open implements [client.Opener].
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) (err error) {
-	c.drop()
+	c.dropConnection()
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
 	c.conn, err = connect(ctx, c.to, addr)
@@ -56,14 +56,14 @@ func (c *caller) Close() error {
 	if c.conn != nil { // Perform the closing handshake, or the broker logs a warning.
 		ctx, cancel := context.WithTimeout(context.Background(), 50*time.Millisecond)
 		defer cancel()
-		defer c.conn.cutAt(ctx)()
+		defer c.conn.closeWhenDone(ctx)()
 		_ = c.conn.broker.Close() // The broker may already be down.
 	}
-	c.drop()
+	c.dropConnection()
 	return nil
 }
 
-func (c *caller) drop() {
+func (c *caller) dropConnection() {
 	if c.conn != nil {
 		c.conn.socket.Close()
 		c.conn = nil
@@ -72,28 +72,28 @@ func (c *caller) drop() {
 
 // The timeout of each step of [caller.Start], and the maximum number of queues that it declares.
 const (
-	startWithin = 10 * time.Second
-	startQueues = 16
+	startTimeout     = 10 * time.Second
+	maxQueuesAtStart = 16
 )
 
 // declareMu makes starting clients declare their queues one at a time, because a quorum queue refuses requests while it
 // is being created.
-var starting sync.Mutex
+var declareMu sync.Mutex
 
 // Start implements [client.Starter]. It declares the first queues, so that no measured latency includes their creation.
 // It ignores failures, because the operations retry the same steps and report the errors.
 func (c *caller) Start(ctx context.Context, addr string) error {
-	if c.Open(ctx, addr, time.Now().Add(startWithin)) != nil {
+	if c.Open(ctx, addr, time.Now().Add(startTimeout)) != nil {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, startWithin)
+	ctx, cancel := context.WithTimeout(ctx, startTimeout)
 	defer cancel()
-	defer c.conn.cutAt(ctx)()
-	starting.Lock()
-	defer starting.Unlock()
-	for i := range min(c.to.Keys, startQueues) {
+	defer c.conn.closeWhenDone(ctx)()
+	declareMu.Lock()
+	defer declareMu.Unlock()
+	for i := range min(c.to.Keys, maxQueuesAtStart) {
 		if c.conn.declare("k"+strconv.Itoa(i)) != nil {
-			c.drop()
+			c.dropConnection()
 			break
 		}
 	}
@@ -111,17 +111,17 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	}
 	ctx, cancel := context.WithDeadline(ctx, deadline)
 	defer cancel()
-	keep := c.conn.cutAt(ctx)
+	stop := c.conn.closeWhenDone(ctx)
 	a := c.conn.send(req)
-	timedOut := !keep()
+	timedOut := !stop()
 	if timedOut && a.Err != nil {
 		a.Err = &client.NoAnswerError{Err: ctx.Err()}
-		if alarm := c.conn.alarm.Load(); alarm != nil && alarm.Active {
+		if alarm := c.conn.blockedNotice.Load(); alarm != nil && alarm.Active {
 			a.Err = fmt.Errorf("the broker blocks publishers (connection.blocked): %s", alarm.Reason)
 		}
 	}
 	if timedOut || a.Broken {
-		c.drop()
+		c.dropConnection()
 	}
 	return a
 }

@@ -23,7 +23,7 @@ type frame struct {
 	body string
 }
 
-func method(class, id byte, args string) frame {
+func methodFrame(class, id byte, args string) frame {
 	return frame{1, string([]byte{0, class, 0, id}) + args}
 }
 
@@ -31,39 +31,39 @@ func zeros(n int) string { return strings.Repeat("\x00", n) }
 
 // A brokerScript holds the replies of a fake broker. A key is the "class.id" of a method, "header" for the protocol
 // header, or "body" for the end of a publish.
-type script map[string][]frame
+type brokerScript map[string][]frame
 
 var (
-	hangUp  = frame{}
-	confirm = method(60, 80, zeros(7)+"\x01\x00")
-	usual   = script{
-		"header": {method(10, 10, "\x00\x09"+zeros(7)+"\x05PLAIN"+zeros(3)+"\x05en_US")},
-		"10.11":  {method(10, 30, zeros(8))},
-		"10.40":  {method(10, 41, zeros(1))},
-		"20.10":  {method(20, 11, zeros(4))},
-		"20.40":  {method(20, 41, "")},
-		"85.10":  {method(85, 11, "")},
-		"50.10":  {method(50, 11, zeros(9))},
-		"60.10":  {method(60, 11, "")},
-		"60.20":  {method(60, 21, zeros(1))},
-		"60.70":  {method(60, 72, zeros(1))},
-		"body":   {confirm},
+	hangUpFrame   = frame{}
+	confirmFrame  = methodFrame(60, 80, zeros(7)+"\x01\x00")
+	defaultScript = brokerScript{
+		"header": {methodFrame(10, 10, "\x00\x09"+zeros(7)+"\x05PLAIN"+zeros(3)+"\x05en_US")},
+		"10.11":  {methodFrame(10, 30, zeros(8))},
+		"10.40":  {methodFrame(10, 41, zeros(1))},
+		"20.10":  {methodFrame(20, 11, zeros(4))},
+		"20.40":  {methodFrame(20, 41, "")},
+		"85.10":  {methodFrame(85, 11, "")},
+		"50.10":  {methodFrame(50, 11, zeros(9))},
+		"60.10":  {methodFrame(60, 11, "")},
+		"60.20":  {methodFrame(60, 21, zeros(1))},
+		"60.70":  {methodFrame(60, 72, zeros(1))},
+		"body":   {confirmFrame},
 	}
 )
 
 // serve acts as a broker on conn. It replies according to the script, and uses defaultScript for requests that the
 // script does not list.
-func (s script) serve(conn net.Conn, published *atomic.Int64) {
+func (s brokerScript) serve(conn net.Conn, published *atomic.Int64) {
 	defer conn.Close()
 	head := make([]byte, 7)
 	_, err := io.ReadFull(conn, make([]byte, 8))
 	for request := "header"; err == nil; {
 		replies, special := s[request]
 		if !special {
-			replies = usual[request]
+			replies = defaultScript[request]
 		}
 		for _, f := range replies {
-			if f == hangUp {
+			if f == hangUpFrame {
 				return
 			}
 			channel := head[1:3]
@@ -90,7 +90,7 @@ func (s script) serve(conn net.Conn, published *atomic.Int64) {
 	}
 }
 
-func (s script) cluster(published *atomic.Int64) workload.Cluster {
+func (s brokerScript) cluster(published *atomic.Int64) workload.Cluster {
 	return workload.Cluster{
 		Endpoints: []workload.Endpoint{{Node: "n1", Addr: "broker:5672"}},
 		Connect: func(context.Context, string, string) (net.Conn, error) {
@@ -101,32 +101,32 @@ func (s script) cluster(published *atomic.Int64) workload.Cluster {
 	}
 }
 
-func TestOutcomes(t *testing.T) {
+func TestOperationOutcomeForEachBrokerReply(t *testing.T) {
 	enqueue := history.Request{Kind: history.Enqueue, Key: "q", Value: "v1"}
 	drain := history.Request{Kind: history.Dequeue, Key: "q", Data: `{"max":1,"drain":true}`}
-	returned := []frame{method(60, 50, zeros(5)), {2, "\x00\x3c" + zeros(12)}, confirm}
+	returned := []frame{methodFrame(60, 50, zeros(5)), {2, "\x00\x3c" + zeros(12)}, confirmFrame}
 	for _, tt := range []struct {
 		name      string
-		broker    script
+		broker    brokerScript
 		req       history.Request
 		want      string // the outcome followed by the reply's data
 		published int64
 	}{
 		{"confirmed", nil, enqueue, "ok", 1},
-		{"nacked", script{"body": {method(60, 120, zeros(7)+"\x01\x00")}}, enqueue, "unknown", 1},
-		{"returned and confirmed", script{"body": returned}, enqueue, "unknown", 1},
-		{"closed before the confirm", script{"body": {hangUp}}, enqueue, "unknown", 1},
-		{"no confirm", script{"body": nil}, enqueue, "unknown", 1},
-		{"closed before the publish", script{"50.10": {hangUp}}, enqueue, "fail", 0},
-		{"silent handshake", script{"header": nil}, enqueue, "fail", 0},
+		{"nacked", brokerScript{"body": {methodFrame(60, 120, zeros(7)+"\x01\x00")}}, enqueue, "unknown", 1},
+		{"returned and confirmed", brokerScript{"body": returned}, enqueue, "unknown", 1},
+		{"closed before the confirm", brokerScript{"body": {hangUpFrame}}, enqueue, "unknown", 1},
+		{"no confirm", brokerScript{"body": nil}, enqueue, "unknown", 1},
+		{"closed before the publish", brokerScript{"50.10": {hangUpFrame}}, enqueue, "fail", 0},
+		{"silent handshake", brokerScript{"header": nil}, enqueue, "fail", 0},
 		{"ack on another channel", nil, history.Request{Kind: history.Ack, Data: `{"ids":["1"]}`}, "fail", 0},
 		{"empty", nil, drain, `ok{"messages":[],"empty":true}`, 0},
 		{
 			"another consumer may hold messages",
-			script{"50.10": {method(50, 11, zeros(8)+"\x01")}},
+			brokerScript{"50.10": {methodFrame(50, 11, zeros(8)+"\x01")}},
 			drain, `ok{"messages":[],"empty":false}`, 0,
 		},
-		{"zero counts without a leader", script{"60.70": nil}, drain, "unknown", 0},
+		{"zero counts without a leader", brokerScript{"60.70": nil}, drain, "unknown", 0},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			var published atomic.Int64
@@ -146,9 +146,9 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-func TestABlockedPublishNamesTheAlarm(t *testing.T) {
+func TestBlockedPublishReportsBrokerAlarmReason(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		broker := script{"body": {method(10, 60, "\x0blow on disk")}} // connection.blocked
+		broker := brokerScript{"body": {methodFrame(10, 60, "\x0blow on disk")}} // connection.blocked
 		ctx, cancel := context.WithTimeout(t.Context(), time.Second)
 		defer cancel()
 		c, err := NewDialer().Dial(ctx, broker.cluster(new(atomic.Int64)))
@@ -163,15 +163,15 @@ func TestABlockedPublishNamesTheAlarm(t *testing.T) {
 	})
 }
 
-func TestRefusals(t *testing.T) {
+func TestCheckAccessNamesFieldForRefusedConnection(t *testing.T) {
 	for _, tt := range []struct {
-		broker script
+		broker brokerScript
 		field  string // the scenario field that the remedy must name; "" if no refusal is expected
 	}{
 		{nil, ""},
-		{script{"10.11": nil}, ""},
-		{script{"10.11": {hangUp}}, "target.auth"},
-		{script{"10.40": {hangUp}}, "target.database"},
+		{brokerScript{"10.11": nil}, ""},
+		{brokerScript{"10.11": {hangUpFrame}}, "target.auth"},
+		{brokerScript{"10.40": {hangUpFrame}}, "target.database"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), time.Second)

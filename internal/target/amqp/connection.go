@@ -17,12 +17,12 @@ import (
 
 // heartbeatInterval is short enough for the broker to drop the connection of a partitioned consumer before the drain
 // times out.
-const heartbeat = 10 * time.Second
+const heartbeatInterval = 10 * time.Second
 
 // A connection is a logged-in connection to a broker. It belongs to one goroutine, but another goroutine may close its
 // socket.
 type connection struct {
-	alarm atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked notification
+	blockedNotice atomic.Pointer[amqp091.Blocking] // the latest connection.blocked or connection.unblocked notification
 
 	addr      string
 	queueType string
@@ -51,9 +51,9 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 		addr: addr, socket: socket, queueType: cmp.Or(to.Settings["queue_type"], "quorum"),
 		declared: map[string]bool{}, subscriptions: map[string]*subscription{},
 	}
-	keep := c.cutAt(ctx)
+	stop := c.closeWhenDone(ctx)
 	err = c.handshake(to)
-	if !keep() {
+	if !stop() {
 		err = ctx.Err()
 	}
 	if err != nil {
@@ -65,14 +65,14 @@ func connect(ctx context.Context, to workload.Cluster, addr string) (*connection
 
 func (c *connection) handshake(to workload.Cluster) (err error) {
 	c.broker, err = amqp091.Open(c.socket, amqp091.Config{
-		SASL: mechanisms(to.Access), Vhost: virtualHost(to), Heartbeat: heartbeat, Locale: "en_US",
+		SASL: saslMechanisms(to.Access), Vhost: virtualHost(to), Heartbeat: heartbeatInterval, Locale: "en_US",
 	})
 	if err != nil {
 		return err
 	}
 	go func(notices chan amqp091.Blocking) { // The library closes notices when the connection closes.
 		for notice := range notices {
-			c.alarm.Store(&notice)
+			c.blockedNotice.Store(&notice)
 		}
 	}(c.broker.NotifyBlocked(make(chan amqp091.Blocking, 1)))
 	if c.channel, err = c.broker.Channel(); err != nil {
@@ -85,7 +85,7 @@ func (c *connection) handshake(to workload.Cluster) (err error) {
 
 // closeWhenDone closes the socket when ctx ends, because the library's calls have no deadline. Calling stop cancels the
 // close, and returns false if ctx has already triggered it.
-func (c *connection) cutAt(ctx context.Context) (keep func() bool) {
+func (c *connection) closeWhenDone(ctx context.Context) (stop func() bool) {
 	return context.AfterFunc(ctx, func() { c.socket.Close() })
 }
 
@@ -94,18 +94,18 @@ func (c *connection) declare(queue string) error {
 	if c.declared[queue] {
 		return nil
 	}
-	err := c.onSpareChannel(func(ch *amqp091.Channel) error {
+	err := c.onTemporaryChannel(func(ch *amqp091.Channel) error {
 		_, err := ch.QueueDeclarePassive(queue, true, false, false, false, nil)
 		return err
 	})
-	if codeOf(err) == amqp091.NotFound {
+	if replyCode(err) == amqp091.NotFound {
 		args := amqp091.Table{amqp091.QueueTypeArg: c.queueType}
 		// RabbitMQ 4 drops a message after 20 deliveries by default. RabbitMQ 3 does not support -1 for "no limit", so
 		// set a very high limit.
 		if c.queueType == "quorum" {
 			args["x-delivery-limit"] = int32(1 << 30)
 		}
-		err = c.onSpareChannel(func(ch *amqp091.Channel) error {
+		err = c.onTemporaryChannel(func(ch *amqp091.Channel) error {
 			_, err := ch.QueueDeclare(queue, true, false, false, false, args)
 			return err
 		})
@@ -116,7 +116,7 @@ func (c *connection) declare(queue string) error {
 
 // onTemporaryChannel runs a request on a channel of its own, because the broker closes the channel if it refuses the
 // request.
-func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error {
+func (c *connection) onTemporaryChannel(request func(*amqp091.Channel) error) error {
 	ch, err := c.broker.Channel()
 	if err != nil {
 		return err
@@ -126,7 +126,7 @@ func (c *connection) onSpareChannel(request func(*amqp091.Channel) error) error 
 }
 
 // replyCode returns the AMQP reply code of an error, or 0 if it has none.
-func codeOf(err error) int {
+func replyCode(err error) int {
 	if e, ok := errors.AsType[*amqp091.Error](err); ok {
 		return e.Code
 	}

@@ -19,7 +19,7 @@ const OptionVirtualHost = "vhost"
 const defaultLogin = "guest"
 
 // saslMechanisms returns the authentication mechanisms to offer, in order of preference.
-func mechanisms(a *access.Access) []amqp091.Authentication {
+func saslMechanisms(a *access.Access) []amqp091.Authentication {
 	login := a.Login()
 	plain := &amqp091.PlainAuth{
 		Username: cmp.Or(login.User, defaultLogin), Password: cmp.Or(login.Password, login.Token, defaultLogin),
@@ -40,12 +40,12 @@ func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	switch {
 	case err == nil || ctx.Err() != nil || access.Refused(err):
 		return err
-	case errors.Is(err, amqp091.ErrVhost), codeOf(err) == amqp091.NotAllowed:
+	case errors.Is(err, amqp091.ErrVhost), replyCode(err) == amqp091.NotAllowed:
 		return &access.RefusedError{
 			What:   fmt.Sprintf("%s refuses the virtual host %q (%v)", addr, virtualHost(c.to), errors.Unwrap(err)),
 			Remedy: "set target.database to a virtual host that the user may access",
 		}
-	case codeOf(err) == amqp091.AccessRefused:
+	case replyCode(err) == amqp091.AccessRefused:
 		return c.to.Access.LoginRefused(addr, errors.Unwrap(err).Error())
 	}
 	return cmp.Or(c.to.Access.MissingTLS(ctx, c.to.Connect, addr), err)

@@ -21,19 +21,19 @@ var deliveryIDs atomic.Int64
 
 // A subscription is the channel on which a client receives the messages of one queue.
 type subscription struct {
-	channel    *amqp091.Channel
-	deliveries <-chan amqp091.Delivery // nil if the channel has no consumer
-	held       map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
-	probing    bool                    // the drain found no message and has cancelled the consumer
+	channel         *amqp091.Channel
+	deliveries      <-chan amqp091.Delivery // nil if the channel has no consumer
+	unacked         map[string]uint64       // delivery tags of the unacknowledged messages, by delivery ID
+	pollingForEmpty bool                    // the drain found no message and has cancelled the consumer
 }
 
-func answered(data history.Data) client.Attempt {
+func successAttempt(data history.Data) client.Attempt {
 	return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 }
 
 func (c *connection) send(req history.Request) client.Attempt {
 	if req.Kind == history.Ack || req.Kind == history.Nack {
-		return c.answer(req)
+		return c.sendAckOrNack(req)
 	}
 	if err := c.declare(req.Key); err != nil {
 		return client.NoReply(false, fmt.Errorf("declare the queue: %w", err))
@@ -42,13 +42,13 @@ func (c *connection) send(req history.Request) client.Attempt {
 		if err := c.publish(req); err != nil {
 			return client.NoReply(true, err)
 		}
-		return answered("")
+		return successAttempt("")
 	}
 	batch, err := c.dequeue(req.Key, catalog.PullOf(req))
 	if err != nil {
 		return client.NoReply(true, err)
 	}
-	return answered(catalog.Encode(batch))
+	return successAttempt(catalog.Encode(batch))
 }
 
 // publish sends a message and waits for the broker's confirm. After any error the outcome is unknown, because a broker
@@ -80,8 +80,8 @@ func (c *connection) dequeue(queue string, p payload.Pull) (batch payload.Pulled
 			return batch, err
 		}
 	}
-	if s.probing && p.Drain {
-		return s.probe(queue)
+	if s.pollingForEmpty && p.Drain {
+		return s.pollForEmpty(queue)
 	}
 	batch.Messages, err = s.receive(queue, p)
 	if err != nil || len(batch.Messages) > 0 || !p.Drain {
@@ -93,7 +93,7 @@ func (c *connection) dequeue(queue string, p payload.Pull) (batch payload.Pulled
 	if s, err = c.newSubscription(queue); err != nil {
 		return batch, err
 	}
-	return s.probe(queue)
+	return s.pollForEmpty(queue)
 }
 
 func (c *connection) newSubscription(queue string) (*subscription, error) {
@@ -101,21 +101,21 @@ func (c *connection) newSubscription(queue string) (*subscription, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.subscriptions[queue] = &subscription{channel: ch, held: map[string]uint64{}}
+	c.subscriptions[queue] = &subscription{channel: ch, unacked: map[string]uint64{}}
 	return c.subscriptions[queue], nil
 }
 
 // How long a consumer waits for messages.
 const (
-	nextWithin = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
+	nextMessageTimeout = 200 * time.Microsecond // time for the library to pass on a message that it has already buffered
 	// minimum wait during the drain, since an ack must reach the queue before more messages arrive
-	drainWithin = 250 * time.Millisecond
+	minDrainWait = 250 * time.Millisecond
 )
 
 // receive waits for the first message, and returns it together with the messages that arrived at the same time.
 func (s *subscription) receive(queue string, p payload.Pull) (items []payload.Item, err error) {
 	if s.deliveries == nil {
-		s.probing = false
+		s.pollingForEmpty = false
 		if err := s.channel.Qos(p.Max, 0, false); err != nil {
 			return nil, err
 		}
@@ -125,7 +125,7 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 	}
 	wait := time.Duration(p.WaitMS) * time.Millisecond
 	if p.Drain {
-		wait = max(wait, drainWithin)
+		wait = max(wait, minDrainWait)
 	}
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
@@ -136,8 +136,8 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 			if !open {
 				return nil, errors.New("the connection was lost, or the broker cancelled the consumer")
 			}
-			items = append(items, s.hold(d))
-			timer.Reset(nextWithin)
+			items = append(items, s.trackDelivery(d))
+			timer.Reset(nextMessageTimeout)
 		case <-timer.C:
 			return items, nil
 		}
@@ -148,46 +148,46 @@ func (s *subscription) receive(queue string, p payload.Pull) (items []payload.It
 // pollForEmpty fetches one message, or else determines whether the queue is empty. AMQP does not count unacknowledged
 // messages, but a queue without consumers has none. The counts alone prove nothing, because RabbitMQ reports zeros for
 // a quorum queue whose leader does not respond.
-func (s *subscription) probe(queue string) (payload.Pulled, error) {
+func (s *subscription) pollForEmpty(queue string) (payload.Pulled, error) {
 	state, err := s.channel.QueueDeclarePassive(queue, true, false, false, false, nil)
 	if err != nil {
 		return payload.Pulled{}, err
 	}
 	d, found, err := s.channel.Get(queue, false)
-	s.probing = !found
+	s.pollingForEmpty = !found
 	if found {
-		return payload.Pulled{Messages: []payload.Item{s.hold(d)}}, nil
+		return payload.Pulled{Messages: []payload.Item{s.trackDelivery(d)}}, nil
 	}
 	return payload.Pulled{Messages: []payload.Item{}, Empty: new(state.Messages+state.Consumers == 0)}, err
 }
 
 // trackDelivery records a delivery as unacknowledged, and returns it as an item with a new ID.
-func (s *subscription) hold(d amqp091.Delivery) payload.Item {
+func (s *subscription) trackDelivery(d amqp091.Delivery) payload.Item {
 	id := strconv.FormatInt(deliveryIDs.Add(1), 10)
-	s.held[id] = d.DeliveryTag
+	s.unacked[id] = d.DeliveryTag
 	return payload.Item{ID: id, Value: string(d.Body)}
 }
 
 // sendAckOrNack sends an ack or a nack for each delivery that req lists. The broker confirms neither.
-func (c *connection) answer(req history.Request) client.Attempt {
+func (c *connection) sendAckOrNack(req history.Request) client.Attempt {
 	s := c.subscriptions[req.Key]
 	ids := catalog.IDsOf(req)
 	for _, id := range ids {
-		if s == nil || s.held[id] == 0 {
+		if s == nil || s.unacked[id] == 0 {
 			return client.Attempt{Result: client.Refused, Err: errors.New("the channel of the delivery is closed")}
 		}
 	}
 	for _, id := range ids {
 		var err error
 		if req.Kind == history.Ack {
-			err = s.channel.Ack(s.held[id], false)
+			err = s.channel.Ack(s.unacked[id], false)
 		} else {
-			err = s.channel.Reject(s.held[id], true)
+			err = s.channel.Reject(s.unacked[id], true)
 		}
 		if err != nil {
 			return client.NoReply(true, err)
 		}
-		delete(s.held, id)
+		delete(s.unacked, id)
 	}
-	return answered("")
+	return successAttempt("")
 }
