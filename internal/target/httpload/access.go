@@ -15,7 +15,7 @@ import (
 
 // dialFuncFor returns the function that opens a load's connections. target.tls describes the client port of the
 // replicas. Any other server, such as an application in front of them, may lack TLS unless the load sets its scheme.
-func connector(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
+func dialFuncFor(load plan.HTTPLoad, to workload.Cluster) access.DialFunc {
 	isReplica := func(n workload.Node) bool { return n.Replica && n.Addr == to.Endpoints[0].Addr }
 	switch {
 	case load.Scheme == "http":
@@ -48,13 +48,13 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 		case access.Refused(failed.Err):
 			return failed.Err
 		case failed.Err != nil:
-			return c.access.MissingTLS(ctx, c.base, addr)
+			return c.access.MissingTLS(ctx, c.dialPlain, addr)
 		case status == http.StatusBadRequest:
-			if err := c.access.MissingTLS(ctx, c.base, addr); err != nil {
+			if err := c.access.MissingTLS(ctx, c.dialPlain, addr); err != nil {
 				return err
 			}
-		case status == http.StatusUnauthorized && !accepts(r, status):
-			return c.loginRefused(addr, r)
+		case status == http.StatusUnauthorized && !acceptsStatus(r, status):
+			return c.loginRefusedError(addr, r)
 		}
 	}
 	return nil
@@ -62,7 +62,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 
 // loginRefusedError returns the error for a rejected login. The error names the scenario field that holds the request's
 // credentials.
-func (c *caller) loginRefused(addr string, r plan.HTTPRequest) error {
+func (c *caller) loginRefusedError(addr string, r plan.HTTPRequest) error {
 	answer := "HTTP 401 to the request " + r.Name
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
 		if secret.Named(name) {

@@ -49,13 +49,13 @@ func NewDialer() *client.Dialer { return &client.Dialer{New: newCaller} }
 // A caller keeps one HTTP/1.1 connection to each node.
 type caller struct {
 	client.Conns
-	requests map[history.Kind]plan.HTTPRequest
-	hosts    map[string]string // the default Host header, by address
-	probe    bool
-	access   *access.Access
-	base     access.DialFunc // connects without TLS
-	out      bytes.Buffer
-	in       bufio.Reader
+	requests  map[history.Kind]plan.HTTPRequest
+	hosts     map[string]string // the default Host header, by address
+	isProbe   bool
+	access    *access.Access
+	dialPlain access.DialFunc // connects without TLS
+	out       bytes.Buffer
+	in        bufio.Reader
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
@@ -64,12 +64,12 @@ func newCaller(to workload.Cluster) (client.Caller, error) {
 		return nil, fmt.Errorf("read the HTTP requests: %w", err)
 	}
 	c := &caller{
-		Conns:    client.Conns{Connect: connector(load, to)},
-		access:   to.Access,
-		base:     to.Connect,
-		requests: map[history.Kind]plan.HTTPRequest{},
-		hosts:    map[string]string{},
-		probe:    to.Options[OptionProbe] != "",
+		Conns:     client.Conns{Connect: dialFuncFor(load, to)},
+		access:    to.Access,
+		dialPlain: to.Connect,
+		requests:  map[history.Kind]plan.HTTPRequest{},
+		hosts:     map[string]string{},
+		isProbe:   to.Options[OptionProbe] != "",
 	}
 	for _, r := range load.Requests {
 		c.requests[history.Kind(r.Name)] = r
@@ -145,7 +145,7 @@ func (c *caller) readResponse(in io.Reader, req *http.Request) (*http.Response, 
 // classify converts a response status to an Attempt. It never returns [client.Never], because the client would then
 // send the request again.
 func (c *caller) classify(r plan.HTTPRequest, status int) client.Attempt {
-	if accepts(r, status) || c.probe && status < http.StatusInternalServerError {
+	if acceptsStatus(r, status) || c.isProbe && status < http.StatusInternalServerError {
 		data := history.Data(`{"status":` + strconv.Itoa(status) + "}")
 		return client.Attempt{Reply: history.Reply{Outcome: history.OK, Data: data}}
 	}

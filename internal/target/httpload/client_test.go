@@ -45,7 +45,7 @@ func dial(t *testing.T, to workload.Cluster) func(key string) history.Reply {
 
 // Each tested request follows a successful one, so it uses an idle connection. On such a connection, http.Transport
 // would resend a failed GET.
-func TestEachOperationIsOneRequest(t *testing.T) {
+func TestEachOperationSendsExactlyOneHTTPRequest(t *testing.T) {
 	seen := make(chan string, 100)
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		seen <- r.URL.Path
@@ -118,7 +118,7 @@ func TestPlaceholdersAndHeadersReachTheServer(t *testing.T) {
 	}
 }
 
-func TestAdmitNamesTheField(t *testing.T) {
+func TestAdmitErrorNamesMisconfiguredField(t *testing.T) {
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Authorization") != "Bearer right" {
 			w.WriteHeader(http.StatusUnauthorized)

@@ -20,23 +20,23 @@ import (
 // Placeholders lists the placeholders that a request may contain, for use in messages.
 const Placeholders = "{key}, {key.number}, {id} and {value}"
 
-func lazy(expr string) func() *regexp.Regexp {
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 var (
-	placeholder = lazy(`\{(?:(?:key|key\.number|id|value)|\{(?:key|key\.number|id|value)\})\}`)
-	braced      = lazy(`\{[\w.]*\}`)
-	token       = lazy("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
-	hostAndPort = lazy(`^[-\w.:\[\]]+$`)
-	control     = lazy(`[\x00-\x08\x0a-\x1f\x7f]`)
-	statusOrAny = lazy(`^[1-5](\d\d|xx)$`)
+	placeholderPattern = lazyRegexp(`\{(?:(?:key|key\.number|id|value)|\{(?:key|key\.number|id|value)\})\}`)
+	bracedNamePattern  = lazyRegexp(`\{[\w.]*\}`)
+	httpTokenPattern   = lazyRegexp("^[-!#$%&'*+.^_`|~0-9A-Za-z]+$")
+	hostPortPattern    = lazyRegexp(`^[-\w.:\[\]]+$`)
+	controlCharPattern = lazyRegexp(`[\x00-\x08\x0a-\x1f\x7f]`)
+	statusPattern      = lazyRegexp(`^[1-5](\d\d|xx)$`)
 )
 
 // Expand replaces the placeholders in text with the values of an operation. {{id}} yields the literal text {id}. Other
 // braces are left unchanged.
 func Expand(text string, op history.Request) string {
-	return placeholder().ReplaceAllStringFunc(text, func(name string) string {
+	return placeholderPattern().ReplaceAllStringFunc(text, func(name string) string {
 		switch name {
 		case "{key}":
 			return op.Key
@@ -45,7 +45,7 @@ func Expand(text string, op history.Request) string {
 		case "{value}":
 			return op.Value
 		case "{id}":
-			return strconv.FormatInt(idOf(op), 10)
+			return strconv.FormatInt(operationID(op), 10)
 		}
 		return name[1 : len(name)-1]
 	})
@@ -53,7 +53,7 @@ func Expand(text string, op history.Request) string {
 
 // operationID returns the ID of an operation's first attempt. It parses op.Value, which consists of "v", the ID of the
 // current attempt, and padding.
-func idOf(op history.Request) int64 {
+func operationID(op history.Request) int64 {
 	rest := strings.TrimPrefix(op.Value, "v")
 	padding := strings.TrimLeft(rest, "0123456789")
 	id, _ := strconv.ParseInt(strings.TrimSuffix(rest, padding), 10, 64)
@@ -65,7 +65,7 @@ func isRead(r plan.HTTPRequest) bool {
 	return r.Method == http.MethodGet || r.Method == http.MethodHead || r.Method == http.MethodOptions
 }
 
-func accepts(r plan.HTTPRequest, status int) bool {
+func acceptsStatus(r plan.HTTPRequest, status int) bool {
 	code := strconv.Itoa(status)
 	return slices.Contains(r.Status, code) || slices.Contains(r.Status, code[:1]+"xx")
 }
@@ -94,46 +94,46 @@ func newRequest(r plan.HTTPRequest, host string, op history.Request) (*http.Requ
 // Check validates every field of a request except its name. The Setting of each returned Mistake names a field of the
 // request.
 func Check(r plan.HTTPRequest) (out []kind.Mistake) {
-	bad := func(field, hint, format string, a ...any) {
+	addMistake := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
 	sample := history.Request{Key: "k0", Value: "v1"}
-	if !token().MatchString(r.Method) || r.Method == http.MethodConnect {
-		bad("method", "write method: POST", "%q is not a supported method", r.Method)
+	if !httpTokenPattern().MatchString(r.Method) || r.Method == http.MethodConnect {
+		addMistake("method", "write method: POST", "%q is not a supported method", r.Method)
 	}
 	_, err := newRequest(plan.HTTPRequest{Path: r.Path}, "node", sample)
-	switch unknown := braced().FindString(placeholder().ReplaceAllString(r.Path, "0")); {
+	switch unknown := bracedNamePattern().FindString(placeholderPattern().ReplaceAllString(r.Path, "0")); {
 	case !strings.HasPrefix(r.Path, "/"):
-		bad("path", "write path: /items; workload.endpoints and workload.port select the server",
+		addMistake("path", "write path: /items; workload.endpoints and workload.port select the server",
 			"the path does not start with /")
 	case strings.ContainsAny(r.Path, " #"):
-		bad("path", "write %20 for a space and %23 for #", "the path has a space or a #")
+		addMistake("path", "write %20 for a space and %23 for #", "the path has a space or a #")
 	case unknown != "":
-		bad("path", "the placeholders are "+Placeholders, "unknown placeholder %s", unknown)
+		addMistake("path", "the placeholders are "+Placeholders, "unknown placeholder %s", unknown)
 	case err != nil:
-		bad("path", "percent-encode special characters, as in %25 for %", "%v", err)
+		addMistake("path", "percent-encode special characters, as in %25 for %", "%v", err)
 	}
 	seen := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(r.Headers)) {
 		field := "headers." + name
 		canonical := http.CanonicalHeaderKey(name)
 		switch {
-		case !token().MatchString(name):
-			bad(field, "use letters, digits and -", "invalid header name %q", name)
+		case !httpTokenPattern().MatchString(name):
+			addMistake(field, "use letters, digits and -", "invalid header name %q", name)
 		case seen[canonical]:
-			bad(field, "join the values with a comma", "header %s is set twice", canonical)
+			addMistake(field, "join the values with a comma", "header %s is set twice", canonical)
 		case canonical == "Content-Length" || canonical == "Transfer-Encoding":
-			bad(field, "remove it", "brownout derives %s from the body", canonical)
-		case control().MatchString(r.Headers[name]):
-			bad(field, "write the value on one line", "header %s has a line break or a control character", name)
-		case canonical == "Host" && !hostAndPort().MatchString(Expand(r.Headers[name], sample)):
-			bad(field, "write Host: shop.example", "header %s is not a host name with an optional port", name)
+			addMistake(field, "remove it", "brownout derives %s from the body", canonical)
+		case controlCharPattern().MatchString(r.Headers[name]):
+			addMistake(field, "write the value on one line", "header %s has a line break or a control character", name)
+		case canonical == "Host" && !hostPortPattern().MatchString(Expand(r.Headers[name], sample)):
+			addMistake(field, "write Host: shop.example", "header %s is not a host name with an optional port", name)
 		}
 		seen[canonical] = true
 	}
 	for _, status := range r.Status {
-		if !statusOrAny().MatchString(status) {
-			bad("status", "write status: [2xx, 404]", "%q is not a status code or a class of them", status)
+		if !statusPattern().MatchString(status) {
+			addMistake("status", "write status: [2xx, 404]", "%q is not a status code or a class of them", status)
 		}
 	}
 	return out
