@@ -54,7 +54,7 @@ func (e *StatusError) Error() string {
 }
 
 // maxBodyBytes limits how much of a response body is read.
-const longest = 16 << 20
+const maxBodyBytes = 16 << 20
 
 // Get returns the response body for url, whose host must be an IP address. It uses the node's credentials and TLS
 // settings.
@@ -71,7 +71,7 @@ func (h *HTTP) Get(ctx context.Context, n *cluster.Node, url string) ([]byte, er
 		return nil, err
 	}
 	defer resp.Body.Close()
-	b, err := io.ReadAll(io.LimitReader(resp.Body, longest))
+	b, err := io.ReadAll(io.LimitReader(resp.Body, maxBodyBytes))
 	if err != nil {
 		return nil, fmt.Errorf("GET %s: %w", url, err)
 	}
