@@ -15,9 +15,9 @@ import (
 
 // Limits on the size of a reply.
 const (
-	maxBulk     = 64 << 20
-	maxElements = 1 << 16
-	maxDepth    = 5 // the nesting depth of an XREAD reply
+	maxBulkBytes = 64 << 20
+	maxElements  = 1 << 16
+	maxDepth     = 5 // the nesting depth of an XREAD reply
 )
 
 // A Reply is one RESP value.
@@ -82,14 +82,14 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		r.Null = true
 		return r, nil
 	}
-	if n < 0 || n > maxBulk || r.Kind == '*' && n > maxElements {
+	if n < 0 || n > maxBulkBytes || r.Kind == '*' && n > maxElements {
 		return r, fmt.Errorf("%w: length %d", ErrProtocol, n)
 	}
 	if r.Kind == '*' {
 		for range n {
 			e, err := read(in, depth+1)
 			if err != nil {
-				return r, unexpected(err)
+				return r, asUnexpectedEOF(err)
 			}
 			r.List = append(r.List, e)
 		}
@@ -104,7 +104,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 		_, err = io.ReadFull(in, bulk)
 	}
 	if err != nil {
-		return r, unexpected(err)
+		return r, asUnexpectedEOF(err)
 	}
 	if bulk[n] != '\r' || bulk[n+1] != '\n' {
 		return r, fmt.Errorf("%w: a string longer than its length %d", ErrProtocol, n)
@@ -114,7 +114,7 @@ func read(in *bufio.Reader, depth int) (Reply, error) {
 }
 
 // asUnexpectedEOF converts io.EOF to io.ErrUnexpectedEOF, for a stream that ends in the middle of a reply.
-func unexpected(err error) error {
+func asUnexpectedEOF(err error) error {
 	if err == io.EOF {
 		return io.ErrUnexpectedEOF
 	}
