@@ -21,7 +21,7 @@ func Queues(t *testing.T, a, b workload.Client) {
 		t.Helper()
 		pull := request(history.Dequeue, payload.Pull{Max: 2, WaitMS: 20, AckTimeoutMS: 200, Drain: true})
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); {
-			batch := exchange[payload.Pulled](t, c, pull)
+			batch := mustDo[payload.Pulled](t, c, pull)
 			empty := len(batch.Messages) == 0 && batch.Empty != nil && *batch.Empty
 			var receipt payload.Receipt
 			for _, m := range batch.Messages {
@@ -38,11 +38,11 @@ func Queues(t *testing.T, a, b workload.Client) {
 		return payload.Receipt{}
 	}
 	await(a, "")
-	exchange[any](t, b, history.Request{Kind: history.Enqueue, Key: "other-jobs", Value: "v0"})
-	exchange[any](t, b, history.Request{Kind: history.Enqueue, Key: "jobs", Value: "v1"})
-	exchange[any](t, a, request(history.Nack, await(a, "v1")))
+	mustDo[any](t, b, history.Request{Kind: history.Enqueue, Key: "other-jobs", Value: "v0"})
+	mustDo[any](t, b, history.Request{Kind: history.Enqueue, Key: "jobs", Value: "v1"})
+	mustDo[any](t, a, request(history.Nack, await(a, "v1")))
 	await(a, "v1")
 	must(t, a.Close()) // Close the client while its message is still unacknowledged.
-	exchange[any](t, b, request(history.Ack, await(b, "v1")))
+	mustDo[any](t, b, request(history.Ack, await(b, "v1")))
 	await(b, "")
 }

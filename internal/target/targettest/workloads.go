@@ -13,7 +13,7 @@ import (
 )
 
 // mustDo sends an operation that must succeed, and returns the decoded payload of its reply.
-func exchange[T any](t *testing.T, c workload.Client, req history.Request) (reply T) {
+func mustDo[T any](t *testing.T, c workload.Client, req history.Request) (reply T) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
@@ -34,21 +34,21 @@ func Leases(t *testing.T, a, b workload.Client) {
 		return history.Request{Kind: kind, Key: "lock", Data: data}
 	}
 	holder := func() *string {
-		return exchange[catalog.Inspection](t, b, history.Request{Kind: catalog.Inspect, Key: "lock"}).Holder
+		return mustDo[catalog.Inspection](t, b, history.Request{Kind: catalog.Inspect, Key: "lock"}).Holder
 	}
-	first := exchange[catalog.Acquisition](t, a, request(catalog.Acquire, "a"))
-	if !first.Acquired || exchange[catalog.Acquisition](t, b, request(catalog.Acquire, "b")).Acquired {
+	first := mustDo[catalog.Acquisition](t, a, request(catalog.Acquire, "a"))
+	if !first.Acquired || mustDo[catalog.Acquisition](t, b, request(catalog.Acquire, "b")).Acquired {
 		t.Fatalf("want only the first of two acquires to succeed; it returned %+v", first)
 	}
-	renewed := exchange[catalog.Renewal](t, a, request(catalog.Renew, "a"))
+	renewed := mustDo[catalog.Renewal](t, a, request(catalog.Renew, "a"))
 	if h := holder(); !renewed.Held || h == nil || *h != "a" {
 		t.Errorf("after a renewal: %+v, holder %v", renewed, h)
 	}
-	exchange[any](t, a, request(catalog.Release, "a"))
-	if h := holder(); h != nil || exchange[catalog.Renewal](t, a, request(catalog.Renew, "a")).Held {
+	mustDo[any](t, a, request(catalog.Release, "a"))
+	if h := holder(); h != nil || mustDo[catalog.Renewal](t, a, request(catalog.Renew, "a")).Held {
 		t.Errorf("a released lease is still held; holder %v", h)
 	}
-	if next := exchange[catalog.Acquisition](t, b, request(catalog.Acquire, "c")); next.Token <= first.Token {
+	if next := mustDo[catalog.Acquisition](t, b, request(catalog.Acquire, "c")); next.Token <= first.Token {
 		t.Errorf("acquire after %+v returned %+v, want a higher token", first, next)
 	}
 }
@@ -57,13 +57,13 @@ func Leases(t *testing.T, a, b workload.Client) {
 func Streams(t *testing.T, c workload.Client) {
 	var want []catalog.Message
 	for _, value := range []string{"v1", "v2", "v3"} {
-		exchange[any](t, c, history.Request{Kind: catalog.Publish, Key: "other", Value: "v0"})
-		m := exchange[catalog.Message](t, c, history.Request{Kind: catalog.Publish, Key: "stream", Value: value})
+		mustDo[any](t, c, history.Request{Kind: catalog.Publish, Key: "other", Value: "v0"})
+		m := mustDo[catalog.Message](t, c, history.Request{Kind: catalog.Publish, Key: "stream", Value: value})
 		want = append(want, catalog.Message{Offset: m.Offset, Value: value})
 	}
 	fetch := func(from int64) []catalog.Message {
 		data := catalog.Encode(catalog.Fetch{From: from, Max: 2, WaitMS: 20})
-		batch := exchange[catalog.Batch](t, c, history.Request{Kind: catalog.Consume, Key: "stream", Data: data})
+		batch := mustDo[catalog.Batch](t, c, history.Request{Kind: catalog.Consume, Key: "stream", Data: data})
 		if len(batch.Messages) > 2 {
 			t.Errorf("a batch of at most 2 messages has %v", batch.Messages)
 		}
