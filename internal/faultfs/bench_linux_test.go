@@ -11,9 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// BenchmarkIdle compares native ext4 (or whatever backs the temporary
-// directory) with slowfs without rules, interleaved: what a node pays for
-// being hurtable.
+// BenchmarkIdle measures the overhead of slowfs without rules, which a node pays so that disk faults can be injected.
+// It alternates between slowfs and native ext4 (or whatever backs the temporary directory).
 func BenchmarkIdle(b *testing.B) {
 	plain, pass := mountFor(b, ""), mountFor(b, "passthrough")
 	native := b.TempDir()
@@ -47,11 +46,13 @@ func BenchmarkIdle(b *testing.B) {
 	}
 }
 
-// BenchmarkIdleByTurns compares single appends, each on the next file system, as runs
-// do (faults.DiskCost). In a row, as above, a program that is alone on its host stays
-// on the CPU that takes the disk's interrupts, and so do the threads that it wakes; by
-// slowfs one of them is woken on another CPU, which on a virtual machine takes 50 µs if
-// that was idle. By turns all pay for that alike, as nodes do that share CPUs.
+// BenchmarkIdleByTurns is like BenchmarkIdle, but moves to the next file system after every append, as runs do
+// (faults.DiskCost).
+//
+// With consecutive appends, a program that is alone on its host stays on the CPU that takes the disk's interrupts, and
+// so do the threads that it wakes. With slowfs, one of those threads is woken on another CPU, which takes 50 µs on a
+// virtual machine if that CPU was idle. Alternating makes all file systems pay this cost alike, as nodes that share
+// CPUs do.
 func BenchmarkIdleByTurns(b *testing.B) {
 	plain, pass := mountFor(b, ""), mountFor(b, "passthrough")
 	dirs := []string{b.TempDir(), plain.point, pass.point}
@@ -85,10 +86,10 @@ func reportIdle(b *testing.B, all [][]time.Duration) {
 	b.ReportMetric(float64(median(all[2]))/float64(median(all[0])), "passthrough-ratio")
 }
 
-// BenchmarkAccuracy is the error of a delay as a caller sees it: the time of an
-// fsync of an unchanged file with the delay, less the median without. The ones
-// without come at the same pace: after a few idle milliseconds a call takes
-// some 0.2 ms longer, on any file system, than right after another.
+// BenchmarkAccuracy measures how much a delay, as its caller sees it, differs from the requested one. It times fsyncs
+// of an unchanged file with the delay, and subtracts the median without the delay. The fsyncs without the delay are
+// made at the same pace, because on any file system a call takes about 0.2 ms longer after a few idle milliseconds than
+// right after another call.
 func BenchmarkAccuracy(b *testing.B) {
 	m := mountFor(b, "")
 	f := create(b, m.path("f"))
@@ -118,8 +119,8 @@ func BenchmarkAccuracy(b *testing.B) {
 	}
 }
 
-// BenchmarkRecovery is the server's cost of one crash point: a power loss, then a recovery that lists a thousand files
-// three times, opens each twice and syncs it, as PostgreSQL does.
+// BenchmarkRecovery measures the server's CPU time for one crash point: a power loss, then a recovery that lists a
+// thousand files three times, opens each twice and syncs it, as PostgreSQL does.
 func BenchmarkRecovery(b *testing.B) {
 	for _, how := range []string{"watched", "watched,lean"} {
 		b.Run(how, func(b *testing.B) {

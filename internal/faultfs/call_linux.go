@@ -14,15 +14,16 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A syscallID tells the system calls of a thread apart. The kernel makes several
-// requests of one read or write: of 1 MiB at most when it writes, and as it reads ahead
-// when it reads. Delays, limits and errors are meant for the call, not for each of them.
+// A syscallID distinguishes the system calls of one thread. The kernel splits a read or write into several FUSE
+// requests: writes into at most 1 MiB each, and reads according to its readahead. Delays, limits and errors apply to
+// the system call, not to each request.
 type syscallID struct {
 	op   Op
-	done string // how many reads and writes the thread has finished
+	done string // the thread's counts of completed reads and writes, as text from /proc
 }
 
-// call tells what a request is part of. That is looked up only for a fault or a watcher.
+// newCall returns the Call for a read or write request, and sets Part if the request continues the thread's previous
+// system call. That lookup is made only if a rule or a watcher needs it.
 func (h *file) call(ctx context.Context, op Op, bytes int) Call {
 	s := h.n.s
 	c := Call{Op: op, Name: string(op), File: s.pathOf(h.n), Bytes: bytes, Own: h.own, exempt: h.exempt}
@@ -31,7 +32,7 @@ func (h *file) call(ctx context.Context, op Op, bytes int) Call {
 	if !ok || caller.Pid == 0 || !ruled && s.opt.Watcher == nil {
 		return c
 	}
-	done, ok := threadIO.transferred(caller.Pid) // the pid is the thread's
+	done, ok := threadIO.transferred(caller.Pid) // caller.Pid is a thread ID
 	ok = ok && (!ruled || transferring(int(caller.Pid)))
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -67,8 +68,8 @@ func (n *node) endCall(ctx context.Context) {
 	}
 }
 
-// transferring reports whether a thread may be in a system call that reads or writes. Page faults and io_uring are no
-// such calls: each of their requests counts.
+// mayBeInReadOrWrite reports whether a thread may be in a system call that reads or writes. Page faults and io_uring
+// are not such calls, so each of their requests counts as a call of its own.
 func transferring(tid int) bool {
 	text := syscallOf(tid, time.Millisecond, func() {})
 	var nr int
@@ -76,8 +77,9 @@ func transferring(tid int) bool {
 	return strings.HasPrefix(text, "running") || err == nil && transfers[nr]
 }
 
-// syscallOf returns /proc/TID/syscall, which names the call of a thread that sleeps. A thread that has sent a request
-// sleeps some microseconds later, or once it has had a CPU.
+// readProcSyscall returns the contents of /proc/TID/syscall, which names the system call of a sleeping thread. A thread
+// that has sent a request goes to sleep some microseconds later, or once it has had a CPU. So while the thread is
+// running, readProcSyscall calls pause and retries until the timeout.
 func syscallOf(tid int, within time.Duration, pause func()) string {
 	for begun := time.Now(); ; pause() {
 		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
@@ -87,7 +89,7 @@ func syscallOf(tid int, within time.Duration, pause func()) string {
 	}
 }
 
-// writing returns the size of the write call that a thread is in, or 0 if it is unknown.
+// currentWriteSize returns the size in bytes of the write call that a thread is in, or 0 if it is unknown.
 func writing(tid int) (size int) {
 	var nr, fd, data, count int
 	text := syscallOf(tid, time.Second, func() { Precise(time.Now().Add(2 * spin)) })
@@ -98,10 +100,10 @@ func writing(tid int) (size int) {
 	case unix.SYS_WRITE, unix.SYS_PWRITE64:
 		return count
 	case unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2:
-		const mostVectors, vectorBytes = 1024, 16 // each has a pointer and a length
+		const mostVectors, vectorBytes = 1024, 16 // an iovec holds a pointer and a length
 		vectors := make([]byte, min(uint(count), mostVectors)*vectorBytes)
 		if mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", tid)); err == nil {
-			_, _ = mem.ReadAt(vectors, int64(data)) // else they stay 0
+			_, _ = mem.ReadAt(vectors, int64(data)) // on error the lengths stay 0
 			mem.Close()
 		}
 		for v := range slices.Chunk(vectors, vectorBytes) {
@@ -111,7 +113,7 @@ func writing(tid int) (size int) {
 	return size
 }
 
-// transfers are the system calls that the kernel counts when they are over.
+// readWriteSyscalls are the system calls that the kernel adds to a thread's I/O accounting when they complete.
 var transfers = map[int]bool{
 	unix.SYS_READ: true, unix.SYS_PREAD64: true, unix.SYS_READV: true, unix.SYS_PREADV: true, unix.SYS_PREADV2: true,
 	unix.SYS_WRITE: true, unix.SYS_PWRITE64: true, unix.SYS_WRITEV: true, unix.SYS_PWRITEV: true, unix.SYS_PWRITEV2: true,

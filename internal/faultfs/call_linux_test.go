@@ -8,8 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// TestACallIsDelayedOnce: a read or write of a program that the kernel asks for in
-// many requests waits once, and the next one waits again.
+// A read or write that the kernel splits into many requests is delayed once. The next read or write is delayed again.
 func TestACallIsDelayedOnce(t *testing.T) {
 	m := mountFor(t, "")
 	const delay, mib = 100 * time.Millisecond, 1 << 20
@@ -67,7 +66,7 @@ func TestACallIsDelayedOnce(t *testing.T) {
 			t.Fatalf("%s: %v", tt.name, err)
 		}
 		delayed := int(now.Delayed - before.Delayed)
-		// What the kernel still reads ahead when the call is over is another operation.
+		// Readahead that continues after the call has returned counts as another operation.
 		most := tt.calls + map[Op]int{Read: 1}[tt.op]
 		if delayed < tt.calls || delayed > most || took < time.Duration(tt.calls)*delay {
 			t.Errorf("%s: %d delays, %v; want %d", tt.name, delayed, took, tt.calls)

@@ -19,48 +19,51 @@ import (
 
 // A connection reads and answers the kernel's FUSE requests. It replaces go-fuse's server loop, in which a goroutine
 // that blocks in a system call makes Go's scheduler wake threads on other CPUs. An idle virtual CPU takes 50 µs or more
-// to wake: an append with fdatasync took 1.5 times as long as on the backing files, against 1.3 times now. While
-// requests arrive one at a time, a single goroutine therefore reads them without notifying the scheduler.
+// to wake: an append with fdatasync takes 1.5 times as long as on the backing files with go-fuse's loop, and 1.3 times
+// with this one. While requests arrive one at a time, a single goroutine therefore reads them without notifying the
+// scheduler.
 type connection struct {
-	fd       int // does not block
+	fd       int // non-blocking descriptor of /dev/fuse
 	protocol *fuse.ProtocolServer
 	log      *log.Logger
-	free     atomic.Int32  // goroutines that listen, or are about to
-	quiet    atomic.Bool   // one of them does not tell the scheduler
+	free     atomic.Int32  // number of listeners that wait for a request, or are about to
+	quiet    atomic.Bool   // a listener is waiting in a raw system call, unknown to Go's scheduler
 	gone     chan struct{} // closed when the connection has ended
-	end      func()        // closes it
+	end      func()        // closes the ended channel; may be called repeatedly
 	all      sync.WaitGroup
 
-	// serial keeps one listener, and starts another only for a request that waits. A second listener is woken for the
-	// request after each close(2), whose release the kernel sends in the background.
+	// serial makes the connection keep one listener, and start another only when a request has to wait. A second
+	// listener would be woken for the request after each close(2), because the kernel sends the release request in the
+	// background.
 	serial bool
 
-	turn      atomic.Int64 // how long a listener goes on without giving others a turn
-	mu        sync.Mutex   // of the fields below; see retune
+	turn      atomic.Int64 // nanoseconds that a listener may run before it yields to other goroutines
+	mu        sync.Mutex   // guards the fields below; see updateAndTuneSysmon
 	listeners int
-	ruled     bool   // the server has rules
-	wake      func() // ends the doze; nil without one
+	ruled     bool   // the server has active rules
+	wake      func() // ends the sysmon.Doze in progress; nil if there is none
 }
 
 const (
-	// quietFor is how long a goroutine listens without telling the scheduler. It
-	// keeps a P to itself, for which the runtime would signal it after 10 ms.
+	// rawPollTimeout is how long a listener waits in a raw system call, unknown to Go's scheduler. The listener keeps
+	// its P meanwhile, and the runtime would send it a preemption signal after 10 ms.
 	quietFor = 8 * time.Millisecond
-	// turn is how long it goes on without giving others a turn. After 10 ms the
-	// runtime would take its P in every system call, and look each 20 µs for one.
+	// yieldInterval is how long a listener runs before it yields to other goroutines. After 10 ms the runtime would
+	// take the listener's P in every system call, and poll for such calls every 20 µs.
 	turn = 4 * time.Millisecond
-	// spare is how many goroutines stay to listen.
+	// maxIdleListeners is the most listeners that keep waiting for requests.
 	spare = 6
-	// procs is the least GOMAXPROCS: each listener keeps a P in its system calls, and init needs one beside the
-	// one that [sysmon.Relax] adds. More would make garbage collections slower.
+	// minProcs is the minimum GOMAXPROCS. Each listener keeps a P during its system calls, and the node's init needs
+	// one more, in addition to the P that [sysmon.Relax] adds. More Ps would make garbage collections slower.
 	procs = spare + 1
-	// stuckAfter is how long a request that blocks unexpectedly can keep a serial connection from serving others.
+	// stuckCheckInterval bounds how long a request that blocks unexpectedly can keep a serial connection from serving
+	// other requests.
 	stuckAfter = 50 * time.Millisecond
 )
 
-// retune changes the state under the lock, and lets the runtime's monitor doze while there are no rules and no more
-// listeners than Ps for them. The monitor's wake-ups, and the turns that keep it from preempting a listener, took a
-// quarter of the server's CPU time.
+// updateAndTuneSysmon calls change with c.mu held. It then lets the runtime's monitor thread (sysmon) sleep if there
+// are no rules and every listener can have a P of its own. Without that, sysmon's wake-ups, and the yields that keep it
+// from preempting a listener, take a quarter of the server's CPU time.
 func (c *connection) retune(change func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -78,8 +81,7 @@ func (c *connection) retune(change func()) {
 	}
 }
 
-// connect takes over a connection whose first request s has answered, for the
-// same tree and options.
+// connect takes over a FUSE connection whose first request s has already answered. tree and opt must be those of s.
 func connect(fd int, s *fuse.Server, tree fuse.RawFileSystem, opt *fuse.MountOptions) (*connection, error) {
 	c := &connection{fd: fd, protocol: fuse.NewProtocolServer(tree, opt), log: opt.Logger, gone: make(chan struct{})}
 	c.end = sync.OnceFunc(func() { close(c.gone) })
@@ -108,14 +110,15 @@ func (c *connection) serve() {
 	c.all.Wait()
 }
 
-// relieve starts a listener if all are busy. A request calls it before it waits.
+// ensureIdleListener starts a listener if all are busy. A request handler calls it before it waits.
 func (c *connection) relieve() {
 	if c.free.Load() == 0 {
 		c.listen()
 	}
 }
 
-// relieveStuck covers the waits that no request foresees, such as for a kernel lock, until the connection ends.
+// ensureIdleListenerPeriodically calls ensureIdleListener until the connection ends. This covers handlers that block
+// unexpectedly, for example on a kernel lock.
 func (c *connection) relieveStuck() {
 	tick := time.NewTicker(stuckAfter)
 	defer tick.Stop()
@@ -129,7 +132,7 @@ func (c *connection) relieveStuck() {
 	}
 }
 
-// rejoin counts a listener as free again, unless enough others are.
+// tryMarkIdle counts a listener as idle again. It returns false if enough listeners are idle already.
 func (c *connection) rejoin() bool {
 	if c.serial {
 		return c.free.CompareAndSwap(0, 1)
@@ -148,31 +151,31 @@ func (c *connection) listen() {
 		defer c.retune(func() { c.listeners-- })
 		l := listener{connection: c, buffer: buffers.Get().(*buffer), last: time.Now()}
 		defer buffers.Put(l.buffer)
-		if err := l.run(); err != nil { // the others go on
+		if err := l.run(); err != nil { // the other listeners keep serving
 			c.free.Add(-1)
 			c.log.Print(err)
 		}
 	})
 }
 
-// A buffer holds a request and its answer, of which one is short.
+// A buffer holds a request followed by its reply. At most one of the two is large.
 type buffer [maxWrite + 8192]byte
 
-// buffers outlast the remount after a power loss.
+// buffers is shared by all mounts, so that the remount after a power loss reuses them.
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
-// A listener is a goroutine that listens.
+// A listener is a goroutine that reads and handles FUSE requests.
 type listener struct {
 	*connection
 	*buffer
-	queue int       // an epoll instance
-	last  time.Time // when others had a turn
+	queue int       // the listener's own epoll instance
+	last  time.Time // when the listener last yielded to other goroutines
 }
 
-// run answers requests one by one, until others do.
+// run handles requests one at a time, until the connection ends or enough other listeners are idle.
 func (l *listener) run() (err error) {
-	// Each listener has its own instance. The kernel tells the one that was made
-	// first, of those that wait: as long as one is enough it is the same.
+	// Each listener has its own epoll instance. Of the instances that are waiting, the kernel wakes the oldest. So as
+	// long as one listener is enough, the same listener gets every request.
 	l.queue, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC)
 	if err != nil {
 		return fmt.Errorf("listen: epoll_create1: %w", err)
@@ -186,9 +189,10 @@ func (l *listener) run() (err error) {
 		n, errno := l.next()
 		switch errno {
 		case 0:
-		case unix.EAGAIN, unix.EINTR, unix.ENOENT: // another took it; a signal; its caller took it back
+		case unix.EAGAIN, unix.EINTR, unix.ENOENT:
+			// another listener read the request, a signal arrived, or the caller canceled
 			continue
-		case unix.ENODEV: // unmounted, or aborted
+		case unix.ENODEV: // the file system was unmounted, or the connection aborted
 			l.end()
 			return nil
 		default:
@@ -204,7 +208,7 @@ func (l *listener) run() (err error) {
 	}
 }
 
-// next waits for a request and reads it.
+// readRequest waits for a request and reads it into the listener's buffer.
 func (l *listener) next() (bytes int, errno syscall.Errno) {
 	if time.Since(l.last) > time.Duration(l.turn.Load()) {
 		runtime.Gosched()
@@ -216,7 +220,7 @@ func (l *listener) next() (bytes int, errno syscall.Errno) {
 		ready, _, errno = unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.queue), uintptr(unsafe.Pointer(&event[0])), 1, uintptr(quietFor.Milliseconds()), 0, 0)
 		l.quiet.Store(false)
 		if errno != 0 {
-			return 0, errno // EINTR: the runtime wants this goroutine to stop, which it does at the next call
+			return 0, errno // on EINTR the runtime wants to preempt this goroutine, and does so at the next call
 		}
 	}
 	if ready == 0 {
@@ -229,18 +233,18 @@ func (l *listener) next() (bytes int, errno syscall.Errno) {
 	return int(n), errno
 }
 
-// answer answers the request of so many bytes.
+// handleRequest handles the request of the given size in the listener's buffer, and writes the reply.
 func (l *listener) answer(bytes int) {
 	in := l.buffer[:bytes]
 	out := l.buffer[(bytes+7)&^7:]
 	n, status := l.protocol.HandleRequest([][]byte{in}, [][]byte{out})
-	if !status.Ok() { // go-fuse did not understand it, and left its caller to wait
+	if !status.Ok() { // go-fuse could not parse the request and built no reply, so its caller would hang
 		header := (*fuse.OutHeader)(unsafe.Pointer(&out[0]))
 		*header = fuse.OutHeader{Length: uint32(unsafe.Sizeof(*header)), Status: -int32(status), Unique: (*fuse.InHeader)(unsafe.Pointer(&in[0])).Unique}
 		n = int(header.Length)
 	}
 	if n > 0 {
-		// ENOENT: the caller was killed, or the connection is gone.
+		// The write fails with ENOENT if the caller was killed or the connection has ended.
 		_, _, _ = unix.RawSyscall(unix.SYS_WRITE, uintptr(l.fd), uintptr(unsafe.Pointer(&out[0])), uintptr(n))
 	}
 }

@@ -7,12 +7,12 @@ import (
 	"time"
 )
 
-// A goroutine that listens quietly must let the runtime stop the world.
+// A listener that waits in a raw system call must not keep the runtime from stopping the world.
 func TestTheServerCanCollectGarbage(t *testing.T) {
 	m := mountFor(t, "")
 	f := create(t, m.path("f"))
 	collect := func(int) error {
-		_, err := f.WriteAt([]byte{1}, 0) // somebody listens quietly after it
+		_, err := f.WriteAt([]byte{1}, 0) // after this request, a listener waits in a raw system call
 		m.order(order{Collect: true})
 		return err
 	}
@@ -23,7 +23,7 @@ func TestTheServerCanCollectGarbage(t *testing.T) {
 	}
 }
 
-// Each request wakes one listener; one that is lost would wait for ever.
+// Each request wakes exactly one listener. If that wake-up were lost, the caller would wait forever.
 func TestNoRequestIsLost(t *testing.T) { alsoLean(t, noRequestIsLost) }
 
 func noRequestIsLost(t *testing.T, m *mounted) {
@@ -37,7 +37,7 @@ func noRequestIsLost(t *testing.T, m *mounted) {
 					t.Error(err)
 				}
 				if i%50 == 0 {
-					time.Sleep(2 * quietFor) // all listeners sleep
+					time.Sleep(2 * quietFor) // long enough for all listeners to go to sleep
 				}
 			}
 		})

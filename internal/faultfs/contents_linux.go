@@ -11,33 +11,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// An unsynced is a file with bytes that are not durable.
+// A dirtyFile is the journal's record of a file with bytes that are not durable.
 //
-// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens, newest
-// first, always restores the durable contents. The journal may release a record before a caller gets its lock: a caller
-// that finds it closed looks the file up again.
+// mu guards the fields below it, and is held from saving the old bytes until the change is made. So undoing gens,
+// newest first, always restores the durable contents. The journal may release a record before a caller gets its lock: a
+// caller that finds it closed looks the file up again.
 type unsynced struct {
-	own bool // of the node's own programs
+	own bool // the file belongs to the node's programs, not to a probe
 
 	mu     sync.Mutex
-	fd     int // to read and write
+	fd     int // the backing file, open for reading and writing
 	closed bool
 	gens   []*generation
-	last   *lastWrite // for a torn write; nil if it is durable
+	last   *lastWrite // the write that a power loss can tear; nil if the last write is durable
 }
 
-// A generation is a series of changes that become durable together. It ends when an fsync begins,
-// or after [writeBackEvery].
+// A generation is a series of changes to a file that become durable together. It ends when an fsync begins, or after
+// [writeBackInterval].
 type generation struct {
 	began     time.Duration
-	size      int64 // of the file before
+	size      int64 // size of the file before the generation's first change
 	images    []image
-	sealed    bool // an fsync covers it
-	allocated bool // it changed the file's size or blocks, so even an fdatasync commits
+	sealed    bool // an fsync has begun that covers the generation, so it takes no more changes
+	allocated bool // the file's size or blocks changed, so even an fdatasync commits the journal
 }
 
-// An image is what a part of a file was before; images do not overlap and are
-// in order.
+// A beforeImage holds the contents of a byte range of a file before a change. The images of a generation are sorted by
+// offset and do not overlap.
 type image struct {
 	off, end int64
 	data     []byte // nil for a hole
@@ -54,10 +54,12 @@ func (m image) restore(fd int) error {
 	return writeFull(fd, make([]byte, m.end-m.off), m.off)
 }
 
-// longestImage bounds a read that does not look for holes. A store may truncate a large preallocated log at each start.
+// maxDenseImageSize is the size of the largest range that is read without looking for holes. A store may truncate a
+// large preallocated log at each start.
 const longestImage = 1 << 20
 
-// readImage returns the first part of a file from off to end.
+// readImage returns an image of the range from off to end. For a large range it may return only the first hole or the
+// first run of data.
 func readImage(fd int, off, end int64) (image, error) {
 	if end-off > longestImage {
 		// Preallocated blocks count as data while they are in the page cache.
@@ -79,21 +81,22 @@ func readImage(fd int, off, end int64) (image, error) {
 	return m, err
 }
 
+// A lastWrite records the latest write to a file, so that a power loss can tear it.
 type lastWrite struct {
 	gen      *generation
 	off, end int64
-	before   []byte // from off on, as far as the file went
-	size     int64  // of the file without this write
+	before   []byte // the overwritten bytes, from off up to end or the former end of the file
+	size     int64  // size of the file without this write
 }
 
-// A change alters the bytes of a file from off to end, and perhaps its size.
+// A change describes a modification of a file's bytes from off to end, and perhaps of its size.
 type change struct {
 	ino      uint64
-	path     string // by which the file can be opened
+	path     string // a path by which the file can be opened
 	own      bool
-	off, end int64 // a negative end is the file's
-	write    bool  // a write can be torn; a truncate or fallocate cannot
-	durable  bool  // at once, with the file's earlier changes
+	off, end int64 // a negative end means the end of the file
+	write    bool  // true for a write, which can be torn; false for truncate and fallocate
+	durable  bool  // the change is durable at once, together with the file's earlier changes
 }
 
 const (
@@ -101,7 +104,8 @@ const (
 	block  = 4096
 )
 
-// change lets f make a change. For a write, f returns how many bytes it wrote.
+// applyChange saves the bytes that c will overwrite, and calls f to make the change. For a write, f returns how many
+// bytes it wrote.
 func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	j.tick()
 	u, err := j.file(c)
@@ -151,7 +155,7 @@ func (j *journal) change(c change, f func() (int, error)) (int, error) {
 	return n, err
 }
 
-// file returns the record of a file, locked.
+// lockFile returns the locked record of the file that c changes, and creates the record if there is none.
 func (j *journal) file(c change) (*unsynced, error) {
 	for {
 		j.mu.Lock()
@@ -174,7 +178,7 @@ func (j *journal) file(c change) (*unsynced, error) {
 	}
 }
 
-// release forgets a file. The caller holds j and the file.
+// release closes and removes the record of a file. The caller holds j.mu and u.mu.
 func (j *journal) release(ino uint64, u *unsynced) {
 	j.drop(u, len(u.gens))
 	u.closed = true
@@ -182,7 +186,7 @@ func (j *journal) release(ino uint64, u *unsynced) {
 	delete(j.files, ino)
 }
 
-// writeBack makes a file durable and returns the bytes that this frees. The caller holds the file.
+// writeBack makes a file durable and returns how many bytes of before-images that frees. The caller holds u.mu.
 func (j *journal) writeBack(u *unsynced) (freed int64, err error) {
 	if len(u.gens) == 0 {
 		return 0, nil
@@ -193,7 +197,7 @@ func (j *journal) writeBack(u *unsynced) (freed int64, err error) {
 	return j.drop(u, len(u.gens)), nil
 }
 
-// flush syncs a backing file.
+// flush syncs a backing file, unless the server is lean.
 func (j *journal) flush(u *unsynced) error {
 	if j.lean {
 		return nil
@@ -201,7 +205,8 @@ func (j *journal) flush(u *unsynced) error {
 	return unix.Fdatasync(u.fd)
 }
 
-// drop forgets the oldest n generations and returns their bytes. The caller holds the file.
+// dropGenerations discards a file's oldest n generations, which makes them durable, and returns the number of bytes
+// freed. The caller holds u.mu.
 func (j *journal) drop(u *unsynced, n int) (freed int64) {
 	for _, g := range u.gens[:n] {
 		for _, m := range g.images {
@@ -219,7 +224,7 @@ func (j *journal) drop(u *unsynced, n int) (freed int64) {
 	return freed
 }
 
-// waits is how many files of the node's own have a last write that is not durable.
+// countTearableFiles returns how many of the node's files have a last write that is not durable.
 func (j *journal) waits() (n int) {
 	j.tick()
 	j.mu.Lock()
@@ -234,7 +239,7 @@ func (j *journal) waits() (n int) {
 	return n
 }
 
-// current returns the generation that a change belongs to now.
+// currentGeneration returns the generation that a new change belongs to, and starts a generation if necessary.
 func (u *unsynced) current(now time.Duration, size int64) *generation {
 	n := len(u.gens)
 	// A probe's generations never expire, so they end only with an fsync.
@@ -244,7 +249,8 @@ func (u *unsynced) current(now time.Duration, size int64) *generation {
 	return u.gens[len(u.gens)-1]
 }
 
-// seal ends the newest generation for an fsync and returns it; nil if the file is durable.
+// seal ends the newest generation for an fsync and returns it, or nil if the file is durable. allocated reports whether
+// any generation changed the file's size or blocks.
 func (u *unsynced) seal() (newest *generation, allocated bool) {
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -254,14 +260,14 @@ func (u *unsynced) seal() (newest *generation, allocated bool) {
 	return newest, allocated
 }
 
-// nameless reports whether the file is in no directory, not even the Trash.
+// isUnlinked reports whether the file is in no directory, not even the Trash.
 func (u *unsynced) nameless() bool {
 	var st unix.Stat_t
 	return unix.Fstat(u.fd, &st) == nil && st.Nlink == 0
 }
 
-// resize lets f truncate or allocate. That survives a torn write, so the last write can still be
-// torn only if f leaves its bytes alone, and then not by cutting the file below its new size.
+// resize calls f to truncate the file or allocate space in it. Such a change survives a torn write. So the last write
+// can still be torn only if f leaves its bytes alone, and tearing it must not shrink the file below the new size.
 func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
 	n, err := f()
 	var st unix.Stat_t
@@ -275,7 +281,7 @@ func (u *unsynced) resize(c change, f func() (int, error)) (int, error) {
 	return n, err
 }
 
-// lose takes all generations back.
+// undoAll rolls back all generations and returns the number of bytes lost.
 func (u *unsynced) lose() (lost int64, err error) {
 	var st unix.Stat_t
 	if err := unix.Fstat(u.fd, &st); err != nil {
@@ -295,7 +301,7 @@ func (u *unsynced) lose() (lost int64, err error) {
 	return lost + max(st.Size-u.gens[0].size, 0), nil
 }
 
-// tear takes back the end of the last write: a share of it survives, up to a sector's boundary.
+// tear rolls back the end of the last write. The given share of the write survives, rounded down to a sector boundary.
 func (u *unsynced) tear(share float64) (lost int64, err error) {
 	w := u.last
 	cut := max((w.off+int64(share*float64(w.end-w.off)))/sector*sector, w.off)
@@ -303,12 +309,13 @@ func (u *unsynced) tear(share float64) (lost int64, err error) {
 	if cut > w.off {
 		size = max(size, cut)
 	}
-	old := make([]byte, w.end-w.off) // zeros beyond the file's former end
+	old := make([]byte, w.end-w.off) // bytes past the file's former end stay zero
 	copy(old, w.before)
 	return w.end - cut, errors.Join(writeFull(u.fd, old[cut-w.off:], cut), unix.Ftruncate(u.fd, size))
 }
 
-// save keeps what is from off to end, as far as it is not kept yet.
+// save stores before-images for the parts of the range from off to end that have none yet. It returns the number of
+// bytes that it copied into memory.
 func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	for off < end {
 		i, _ := slices.BinarySearchFunc(g.images, off, func(m image, off int64) int {
@@ -317,7 +324,7 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 			}
 			return 1
 		})
-		// images[i] is the first that ends after off.
+		// images[i] is the first image that ends after off.
 		to := end
 		if i < len(g.images) {
 			if g.images[i].off <= off {
@@ -338,7 +345,7 @@ func (g *generation) save(fd int, off, end int64) (held int64, err error) {
 	return held, nil
 }
 
-// hasHole reports whether data from an offset has only zeros in one of its blocks. Such a block
+// hasHole reports whether data, which starts at the file offset off, has only zeros in one of its blocks. Such a block
 // may be a hole or preallocated, and writing to it then changes the file's extents.
 func hasHole(data []byte, off int64) bool {
 	for len(data) > 0 {
@@ -361,7 +368,7 @@ func readFull(fd int, b []byte, off int64) (n int, err error) {
 		if err != nil {
 			return n, err
 		}
-		if m == 0 { // a hole's end
+		if m == 0 { // end of file
 			return n, nil
 		}
 		n += m

@@ -25,10 +25,10 @@ var (
 	powerFS    = flag.String("power.fs", "ext4", "file system to compare slowfs with: ext4 or xfs")
 )
 
-// TestPowerLossAgainstAKernel makes the same random calls on slowfs, with both models, and on a
-// kernel's file system, and cuts the power of each. On all three, everything survives that POSIX calls
-// durable. The default model leaves exactly what the fault reference says, and takes back no name
-// that the kernel keeps, except after an fsync of an unchanged directory: xfs does not commit then.
+// TestPowerLossAgainstAKernel makes the same random calls on slowfs, with both models, and on a kernel file system, and
+// cuts the power of each. On all three, everything that POSIX calls durable must survive. The default model must leave
+// exactly what the fault reference describes. It must roll back no name that the kernel keeps, except after an fsync of
+// an unchanged directory, which does not commit on xfs.
 func TestPowerLossAgainstAKernel(t *testing.T) {
 	kernel := mountKernelFS(t, *powerFS)
 	ordered, strict := mountFor(t, ""), mountFor(t, "lean") // searches are the main users of the strict model
@@ -94,7 +94,7 @@ func TestPowerLossAgainstAKernel(t *testing.T) {
 	}
 }
 
-// An object is what a path leads to after a power loss.
+// An object is the file, directory or symbolic link found at a path after a power loss.
 type object struct {
 	dir  bool
 	link string
@@ -126,8 +126,8 @@ func (n names) matches(left map[string]object) bool {
 	return maps.EqualFunc(n, left, func(in *inode, o object) bool { return in.dir == o.dir && in.link == o.link })
 }
 
-// survives checks what POSIX guarantees at a path and below: synced entries and bytes that were
-// not changed afterwards.
+// checkPOSIXGuarantees returns an error unless left has what POSIX guarantees at a path and below it: the synced
+// entries and bytes that were not changed afterwards.
 func (m *model) survives(left map[string]object, p string, in *inode) error {
 	o, ok := left[p]
 	if !ok || o.dir != in.dir || o.link != in.link {
@@ -192,7 +192,7 @@ func (k *kernelFS) must(err error) {
 }
 
 func (k *kernelFS) mount() {
-	options := map[string]string{"ext4": "commit=600"} // no timer decides the result
+	options := map[string]string{"ext4": "commit=600"} // keeps the commit timer from affecting the result
 	k.must(unix.Mount(k.dev.Source(), k.at, k.kind, unix.MS_NOATIME, options[k.kind]))
 }
 
@@ -204,7 +204,7 @@ func (k *kernelFS) on(f func(fd int) error) {
 
 func (k *kernelFS) syncfs() { k.on(unix.Syncfs) }
 
-// lose shuts the file system down without flushing its journal, and mounts it again.
+// losePower shuts the file system down without flushing its journal, and mounts it again.
 func (k *kernelFS) lose() {
 	const shutdown, noLogFlush = 0x8004587d, 2
 	k.on(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })

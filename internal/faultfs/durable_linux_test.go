@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// with opens a file of the trial for f.
+// withFile opens a file in the directory, calls f with its descriptor and closes it.
 func (d trial) with(name string, flags int, f func(fd int) error) {
 	d.t.Helper()
 	fd, err := unix.Open(d.at(name), flags|unix.O_CLOEXEC, 0o644)
@@ -22,7 +22,7 @@ func (d trial) with(name string, flags int, f func(fd int) error) {
 	d.must(errors.Join(f(fd), unix.Close(fd)))
 }
 
-// newTrial makes a durable directory with the files a/old and b/log.
+// newCrashDir creates a durable directory with the files a/old and b/log.
 func newTrial(t *testing.T, m *mounted, name string) trial {
 	t.Helper()
 	d := trial{t, m.path(name)}
@@ -35,7 +35,7 @@ func newTrial(t *testing.T, m *mounted, name string) trial {
 	return d
 }
 
-// TestWaysToDurability: which calls make a write or a rename survive in the default model.
+// This test checks which calls make a write or a rename survive a power loss in the default model.
 func TestWaysToDurability(t *testing.T) { alsoLean(t, waysToDurability) }
 
 func waysToDurability(t *testing.T, m *mounted) {
@@ -147,7 +147,7 @@ func waysToDurability(t *testing.T, m *mounted) {
 	}
 }
 
-// TestStrictModelReportsWhatOnlyItTakes also has the cases in which a name could end up nowhere.
+// The table includes cases in which a rollback could leave a file without any name.
 func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
 	m := mountFor(t, "")
 	m.order(order{Arm: true, Names: true})
@@ -200,7 +200,8 @@ func TestStrictModelReportsWhatOnlyItTakes(t *testing.T) {
 	}
 }
 
-// TestTornWriteSparesOtherBytes: 4096 synced bytes, an append of 4096, then another change.
+// Each case writes and syncs 4096 bytes, appends 4096 more, makes one other change, and then loses power with a torn
+// write.
 func TestTornWriteSparesOtherBytes(t *testing.T) {
 	m := mountFor(t, "")
 	m.order(order{Arm: true})

@@ -22,7 +22,7 @@ func TestLimitsSpaceOperations(t *testing.T) {
 		limit Limit
 		op    Op
 		bytes int
-		want  time.Duration // between two
+		want  time.Duration // time between two consecutive operations
 	}{
 		{"operations", Limit{Op: All, Ops: 100}, Fsync, 0, 10 * time.Millisecond},
 		{"bytes", Limit{Op: All, Bytes: 1 << 20}, Write, 1 << 18, 250 * time.Millisecond},
@@ -35,7 +35,7 @@ func TestLimitsSpaceOperations(t *testing.T) {
 				t.Errorf("%s: operation %d waits until %v, want %v", tt.name, i, got, want)
 			}
 		}
-		// An idle disk saves nothing up for later.
+		// An idle disk accumulates no credit for a later burst.
 		now := time.Hour
 		if first, second := e.Decide(tt.op, tt.bytes, now).Until, e.Decide(tt.op, tt.bytes, now).Until; first != 0 || second != 0 && second != now+tt.want {
 			t.Errorf("%s: after a rest %v, then %v", tt.name, first, second)
@@ -68,7 +68,7 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// What one fault has counted is not lost when another comes or goes.
+// A fault keeps its counters when another fault is added or removed.
 func TestAnAccountOutlivesOtherFaults(t *testing.T) {
 	after := Error{ID: 7, Op: Write, Errno: syscall.ENOSPC, After: 3}
 	e := engine(t, Rules{Error: []Error{after}, Full: []Full{{ID: 8, Free: 100}}}, nil)
@@ -125,7 +125,6 @@ func TestFlipped(t *testing.T) {
 	}
 }
 
-// Quantiles are those of what is drawn.
 func TestQuantilesAreThoseOfTheDraws(t *testing.T) {
 	const n = 20_000
 	for _, dist := range []Dist{Uniform, Normal, Pareto} {

@@ -12,34 +12,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A file is an open file.
+// A file is the FUSE handle of an open file.
 type file struct {
-	*fs.LoopbackFile // Lseek, Getattr, Setattr; locks are not asked for
+	*fs.LoopbackFile // provides Lseek, Getattr and Setattr; the kernel sends no lock requests
 	n                *node
 	fd               int // valid until Release, which the kernel sends after the last operation
 	passes           bool
-	direct           bool // past the kernel's cache
-	own              bool // it is of the node's own programs, not of a probe
-	script           bool // a shell opened it; see byScript
+	direct           bool // opened with O_DIRECT, which bypasses the kernel's page cache
+	own              bool // the file belongs to the node's programs, not to a probe
+	script           bool // a shell opened the file during provisioning; see isShellWrite
 	exempt           Parts
-	opened           string // its path then
+	opened           string // the file's path when it was opened
 
 	mu    sync.Mutex
 	ahead failedRead
-	calls map[uint32]syscallID // the last one of each thread
+	calls map[uint32]syscallID // the latest system call of each thread, by thread ID
 }
 
-// A failedRead is one that failed by the rules of an engine. A program's read that the
-// kernel's cache does not have comes here as reading ahead first. If that fails the
-// kernel keeps it to itself and asks once more, and only then the program is told: by
-// two draws a share of 30% would be one of 9%.
+// A failedRead records a read that failed because of a rule, so that the kernel's retry fails too. A read that misses
+// the page cache first arrives as readahead. If that fails, the kernel hides the error and retries once, and only the
+// retry's error reaches the program. With two independent decisions, a failure rate of 30% would become 9%.
 type failedRead struct {
 	e        *Engine
 	from, to int64
 	errno    syscall.Errno
 }
 
-// again returns the error of the read that the kernel asks for once more, 0 if it is another.
+// takeRetryError returns the recorded error if a read at off is the kernel's retry of a failed read, and 0 otherwise.
 func (h *file) again(off int64) syscall.Errno {
 	h.mu.Lock()
 	defer h.mu.Unlock()
@@ -69,7 +68,8 @@ var (
 	_ fs.FilePassthroughFder = (*file)(nil)
 )
 
-// file makes a handle of f, which is named by its path below the root: a node that is being created has none yet.
+// newFile returns a handle for f. The name of f must be its path below the root, because a node that is being created
+// has no path yet.
 func (n *node) file(f *os.File) *file {
 	h := &file{LoopbackFile: fs.NewLoopbackFileFromOS(f), n: n, fd: int(f.Fd()), own: ofNode(f.Name())}
 	h.exempt = exemptions(f.Name())
@@ -99,7 +99,7 @@ func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 	begun := false
 	errno = h.n.s.transfer(ctx, h.call(ctx, Read, len(buf)), func(d Decision) (int, syscall.Errno) {
 		begun = true
-		// Into a buffer, not by splice, which would happen after we return and count.
+		// Read into a buffer. A splice would happen only after this handler has returned and been counted.
 		n, err := unix.Pread(h.fd, buf, off)
 		if err != nil {
 			return 0, fs.ToErrno(err)
@@ -107,7 +107,7 @@ func (h *file) Read(ctx context.Context, buf []byte, off int64) (res fuse.ReadRe
 		res = fuse.ReadResultData(flipped(buf[:n], d.Flip))
 		return n, 0
 	})
-	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR: its caller was killed
+	if errno != 0 && errno != syscall.EINTR && !begun && !h.direct { // EINTR means that the caller was killed
 		h.failed(failedRead{e, off, off + int64(len(buf)), errno})
 	}
 	return res, errno
@@ -149,7 +149,8 @@ func (h *file) change(off, end int64, write bool) change {
 	return change{ino: h.n.ino(), path: procFD(h.fd), own: h.own, durable: durable, off: off, end: end, write: write}
 }
 
-// grow takes what a file needs to have a size from what is free.
+// reserveSpace deducts from the simulated free space what a file needs to grow to size. It returns ENOSPC if there is
+// not enough.
 func (s *Server) grow(call Call, fd int, size int64) syscall.Errno {
 	e := s.engine.Load()
 	if !e.anyFor(call, func(e *Engine) bool { return e.full != nil }) {
@@ -176,7 +177,7 @@ func (h *file) Fsync(ctx context.Context, flags uint32) syscall.Errno {
 	})
 }
 
-// sync lets f make the node durable.
+// sync runs an fsync of the node through the rules and the journal. f syncs the backing file.
 func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, f func() syscall.Errno) syscall.Errno {
 	call := Call{Op: Fsync, Name: "fsync", File: n.s.pathOf(n), Own: own, exempt: exempt}
 	return n.s.transfer(ctx, call, func(Decision) (int, syscall.Errno) {
@@ -187,8 +188,8 @@ func (n *node) sync(ctx context.Context, own bool, exempt Parts, dataOnly bool, 
 	})
 }
 
-// Flush is not needed, and after the first ENOSYS not asked for: it comes with
-// every close(2) and has nothing to say where data is written through.
+// Flush returns ENOSYS, after which the kernel stops sending the request. It would come with every close(2), and has
+// nothing to do because writes are not buffered.
 func (h *file) Flush(context.Context) syscall.Errno { return syscall.ENOSYS }
 
 func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) syscall.Errno {
@@ -203,7 +204,7 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 		if j := h.n.s.journal; j != nil {
 			c := h.change(int64(off), int64(off+size), false)
 			switch {
-			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // no byte changes
+			case mode&^unix.FALLOC_FL_KEEP_SIZE == 0: // this mode changes no bytes
 				c.off = 0
 				c.end = 0
 			case mode&(unix.FALLOC_FL_COLLAPSE_RANGE|unix.FALLOC_FL_INSERT_RANGE) != 0:
@@ -217,7 +218,7 @@ func (h *file) Allocate(ctx context.Context, off, size uint64, mode uint32) sysc
 	})
 }
 
-// Ioctl is not offered: it would be done with our rights, not the caller's.
+// Ioctl is not supported, because it would run with the server's privileges, not the caller's.
 func (h *file) Ioctl(context.Context, uint32, uint64, []byte, []byte) (int32, syscall.Errno) {
 	return 0, syscall.ENOTTY
 }
@@ -232,7 +233,7 @@ func (h *file) Release(ctx context.Context) syscall.Errno {
 	return h.LoopbackFile.Release(ctx)
 }
 
-// dirStream is what go-fuse's loopback directory can do.
+// dirStream is the set of interfaces that go-fuse's loopback directory handle implements.
 type dirStream interface {
 	fs.FileReaddirenter
 	fs.FileSeekdirer

@@ -44,7 +44,8 @@ func ClassOf(name string) Op {
 	return Meta
 }
 
-// StandIn returns a part of a probe file's name with which filters take the file for one that matches a glob.
+// StandIn returns a marker for the name of a probe file. Filters treat a file with that marker as if its name matched
+// glob.
 func StandIn(glob string) string {
 	var name []byte
 	glob = path.Clean(glob)
@@ -68,7 +69,8 @@ func StandIn(glob string) string {
 	return "@" + hex.EncodeToString(name) + "@"
 }
 
-// standsFor returns the path that filters see for a file; see [StandIn].
+// pathForFilter returns the path that filters match for a file: its own path, or for a probe file the one encoded by
+// [StandIn].
 func standsFor(file string) string {
 	if parts := strings.Split(file, "@"); !ofNode(file) && len(parts) == 3 {
 		name, _ := hex.DecodeString(parts[1])
@@ -81,10 +83,11 @@ func standsFor(file string) string {
 type Scoped struct {
 	ID     int     `json:"id"`
 	Filter Filter  `json:"filter"`
-	Share  float64 `json:"share,omitempty"` // probability that they apply to such a call; 0 for always
+	Share  float64 `json:"share,omitempty"` // probability that the rules apply to a selected call; 0 means always
 	Rules  Rules   `json:"rules"`
 }
 
+// A scope is the state of one set of [Scoped] rules in an engine.
 type scope struct {
 	Scoped
 	engine *Engine
@@ -120,13 +123,14 @@ func (x *scope) decide(call Call, now time.Duration, d *Decision) {
 	d.Flip = append(d.Flip, own.Flip...)
 }
 
+// sampleShare returns true with the probability x.Share.
 func (x *scope) drawn() bool {
 	x.engine.mu.Lock()
 	defer x.engine.mu.Unlock()
 	return uniform(x.rd) < x.Share
 }
 
-// anyFor reports whether test is true for e, or for the engine of a scope that selects a call.
+// anyEngineFor reports whether test is true for e, or for the engine of a scope that selects the call.
 func (e *Engine) anyFor(call Call, test func(*Engine) bool) bool {
 	return test(e) ||
 		slices.ContainsFunc(e.scopes, func(x *scope) bool { return x.Filter.matches(call) && test(x.engine) })

@@ -24,7 +24,8 @@ func TestFiltersSelectCalls(t *testing.T) {
 		{Filter{"open", "./log"}, Call{Name: "create", File: "log"}, true},
 		{Filter{"open", "./log"}, Call{Name: "open", File: "a/log"}, false},
 		{Filter{"create", ""}, Call{Name: "open", File: "log"}, false},
-		{Filter{"", "*.wal"}, Call{File: "x" + StandIn("*.wal")}, false}, // only probes have stand-ins
+		// the StandIn marker has an effect only in the names of probe files
+		{Filter{"", "*.wal"}, Call{File: "x" + StandIn("*.wal")}, false},
 	} {
 		if got := tt.matches(tt.call); got != tt.want {
 			t.Errorf("%+v matches %+v = %t", tt.Filter, tt.call, got)

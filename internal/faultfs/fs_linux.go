@@ -16,8 +16,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A node is a file or directory. What it does not say is done by go-fuse's
-// loopback node on the backing path.
+// A node is a file or directory. Operations that it does not override are done by go-fuse's loopback node on the
+// backing path.
 type node struct {
 	*fs.LoopbackNode
 	s *Server
@@ -47,8 +47,8 @@ var (
 	_ fs.NodeCopyFileRanger = (*node)(nil)
 )
 
-// newRoot makes the tree's root. Backing paths go through the open directory,
-// so that the server does not care what is mounted over its path later.
+// newRoot returns the root of the tree. Backing paths go through the descriptor of the open directory, so a later mount
+// over its path does not affect the server.
 func (s *Server) newRoot() (fs.InodeEmbedder, error) {
 	root, err := fs.NewLoopbackRoot(fmt.Sprintf("/proc/self/fd/%d", s.root.Fd()))
 	if err != nil {
@@ -61,17 +61,17 @@ func (s *Server) wrap(ops fs.InodeEmbedder) fs.InodeEmbedder {
 	return &node{LoopbackNode: ops.(*fs.LoopbackNode), s: s}
 }
 
-// WrapChild makes the loopback nodes that go-fuse finds ours.
+// WrapChild wraps each loopback node that go-fuse discovers in a slowfs node.
 func (n *node) WrapChild(_ context.Context, ops fs.InodeEmbedder) fs.InodeEmbedder {
 	return n.s.wrap(ops)
 }
 
-// callOn returns the call with a [Call.Name] on a path below the root.
+// callOn returns a Call with the given [Call.Name] on a path below the root.
 func callOn(name, file string) Call {
 	return Call{Op: ClassOf(name), Name: name, File: cmp.Or(file, "."), Own: ofNode(file)}
 }
 
-// do is [Server.transfer] for an operation without data.
+// handleMetadataCall is [Server.handleCall] for an operation that transfers no data.
 func (s *Server) do(ctx context.Context, call Call, f func() (bytes int, errno syscall.Errno)) syscall.Errno {
 	if !call.Own {
 		call.exempt = IOPS | Bandwidth
@@ -132,7 +132,8 @@ func (s *Server) perform(ctx context.Context, call Call, f func(Decision) (int, 
 	return errno
 }
 
-// on does something with the backing files, unless the power is off.
+// ifPowered calls f, which uses the backing files, and keeps the power on meanwhile. After a power loss it returns EIO
+// instead.
 func (s *Server) on(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 	s.power.RLock()
 	defer s.power.RUnlock()
@@ -142,11 +143,11 @@ func (s *Server) on(f func() (int, syscall.Errno)) (int, syscall.Errno) {
 	return f()
 }
 
-// below is the path of a name in this directory from the root on.
+// childPath returns the path, relative to the root, of a name in this directory.
 func (n *node) below(name string) string { return filepath.Join(n.Path(n.Root()), name) }
 
-// pathOf returns the path of a node below the root, if a filter or a watcher needs it. A file without a name has the
-// one under which it was opened.
+// pathOf returns the path of a node below the root, or "" if no filter or watcher needs it. For an unlinked file it
+// returns the path under which the file was opened.
 func (s *Server) pathOf(n *node) string {
 	if s.opt.Watcher == nil && s.engine.Load().scopes == nil {
 		return ""
@@ -157,7 +158,7 @@ func (s *Server) pathOf(n *node) string {
 	return cmp.Or(n.Path(n.Root()), ".")
 }
 
-// ino is the inode of the backing file.
+// ino returns the inode number of the backing file.
 func (n *node) ino() uint64 {
 	if n.IsRoot() {
 		return n.s.rootIno
@@ -165,7 +166,7 @@ func (n *node) ino() uint64 {
 	return n.StableAttr().Ino
 }
 
-// journalOf returns the journal that records a change of a name in this directory; nil for none.
+// journalOf returns the journal that records changes of a name in this directory, or nil if they are not recorded.
 func (n *node) journalOf(name string) *journal {
 	if n.s.journal == nil || !ofNode(n.below(name)) || n.s.provisions(n.below(name)) {
 		return nil
@@ -179,8 +180,8 @@ func (n *node) path() string { return filepath.Join(n.RootData.Path, n.Path(n.Ro
 func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
 	direct := flags&unix.O_DIRECT != 0
 	errno = n.s.do(ctx, callOn("open", n.Path(n.Root())), func() (int, syscall.Errno) {
-		flags &^= unix.O_APPEND | fuse.FMODE_EXEC // the kernel names the offset itself
-		path := n.Path(n.Root())                  // it may have changed during a delay
+		flags &^= unix.O_APPEND | fuse.FMODE_EXEC // the kernel supplies the offset of each write
+		path := n.Path(n.Root())                  // the path may have changed during a delay
 		fd, err := n.s.openBelow(path, int(n.s.backingFlags(flags)))
 		if err != nil {
 			return 0, fs.ToErrno(err)
@@ -192,8 +193,8 @@ func (n *node) Open(ctx context.Context, flags uint32) (fh fs.FileHandle, fuseFl
 	return fh, 0, errno
 }
 
-// openBelow opens a path below the backing directory. It follows no link on the
-// way: the node's user can make links, and we open as root.
+// openBelow opens a path below the backing directory. It follows no symbolic links, because the node's user can create
+// links and the server opens files as root.
 func (s *Server) openBelow(path string, flags int) (int, error) {
 	if path == "" {
 		path = "."
@@ -204,7 +205,8 @@ func (s *Server) openBelow(path string, flags int) (int, error) {
 			Resolve: unix.RESOLVE_BENEATH | unix.RESOLVE_NO_SYMLINKS | unix.RESOLVE_NO_MAGICLINKS,
 		})
 		switch {
-		case errors.Is(err, unix.EINTR), errors.Is(err, unix.EAGAIN): // EAGAIN: renamed meanwhile
+		case errors.Is(err, unix.EINTR), errors.Is(err, unix.EAGAIN):
+			// EAGAIN means that a rename raced with the lookup
 			continue
 		case errors.Is(err, unix.ENOSYS): // before Linux 5.6
 			return unix.Openat(int(s.root.Fd()), path, flags|unix.O_CLOEXEC|unix.O_NOFOLLOW, 0)
@@ -239,7 +241,7 @@ func (n *node) Create(ctx context.Context, name string, flags, mode uint32, out 
 	return child, fh, fuseFlags, errno
 }
 
-// Tmpfile is open(2) with O_TMPFILE. The journal hears of the file by its writes and by its link.
+// Tmpfile implements open(2) with O_TMPFILE. The journal records the file only when it is written or linked.
 func (n *node) Tmpfile(
 	ctx context.Context, flags, mode uint32, out *fuse.EntryOut,
 ) (child *fs.Inode, fh fs.FileHandle, fuseFlags uint32, errno syscall.Errno) {
@@ -258,7 +260,7 @@ func (n *node) Tmpfile(
 	return child, fh, fuseFlags, errno
 }
 
-// adopt replaces go-fuse's handle of a new file by one of ours.
+// adoptHandle replaces go-fuse's handle of a new file with a slowfs handle.
 func (n *node) adopt(
 	ctx context.Context, h fs.FileHandle, path string, flags, mode uint32, out *fuse.EntryOut,
 ) (fs.FileHandle, syscall.Errno) {
@@ -267,11 +269,11 @@ func (n *node) adopt(
 	if !ok {
 		return nil, syscall.EBADF
 	}
-	// The caller's umask is in mode already; ours was applied, too.
+	// mode already has the caller's umask applied. The create also applied the server's umask, which this undoes.
 	if err := unix.Fchmod(fd, mode&0o7777); err == nil {
 		out.Mode = out.Mode&^0o7777 | mode&0o7777
 	}
-	// A file of our own: go-fuse's may not outlive its finalizer.
+	// Duplicate the descriptor, because a finalizer may close the one that go-fuse holds.
 	own, err := unix.FcntlInt(uintptr(fd), unix.F_DUPFD_CLOEXEC, 0)
 	lf.Release(ctx)
 	if err != nil {
@@ -282,8 +284,8 @@ func (n *node) adopt(
 	return f, 0
 }
 
-// creator returns the context whose caller go-fuse makes the owner of a new entry in this directory. A setgid
-// directory passes its group on, and its setgid bit, which is inherited, to directories.
+// ownerContext returns a context whose caller go-fuse makes the owner of a new entry in this directory. A setgid
+// directory passes on its group, and to subdirectories also its setgid bit, which is returned in inherited.
 func (n *node) creator(ctx context.Context) (_ context.Context, inherited uint32) {
 	var st unix.Stat_t
 	caller, ok := fuse.FromContext(ctx)
@@ -295,13 +297,13 @@ func (n *node) creator(ctx context.Context) (_ context.Context, inherited uint32
 	return fuse.NewContext(ctx, &owner), unix.S_ISGID
 }
 
-// has reports whether the directory has a name already.
+// hasChild reports whether the directory already has an entry with this name.
 func (n *node) has(name string) bool {
 	var st unix.Stat_t
 	return unix.Fstatat(int(n.s.root.Fd()), n.below(name), &st, unix.AT_SYMLINK_NOFOLLOW) == nil
 }
 
-// Lookup hides what only the journal needs.
+// Lookup looks up a name, and hides the journal's [Trash] directory.
 func (n *node) Lookup(ctx context.Context, name string, out *fuse.EntryOut) (*fs.Inode, syscall.Errno) {
 	if name == Trash && n.IsRoot() {
 		return nil, syscall.ENOENT
@@ -352,7 +354,7 @@ func (n *node) Rmdir(ctx context.Context, name string) syscall.Errno {
 	})
 }
 
-// make makes something new in the directory, which the journal is told of.
+// createChild calls f to create an entry in the directory, and records the entry in the journal.
 func (n *node) make(name string, isDir bool, f func() (*fs.Inode, syscall.Errno)) (child *fs.Inode, errno syscall.Errno) {
 	made := func() (uint64, syscall.Errno) {
 		if child, errno = f(); errno != 0 {
@@ -399,7 +401,7 @@ func (n *node) Link(ctx context.Context, target fs.InodeEmbedder, name string, o
 	errno = n.s.do(ctx, callOn("link", n.below(name)), func() (int, syscall.Errno) {
 		var errno syscall.Errno
 		child, errno = n.make(name, false, func() (*fs.Inode, syscall.Errno) {
-			h, nameless := target.(*node).handle(nil).(*file) // by O_TMPFILE
+			h, nameless := target.(*node).handle(nil).(*file) // a file created with O_TMPFILE has no name yet
 			if !nameless {
 				return n.LoopbackNode.Link(ctx, target, name, out)
 			}
@@ -424,8 +426,8 @@ func (n *node) Symlink(ctx context.Context, target, name string, out *fuse.Entry
 	return child, errno
 }
 
-// handle returns the handle to use where the kernel names none: fstat(2) of a
-// file that was unlinked does not, and there is no path to look at.
+// effectiveHandle returns fh, or if fh is nil and the file is unlinked, one of the file's open handles. For fstat(2)
+// the kernel sends no handle, and an unlinked file has no path to use instead.
 func (n *node) handle(fh fs.FileHandle) fs.FileHandle {
 	if fh != nil {
 		return fh
@@ -436,7 +438,7 @@ func (n *node) handle(fh fs.FileHandle) fs.FileHandle {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if len(n.open) > 0 {
-		return n.open[0] // it is not closed meanwhile: the caller has one open, too
+		return n.open[0] // the caller has the file open, so the handle is not closed meanwhile
 	}
 	return nil
 }
@@ -488,12 +490,12 @@ func (n *node) Setattr(ctx context.Context, fh fs.FileHandle, in *fuse.SetAttrIn
 	})
 }
 
-// Statx is not offered: the kernel then asks by Getattr, where unlinked files are found.
+// Statx is not supported, so that the kernel falls back to Getattr, which also handles unlinked files.
 func (n *node) Statx(context.Context, fs.FileHandle, uint32, uint32, *fuse.StatxOut) syscall.Errno {
 	return syscall.ENOSYS
 }
 
-// Statfs shows a full disk as one.
+// Statfs reports the backing file system, with its free space capped by the [Full] rules.
 func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	errno := n.LoopbackNode.Statfs(ctx, out)
 	if free := n.s.engine.Load().Free(); errno == 0 && free >= 0 && out.Bsize > 0 {
@@ -503,7 +505,7 @@ func (n *node) Statfs(ctx context.Context, out *fuse.StatfsOut) syscall.Errno {
 	return errno
 }
 
-// CopyFileRange is not offered: the kernel then reads and writes, which we see.
+// CopyFileRange is not supported, so that the kernel falls back to reads and writes, to which the rules apply.
 func (n *node) CopyFileRange(context.Context, fs.FileHandle, uint64, *fs.Inode, fs.FileHandle, uint64, uint64, uint64) (uint32, syscall.Errno) {
 	return 0, syscall.ENOSYS
 }

@@ -28,8 +28,8 @@ import (
 
 const childEnv = "BROWNOUT_TEST_CHILD"
 
-// The tests run in a mount namespace of their own, and the server in a process
-// beside them, as in a node: who uses the mount must not serve it.
+// TestMain runs the tests in their own mount namespace. The server runs in a separate process, as in a node, because a
+// process that uses the mount must not serve it.
 func TestMain(m *testing.M) {
 	switch os.Getenv(childEnv) {
 	case "":
@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 	case "serve":
 		serve(os.Args[1], os.Args[2], os.Args[3])
 		os.Exit(0)
-	case "sync": // one write and fsync after the other, at most for a minute
+	case "sync": // write and fsync in a loop, for at most a minute
 		f, err := os.Create(os.Args[1])
 		fmt.Println(err)
 		for end := time.Now().Add(time.Minute); time.Now().Before(end); {
@@ -47,7 +47,7 @@ func TestMain(m *testing.M) {
 			_ = f.Sync()
 		}
 		os.Exit(0)
-	case "user": // as somebody else
+	case "user": // runs as an unprivileged user
 		fmt.Println(user(os.Args[1]))
 		os.Exit(0)
 	}
@@ -67,26 +67,27 @@ func inside() int {
 	return cmd.ProcessState.ExitCode()
 }
 
+// A request is a command from a test to the server process.
 type order struct {
 	Rules   *Rules
 	Unmount bool
 	Arm     bool
-	Lose    bool // and mount again, armed
+	Lose    bool // lose power, then mount and arm again
 	Torn    float64
-	Names   bool // of Arm and Lose
-	Collect bool // garbage
+	Names   bool // selects the strict model for Arm and Lose
+	Collect bool // run a garbage collection
 	Syncfs  bool
-	Wait    time.Duration // passes for the journal
+	Wait    time.Duration // advances the journal's clock by this much
 }
 
 type answer struct {
 	Error string
 	Stats Stats
 	Loss  Loss
-	CPU   time.Duration // of the server so far
+	CPU   time.Duration // CPU time that the server has used so far
 }
 
-// serve is a server that takes orders.
+// serve mounts slowfs and executes the requests that arrive on standard input.
 func serve(backing, point, how string) {
 	opt := Options{Passthrough: how == "passthrough", Lean: strings.Contains(how, "lean")}
 	if strings.Contains(how, "watched") {
@@ -142,7 +143,7 @@ func serve(backing, point, how string) {
 	}
 }
 
-// A mounted is a mount with its server.
+// A testMount is a slowfs mount and its server process.
 type mounted struct {
 	t              testing.TB
 	backing, point string
@@ -202,7 +203,8 @@ func (m *mounted) ask(o order) answer {
 
 func (m *mounted) order(o order) Stats { m.t.Helper(); return m.ask(o).Stats }
 
-// lose loses power; a share below 0 tears no write.
+// losePower simulates a power loss. torn is the share of each last write that survives; if it is negative, no write is
+// torn.
 func (m *mounted) lose(torn float64) Loss {
 	m.t.Helper()
 	return m.ask(order{Lose: true, Torn: torn}).Loss
@@ -218,7 +220,7 @@ func (m *mounted) stats() Stats { m.t.Helper(); return m.order(order{}) }
 
 func (m *mounted) path(name string) string { return filepath.Join(m.point, name) }
 
-// timed is f n times, sorted.
+// timeCalls calls f n times and returns the durations, sorted.
 func timed(t testing.TB, n int, f func(i int) error) []time.Duration {
 	t.Helper()
 	ds := make([]time.Duration, n)
@@ -310,7 +312,7 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 			}
 			_ = os.Remove(m.path("b"))
 			const n = 15
-			// delays runs the operation n times, and returns the number of delays and the shortest time.
+			// delays runs the operation n times, and returns the number of delays and the shortest duration.
 			delays := func() (count int, shortest time.Duration) {
 				before := m.stats()
 				shortest = timed(t, n, tt.do)[0]
@@ -325,7 +327,8 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 					t.Errorf("+%v: %d delays in %d operations, of which the shortest took %v", add, count, n, shortest)
 				}
 			}
-			if tt.other != "" && tt.name != "fdatasync" { // which writes, too
+			// the fdatasync case also writes, so a rule for writes would delay it
+			if tt.other != "" && tt.name != "fdatasync" {
 				m.rules(tt.other, 20*time.Millisecond)
 				if count, _ := delays(); count != 0 {
 					t.Errorf("%d delays by a rule for %s", count, tt.other)
@@ -347,7 +350,7 @@ func TestDelayIsWhatWasAsked(t *testing.T) {
 	}
 }
 
-// A share of reads that fail is that of a program's, through the kernel's cache and past it.
+// The requested failure rate must be the rate that a program sees, both through the page cache and with O_DIRECT.
 func TestReadsFailAsOftenAsAsked(t *testing.T) {
 	m := mountFor(t, "")
 	block := make([]byte, 4096)
@@ -388,7 +391,7 @@ func TestReadsFailAsOftenAsAsked(t *testing.T) {
 	}
 }
 
-// A file system like any other, with the backing directory under it.
+// slowfs must behave like an ordinary file system, and mirror its changes in the backing directory.
 func TestSemantics(t *testing.T) {
 	m := mountFor(t, "")
 	f := create(t, m.path("f"))
@@ -436,13 +439,13 @@ func TestSemantics(t *testing.T) {
 	if string(got) != "Jello" {
 		t.Errorf("read after unlink %q, %v", got, err)
 	}
-	time.Sleep(1100 * time.Millisecond) // the kernel forgets attributes
+	time.Sleep(1100 * time.Millisecond) // wait until the kernel's cached attributes have expired
 	if st, err := f.Stat(); err != nil || st.Size() != 11 {
 		t.Errorf("stat after unlink = %v, %v", st, err)
 	}
 	check("sync after unlink", f.Sync())
 	check("truncate after unlink", f.Truncate(1))
-	// Shared writable mapping, as some stores have it.
+	// Some stores use a shared writable mapping.
 	mm := create(t, m.path("m"))
 	check("size", mm.Truncate(8192))
 	mem, err := unix.Mmap(int(mm.Fd()), 0, 8192, unix.PROT_READ|unix.PROT_WRITE, unix.MAP_SHARED)
@@ -453,14 +456,14 @@ func TestSemantics(t *testing.T) {
 	if b, err := os.ReadFile(filepath.Join(m.backing, "m")); err != nil || string(b[4096:4102]) != "mapped" {
 		t.Errorf("backing of a mapping: %v", err)
 	}
-	// O_DSYNC reaches the fsync class, so that its users are slowed down, too.
+	// A write with O_DSYNC causes an fsync request, so fsync rules also slow down programs that use the flag.
 	before := m.stats().Ops[Fsync].N
 	ds, err := os.OpenFile(m.path("ds"), os.O_CREATE|os.O_WRONLY|unix.O_DSYNC, 0o644)
 	check("open O_DSYNC", err)
 	_, err = ds.WriteString("x")
 	check("write O_DSYNC", errors.Join(err, ds.Close()))
 	t.Logf("a write with O_DSYNC is %d fsyncs", m.stats().Ops[Fsync].N-before)
-	// Locks are the kernel's.
+	// The kernel handles locks itself.
 	l1, l2 := create(t, m.path("lock")), create(t, m.path("lock"))
 	check("flock", unix.Flock(int(l1.Fd()), unix.LOCK_EX|unix.LOCK_NB))
 	if err := unix.Flock(int(l2.Fd()), unix.LOCK_EX|unix.LOCK_NB); !errors.Is(err, unix.EWOULDBLOCK) {
@@ -494,7 +497,8 @@ func TestModesAreTheCallers(t *testing.T) {
 
 const nobody = 54321
 
-// user does as an unprivileged node does, and returns what went wrong.
+// checkUnprivilegedAccess uses the mount as an unprivileged node would. It returns an error if an allowed access fails
+// or a forbidden one succeeds.
 func user(dir string) error {
 	name := filepath.Join(dir, "theirs/f")
 	if err := os.WriteFile(name, []byte("x"), 0o600); err != nil {
@@ -520,7 +524,7 @@ func user(dir string) error {
 
 func TestOtherUsersHaveTheirOwnRights(t *testing.T) {
 	m := mountFor(t, "")
-	for dir := m.point; len(dir) > 4; dir = filepath.Dir(dir) { // down to the mount
+	for dir := m.point; len(dir) > 4; dir = filepath.Dir(dir) { // let other users reach the mount point
 		st, err := os.Stat(dir)
 		if err == nil && st.Mode()&0o005 != 0o005 {
 			if err := os.Chmod(dir, st.Mode()|0o055); err != nil {
@@ -535,7 +539,7 @@ func TestOtherUsersHaveTheirOwnRights(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	bin, err := os.Open(exe) // its directory may be closed to others
+	bin, err := os.Open(exe) // other users may have no access to the binary's directory
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -592,7 +596,7 @@ func walLogs(t testing.TB, dir string, n int) []time.Duration {
 		t.Fatal(err)
 	}
 	open := func() (*wal.WAL, func() error) {
-		meta := &metadb.BoltMetaDB{} // raft-wal's Close leaves it open
+		meta := &metadb.BoltMetaDB{} // raft-wal's Close does not close the meta store
 		w, err := wal.Open(dir, wal.WithSegmentSize(256<<10), wal.WithMetaStore(meta))
 		if err != nil {
 			t.Fatal(err)
@@ -624,7 +628,8 @@ func TestStoresWork(t *testing.T) {
 	for _, how := range []string{"", "passthrough"} {
 		t.Run("slowfs "+how, func(t *testing.T) {
 			m := mountFor(t, how)
-			before, beforeWal := boltPuts(t, m.point, 100), walLogs(t, m.point, 600) // some segments
+			// 600 appends fill several segments
+			before, beforeWal := boltPuts(t, m.point, 100), walLogs(t, m.point, 600)
 			m.rules(Fsync, 5*time.Millisecond)
 			bolt, logs := boltAgain(t, m.point, 20), walLogs(t, m.point, 20)
 			if bolt[0] < 5*time.Millisecond || logs[0] < 5*time.Millisecond {
@@ -651,7 +656,6 @@ func boltAgain(t testing.TB, dir string, n int) []time.Duration {
 	return boltPuts(t, sub, n)
 }
 
-// With fsyncs waiting, writes of others do not.
 func TestWaitsDoNotHoldOthersUp(t *testing.T) { alsoLean(t, waitsDoNotHoldOthersUp) }
 
 func waitsDoNotHoldOthersUp(t *testing.T, m *mounted) {
@@ -674,7 +678,8 @@ func waitsDoNotHoldOthersUp(t *testing.T, m *mounted) {
 	wg.Wait()
 }
 
-// startSync runs a process that syncs all the time and waits until it waits.
+// startSyncLoop starts a process that writes and syncs in a loop, and returns once the server is delaying one of its
+// calls.
 func startSync(t *testing.T, m *mounted) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("/proc/self/exe", m.path("synced"))
@@ -698,7 +703,8 @@ func TestKillEndsAWait(t *testing.T) {
 			m := mountFor(t, "")
 			m.rules(Fsync, 30*time.Second)
 			cmd := startSync(t, m)
-			if interrupted { // it can be only once by FUSE's means: the kill that follows is not told
+			// FUSE interrupts a request only once, so the server is not notified of the kill that follows
+			if interrupted {
 				if err := cmd.Process.Signal(syscall.SIGURG); err != nil {
 					t.Fatal(err)
 				}
@@ -766,7 +772,7 @@ func TestDeadServerIsNotConnected(t *testing.T) {
 	case <-time.After(10 * time.Second):
 		t.Fatal("a caller hangs on a dead server")
 	}
-	// Of "f" the kernel may have cached the attributes; for a new name it has to ask.
+	// The kernel may have cached the attributes of "f". For a new name it has to ask the server.
 	if _, err := os.Stat(m.path("g")); !errors.Is(err, syscall.ENOTCONN) {
 		t.Errorf("stat = %v, want ENOTCONN", err)
 	}
@@ -791,7 +797,6 @@ func TestUnmount(t *testing.T) {
 	}
 }
 
-// The mount is seen in its own namespace only and ends with it.
 func TestNothingIsLeftOutside(t *testing.T) {
 	m := mountFor(t, "")
 	here, err := os.ReadFile("/proc/self/mounts")
@@ -853,7 +858,7 @@ func TestMountErrors(t *testing.T) {
 
 func TestProbeSaysWhatIsMissing(t *testing.T) {
 	needs.Host(t, needs.Root)
-	if err := unix.Mount("none", "/dev", "tmpfs", 0, ""); err != nil { // in the tests' own namespace
+	if err := unix.Mount("none", "/dev", "tmpfs", 0, ""); err != nil { // affects only the tests' own mount namespace
 		t.Fatal(err)
 	}
 	defer unix.Unmount("/dev", unix.MNT_DETACH)
@@ -864,7 +869,7 @@ func TestProbeSaysWhatIsMissing(t *testing.T) {
 	if _, err := Mount(t.TempDir(), t.TempDir(), Options{}); !errors.Is(err, errors.ErrUnsupported) {
 		t.Errorf("mount without /dev/fuse: %v", err)
 	}
-	// A device that no driver answers for, as where the kernel module is missing.
+	// Create a device without a driver, as if the kernel module were missing.
 	if err := unix.Mknod("/dev/fuse", unix.S_IFCHR|0o600, int(unix.Mkdev(240, 200))); err != nil {
 		t.Fatal(err)
 	}

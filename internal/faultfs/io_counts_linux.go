@@ -9,25 +9,25 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// mostThreads bounds the open files of [ioCounts].
+// maxOpenIOFiles bounds the number of files that [ioCounts] keeps open.
 const mostThreads = 64
 
 // ioCounts reads the I/O accounting of threads. It keeps their files in /proc open, because opening one costs several
 // times as much as reading it. The zero value is ready to use.
 type ioCounts struct {
 	mu    sync.Mutex
-	files map[uint32]*os.File // by thread; a reader takes its file out
+	files map[uint32]*os.File // by thread ID; a file is removed from the map while it is being read
 }
 
-// transferred returns how many reads and writes a thread has finished. On a kernel without CONFIG_TASK_IO_ACCOUNTING
-// that is unknown, and each request counts as a call.
+// completedCalls returns a thread's counts of completed reads and writes, as text. ok is false on a kernel without
+// CONFIG_TASK_IO_ACCOUNTING, where each request then counts as a call.
 func (c *ioCounts) transferred(tid uint32) (done string, ok bool) {
 	if f := c.take(tid); f != nil {
-		if done, ok := c.read(tid, f); ok { // else the id now belongs to another thread
+		if done, ok := c.read(tid, f); ok { // the read fails if the ID has been reused by another thread
 			return done, true
 		}
 	}
-	// The file of the same name in /proc/TID is about all threads of the program.
+	// /proc/TID/io would give the totals of all threads of the process.
 	f, err := os.Open(fmt.Sprintf("/proc/%d/task/%d/io", tid, tid))
 	if err != nil {
 		return "", false
@@ -43,10 +43,10 @@ func (c *ioCounts) take(tid uint32) *os.File {
 	return f
 }
 
-// read reads a thread's file, and keeps or closes it.
+// read reads the counts from a thread's file. It keeps the file open for the next read, or closes it on failure.
 func (c *ioCounts) read(tid uint32, f *os.File) (done string, ok bool) {
 	var text [256]byte
-	_, _ = unix.Pread(int(f.Fd()), text[:], 0) // else it stays empty
+	_, _ = unix.Pread(int(f.Fd()), text[:], 0) // on error text stays empty, which is handled below
 	from, to := bytes.Index(text[:], []byte("syscr:")), bytes.Index(text[:], []byte("read_bytes:"))
 	if from < 0 || to < from {
 		f.Close()
@@ -65,11 +65,11 @@ func (c *ioCounts) keep(tid uint32, f *os.File) {
 		}
 		c.files = map[uint32]*os.File{}
 	}
-	if twin := c.files[tid]; twin != nil { // of a concurrent request
+	if twin := c.files[tid]; twin != nil { // a concurrent request opened the file too
 		twin.Close()
 	}
 	c.files[tid] = f
 }
 
-// threadIO serves all mounts of this process.
+// threadIO is shared by all mounts of this process.
 var threadIO ioCounts

@@ -17,55 +17,55 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A journal records what is not durable yet, and how to take it back.
+// A journal records the changes that are not durable yet, and how to roll them back.
 //
-// A file's bytes and size are durable when an fsync or fdatasync of the file that began after
-// the change has returned, or when the kernel would have written them back (contents_linux.go).
+// A file's bytes and size are durable when an fsync or fdatasync of the file that began after the change has returned,
+// or when the kernel would have written them back (contents_linux.go).
 //
-// Names (create, link, unlink, rename, mkdir, rmdir) follow the journals of ext4 and xfs: a
-// commit makes all earlier changes durable, in every directory. An fsync commits if its file or
-// directory has changed; an fdatasync that covers only overwrites does not. A timer commits, too.
-// A strict journal can also lose names as POSIX allows (names_linux.go).
+// In the default model, names (create, link, unlink, rename, mkdir, rmdir) follow the journals of ext4 and xfs: a
+// commit makes all earlier changes durable, in every directory. An fsync commits if its file or directory has changed;
+// an fdatasync that covers only overwrites does not. A timer commits, too. The strict model can also lose names as
+// POSIX allows (names_linux.go).
 //
-// Modes, owners and times are never taken back. The names of probes are always durable, and a
-// probe's fsync covers only the probe's own bytes: measuring must not change what a node loses.
+// Modes, owners and times are never rolled back. The names of probe files are always durable, and a probe's fsync
+// covers only the probe's own bytes: measuring must not change what a node loses.
 type journal struct {
-	root   int // backing directory
+	root   int // descriptor of the backing directory
 	torn   bool
 	strict bool
-	zeros  bool // the power loss in progress shortens no file
+	zeros  bool // the power loss in progress keeps file sizes, so lost appends read as zeros
 	lean   bool // see [Options.Lean]
 	epoch  time.Time
 
-	aged    atomic.Int64  // when age last ran, since epoch
-	held    atomic.Int64  // bytes of all before-images
-	durable atomic.Uint64 // counts the times that changes of the node became durable
-	written atomic.Uint64 // bytes made durable to stay within a bound
+	aged    atomic.Int64  // when expire last ran, in nanoseconds since epoch
+	held    atomic.Int64  // total size of the before-images in memory
+	durable atomic.Uint64 // incremented whenever changes of the node become durable
+	written atomic.Uint64 // bytes made durable early to keep the journal within its bounds
 
-	mu        sync.Mutex // of the fields below; taken before a file's
-	names     []*naming  // in order
-	seq       uint64     // of the latest change of metadata
-	committed uint64     // changes up to this one are durable in the default model
+	mu        sync.Mutex // guards the fields below; acquired before dirtyFile.mu
+	names     []*naming  // name changes that can still be rolled back, oldest first
+	seq       uint64     // sequence number of the latest metadata change
+	committed uint64     // changes up to this sequence number are durable in the default model
 	asides    uint64
-	trashed   int64                // bytes in the Trash
-	touched   map[uint64]uint64    // by inode: the latest change of its names, if that is not committed
-	stamped   map[uint64]uint64    // the same for its mode, owner and times, which an fdatasync ignores
-	files     map[uint64]*unsynced // by inode
+	trashed   int64                // total size of the files in the Trash
+	touched   map[uint64]uint64    // by inode: sequence number of its latest uncommitted name change
+	stamped   map[uint64]uint64    // like nameChangeSeq, for mode, owner and times, which an fdatasync ignores
+	files     map[uint64]*unsynced // files with unsynced changes, by inode
 }
 
-// Linux makes changes durable without an fsync, too. These are its defaults.
+// Linux also makes changes durable without an fsync. These are its default timings.
 const (
-	commitAfter    = 30 * time.Second // xfs and btrfs; ext4 commits after 5 s
+	commitAfter    = 30 * time.Second // as on xfs and btrfs; ext4 commits after 5 s
 	expireAfter    = 30 * time.Second // vm.dirty_expire_centisecs
 	writeBackEvery = 5 * time.Second  // vm.dirty_writeback_centisecs
 )
 
-// Bounds of a journal. What is beyond them is made durable, as by a kernel that is short of
-// memory; [Loss.WrittenBack] counts the bytes.
+// Size limits of a journal. Changes beyond them are made durable, as by a kernel that is short of memory;
+// [Loss.WrittenBack] counts the bytes.
 const (
-	mostHeld    = 128 << 20 // before-images, in memory
-	mostTrashed = 1 << 30   // removed files that only the strict model would bring back
-	mostNames   = 1 << 14   // changes that only the strict model would take back
+	mostHeld    = 128 << 20 // before-images held in memory
+	mostTrashed = 1 << 30   // removed files that only the strict model would restore
+	mostNames   = 1 << 14   // name changes that only the strict model would roll back
 )
 
 // A Loss summarises what a power loss discarded.
@@ -101,7 +101,7 @@ func newJournal(root int, k Keep) (*journal, error) {
 	return j, nil
 }
 
-// keep keeps more from now on.
+// enable adds support for the kinds of power loss in k, from now on.
 func (j *journal) keep(k Keep) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -109,21 +109,22 @@ func (j *journal) keep(k Keep) {
 	j.strict = j.strict || k.Names
 }
 
-// sync lets f make a file or directory durable. A probe's sync (not own) commits no names.
+// sync calls f to sync a file or directory, and then marks the changes that this covers as durable. own is false for a
+// probe's sync, which commits no names.
 func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscall.Errno) syscall.Errno {
 	j.mu.Lock()
 	u := j.files[ino]
 	seq := j.seq
 	commits := j.touched[ino] > j.committed || !dataOnly && j.stamped[ino] > j.committed
 	j.mu.Unlock()
-	var upTo *generation // the newest that f covers
+	var upTo *generation // the newest generation that f covers
 	if u != nil {
 		var allocated bool
 		upTo, allocated = u.seal()
 		commits = commits || allocated || upTo != nil && !dataOnly // a write changes the file's mtime
 	}
 	if errno := f(upTo != nil || commits); errno != 0 {
-		return errno // what it covers stays as it was: not durable
+		return errno // the sync failed, so its changes are still not durable
 	}
 	if upTo != nil {
 		u.mu.Lock()
@@ -138,7 +139,7 @@ func (j *journal) sync(ino uint64, own, dataOnly bool, f func(dirty bool) syscal
 	if commits {
 		j.commit(seq)
 	}
-	if dataOnly && (commits || upTo != nil) { // the file's times may still wait for a commit
+	if dataOnly && (commits || upTo != nil) { // after an fdatasync, the file's times may still be uncommitted
 		j.seq++
 		j.stamped[ino] = j.seq
 	}
@@ -172,16 +173,16 @@ func (j *journal) syncAll() error {
 	return nil
 }
 
-// stamp notes a change of an inode's mode, owner or times: its next fsync commits.
+// recordAttrChange records a change of an inode's mode, owner or times, so that its next fsync commits.
 func (j *journal) stamp(ino uint64) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.durable.Add(1) // it is never taken back
+	j.durable.Add(1) // attribute changes are never rolled back
 	j.seq++
 	j.stamped[ino] = j.seq
 }
 
-// commit makes the changes up to seq durable in the default model. The caller holds j.
+// commit makes the changes up to seq durable in the default model. The caller holds j.mu.
 func (j *journal) commit(seq uint64) {
 	if seq <= j.committed {
 		return
@@ -196,7 +197,7 @@ func (j *journal) commit(seq uint64) {
 	}
 }
 
-// tick ages the journal once a second, so that it stays small.
+// expireIfDue calls expire at most once a second, so that the journal stays small.
 func (j *journal) tick() {
 	now := int64(time.Since(j.epoch))
 	last := j.aged.Load()
@@ -205,7 +206,8 @@ func (j *journal) tick() {
 	}
 }
 
-// age makes durable what Linux would have written by now, and closes files with nothing to lose.
+// expire marks as durable the changes that Linux would have written back by now, and closes the files that have no
+// unsynced changes left.
 func (j *journal) age() {
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -222,7 +224,8 @@ func (j *journal) age() {
 	}
 	for ino, u := range j.files {
 		u.mu.Lock()
-		// A probe verifies the fault by bytes that it never syncs, however long the fault takes to start.
+		// A probe's bytes never expire. The probe verifies the fault with bytes that it never syncs, however long the
+		// fault takes to start.
 		for u.own && len(u.gens) > 0 && now-u.gens[0].began >= expireAfter+writeBackEvery {
 			j.drop(u, 1)
 		}
@@ -233,8 +236,8 @@ func (j *journal) age() {
 	}
 }
 
-// lose takes everything back that is not durable. The files must not be in use, and the journal
-// cannot be used afterwards.
+// losePower rolls back everything that is not durable. The files must not be in use, and the journal cannot be used
+// afterwards.
 func (j *journal) lose(strict bool) (loss Loss, err error) {
 	j.age()
 	var errs []error
@@ -265,7 +268,8 @@ func (j *journal) lose(strict bool) (loss Loss, err error) {
 	return j.end(loss, append(errs, j.undo(undone)))
 }
 
-// tear cuts the last write of each file that is not durable to a share; everything else survives.
+// tear simulates a power loss that keeps only the given share of each file's last write, if that write is not durable.
+// Everything else survives.
 func (j *journal) tear(share float64) (loss Loss, err error) {
 	j.age()
 	var errs []error
@@ -285,7 +289,8 @@ func (j *journal) tear(share float64) (loss Loss, err error) {
 	return j.end(loss, errs)
 }
 
-// rollBack calls undo. With j.zeros, it extends a file that undo has shortened to its former size.
+// rollBack calls undo and syncs the file. If j.zeroFill is set and undo has shortened the file, rollBack extends it to
+// its former size.
 func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) (lost int64, err error) {
 	defer func() { err = errors.Join(err, j.flush(u)) }()
 	if !j.zeros {
@@ -305,6 +310,7 @@ func (j *journal) rollBack(u *unsynced, loss *Loss, undo func() (int64, error)) 
 	return lost, unix.Ftruncate(u.fd, before.Size)
 }
 
+// finishLoss completes the summary of a power loss, closes the journal's files and removes the Trash.
 func (j *journal) end(loss Loss, errs []error) (Loss, error) {
 	slices.Sort(loss.Zeroed)
 	loss.WrittenBack = j.written.Load()
@@ -315,7 +321,7 @@ func (j *journal) end(loss Loss, errs []error) (Loss, error) {
 	return loss, errors.Join(append(errs, os.RemoveAll(j.path(Trash)))...)
 }
 
-// nameOf returns the path of a file below the root; false if it was removed.
+// nameOf returns the path of a file below the root, or false if the file was removed.
 func (j *journal) nameOf(u *unsynced) (string, bool) {
 	root, _ := os.Readlink(procFD(j.root))
 	name, _ := os.Readlink(procFD(u.fd))
@@ -323,7 +329,7 @@ func (j *journal) nameOf(u *unsynced) (string, bool) {
 	return name, ok && !strings.HasPrefix(name, Trash) && !strings.HasSuffix(name, " (deleted)")
 }
 
-// path is a name below the root as this process sees it.
+// path converts a name below the root to a path that this process can open.
 func (j *journal) path(name string) string { return path.Join(procFD(j.root), name) }
 
 func procFD(fd int) string { return "/proc/self/fd/" + strconv.Itoa(fd) }

@@ -17,9 +17,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// crashPoints is how many power losses a test survives.
+// crashPoints is the number of power losses that a test simulates.
 const crashPoints = 200
 
+// readTree returns the contents of every file below dir by relative path, with "" for a directory.
 func tree(t *testing.T, dir string) map[string]string {
 	t.Helper()
 	out := map[string]string{}
@@ -59,9 +60,8 @@ func syncDir(t *testing.T, dir string) {
 	}
 }
 
-// TestPowerLossAmidWriters has files appended to and synced by several at once
-// when the power goes. Of each file exactly what was synced is left; an fsync
-// that was on may have been done or not.
+// Several goroutines append to files and sync them while the power fails. Each file must keep exactly the bytes that
+// were synced. An fsync that was in progress may or may not have taken effect.
 func TestPowerLossAmidWriters(t *testing.T) {
 	m := mountFor(t, "")
 	m.order(order{Arm: true})
@@ -123,8 +123,7 @@ func TestPowerLossAmidWriters(t *testing.T) {
 	}
 }
 
-// TestTornWrite: of the last write a prefix of whole sectors survives, of what
-// came before all.
+// A prefix of whole sectors of the last write survives, and so do all earlier writes.
 func TestTornWrite(t *testing.T) {
 	m := mountFor(t, "")
 	m.order(order{Arm: true})
@@ -137,14 +136,14 @@ func TestTornWrite(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	g := create(t, m.path("g")) // synced: nothing to tear
+	g := create(t, m.path("g")) // g is synced, so it has no write to tear
 	if err := errors.Join(second(g.WriteAt(c, 0)), g.Sync()); err != nil {
 		t.Fatal(err)
 	}
 	l := m.lose(0.6)
 	want := bytes.Clone(a)
 	copy(want[100:], b)
-	want = append(want[:6144], c[:2048]...) // 6144 + 0.6·4096 = 8601.6, its sector begins at 8192
+	want = append(want[:6144], c[:2048]...) // 6144 + 0.6·4096 = 8601.6, which lies in the sector that begins at 8192
 	got, err := os.ReadFile(m.path("f"))
 	if err != nil || !bytes.Equal(got, want) {
 		t.Errorf("%v: %d bytes, want %d; first difference at %d", err, len(got), len(want), differ(got, want))

@@ -8,16 +8,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Times of a server with [Options.Lean].
+// Durations that a server with [Options.Lean] uses.
 const (
-	// leanFlush is the duration of an fsync that has changes to make durable, about that of an SSD. A store that
-	// acknowledges a write before its fsync has returned shows that only while one is in flight.
+	// leanFsyncLatency is the simulated duration of an fsync that has changes to make durable, about that of an SSD. A
+	// store that acknowledges a write before its fsync has returned can be caught only while an fsync is in flight.
 	leanFlush = 300 * time.Microsecond
-	// leanCache outlasts a recovery on a busy host, which would otherwise look up each file again.
+	// leanCacheTTL is the lifetime of the kernel's name and attribute cache. It outlasts a recovery on a busy host,
+	// which would otherwise look up each file again.
 	leanCache = time.Minute
 )
 
-// flush calls the fsync of a backing file. A lean server only takes its time, if the file is dirty.
+// flush calls fsync, which syncs a backing file. A lean server skips the call, and sleeps for leanFsyncLatency instead
+// if the file is dirty.
 func (s *Server) flush(dirty bool, fsync func() syscall.Errno) syscall.Errno {
 	if !s.opt.Lean {
 		return fsync()

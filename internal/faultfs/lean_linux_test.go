@@ -37,7 +37,7 @@ func TestLeanFsyncOfDirtyDataTakesTime(t *testing.T) {
 	}
 }
 
-// The kernel caches what the first reader of a directory gets, for all later readers.
+// The kernel caches the listing that the first reader of a directory gets, and serves it to all later readers.
 func TestLeanListingsAreCurrent(t *testing.T) {
 	m := mountFor(t, "lean")
 	if err := os.Mkdir(m.path("d"), 0o755); err != nil {
@@ -50,10 +50,10 @@ func TestLeanListingsAreCurrent(t *testing.T) {
 		}
 		defer early.Close()
 		create(t, m.path(name))
-		if _, err := os.Stat(m.path("d")); err != nil { // the kernel learns the new mtime
+		if _, err := os.Stat(m.path("d")); err != nil { // makes the kernel fetch the directory's new mtime
 			t.Fatal(err)
 		}
-		_, _ = early.ReadDir(0) // POSIX allows it to miss the file
+		_, _ = early.ReadDir(0) // POSIX allows this listing to miss the new file
 		if got, err := os.ReadDir(m.path("d")); len(got) != i+1 {
 			t.Errorf("after the creation of %s: %v, %v", name, got, err)
 		}

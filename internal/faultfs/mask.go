@@ -11,17 +11,18 @@ func pattern(expr string) func() *regexp.Regexp {
 }
 
 var (
-	// numbers matches hexadecimal words with a digit, other runs of digits, and the special characters of a glob.
+	// numberPattern matches hexadecimal words with a digit, other runs of digits, and the special characters of a glob.
 	numbers = pattern(`\b[[:xdigit:]]*\d[[:xdigit:]]*\b|\d+|[*?[\\]`)
-	// words are long enough to be random: mkstemp appends six characters.
+	// longWordPattern matches words that are long enough to be random: mkstemp appends six characters.
 	words = pattern(`[[:alnum:]]{6,}`)
-	// plain matches a word in one case with a number at either end, such as ibdata1 or MANIFEST.
+	// singleCasePattern matches an all-lowercase or all-uppercase word with an optional number at either end, such as
+	// ibdata1 or MANIFEST.
 	plain = pattern(`^\d*([a-z]*|[A-Z]*)\d*$`)
-	// spelled matches the parts of a name such as WiredTigerLog that a person wrote.
+	// readablePartPattern matches the human-readable parts of a name such as WiredTigerLog.
 	spelled = pattern(`[A-Za-z][a-z]{4,}`)
 )
 
-// masked returns a glob for a path and for those that differ from it only in their numbers and random words.
+// maskPath returns a glob that matches a path and the paths that differ from it only in their numbers and random words.
 func masked(file string) string {
 	if !strings.ContainsAny(file, `0123456789*?[\`) && file == strings.ToLower(file) {
 		return file
@@ -35,7 +36,8 @@ func masked(file string) string {
 	return numbers().ReplaceAllLiteralString(file, "*")
 }
 
-// random reports whether a word looks generated. A name that it mistakes for one only merges kinds of call.
+// looksRandom reports whether a word looks randomly generated. A false positive does little harm: it only merges kinds
+// of call.
 func random(word string) bool {
 	letters := 0
 	for _, part := range spelled().FindAllString(word, -1) {

@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A model makes random file system calls in a directory and tracks what they mean for a power loss,
-// by POSIX and by the fault reference. It shares no code with the journal.
+// A model makes random file system calls in a directory, and tracks what must survive a power loss according to POSIX
+// and to the fault reference. It shares no code with the journal.
 type model struct {
 	t      *testing.T
 	rng    *rand.Rand
@@ -24,27 +24,27 @@ type model struct {
 	syncfs func()
 	calls  []string
 
-	history []names // after each change of names
-	commit  int     // index of the latest state that the default model keeps
-	forced  int     // of the latest state at an fsync of a directory: ext4 commits for an unchanged one, too
+	history []names // the state of the tree after each name change
+	commit  int     // index in history of the latest state that the default model keeps
+	forced  int     // index in history at the latest directory fsync; ext4 commits even if the directory is unchanged
 
 	mtimes map[*inode]bool // files whose data was synced, but whose mtime is not committed
 }
 
-// names are all paths of a tree; "" is its root.
+// A snapshot maps every path of a tree to its inode. The root's path is "".
 type names map[string]*inode
 
 type inode struct {
 	dir  bool
-	link string // of a symbolic link
+	link string // target of a symbolic link
 
 	now, durable []byte
-	posix        []byte // durable, with 0 for each byte that was changed since; written bytes are never 0
-	written      bool   // since its last fsync
-	allocated    bool   // its size or its blocks have changed since
-	named        int    // index in the history of the latest change of its names, or of those in it
+	posix        []byte // the durable bytes, with 0 for each byte changed since; the model never writes a 0
+	written      bool   // the file was written since its last fsync
+	allocated    bool   // the file's size or blocks changed since its last fsync
+	named        int    // index in history of the latest change of the inode's names or directory entries
 
-	synced map[string]*inode // of a directory: the entries that were synced and not changed since
+	synced map[string]*inode // a directory's entries that were synced and not changed since
 }
 
 func newModel(t *testing.T, seed uint64, dir string, syncfs func()) *model {
@@ -74,7 +74,7 @@ func (m *model) at(p string) string           { return path.Join(m.dir, p) }
 func parent(p string) string                  { return strings.TrimPrefix(path.Dir("/"+p), "/") }
 func within(p, dir string) bool               { return dir == "" || p == dir || strings.HasPrefix(p, dir+"/") }
 
-// pick returns a random path of those that fit.
+// pick returns a random path for which fits is true, and its inode.
 func (m *model) pick(fits func(string, *inode) bool) (string, *inode) {
 	paths := slices.DeleteFunc(slices.Sorted(maps.Keys(m.now())), func(p string) bool { return !fits(p, m.now()[p]) })
 	if len(paths) == 0 {
@@ -89,7 +89,7 @@ func (m *model) empty(dir string) bool {
 	return in == nil
 }
 
-// change records a call that changed the entries at some paths.
+// recordNameChange appends a snapshot, modified by f, for a call that changed the entries at the given paths.
 func (m *model) change(f func(next names), paths ...string) {
 	next := maps.Clone(m.now())
 	f(next)
@@ -104,7 +104,7 @@ func (m *model) change(f func(next names), paths ...string) {
 	m.history = append(m.history, next)
 }
 
-// move copies a subtree from the current names to the next.
+// move copies a subtree of the current snapshot to a new path in next.
 func (m *model) move(next names, from, to string) {
 	for p, in := range m.now() {
 		if within(p, from) {
@@ -207,7 +207,7 @@ func (m *model) step() {
 	}
 }
 
-// create gives a name to something new, or to an existing file.
+// create creates a file, directory or symbolic link at the path to, or a hard link to an existing file.
 func (m *model) create(to, from string, file *inode) {
 	if m.now()[to] != nil {
 		return
@@ -263,7 +263,7 @@ func (m *model) rename(to string) {
 // modify changes a file's bytes or size.
 func (m *model) modify(p string, file *inode) {
 	off, data := m.rng.IntN(len(file.now)+2000), m.data()
-	if len(file.now) > 0 && m.rng.IntN(3) == 0 { // an overwrite
+	if len(file.now) > 0 && m.rng.IntN(3) == 0 { // stay within the file, so that the write only overwrites
 		off = m.rng.IntN(len(file.now))
 		data = data[:min(len(data), len(file.now)-off)]
 	}
@@ -284,7 +284,8 @@ func (m *model) modify(p string, file *inode) {
 		})
 		file.write(off, make([]byte, len(data)))
 		file.resize(len(file.now))
-	case (how == 3 || how == 4) && !file.written: // a kernel syncs this write only, slowfs the whole file
+	case (how == 3 || how == 4) && !file.written:
+		// only on a clean file: a kernel syncs just this write, but slowfs syncs the whole file
 		m.call("write %s %d+%d with O_SYNC (data only: %v)", p, off, len(data), how == 4)
 		m.with(p, unix.O_WRONLY|map[int]int{3: unix.O_SYNC, 4: unix.O_DSYNC}[how], write)
 		file.write(off, data)

@@ -20,28 +20,29 @@ import (
 // Trash is the directory, in the backing directory, that keeps removed or replaced files for a rollback.
 const Trash = ".slowfs-undo"
 
-// A naming is an unsynced system call that changed names. It survives whole or not at all.
+// A nameChange is an unsynced system call that changed directory entries. It survives a power loss entirely or not at
+// all.
 type naming struct {
 	seq      uint64
 	at       time.Duration
-	edits    []edit // of a rename: the old name, then the new one
-	exchange bool   // RENAME_EXCHANGE
+	edits    []edit // one edit, or for a rename two: the old name, then the new one
+	exchange bool   // a rename with RENAME_EXCHANGE
 	mkdir    bool
-	movesDir bool   // a directory got another parent
-	trash    string // where the inode is that the last edit removed or replaced; "" for none
-	bytes    int64  // that it takes there
-	lasts    bool   // durable in the strict model
+	movesDir bool   // the call moved a directory to another parent
+	trash    string // path in the Trash of the inode that the last edit removed or replaced, or ""
+	bytes    int64  // disk space that the inode takes in the Trash
+	lasts    bool   // the change is durable in the strict model
 }
 
-// An edit is the change of one directory entry from one inode to another; 0 is none.
+// An edit is the change of one directory entry from one inode to another. Inode 0 means that the entry does not exist.
 type edit struct {
 	entry
-	path          string // below the root, at that time
+	path          string // the entry's path below the root at the time of the edit
 	before, after uint64
-	synced        bool // its directory was, since
+	synced        bool // the entry's directory was synced after the edit
 }
 
-// An entry is a name in a directory. It has the directory's inode, not its path, which may change.
+// An entry is a name in a directory. It identifies the directory by inode, because the path may change.
 type entry struct {
 	dir  uint64
 	name string
@@ -51,9 +52,9 @@ func newEdit(dir uint64, name string, before, after uint64) edit {
 	return edit{entry: entry{dir, path.Base(name)}, path: name, before: before, after: after}
 }
 
-// Each of made, remove and rename makes a change and notes how to take it back. Paths are below the root.
+// The methods create, remove and rename each make a change and record how to roll it back. Paths are below the root.
 
-// made notes that f gave a new name to an inode.
+// create calls f, which adds a name for an inode, and records the change.
 func (j *journal) made(dir uint64, name string, mkdir bool, f func() (ino uint64, errno syscall.Errno)) syscall.Errno {
 	j.tick()
 	j.mu.Lock()
@@ -65,7 +66,7 @@ func (j *journal) made(dir uint64, name string, mkdir bool, f func() (ino uint64
 	return errno
 }
 
-// remove is unlink or rmdir; the kernel has checked that the call fits the type.
+// remove implements unlink and rmdir. The kernel has already checked that the call fits the file's type.
 func (j *journal) remove(dir uint64, name string) error {
 	j.tick()
 	j.mu.Lock()
@@ -82,7 +83,7 @@ func (j *journal) remove(dir uint64, name string) error {
 	return nil
 }
 
-// rename is renameat2(2); dirs are the inodes of the old and the new directory.
+// rename implements renameat2(2). dirs are the inodes of the old and the new directory.
 func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 	j.tick()
 	j.mu.Lock()
@@ -103,14 +104,14 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 	switch {
 	case flags&unix.RENAME_WHITEOUT != 0:
 		return unix.EINVAL
-	case there.Ino == what.Ino: // two names of one file: nothing happens
+	case there.Ino == what.Ino: // both names refer to the same file, so the rename changes nothing
 		return unix.Renameat2(j.root, from, j.root, to, flags)
 	case o.exchange:
 		o.edits[0].after = there.Ino
 	case there.Ino == 0, flags&unix.RENAME_NOREPLACE != 0:
 	case isDir(&there):
 		err = j.moveAside(o, to, &there)
-	default: // by a link, so that the name is never missing
+	default: // keep the replaced file with a hard link, so that its name never disappears
 		j.aside(o, &there)
 		err = unix.Linkat(j.root, to, j.root, o.trash, 0)
 	}
@@ -131,15 +132,15 @@ func (j *journal) rename(dirs [2]uint64, from, to string, flags uint) error {
 
 func isDir(st *unix.Stat_t) bool { return st.Mode&unix.S_IFMT == unix.S_IFDIR }
 
-// aside chooses the place in the Trash for what a change removes.
+// assignTrashPath chooses the path in the Trash for the inode that a change removes.
 func (j *journal) aside(o *naming, st *unix.Stat_t) {
 	j.asides++
 	o.trash = path.Join(Trash, strconv.FormatUint(j.asides, 10))
 	o.bytes = st.Blocks * sector
 }
 
-// moveAside moves a file or an empty directory to the Trash. Its inode thus stays in use, and
-// identifies the same thing for as long as the journal refers to it.
+// moveToTrash moves a file or an empty directory to the Trash. Its inode number thus stays in use, and is not reused
+// while the journal refers to it.
 func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
 	if isDir(st) {
 		d, err := os.Open(j.path(name))
@@ -157,7 +158,7 @@ func (j *journal) moveAside(o *naming, name string, st *unix.Stat_t) error {
 	return unix.Renameat(j.root, name, j.root, o.trash)
 }
 
-// note appends a change. The caller holds j, as for all that follows.
+// record appends a name change. The caller holds j.mu, as for all methods below.
 func (j *journal) note(o *naming) {
 	j.seq++
 	o.seq = j.seq
@@ -171,12 +172,12 @@ func (j *journal) note(o *naming) {
 	j.names = append(j.names, o)
 }
 
-// upTo is the number of changes up to seq.
+// countUpTo returns the number of name changes with a sequence number of at most seq.
 func (j *journal) upTo(seq uint64) int {
 	return sort.Search(len(j.names), func(i int) bool { return j.names[i].seq > seq })
 }
 
-// settle makes the changes up to seq durable in both models.
+// makeNamesDurable makes the name changes up to seq durable in both models.
 func (j *journal) settle(seq uint64) {
 	n := j.upTo(seq)
 	for _, o := range j.names[:n] {
@@ -186,14 +187,14 @@ func (j *journal) settle(seq uint64) {
 	j.names = j.names[n:]
 }
 
-// forget frees what undoing a change would have needed.
+// discardUndo frees what a rollback of the change would have needed.
 func (j *journal) forget(o *naming) {
 	j.durable.Add(1)
 	if o.trash == "" {
 		return
 	}
 	j.trashed -= o.bytes
-	_ = os.Remove(j.path(o.trash)) // else it goes with the Trash
+	_ = os.Remove(j.path(o.trash)) // on error the file is removed later, with the Trash
 	ino := o.edits[len(o.edits)-1].before
 	if u := j.files[ino]; u != nil {
 		u.mu.Lock()
@@ -204,9 +205,9 @@ func (j *journal) forget(o *naming) {
 	}
 }
 
-// syncedDir is the strict model: a change is durable when a directory that it changed was synced
-// afterwards, and that directory's own creation is durable. The earlier changes that it builds on
-// are durable with it. What survives is thus always the result of some of the calls, in their order.
+// applyDirSync applies the fsync of a directory in the strict model. A change is durable when a directory that it
+// changed was synced afterwards, and that directory's own creation is durable. The earlier changes that it depends on
+// become durable with it. The surviving state is thus always the result of a subset of the calls, in their order.
 func (j *journal) syncedDir(dir, seq uint64) {
 	again := false
 	for _, o := range j.names[:j.upTo(seq)] {
@@ -217,7 +218,7 @@ func (j *journal) syncedDir(dir, seq uint64) {
 			}
 		}
 	}
-	for again { // a mkdir that lasts lets the synced changes in that directory last
+	for again { // once a mkdir is durable, the synced changes in that directory become durable too
 		again = false
 		unborn := map[uint64]bool{}
 		needed := prerequisites{}
@@ -239,15 +240,15 @@ func (j *journal) syncedDir(dir, seq uint64) {
 	}
 }
 
-// prerequisites are the earlier changes that durable ones build on: those of an entry, and those of the
-// kinds below, which no file can have as its name.
+// prerequisites is the set of earlier changes that durable changes depend on. A key is either a directory entry, which
+// stands for all changes of that entry, or an inode with one of the special names below, which no file can have.
 type prerequisites map[entry]bool
 
 const (
-	namesOf   = "."  // all that gave the inode a name or took one
+	namesOf   = "."  // every change that added or removed a name of the inode
 	mkdirOf   = ".." // the creation of the directory
-	changesIn = "/"  // all in the directory, which is removed
-	dirMoves  = ""   // all moves of directories: undoing one alone could make a cycle
+	changesIn = "/"  // every change in a directory that was then removed
+	dirMoves  = ""   // every move of a directory, since undoing only one could create a cycle
 )
 
 func (n prerequisites) add(o *naming) {
@@ -272,8 +273,8 @@ func (n prerequisites) has(o *naming) bool {
 	})
 }
 
-// changed returns the paths of the entries that differ before and after a series of changes.
-// A directory stands for everything below it.
+// changedPaths returns the paths of the entries that differ before and after a series of changes. If a directory is
+// listed, the paths below it are omitted.
 func changed(series []*naming) []string {
 	net := map[entry]edit{}
 	for _, o := range series {
@@ -293,7 +294,7 @@ func changed(series []*naming) []string {
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(paths)), func(p string) bool { return paths[path.Dir(p)] })
 }
 
-// undo takes changes back, the latest first.
+// undo rolls back a series of name changes, the latest first.
 func (j *journal) undo(series []*naming) error {
 	dirs, err := j.openDirs(series)
 	defer func() {

@@ -12,15 +12,16 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestNamesLast: which names are left after a power loss, in the order in which they
-// were made, or strictly by the fsync of their directories.
+// This test checks which names survive a power loss. The default model commits names in the order of their creation.
+// The strict model keeps a name only after an fsync of its directory.
 func TestNamesLast(t *testing.T) {
 	m := mountFor(t, "")
 	m.order(order{Arm: true, Names: true})
 	for i, tt := range []struct {
-		name            string
-		do              func(d trial)
-		ordered, synced []string // beside what was there: a/old, b
+		name string
+		do   func(d trial)
+		// files left by the default and by the strict model; each case starts with a/old and b/
+		ordered, synced []string
 	}{
 		{"a new file, synced itself", func(d trial) { d.write("a/new") }, []string{"a/new", "a/old"}, []string{"a/old"}},
 		{"and its directory", func(d trial) { d.write("a/new"); d.sync("a") }, []string{"a/new", "a/old"}, []string{"a/new", "a/old"}},
@@ -67,8 +68,8 @@ func TestNamesLast(t *testing.T) {
 	}
 }
 
-// A trial is a directory in which something is done before the power fails. Each file
-// holds the name by which it was written.
+// A crashDir is a directory that a test changes before the power fails. Each file contains the name under which it was
+// written.
 type trial struct {
 	t   *testing.T
 	dir string
@@ -98,7 +99,7 @@ func (d trial) write(name string) {
 	d.must(errors.Join(err, f.Sync(), f.Close()))
 }
 
-// files are those that are left, with what is in them if that is not their name.
+// files lists the remaining files, sorted. A file whose contents differ from its name is listed as name=contents.
 func (d trial) files() (out []string) {
 	for name, text := range tree(d.t, d.dir) {
 		switch text {

@@ -22,14 +22,15 @@ type Op string
 const (
 	Read   Op = "read"
 	Write  Op = "write"
-	Fsync  Op = "fsync"  // fsync, fdatasync, and fsync of a directory
-	Open   Op = "open"   // open and create
-	Rename Op = "rename" //
-	Meta   Op = "meta"   // truncate, fallocate, unlink, mkdir, rmdir, link, symlink, chmod, chown
-	All    Op = "all"    // in rules: every class without a rule of its own
+	Fsync  Op = "fsync" // fsync, fdatasync, and fsync of a directory
+	Open   Op = "open"  // open and create
+	Rename Op = "rename"
+	Meta   Op = "meta" // truncate, fallocate, unlink, mkdir, rmdir, link, symlink, chmod, chown
+	All    Op = "all"  // in rules, stands for every class that has no rule of its own
 )
 
-// Ops lists all classes except [All]. Lookups, stat and readdir are in none: they are cached on a slow disk, too.
+// Ops lists all classes except [All]. Lookups, stat and readdir belong to no class, because they are cached on a slow
+// disk, too.
 var Ops = []Op{Read, Write, Fsync, Open, Rename, Meta}
 
 // Rules are the active faults of a disk. The zero value injects nothing.
@@ -55,7 +56,7 @@ type Limit struct {
 	Bytes float64 `json:"bytes_per_s,omitempty"`
 	Ops   float64 `json:"ops_per_s,omitempty"`
 
-	Part Parts `json:"-"` // of the volume; 0 for a fault
+	Part Parts `json:"-"` // the part of the [Volume] that the limit implements; 0 for a fault's limit
 }
 
 // An Error makes operations fail without being performed.
@@ -85,10 +86,12 @@ type Dist string
 
 // Distributions. Delays are clamped to 0..[MaxDelay].
 const (
-	Constant Dist = "constant" // add
-	Uniform  Dist = "uniform"  // add ± jitter
-	Normal   Dist = "normal"   // mean add, standard deviation jitter
-	Pareto   Dist = "pareto"   // add + jitter·(u^(-2/3) - 1): at least add, median add + 0.59·jitter, mean add + 2·jitter, no variance
+	Constant Dist = "constant" // always Add
+	Uniform  Dist = "uniform"  // uniform in Add ± Jitter
+	Normal   Dist = "normal"   // mean Add, standard deviation Jitter
+	// Add + Jitter·(u^(-2/3) - 1) for a uniform u: at least Add, median Add + 0.59·Jitter, mean Add + 2·Jitter,
+	// infinite variance
+	Pareto Dist = "pareto"
 )
 
 // A Delay is a wait before an operation.
@@ -100,7 +103,7 @@ type Delay struct {
 	// Trace, if set, replaces the other fields: one delay per operation, replayed in a loop.
 	Trace []time.Duration `json:"trace_ns,omitempty"`
 
-	Part Parts `json:"-"` // of the volume; 0 for a fault
+	Part Parts `json:"-"` // the part of the [Volume] that the delay implements; 0 for a fault's delay
 }
 
 // MaxDelay is the longest delay, so that no delay blocks forever.
@@ -179,30 +182,31 @@ func (d Delay) validate() error {
 // A Decision is what happens to one operation.
 type Decision struct {
 	Hang  bool          // block for as long as the current rules require
-	Until time.Duration // time at which a limit releases it, on the caller's clock; 0 for no wait
+	Until time.Duration // time at which the limits let the operation begin, on the caller's clock; 0 for no wait
 	Bound bool          // the node's own operations alone exceed the limit
 	Delay time.Duration // wait before the operation
 	Errno syscall.Errno // error to return instead of performing it
 	Lie   bool          // report success without performing it
 	Flip  []uint64      // offsets of bits to flip, modulo the length read
 
-	filtered bool // a limit of a [Scoped] applies
+	filtered bool // a limit in [Scoped] rules applies to the operation
 }
 
 // An Engine applies one set of rules. It is safe for concurrent use. A decision depends only on the rules, the earlier
 // calls and the time.
 type Engine struct {
 	rules   Rules
-	classes [6]class // by index
+	classes [6]class // indexed by opIndex
 	full    []*full
-	mu      sync.Mutex // of all limits, errors and corruptions
+	mu      sync.Mutex // guards the state in limits, errors and flips
 	limits  []*limit
 	errors  []*failing
 	flips   []*flip
-	busy    bool // there are any of these
+	busy    bool // there is at least one limit, error or corruption rule
 	scopes  []*scope
 }
 
+// classRules holds the hang and delay rules for one class of operations.
 type class struct {
 	hang   bool
 	delays []*delay
@@ -211,14 +215,14 @@ type class struct {
 type delay struct {
 	Delay
 	mu sync.Mutex
-	rd *rand.Rand // nil if nothing is drawn
-	n  int        // of the trace
+	rd *rand.Rand // nil if the delay is not random
+	n  int        // number of Trace entries used so far
 }
 
 type limit struct {
 	Limit
 	next time.Duration // the earliest time for the next operation
-	own  time.Duration // the same if the node's own programs were alone
+	own  time.Duration // like next, but counting only the node's own operations, not those of probes
 }
 
 type failing struct {
@@ -313,7 +317,7 @@ func NewEngine(r Rules, before *Engine) (*Engine, error) {
 	return e, nil
 }
 
-// index is an op's place in [Ops].
+// opIndex returns the index of op in [Ops].
 func index(op Op) int {
 	switch op {
 	case Read:
@@ -358,7 +362,7 @@ type Call struct {
 	Name     string // fsync, write, create, unlink, ...: finer than Op; "" for changes of attributes
 	File, To string // paths below the root, if a filter or a watcher needs them; To is the new name of a rename
 
-	exempt Parts // of the volume
+	exempt Parts // the parts of the volume that do not apply to the call
 }
 
 // Decide returns what happens to the next operation.
@@ -400,7 +404,7 @@ func (x *delay) next() time.Duration {
 	return clamp(float64(x.Add) + draw(x.Dist, x.rd)*float64(x.Jitter))
 }
 
-// share adds what several classes share.
+// applySharedRules adds to d the effects of limits, errors and corruptions, whose state several classes can share.
 func (e *Engine) share(call Call, now time.Duration, d *Decision) {
 	op := call.Op
 	e.mu.Lock()
@@ -474,10 +478,10 @@ func (e *Engine) Free() int64 {
 	return free
 }
 
-// uniform draws from (0,1).
+// uniform returns a uniformly distributed number in the open interval (0,1).
 func uniform(rd *rand.Rand) float64 { return (float64(rd.Uint64()>>11) + 0.5) / (1 << 53) }
 
-// flipped returns data with bits flipped, in place.
+// flipBits flips the given bits of data in place, and returns data. Bit offsets wrap around.
 func flipped(data []byte, bits []uint64) []byte {
 	if len(data) > 0 {
 		for _, b := range bits {
@@ -511,14 +515,14 @@ func clamp(ns float64) time.Duration {
 	return time.Duration(max(0, min(ns, float64(MaxDelay))))
 }
 
-// draw returns how many jitters are added. All but Uint64 is our own
-// arithmetic, so that a seed means the same in every release of Go.
+// sampleJitter returns a random factor by which to multiply the jitter. It uses only rd.Uint64 and its own arithmetic,
+// so that a seed gives the same delays in every release of Go.
 func draw(d Dist, rd *rand.Rand) float64 {
 	u := func() float64 { return uniform(rd) }
 	switch d {
 	case Uniform:
 		return 2*u() - 1
-	case Normal: // Box and Muller, 1958
+	case Normal: // the Box-Muller transform (1958)
 		return math.Sqrt(-2*math.Log(u())) * math.Cos(2*math.Pi*u())
 	case Pareto:
 		return math.Pow(u(), -1/1.5) - 1

@@ -49,7 +49,7 @@ func TestValidate(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		rules Rules
-		want  []string // parts of the error
+		want  []string // substrings that the error must contain
 	}{
 		{"nothing", Rules{}, nil},
 		{"the longest", Rules{Delay: map[Op][]Delay{All: {{Add: MaxDelay}}}}, nil},
@@ -113,7 +113,7 @@ func TestDistributions(t *testing.T) {
 	const n, add, jitter = 20000, 20 * time.Millisecond, 2 * time.Millisecond
 	for _, tt := range []struct {
 		dist        Dist
-		mean, sigma float64 // of one draw, ns; sigma 0: has none
+		mean, sigma float64 // mean and standard deviation of a delay in ns; sigma is 0 if it is infinite
 		median      float64
 		min, max    time.Duration
 	}{
@@ -210,7 +210,7 @@ func TestHistogram(t *testing.T) {
 	}
 }
 
-// The law: rules that are valid decide within bounds, and survive JSON.
+// FuzzRules checks that valid rules give delays within bounds, and stay valid after a JSON round trip.
 func FuzzRules(f *testing.F) {
 	f.Add([]byte(`{"seed":1,"delay":{"fsync":[{"add_ns":5000000,"jitter_ns":1000,"dist":"normal"}]}}`))
 	f.Fuzz(func(t *testing.T, b []byte) {

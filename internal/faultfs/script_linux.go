@@ -12,20 +12,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Provision begins or ends the time in which bytes written through a shell's redirection are durable
-// at once. A start script writes a store's configuration that way, seconds before the fault. On a real
-// machine that file would be old, and losing it would accuse the store of the script's missing fsync.
+// Provision starts or ends provisioning, during which bytes written through a shell's redirection are durable at once.
+// A start script writes a store's configuration that way, seconds before the fault. On a real machine that file would
+// be old, and losing it would blame the store for the script's missing fsync.
 func (s *Server) Provision(on bool) { s.provisioning.Store(on) }
 
-// provisions reports whether a change of a path is durable at once because it sets up a container's layer, with
-// whatever program.
+// isLayerProvisioning reports whether a change of a path sets up a container's layer during provisioning. Such a change
+// is durable at once, whichever program makes it.
 func (s *Server) provisions(file string) bool {
 	return s.provisioning.Load() && strings.HasPrefix(file, Layer+"/")
 }
 
 var shells = []string{"sh", "dash", "bash", "ash", "ksh", "zsh", "busybox"}
 
-// byScript reports whether a shell opens a file for writing during provisioning.
+// isShellWrite reports whether a shell is opening a file for writing during provisioning.
 func (s *Server) byScript(ctx context.Context, flags uint32) bool {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || !s.provisioning.Load() || flags&unix.O_ACCMODE == unix.O_RDONLY {

@@ -23,20 +23,20 @@ import (
 
 // Options of a mount. The zero value is the default.
 type Options struct {
-	// Passthrough lets the kernel read and write the backing files itself, at
-	// nearly native speed (Linux 6.9, FUSE_PASSTHROUGH), where it can. It is
-	// fixed when a file is opened: rules for read and write do not reach files
-	// that are open that way; all other classes do.
+	// Passthrough lets the kernel read and write the backing files itself, at nearly native speed, where it supports
+	// that (Linux 6.9, FUSE_PASSTHROUGH). The choice is made when a file is opened. Rules for read and write do not
+	// apply to files opened that way; rules for all other classes do.
 	Passthrough bool
-	Volume      Volume        // speed without rules; anything but the zero value switches Passthrough off
+	Volume      Volume        // the disk's speed without rules; a non-zero value disables Passthrough
 	Log         io.Writer     // destination of warnings; default os.Stderr
 	CacheFor    time.Duration // lifetime of the kernel's name and attribute cache; default 1s
-	Watcher     *Watcher      // sees the node's calls; may be nil
+	Watcher     *Watcher      // counts the node's calls and holds them for triggers; may be nil
 	Earlier     Stats         // the last statistics of the previous mount, if a power loss ended it
 
-	// Lean saves CPU time and disk I/O where no latency is measured. Nothing is synced to the backing device, so only
-	// the journal decides what a power loss keeps. Requests are served in turn unless one waits. The kernel caches
-	// names, attributes and listings for long, so backing files that it has seen must change only through the mount.
+	// Lean saves CPU time and disk I/O in runs that measure no latency. Nothing is synced to the backing device, so
+	// only the journal decides what a power loss keeps. Requests are served one at a time unless one has to wait. The
+	// kernel caches names, attributes and listings for a long time, so backing files that it has seen must change only
+	// through the mount.
 	Lean bool
 }
 
@@ -47,28 +47,28 @@ type Server struct {
 	backing, point string
 	opt            Options
 	log            *log.Logger
-	fuse           *fuse.Server // greets the kernel and notifies it; conn answers
+	fuse           *fuse.Server // does the FUSE handshake and sends notifications; conn handles the requests
 	conn           *connection
 	engine         atomic.Pointer[Engine]
-	release        atomic.Pointer[chan struct{}] // closed to end waits
+	release        atomic.Pointer[chan struct{}] // closed to end all current waits
 	change         atomic.Pointer[chan struct{}] // closed when the rules change
-	epoch          time.Time                     // of the engine's clock
-	mu             sync.Mutex                    // SetRules, Unmount
-	done           chan struct{}                 // closed by Unmount
+	epoch          time.Time                     // zero point of the engine's clock
+	mu             sync.Mutex                    // serializes SetRules and the closing of done
+	done           chan struct{}                 // closed by Unmount or Lose
 	root           *os.File                      // backing directory
-	rootIno        uint64                        // its inode
-	tree           fs.InodeEmbedder              // its node
+	rootIno        uint64                        // inode number of the backing directory
+	tree           fs.InodeEmbedder              // root of the FUSE node tree
 
 	power   sync.RWMutex                  // held for reading while the backing files are used
-	off     bool                          // there is none
-	silent  atomic.Bool                   // no caller is left to receive a reply
-	armed   atomic.Bool                   // there is a journal
-	durable atomic.Pointer[atomic.Uint64] // of the journal, once it is armed
-	journal *journal                      // of what power loss would take; nil if nothing is kept. Changed with power held.
+	off     bool                          // power was lost; guarded by power
+	silent  atomic.Bool                   // like powerOff, but readable without the lock; suppresses the log
+	armed   atomic.Bool                   // Arm has created a journal
+	durable atomic.Pointer[atomic.Uint64] // points to journal.durableEvents once the server is armed
+	journal *journal                      // records what a power loss would discard; nil unless armed; guarded by power
 
-	provisioning atomic.Bool // see Provision
+	provisioning atomic.Bool // set by Provision
 
-	ops              [6]counters // by index
+	ops              [6]counters // indexed by opIndex
 	waiting          atomic.Int64
 	killed, released atomic.Uint64
 	panics           atomic.Uint64
@@ -83,13 +83,13 @@ func Probe() error {
 	no := func(why, cure string) error {
 		return &unsupported.Error{What: "slowfs (FUSE)", Why: why, Cure: cure}
 	}
-	f, err := os.OpenFile("/dev/fuse", os.O_RDWR|unix.O_CLOEXEC, 0) // loads the module
+	f, err := os.OpenFile("/dev/fuse", os.O_RDWR|unix.O_CLOEXEC, 0) // opening the device loads the kernel module
 	switch {
 	case err == nil:
 		defer f.Close()
 	case errors.Is(err, os.ErrNotExist):
 		return no("/dev/fuse does not exist", "modprobe fuse; in a container: --device /dev/fuse or --privileged")
-	case errors.Is(err, os.ErrPermission): // EACCES by its mode, EPERM by the devices cgroup
+	case errors.Is(err, os.ErrPermission): // EACCES from the device's mode, or EPERM from the devices cgroup
 		return no(fmt.Sprintf("/dev/fuse cannot be opened (%v)", err), "run as root; in a container: --device /dev/fuse or --privileged")
 	case errors.Is(err, unix.ENODEV), errors.Is(err, unix.ENXIO):
 		return no("the kernel has no FUSE", "modprobe fuse, or use a kernel with CONFIG_FUSE_FS")
@@ -160,7 +160,8 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	tree := fs.NewNodeFS(root, s.nodeOptions())
 	s.fuse, err = fuse.NewServer(tree, fmt.Sprintf("/dev/fd/%d", fd), s.mountOptions())
 	if err != nil {
-		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH)) // it closed fd
+		// NewServer has closed fd
+		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH))
 	}
 	if s.conn, err = connect(fd, s.fuse, tree, s.mountOptions()); err != nil {
 		return nil, errors.Join(fmt.Errorf("serve slowfs: %w", err), unix.Unmount(s.point, unix.MNT_DETACH))
@@ -171,15 +172,14 @@ func Mount(backing, mountpoint string, opt Options) (_ *Server, err error) {
 	}
 	go func() {
 		s.conn.serve()
-		s.fuse.Serve() // finds the connection ended, and closes it; Wait waits for that
+		s.fuse.Serve() // sees that the connection has ended and closes it, which unblocks Wait
 	}()
 	return s, nil
 }
 
-// mount mounts at a directory and returns the connection. go-fuse could do it
-// (DirectMountStrict), but would leave the descriptor open to every program
-// that this process starts: one that has it keeps the mount from failing when
-// the server dies, and its callers hang instead.
+// mount mounts a FUSE file system at a directory and returns the connection's descriptor. go-fuse could do this
+// (DirectMountStrict), but every program that this process starts would inherit its descriptor. Such a program would
+// keep the connection open when the server dies, so callers would hang instead of failing.
 func mount(point string) (fd int, err error) {
 	var st unix.Stat_t
 	if err := unix.Stat(point, &st); err != nil {
@@ -189,7 +189,7 @@ func mount(point string) (fd int, err error) {
 	if err != nil {
 		return 0, fmt.Errorf("mount slowfs at %s: open /dev/fuse: %w", point, err)
 	}
-	// default_permissions: the kernel checks owner and mode, since we act as root.
+	// default_permissions makes the kernel check owner and mode, since the server acts as root.
 	data := fmt.Sprintf("fd=%d,rootmode=%o,user_id=%d,group_id=%d,max_read=%d,allow_other,default_permissions",
 		fd, st.Mode&unix.S_IFMT, os.Geteuid(), os.Getegid(), maxWrite)
 	if err := unix.Mount("slowfs", point, "fuse.slowfs", unix.MS_NOSUID|unix.MS_NODEV, data); err != nil {
@@ -203,10 +203,10 @@ func (s *Server) mountOptions() *fuse.MountOptions {
 	return &fuse.MountOptions{
 		MaxWrite:      maxWrite,
 		MaxBackground: 64,
-		// Else every write would ask for security.capability first.
+		// With extended attributes, the kernel would query security.capability before every write.
 		DisableXAttrs: true,
-		// Nobody else changes the backing files, so the kernel need not drop
-		// its pages whenever their times change. Opening drops them still.
+		// Only this server changes the backing files, so the kernel need not drop its cached pages whenever their times
+		// change. Opening a file still drops them.
 		ExplicitDataCacheControl: true,
 		Logger:                   s.log,
 		PanicHandler: func(v any) fuse.Status {
@@ -224,7 +224,7 @@ func (s *Server) nodeOptions() *fs.Options {
 		MountOptions:    *s.mountOptions(),
 		EntryTimeout:    &s.opt.CacheFor,
 		AttrTimeout:     &s.opt.CacheFor,
-		NullPermissions: true, // a file of mode 0 is one
+		NullPermissions: true, // report mode 0 as it is, instead of substituting default permissions
 		Logger:          s.log,
 	}
 }
@@ -243,7 +243,7 @@ func (s *Server) SetRules(r Rules) error {
 	next := make(chan struct{})
 	close(*s.change.Swap(&next))
 	if before != nil && (r.corrupts() || before.rules.corrupts()) {
-		go s.forget() // may wait for reads that hang
+		go s.forget() // in the background, because it may block on reads that hang
 	}
 	if r.Release {
 		next := make(chan struct{})
@@ -252,8 +252,8 @@ func (s *Server) SetRules(r Rules) error {
 	return nil
 }
 
-// forget drops what the kernel has cached of all files, so that they are read
-// again: what was read while reads were corrupted must not stay, nor hide them.
+// invalidatePageCache drops the kernel's cached contents of all files, so that they are read again. Corrupted data must
+// not stay cached after the fault, and clean cached data must not hide the fault.
 func (s *Server) forget() {
 	if s.fuse == nil || s.tree == nil {
 		return
@@ -261,7 +261,7 @@ func (s *Server) forget() {
 	var walk func(n *fs.Inode)
 	walk = func(n *fs.Inode) {
 		if !n.IsDir() {
-			_ = n.NotifyContent(0, 0) // ENOENT: the kernel has none of it
+			_ = n.NotifyContent(0, 0) // fails with ENOENT if the kernel has not cached the file
 		}
 		for _, c := range n.Children() {
 			walk(c)
@@ -376,10 +376,10 @@ func (s *Server) Lose(torn float64, names, zeros bool) (loss Loss, err error) {
 	select {
 	case <-s.done:
 	default:
-		close(s.done) // what waits need wait no longer
+		close(s.done) // marks the end of the server as expected
 	}
 	s.mu.Unlock()
-	// The connection is aborted: files that are open are of a disk that is gone.
+	// MNT_FORCE aborts the connection, because files that are still open belong to the disk that lost power.
 	return loss, errors.Join(err, unix.Unmount(s.point, unix.MNT_DETACH|unix.MNT_FORCE))
 }
 
@@ -394,9 +394,8 @@ func (s *Server) Write(line []byte) (int, error) {
 // Lost reports whether power was lost.
 func (s *Server) Lost() bool { return s.silent.Load() }
 
-// Unmount takes the mount away and ends the server. If files are open, the
-// mount is only hidden, the server goes on until they are closed, and the error
-// matches EBUSY.
+// Unmount unmounts the file system and stops the server. If files are open, the mount is only detached, the server
+// keeps running until they are closed, and the error matches EBUSY.
 func (s *Server) Unmount() error {
 	err := unix.Unmount(s.point, 0)
 	if errors.Is(err, unix.EBUSY) {

@@ -18,7 +18,7 @@ type Stats struct {
 	Panics      uint64         `json:"panics"`      // handlers that failed after a power loss
 	Unsynced    int            `json:"unsynced"`    // files of the node whose last write could be torn
 
-	// What has passed the limits of [Scoped] rules.
+	// FilteredOps and FilteredBytes count the operations and bytes that have passed through a limit in [Scoped] rules.
 	FilteredOps   uint64 `json:"filtered_ops,omitempty"`
 	FilteredBytes uint64 `json:"filtered_bytes,omitempty"`
 }
@@ -41,7 +41,7 @@ type OpStats struct {
 
 	OwnTooks Histogram `json:"own_tooks,omitempty"` // latency of the node's completed operations; only for Fsync
 
-	Total Own `json:"total,omitzero"` // Own, plus that of the earlier mounts in [Options.Earlier]
+	Total Own `json:"total,omitzero"` // Own plus the counts of earlier mounts, from [Options.Earlier]
 }
 
 // Own counts the node's own operations of a class, which shows whether a fault affected the node. It leaves out the
@@ -51,7 +51,7 @@ type Own struct {
 	Held    uint64 `json:"held,omitempty"`     // operations that hung or were delayed
 	Bound   uint64 `json:"bound,omitempty"`    // operations throttled by a limit that the node alone had reached
 	Failed  uint64 `json:"failed,omitempty"`   // operations that failed, for any reason
-	NoSpace uint64 `json:"no_space,omitempty"` // those that failed because the disk was full
+	NoSpace uint64 `json:"no_space,omitempty"` // failed operations whose cause was a full disk
 	Flipped uint64 `json:"flipped,omitempty"`  // corrupted reads
 }
 
@@ -75,7 +75,7 @@ type Bucket struct {
 	N     uint64        `json:"n"`
 }
 
-// Sub returns what was added since an earlier reading.
+// Sub returns the counts that were added since an earlier reading.
 func (h Histogram) Sub(earlier Histogram) Histogram {
 	before := map[time.Duration]uint64{}
 	for _, b := range earlier {
@@ -109,7 +109,8 @@ func (h Histogram) Quantile(q float64) time.Duration {
 	return h[len(h)-1].Below
 }
 
-// What is shorter than 1 µs is in the first bucket, longer than 18 minutes in the last.
+// Range of the histogram buckets, as powers of two in nanoseconds. Durations under 1 µs fall into the first bucket, and
+// those over 18 minutes into the last.
 const (
 	minExp  = 10
 	maxExp  = 40
@@ -127,7 +128,7 @@ func bucketOf(d time.Duration) int {
 	return 1 + (e-minExp)*8 + int(d>>(e-3))&7
 }
 
-// below is the exclusive upper bound of a bucket.
+// bucketUpperBound returns the exclusive upper bound of bucket i.
 func below(i int) time.Duration {
 	if i == 0 {
 		return 1 << minExp
@@ -138,7 +139,7 @@ func below(i int) time.Duration {
 	return time.Duration(8+sub+1) << (e - 3)
 }
 
-// An account is a histogram with sum and maximum, written by many.
+// An atomicHistogram is a histogram of durations with their sum and maximum. It is safe for concurrent use.
 type account struct {
 	n, sum, max atomic.Int64
 	in          [buckets]atomic.Uint64
@@ -169,7 +170,7 @@ func (a *account) histogram() Histogram {
 	return h
 }
 
-// counters are the operations of one class, written by many.
+// counters holds the statistics of one class of operations. It is safe for concurrent use.
 type counters struct {
 	n, errors, bytes atomic.Uint64
 	delays, backings account
@@ -178,12 +179,12 @@ type counters struct {
 	ownTooks         account
 }
 
-// A stopwatch adds up how long things take that go on at the same time. It goes on
-// while one of them does, so that one that hangs is seen before its end.
+// A stopwatch sums the durations of concurrent operations. The total includes operations in progress, so a hung
+// operation shows up before it ends.
 type stopwatch struct {
 	mu  sync.Mutex
 	on  int64
-	sum time.Duration // without the time at which those began that go on
+	sum time.Duration // durations of the finished operations, minus the start times of those in progress
 }
 
 func (w *stopwatch) begin(at time.Duration) { w.change(1, -at) }
@@ -221,7 +222,7 @@ func (c *OwnCounts) Begin(call Call, d Decision) {
 // End counts an operation's result.
 func (c *OwnCounts) End(d Decision, errno syscall.Errno) {
 	switch {
-	case errno == syscall.EINTR: // its caller was killed
+	case errno == syscall.EINTR: // the caller was killed, which is not a failure
 	case errno != 0:
 		c.failed.Add(1)
 		if errno == syscall.ENOSPC && d.Errno == 0 {

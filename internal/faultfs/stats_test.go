@@ -16,7 +16,7 @@ func TestAStopwatchCountsWhatGoesOn(t *testing.T) {
 	}
 	w.begin(10 * ms)
 	want(15*ms, 5*ms)
-	w.begin(20 * ms) // beside the first
+	w.begin(20 * ms) // overlaps with the first operation
 	want(30*ms, 30*ms)
 	w.end(40 * ms)
 	want(40*ms, 50*ms)

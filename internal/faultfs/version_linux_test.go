@@ -12,7 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// cutAfter makes some random calls and cuts the power. It returns the durable version and the files that are left.
+// losePowerAfterCalls makes some random calls and cuts the power. It returns the version of the durable state and the
+// files that are left.
 func cutAfter(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[string]string) {
 	dir := t.TempDir()
 	root, err := os.Open(dir)
@@ -62,7 +63,7 @@ func cutAfter(t *testing.T, seed uint64, calls int, strict bool) (uint64, map[st
 	return version, tree(t, dir)
 }
 
-// A crashtest restarts a store only once for each version.
+// A crashtest relies on this: it restarts a store only once for each version of the durable state.
 func TestPowerLossesAtOneVersionLeaveTheSameFiles(t *testing.T) {
 	shared := 0
 	for seed := range uint64(12) {

@@ -9,7 +9,7 @@ import (
 
 // A Volume is the speed of a disk without faults. [Rules] add to it. A zero field is no limit.
 type Volume struct {
-	Latency   time.Duration `json:"latency_ns,omitempty"` // of each fsync and each read
+	Latency   time.Duration `json:"latency_ns,omitempty"` // added to each fsync and each read
 	IOPS      int64         `json:"iops,omitempty"`
 	Bandwidth int64         `json:"bytes_per_s,omitempty"`
 }
@@ -25,11 +25,11 @@ const (
 	AllParts = Latency | IOPS | Bandwidth
 )
 
-// Suffix returns the end of the name of a probe file whose operations are subject to these parts only. Probe files
-// without one have the latency, and take nothing from the node's IOPS and bandwidth.
+// Suffix returns the name suffix for a probe file whose operations are subject only to the parts in p. A probe file
+// without a suffix is subject to the latency, and uses none of the node's IOPS and bandwidth.
 func (p Parts) Suffix() string { return "+" + string(rune('0'+p)) }
 
-// ofNode reports whether a path below the root is of the node's own programs.
+// isNodeFile reports whether a path below the root belongs to the node's programs, not to a probe.
 func ofNode(path string) bool { return !strings.HasPrefix(path, Probing) }
 
 // exemptions returns the parts of the volume that do not apply to a path below the root.
@@ -43,7 +43,7 @@ func exemptions(path string) Parts {
 	return IOPS | Bandwidth
 }
 
-// under returns r with the delays and limits of the volume.
+// addTo returns r with the volume's delays and limits added.
 func (v Volume) under(r Rules) Rules {
 	if r.NoVolume {
 		return r

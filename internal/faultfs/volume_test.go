@@ -14,7 +14,7 @@ func TestFaultsAddToAVolume(t *testing.T) {
 		rules        Rules
 		op           Op
 		file         string
-		delay, queue time.Duration // of the second operation at time 0
+		delay, queue time.Duration // expected delay and queueing time of the second of two operations at time 0
 		bound        bool
 	}{
 		{"no fault", Rules{}, Fsync, "wal", 2 * ms, 10 * ms, false},

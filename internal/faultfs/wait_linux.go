@@ -17,16 +17,16 @@ const (
 	// Tail is the final part of a wait, which uses the kernel's timer because Go's wakes up to 1.7 ms late (p99). It is
 	// short, since a goroutine in a system call keeps its P until the runtime takes it away.
 	Tail = 2 * time.Millisecond
-	// spin is how much of a delay is not slept at all: the kernel's timer wakes
-	// 50 µs late at the median, with the least slack.
+	// spinTime is the final part of a delay, which is spent in a busy loop. Even with minimal slack, the kernel's timer
+	// wakes 50 µs late at the median.
 	spin = 70 * time.Microsecond
-	// look is how often a caller that was interrupted is looked at.
+	// killPollInterval is how often a wait checks whether its interrupted caller has been killed.
 	look = 5 * time.Millisecond
 )
 
-// holdBack lets pass what keeps an operation from beginning: a hang, those
-// before it, and its own delay. It ends early with EINTR if the caller was
-// killed, and without an error if waits are released.
+// waitBeforeCall blocks until an operation may begin. It waits for a hang to end, for the operations queued ahead at a
+// limit, and for the operation's own delay. It returns early with EINTR if the caller was killed, and without an error
+// if waits are released.
 func (s *Server) holdBack(ctx context.Context, call Call, d Decision) syscall.Errno {
 	s.waiting.Add(1)
 	defer s.waiting.Add(-1)
@@ -52,7 +52,7 @@ func (s *Server) holdBack(ctx context.Context, call Call, d Decision) syscall.Er
 
 func never() time.Time { return time.Now().Add(100 * 365 * 24 * time.Hour) }
 
-// A waiter is one operation that waits.
+// A waiter holds the state of one waiting operation.
 type waiter struct {
 	s        *Server
 	ctx      context.Context
@@ -60,12 +60,12 @@ type waiter struct {
 	released bool
 }
 
-// until waits for a time, or as long as still says so of the rules in force;
-// nil goes on when they change.
+// waitUntil waits until end. If stillApplies is not nil, the wait also ends when it returns false for the active rules.
+// Otherwise the wait continues when the rules change.
 func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 	w.s.conn.relieve()
 	for left := time.Until(end); left > Tail; left = time.Until(end) {
-		change := *w.s.change.Load() // before the rules are looked at
+		change := *w.s.change.Load() // load the channel before the rules, so that no change is missed
 		if still == nil {
 			change = nil
 		} else if !still(w.s.engine.Load()) {
@@ -74,9 +74,8 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 		interrupted := w.ctx.Done()
 		pause := left - Tail
 		if w.ctx.Err() != nil {
-			// Any signal interrupts, once: those by which Go preempts a thread, and
-			// the freezer's, too. Only who is being killed does not wait on; the
-			// kernel does not tell us of a later SIGKILL, so we have to look.
+			// Any signal interrupts a request, including Go's preemption signals and the freezer's, but only once. The
+			// wait ends only if the caller is being killed. The kernel does not report a later SIGKILL, so poll for it.
 			if killed(w.ctx) {
 				w.s.killed.Add(1)
 				return syscall.EINTR
@@ -107,26 +106,25 @@ func (w *waiter) until(end time.Time, still func(*Engine) bool) syscall.Errno {
 
 // Precise blocks its thread until end, which must be at most [Tail] away.
 func Precise(end time.Time) {
-	// 1 ns instead of 50 µs of slack. It is the thread's, and stays; harmless.
+	// Reduce the timer slack from 50 µs to 1 ns. The thread keeps this setting, which is harmless.
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, 1, 0, 0, 0)
 	for left := time.Until(end) - spin; left > 0; left = time.Until(end) - spin {
 		ts := unix.NsecToTimespec(int64(left))
-		_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // EINTR: look again
+		_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil) // after EINTR the loop sleeps again
 	}
 	for time.Now().Before(end) {
 	}
 }
 
-// killed says whether the thread that waits for us has a SIGKILL to take. One
-// that is gone has. If it cannot be told (no /proc, a caller of another PID
-// namespace), it has not: an interrupted call that nobody killed would be a
-// fault that was not asked for, a wait that goes on ends within [MaxDelay].
+// callerKilled reports whether the calling thread has a pending SIGKILL or has exited. If that cannot be determined (no
+// /proc, or a caller in another PID namespace), it returns false. Interrupting a call that was not killed would inject
+// an unrequested fault, whereas a wait that continues ends within [MaxDelay].
 func killed(ctx context.Context) bool {
 	caller, ok := fuse.FromContext(ctx)
 	if !ok || caller.Pid == 0 {
 		return false
 	}
-	st, err := proc.ReadStatus(int(caller.Pid)) // the pid is the thread's
+	st, err := proc.ReadStatus(int(caller.Pid)) // caller.Pid is a thread ID
 	if err != nil {
 		return errors.Is(err, os.ErrNotExist)
 	}

@@ -16,7 +16,7 @@ const maxWatched = 20_000
 // The zero value is ready to use.
 type Watcher struct {
 	mu        sync.Mutex
-	raw       clock.Clock // [clock.Raw] without its system calls
+	raw       clock.Clock // gives the time of [clock.Raw] without its system calls
 	start     int
 	suspended bool
 	files     map[string]*watched
@@ -24,15 +24,16 @@ type Watcher struct {
 	triggers  map[int]*armed
 }
 
-// watched is the state of a file since the node's start.
+// A watchedFile holds a file's masked path, and the name of the last call on it since the node started.
 type watched struct{ glob, previous string }
 
-// A Kind of call is the same in every run: its file names are globs with * for numbers and random words.
+// A Kind identifies a group of calls in a way that is the same in every run: its file names are globs, with * for
+// numbers and random words.
 type Kind struct {
-	Start    int // of the node, from 1
+	Start    int // which start of the node made the call, counted from 1
 	Name     string
 	File, To string
-	Previous string // name of the call before it on the same file, or "none"
+	Previous string // name of the previous call on the same file, or "none"
 }
 
 // A Tally counts the calls of one kind.
@@ -40,12 +41,12 @@ type Tally struct {
 	Kind
 	Example     string
 	Count       int64
-	First, Last int64     // by [clock.Raw]
-	Again       []int64   // the first later calls, at least againAfter apart
+	First, Last int64     // times of the first and the last call, by [clock.Raw]
+	Again       []int64   // times of up to maxRepeats later calls, at least minRepeatGap apart
 	Durable     [2]uint64 // version of the durable state before and after the first call; 0 if unknown
 }
 
-// Bounds of [Tally.Again].
+// Limits of [Tally.Again]: its length, and the spacing of its entries in nanoseconds.
 const (
 	againMost  = 16
 	againAfter = int64(500e6)
@@ -62,22 +63,23 @@ func (t *Tally) add(now int64) {
 // A Trigger selects one call.
 type Trigger struct {
 	Filter
-	Previous string // see [Kind]; "" for any
+	Previous string // required [Kind.Previous]; "" matches any
 	Nth      int
 	After    bool // hold the call after it has taken effect
 }
 
-// armed is a trigger from [Watcher.Arm] to [Watcher.Release].
+// An armedTrigger is the state of a trigger between [Watcher.Arm] and [Watcher.Release].
 type armed struct {
 	Trigger
 	fire    func(Call)
 	release chan struct{}
 
 	seen   int
-	thread uint32 // of the selected call
+	thread uint32 // ID of the thread that made the selected call
 
-	// msync and asynchronous direct I/O send the requests of one call concurrently.
-	written atomic.Int64 // by its requests so far
+	// The fields below are atomic, because msync and asynchronous direct I/O send the requests of one call
+	// concurrently.
+	written atomic.Int64 // bytes that the selected call's requests have written so far
 	fired   atomic.Bool
 }
 
@@ -88,7 +90,7 @@ func (w *Watcher) Suspend() {
 	w.suspended = true
 }
 
-// Started begins the record of the node's next start.
+// Started records that the node has started again, and ends a [Watcher.Suspend].
 func (w *Watcher) Started() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -97,12 +99,13 @@ func (w *Watcher) Started() {
 	if len(w.files) > maxWatched/2 {
 		clear(w.files)
 	}
-	for _, f := range w.files { // a recovery opens the same files, and their globs are expensive
+	for _, f := range w.files { // keep the entries: a recovery opens the same files, and globs are expensive to compute
 		f.previous = "none"
 	}
 }
 
-// Arm waits for a call, passes it to fire, and holds it until [Watcher.Release] or the death of its caller.
+// Arm installs a trigger. The call that it selects is passed to fire, and held until [Watcher.Release] or until its
+// caller dies.
 func (w *Watcher) Arm(id int, t Trigger, fire func(Call)) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -136,7 +139,8 @@ func (w *Watcher) Tallies() (all []Tally) {
 	return all
 }
 
-// see counts a call of a thread and returns the triggers that select it, and its tally if it is the first there.
+// observe counts a thread's call and returns the triggers that select it. If the call is the first of its kind, observe
+// also returns the new tally.
 func (w *Watcher) see(c Call, thread uint32) (selected []*armed, first *Tally) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -168,7 +172,7 @@ func (w *Watcher) setDurable(t *Tally, before, after uint64) {
 	t.Durable = [2]uint64{before, after}
 }
 
-// report passes the selected call on, once for all of its requests.
+// fireOnce passes the selected call to fire, only for the first of the call's requests.
 func (t *armed) report(c Call) {
 	if !t.fired.Swap(true) {
 		t.fire(c)

@@ -7,8 +7,9 @@ import (
 	"github.com/hanwen/go-fuse/v2/fuse"
 )
 
-// transfer performs a call, and holds it where a trigger selects it. Triggers see only the threads of the node: the
-// kernel names none for callers outside its PID namespace, or when it writes back a shared mapping by itself.
+// handleCall performs a call, and holds it before or afterwards if a trigger selects it. Triggers see only the node's
+// threads: the kernel gives no thread ID for callers outside the node's PID namespace, or when it writes back a shared
+// mapping by itself.
 func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int, syscall.Errno)) syscall.Errno {
 	w := s.opt.Watcher
 	caller, ok := fuse.FromContext(ctx)
@@ -42,7 +43,8 @@ func (s *Server) transfer(ctx context.Context, call Call, f func(Decision) (int,
 	return errno
 }
 
-// durableVersion changes whenever a power loss would leave more of the node's changes. It is 0 without a journal.
+// durableVersion returns a number that changes whenever more of the node's changes would survive a power loss. It
+// returns 0 without a journal.
 func (s *Server) durableVersion() uint64 {
 	if changes := s.durable.Load(); changes != nil {
 		return 1 + changes.Load()
@@ -56,7 +58,8 @@ func (s *Server) hold(caller *fuse.Caller, t *armed) bool {
 	return w.until(never(), nil) == 0 && !killed(w.ctx)
 }
 
-// interrupted returns the context of a wait that polls for its caller's death, since no interrupt may come.
+// interruptedContext returns an already canceled context for caller. A wait with this context polls for the caller's
+// death, which is needed when no FUSE interrupt may arrive.
 func interrupted(caller *fuse.Caller) context.Context {
 	ctx, interrupt := context.WithCancel(fuse.NewContext(context.Background(), caller))
 	interrupt()
