@@ -13,37 +13,38 @@ import (
 	"brownout/internal/selector"
 )
 
-// An activity is a piece of the store's own work, as a node's log or its stacks show it.
+// An activity is a period of the store's own work, such as a snapshot or an election, as seen in a node's log or stack
+// samples.
 type activity struct {
 	Span
 	*topic
 	node    string
-	source  string // the log message or the function that shows it, as a sentence
-	instant bool   // the log has only its start or only its end
-	ended   bool   // the log has its end
+	source  string // a sentence that cites the log message or the function that shows the work
+	instant bool   // whether the log has only the start or only the end of the work
+	ended   bool   // whether the end of the work was seen
 }
 
-// A mark is a classified log line.
+// A logEvent is a classified log line with its time and a short quote.
 type mark struct {
 	logLine
 	at    int64
 	quote string
 }
 
-// maxMarks bounds the log lines that are kept for each node.
+// maxLogEvents bounds the number of log lines that are kept for each node.
 const maxMarks = 100_000
 
-// readActivities returns the activities of all nodes, by their start.
+// readActivities returns the activities in the logs of all nodes, sorted by start time.
 func readActivities(fsys fs.FS, ev *events) (all []activity) {
 	nodes, _ := fs.ReadDir(fsys, run.NodesDir) // a run may have been copied without its logs
 	for _, node := range nodes {
 		if node.Name() == selector.Cache {
-			continue // its work reaches the clients only as a wait for it, which the account measures
+			continue // clients see the cache's work only as downstream wait, which package diagnose measures
 		}
 		var marks []mark
 		for _, file := range nodelog.Of(fsys, node.Name()).Files() {
 			clock := ev.clock
-			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) { // a node need not write both files
+			_ = nodelog.Scan(fsys, file, func(e nodelog.Entry) { // a node may have only one of its two log files
 				message, details := messageOf(e.Text)
 				l, ok := classify(message, details)
 				if !ok || len(marks) >= maxMarks {
@@ -65,9 +66,10 @@ func readActivities(fsys fs.FS, ev *events) (all []activity) {
 	return all
 }
 
-// prefix matches what precedes the message of a plain line: process id, timestamp, thread and level.
+// logPrefix matches the text before the message of a plain-text log line: process ID, timestamp, thread and level.
 var prefix = pattern(`^.{0,30}\d\d:\d\d:\d\d\S*( +(UTC|\[\S*\]|\[[^\]]*\]|[A-Z]{3,7}:?|org\.\S+|[-.*#]))* +`)
 
+// quoteOf returns a log message without its prefix, shortened for use as evidence.
 func quoteOf(message string) string {
 	message = prefix().ReplaceAllString(message[:min(len(message), maxText)], "")
 	if len(message) > 120 {
@@ -76,10 +78,11 @@ func quoteOf(message string) string {
 	return strings.Clone(strings.ToValidUTF8(message, ""))
 }
 
-// pair joins the marks of one node into activities. starts are the times at which its process started.
+// pairLogEvents joins the begin and end events of one node into activities. starts holds the times at which the node's
+// process started.
 //
-// A starting store logs the steps of its recovery when they end, so such a line closes the time since the previous
-// step. An election in between is no recovery.
+// A starting store logs each step of its recovery when the step ends, so such a line covers the time since the previous
+// step. An election between two steps does not count as recovery.
 func pair(node string, marks []mark, starts []int64) (out []activity) {
 	open := map[*topic]mark{}
 	lastEnd := map[*topic]int64{}
@@ -95,7 +98,7 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 		}
 		clear(open)
 	}
-	var step int64 // when the previous step of the start ended
+	var step int64 // when the previous startup step ended
 	starting := false
 	recovering := false
 	for _, m := range marks {
@@ -127,7 +130,7 @@ func pair(node string, marks []mark, starts []int64) (out []activity) {
 		case isRecovery && starting:
 			add(m, step, false)
 		case !isRecovery && (lastEnd[m.topic] == 0 || m.at-lastEnd[m.topic] > second/2):
-			add(m, m.at, true) // unless it is a second line about one end
+			add(m, m.at, true) // the case above skips a second log line about the same end
 		}
 		delete(open, m.topic)
 		lastEnd[m.topic] = m.at

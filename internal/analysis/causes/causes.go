@@ -1,9 +1,9 @@
-// Package causes finds the causes of a slowdown that are no resource: the demand on a store (overload, a hot key, large
-// values) and the store's own work (background work, an election, recovery, refused requests).
+// Package causes finds the causes of a slowdown other than a slow resource: the demand on a store (overload, a hot key,
+// large values) and the store's own work (background work, an election, recovery, refused requests).
 //
-// Such a cause also saturates resources, so the time account blames CPU or disk for it. Each detector therefore needs
-// positive evidence in the history, the nodes' logs or their metrics, and states which of the account's suspects it
-// yields to.
+// Such a cause also saturates resources, so the resource diagnosis of package diagnose blames the CPU or the disk for
+// it. Each detector therefore needs positive evidence in the history, the nodes' logs or their metrics, and lists the
+// resource suspects that take precedence over it.
 package causes
 
 import (
@@ -15,10 +15,10 @@ import (
 	"brownout/internal/run"
 )
 
-// A Span is a period of a run, in ns.
+// A Span is a time interval of a run, in ns.
 type Span struct{ From, To int64 }
 
-// Times, in ns.
+// Units of time, in ns.
 const (
 	millisecond = int64(1e6)
 	second      = int64(1e9)
@@ -31,24 +31,25 @@ func (s Span) common(t Span) int64 { return max(0, min(s.To, t.To)-max(s.From, t
 func (s Span) widen(by int64) Span { return Span{s.From - by, s.To + by} }
 func (s Span) touches(t Span) bool { return s.From <= t.To && t.From <= s.To }
 
-// A Window is a period to explain.
+// A Window is a period of slowdown whose cause is to be found.
 type Window struct {
 	Span
-	Baseline []Span        // periods without a slowdown; empty if there is none
-	Leader   string        // the node that led at its start, if known
-	Suspects []run.Suspect // the resources that the time account blames, the strongest first
-	// Lead is the first suspect's fraction of all waits that meters saw. Its own share leaves out the queue behind it.
+	Baseline []Span        // periods without a slowdown; empty if the run has none
+	Leader   string        // the leader at the start of the window, if known
+	Suspects []run.Suspect // the resources that package diagnose blames, strongest first
+	// Lead is the first suspect's fraction of all measured waiting time. It supplements that suspect's Share, which
+	// excludes the time that requests queued behind the resource.
 	Lead float64
 }
 
-// Evidence is what a run recorded about its load and the store's own work. Each source is read when it is first
-// needed; one that cannot be read gives no evidence. A nil Evidence explains nothing.
+// Evidence gives access to a run's records of its load and of the store's own work. Each source is read when it is
+// first needed, and an unreadable source is treated as empty. A nil *Evidence is valid and finds no cause.
 type Evidence struct {
 	table   *history.Table
 	events  func() *events
 	metrics func() *metrics
-	work    func() []activity // from the logs
-	sampled func() []activity // from the stacks
+	work    func() []activity // activities found in the nodes' logs
+	sampled func() []activity // activities found in the stack samples
 }
 
 // Read returns the evidence of a run. table holds its measured operations and must stay open.
@@ -61,8 +62,8 @@ func Read(fsys fs.FS, table *history.Table) *Evidence {
 	return e
 }
 
-// detectors are in order of precedence. A change of the load comes before the store's work, which it triggers; a load
-// that was always heavy comes last.
+// detectors lists the cause detectors in order of precedence. A change in the load comes before the store's own work,
+// because it triggers that work. A load that was always heavy comes last.
 var detectors = []func(*inquiry) *run.Suspect{
 	(*inquiry).refusedAtLimit, (*inquiry).diskFailed, (*inquiry).recovery,
 	(*inquiry).hotKey, (*inquiry).valuesGrew, (*inquiry).demandRose,
@@ -70,7 +71,8 @@ var detectors = []func(*inquiry) *run.Suspect{
 	(*inquiry).largeValues, (*inquiry).saturated, (*inquiry).refusedOtherwise,
 }
 
-// Explain returns the suspects of a window: its own, or a cause of this package and those that are not its effects.
+// Explain returns the suspects of a window. If a detector finds a cause, the result is that cause followed by the
+// suspects in w.Suspects that cannot be its effects. Otherwise the result is w.Suspects.
 func (e *Evidence) Explain(w Window) []run.Suspect {
 	if e == nil || w.length() <= 0 {
 		return w.Suspects
@@ -98,32 +100,32 @@ func (e *Evidence) Explain(w Window) []run.Suspect {
 	return q.withFailover()
 }
 
-// Groups of the account's culprits.
+// Groups of the culprits that the resource diagnosis reports.
 var (
-	// outages follow from no load and no work of the store.
+	// outageCulprits cannot be caused by the load or by the store's own work.
 	outages = []string{run.CulpritDown, run.CulpritPause}
-	// imposed are limits and delays from outside the store's processes.
+	// externalCulprits are limits and delays imposed from outside the store's processes.
 	imposed = []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritDownstream}
-	// devices are slow either by themselves or because the store keeps them busy.
+	// deviceCulprits are slow either by themselves or because the store keeps them busy.
 	devices = []string{run.CulpritDisk, run.CulpritNetwork}
-	// internals are specific findings inside the store's processes.
+	// internalCulprits are specific bottlenecks inside the store's processes.
 	internals = []string{run.CulpritGC, run.CulpritLocks, run.CulpritSerialization, run.CulpritBlocked}
 )
 
-// Confidences.
+// Confidence levels of a suspect.
 const (
-	likely   = 0.85 // the cause began with the slowdown, or singles out the slow requests
+	likely   = 0.85 // the cause began with the slowdown, or affects exactly the slow requests
 	possible = 0.6  // the cause is present, and nothing else explains the slowdown better
 )
 
-// fewest is the number of operations below which a share of them says nothing.
+// minOps is the smallest number of operations from which a fraction is meaningful.
 const fewest = 10
 
-// An inquiry is a window with the measurements that several detectors need.
+// A windowAnalysis is a window together with the measurements that several detectors need.
 type inquiry struct {
 	*Evidence
 	Window
-	load, usual *load // of the window and of its baseline; usual is nil without one
+	load, usual *load // baselineLoad is nil if there is no usable baseline
 	impact      *impact
 }
 
@@ -137,7 +139,8 @@ func (e *Evidence) inquire(w Window) *inquiry {
 	return q
 }
 
-// nearest returns the baseline near a window: up to 30 s before it or, if there is too little, after it.
+// nearestBaseline returns up to 30 s of the baseline before w. If there is less than half a second, it adds up to 30 s
+// from after w.
 func nearest(baseline []Span, w Span) (out []Span) {
 	const reach = 30 * second
 	var after []Span
@@ -159,8 +162,8 @@ func nearest(baseline []Span, w Span) (out []Span) {
 	return out
 }
 
-// blames reports whether the account's strongest suspect is in one of some groups and explains at least a share of the
-// window. A suspect without a share explains all of it.
+// blames reports whether the strongest resource suspect is in one of the groups and explains at least the given share
+// of the window. A suspect without a share counts as explaining all of it.
 func (q *inquiry) blames(share float64, groups ...[]string) bool {
 	if len(q.Suspects) == 0 {
 		return false
@@ -169,12 +172,13 @@ func (q *inquiry) blames(share float64, groups ...[]string) bool {
 	return slices.Contains(slices.Concat(groups...), top.Culprit) && (top.Share == nil || max(*top.Share, q.Lead) >= share)
 }
 
-// blamesOtherThan reports whether the account explains most of the window by a resource that a node does not use.
+// blamesOtherThan reports whether the strongest resource suspect explains at least half of the window and is a resource
+// that node does not use.
 func (q *inquiry) blamesOtherThan(node string) bool {
 	return q.blames(0.5, run.Culprits) && q.Suspects[0].Node != node && !q.Suspects[0].Shared
 }
 
-// suspect returns a cause that lasted for the whole window, on the node that served most of it.
+// newSuspect returns a suspect that spans the whole window, on the node that served the most requests in it.
 func (q *inquiry) suspect(culprit string, confidence, share float64, evidence ...string) *run.Suspect {
 	node, _ := q.load.nodes.top()
 	if node == "" {
@@ -187,7 +191,7 @@ func (q *inquiry) suspect(culprit string, confidence, share float64, evidence ..
 	}
 }
 
-// addSignal adds a metric of the suspect's node.
+// addSignal appends a metric of the suspect's node to s, and returns s.
 func addSignal(s *run.Suspect, name, unit string, before, now float64, why string) *run.Suspect {
 	s.Signals = append(s.Signals, run.Signal{Name: name, Node: s.Node, Before: before, Now: now, Unit: unit, Why: why})
 	return s

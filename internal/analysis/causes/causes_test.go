@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Every simulated run has a baseline of 4 s, and most have their trouble in the next 3 s.
+// Every simulated run has a baseline of 4 s. In most runs, the slowdown occurs in the next 3 s.
 var (
 	baseline = Span{0, 4 * second}
 	trouble  = Span{4 * second, 7 * second}
@@ -25,15 +25,15 @@ var (
 
 func at(seconds float64) int64 { return int64(math.Round(seconds * 1e9)) }
 
-// A simulation is one node that serves 16 clients in the order of their requests.
+// A simulation models one node that serves the requests of 16 clients in arrival order.
 type simulation struct {
-	rate      func(t int64) int64                // default: 200/s
-	service   func(op *history.Op) int64         // default: 1 ms
-	change    func(op *history.Op)               // sets the key or the outcome
-	size      func(t int64) (received, kept int) // bytes of a write
+	rate      func(t int64) int64                // requests per second at time t; 200 if nil
+	service   func(op *history.Op) int64         // service time of an operation in ns; 1 ms if nil
+	change    func(op *history.Op)               // if not nil, modifies an operation's key or outcome
+	size      func(t int64) (received, kept int) // bytes received and written to disk for one write at time t
 	stalls    []Span
-	log       map[float64]string // by time
-	logger    string             // the node that wrote it; default: n1
+	log       map[float64]string // log messages by their time in seconds
+	logger    string             // the node that wrote the log; n1 if empty
 	events    []run.Event
 	stacks    []run.StackSample
 	valueSize int
@@ -80,7 +80,7 @@ func (s simulation) evidence(t *testing.T) *Evidence {
 		if s.service != nil {
 			op.Return = free + s.service(&op)
 		}
-		if free = op.Return; op.Key == "hot" { // only its own requests wait for it
+		if free = op.Return; op.Key == "hot" { // the hot key's extra latency does not delay other requests
 			op.Return += 30 * millisecond
 		}
 		ops = append(ops, op)
@@ -123,6 +123,7 @@ func leaderAt(seconds float64, node string, term uint64) run.Event {
 	return run.Event{T: at(seconds), Type: run.LeaderChanged, Node: node, Data: run.Pack(run.LeaderData{Term: term})}
 }
 
+// downFor returns the events of n1 being down during s and restarting at its end.
 func downFor(s Span) []run.Event {
 	d := run.StoodData{How: run.NodeDown}
 	d.Start, d.End = s.From, s.To
@@ -131,7 +132,7 @@ func downFor(s Span) []run.Event {
 	}
 }
 
-// inTrouble returns a function of the time that has another value during the trouble.
+// stepDuringSlowdown returns a function of time whose value is during within slowdownSpan, and normal otherwise.
 func inTrouble(usual, then int64) func(int64) int64 {
 	return func(t int64) int64 {
 		if trouble.has(t) {
@@ -169,8 +170,8 @@ func TestExplain(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		simulation
-		window       Span   // default: trouble; the whole run has no baseline
-		blamed, want string // by the account, and in the end
+		window       Span   // slowdownSpan if zero; wholeRun is analyzed without a baseline
+		blamed, want string // the culprit passed in as the resource suspect, and the expected culprit
 		says         string
 	}{
 		{name: "nothing"},

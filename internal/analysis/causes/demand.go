@@ -10,8 +10,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// added returns the share of the window that a cause in the load explains: all the latency above the usual or, without
-// a baseline, the wait for a free client and the resources that the account blames for the rest.
+// loadShare returns the share of the window's latency that a cause in the load explains. With a baseline, that is all
+// latency above the baseline's. Without one, it is the larger of the share spent waiting for a free client and the
+// summed shares of the resource suspects.
 func (q *inquiry) added() float64 {
 	if q.usual != nil {
 		return q.shareOf(q.impact.total)
@@ -24,17 +25,17 @@ func (q *inquiry) added() float64 {
 	return max(queued, blamed)
 }
 
-// median returns the median of the reads or of the writes, whichever is higher.
+// higherMedian returns the median of the reads or of the writes, whichever is higher.
 func median(h *[2]stats.Hist) int64 { return max(h[0].Quantile(0.5), h[1].Quantile(0.5)) }
 
-// onset is the first part of the window. A change of the load that caused a slowdown shows here: later, the load may be
-// back to normal while its queue drains.
+// onset returns the first part of the window. A change in the load that caused a slowdown is visible there. Later, the
+// load may be back to normal while the queue drains.
 func (q *inquiry) onset() Span {
 	return Span{q.From, q.From + min(q.length(), max(q.length()/2, second))}
 }
 
-// demandRose finds a request rate above any that the store served without a slowdown. A store that falls behind at a
-// rate that it has served before lost capacity, which is no overload.
+// detectRateIncrease finds a request rate above any that the store served without a slowdown. If a store falls behind
+// at a rate that it served before, it has lost capacity, which is not overload.
 func (q *inquiry) demandRose() *run.Suspect {
 	if q.usual == nil || q.events().closedLoop || q.blames(0.3, outages) {
 		return nil
@@ -60,8 +61,8 @@ func (q *inquiry) demandRose() *run.Suspect {
 		"successful responses, by the time of the response")
 }
 
-// saturated finds a store that works steadily and still falls behind: under a load that was always too high, or under
-// the clients' retries.
+// detectSaturation finds a store that works steadily and still falls behind, because the load was always too high or
+// because the clients retry.
 func (q *inquiry) saturated() *run.Suspect {
 	l := q.load
 	if l.behind < 0.75*l.seconds || q.events().closedLoop || q.blames(0.3, outages, imposed) {
@@ -95,15 +96,15 @@ func (q *inquiry) saturated() *run.Suspect {
 	return s
 }
 
-// addDropped notes that the offered rate was higher than the history shows.
+// addDropped adds the number of dropped requests to the evidence: the offered rate was higher than the history shows.
 func (q *inquiry) addDropped(s *run.Suspect) {
 	if n := q.events().dropped; n > 0 {
 		s.Evidence = append(s.Evidence, fmt.Sprintf("%d more requests of the run found the clients' queue full", n))
 	}
 }
 
-// deviceIsFast reports whether the account blames a disk or a link whose own latency is a small part of the time that
-// the store holds a request. Then requests queue in the store because they are many.
+// deviceIsFast reports whether the strongest suspect is a disk or link whose own latency is a small part of the store's
+// service time. In that case requests queue in the store because there are too many of them.
 func (q *inquiry) deviceIsFast() bool {
 	if !q.blames(0, devices) || len(q.Suspects[0].Signals) == 0 {
 		return false
@@ -112,12 +113,12 @@ func (q *inquiry) deviceIsFast() bool {
 	return latency.Unit == "ns" && latency.Now < slowDevice && 5*latency.Now < float64(median(&q.load.service))
 }
 
-// slowDevice is the latency from which a disk or a link is slow under any load, in ns.
+// slowDeviceLatency is the latency, in ns, from which a disk or a link counts as slow under any load.
 const slowDevice = 10e6
 
 func perSecond(v float64) string { return fmt.Sprintf("%.0f/s", v) }
 
-// hotKey finds a key that has a large share of the requests and that is slower than the others, or whose share rose
+// detectHotKey finds a key with a large share of the requests that is slower than the other keys, or whose share rose
 // with the slowdown.
 func (q *inquiry) hotKey() *run.Suspect {
 	now := q.load
@@ -139,7 +140,7 @@ func (q *inquiry) hotKey() *run.Suspect {
 	}
 	hot, others := q.serviceTimes(key)
 	slower := others > 0 && hot >= 2*others
-	// The share rose with the slowdown, and the rate did not.
+	// The key's share rose with the slowdown, but the request rate did not.
 	rose := q.usual != nil && now.rate(now.offered) < 1.5*q.usual.rate(q.usual.offered)
 	confidence := likely
 	switch {
@@ -168,8 +169,8 @@ func (q *inquiry) hotKey() *run.Suspect {
 	return s
 }
 
-// serviceTimes returns the median service time of a key and of the other keys, for the reads or the writes,
-// whichever differ more. The wait for a free client is left out: all keys share it. 0 means unknown.
+// serviceTimes returns the median service time of key and of the other keys, for the reads or the writes, whichever
+// differ more. It excludes the wait for a free client, which affects all keys alike. 0 means unknown.
 func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 	var ofKey, ofOthers [2]stats.Hist
 	for op := range q.table.During(q.From, q.To) {
@@ -192,14 +193,15 @@ func (q *inquiry) serviceTimes(key string) (hot, others int64) {
 	return hot, others
 }
 
-// Sizes of a value, in bytes.
+// Thresholds for the size of a value, in bytes.
 const (
-	notableValue = 8 << 10  // can slow a store down that had smaller ones
+	notableValue = 8 << 10  // can slow down a store whose values were smaller before
 	largeValue   = 64 << 10 // costs more than a request's fixed overhead in any store
 )
 
-// valuesGrew finds writes that became much larger with the slowdown. The history has no sizes, so they are the bytes
-// that the nodes received from clients. The nodes must have written as much, which rules out foreign traffic.
+// detectValueGrowth finds writes that became much larger with the slowdown. The history has no sizes, so it estimates
+// them from the bytes that the nodes received from clients. The nodes must also have written at least half as many
+// bytes, which rules out unrelated traffic.
 func (q *inquiry) valuesGrew() *run.Suspect {
 	if q.usual == nil || q.blames(0.3, outages) {
 		return nil
@@ -208,13 +210,15 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	onset := q.onset()
 	now := q.measure(onset)
 	received := m.growth(clientBytes, onset)
-	// Few writes are sent during a stall, and few are due while its queue drains: neither may inflate the size.
+	// Few writes are sent during a stall, and few are due while its queue drains. Divide by the larger count, so that
+	// neither case inflates the size.
 	size := received / max(now.writes, now.written, 1)
 	before := m.growth(clientBytes, q.Baseline...) / max(q.usual.writes, 1)
 	if now.writes < fewest/2 || size < notableValue || size < 4*before || m.growth(writtenBytes, onset) < received/2 {
 		return nil
 	}
-	if q.usual.writes < fewest/2 && size < largeValue/2 { // the mix changed; the size may not have
+	// the baseline had hardly any writes, so only the read/write mix may have changed
+	if q.usual.writes < fewest/2 && size < largeValue/2 {
 		return nil
 	}
 	s := q.suspect(run.CulpritLargeValues, likely, q.added(), fmt.Sprintf(
@@ -222,14 +226,14 @@ func (q *inquiry) valuesGrew() *run.Suspect {
 	return addSignal(s, "bytes per write", "bytes", before, size, "received from clients, then replicated and synced")
 }
 
-// largeValues finds values that were large from the start, unless a fixed delay explains the latency.
+// detectLargeValues finds values that were large from the start, unless a fixed link delay explains the latency.
 func (q *inquiry) largeValues() *run.Suspect {
-	changed := q.usual != nil && len(q.Suspects) > 0 // a resource became slower, and the values did not grow
+	changed := q.usual != nil && len(q.Suspects) > 0 // a resource became slower while the values stayed the same size
 	if changed || q.blames(0.3, outages, imposed) || q.blames(0.5, []string{run.CulpritLocks}) {
 		return nil
 	}
 	size := float64(q.events().valueSize)
-	if size == 0 && q.load.writes >= fewest { // a load tool
+	if size == 0 && q.load.writes >= fewest { // an external load tool does not report its value size
 		size = q.metrics().growth(clientBytes, q.Span) / q.load.writes
 	}
 	if size < largeValue {
@@ -241,7 +245,8 @@ func (q *inquiry) largeValues() *run.Suspect {
 	}
 	s := q.suspect(run.CulpritLargeValues, possible, q.added(), fmt.Sprintf("values had %s each, %s/s in all",
 		bytes(size), bytes(size*q.load.rate(q.load.offered))))
-	if len(q.Suspects) == 0 { // the time is spread over many resources; only the links' delay is independent of size
+	// the time is spread over many resources, and only the link delay is independent of the value size
+	if len(q.Suspects) == 0 {
 		*s.Share = 1 - fixed
 	}
 	return s

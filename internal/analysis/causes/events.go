@@ -8,27 +8,27 @@ import (
 	"brownout/internal/run/nodelog"
 )
 
-// events holds what the detectors need of events.jsonl.
+// events holds the data from events.jsonl that the detectors need.
 type events struct {
 	closedLoop bool
 	valueSize  int
-	dropped    int64 // operations that are not in the history
+	dropped    int64 // number of operations that the load dropped, which are not in the history
 	clock      nodelog.Clock
-	starts     map[string][]int64 // of each node's processes, in order
-	exits      map[string][]int64 // the same for their ends
-	elected    []activity         // a node became leader
-	stalls     []Span             // a node was down, stopped or unreachable
+	starts     map[string][]int64 // start times of each node's process, ascending
+	exits      map[string][]int64 // exit times of each node's process, ascending
+	elected    []activity         // instants at which a node became the leader
+	stalls     []Span             // periods in which a node was down, stopped or unreachable
 	oomKills   []run.Event
 }
 
 func readEvents(fsys fs.FS) *events {
-	all, _ := run.ReadEvents(fsys) // the diagnosis reports damaged events
+	all, _ := run.ReadEvents(fsys) // package diagnose reports a damaged events file
 	out := &events{clock: nodelog.ClockOf(all, 0), starts: map[string][]int64{}, exits: map[string][]int64{}}
 	type leader struct {
 		node string
 		term uint64
 	}
-	leaders := map[int]leader{} // by shard
+	leaders := map[int]leader{} // the current leader of each shard
 	for _, e := range all {
 		switch e.Type {
 		case run.LoadStarted:
@@ -50,7 +50,8 @@ func readEvents(fsys fs.FS) *events {
 			}
 			shard := *cmp.Or(d.Shard, new(0))
 			now := leader{e.Node, d.Term}
-			if before, known := leaders[shard]; known && before != now { // else the leader had only missed a poll
+			// the same leader and term means that the leader only missed a poll
+			if before, known := leaders[shard]; known && before != now {
 				out.elected = append(out.elected, activity{Span: Span{e.T, e.T}, node: e.Node})
 			}
 			leaders[shard] = now

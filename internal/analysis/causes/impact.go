@@ -6,7 +6,7 @@ import (
 	"brownout/internal/history"
 )
 
-// An impact is the clients' harm in a window, by the time at which operations were due.
+// An impact holds the client impact in a window, in time steps by the operations' due times.
 type impact struct {
 	Span
 	step  int64
@@ -14,13 +14,14 @@ type impact struct {
 	total harm
 }
 
-// A harm sums operations.
+// An impactSum is the summed client impact of a set of operations.
 type harm struct {
 	ops     float64
-	latency float64 // in ns
-	excess  float64 // latency beyond the usual, in ns
-	weight  float64 // doublings beyond twice the usual latency: a few timeouts cannot outweigh many slow requests
-	done    int64   // the latest response
+	latency float64 // total latency, in ns
+	excess  float64 // total latency above the typical latency, in ns
+	// sum of log2(latency / twice the typical latency), so that a few timeouts cannot outweigh many slow requests
+	weight float64
+	done   int64 // time of the latest response
 }
 
 func (h *harm) add(o harm) {
@@ -31,7 +32,7 @@ func (h *harm) add(o harm) {
 	h.done = max(h.done, o.done)
 }
 
-// failure is the least latency that a failed operation counts with.
+// minFailureLatency is the minimum latency charged to a failed operation.
 const failure = 100 * millisecond
 
 func (q *inquiry) measureImpact() *impact {
@@ -61,12 +62,13 @@ func (q *inquiry) measureImpact() *impact {
 	return m
 }
 
-// of returns the harm to the operations that were due during some spans, or while the queue behind one drained.
-// Operations that were waiting long before a span began are not its victims.
+// affectedBy returns the impact on the operations that were due during the spans, or while the queue behind a span
+// drained. It excludes operations that were due long before a span began.
 func (m *impact) of(spans []Span) (sum harm) {
 	counted := make([]bool, len(m.steps))
 	for _, s := range spans {
-		// Operations that were due just before wait too, and work leaves dirty pages and files to delete.
+		// Widen the span: operations that were due just before it also wait, and the work leaves dirty pages to flush
+		// and files to delete.
 		edge := min(max(s.length()/5, 20*millisecond), second/2)
 		from, to := m.indices(Span{s.From - edge, max(m.drained(s.To), s.To+edge)})
 		for i := from; i < to; i++ {
@@ -79,7 +81,7 @@ func (m *impact) of(spans []Span) (sum harm) {
 	return sum
 }
 
-// indices returns the range of the steps that a span touches.
+// indices returns the half-open range of indices into m.steps that s touches.
 func (m *impact) indices(s Span) (from, to int64) {
 	if !s.touches(m.Span) {
 		return 0, 0
@@ -95,10 +97,10 @@ func (m *impact) during(s Span) (sum harm) {
 	return sum
 }
 
-// drained returns when the queue that existed at t was gone: it lasts while each operation is due before the earlier
-// ones are done, and while their latency keeps falling. A latency that stays high has a cause of its own.
+// drainedAt returns the time at which the queue that existed at t had drained. The queue lasts while operations are due
+// before the earlier ones finish, and while their latency keeps falling. Latency that stays high has another cause.
 func (m *impact) drained(t int64) int64 {
-	const stride, leastFall = 100 * millisecond, 0.1 // ns of latency for each ns
+	const stride, leastFall = 100 * millisecond, 0.1 // minFall is in ns of latency per ns of elapsed time
 	queue := m.during(Span{t - stride, t})
 	limit := 1.1 * queue.latency / max(queue.ops, 1)
 	for ; t < min(queue.done, m.To); t += stride {
@@ -112,7 +114,7 @@ func (m *impact) drained(t int64) int64 {
 	return t
 }
 
-// shareOf returns the share of the window that some harm is: of the added latency, or of all without a baseline.
+// shareOf returns h's share of the window's added latency, or of its total latency if there is no baseline.
 func (q *inquiry) shareOf(h harm) float64 {
 	if q.usual == nil {
 		return h.excess / max(q.impact.total.latency, 1)
@@ -120,8 +122,8 @@ func (q *inquiry) shareOf(h harm) float64 {
 	return h.excess / max(q.impact.total.excess, 1)
 }
 
-// accountsFor reports whether the slowdown is confined to the operations of h: they have most of the harm, and the
-// other operations of the window were much better off.
+// accountsFor reports whether the slowdown is confined to the operations in h: they have at least half of the impact,
+// and the window's other operations were few or much faster.
 func (q *inquiry) accountsFor(h harm) bool {
 	all := q.impact.total
 	if q.shareOf(h) < 0.5 || h.weight < 0.5*all.weight {
@@ -160,7 +162,7 @@ func (e *Evidence) outageAround(t int64, class int) Span {
 	return longest
 }
 
-// outage is [Evidence.outageAround] for writes, or for reads if the load has hardly any.
+// outage calls [Evidence.outageAround] for writes, or for reads if the load has hardly any writes.
 func (q *inquiry) outage(t int64) Span {
 	if q.load.writes < 0.05*q.load.offered {
 		return q.outageAround(t, 0)

@@ -7,29 +7,29 @@ import (
 	"brownout/internal/stats"
 )
 
-// A load summarizes the operations of some periods, in bounded memory.
+// A loadStats summarizes the operations of some periods, in bounded memory.
 type load struct {
 	flow
 	seconds float64
-	writes  float64 // offered operations that are no reads
-	retries float64 // that were sent
-	written float64 // writes that were sent
-	peak    float64 // the highest offered rate of a half second
-	behind  float64 // seconds in which the store served requests and had a backlog
+	writes  float64 // number of offered operations that are not reads
+	retries float64 // number of retries that were sent
+	written float64 // number of writes that were sent
+	peak    float64 // highest offered rate in any half second, per second
+	behind  float64 // seconds in which the store served requests but had a backlog
 
-	latency     [2]stats.Hist // of reads and of writes
-	service     [2]stats.Hist // the same without the wait for a client, of successful ones
+	latency     [2]stats.Hist // latency of reads and of writes, indexed by classOf
+	service     [2]stats.Hist // latency of successful operations without the wait for a free client, indexed by classOf
 	keys, nodes tally
 }
 
-// A flow counts operations.
+// opCounts counts the operations of one period.
 type flow struct {
-	offered float64 // that were due, without retries
-	served  float64 // that succeeded, by the time of their response
-	queued  float64 // that were due and waited for a free client
+	offered float64 // operations that were due, excluding retries
+	served  float64 // operations whose successful response arrived in the period
+	queued  float64 // operations that were due and had to wait for a free client
 }
 
-// queueWait is the wait for a free client above which an operation counts as queued.
+// queuedThreshold is the wait for a free client above which an operation counts as queued.
 const queueWait = 20 * millisecond
 
 func (e *Evidence) measure(spans ...Span) *load {
@@ -70,7 +70,7 @@ func (e *Evidence) measure(spans ...Span) *load {
 	return l
 }
 
-// classOf is 0 for a read and 1 for a write.
+// classOf returns 0 for a read and 1 for a write.
 func classOf(op *history.Op) int {
 	if op.Kind.IsRead() {
 		return 0
@@ -80,7 +80,7 @@ func classOf(op *history.Op) int {
 
 func (l *load) rate(count float64) float64 { return count / l.seconds }
 
-// backlog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
+// hasBacklog reports whether the store fell behind: it served clearly less than was offered, or most operations queued.
 func (f flow) backlog() bool {
 	return f.offered >= fewest && (f.served < 0.8*f.offered-fewest/2 || f.queued > 0.6*f.offered)
 }
@@ -97,8 +97,8 @@ func (e *Evidence) Rates(s Span) (offered, served float64) {
 // Backlog reports whether the store served clearly less than it was offered in a period.
 func (e *Evidence) Backlog(s Span) bool { return e != nil && s.length() > 0 && e.measure(s).backlog() }
 
-// A tally finds the most frequent of some texts with the Misra-Gries algorithm. A count is too low by at most one in
-// tallySize of all texts.
+// A frequencyCounter finds the most frequent string in a stream with the Misra-Gries algorithm. A count is too low by
+// at most 1/maxCounters of the length of the stream.
 type tally struct{ counts map[string]*float64 }
 
 const tallySize = 64

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/run"
 )
 
-// Counters that the detectors read, as source.name.
+// Names of the counters that the detectors read, in the form source.name.
 const (
 	clientBytes  = run.TCPSource + ".client_received_bytes"
 	writtenBytes = run.IOSource + "." + run.IOWriteChars
@@ -19,13 +19,13 @@ const (
 
 // metrics holds the telemetry that the detectors need.
 type metrics struct {
-	counters map[string][]*counter // by name; one for each node
-	links    []*float64            // the lowest one-way delay of each link
+	counters map[string][]*counter // by counter name, with one counter for each node
+	links    []*float64            // the lowest one-way delay seen on each link, in ns
 }
 
 func readMetrics(fsys fs.FS) *metrics {
 	m := &metrics{counters: map[string][]*counter{}}
-	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink { // the diagnosis reports damaged telemetry
+	_ = run.ReadSeries(fsys, func(s run.Series) run.Sink { // package diagnose reports a damaged telemetry file
 		switch name := s.Source + "." + s.Name; {
 		case s.Source == run.LinkSource && strings.HasSuffix(name, "_ns"):
 			lowest := new(math.Inf(1))
@@ -52,8 +52,8 @@ func (m *metrics) growth(name string, spans ...Span) (sum float64) {
 	return sum
 }
 
-// nodesCPU returns how many CPUs the nodes used. busy means that one used nearly a whole CPU, or that together they
-// used as much of the host as a store gets beside the load generator.
+// nodesCPU returns how many CPUs the nodes used during s. busy is true if one node used nearly a whole CPU, or if the
+// nodes together used a third of the host, which is about what the load generator leaves for a store.
 func (m *metrics) nodesCPU(s Span) (cpus float64, busy bool) {
 	for _, c := range m.counters[nodeCPU] {
 		used := (c.at(s.To) - c.at(s.From)) / float64(s.length())
@@ -72,7 +72,7 @@ func (m *metrics) linkDelay() (delay float64) {
 	return delay
 }
 
-// A counter holds a few samples a second of a total that restarts do not reset.
+// A counter is a cumulative metric, downsampled to a few samples per second and corrected for resets at restarts.
 type counter struct {
 	times       []int64
 	totals      []float64
@@ -90,7 +90,7 @@ func (c *counter) add(t int64, v float64) {
 	}
 }
 
-// at interpolates the total at a time.
+// at returns the total at time t, interpolated between samples.
 func (c *counter) at(t int64) float64 {
 	i := sort.Search(len(c.times), func(i int) bool { return c.times[i] > t })
 	switch i {

@@ -6,7 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// outOfMemory returns the suspects of a window that began with an OOM kill, or in which one took a node down; else nil.
+// outOfMemorySuspects returns the suspects of a window that began with an OOM kill, or in which an OOM kill took a node
+// down. It returns nil for any other window.
 func (e *Evidence) outOfMemory(w Window) []run.Suspect {
 	for _, kill := range e.events().oomKills {
 		effect := func(s run.Suspect) bool {

@@ -10,27 +10,29 @@ import (
 	"brownout/internal/run"
 )
 
+// lazyRegexp returns a function that compiles expr on first use.
 func pattern(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
-// maxText is how many bytes of a message are matched.
+// maxMatchBytes is the number of leading bytes of a message that patterns are matched against.
 const maxText = 400
 
-// An edge says what a log line means for a piece of work.
+// An edge indicates whether a log line marks the beginning or the end of some work.
 type edge int
 
 const (
 	begins edge = iota + 1
 	ends
-	ready // the node serves again; it ends a recovery that another line has shown
+	ready // the node accepts requests again, which ends a recovery shown by an earlier line
 )
 
-// A topic is a kind of work that stores log.
+// A workKind is a kind of work that stores log, with the patterns that recognize it.
 type topic struct {
 	culprit, name string
-	words         []string              // a line has one of them; they keep most lines from the patterns
-	begin, end    func() *regexp.Regexp // of lower-case text
+	words         []string // a line must contain one of these words before the slower patterns are tried
+	// patterns for the beginning and end of the work, matched against lower-case text
+	begin, end func() *regexp.Regexp
 }
 
 // Most stores use the same verbs for background work.
@@ -41,7 +43,8 @@ var (
 		`|\b(defragmented|compacted|rewritten)\b|automatic (aggressive )?vacuum`)
 )
 
-// topics are tried in order: loading a snapshot is recovery, and writing one is background work.
+// workKinds are tried in order. Recovery is first, because loading a snapshot is recovery while writing one is
+// background work.
 var topics = []topic{
 	{
 		run.CulpritRecovery, "recovery",
@@ -76,7 +79,7 @@ var topics = []topic{
 	},
 }
 
-// failures are reasons for which a node gives up. Each of their words is proof by itself.
+// failureKinds are errors that make a node exit or step down. They have no patterns: any one of their words is enough.
 var failures = []topic{
 	{
 		culprit: run.CulpritDisk, name: "I/O error",
@@ -87,25 +90,28 @@ var failures = []topic{
 
 var (
 	serves = pattern(`ready to (accept|serve)|(server|service) is ready`)
-	// unrelated lines have a topic's words and report no work.
+	// unrelatedPattern matches lines that contain a workKind's words but do not report such work.
 	unrelated = pattern(`\b(fail|cannot|unable|skip|reject|ignor|error|statement:|purge)|too frequently|member|percent`)
-	// duration matches the ways in which stores report how long something took: a number and its unit.
+	// durationPattern matches the ways in which stores report how long something took. It captures the number and the
+	// unit.
 	duration = pattern(`(?:\b(?:took|elapsed|total|after|duration)"?(?: time)? ?[=:-]? ?"?|\bin |: )` +
 		`(\d+(?:\.\d+)?) ?(ns|µs|us|ms|milliseconds|s|sec|secs|seconds|m[\d.]+s)\b`)
 )
 
-// A logLine is what a line of a log says about the store's work.
+// A logLine is the classification of one log line.
 type logLine struct {
 	topic *topic
 	edge  edge
-	took  int64 // 0 if the line does not say
+	took  int64 // reported duration in ns; 0 if the line has none
 }
 
-// classify reads a log message. details is the rest of a structured line, which may have a duration.
+// classify returns the work that a log message reports, if any. details is the rest of a structured line, which may
+// contain a duration.
 func classify(message, details string) (l logLine, ok bool) {
 	message = message[:min(len(message), maxText)]
 	details = details[:min(len(details), maxText)]
-	text, _, _ := strings.Cut(strings.ToLower(message), " (") // statistics in brackets name other work
+	// drop statistics in parentheses, which mention other kinds of work
+	text, _, _ := strings.Cut(strings.ToLower(message), " (")
 	if strings.Contains(text, "ready") && serves().MatchString(text) {
 		return logLine{topic: &topics[0], edge: ready}, true
 	}
@@ -140,7 +146,8 @@ func containsAny(text string, words []string) bool {
 	return false
 }
 
-// tookIn returns the longest duration that a text reports, in ns: PostgreSQL lists the parts before the total.
+// longestDuration returns the longest duration that text reports, in ns. The first would not do, because PostgreSQL
+// lists the parts before the total.
 func tookIn(text string) (took int64) {
 	for _, m := range duration().FindAllStringSubmatch(text, 16) {
 		unit := m[2]
@@ -156,7 +163,8 @@ func tookIn(text string) (took int64) {
 	return took
 }
 
-// messageOf splits a JSON line into its message and the text after it. Any other line is all message.
+// splitMessage splits a JSON log line into its message and the text after it. Any other line is returned whole as the
+// message.
 func messageOf(line string) (message, details string) {
 	if strings.HasPrefix(line, "{") {
 		for _, field := range []string{`"msg":`, `"message":`} {

@@ -9,7 +9,8 @@ import (
 	"unicode/utf8"
 )
 
-// TestClassifyRecordedLines reads lines that the stores wrote. Each follows what it should be read as.
+// TestClassifyRecordedLines classifies log lines that real stores wrote. Each row of the file has the form "expected
+// result | log line".
 func TestClassifyRecordedLines(t *testing.T) {
 	b, err := os.ReadFile("testdata/lines.txt")
 	if err != nil {
@@ -18,7 +19,7 @@ func TestClassifyRecordedLines(t *testing.T) {
 	for row := range strings.Lines(string(b)) {
 		want, line, ok := strings.Cut(strings.TrimSpace(row), " | ")
 		if !ok {
-			continue // the name of a store
+			continue // a heading with the name of a store
 		}
 		got := "nothing"
 		if l, ok := classify(messageOf(line)); ok {
@@ -73,7 +74,7 @@ func TestRefusalOf(t *testing.T) {
 	}
 }
 
-// Whatever a log holds, a duration is not negative and a quote is short, valid UTF-8.
+// For any log line, the duration must not be negative, and the quote must be short and valid UTF-8.
 func FuzzClassify(f *testing.F) {
 	f.Add(`{"msg":"finished compaction","took":"1m2.5s"}`)
 	f.Add("12:00:00 INFO snapshot taken in 99999999999999999999 ms \xff")

@@ -13,7 +13,7 @@ type refusal int
 
 const (
 	notRefused refusal = iota // no error, no response, or a symptom of an election or a restart
-	otherwise                 // any other message of the store
+	otherwise                 // any other error message from the store
 	atLimit                   // a quota, a limit or a setting rejects the operation, however fast the store is
 )
 
@@ -28,11 +28,11 @@ var (
 		`|leader|quorum|election|primary|master|\bMOVED\b|redirect|CLUSTERDOWN|TRYAGAIN|read.?only replica` +
 		`|loading|starting up|shutting down|shut down|recovery|not yet accepting|stopped|exited|downstream` +
 		`|conflict|withdrawn|took no entry|replicas? (acknowledged|in time)`)
-	// wrapping is what clients put before the store's message.
+	// clientErrorPrefix matches the text that clients put before the store's error message.
 	wrapping = pattern(`^(no answer from [\w-]+: |rpc error: code = \w+ desc = )+`)
 )
 
-// A refusals classifies errors, and remembers the last one: most repeat.
+// A refusalClassifier classifies errors. It caches the last result, because most errors repeat.
 type refusals struct {
 	text string
 	kind refusal
@@ -60,7 +60,7 @@ func refusalOf(text string) refusal {
 	return otherwise
 }
 
-// refusedShare is the share of the reads or of the writes that must be refused.
+// minRefusedShare is the fraction of the reads or of the writes that must be refused for refusals to be reported.
 const refusedShare = 0.1
 
 // Refusals returns the periods in which the store refused operations.
@@ -95,15 +95,16 @@ func (e *Evidence) Refusals() (spans []Span) {
 	return spans
 }
 
-// refused counts the operations of one class that a store refused.
+// refusalStats describes the operations of one class that a store refused.
 type refused struct {
 	Span
-	count, share    float64 // the share is of those that were sent
+	count, share    float64 // share is count as a fraction of the operations sent
 	what            string
 	messages, nodes tally
 }
 
-// countRefused returns the refusals of at least a kind, of the reads or the writes, whichever has the larger share.
+// countRefused counts the refusals of kind minKind or higher during s. It returns those of the reads or of the writes,
+// whichever has the larger share refused.
 func (e *Evidence) countRefused(s Span, least refusal) *refused {
 	all := [2]*refused{{what: "reads"}, {what: "writes"}}
 	var sent [2]float64
@@ -137,8 +138,8 @@ func (e *Evidence) countRefused(s Span, least refusal) *refused {
 	return all[1]
 }
 
-// refusedAtLimit finds a store that rejects operations because of a limit. Clients that retry them queue, which looks
-// like any other bottleneck.
+// detectRefusalsAtLimit finds a store that rejects operations because of a limit. Clients that retry those operations
+// queue, which looks like any other bottleneck.
 func (q *inquiry) refusedAtLimit() *run.Suspect {
 	if q.blames(0.5, outages) {
 		return nil
@@ -146,7 +147,8 @@ func (q *inquiry) refusedAtLimit() *run.Suspect {
 	return q.refused(atLimit, likely)
 }
 
-// refusedOtherwise finds errors that no resource explains. A slow store also sheds load, so the account comes first.
+// detectOtherRefusals finds errors that no resource explains. A slow store also sheds load, so a resource suspect takes
+// precedence.
 func (q *inquiry) refusedOtherwise() *run.Suspect {
 	slow := q.usual != nil && q.load.latency[1].Quantile(0.5) > 2*q.usual.latency[1].Quantile(0.5)
 	if q.blames(0.3, outages) || slow && q.blames(0.3, imposed, devices, internals, []string{run.CulpritCPU}) {
@@ -155,13 +157,14 @@ func (q *inquiry) refusedOtherwise() *run.Suspect {
 	return q.refused(otherwise, possible)
 }
 
+// refusalSuspect returns a suspect if clearly more operations were refused in the window than in the baseline, or nil.
 func (q *inquiry) refused(least refusal, confidence float64) *run.Suspect {
 	r := q.countRefused(q.Span, least)
 	if r.count < fewest || r.share < refusedShare {
 		return nil
 	}
 	if n := len(q.Baseline); q.usual != nil && q.countRefused(q.Baseline[n-1], least).share > r.share/2 {
-		return nil // as usual
+		return nil // the baseline had a similar share of refusals
 	}
 	s := q.suspect(run.CulpritRefused, confidence, max(r.share, q.shareOf(q.impact.of([]Span{r.Span}))))
 	if node, _ := r.nodes.top(); node != "" {

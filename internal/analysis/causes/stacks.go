@@ -25,18 +25,18 @@ var workFunctions = []workFunction{
 	{"snapshot", pattern(`rdbSave|(?i:(take|save|run|create|write|send)_?snapshot)`)},
 }
 
-// sampledWork returns the background work that the on-CPU stacks show, for stores that do not log it. Its times are
-// those of the stack records, a second each.
+// sampledWork returns the background work that the on-CPU stacks show, for stores that do not log such work. The times
+// have the resolution of the stack records, which is one second.
 func sampledWork(fsys fs.FS) (all []activity) {
-	const leastShare = 0.15 // of one CPU
+	const leastShare = 0.15 // fraction of one CPU that the work must use
 	type key struct {
 		node string
 		kind int
 	}
-	latest := map[key]int{} // index in all
+	latest := map[key]int{} // index into all of the latest activity for each key
 	for sample, err := range run.Stacks(fsys) {
 		if err != nil {
-			break // the diagnosis reports damaged stacks
+			break // package diagnose reports a damaged stacks file
 		}
 		spent := make([]int64, len(workFunctions))
 		names := make([]string, len(workFunctions))
@@ -67,7 +67,8 @@ func sampledWork(fsys fs.FS) (all []activity) {
 	return all
 }
 
-// workIn returns the index in workFunctions of the work that a stack does, or -1, and its outermost function.
+// matchWorkFunction returns the index in workFunctions of the work that a stack shows, and the outermost matching
+// function. The index is -1 if no function matches.
 func workIn(frames string) (kind int, function string) {
 	if !containsAny(strings.ToLower(frames), workWords) {
 		return -1, ""
@@ -82,5 +83,5 @@ func workIn(frames string) (kind int, function string) {
 	return -1, ""
 }
 
-// workWords keep most stacks from the patterns.
+// workWords is a cheap prefilter: only stacks that contain one of these words are matched against the patterns.
 var workWords = []string{"vacuum", "defrag", "rewrite", "compaction", "checkpoint", "rdbsave", "snapshot"}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// activities returns the work of a culprit that touches a period.
+// activities returns the logged activities with the given culprit that overlap s.
 func (e *Evidence) activities(culprit string, s Span) (out []activity) {
 	for _, a := range e.work() {
 		if a.culprit == culprit && a.touches(s) {
@@ -27,19 +27,21 @@ func spansOf(all []activity) (spans []Span) {
 	return spans
 }
 
-// background finds work to which the slowdown is confined: it began before the slow requests were due, and requests at
-// other times of the window were not slow. Work that only coincides with a slowdown fails one of these tests.
+// detectBackgroundWork finds background work to which the slowdown is confined: the work began before the slow requests
+// were due, and requests at other times in the window were not slow. Work that only coincides with a slowdown fails one
+// of these tests.
 func (q *inquiry) background() *run.Suspect {
 	if q.blames(0.3, outages, []string{run.CulpritDownstream}) {
 		return nil
 	}
-	// Work that mostly ran outside the window, like a spread checkpoint, did no harm there.
+	// Work that ran mostly outside the window, such as a spread checkpoint, is not the cause.
 	elsewhere := func(a activity) bool { return !a.touches(q.Span) || a.common(q.widen(second)) < a.length()/3 }
 	work := slices.DeleteFunc(q.activities(run.CulpritBackground, q.Span), elsewhere)
 	timed := slices.DeleteFunc(slices.Clone(work), func(a activity) bool { return a.instant })
 	confidence := likely
 	if !q.accountsFor(q.impact.of(spansOf(timed))) {
-		// Stacks date work only to the second, and a single log line only by the stall around it.
+		// Fall back to less precise evidence. Stack samples time the work only to the second, and a single log line can
+		// be timed only by the stall around it.
 		if q.blames(0.3, imposed, internals, []string{run.CulpritNetwork}) {
 			return nil
 		}
@@ -75,7 +77,7 @@ func (q *inquiry) background() *run.Suspect {
 	return s
 }
 
-// routine counts how often the same work ran in the baseline.
+// countInBaseline returns how often the same kind of work ran on the same node in the baseline.
 func (q *inquiry) routine(a activity) (n int) {
 	for _, b := range q.Baseline {
 		for _, other := range q.activities(a.culprit, b) {
@@ -87,8 +89,8 @@ func (q *inquiry) routine(a activity) (n int) {
 	return n
 }
 
-// worstOf returns the activity with the most harm to clients. Replicas often do the same work at the same time; then
-// the node that serves the clients is the cause.
+// mostHarmful returns the activity with the largest client impact. Replicas often do the same work at the same time, so
+// it favors the node that serves the clients.
 func (q *inquiry) worstOf(all []activity) activity {
 	serving, _ := q.load.nodes.top()
 	harm := func(a activity) float64 {
@@ -101,7 +103,8 @@ func (q *inquiry) worstOf(all []activity) activity {
 	return slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(harm(a), harm(b)) })
 }
 
-// blameWork returns the suspect for an activity. Its first evidence is the activity's time.
+// blameWork returns the suspect for an activity. The first line of its evidence gives the activity's duration and
+// start.
 func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.Suspect {
 	s := q.suspect(a.culprit, confidence, q.shareOf(victims),
 		fmt.Sprintf("for %s from %s", quantity.Time(a.length()), quantity.At(a.From)),
@@ -113,8 +116,8 @@ func (q *inquiry) blameWork(a activity, confidence float64, victims harm) *run.S
 	return s
 }
 
-// diskFailed finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file calls, so
-// the account sees only the crash or the election that follows.
+// detectDiskError finds an I/O error that a node logged at the start of a slowdown. No metric counts failed file
+// operations, so the resource diagnosis sees only the crash or the election that follows.
 func (q *inquiry) diskFailed() *run.Suspect {
 	crashed := q.blames(0, []string{run.CulpritDown})
 	if q.usual == nil || !crashed && q.blames(0.3, run.Culprits) {
@@ -132,11 +135,11 @@ func (q *inquiry) diskFailed() *run.Suspect {
 	return nil
 }
 
-// leastRecovery is the time below which a recovery is just part of a restart.
+// minRecoveryTime is the duration below which a recovery counts as a normal part of a restart.
 const leastRecovery = 300 * millisecond
 
-// recovery finds a node that clients waited for while it replayed its log or loaded a snapshot, for longer than it had
-// been down.
+// detectRecovery finds a node that kept clients waiting while it replayed its log or loaded a snapshot, for longer than
+// the node had been down.
 func (q *inquiry) recovery() *run.Suspect {
 	all := q.activities(run.CulpritRecovery, q.Span)
 	if len(all) == 0 {
@@ -144,7 +147,7 @@ func (q *inquiry) recovery() *run.Suspect {
 	}
 	if last := &all[len(all)-1]; !last.ended {
 		if outage := q.outage(last.From); outage.To >= q.To && q.startsIn(last.node, Span{last.From, outage.To}) == 0 {
-			last.To = outage.To // it was still at work when the load ended
+			last.To = outage.To // the node was still recovering when the load ended
 		}
 	}
 	main := slices.MaxFunc(all, func(a, b activity) int { return cmp.Compare(a.length(), b.length()) })
@@ -158,7 +161,8 @@ func (q *inquiry) recovery() *run.Suspect {
 	for _, s := range q.events().stalls {
 		down = max(down, s.common(outage))
 	}
-	// A new leader also applies its log, and is as slow at it as its disk or its links are. A crash loop is downtime.
+	// Without a restart, this is a new leader applying its log, and a slow disk or link is the better explanation.
+	// Several restarts are a crash loop, which counts as downtime.
 	starts := q.startsIn(main.node, outage.widen(second/4))
 	if replay < max(leastRecovery, down, outage.length()*2/5) || starts > 1 || starts == 0 && len(q.Suspects) > 0 {
 		return nil
@@ -193,14 +197,15 @@ func (e *Evidence) startsIn(node string, s Span) (n int) {
 	return n
 }
 
-// handover is the time without a leader below which no failure detector of the usual kind can have expired.
+// maxHandoverTime is the longest time without a leader that counts as a voluntary handover. No typical failure detector
+// expires that quickly.
 const handover = 400 * millisecond
 
-// shutdown is the time that a leader may take to exit after it has handed over.
+// maxShutdownTime is how long a leader may take to exit after handing over its leadership.
 const shutdown = 2 * second
 
-// election finds leader changes that clients waited for. One that follows a leader's crash, stall or slow resource
-// belongs to that cause, and so does one before which the leader logged that it lost its quorum.
+// detectElection finds leader changes that clients waited for. An election that follows the leader's crash, stall or
+// slow resource is attributed to that cause. If the leader logged a lost quorum first, the network is blamed.
 func (q *inquiry) election() *run.Suspect {
 	won := q.elections(Span{q.From, q.To + second/4})
 	if len(won) == 0 || q.blames(0, outages) || q.blames(0.3, imposed, internals) {
@@ -217,7 +222,7 @@ func (q *inquiry) election() *run.Suspect {
 			waits, leaderless, longest = append(waits, wait), leaderless+wait.length(), max(longest, wait.length())
 		}
 	}
-	unstable := q.usual == nil && len(won) >= 3 // the timeouts are too short for the cluster's normal delays
+	unstable := q.usual == nil && len(won) >= 3 // the election timeouts are too short for the cluster's normal delays
 	failed := longest > handover && !unstable   // the old leader did not hand over
 	if failed && q.blames(0.1, devices, []string{run.CulpritCPU}) {
 		return nil
@@ -271,10 +276,10 @@ func (q *inquiry) withFailover() []run.Suspect {
 	return q.Suspects
 }
 
-// maxElections bounds the elections that are examined at a time.
+// maxElections bounds the number of elections that one call examines.
 const maxElections = 100
 
-// stalled reports whether a node was down, stopped or unreachable around a period.
+// anyNodeStalled reports whether a node was down, stopped or unreachable during s or within 250 ms of it.
 func (e *Evidence) stalled(s Span) bool {
 	return slices.ContainsFunc(e.events().stalls, s.widen(second/4).touches)
 }
