@@ -9,18 +9,19 @@ import (
 	"brownout/internal/run"
 )
 
-// A Run holds what a classification needs beside the operations. Times are ns since the run's zero.
+// A Run holds the facts about a run that [Meter.Classify] needs in addition to the operations. Times are in ns since
+// the run's time zero.
 type Run struct {
-	Baseline [2]int64 // start and end
+	Baseline [2]int64 // start and end of the baseline phase
 	Start    int64    // when the last trigger ended
 	End      int64
-	Closed   bool // the load slows down with the store, so it has no backlog
+	Closed   bool // whether the load is a closed loop, which slows down with the store and so builds no backlog
 	Clients  int
 
-	// Stuck is why the store was still down after the load had ended; "" if it was not.
+	// Stuck describes why the store was still down after the load had ended. It is "" if the store was not down.
 	Stuck string
 
-	// Leaderless reports that the store had no leader in the second half of the time.
+	// Leaderless is true if the store had no leader in the second half of the time from Start to End.
 	Leaderless bool
 
 	// Busy is how long the store took to answer again after the load had ended at End; 0 if that is unknown.
@@ -31,20 +32,21 @@ type Run struct {
 	Queue func(start, end int64) (float64, bool)
 }
 
-// Lengths in bins.
+// Durations, in bins of 100 ms.
 const (
-	slot     = 5  // is healthy or not
-	second   = 10 // of healthy slots is a recovery
-	shortest = 30 // shows a trend
-	longest  = 100
+	slot     = 5  // the unit of time that is judged healthy or unhealthy
+	second   = 10 // one second of healthy slots counts as a recovery
+	shortest = 30 // the shortest time that can show a trend
+	// maxRateBins bounds the final period over which the reported rates are averaged.
+	longest = 100
 )
 
 const (
-	enough    = 0.9 // share of the baseline's goodput that counts as healthy
-	amplified = 1.2 // attempts for each request from which retries count as load
-	headroom  = 0.1 // spare capacity that any store with a healthy baseline is assumed to have
-	steady    = 0.2 // share of a fall that each half of it must have
-	fewest    = 20  // requests that the baseline needs
+	enough    = 0.9 // fraction of the baseline's goodput that counts as healthy
+	amplified = 1.2 // attempts per request from which retries count as significant load
+	headroom  = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
+	steady    = 0.2 // fraction of a decline that each of its halves must contribute for it to count as steady
+	fewest    = 20  // minimum number of requests for a baseline or a queue length to be meaningful
 )
 
 // A classifier holds the state of one classification.
@@ -52,11 +54,11 @@ type classifier struct {
 	Run
 	meter *Meter
 	base  rates
-	all   window // from the trigger's end
+	all   window // the time from the end of the trigger to Run.End
 	out   run.Recovery
 }
 
-// Classify returns the class of the time from r.Start to r.End.
+// Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
 func (m *Meter) Classify(r Run) run.Recovery {
 	baseline := m.window(r.Baseline[0], r.Baseline[1])
 	c := classifier{Run: r, meter: m, base: baseline.rates(), all: m.window(r.Start, r.End)}
@@ -114,23 +116,25 @@ func (c *classifier) healthy(w window) bool {
 	if c.aborting(r) {
 		return false
 	}
-	if c.Closed { // its throughput follows the host's speed, which varies
+	if c.Closed { // a closed loop's throughput varies with the host's speed, so allow a wide margin
 		return r.served() >= 0.7*c.base.served()
 	}
-	const slack = 0.1 // seconds of load that may wait
+	const slack = 0.1 // tolerated backlog, in seconds of offered load
 	return r.served() >= enough*r.due*c.base.served()/c.base.due && r.backlog <= 2*c.base.backlog+slack*c.base.due+1
 }
 
-// aborting reports whether aborts have halved the share of commits. Smaller changes are chance.
+// abortsDominate reports whether aborts have halved the share of commits compared with the baseline. Smaller changes
+// may be random.
 func (c *classifier) aborting(r rates) bool {
 	return 2*r.good*c.base.served() < c.base.good*r.served()
 }
 
-// recovered returns the time since the service recovered and true, or the time since it was last healthy for a second
-// and false. Unhealthy slots after a recovery are tolerated while they are few, since hosts stall now and then.
+// findRecovery reports whether the service recovered. If so, since is the window from the recovery to the end.
+// Otherwise since begins where the service was last healthy for a second. A few unhealthy slots after a recovery are
+// tolerated, because hosts stall occasionally.
 func (c *classifier) recovered() (since window, back bool) {
 	n := len(c.all.bins)
-	slots := make([]bool, n/slot) // from the end backwards
+	slots := make([]bool, n/slot) // whether each slot is healthy, latest slot first
 	for i := range slots {
 		slots[i] = c.healthy(c.all.cut(n-(i+1)*slot, n-i*slot))
 	}
@@ -157,7 +161,7 @@ func (c *classifier) recovered() (since window, back bool) {
 	return since, back
 }
 
-// stillDown classifies a service that was unhealthy for the whole of down, up to the end.
+// classifyUnrecovered classifies a service that was unhealthy throughout down, which lasts to the end of the run.
 func (c *classifier) stillDown(down window) {
 	if len(down.bins) < second {
 		down = c.all.last(second)
@@ -205,12 +209,14 @@ func (c *classifier) stillDown(down window) {
 // requests and lets them time out.
 func (c *classifier) unavailable(r rates) bool {
 	refuses := r.unanswered <= r.ended/2
-	answersLater := r.good > 0                                      // within their timeout
-	awaitsElection := c.Leaderless && r.amplification() < amplified // a retry storm can itself prevent one
+	// the requests were answered after this window, but within their timeout
+	answersLater := r.good > 0
+	// ignore a missing leader during a retry storm, which can itself prevent an election
+	awaitsElection := c.Leaderless && r.amplification() < amplified
 	return r.ok == 0 && (refuses || answersLater || awaitsElection)
 }
 
-// silence returns the longest time since the trigger in which nothing succeeded, and the time after it.
+// longestOutage returns the longest window since the trigger in which no request succeeded, and the window after it.
 func (c *classifier) silence() (silent, after window) {
 	silent = c.all.cut(0, 0)
 	after = c.all
@@ -226,7 +232,8 @@ func (c *classifier) silence() (silent, after window) {
 	return silent, after
 }
 
-// resumed reports a store that served nothing for most of the time, and then at once as much as in the baseline.
+// resumedAfterOutage reports whether the store served nothing for most of the time, and then immediately served as much
+// as in the baseline.
 func (c *classifier) resumed() bool {
 	silent, after := c.silence()
 	return len(silent.bins) >= shortest && len(silent.bins) > len(after.bins) && len(after.bins) > 0 &&
@@ -242,15 +249,19 @@ func (c *classifier) sayUnavailable() {
 	c.say(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()), quantity.At(silent.end()))
 }
 
-// improvement extrapolates when the service will be healthy. trend is "" unless it improves steadily.
+// extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
+// and is "" unless the service improves steadily.
 func (c *classifier) improvement(down window) (left time.Duration, trend string) {
-	// The first part may still show the trigger's last effects: an election, or timeouts that all expire at once.
+	// Skip the first quarter, which may still show the trigger's last effects: an election, or timeouts that all expire
+	// at once.
 	late := down.cut(len(down.bins)/4, len(down.bins))
 	a := late.part(0, 3)
 	b := late.part(1, 3)
 	last := late.part(2, 3)
 	apart := float64(last.start()+last.end()-a.start()-a.end()) / 2e9
-	// follow reports how fast a value falls, if it falls by more than least, and each step has a share of that.
+	// fallRate returns how fast a value falls per second across the samples x, y and z, and sets left to the time until
+	// it reaches goal. ok is false unless the value falls by more than minFall and each step contributes the given
+	// share of the fall.
 	follow := func(x, y, z, goal, least, share float64) (perS float64, ok bool) {
 		if x-z <= least || min(x-y, y-z) < share*(x-z) {
 			return 0, false
@@ -263,9 +274,9 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	rb := b.rates()
 	rc := last.rates()
 	all := late.rates()
-	least := 0.2 * ra.backlog // that of timeouts and retries wanders with the arrivals
+	least := 0.2 * ra.backlog // a backlog of timeouts and retries fluctuates with the arrivals
 	if all.ok >= all.due {
-		least = 0 // the store serves more than arrives
+		least = 0 // any fall counts if the store serves more than arrives
 	}
 	if perS, ok := follow(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, least, steady); ok && !c.Closed {
 		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.out.Backlog, perSecond(perS))
@@ -292,8 +303,8 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	return 0, ""
 }
 
-// sustained classifies a service that is down and shows no improvement. Clients see the same if the store is still
-// working through requests that they have given up, so the failure must outlast such a backlog.
+// classifySustained classifies a service that is down and shows no improvement. A store that is still working through
+// abandoned requests looks the same to clients, so the failure counts as metastable only if it outlasts such a backlog.
 func (c *classifier) sustained(down window, state string) {
 	now := down.part(1, 2).rates()
 	before := c.meter.window(c.Baseline[1], down.start()+c.meter.timeout)
@@ -302,7 +313,8 @@ func (c *classifier) sustained(down window, state string) {
 	spare := c.capacity() - now.sent
 	switch {
 	case spare >= headroom*now.sent:
-	case storm && c.queuePersists(down, abandoned/now.sent): // wait only as long as the backlog took to build up
+	case storm && c.queuePersists(down, abandoned/now.sent):
+		// require only as much time as the backlog took to build up
 		spare = now.sent
 	default:
 		spare = headroom * now.sent
@@ -329,20 +341,20 @@ func (c *classifier) sustained(down window, state string) {
 		"and completed %s in the baseline", state, perSecond(now.ok), perSecond(c.base.ok))
 }
 
-// queuePersists reports whether there is evidence that the store's queue did not shrink during down. At its start, the
-// queue held the arrivals of so many seconds. A store that serves more than arrives needs less than that for what is
-// left when the load ends.
+// queuePersists reports whether there is evidence that the store's queue did not shrink during down. seconds is the
+// queue's length at the start of down, in seconds of arrivals. A store that serves more than arrives needs less time
+// than that to finish the requests that are left when the load ends.
 func (c *classifier) queuePersists(down window, seconds float64) bool {
 	if c.Queue != nil {
 		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= fewest {
-			return true // improvement saw no fall
+			return true // extrapolateRecovery has already found that the queue does not shrink
 		}
 	}
 	const startReads = 1.5 // seconds that brownout may take to send its first final read
 	return float64(c.Busy)/1e9 > seconds+startReads
 }
 
-// capacity returns the most requests that the store completed in one second of the run.
+// capacity returns the highest number of requests that the store completed in any one second of the run.
 func (c *classifier) capacity() (most float64) {
 	all := c.meter.window(0, c.End)
 	for i := 0; i+second <= len(all.bins); i += slot {

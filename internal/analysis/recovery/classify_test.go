@@ -12,20 +12,22 @@ import (
 	"brownout/internal/run"
 )
 
-// A system is a first-in-first-out server that also works on requests whose client has given up. It stalls once.
-// Queueing theory gives its class: it is metastable if rate × (1 + retries) > capacity > rate and the stall is long.
+// A simulatedQueue is a first-in, first-out server that stalls once, and that also serves requests whose client has
+// given up. Queueing theory predicts its class: it is metastable if rate × (1 + retries) > capacity > rate and the
+// stall is long.
 type system struct {
 	rate, capacity  float64
-	after           float64 // capacity after the stall; 0 for the same
+	after           float64 // capacity after the stall; 0 if it is unchanged
 	timeout         time.Duration
 	retries         int
-	clients         int // 0 for no limit
+	clients         int // size of the client pool; 0 for no limit
 	stall, recovery time.Duration
 	reportsQueue    bool
 }
 
 const baselineEnd = int64(4 * time.Second)
 
+// An attemptHeap is a min-heap of pending attempts, ordered by call time.
 type attempts []history.Op
 
 func (a attempts) Len() int           { return len(a) }
@@ -86,7 +88,7 @@ func TestClassesOfASimulatedQueue(t *testing.T) {
 		system
 		want     run.RecoveryClass
 		why      string
-		time     time.Duration // by the fluid model: stall × rate / (capacity − rate)
+		time     time.Duration // expected recovery time by the fluid model: stall × rate / (capacity − rate)
 		poolFull bool
 	}{
 		"retries below the capacity": {
@@ -182,7 +184,8 @@ func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
 			stall:   between(time.Second, 8*time.Second), recovery: between(3*time.Second, 20*time.Second),
 		}
 		if s.clients > 0 {
-			s.timeout = time.Minute // with timeouts, a full pool feeds abandoned requests at a rate of its own
+			// avoid timeouts: with them, a full client pool produces abandoned requests at its own rate
+			s.timeout = time.Minute
 		} else {
 			s.retries = int(seed % 3)
 			s.rate /= float64(1 + s.retries)
@@ -211,7 +214,7 @@ func TestAHostStallAtTheEndIsNoRelapse(t *testing.T) {
 func TestAbortsAreNoGoodput(t *testing.T) {
 	const end = 3 * baselineEnd
 	for _, tt := range []struct {
-		before, after float64 // share of the attempts that abort
+		before, after float64 // fraction of the attempts that abort during and after the baseline
 		retries       int64
 		want          run.RecoveryClass
 	}{
@@ -231,7 +234,7 @@ func TestAbortsAreNoGoodput(t *testing.T) {
 			for try := range tt.retries + 1 {
 				o := history.Op{ID: try * history.Again, Due: due, Call: due, Return: due + 1e6, Outcome: history.OK}
 				if random.Float64() < share {
-					o.Error = history.ErrAborted.Error() // a history.Table has it as OK
+					o.Error = history.ErrAborted.Error() // the outcome stays OK, as it does in a history.Table
 				}
 				m.Add(&o)
 				if !o.Aborted() {

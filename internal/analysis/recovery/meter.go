@@ -1,7 +1,8 @@
-// Package recovery classifies what a service did after a trigger was gone: recovered, draining, unavailable
-// or metastable.
+// Package recovery classifies the state of a service after a fault or load spike (the trigger) has ended: recovered,
+// draining, unavailable or metastable.
 //
-// It uses what clients saw (goodput, backlog, retries) and, if the store reports it, the length of the store's queue.
+// It uses the clients' measurements (goodput, backlog, retries) and, if the store reports it, the length of the store's
+// queue.
 package recovery
 
 import (
@@ -10,26 +11,27 @@ import (
 	"brownout/internal/history"
 )
 
-// bin is the resolution of a [Meter], in ns.
+// binWidth is the time resolution of a [Meter], in ns.
 const bin = int64(100 * time.Millisecond)
 
-// queuedFor is how long after its due time a request must have been sent to count as queued for a client.
+// queuedThreshold is the delay between a request's due time and its sending from which the request counts as having
+// waited for a free client.
 const queuedFor = int64(100 * time.Millisecond)
 
-// counts are the requests of an interval. A request is a first attempt together with its retries.
+// binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
 type counts struct {
-	// By due time:
-	due     int32 // requests
+	// These fields are counted in the bin of the due time.
+	due     int32 // all requests
 	good    int32 // requests that succeeded within the timeout
 	aborted int32 // requests whose first attempt was aborted within the timeout
 	queued  int32 // requests that waited for a free client
-	// By send time:
-	sent, retries int32 // attempts, and those of them that are retries
-	// By return time:
-	ended      int32 // attempts
+	// These fields are counted in the bin of the send time.
+	sent, retries int32 // all attempts, and the attempts that are retries
+	// These fields are counted in the bin of the return time.
+	ended      int32 // all attempts that returned
 	ok         int32 // attempts that succeeded, however late
-	timedOut   int32 // attempts that the client gave up, and that the store may still hold
-	unanswered int32 // of those, the ones with an unknown outcome: no node refused them
+	timedOut   int32 // attempts that the client abandoned, and that the store may still hold
+	unanswered int32 // timed-out attempts with an unknown outcome, which no node refused
 }
 
 // A Meter counts operations in bins of 100 ms.
@@ -45,6 +47,7 @@ func NewMeter(timeout time.Duration, end int64) *Meter {
 	return &Meter{timeout: int64(timeout), most: int(min(end, longest)/bin) + 1}
 }
 
+// binAt returns the bin for time t, and grows m.bins as needed. Past the end it returns a scratch bin.
 func (m *Meter) at(t int64) *counts {
 	i := int(max(t, 0) / bin)
 	if i >= m.most {
@@ -77,7 +80,7 @@ func (m *Meter) Add(o *history.Op) {
 	case !retry:
 		due.aborted++
 	}
-	if !ok && o.Return <= o.Call { // never sent
+	if !ok && o.Return <= o.Call { // the attempt was never sent
 		m.at(o.Return).ended++
 		return
 	}
@@ -137,7 +140,7 @@ func (w window) start() int64  { return int64(w.first) * bin }
 func (w window) length() int64 { return int64(len(w.bins)) * bin }
 func (w window) end() int64    { return w.start() + w.length() }
 
-// rates are the means of a window: [counts] per second, and the backlog.
+// rates holds the means over a window: each field of [binCounts] per second, and the backlog in requests.
 type rates struct {
 	due, good, queued, sent, retries, ended, ok, timedOut float64
 	unanswered, aborted, backlog                          float64
@@ -161,10 +164,10 @@ func (w window) rates() (r rates) {
 	return r
 }
 
-// served is the goodput plus the aborted transactions that no retry committed, at most.
+// served returns the goodput plus an upper bound on the rate of aborted transactions that no retry committed.
 func (r rates) served() float64 { return r.good + min(r.aborted, max(r.due-r.good, 0)) }
 
-// amplification is the number of attempts for each first attempt.
+// amplification returns the number of attempts per first attempt.
 func (r rates) amplification() float64 {
 	if first := r.sent - r.retries; first > 0 {
 		return r.sent / first
