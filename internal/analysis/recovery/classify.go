@@ -34,64 +34,64 @@ type Run struct {
 
 // Durations, in bins of 100 ms.
 const (
-	slot     = 5  // the unit of time that is judged healthy or unhealthy
-	second   = 10 // one second of healthy slots counts as a recovery
-	shortest = 30 // the shortest time that can show a trend
+	binsPerSlot   = 5  // the unit of time that is judged healthy or unhealthy
+	binsPerSecond = 10 // one second of healthy slots counts as a recovery
+	minTrendBins  = 30 // the shortest time that can show a trend
 	// maxRateBins bounds the final period over which the reported rates are averaged.
-	longest = 100
+	maxRateBins = 100
 )
 
 const (
-	enough    = 0.9 // fraction of the baseline's goodput that counts as healthy
-	amplified = 1.2 // attempts per request from which retries count as significant load
-	headroom  = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
-	steady    = 0.2 // fraction of a decline that each of its halves must contribute for it to count as steady
-	fewest    = 20  // minimum number of requests for a baseline or a queue length to be meaningful
+	healthyShare     = 0.9 // fraction of the baseline's goodput that counts as healthy
+	retryStormFactor = 1.2 // attempts per request from which retries count as significant load
+	assumedHeadroom  = 0.1 // fraction of spare capacity that any store with a healthy baseline is assumed to have
+	minStepShare     = 0.2 // fraction of a decline that each of its halves must contribute for it to count as steady
+	minRequests      = 20  // minimum number of requests for a baseline or a queue length to be meaningful
 )
 
 // A classifier holds the state of one classification.
 type classifier struct {
 	Run
-	meter *Meter
-	base  rates
-	all   window // the time from the end of the trigger to Run.End
-	out   run.Recovery
+	meter    *Meter
+	base     rates
+	observed window // the time from the end of the trigger to Run.End
+	result   run.Recovery
 }
 
 // Classify classifies the service's behaviour from r.Start to r.End as recovered, draining, metastable and so on.
 func (m *Meter) Classify(r Run) run.Recovery {
 	baseline := m.window(r.Baseline[0], r.Baseline[1])
-	c := classifier{Run: r, meter: m, base: baseline.rates(), all: m.window(r.Start, r.End)}
-	now := c.all.last(min(max(len(c.all.bins)/3, second), longest)).rates()
-	c.out = run.Recovery{
+	c := classifier{Run: r, meter: m, base: baseline.rates(), observed: m.window(r.Start, r.End)}
+	now := c.observed.last(min(max(len(c.observed.bins)/3, binsPerSecond), maxRateBins)).rates()
+	c.result = run.Recovery{
 		Start: r.Start, End: r.End, OfferedPerS: now.due, GoodputPerS: now.good, Amplification: now.amplification(),
-		Backlog: int64(c.all.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed && now.queued > now.due/2,
+		Backlog: int64(c.observed.last(1).rates().backlog), PoolFull: r.Clients > 0 && !r.Closed && now.queued > now.due/2,
 	}
-	switch since, back := c.recovered(); {
-	case c.base.due*float64(baseline.length())/1e9 < fewest:
-		c.say(run.RecoveryUnknown, "the baseline has fewer than %d requests: lengthen timeline.baseline", fewest)
+	switch since, recovered := c.findRecovery(); {
+	case c.base.due*float64(baseline.length())/1e9 < minRequests:
+		c.setClass(run.RecoveryUnknown, "the baseline has fewer than %d requests: lengthen timeline.baseline", minRequests)
 	case c.overloaded(baseline):
-		c.say(run.Overloaded, "the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
+		c.setClass(run.Overloaded, "the baseline already did not keep up with the load: goodput %s of %s offered, backlog %.0f",
 			perSecond(c.base.good), perSecond(c.base.due), baseline.last(1).rates().backlog)
-	case len(c.all.bins) < second:
-		c.say(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
-	case back:
-		c.out.Time = since.start() - r.Start
-		c.say(run.Recovered, "goodput and backlog were back at the baseline's level within %s",
-			quantity.Time(since.start()-c.all.start()+slot*bin))
+	case len(c.observed.bins) < binsPerSecond:
+		c.setClass(run.RecoveryUnknown, "less than 1s was observed: lengthen timeline.recovery")
+	case recovered:
+		c.result.Time = since.start() - r.Start
+		c.setClass(run.Recovered, "goodput and backlog were back at the baseline's level within %s",
+			quantity.Time(since.start()-c.observed.start()+binsPerSlot*binWidth))
 	default:
-		c.stillDown(since)
+		c.classifyUnrecovered(since)
 	}
-	if c.out.PoolFull && c.out.Class != run.Stuck && c.out.Class != run.Unavailable {
-		c.out.Why += fmt.Sprintf("; brownout's own client pool was full: requests waited for one of its %d clients "+
+	if c.result.PoolFull && c.result.Class != run.Stuck && c.result.Class != run.Unavailable {
+		c.result.Why += fmt.Sprintf("; brownout's own client pool was full: requests waited for one of its %d clients "+
 			"and not in the store (raise workload.load.clients to pass the whole load on)", r.Clients)
 	}
-	return c.out
+	return c.result
 }
 
-func (c *classifier) say(class run.RecoveryClass, format string, a ...any) {
-	c.out.Class = class
-	c.out.Why = fmt.Sprintf(format, a...)
+func (c *classifier) setClass(class run.RecoveryClass, format string, a ...any) {
+	c.result.Class = class
+	c.result.Why = fmt.Sprintf(format, a...)
 }
 
 func perSecond(v float64) string { return quantity.Digits(v) + "/s" }
@@ -107,38 +107,38 @@ func (c *classifier) overloaded(baseline window) bool {
 	b := baseline.part(1, 3).rates()
 	last := baseline.part(2, 3).rates()
 	return !c.Closed && a.backlog < b.backlog && b.backlog < last.backlog && last.backlog > r.due/4 &&
-		r.ok < (1-headroom/2)*r.due
+		r.ok < (1-assumedHeadroom/2)*r.due
 }
 
 // healthy reports whether goodput and backlog in w are like the baseline's.
 func (c *classifier) healthy(w window) bool {
 	r := w.rates()
-	if c.aborting(r) {
+	if c.abortsDominate(r) {
 		return false
 	}
 	if c.Closed { // a closed loop's throughput varies with the host's speed, so allow a wide margin
 		return r.served() >= 0.7*c.base.served()
 	}
 	const slack = 0.1 // tolerated backlog, in seconds of offered load
-	return r.served() >= enough*r.due*c.base.served()/c.base.due && r.backlog <= 2*c.base.backlog+slack*c.base.due+1
+	return r.served() >= healthyShare*r.due*c.base.served()/c.base.due && r.backlog <= 2*c.base.backlog+slack*c.base.due+1
 }
 
 // abortsDominate reports whether aborts have halved the share of commits compared with the baseline. Smaller changes
 // may be random.
-func (c *classifier) aborting(r rates) bool {
+func (c *classifier) abortsDominate(r rates) bool {
 	return 2*r.good*c.base.served() < c.base.good*r.served()
 }
 
 // findRecovery reports whether the service recovered. If so, since is the window from the recovery to the end.
 // Otherwise since begins where the service was last healthy for a second. A few unhealthy slots after a recovery are
 // tolerated, because hosts stall occasionally.
-func (c *classifier) recovered() (since window, back bool) {
-	n := len(c.all.bins)
-	slots := make([]bool, n/slot) // whether each slot is healthy, latest slot first
+func (c *classifier) findRecovery() (since window, recovered bool) {
+	n := len(c.observed.bins)
+	slots := make([]bool, n/binsPerSlot) // whether each slot is healthy, latest slot first
 	for i := range slots {
-		slots[i] = c.healthy(c.all.cut(n-(i+1)*slot, n-i*slot))
+		slots[i] = c.healthy(c.observed.slice(n-(i+1)*binsPerSlot, n-i*binsPerSlot))
 	}
-	since = c.all
+	since = c.observed
 	unhealthy := 0
 	for i, ok := range slots {
 		if !ok {
@@ -147,61 +147,61 @@ func (c *classifier) recovered() (since window, back bool) {
 		if i == 0 || !ok || !slots[i-1] {
 			continue
 		}
-		if !back && unhealthy > second/slot {
-			return c.all.last((i - 1) * slot), false
+		if !recovered && unhealthy > binsPerSecond/binsPerSlot {
+			return c.observed.last((i - 1) * binsPerSlot), false
 		}
 		if 4*unhealthy <= i+1 {
-			since = c.all.last((i + 1) * slot)
-			back = true
+			since = c.observed.last((i + 1) * binsPerSlot)
+			recovered = true
 		}
 	}
-	if back && n-len(since.bins) < slot {
-		since = c.all
+	if recovered && n-len(since.bins) < binsPerSlot {
+		since = c.observed
 	}
-	return since, back
+	return since, recovered
 }
 
 // classifyUnrecovered classifies a service that was unhealthy throughout down, which lasts to the end of the run.
-func (c *classifier) stillDown(down window) {
-	if len(down.bins) < second {
-		down = c.all.last(second)
+func (c *classifier) classifyUnrecovered(down window) {
+	if len(down.bins) < binsPerSecond {
+		down = c.observed.last(binsPerSecond)
 	}
 	now := down.part(1, 2).rates()
 	state := fmt.Sprintf("%s after the trigger ended, goodput is %s of %s offered", quantity.Time(c.End-c.Start),
-		perSecond(c.out.GoodputPerS), perSecond(c.out.OfferedPerS))
+		perSecond(c.result.GoodputPerS), perSecond(c.result.OfferedPerS))
 	if c.Closed {
 		state = fmt.Sprintf("%s after the trigger ended, goodput is %s (baseline %s)", quantity.Time(c.End-c.Start),
-			perSecond(c.out.GoodputPerS), perSecond(c.base.good))
+			perSecond(c.result.GoodputPerS), perSecond(c.base.good))
 	}
-	switch left, trend := c.improvement(down); {
-	case c.Stuck == "" && len(down.bins) >= shortest && c.unavailable(now):
-		c.sayUnavailable()
+	switch left, trend := c.extrapolateRecovery(down); {
+	case c.Stuck == "" && len(down.bins) >= minTrendBins && c.unavailable(now):
+		c.setUnavailable()
 	case trend != "":
-		c.out.Time = c.End - c.Start + int64(left)
-		c.say(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
+		c.result.Time = c.End - c.Start + int64(left)
+		c.setClass(run.Draining, "%s; %s, so recovery takes about %s more", state, trend, quantity.Time(int64(left)))
 	case c.Stuck != "":
-		c.say(run.Stuck, "%s, and the store did not recover without load either: %s", state, c.Stuck)
-	case len(down.bins) < shortest:
-		c.say(run.RecoveryUnknown, "%s; %s is too short to show a trend: lengthen timeline.recovery", state,
+		c.setClass(run.Stuck, "%s, and the store did not recover without load either: %s", state, c.Stuck)
+	case len(down.bins) < minTrendBins:
+		c.setClass(run.RecoveryUnknown, "%s; %s is too short to show a trend: lengthen timeline.recovery", state,
 			quantity.Time(down.length()))
-	case c.resumed():
-		c.sayUnavailable()
-	case c.aborting(now):
-		c.out.SustainedBy = run.ByLostCapacity
-		if now.amplification() >= amplified {
-			c.out.SustainedBy = run.ByRetries
+	case c.resumedAfterOutage():
+		c.setUnavailable()
+	case c.abortsDominate(now):
+		c.result.SustainedBy = run.ByLostCapacity
+		if now.amplification() >= retryStormFactor {
+			c.result.SustainedBy = run.ByRetries
 		}
-		c.say(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline", state,
+		c.setClass(run.Metastable, "%s and does not improve; the store aborts %s, and aborted %s in the baseline", state,
 			perSecond(now.aborted), perSecond(c.base.aborted))
 	case c.Closed && now.good >= c.base.good/2:
-		c.say(run.RecoveryUnknown, "%s; the throughput of a closed loop can vary that much with the host", state)
-	case !c.Closed && now.ok >= enough*now.due:
-		c.say(run.RecoveryUnknown, "%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
-			"it has no spare capacity", state, c.out.Backlog)
-	case c.out.PoolFull && now.ok >= enough*now.ended:
-		c.say(run.RecoveryUnknown, "%s; the store answers what it is sent", state)
+		c.setClass(run.RecoveryUnknown, "%s; the throughput of a closed loop can vary that much with the host", state)
+	case !c.Closed && now.ok >= healthyShare*now.due:
+		c.setClass(run.RecoveryUnknown, "%s; the store serves about the offered load, but the backlog of %d does not shrink: "+
+			"it has no spare capacity", state, c.result.Backlog)
+	case c.result.PoolFull && now.ok >= healthyShare*now.ended:
+		c.setClass(run.RecoveryUnknown, "%s; the store answers what it is sent", state)
 	default:
-		c.sustained(down, state)
+		c.classifySustained(down, state)
 	}
 }
 
@@ -212,21 +212,21 @@ func (c *classifier) unavailable(r rates) bool {
 	// the requests were answered after this window, but within their timeout
 	answersLater := r.good > 0
 	// ignore a missing leader during a retry storm, which can itself prevent an election
-	awaitsElection := c.Leaderless && r.amplification() < amplified
+	awaitsElection := c.Leaderless && r.amplification() < retryStormFactor
 	return r.ok == 0 && (refuses || answersLater || awaitsElection)
 }
 
 // longestOutage returns the longest window since the trigger in which no request succeeded, and the window after it.
-func (c *classifier) silence() (silent, after window) {
-	silent = c.all.cut(0, 0)
-	after = c.all
+func (c *classifier) longestOutage() (silent, after window) {
+	silent = c.observed.slice(0, 0)
+	after = c.observed
 	from := 0
-	for i, counts := range c.all.bins {
+	for i, counts := range c.observed.bins {
 		if counts.ok > 0 {
 			from = i + 1
 		} else if i+1-from > len(silent.bins) {
-			silent = c.all.cut(from, i+1)
-			after = c.all.cut(i+1, len(c.all.bins))
+			silent = c.observed.slice(from, i+1)
+			after = c.observed.slice(i+1, len(c.observed.bins))
 		}
 	}
 	return silent, after
@@ -234,52 +234,52 @@ func (c *classifier) silence() (silent, after window) {
 
 // resumedAfterOutage reports whether the store served nothing for most of the time, and then immediately served as much
 // as in the baseline.
-func (c *classifier) resumed() bool {
-	silent, after := c.silence()
-	return len(silent.bins) >= shortest && len(silent.bins) > len(after.bins) && len(after.bins) > 0 &&
-		after.rates().ok >= enough*c.base.ok
+func (c *classifier) resumedAfterOutage() bool {
+	silent, after := c.longestOutage()
+	return len(silent.bins) >= minTrendBins && len(silent.bins) > len(after.bins) && len(after.bins) > 0 &&
+		after.rates().ok >= healthyShare*c.base.ok
 }
 
-func (c *classifier) sayUnavailable() {
-	silent, after := c.silence()
+func (c *classifier) setUnavailable() {
+	silent, after := c.longestOutage()
 	if len(after.bins) == 0 {
-		c.out.GoodputPerS = 0 // requests that were due then may have been answered after the end
+		c.result.GoodputPerS = 0 // requests that were due then may have been answered after the end
 	}
-	c.out.Time = silent.end() - c.Start
-	c.say(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()), quantity.At(silent.end()))
+	c.result.Time = silent.end() - c.Start
+	c.setClass(run.Unavailable, "the store served nothing from %s to %s", quantity.At(silent.start()), quantity.At(silent.end()))
 }
 
 // extrapolateRecovery estimates how much longer the service needs to become healthy. trend describes the improvement,
 // and is "" unless the service improves steadily.
-func (c *classifier) improvement(down window) (left time.Duration, trend string) {
+func (c *classifier) extrapolateRecovery(down window) (left time.Duration, trend string) {
 	// Skip the first quarter, which may still show the trigger's last effects: an election, or timeouts that all expire
 	// at once.
-	late := down.cut(len(down.bins)/4, len(down.bins))
+	late := down.slice(len(down.bins)/4, len(down.bins))
 	a := late.part(0, 3)
 	b := late.part(1, 3)
 	last := late.part(2, 3)
-	apart := float64(last.start()+last.end()-a.start()-a.end()) / 2e9
+	secondsApart := float64(last.start()+last.end()-a.start()-a.end()) / 2e9
 	// fallRate returns how fast a value falls per second across the samples x, y and z, and sets left to the time until
 	// it reaches goal. ok is false unless the value falls by more than minFall and each step contributes the given
 	// share of the fall.
-	follow := func(x, y, z, goal, least, share float64) (perS float64, ok bool) {
-		if x-z <= least || min(x-y, y-z) < share*(x-z) {
+	fallRate := func(x, y, z, goal, minFall, share float64) (perS float64, ok bool) {
+		if x-z <= minFall || min(x-y, y-z) < share*(x-z) {
 			return 0, false
 		}
-		perS = (x - z) / apart
-		left = time.Duration(max((z-goal)/perS*1e9-float64(last.length())/2, float64(bin)))
+		perS = (x - z) / secondsApart
+		left = time.Duration(max((z-goal)/perS*1e9-float64(last.length())/2, float64(binWidth)))
 		return perS, true
 	}
 	ra := a.rates()
 	rb := b.rates()
 	rc := last.rates()
 	all := late.rates()
-	least := 0.2 * ra.backlog // a backlog of timeouts and retries fluctuates with the arrivals
+	minFall := 0.2 * ra.backlog // a backlog of timeouts and retries fluctuates with the arrivals
 	if all.ok >= all.due {
-		least = 0 // any fall counts if the store serves more than arrives
+		minFall = 0 // any fall counts if the store serves more than arrives
 	}
-	if perS, ok := follow(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, least, steady); ok && !c.Closed {
-		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.out.Backlog, perSecond(perS))
+	if perS, ok := fallRate(ra.backlog, rb.backlog, rc.backlog, c.base.backlog, minFall, minStepShare); ok && !c.Closed {
+		return left, fmt.Sprintf("the backlog of %d shrinks by %s", c.result.Backlog, perSecond(perS))
 	}
 	missing := func(r rates) float64 {
 		if c.Closed {
@@ -287,7 +287,7 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 		}
 		return 1 - r.good/max(r.due, 1e-9)*c.base.due/c.base.good
 	}
-	if perS, ok := follow(missing(ra), missing(rb), missing(rc), 1-enough, 0.1, steady); ok {
+	if perS, ok := fallRate(missing(ra), missing(rb), missing(rc), 1-healthyShare, 0.1, minStepShare); ok {
 		return left, fmt.Sprintf("goodput rises by %s %% of the load each second", quantity.Digits(100*perS))
 	}
 	if c.Queue == nil {
@@ -297,7 +297,7 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 	y, okB := c.Queue(b.start(), b.end())
 	z, okC := c.Queue(last.start(), last.end())
 	// The queue is direct evidence, so an uneven fall counts: near the store's capacity it is slow and noisy.
-	if perS, ok := follow(x, y, z, 0, max(0.05*x, fewest), 0); ok && okA && okB && okC {
+	if perS, ok := fallRate(x, y, z, 0, max(0.05*x, minRequests), 0); ok && okA && okB && okC {
 		return left, fmt.Sprintf("the store's queue of %.0f shrinks by %s", z, perSecond(perS))
 	}
 	return 0, ""
@@ -305,39 +305,39 @@ func (c *classifier) improvement(down window) (left time.Duration, trend string)
 
 // classifySustained classifies a service that is down and shows no improvement. A store that is still working through
 // abandoned requests looks the same to clients, so the failure counts as metastable only if it outlasts such a backlog.
-func (c *classifier) sustained(down window, state string) {
+func (c *classifier) classifySustained(down window, state string) {
 	now := down.part(1, 2).rates()
 	before := c.meter.window(c.Baseline[1], down.start()+c.meter.timeout)
 	abandoned := before.rates().timedOut * float64(before.length()) / 1e9
-	storm := now.amplification() >= amplified
+	storm := now.amplification() >= retryStormFactor
 	spare := c.capacity() - now.sent
 	switch {
-	case spare >= headroom*now.sent:
+	case spare >= assumedHeadroom*now.sent:
 	case storm && c.queuePersists(down, abandoned/now.sent):
 		// require only as much time as the backlog took to build up
 		spare = now.sent
 	default:
-		spare = headroom * now.sent
+		spare = assumedHeadroom * now.sent
 	}
 	if need := abandoned / max(spare, 1e-9) * 1e9; now.timedOut > now.ended/2 && need > float64(down.length()) {
-		c.out.Abandoned = int64(math.Ceil(abandoned))
-		c.say(run.RecoveryUnknown, "%s; the store may still be working on %.0f requests that timed out: "+
+		c.result.Abandoned = int64(math.Ceil(abandoned))
+		c.setClass(run.RecoveryUnknown, "%s; the store may still be working on %.0f requests that timed out: "+
 			"lengthen timeline.recovery to %s", state, abandoned,
 			quantity.Time(down.start()-c.Start+int64(min(1.1*need, float64(24*time.Hour)))))
 		return
 	}
 	if storm {
-		c.out.SustainedBy = run.ByRetries
-		c.say(run.Metastable, "%s and does not improve; retries sustain the overload: %s attempts for each request",
-			state, quantity.Digits(c.out.Amplification))
+		c.result.SustainedBy = run.ByRetries
+		c.setClass(run.Metastable, "%s and does not improve; retries sustain the overload: %s attempts for each request",
+			state, quantity.Digits(c.result.Amplification))
 		return
 	}
 	if now.ok == 0 && now.sent < c.base.ok/2 { // a fraction of its usual load does not overload a store
-		c.sayUnavailable()
+		c.setUnavailable()
 		return
 	}
-	c.out.SustainedBy = run.ByLostCapacity
-	c.say(run.Metastable, "%s and does not improve; lost capacity sustains the overload: the store completes %s, "+
+	c.result.SustainedBy = run.ByLostCapacity
+	c.setClass(run.Metastable, "%s and does not improve; lost capacity sustains the overload: the store completes %s, "+
 		"and completed %s in the baseline", state, perSecond(now.ok), perSecond(c.base.ok))
 }
 
@@ -346,7 +346,7 @@ func (c *classifier) sustained(down window, state string) {
 // than that to finish the requests that are left when the load ends.
 func (c *classifier) queuePersists(down window, seconds float64) bool {
 	if c.Queue != nil {
-		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= fewest {
+		if n, ok := c.Queue(down.part(1, 2).start(), down.end()); ok && n >= minRequests {
 			return true // extrapolateRecovery has already found that the queue does not shrink
 		}
 	}
@@ -355,10 +355,10 @@ func (c *classifier) queuePersists(down window, seconds float64) bool {
 }
 
 // capacity returns the highest number of requests that the store completed in any one second of the run.
-func (c *classifier) capacity() (most float64) {
+func (c *classifier) capacity() (peak float64) {
 	all := c.meter.window(0, c.End)
-	for i := 0; i+second <= len(all.bins); i += slot {
-		most = max(most, all.cut(i, i+second).rates().ok)
+	for i := 0; i+binsPerSecond <= len(all.bins); i += binsPerSlot {
+		peak = max(peak, all.slice(i, i+binsPerSecond).rates().ok)
 	}
-	return most
+	return peak
 }

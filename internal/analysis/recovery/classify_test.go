@@ -15,9 +15,9 @@ import (
 // A simulatedQueue is a first-in, first-out server that stalls once, and that also serves requests whose client has
 // given up. Queueing theory predicts its class: it is metastable if rate × (1 + retries) > capacity > rate and the
 // stall is long.
-type system struct {
+type simulatedQueue struct {
 	rate, capacity  float64
-	after           float64 // capacity after the stall; 0 if it is unchanged
+	capacityAfter   float64 // capacity after the stall; 0 if it is unchanged
 	timeout         time.Duration
 	retries         int
 	clients         int // size of the client pool; 0 for no limit
@@ -28,23 +28,23 @@ type system struct {
 const baselineEnd = int64(4 * time.Second)
 
 // An attemptHeap is a min-heap of pending attempts, ordered by call time.
-type attempts []history.Op
+type attemptHeap []history.Op
 
-func (a attempts) Len() int           { return len(a) }
-func (a attempts) Less(i, k int) bool { return a[i].Call < a[k].Call }
-func (a attempts) Swap(i, k int)      { a[i], a[k] = a[k], a[i] }
-func (a *attempts) Push(x any)        { *a = append(*a, x.(history.Op)) }
+func (a attemptHeap) Len() int           { return len(a) }
+func (a attemptHeap) Less(i, k int) bool { return a[i].Call < a[k].Call }
+func (a attemptHeap) Swap(i, k int)      { a[i], a[k] = a[k], a[i] }
+func (a *attemptHeap) Push(x any)        { *a = append(*a, x.(history.Op)) }
 
-func (a *attempts) Pop() (x any) {
+func (a *attemptHeap) Pop() (x any) {
 	x, *a = (*a)[len(*a)-1], (*a)[:len(*a)-1]
 	return x
 }
 
-func (s system) classify(seed uint64) run.Recovery {
+func (s simulatedQueue) classify(seed uint64) run.Recovery {
 	random := rand.New(rand.NewPCG(seed, 1))
 	healed := baselineEnd + int64(s.stall)
 	end := healed + int64(s.recovery)
-	var next attempts
+	var next attemptHeap
 	for t, id := int64(0), int64(1); t < end; id++ {
 		t += int64(random.ExpFloat64() * 1e9 / s.rate)
 		next = append(next, history.Op{ID: id, Due: t, Call: t})
@@ -58,12 +58,12 @@ func (s system) classify(seed uint64) run.Recovery {
 		}
 		capacity := s.capacity
 		if free = max(free, o.Call); free >= baselineEnd {
-			if free = max(free, healed); s.after > 0 {
-				capacity = s.after
+			if free = max(free, healed); s.capacityAfter > 0 {
+				capacity = s.capacityAfter
 			}
 		}
 		free += int64(random.ExpFloat64() * 1e9 / capacity)
-		queue[o.Call/bin] = float64(free-o.Call) / 1e9 * capacity
+		queue[o.Call/binWidth] = float64(free-o.Call) / 1e9 * capacity
 		o.Return, o.Outcome = free, history.OK
 		if limit := o.Call + int64(s.timeout); free > limit {
 			o.Return, o.Outcome = limit, history.Unknown
@@ -77,85 +77,85 @@ func (s system) classify(seed uint64) run.Recovery {
 	r := Run{Baseline: [2]int64{0, baselineEnd}, Start: healed, End: end, Clients: s.clients}
 	r.Busy = max(free-slices.Max(returns), 0)
 	if s.reportsQueue {
-		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/bin], true }
+		r.Queue = func(start, end int64) (float64, bool) { return queue[(start+end)/2/binWidth], true }
 	}
 	return m.Classify(r)
 }
 
-func TestClassesOfASimulatedQueue(t *testing.T) {
+func TestClassifySimulatedQueues(t *testing.T) {
 	const ms, s = time.Millisecond, time.Second
 	for name, tt := range map[string]struct {
-		system
+		simulatedQueue
 		want     run.RecoveryClass
 		why      string
 		time     time.Duration // expected recovery time by the fluid model: stall × rate / (capacity − rate)
 		poolFull bool
 	}{
 		"retries below the capacity": {
-			system: system{rate: 100, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
-			want:   run.Recovered,
+			simulatedQueue: simulatedQueue{rate: 100, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
+			want:           run.Recovered,
 		},
 		"retry storm": {
-			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
-			want:   run.Metastable, why: "retries sustain",
+			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s},
+			want:           run.Metastable, why: "retries sustain",
 		},
 		"retry storm with a growing queue": {
-			system: system{
+			simulatedQueue: simulatedQueue{
 				rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 10 * s,
 				reportsQueue: true,
 			},
 			want: run.Metastable, why: "retries sustain",
 		},
 		"retries just below the capacity": {
-			system: system{
+			simulatedQueue: simulatedQueue{
 				rate: 215, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 4 * s, recovery: 10 * s,
 				reportsQueue: true,
 			},
 			want: run.Draining, why: "store's queue",
 		},
 		"trigger too small for a storm": {
-			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 100 * ms, recovery: 10 * s},
-			want:   run.Recovered,
+			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 100 * ms, recovery: 10 * s},
+			want:           run.Recovered,
 		},
 		"backlog that has drained": {
-			system: system{rate: 500, capacity: 1000, timeout: 30 * s, stall: 4 * s, recovery: 10 * s},
-			want:   run.Recovered, time: 4 * s,
+			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 30 * s, stall: 4 * s, recovery: 10 * s},
+			want:           run.Recovered, time: 4 * s,
 		},
 		"backlog of patient clients": {
-			system: system{rate: 800, capacity: 1000, timeout: 60 * s, stall: 6 * s, recovery: 10 * s},
-			want:   run.Draining, time: 24 * s,
+			simulatedQueue: simulatedQueue{rate: 800, capacity: 1000, timeout: 60 * s, stall: 6 * s, recovery: 10 * s},
+			want:           run.Draining, time: 24 * s,
 		},
 		"backlog in the client pool": {
-			system: system{rate: 800, capacity: 1000, timeout: 60 * s, clients: 64, stall: 6 * s, recovery: 10 * s},
-			want:   run.Draining, why: "client pool was full", time: 24 * s, poolFull: true,
+			simulatedQueue: simulatedQueue{rate: 800, capacity: 1000, timeout: 60 * s, clients: 64, stall: 6 * s, recovery: 10 * s},
+			want:           run.Draining, why: "client pool was full", time: 24 * s, poolFull: true,
 		},
 		"backlog of abandoned requests": {
-			system: system{rate: 800, capacity: 1000, timeout: 250 * ms, stall: 6 * s, recovery: 10 * s},
-			want:   run.RecoveryUnknown, why: "lengthen timeline.recovery",
+			simulatedQueue: simulatedQueue{rate: 800, capacity: 1000, timeout: 250 * ms, stall: 6 * s, recovery: 10 * s},
+			want:           run.RecoveryUnknown, why: "lengthen timeline.recovery",
 		},
 		"backlog of abandoned requests, reported by the store": {
-			system: system{
+			simulatedQueue: simulatedQueue{
 				rate: 800, capacity: 1000, timeout: 250 * ms, stall: 6 * s, recovery: 10 * s, reportsQueue: true,
 			},
 			want: run.Draining, why: "store's queue", time: 24 * s,
 		},
 		"lost capacity": {
-			system: system{rate: 500, capacity: 1000, after: 200, timeout: 250 * ms, stall: 500 * ms, recovery: 15 * s},
-			want:   run.Metastable, why: "lost capacity",
+			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, capacityAfter: 200, timeout: 250 * ms, stall: 500 * ms, recovery: 15 * s},
+			want:           run.Metastable, why: "lost capacity",
 		},
 		"too few clients": {
-			system: system{
-				rate: 500, capacity: 1000, after: 300, timeout: 5 * s, clients: 8, stall: s, recovery: 10 * s,
+			simulatedQueue: simulatedQueue{
+				rate: 500, capacity: 1000, capacityAfter: 300, timeout: 5 * s, clients: 8, stall: s, recovery: 10 * s,
 			},
 			want: run.RecoveryUnknown, why: "client pool was full", poolFull: true,
 		},
 		"load above the capacity": {
-			system: system{rate: 1300, capacity: 1000, timeout: 30 * s, stall: s, recovery: 10 * s},
-			want:   run.Overloaded,
+			simulatedQueue: simulatedQueue{rate: 1300, capacity: 1000, timeout: 30 * s, stall: s, recovery: 10 * s},
+			want:           run.Overloaded,
 		},
 		"short observation": {
-			system: system{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 2 * s},
-			want:   run.RecoveryUnknown, why: "too short",
+			simulatedQueue: simulatedQueue{rate: 500, capacity: 1000, timeout: 250 * ms, retries: 3, stall: 2 * s, recovery: 2 * s},
+			want:           run.RecoveryUnknown, why: "too short",
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -172,13 +172,13 @@ func TestClassesOfASimulatedQueue(t *testing.T) {
 	}
 }
 
-func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
+func TestDrainingQueueIsNeverClassifiedMetastable(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	between := func(low, high time.Duration) time.Duration {
 		return low + time.Duration(random.Int64N(int64(high-low)))
 	}
 	for seed := range uint64(100) {
-		s := system{
+		s := simulatedQueue{
 			capacity: 300, rate: 300 * (0.3 + 0.55*random.Float64()), clients: []int{0, 16}[random.IntN(2)],
 			timeout: []time.Duration{250 * time.Millisecond, time.Second, time.Minute}[random.IntN(3)],
 			stall:   between(time.Second, 8*time.Second), recovery: between(3*time.Second, 20*time.Second),
@@ -196,7 +196,7 @@ func TestNoDrainingQueueIsCalledMetastable(t *testing.T) {
 	}
 }
 
-func TestAHostStallAtTheEndIsNoRelapse(t *testing.T) {
+func TestShortStallAtEndStillCountsAsRecovered(t *testing.T) {
 	const end = int64(10 * time.Second)
 	m := NewMeter(100*time.Millisecond, end)
 	for due := int64(0); due < end; due += int64(5 * time.Millisecond) {
@@ -211,7 +211,7 @@ func TestAHostStallAtTheEndIsNoRelapse(t *testing.T) {
 	}
 }
 
-func TestAbortsAreNoGoodput(t *testing.T) {
+func TestAbortsDoNotCountAsGoodput(t *testing.T) {
 	const end = 3 * baselineEnd
 	for _, tt := range []struct {
 		before, after float64 // fraction of the attempts that abort during and after the baseline
@@ -249,7 +249,7 @@ func TestAbortsAreNoGoodput(t *testing.T) {
 	}
 }
 
-func TestAnOutageIsNoOverload(t *testing.T) {
+func TestClassifyDistinguishesOutageFromOverload(t *testing.T) {
 	const (
 		timeout = int64(time.Second)
 		down    = int64(5 * time.Second)

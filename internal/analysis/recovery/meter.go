@@ -12,14 +12,14 @@ import (
 )
 
 // binWidth is the time resolution of a [Meter], in ns.
-const bin = int64(100 * time.Millisecond)
+const binWidth = int64(100 * time.Millisecond)
 
 // queuedThreshold is the delay between a request's due time and its sending from which the request counts as having
 // waited for a free client.
-const queuedFor = int64(100 * time.Millisecond)
+const queuedThreshold = int64(100 * time.Millisecond)
 
 // binCounts counts the requests of one time bin. A request is a first attempt together with its retries.
-type counts struct {
+type binCounts struct {
 	// These fields are counted in the bin of the due time.
 	due     int32 // all requests
 	good    int32 // requests that succeeded within the timeout
@@ -37,24 +37,24 @@ type counts struct {
 // A Meter counts operations in bins of 100 ms.
 type Meter struct {
 	timeout int64
-	most    int
-	bins    []counts
+	maxBins int
+	bins    []binCounts
 }
 
 // NewMeter returns a meter for operations with the given timeout. It ignores what happens after end.
 func NewMeter(timeout time.Duration, end int64) *Meter {
-	const longest = int64(366 * 24 * time.Hour) // bounds the memory for a damaged run
-	return &Meter{timeout: int64(timeout), most: int(min(end, longest)/bin) + 1}
+	const maxRunLength = int64(366 * 24 * time.Hour) // bounds the memory for a damaged run
+	return &Meter{timeout: int64(timeout), maxBins: int(min(end, maxRunLength)/binWidth) + 1}
 }
 
 // binAt returns the bin for time t, and grows m.bins as needed. Past the end it returns a scratch bin.
-func (m *Meter) at(t int64) *counts {
-	i := int(max(t, 0) / bin)
-	if i >= m.most {
-		return new(counts)
+func (m *Meter) binAt(t int64) *binCounts {
+	i := int(max(t, 0) / binWidth)
+	if i >= m.maxBins {
+		return new(binCounts)
 	}
 	if i >= len(m.bins) {
-		m.bins = append(m.bins, make([]counts, i+1-len(m.bins))...)
+		m.bins = append(m.bins, make([]binCounts, i+1-len(m.bins))...)
 	}
 	return &m.bins[i]
 }
@@ -66,10 +66,10 @@ func (m *Meter) Add(o *history.Op) {
 	}
 	ok := o.Outcome == history.OK
 	retry := o.ID >= history.Again
-	due := m.at(o.Due)
+	due := m.binAt(o.Due)
 	if !retry {
 		due.due++
-		if o.Call-o.Due >= queuedFor {
+		if o.Call-o.Due >= queuedThreshold {
 			due.queued++
 		}
 	}
@@ -81,15 +81,15 @@ func (m *Meter) Add(o *history.Op) {
 		due.aborted++
 	}
 	if !ok && o.Return <= o.Call { // the attempt was never sent
-		m.at(o.Return).ended++
+		m.binAt(o.Return).ended++
 		return
 	}
-	sent := m.at(o.Call)
+	sent := m.binAt(o.Call)
 	sent.sent++
 	if retry {
 		sent.retries++
 	}
-	ended := m.at(o.Return)
+	ended := m.binAt(o.Return)
 	ended.ended++
 	if ok {
 		ended.ok++
@@ -104,16 +104,16 @@ func (m *Meter) Add(o *history.Op) {
 // A window is a range of bins, with the backlog at the end of each.
 type window struct {
 	first   int // index of bins[0] in the meter
-	bins    []counts
+	bins    []binCounts
 	backlog []float64
 }
 
 // window returns the bins that lie wholly between start and end.
 func (m *Meter) window(start, end int64) window {
-	from := min(int((max(start, 0)+bin-1)/bin), m.most)
-	to := max(min(int(end/bin), m.most), from)
+	from := min(int((max(start, 0)+binWidth-1)/binWidth), m.maxBins)
+	to := max(min(int(end/binWidth), m.maxBins), from)
 	if to > 0 {
-		m.at(int64(to-1) * bin)
+		m.binAt(int64(to-1) * binWidth)
 	}
 	w := window{first: from, bins: m.bins[from:to], backlog: make([]float64, 0, to-from)}
 	backlog := 0
@@ -126,18 +126,18 @@ func (m *Meter) window(start, end int64) window {
 	return w
 }
 
-func (w window) cut(from, to int) window {
+func (w window) slice(from, to int) window {
 	return window{w.first + from, w.bins[from:to], w.backlog[from:to]}
 }
 
 // last returns the last n bins, or all if there are fewer.
-func (w window) last(n int) window { return w.cut(max(len(w.bins)-n, 0), len(w.bins)) }
+func (w window) last(n int) window { return w.slice(max(len(w.bins)-n, 0), len(w.bins)) }
 
 // part returns the i-th of n equal parts.
-func (w window) part(i, n int) window { return w.cut(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
+func (w window) part(i, n int) window { return w.slice(i*len(w.bins)/n, (i+1)*len(w.bins)/n) }
 
-func (w window) start() int64  { return int64(w.first) * bin }
-func (w window) length() int64 { return int64(len(w.bins)) * bin }
+func (w window) start() int64  { return int64(w.first) * binWidth }
+func (w window) length() int64 { return int64(len(w.bins)) * binWidth }
 func (w window) end() int64    { return w.start() + w.length() }
 
 // rates holds the means over a window: each field of [binCounts] per second, and the backlog in requests.
@@ -147,18 +147,18 @@ type rates struct {
 }
 
 func (w window) rates() (r rates) {
-	each := 1e9 / float64(max(w.length(), 1))
+	perEvent := 1e9 / float64(max(w.length(), 1))
 	for i, c := range w.bins {
-		r.due += each * float64(c.due)
-		r.good += each * float64(c.good)
-		r.aborted += each * float64(c.aborted)
-		r.queued += each * float64(c.queued)
-		r.sent += each * float64(c.sent)
-		r.retries += each * float64(c.retries)
-		r.ended += each * float64(c.ended)
-		r.ok += each * float64(c.ok)
-		r.timedOut += each * float64(c.timedOut)
-		r.unanswered += each * float64(c.unanswered)
+		r.due += perEvent * float64(c.due)
+		r.good += perEvent * float64(c.good)
+		r.aborted += perEvent * float64(c.aborted)
+		r.queued += perEvent * float64(c.queued)
+		r.sent += perEvent * float64(c.sent)
+		r.retries += perEvent * float64(c.retries)
+		r.ended += perEvent * float64(c.ended)
+		r.ok += perEvent * float64(c.ok)
+		r.timedOut += perEvent * float64(c.timedOut)
+		r.unanswered += perEvent * float64(c.unanswered)
 		r.backlog += w.backlog[i] / float64(len(w.bins))
 	}
 	return r
