@@ -10,7 +10,7 @@ import (
 	"brownout/cluster"
 )
 
-// An override is what an action changed in a node's program.
+// An override holds the changes that actions made to a node's command and environment.
 type override struct {
 	command []string
 	env     map[string]string
@@ -18,9 +18,10 @@ type override struct {
 
 type overrides struct {
 	mu sync.Mutex
-	of map[string]override // by node
+	of map[string]override // keyed by node name
 }
 
+// swap replaces a node's override with the result of next, and returns the previous override.
 func (o *overrides) swap(node string, next func(override) override) override {
 	o.mu.Lock()
 	defer o.mu.Unlock()
@@ -47,7 +48,7 @@ func (t *Target) Override(n *cluster.Node, command []string, env map[string]stri
 	return func() { t.overrides.swap(n.Name(), func(override) override { return before }) }
 }
 
-// overridden returns c with the changes that actions made to n.
+// applyOverride returns c with the changes that actions made to n.
 func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command {
 	o := t.overrides.swap(n.Name(), func(o override) override { return o })
 	if o.command != nil {
@@ -60,7 +61,8 @@ func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command 
 	return c
 }
 
-// Bring mounts the host's files that the commands of an action need. A container has only those of its image.
+// Bring resolves the commands of an action on the host, and adds the files that they need to the nodes' mounts. It does
+// nothing for a container, which sees only its image.
 func (t *Target) Bring(commands ...[]string) error {
 	for _, argv := range commands {
 		if len(argv) == 0 || t.p.Container != nil {
@@ -80,7 +82,8 @@ func (t *Target) Bring(commands ...[]string) error {
 	return nil
 }
 
-// ActionArgv returns an action's command for the node on. {node.name} and the like refer to subject.
+// ActionArgv expands an action's command to run on the node on. The placeholders {node.name}, {node.ip} and so on refer
+// to the node subject.
 func ActionArgv(argv []string, on, subject *cluster.Node) []string {
 	if t, ok := on.Target().(interface{ step([]string) []string }); ok {
 		argv = t.step(argv)

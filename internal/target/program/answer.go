@@ -2,10 +2,10 @@ package program
 
 // An Answer is the latest result of one of a node's probes.
 type Answer struct {
-	Probe   string // ready or leader
+	Probe   string // "ready" or "leader"
 	Asked   string // the request or command, with placeholders expanded
 	Raw     string // the response or output
-	Reading string // how brownout read it: "ready", "leader", "follower of n1", ...; "" if Err is set
+	Reading string // how brownout interpreted Raw, such as "ready" or "follower of n1"; "" if Err is set
 	Err     error
 }
 

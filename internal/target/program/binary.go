@@ -13,18 +13,19 @@ import (
 )
 
 const (
-	headBytes       = 256 // that the kernel reads to recognize a format
-	maxInterpreters = 5   // in a chain of scripts, as in execve(2)
+	headBytes       = 256 // how much of a file the kernel reads to recognize its format
+	maxInterpreters = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
-// Inspect returns the interpreter and shared libraries that a host program needs, or why a node cannot run it. The
-// list is best effort: a program that the kernel executes is not refused because it cannot be read. libraryPath has
-// the directories of the node's LD_LIBRARY_PATH.
+// Inspect returns the interpreter and shared libraries that a host program needs, or an error if a node cannot run the
+// program. The list is best effort: a program that the kernel can execute is accepted even if Inspect cannot read it.
+// libraryPath holds the directories of the node's LD_LIBRARY_PATH.
 func Inspect(path string, libraryPath ...string) (needs []string, err error) {
 	return inspect(path, libraryPath, 0)
 }
 
-// A formatError says why a file does not look like a program for this host. The kernel has the last word.
+// A formatError describes why a file does not look like a program for this host. It is ignored if the kernel executes
+// the file anyway.
 type formatError struct{ error }
 
 func inspect(path string, libraryPath []string, depth int) (needs []string, err error) {
@@ -45,7 +46,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	}
 	f, err := os.Open(path)
 	if err != nil {
-		return nil, nil // the kernel needs no permission to read
+		return nil, nil // the kernel can execute a file that is not readable
 	}
 	defer f.Close()
 	head, err := io.ReadAll(io.LimitReader(f, headBytes))
@@ -55,7 +56,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 	case len(head) == 0:
 		return nil, fmt.Errorf("%s is empty", path)
 	case bytes.HasPrefix(head, []byte("#!")):
-		if st.Mode()&0o004 == 0 { // the interpreter reads the script
+		if st.Mode()&0o004 == 0 { // the interpreter must be able to read the script
 			return nil, notExecutable(path)
 		}
 		return inspectScript(path, head, libraryPath, depth)
@@ -72,7 +73,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 		return nil, err
 	}
 	for _, file := range loaded {
-		more, _ := inspect(file, libraryPath, depth+1) // the kernel has accepted it
+		more, _ := inspect(file, libraryPath, depth+1) // errors do not matter, because the kernel has loaded the file
 		needs = slices.Concat(needs, []string{file}, more)
 	}
 	return needs, nil
@@ -95,7 +96,7 @@ func inspectScript(path string, head []byte, libraryPath []string, depth int) (n
 		return nil, fmt.Errorf(`%s has Windows line endings, so the kernel looks for the interpreter %q: `+
 			`sed -i 's/\r$//' %[1]s`, path, interpreter)
 	case !strings.HasPrefix(interpreter, "/"):
-		return nil, nil // relative to the node's working directory
+		return nil, nil // the path is relative to the node's working directory, so it cannot be checked
 	}
 	needs, err = inspect(interpreter, libraryPath, depth+1)
 	if err != nil {

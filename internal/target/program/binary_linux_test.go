@@ -43,7 +43,7 @@ func hostShell(t *testing.T) (image []byte, files []string) {
 	return image, files
 }
 
-// needsExecProbe skips a test where ptrace is forbidden.
+// skipWithoutPtrace skips the test if the host forbids ptrace.
 func needsExecProbe(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()
@@ -130,7 +130,7 @@ func TestInspectRefusesOnlyWhatCannotRun(t *testing.T) {
 func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
 	needsExecProbe(t)
 	sh, _ := hostShell(t)
-	sh[elf.EI_VERSION] = 0x7f // debug/elf rejects it, and the kernel does not read it
+	sh[elf.EI_VERSION] = 0x7f // debug/elf rejects this version, but the kernel ignores the field
 	if _, err := Inspect(writeProgram(t, "odd", sh, 0o755)); err != nil {
 		t.Errorf("a program with an invalid header that the kernel executes: %v", err)
 	}

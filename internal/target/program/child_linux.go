@@ -9,14 +9,14 @@ import (
 	"brownout/internal/sys/sched"
 )
 
-// own has a client program end with the load generator.
+// killWithParent makes the kernel kill a client program when the load generator exits.
 func own(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
-// niceness of client programs: that of the load generator's own clients.
+// clientNiceness is the nice value of client programs. It is the same as for the load generator's built-in clients.
 const niceness = -10
 
-// ordinary takes from a client program the real-time priority that the load generator may have:
-// one that computed for long would stop the nodes.
+// dropRealtimePriority removes the real-time priority that a client program may inherit from the load generator. With
+// that priority, a CPU-bound client would starve the nodes.
 func ordinary(pid int) {
 	if err := sched.Ordinary(pid, niceness); err != nil {
 		fmt.Fprintln(os.Stderr, "load: cannot reset the client's priority:", err)

@@ -14,10 +14,11 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// self is the command for this binary, which every sandbox has.
+// selfCommand is the command that runs brownout's own binary, which is available in every sandbox.
 const self = "brownout"
 
-// bringAll resolves all commands of the program, and the setup steps that may run on its nodes, against this host.
+// resolveCommands resolves the program's commands and the setup steps on this host. It records the nodes' PATH and the
+// host files to mount into the nodes.
 func (t *Target) bringAll(dir string, setup []plan.Step) (err error) {
 	var dirs []string
 	for _, d := range filepath.SplitList(Path(t.p.Env)) {
@@ -57,6 +58,7 @@ func (t *Target) bringAll(dir string, setup []plan.Step) (err error) {
 	return err
 }
 
+// step returns a setup or action command with its host paths resolved, or argv itself if it was never resolved.
 func (t *Target) step(argv []string) []string {
 	if found, ok := t.steps[fmt.Sprintf("%q", argv)]; ok {
 		return found
@@ -68,12 +70,14 @@ func relative(path string) bool {
 	return strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
 }
 
-// bring mounts the host's files that a command names. It returns the command with their absolute paths, and the host's
-// path of its program. Only the node's main program must exist before the node does, if its path is absolute.
+// resolveCommand adds the host files that a command names to the nodes' mounts. It returns the command with absolute
+// paths, and the host path of its program. main is true for the node's main command. Any other command may have an
+// absolute program path that exists only inside the running node.
 func (t *Target) bring(dir string, command []string, main bool) (argv []string, file string, err error) {
 	argv = slices.Clone(command)
 	for i, a := range argv[1:] {
-		if _, err := os.Stat(within(dir, a)); err == nil && relative(a) { // else it may be a path in the sandbox
+		// otherwise the argument may be a path in the sandbox
+		if _, err := os.Stat(within(dir, a)); err == nil && relative(a) {
 			argv[i+1] = within(dir, a)
 			t.show = append(t.show, argv[i+1])
 		}
@@ -88,7 +92,7 @@ func (t *Target) bring(dir string, command []string, main bool) (argv []string, 
 	_, missing := os.Stat(name)
 	switch {
 	case name == self:
-		file, _ = os.Executable() // only for the manifest
+		file, _ = os.Executable() // the path is only recorded in the manifest, so an error does not matter
 		return argv, file, nil
 	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.p.Image != "")):
 		return argv, "", nil
@@ -116,7 +120,8 @@ func (t *Target) bring(dir string, command []string, main bool) (argv []string, 
 	return argv, argv[0], err
 }
 
-// lookPath finds a program by the scenario's PATH if it sets one, then by the caller's, then by the nodes' default.
+// lookPath searches for a program in the scenario's PATH if it sets one, then in the caller's PATH, then in the nodes'
+// default PATH.
 func (t *Target) lookPath(name string) (string, error) {
 	onHost, err := exec.LookPath(name)
 	if err != nil || t.p.Env["PATH"] != "" {

@@ -12,10 +12,10 @@ import (
 	"brownout/cluster"
 )
 
-// Dependencies returns the host's files that a node needs for the programs that texts name: interpreters, shared
-// libraries and installation prefixes, also of the programs that scripts call. texts are command arguments, shell
-// code, environment values or paths. path has the directories to append to the nodes' PATH, for programs that are
-// named without a directory and that only the caller's PATH has.
+// Dependencies finds the programs that texts mention, and returns in show the host files that a node needs to run them:
+// interpreters, shared libraries and installation prefixes. It follows scripts to the programs that they call. texts
+// may be command arguments, shell code, environment values or paths. path lists directories to append to the nodes'
+// PATH, for programs that are named without a directory and are found only in the caller's PATH.
 //
 // The search reads scripts and never runs them, so it misses a path that a script computes.
 func Dependencies(texts ...string) (show, path []string) {
@@ -27,15 +27,17 @@ func Dependencies(texts ...string) (show, path []string) {
 	return slices.Compact(d.show), d.path
 }
 
+// A dependencyScanner collects the results of [Dependencies].
 type dependencies struct {
 	show, path []string
-	seen       map[string]bool // words and files
+	seen       map[string]bool // the words and files already examined
 }
 
-// maxScript is the number of bytes of a script that are searched.
+// maxScriptBytes is how much of a script is searched.
 const maxScript = 256 << 10
 
-// scan adds the programs that the words of text name. dir is the directory of the script that text is, or "".
+// scan adds the programs that the words of text name. If text is a script file, dir is its directory; otherwise dir is
+// "".
 func (d *dependencies) scan(text, dir string) {
 	separator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'`;:=|&<>(){},", r) }
 	for line := range strings.Lines(text) {
@@ -46,21 +48,22 @@ func (d *dependencies) scan(text, dir string) {
 		for word := range strings.FieldsFuncSeq(line, separator) {
 			variable, rest, hasSlash := strings.Cut(word, "/")
 			switch {
-			case variable == "-": // ${VAR:-/default}
+			case variable == "-": // the default in a shell expansion such as ${VAR:-/default}
 				d.add(word[1:])
 			case !hasSlash:
 				d.lookUp(word)
 			case variable == "":
 				d.add(word)
 			}
-			if hasSlash && dir != "" && (variable == "" || variable[0] == '$') { // $(dirname $0)/server, $HERE/server
+			// a path such as $(dirname $0)/server or $HERE/server
+			if hasSlash && dir != "" && (variable == "" || variable[0] == '$') {
 				d.add(filepath.Join(dir, rest))
 			}
 		}
 	}
 }
 
-// lookUp adds the program that the caller's PATH has for name, unless the nodes' PATH has one.
+// addFromCallerPath adds the program name if it is in the caller's PATH but not in the nodes' default PATH.
 func (d *dependencies) lookUp(name string) {
 	if d.seen[name] {
 		return
@@ -81,12 +84,13 @@ func (d *dependencies) lookUp(name string) {
 	d.add(file)
 }
 
-// add adds path if it is a program, a library, a directory of either, or an installation prefix. Other files may be
-// the user's data, which only show: reveals.
+// add adds path if it is a program, a library, a directory of either, or an installation prefix. Other files may be the
+// user's data, and are mounted only if the scenario lists them under "show".
 func (d *dependencies) add(path string) {
-	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // a Java class path
+	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // a Java class path may end in /*
 	top, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
-	if d.seen[path] || slices.Contains([]string{"data", "dev", "proc", "sys"}, top) { // nodes have their own
+	// each node has its own copy of these directories
+	if d.seen[path] || slices.Contains([]string{"data", "dev", "proc", "sys"}, top) {
 		return
 	}
 	d.seen[path] = true
@@ -133,14 +137,15 @@ func isLibrary(name string) bool {
 }
 
 func hasLibraries(dir string) bool {
-	entries, _ := os.ReadDir(dir) // a directory that cannot be read has none
+	entries, _ := os.ReadDir(dir) // an unreadable directory counts as empty
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isLibrary(e.Name()) })
 }
 
 func isBin(dir string) bool { return filepath.Base(dir) == "bin" || filepath.Base(dir) == "sbin" }
 
-// isPrefix reports whether dir is where one product or environment is installed: it has programs and their libraries,
-// as a conda environment, a virtualenv, a JDK and most release archives do. A home directory is not a prefix.
+// isInstallPrefix reports whether dir is the installation directory of one product or environment. Such a directory
+// holds programs and their libraries, as a conda environment, a virtualenv, a JDK and most release archives do. A home
+// directory is not a prefix.
 func isPrefix(dir string) bool {
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {

@@ -50,7 +50,8 @@ func TestDependencies(t *testing.T) {
 	} {
 		show, path := Dependencies(expand(tt.text))
 		show = slices.DeleteFunc(show, func(p string) bool {
-			return p != "/" && !strings.HasPrefix(p, dir) && !strings.HasPrefix(p, "/proc") // the shell and its libraries
+			// ignore the shell and its libraries
+			return p != "/" && !strings.HasPrefix(p, dir) && !strings.HasPrefix(p, "/proc")
 		})
 		if strings.Join(show, " ") != expand(tt.show) || strings.Join(path, " ") != expand(tt.path) {
 			t.Errorf("%s: got %v and PATH %v, want %s and %s", tt.text, show, path, tt.show, tt.path)

@@ -7,14 +7,14 @@ import (
 	"strings"
 )
 
-// Bounds on what is read of a file that may be damaged.
+// Limits on how much is read from an ELF file, which may be damaged.
 const (
 	maxDynamicBytes = 64 << 10
 	maxStringBytes  = 64 << 10
 )
 
-// An object is what the kernel and the dynamic loader read of an ELF file. Neither reads section headers, which
-// packers and tools such as patchelf remove or damage.
+// An elfObject holds the parts of an ELF file that the kernel and the dynamic loader read. Neither reads section
+// headers, which packers and tools such as patchelf remove or damage.
 type object struct {
 	machine elf.Machine
 	class   elf.Class
@@ -44,7 +44,7 @@ type withoutSections struct{ file io.ReaderAt }
 
 func (w withoutSections) ReadAt(b []byte, offset int64) (int, error) {
 	n, err := w.file.ReadAt(b, offset)
-	fields := [][2]int64{{40, 48}, {58, 64}} // e_shoff; e_shentsize, e_shnum and e_shstrndx
+	fields := [][2]int64{{40, 48}, {58, 64}} // the byte ranges of e_shoff, and of e_shentsize through e_shstrndx
 	var class [1]byte
 	if _, err := w.file.ReadAt(class[:], elf.EI_CLASS); err == nil && elf.Class(class[0]) == elf.ELFCLASS32 {
 		fields = [][2]int64{{32, 36}, {46, 52}}
@@ -68,7 +68,7 @@ func dynamicStrings(f *elf.File, segment *elf.Prog) map[elf.DynTag][]string {
 		word = func(b []byte) uint64 { return uint64(f.ByteOrder.Uint32(b)) }
 	}
 	entries := map[elf.DynTag][]uint64{}
-	data, _ := io.ReadAll(io.LimitReader(segment.Open(), maxDynamicBytes)) // what was read still counts
+	data, _ := io.ReadAll(io.LimitReader(segment.Open(), maxDynamicBytes)) // after an error, use the part that was read
 	for ; len(data) >= 2*size && elf.DynTag(word(data)) != elf.DT_NULL; data = data[2*size:] {
 		tag := elf.DynTag(word(data))
 		entries[tag] = append(entries[tag], word(data[size:]))

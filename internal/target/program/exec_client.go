@@ -21,8 +21,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Lines is the protocol of user-supplied client programs: one JSON request a line on standard input, and one JSON reply
-// a line on standard output, in the same order.
+// Lines names the protocol of user-supplied client programs. A program reads one JSON request per line from standard
+// input, and writes one JSON reply per line to standard output, in the same order.
 const Lines = "lines"
 
 // Abort is the outcome by which a client program reports [history.ErrAborted].
@@ -31,31 +31,31 @@ const Abort history.Outcome = "abort"
 // argvOption holds a client program's command, as JSON.
 const argvOption = "argv"
 
-// A request is a line that the client program reads.
+// A request is one line that the client program reads from its standard input.
 type request struct {
-	Op        history.Kind `json:"op"` // see catalog.Workloads
+	Op        history.Kind `json:"op"` // one of the operations in catalog.Workloads
 	Key       string       `json:"key"`
 	Value     string       `json:"value,omitempty"`
-	Expect    string       `json:"expect,omitempty"` // of a cas
+	Expect    string       `json:"expect,omitempty"` // the value that a cas expects
 	Data      history.Data `json:"data,omitempty"`
 	Node      string       `json:"node"`
 	Addr      string       `json:"addr"`
 	TimeoutMS int64        `json:"timeout_ms"`
-	Isolation string       `json:"isolation,omitempty"` // of the txn workload
+	Isolation string       `json:"isolation,omitempty"` // the isolation level, for the txn workload
 
-	Role  string          `json:"role"` // of Node, as last observed
+	Role  string          `json:"role"` // the last observed role of Node
 	Nodes []workload.Node `json:"nodes,omitempty"`
 }
 
-// A response is a line that it writes.
+// A response is one line that the client program writes to its standard output.
 type response struct {
 	Outcome history.Outcome `json:"outcome"`
-	Result  *string         `json:"result"`  // what a get or a cas found; null for an absent key
-	Swapped bool            `json:"swapped"` // of a cas
+	Result  *string         `json:"result"`  // the value that a get or a cas read; null if the key is absent
+	Swapped bool            `json:"swapped"` // whether a cas wrote its value
 	Data    history.Data    `json:"data"`
-	Leader  string          `json:"leader"` // of a fail: the node that serves writes
+	Leader  string          `json:"leader"` // with the outcome "fail", the node that serves writes
 	Error   string          `json:"error"`
-	Node    string          `json:"node"` // with endpoints: client, the name or address of the node that replied
+	Node    string          `json:"node"` // the name or address of the node that replied, for "endpoints: client"
 }
 
 // NewDialer returns a dialer that starts one process of the user's client program for each client.
@@ -75,34 +75,33 @@ func NewDialer() *client.Dialer {
 			if l.nodes == nil {
 				l.nodes = func() []workload.Node { return nil }
 			}
-			return l, l.start() // at once: an interpreter takes its time
+			return l, l.start() // start the process early, because an interpreter is slow to start
 		},
 		Most: mostPrograms,
 	}
 }
 
-// mostPrograms bounds the clients of reads at a run's end.
+// maxFinalReadClients limits the number of client programs that do the reads at the end of a run.
 const mostPrograms = 8
 
-// An execClient is one client program.
+// An execClient sends operations through one process of the user's client program.
 type execClient struct {
 	argv      []string
 	isolation string
 	endpoints []workload.Endpoint
 	nodes     func() []workload.Node
-	current   func(addr string) string // see [workload.Cluster.CurrentAddr]
+	current   func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
 	launch    func(*exec.Cmd) error
-	cmd       *exec.Cmd // nil: it does not run
+	cmd       *exec.Cmd // nil while the program is not running
 	in        io.WriteCloser
-	out       chan []byte // lines; closed at its end
-	last      *lastLines  // of its standard error
-	greeted   bool        // it was sent its first request
-	pending   int         // answers to what it was asked
-	lastReply time.Time   // when it last answered, or was started
+	out       chan []byte // the lines of standard output; closed at EOF
+	last      *lastLines  // keeps the end of the program's standard error
+	greeted   bool        // whether the warm-up request has been sent
+	pending   int         // the number of requests that have no reply yet
+	lastReply time.Time   // the time of the last reply, or of the warm-up request
 }
 
-// start runs the client program. What it writes to its standard error is in the load
-// generator's log.
+// start starts the client program. Its standard error goes to the load generator's log.
 func (l *execClient) start() error {
 	cmd := exec.Command(l.argv[0], l.argv[1:]...)
 	var addrs []string
@@ -111,7 +110,7 @@ func (l *execClient) start() error {
 			addrs = append(addrs, n.Addr)
 		}
 	}
-	nodes, _ := json.Marshal(l.nodes()) // plain data
+	nodes, _ := json.Marshal(l.nodes()) // these values cannot fail to encode
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
 	l.last = &lastLines{log: secret.NewWriter(os.Stderr)}
@@ -146,7 +145,7 @@ func (l *execClient) start() error {
 	return nil
 }
 
-// hello sends a program its first request, unless it has had it.
+// sendWarmup sends the warm-up request, unless this process has already received it.
 func (l *execClient) hello(addr string) {
 	if l.greeted {
 		return
@@ -154,13 +153,13 @@ func (l *execClient) hello(addr string) {
 	l.greeted = true
 	l.pending = 1
 	l.lastReply = time.Now()
-	// A program that has ended already is told by what is read of it.
+	// If the program has already exited, reading its reply reports that.
 	_ = l.send(request{
 		Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds(),
 	})
 }
 
-// node is the name of the node at an address.
+// nodeName returns the name of the node at addr, or "".
 func (l *execClient) node(addr string) string {
 	for _, e := range l.endpoints {
 		if e.Addr == addr {
@@ -170,14 +169,14 @@ func (l *execClient) node(addr string) string {
 	return ""
 }
 
-// helloKey is read once by each client program when it starts: an interpreter takes its time,
-// which is no response time of the target's.
+// warmupKey is the key that each client program reads once when it starts. This keeps an interpreter's startup time out
+// of the target's measured latency.
 const helloKey = "brownout-hello"
 
-// warmWithin is how long a client program has for its first answer.
+// warmupTimeout is how long a client program may take for its first reply.
 const warmWithin = 20 * time.Second
 
-// Start implements [client.Starter]: it waits until the program has answered for the first time.
+// Start implements [client.Starter]. It waits for the program's reply to the warm-up request.
 func (l *execClient) Start(ctx context.Context, addr string) error {
 	l.hello(addr)
 	ctx, cancel := context.WithTimeout(ctx, warmWithin)
@@ -213,7 +212,7 @@ func (l *execClient) send(q request) error {
 	return err
 }
 
-// longestLine of an answer: a value of the largest size, escaped.
+// maxReplyBytes is the longest reply line. It fits an escaped value of the maximum size.
 const longestLine = 8 << 20
 
 // Close implements [client.Caller].
@@ -222,17 +221,19 @@ func (l *execClient) Close() error {
 	return nil
 }
 
-// exitGrace is how long a program that has closed its output may take to say why, and end.
+// exitGrace is how long a program that has closed its output may take to print an error and exit.
 const exitGrace = time.Second
 
-// end says what became of the program, which is stopped if it has not ended by itself in time.
+// stop closes the program's input and kills the program if it does not exit within grace. It returns the exit status
+// and the end of the program's standard error.
 func (l *execClient) end(within time.Duration) string {
 	if l.cmd == nil {
 		return ""
 	}
 	l.in.Close()
 	program := l.cmd.Process
-	late := time.AfterFunc(within, func() { _ = program.Kill() }) // it may have ended
+	// Kill fails harmlessly if the program has already exited.
+	late := time.AfterFunc(within, func() { _ = program.Kill() })
 	for range l.out {
 	}
 	err := l.cmd.Wait()
@@ -275,7 +276,8 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientSilent, hungAfter), Broken: true,
 		}
 	}
-	if l.pending == 0 && len(l.out) > 0 { // taken for the next reply, it would make the store look wrong
+	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
+	if l.pending == 0 && len(l.out) > 0 {
 		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.out), 100))
 		l.end(0)
 		return client.Attempt{Result: client.Refused, Err: err}
@@ -286,10 +288,10 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 	return l.read(ctx, deadline, req)
 }
 
-// hungAfter is how long a client program may owe an answer before it is started again.
+// hangTimeout is how long a client program may stay silent with a request pending before it is restarted.
 const hungAfter = 15 * time.Second
 
-// read takes in the answer to the last request, past those that came too late.
+// awaitReply waits for the reply to the latest request. It discards late replies to earlier requests.
 func (l *execClient) read(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
@@ -306,7 +308,7 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 			l.pending--
 			l.lastReply = time.Now()
 			a, err := l.attempt(line, req)
-			if err != nil { // nobody knows what follows is an answer to
+			if err != nil { // after a garbled line, replies can no longer be matched to requests
 				l.end(0)
 				return client.Attempt{Result: client.Maybe, Err: err}
 			}
@@ -321,7 +323,7 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 	}
 }
 
-// attempt is what an answer means.
+// parseReply converts a reply line to the result of an attempt.
 func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
@@ -363,7 +365,7 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", history.ClientGarbled, a.Outcome)
 }
 
-// lastLines passes a program's standard error on and remembers its end.
+// A stderrTail forwards a program's standard error to the log and keeps the last 4 KiB.
 type lastLines struct {
 	mu   sync.Mutex
 	tail []byte
@@ -378,8 +380,8 @@ func (l *lastLines) Write(b []byte) (int, error) {
 	return l.log.Write(b)
 }
 
-// String returns the last line, and as many before it as fit into an operation's error. It leaves out indented lines
-// before the last, which are the frames of a stack trace.
+// String returns the last line, and as many earlier lines as fit into an operation's error message. It omits earlier
+// lines that are indented, because those are the frames of a stack trace.
 func (l *lastLines) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()

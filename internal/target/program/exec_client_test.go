@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// dialShell makes a client that is a shell script.
+// dialShell returns a client whose program is a shell script.
 func dialShell(t *testing.T, script string) workload.Client {
 	t.Helper()
 	needs.Host(t, needs.Program("sh"))
@@ -39,7 +39,7 @@ func TestWhatAClientProgramSays(t *testing.T) {
 	for _, tt := range []struct {
 		name, script string
 		want         history.Reply
-		why          string // in the error
+		why          string // a part of the expected error message
 	}{
 		{"an answer", `while read x; do echo '{"outcome":"ok","result":"v7"}'; done`, history.Reply{Outcome: history.OK, Found: &v7, Node: "n1"}, ""},
 		{"unknown", `while read x; do echo '{"outcome":"unknown","error":"lost it"}'; done`, history.Reply{Outcome: history.Unknown, Node: "n1"}, "lost it"},
@@ -88,7 +88,7 @@ func TestDataPassesThrough(t *testing.T) {
 	}
 }
 
-// TestAnAnswerThatComesLateIsNotTakenForTheNext: the second request's answer is the second line.
+// After a request times out, the client must discard its late reply and not return it for the next request.
 func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	release := filepath.Join(t.TempDir(), "release")
 	c := dialShell(t, `n=0; while read x; do n=$((n+1))

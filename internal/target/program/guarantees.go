@@ -7,7 +7,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Declarable are the fields of target.guarantees.
+// Declarable lists the fields that a scenario can set in target.guarantees.
 var Declarable = []kind.Setting{
 	{
 		Name: "consistency", Form: kind.Word, Words: []string{"linearizable", "stale_reads"},

@@ -10,10 +10,12 @@ import (
 	"brownout/cluster"
 )
 
-// firstHealthy runs the health check of a container that others wait for at Docker's times, and returns why it has
-// not passed yet. An earlier check could pass against the temporary server of a database's entrypoint.
+// checkInitialHealth runs a container's health check on Docker's schedule if other containers wait for it. It returns
+// an error until the check has passed. Checking sooner could succeed against the temporary server that a database's
+// entrypoint starts.
 //
-// Once a node has been healthy, its check is polled, so that the schedule adds nothing to a recovery time.
+// Once a node has been healthy, its check is polled like any other probe, so that the schedule does not inflate
+// recovery times.
 func (t *Target) firstHealthy(ctx context.Context, n *cluster.Node) error {
 	q := t.p.Ready
 	if q.Health == nil || !q.Health.Awaited {
@@ -23,7 +25,8 @@ func (t *Target) firstHealthy(ctx context.Context, n *cluster.Node) error {
 		return nil
 	}
 	t.polls.mu.Lock()
-	started := t.polls.of(n, readyProbe).created // the cluster polls such a node from its start on
+	// This is about the node's start time, because the cluster polls such a node from its start.
+	started := t.polls.of(n, readyProbe).created
 	t.polls.mu.Unlock()
 	if first := q.Health.Pause(0); time.Since(started) < first {
 		return fmt.Errorf("as in Docker, its first health check runs %v after its start", first)

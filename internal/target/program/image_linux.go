@@ -12,8 +12,8 @@ import (
 	"brownout/cluster"
 )
 
-// inImage finds a program in an image as a node would: a bare name by the PATH, and links as if the image were
-// the root. It returns the program's path for the node, and the file's on this host.
+// findInImage finds a program in an image as a node would: it searches PATH for a bare name, and resolves symlinks with
+// the image as the root. It returns the program's path inside the node and its path on this host.
 func inImage(image, name, path string) (inside, file string, err error) {
 	root, err := os.Open(image)
 	if err != nil {
@@ -40,7 +40,7 @@ func inImage(image, name, path string) (inside, file string, err error) {
 		if err != nil {
 			return "", "", err
 		}
-		file = filepath.Join(image, inside) // which has the name that the user knows it by
+		file = filepath.Join(image, inside) // prefer the unresolved path, because the user knows that name
 		if same, err := filepath.EvalSymlinks(file); err != nil || same != real {
 			file = real
 		}

@@ -9,10 +9,11 @@ import (
 	"syscall"
 )
 
-// kernelLoads reports whether the kernel executes a file, and returns the interpreters that it loads for it. Only
-// the kernel knows: a container does not see the host's binfmt_misc handlers, and ELF headers need not be valid.
+// tryExec reports whether the kernel can execute a file, and returns the interpreters that the kernel loads for it.
+// Only trying gives a reliable answer: a container does not see the host's binfmt_misc handlers, and the kernel accepts
+// some invalid ELF headers.
 //
-// No instruction of the program runs. A traced child stops at the end of execve(2), and is killed there.
+// No instruction of the program runs. The traced child stops at the end of execve(2), and is killed there.
 func kernelLoads(path string) (interpreters []string, executes bool) {
 	runtime.LockOSThread() // this thread is the tracer, and the child dies with it
 	defer runtime.UnlockOSThread()

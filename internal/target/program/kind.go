@@ -7,7 +7,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Kind is the exec target.
+// Kind describes the exec target.
 var Kind = kind.Kind{Name: plan.ExecKind, Doc: "any program: target.command starts it on each node"}
 
 // Protocols are the names of [plan.Protocols].

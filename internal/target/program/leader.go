@@ -13,10 +13,11 @@ import (
 	"brownout/internal/selector"
 )
 
-// leads are the words by which a node reports that it leads.
+// leaderWords are the responses with which a node reports that it is the leader.
 var leads = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
 
-// roleOf reads the answer of nodes[me] to the leader query: a role, or the name, number or address of the leader.
+// parseRole interprets the response of nodes[me] to the leader probe. The response is a role, or the leader's name,
+// number or address.
 func roleOf(answer string, me int, nodes []Place) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
 	named := func(name string) bool { return mentions(text, strings.ToLower(name)) }
@@ -53,8 +54,8 @@ func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
 	return role, leader
 }
 
-// extract returns the part of a response that a probe's field and match select. An expression without a group gives
-// "true". ok is false if the expression does not match.
+// extractAnswer returns the part of a response that the probe's field and match select. If the regular expression has
+// no capture group, a match yields "true". ok is false if the expression does not match.
 func extract(response []byte, q plan.Question) (text string, ok bool, err error) {
 	if text, err = fieldOf(response, q.Field); err != nil || q.Match == "" {
 		return text, true, err
@@ -73,7 +74,7 @@ func extract(response []byte, q plan.Question) (text string, ok bool, err error)
 	}
 }
 
-// mentions reports whether a text holds a word as a whole: 10.77.0.1 is no part of 10.77.0.12.
+// containsWord reports whether text contains word as a whole word. For example, 10.77.0.12 does not contain 10.77.0.1.
 func mentions(text, word string) bool {
 	for from := 0; ; {
 		i := strings.Index(text[from:], word)
@@ -92,7 +93,8 @@ func wordByte(b byte) bool {
 	return b >= 'a' && b <= 'z' || b >= '0' && b <= '9' || b == '.' || b == '_' || b == '-'
 }
 
-// fieldOf returns a field of a JSON text, as in status.leader; all of the text if field is "".
+// jsonField returns the value at a dotted path, such as status.leader, in a JSON document. It returns the whole text if
+// field is "".
 func fieldOf(text []byte, field string) (string, error) {
 	if field == "" {
 		return string(text), nil

@@ -12,14 +12,14 @@ import (
 	"strings"
 )
 
-// machines are the architectures of ELF files that a host runs without an emulator.
+// nativeMachines maps a host's GOARCH to the ELF architectures that it runs without an emulator.
 var machines = map[string][]elf.Machine{
 	"amd64": {elf.EM_X86_64, elf.EM_386}, "arm64": {elf.EM_AARCH64}, "riscv64": {elf.EM_RISCV},
 	"ppc64le": {elf.EM_PPC64}, "s390x": {elf.EM_S390}, "loong64": {elf.EM_LOONGARCH}, "386": {elf.EM_386},
 	"arm": {elf.EM_ARM},
 }
 
-// libraries returns the loader and the shared libraries of an ELF program.
+// sharedLibraries returns the loader and the shared libraries of an ELF program.
 func libraries(path string, f *os.File, libraryPath []string) ([]string, error) {
 	program, err := readObject(f)
 	if err != nil {
@@ -29,14 +29,15 @@ func libraries(path string, f *os.File, libraryPath []string) ([]string, error) 
 		return nil, formatError{fmt.Errorf("%s is for %s, and this host is %s",
 			path, strings.TrimPrefix(program.machine.String(), "EM_"), runtime.GOARCH)}
 	}
-	if !filepath.IsAbs(program.loader) { // static, or relative to the node's working directory
+	// the program is static, or its loader is relative to the node's working directory
+	if !filepath.IsAbs(program.loader) {
 		return nil, nil
 	}
 	if _, err := os.Stat(program.loader); err != nil {
 		return nil, fmt.Errorf("%s needs the loader %s, which this host does not have: "+
 			"it was built for another C library", path, program.loader)
 	}
-	real, err := filepath.EvalSymlinks(path) // the loader's $ORIGIN
+	real, err := filepath.EvalSymlinks(path) // the loader derives $ORIGIN from the resolved path
 	if err != nil {
 		return nil, err
 	}
@@ -55,14 +56,14 @@ func libraries(path string, f *os.File, libraryPath []string) ([]string, error) 
 type librarySearch struct {
 	libraryPath, systemDirs []string
 
-	seen    map[string]bool // by name
+	seen    map[string]bool // the library names already searched for
 	found   []string
 	missing string // the first library that was not found
-	inexact bool   // the loader may look in more places, so a missing library proves nothing
+	inexact bool   // the loader may search more directories, so a missing library is not an error
 }
 
-// follow finds the libraries that the file at path needs, and those that they need. rpath has the DT_RPATH
-// directories of the files that load this one.
+// addNeeded finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories of the
+// files that load this file.
 func (s *librarySearch) follow(path string, file *object, rpath []string) {
 	rpath = append(s.dirs(path, file.dynamic[elf.DT_RPATH]), rpath...)
 	dirs := slices.Concat(s.dirs(path, file.dynamic[elf.DT_RUNPATH]), rpath, s.libraryPath, s.systemDirs)
@@ -84,12 +85,13 @@ func (s *librarySearch) follow(path string, file *object, rpath []string) {
 	}
 }
 
-// dirs expands the search paths of the file at path.
+// expandDirs splits colon-separated search paths into directories, and replaces $ORIGIN with the directory of path.
 func (s *librarySearch) dirs(path string, lists []string) (dirs []string) {
 	origin := strings.NewReplacer("${ORIGIN}", filepath.Dir(path), "$ORIGIN", filepath.Dir(path))
 	for _, list := range lists {
 		for dir := range strings.SplitSeq(origin.Replace(list), ":") {
-			if !filepath.IsAbs(dir) || strings.Contains(dir, "$") { // $LIB, $PLATFORM or the working directory
+			// depends on $LIB, $PLATFORM or the working directory
+			if !filepath.IsAbs(dir) || strings.Contains(dir, "$") {
 				s.inexact = true
 				continue
 			}
@@ -99,7 +101,8 @@ func (s *librarySearch) dirs(path string, lists []string) (dirs []string) {
 	return dirs
 }
 
-// openLibrary returns the first library with a name in dirs that user can load; nil if there is none.
+// openLibrary returns the first library called name in dirs that has the same architecture as importer. library is nil
+// if there is none.
 func openLibrary(name string, dirs []string, user *object) (path string, library *object) {
 	for _, dir := range dirs {
 		path := filepath.Join(dir, name)
@@ -116,23 +119,25 @@ func openLibrary(name string, dirs []string, user *object) (path string, library
 	return "", nil
 }
 
-// isSystemLoader reports whether a loader is the host's glibc. Those of musl, Nix and Homebrew have their own paths.
+// isSystemLoader reports whether loader belongs to the host's glibc. The loaders of musl, Nix and Homebrew have other
+// paths.
 func isSystemLoader(loader string) bool {
 	return strings.HasPrefix(loader, "/lib") && strings.HasPrefix(filepath.Base(loader), "ld-linux")
 }
 
 // inLoaderCache reports whether ldconfig has registered a library, in whichever directory.
 func inLoaderCache(name string) bool {
-	cache, _ := os.ReadFile("/etc/ld.so.cache") // optional
+	cache, _ := os.ReadFile("/etc/ld.so.cache") // a host need not have this file
 	return bytes.Contains(cache, []byte("/"+name+"\x00"))
 }
 
-// systemDirs returns where a loader looks by default: its own directory, the usual ones, and those of ld.so.conf.
+// systemDirs returns the directories that a loader searches by default: its own, the standard ones, and those in
+// ld.so.conf.
 func systemDirs(loader string) []string {
 	dirs := []string{"/lib", "/usr/lib", "/lib64", "/usr/lib64"}
-	files, _ := filepath.Glob("/etc/ld.so.conf.d/*.conf") // the pattern is right
+	files, _ := filepath.Glob("/etc/ld.so.conf.d/*.conf") // Glob fails only for a malformed pattern
 	for _, p := range append(files, "/etc/ld.so.conf") {
-		b, _ := os.ReadFile(p) // optional
+		b, _ := os.ReadFile(p) // a host need not have this file
 		for line := range strings.Lines(string(b)) {
 			line = strings.TrimSpace(line)
 			if strings.HasPrefix(line, "/") {

@@ -12,17 +12,17 @@ import (
 // Names of the probes.
 const readyProbe, leaderProbe = "ready", "leader"
 
-// follows are the answers by which a node reports that it does not lead, or knows no leader.
+// followerWords are the responses with which a node reports that it is not the leader, or knows no leader.
 var follows = []string{
 	"", "follower", "slave", "replica", "standby", "secondary", "candidate", "learner", "observer", "following",
 	"looking", "passive", "backup", "false", "f", "no", "none", "null", "0",
 }
 
-// unmatched describes a response that the expression of a probe does not match.
+// describeMismatch returns the error message for a response that does not match the probe's regular expression.
 func unmatched(probe string, q plan.Question, response []byte) string {
-	text, _ := fieldOf(response, q.Field) // a missing field has an error of its own
+	text, _ := fieldOf(response, q.Field) // a missing field is reported separately
 	head := fmt.Sprintf("target.%s.match `%s` does not match", probe, q.Match)
-	text = strings.TrimSpace(secret.Mask(text)) // before it is cut short
+	text = strings.TrimSpace(secret.Mask(text)) // mask secrets before truncation can split them
 	switch {
 	case text == "":
 		return head + " an empty answer"
@@ -32,7 +32,8 @@ func unmatched(probe string, q plan.Question, response []byte) string {
 	return fmt.Sprintf("%s the answer, whose nearest line is %q", head, secret.Cut(nearestLine(text, q.Match), 200))
 }
 
-// unreadRole describes a response to the leader probe that names no leader, unless it is a follower's usual answer.
+// describeUnrecognizedRole returns a message about a response to the leader probe that names no leader. It returns ""
+// if the response is one of followerWords.
 func unreadRole(q plan.Question, response []byte) string {
 	answer, matched, _ := extract(response, q)
 	answer = strings.TrimSpace(answer)
@@ -45,7 +46,8 @@ func unreadRole(q plan.Question, response []byte) string {
 	return fmt.Sprintf("target.leader got the answer %.200q, which is neither a role nor a node", secret.Mask(answer))
 }
 
-// nearestLine returns the line that has most of an expression's pairs of characters, and of those the shortest.
+// nearestLine returns the line of text that is most similar to expr: the line that contains the most two-character
+// substrings of expr. The shorter line wins a tie.
 func nearestLine(text, expr string) (nearest string) {
 	expr = strings.ToLower(expr)
 	most := -1

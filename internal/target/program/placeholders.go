@@ -17,44 +17,47 @@ import (
 	"brownout/internal/selector"
 )
 
-// A Place holds a node's values for placeholders.
+// A Place holds the values that placeholders expand to for one node.
 type Place struct {
 	Name      string
-	Number    int // from 1
+	Number    int // the node's number, starting at 1
 	IP        netip.Addr
 	Group     string
-	Set       string // its replica set
-	Port      int    // for clients; 0 if it has none
+	Set       string // the name of the node's replica set
+	Port      int    // the client port; 0 if the node has none
 	Auxiliary bool
-	Absent    bool // a replica that is not yet or no longer a member; only its own name refers to it
-	Aliases   []string
+	// Absent is true for a replica that is not currently a member. Placeholders refer to such a node only by its own
+	// name.
+	Absent  bool
+	Aliases []string
 }
 
-// words are the placeholders without a format, those with one are in formats.
+// The names of the placeholders. A scalar placeholder expands to one value of a node. A list placeholder takes a
+// format, and applies it to several nodes.
 var (
 	words   = []string{"name", "number", "ip", "port", "addr", "group", "data"}
 	formats = []string{"peers", "others", "lines"}
 )
 
-// placeholder is {name}, {primary.ip} or {peers <ip>:7000}. A $ before it makes it a shell variable, and a second brace
-// the text itself.
+// placeholderPattern matches a placeholder such as {name}, {primary.ip} or {peers <ip>:7000}. It also matches a leading
+// $, which marks a shell variable, and doubled braces, which escape a placeholder.
 var placeholder = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
 })
 
-// inFormat is what stands for a node in a format.
+// formatFieldPattern matches a field such as <ip> in the format of a list placeholder.
 var inFormat = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
 
-// Expand replaces the placeholders of a text for nodes[me], or for a command outside the nodes if me is -1.
+// Expand replaces the placeholders in text for nodes[me], or for a command that runs outside the nodes if me is -1.
 //
-//	{name} n2   {number} 2   {ip} 10.77.0.2   {data} /data
-//	{peers <name>=http://<ip>:2380}    its replica set, or for another node its group, with commas between them
-//	{others <ip>:7000}                 the same without this node
-//	{lines server.<number>=<ip>:2888}  the same as peers, a line each
-//	{primary.ip}, {standby.peers <ip>} of a group, a node or all (the replicas); a single value is the first node's
+//	{name}, {number}, {ip}, {data}       for example n2, 2, 10.77.0.2, /data
+//	{peers <name>=http://<ip>:2380}      the node's replica set (an auxiliary node's group), separated by commas
+//	{others <ip>:7000}                   like peers, but without this node
+//	{lines server.<number>=<ip>:2888}    like peers, but one node per line
+//	{primary.ip}, {standby.peers <ip>}   values of a group, a node or "all" replicas; a scalar is the first node's
 //
-// {{name}} is the text {name}. What is no placeholder stays as it is: files may be JSON, or
-// scripts.
+// {{name}} yields the literal text {name}. Anything that is not a placeholder is left unchanged, because files may hold
+// JSON or scripts.
 func Expand(text string, me int, nodes []Place) (string, error) {
 	var failed error
 	out := placeholder().ReplaceAllStringFunc(text, func(m string) string {
@@ -86,7 +89,8 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 	return out, failed
 }
 
-// scope returns the nodes that the prefix of a placeholder names.
+// nodesInScope returns the nodes that a placeholder's prefix names. The prefix is a node, a group, a replica set or
+// "all".
 func scope(name string, nodes []Place) []Place {
 	isGroup := slices.ContainsFunc(nodes, func(n Place) bool { return n.Group == name })
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
@@ -97,7 +101,8 @@ func scope(name string, nodes []Place) []Place {
 	})
 }
 
-// foreign reports whether a word with a dot belongs to another language, as {log.dir} does.
+// isOtherSyntax reports whether a dotted word in braces belongs to another language, like {log.dir}, and is not a
+// placeholder.
 func foreign(word string, nodes []Place) bool {
 	prefix, word, dotted := strings.Cut(word, ".")
 	switch {
@@ -113,7 +118,7 @@ func grouped(nodes []Place) bool {
 	return slices.ContainsFunc(nodes, func(n Place) bool { return n.Group != "" && n.Group != plan.StoreGroup })
 }
 
-// value returns what a placeholder stands for.
+// placeholderValue returns the text that one placeholder expands to.
 func value(whole, format string, me int, nodes []Place) (string, error) {
 	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
 	prefix, word, dotted := strings.Cut(whole, ".")
@@ -159,7 +164,7 @@ func value(whole, format string, me int, nodes []Place) (string, error) {
 	return fact(word, nodes[me]), nil
 }
 
-// list formats each node for one of formats.
+// formatNodes expands a list placeholder: it applies format to each node and joins the results.
 func list(word, format string, nodes []Place) (text string, err error) {
 	var parts []string
 	for _, n := range nodes {
@@ -176,6 +181,7 @@ func list(word, format string, nodes []Place) (text string, err error) {
 	return strings.Join(parts, ","), err
 }
 
+// scalarValue returns the value of a scalar placeholder for the node n.
 func fact(word string, n Place) string {
 	switch word {
 	case "name":
@@ -199,7 +205,7 @@ func Split(text string) ([]string, error) {
 	var out []string
 	var word []rune
 	begun := false
-	open := rune(0) // the quote or brace that has not ended
+	open := rune(0) // the opening quote or brace that is not closed yet; 0 if none
 	for _, r := range text {
 		switch {
 		case open == '{':
@@ -237,7 +243,7 @@ func Split(text string) ([]string, error) {
 	return out, nil
 }
 
-// Places returns the values of all nodes in n's cluster.
+// Places returns the placeholder values of all nodes in n's cluster.
 func Places(n *cluster.Node) (all []Place) {
 	for _, o := range n.All() {
 		p := placeOf(o)
@@ -262,7 +268,8 @@ func Places(n *cluster.Node) (all []Place) {
 	return all
 }
 
-// Planned returns the values of the nodes that t will have. The ports of built-in targets are 0.
+// Planned returns the placeholder values of the nodes that t describes, before any node exists. The ports of built-in
+// targets are 0.
 func Planned(t plan.Target) (all []Place) {
 	var groups []cluster.Group
 	ports := map[string]int{}
@@ -296,7 +303,7 @@ func placeOf(n *cluster.Node) Place {
 	return Place{Name: n.Name(), Number: n.Index() + 1, IP: n.IP4(), Group: n.GroupName(), Auxiliary: !n.Serves()}
 }
 
-// ExpandFor replaces the placeholders in each argument. An argument with an invalid one stays as it is.
+// ExpandFor replaces the placeholders in each argument. An argument with an invalid placeholder is left unchanged.
 func ExpandFor(argv []string, me int, nodes []Place) []string {
 	out := slices.Clone(argv)
 	for i, a := range argv {
@@ -312,7 +319,8 @@ func ExpandAll(argv []string, n *cluster.Node) []string {
 	return ExpandFor(argv, slices.Index(n.All(), n), Places(n))
 }
 
-// configuredIP returns the address of o in the configuration of n, which does not learn of another node's new address.
+// configuredIP returns the address of the node o to use in n's configuration. If o is another node, this is its
+// original address, because n's configuration is not updated when o's address changes.
 func configuredIP(o, n *cluster.Node) netip.Addr {
 	if o == n {
 		return n.IP4()

@@ -62,8 +62,7 @@ func TestSplit(t *testing.T) {
 	}
 }
 
-// FuzzExpand: what a text becomes is the same for each node that is the same, and text without
-// braces stays as it is.
+// FuzzExpand checks that Expand does not panic, and that it leaves text without braces unchanged.
 func FuzzExpand(f *testing.F) {
 	for _, s := range []string{"{name}", "{{name}}", "${name}", "{peers <ip>}", "}{", "{{{name}}}"} {
 		f.Add(s)

@@ -17,27 +17,29 @@ import (
 // commandTimeout is the default timeout of one run of a probe's command.
 const commandTimeout = 10 * time.Second
 
-// A pace sets the pause after a run of a command: a multiple of the run's duration, within bounds.
+// A pollPace determines the pause after a run of a probe's command: a multiple of the run's duration, within bounds.
 type pace struct {
 	factor      time.Duration
 	least, most time.Duration
 }
 
-// eagerRuns is how many failures of a ready command are followed by the eager pace.
+// maxEagerRuns is how many failed runs of a ready command are retried at eagerPace.
 const eagerRuns = 4
 
 var (
-	eager     = pace{1, 15 * time.Millisecond, time.Second}        // just after a node has opened its port
-	waiting   = pace{2, 100 * time.Millisecond, time.Second}       // for readiness, or for any node to lead
-	leading   = pace{20, 500 * time.Millisecond, 3 * time.Second}  // its bound limits how late a demotion is seen
-	following = pace{20, 500 * time.Millisecond, 20 * time.Second} // while another node leads
+	eager   = pace{1, 15 * time.Millisecond, time.Second}  // used just after a node has opened its port
+	waiting = pace{2, 100 * time.Millisecond, time.Second} // used while waiting for readiness, or for a leader
+	// used for the leader; the maximum bounds how late a demotion is seen
+	leading   = pace{20, 500 * time.Millisecond, 3 * time.Second}
+	following = pace{20, 500 * time.Millisecond, 20 * time.Second} // used while another node is the leader
 )
 
 func (p pace) after(took time.Duration) time.Duration {
 	return min(max(p.factor*took, p.least), p.most)
 }
 
-// A life is one process of a node. Results of probes do not outlive it.
+// A processID identifies one process of a node by the node's start count and the offsets at which the process's logs
+// begin. Probe results are discarded when it changes.
 type life struct {
 	starts         int
 	stderr, stdout int64
@@ -49,38 +51,39 @@ func lifeOf(n *cluster.Node) life {
 	return l
 }
 
-// A sample is the result of one run of a command.
+// A commandResult is the result of one run of a probe's command.
 type sample struct {
 	out  []byte
 	err  error
-	at   time.Time // when it ended; zero if there is none yet
+	at   time.Time // when the run ended; zero if the command has not run yet
 	took time.Duration
-	runs int // of this probe for the node's current process
+	runs int // how often this probe has run for the node's current process
 }
 
-// A poll is the state of one probe of one node.
+// A probeState is the state of one probe of one node.
 type poll struct {
 	node    *cluster.Node
 	life    life
 	created time.Time // when the process was first probed
 
 	last    sample
-	running chan struct{} // closed when the current run ends; nil if there is none
-	began   time.Time     // of the current run
-	leads   bool          // the latest answer says that the node leads
+	running chan struct{} // closed when the current run ends; nil if no run is in progress
+	began   time.Time     // when the current run started
+	leads   bool          // whether the latest response reported this node as the leader
 	scanned logScan
 }
 
 type pollKey struct{ node, probe string }
 
-// polls holds the probes of a target's nodes. A probe runs one command at a time, however many callers wait for it.
+// A prober runs the probes of a target's nodes and keeps their results. Each probe runs one command at a time, however
+// many callers wait for it.
 type polls struct {
 	mu      sync.Mutex
 	all     map[pollKey]*poll
 	answers map[pollKey]Answer
 }
 
-// of returns the state of a probe for the node's current process. The caller holds mu.
+// stateOf returns the state of a probe for the node's current process. The caller must hold mu.
 func (ps *polls) of(n *cluster.Node, probe string) *poll {
 	key, now := pollKey{n.Name(), probe}, lifeOf(n)
 	if p := ps.all[key]; p != nil && p.life == now {
@@ -95,11 +98,12 @@ func (ps *polls) of(n *cluster.Node, probe string) *poll {
 	return ps.all[key]
 }
 
-// patience is how long a caller waits for a run before it takes the previous result.
+// freshResultTimeout is how long a caller waits for a run before it may fall back to the previous result.
 const patience = 200 * time.Millisecond
 
-// run returns the result of q's command, and runs the command only if the latest result is older than maxAge says.
-// While a run takes its usual time, the previous result stands in if standIn accepts it.
+// run returns the result of q's command. It runs the command only if the latest result is older than maxAge allows. If
+// the run is not done after freshResultTimeout, the previous result is returned instead, provided that canReuse accepts
+// it and that either it was a failure or the run is not unusually slow.
 func (ps *polls) run(ctx context.Context, n *cluster.Node, probe string, q plan.Question,
 	maxAge func(sample) time.Duration, standIn func(sample) bool,
 ) sample {
@@ -118,7 +122,8 @@ func (ps *polls) run(ctx context.Context, n *cluster.Node, probe string, q plan.
 	if p.running == nil {
 		p.running = make(chan struct{})
 		p.began = time.Now()
-		go ps.sample(context.WithoutCancel(ctx), p, probe, q) // ends with its timeout or with the sandbox
+		// the goroutine ends at the command's timeout, or when the sandbox stops
+		go ps.sample(context.WithoutCancel(ctx), p, probe, q)
 	}
 	done := p.running
 	began := p.began
@@ -140,7 +145,7 @@ func (ps *polls) run(ctx context.Context, n *cluster.Node, probe string, q plan.
 	}
 }
 
-// sample runs a command once.
+// runOnce runs a probe's command once and stores the result in p.
 func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Question) {
 	timeout := cmp.Or(q.Timeout, commandTimeout)
 	late := fmt.Errorf("no result within %v (%s.timeout)", timeout, probe)
@@ -154,7 +159,7 @@ func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Quest
 	case err != nil && ctx.Err() != nil:
 		err = context.Cause(ctx)
 	case errors.Is(err, fs.ErrNotExist) && p.node.Running() || errors.Is(err, exec.ErrNotFound):
-		r.Code = 127 // as a shell reports it
+		r.Code = 127 // the exit code that a shell uses for "command not found"
 	}
 	if err != nil || r.Code != 0 {
 		s.err = &cluster.StepError{Step: probe + " probe", Node: p.node.Name(), Argv: argv, Result: r, Err: err}
@@ -167,14 +172,14 @@ func (ps *polls) sample(ctx context.Context, p *poll, probe string, q plan.Quest
 	p.running = nil
 }
 
-// setLeads records whether a node's latest answer says that it leads.
+// setIsLeader records whether a node's latest response reported it as the leader.
 func (ps *polls) setLeads(n *cluster.Node, leads bool) {
 	ps.mu.Lock()
 	defer ps.mu.Unlock()
 	ps.of(n, leaderProbe).leads = leads
 }
 
-// leads reports whether the node's running process last said that it leads.
+// leads reports whether the node is running, and its current process last reported that it is the leader.
 func (t *Target) leads(n *cluster.Node) bool {
 	t.polls.mu.Lock()
 	defer t.polls.mu.Unlock()

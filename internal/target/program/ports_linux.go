@@ -12,12 +12,12 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// ports explains why a node refuses connections. Nodes are polled hundreds of times a second, so it caches the
-// kernel's list of listening sockets.
+// A portDiagnoser explains why a node refuses connections. Nodes are polled hundreds of times per second, so it caches
+// the kernel's list of listening sockets.
 type ports struct {
 	mu        sync.Mutex
-	listeners map[string]listeners // by node
-	accepted  map[nodePort]bool    // the port has accepted a connection, so the scenario has it right
+	listeners map[string]listeners // the cached listening sockets, keyed by node name
+	accepted  map[nodePort]bool    // ports that have accepted a connection, and so are configured correctly
 }
 
 const listenersMaxAge = 500 * time.Millisecond
@@ -32,7 +32,7 @@ type nodePort struct {
 	port int
 }
 
-// connected records that a node has accepted a connection.
+// recordAccepted records that a node has accepted a connection on port.
 func (p *ports) connected(node string, port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -42,7 +42,8 @@ func (p *ports) connected(node string, port int) {
 	p.accepted[nodePort{node, port}] = true
 }
 
-// explain adds where the node listens instead to the error of a connection to a port.
+// explain adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
+// the port has ever accepted a connection.
 func (p *ports) explain(err error, n *cluster.Node, port int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -64,7 +65,7 @@ func (p *ports) explain(err error, n *cluster.Node, port int) error {
 	return elsewhere(err, l.addrs, port)
 }
 
-// elsewhere adds the addresses at which a program listens to err, and a hint in case it has finished starting.
+// withListenHint adds the addresses on which a program listens to err, with a hint on how to correct the scenario.
 func elsewhere(err error, addrs []netip.AddrPort, port int) error {
 	if len(addrs) == 0 {
 		return err

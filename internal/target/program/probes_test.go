@@ -10,7 +10,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// pooled is a primary, two standbys and a pool.
+// pooledCluster has a primary, two standbys and a connection pool.
 var pooled = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
 	{Name: "primary", Count: 1, Serves: true},
 	{Name: "standby", Count: 2, Serves: true},
@@ -91,7 +91,7 @@ func TestLeaderAnswers(t *testing.T) {
 		{plan.Question{}, "f\n", "follower "},
 		{plan.Question{}, `"10.77.0.1:4001"`, "follower n1"},
 		{plan.Question{}, "db3:27017", "follower n3"},
-		{plan.Question{}, "n4", "follower "}, // the pool cannot lead
+		{plan.Question{}, "n4", "follower "}, // n4 is the pool, which cannot be the leader
 		{plan.Question{Field: "a.b"}, `{"a":{"b":true}}`, "leader n2"},
 		{plan.Question{Match: `^role:(\w+)`}, "# Replication\r\nrole:master\r\n", "leader n2"},
 		{plan.Question{Match: `^0$`}, "0\n", "leader n2"},

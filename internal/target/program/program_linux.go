@@ -26,24 +26,24 @@ import (
 
 // A Target runs the program that a scenario describes.
 type Target struct {
-	p      plan.Program // with the host's absolute paths
-	file   string       // of the program, on this host
+	p      plan.Program // the scenario's program, with paths resolved on the host
+	file   string       // the program's path on this host
 	show   []string
-	client string       // protocol
-	etcd   *etcd.Server // answers where clients speak etcd's
+	client string       // the name of the client protocol
+	etcd   *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
 	redis  redis.Probe
-	sql    *sqlProbe // nil unless clients speak SQL
+	sql    *sqlProbe // nil unless the client protocol is an SQL protocol
 	http   inside.HTTP
 	ports  ports
 
-	steps     map[string][]string // setup commands with the host's paths, by their text in the plan
+	steps     map[string][]string // setup and action commands with host paths, keyed by their text in the plan
 	path      string              // the nodes' PATH; "" for the default
-	dir       string              // of the scenario
+	dir       string              // the scenario's directory
 	overrides overrides
 	hasRoles  atomic.Bool
 	polls     polls
 
-	wasHealthy sync.Map // by node name: its scheduled health check has passed
+	wasHealthy sync.Map // the names of the nodes whose scheduled health check has passed
 }
 
 // Open is the target's [kind.Constructor].
@@ -55,7 +55,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	return t, nil
 }
 
-// New is [Open] for a target that embeds the result.
+// New is like [Open], but returns the concrete type so that another target can embed it.
 func New(spec plan.Target, dir string) (*Target, error) {
 	p := spec.Program
 	if p == nil {
@@ -101,7 +101,8 @@ func within(dir, path string) string {
 	return filepath.Join(dir, path)
 }
 
-// clients finds out how clients speak to it.
+// resolveClient selects the built-in client protocol that the scenario names, or resolves the path of its client
+// program.
 func (t *Target) clients(dir string) error {
 	if len(t.p.Client) == 0 {
 		return nil
@@ -156,7 +157,7 @@ func (t *Target) Protocol() (string, map[string]string) {
 	return Lines, map[string]string{argvOption: string(argv)}
 }
 
-// Furniture implements [cluster.Furnished].
+// Furniture implements [cluster.Furnished]. It returns what is mounted into each node.
 func (t *Target) Furniture() cluster.Furniture {
 	return cluster.Furniture{Show: t.show, Image: t.p.Image, TmpBytes: t.p.TmpBytes, ShmBytes: t.p.ShmBytes}
 }
@@ -167,7 +168,8 @@ func (t *Target) Program() (path, version string) { return t.file, "" }
 // ClientPort implements [cluster.Server].
 func (t *Target) ClientPort() int { return t.p.Port }
 
-// Command implements [cluster.Target]. Scripts find the placeholders in their environment, too.
+// Command implements [cluster.Target]. It also passes the main placeholder values as BROWNOUT_* environment variables,
+// for use in scripts.
 func (t *Target) Command(n *cluster.Node) cluster.Command {
 	c := cluster.Command{Argv: t.p.Command, Files: map[string][]byte{}}
 	if t.p.Container != nil {

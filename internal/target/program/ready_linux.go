@@ -23,8 +23,8 @@ import (
 // Ready implements [cluster.Prober].
 func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
 
-// ready returns why a node is not ready. Unless fresh is set, a command that has passed does not run again for the same
-// process, so that it adds no load during the timeline.
+// checkReady returns an error if a node is not ready. Unless fresh is set, a ready command that has passed does not run
+// again for the same process, so that it adds no load during the timeline.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if err := t.firstHealthy(ctx, n); err != nil {
 		return err
@@ -103,7 +103,8 @@ func matches(response []byte, q plan.Question) error {
 	return nil
 }
 
-// get sends q's HTTP request. For lenient, see [httpRefusal].
+// httpProbe sends q's HTTP request, and returns a description of the request and the response body. For lenient, see
+// [httpRefusal].
 func (t *Target) get(
 	ctx context.Context, n *cluster.Node, q plan.Question, lenient bool,
 ) (asked string, body []byte, err error) {
@@ -119,7 +120,7 @@ func (t *Target) get(
 	return "GET " + url, body, cmp.Or(httpRefusal(ctx, n, n.Addr(port), lenient, err), err)
 }
 
-// logged returns the first line of the running process's output that matches expr.
+// searchLog returns the first line of the running process's output that matches expr.
 func (t *Target) logged(n *cluster.Node, expr string) ([]byte, error) {
 	t.polls.mu.Lock()
 	defer t.polls.mu.Unlock()
@@ -130,10 +131,10 @@ func (t *Target) logged(n *cluster.Node, expr string) ([]byte, error) {
 type logScan struct {
 	offsets [2]int64
 	found   []byte
-	nearest string // of the lines that did not match
+	nearest string // the line most similar to the expression, for the error message
 }
 
-// scanBytes bounds one read of a log, and so the length of a line.
+// maxScanBytes limits one read of a log, and therefore also the length of a line.
 const scanBytes = 1 << 20
 
 func (s *logScan) search(dir, expr string) ([]byte, error) {

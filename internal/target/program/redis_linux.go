@@ -17,7 +17,7 @@ func (t *Target) Slots() plan.Slots { return t.redis.Slots() }
 // Shards implements [cluster.Sharded].
 func (t *Target) Shards() int { return max(len(t.Slots()), 1) }
 
-// redisStatus asks a server for its role, or for its part in a Redis Cluster. It sets a's question and error.
+// redisStatus queries a server's role, or its roles in a Redis Cluster. It sets a.Asked and a.Err.
 func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	a.Asked = "ROLE"
 	st = cluster.Status{Node: n.Name(), Ready: true}
@@ -28,7 +28,8 @@ func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (s
 		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.p.Port)
 	case text != "":
 		st.Role, st.Leader = roleOf(text, slices.Index(n.All(), n), Places(n))
-	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF): // a proxy may hang up on ROLE
+	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
+		// EOF is ignored, because a proxy may close the connection on ROLE.
 		a.Err = err
 	}
 	return st, []byte(text)

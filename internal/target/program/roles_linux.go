@@ -13,7 +13,7 @@ import (
 	"brownout/internal/target/inside"
 )
 
-// standbyCodes are the HTTP statuses with which endpoints for load balancers report a follower.
+// standbyCodes are the HTTP statuses that a load-balancer health endpoint returns on a follower.
 var standbyCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailable}
 
 // Status implements [cluster.Target].
@@ -99,7 +99,7 @@ func reading(st cluster.Status) string {
 	return st.Role
 }
 
-// leaderInterval returns the pause after a run of the leader command. It is short only while no node leads.
+// leaderInterval returns the pause after a run of the leader command. The pause is short only while there is no leader.
 func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
 	if t.p.Leader.Interval > 0 {
 		return t.p.Leader.Interval
@@ -117,7 +117,8 @@ func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
 	return waiting.after(s.took)
 }
 
-// HasRoles reports whether a node has ever reported a role. The clients of a Redis Cluster ask for roles themselves.
+// HasRoles reports whether any node has ever reported a role. It is false for a Redis Cluster, whose clients query the
+// roles themselves.
 func (t *Target) HasRoles() bool { return t.hasRoles.Load() && t.Slots() == nil }
 
 // LeaderOf returns the node that n names as the leader, "" for none.

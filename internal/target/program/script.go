@@ -10,14 +10,14 @@ import (
 	"brownout/cluster"
 )
 
-// shell runs a script and stops at the first command that fails.
+// shellArgv is the command prefix that runs a script and stops at the first command that fails.
 var shell = []string{"/bin/sh", "-ec"}
 
-// shellWords begin a command that only a shell can run.
+// shellWords are the keywords and built-ins that need a shell if a command starts with them.
 var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
 
-// Script returns the command for a text in shell syntax. A text that is only words and quotes is split instead, so
-// that it needs no shell in the node.
+// Script returns the arguments that run text, which is in shell syntax. A text that consists only of words and quotes
+// is split into arguments instead, so that the node needs no shell.
 func Script(text string) ([]string, error) {
 	text = strings.TrimSpace(text)
 	if needsShell(text) {

@@ -16,14 +16,15 @@ import (
 	"brownout/internal/target/sqldb"
 )
 
-// loginGrace is how long a node may refuse the login: the user or the database may still be on its way to a replica.
+// loginGrace is how long a node may refuse the login before that counts as an error. The user or the database may not
+// have been replicated to the node yet.
 const loginGrace = 2 * time.Second
 
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
 type sqlProbe struct {
 	sqldb.Probe
-	answered sync.Map // whether the latest question for the role was, by node
-	refused  sync.Map // the time of the first refusal in a row, by node
+	answered sync.Map // by node name: whether the latest role query succeeded
+	refused  sync.Map // by node name: when the current streak of refused logins began
 }
 
 // newSQLProbe returns nil if the program has no SQL client.
@@ -54,7 +55,7 @@ func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, erro
 // without logging in. A refused login counts as ready, since a setup step may create the user.
 func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if answered, _ := t.sql.answered.Load(n.Name()); answered == true && !fresh {
-		return nil // sqlStatus follows
+		return nil // the caller runs sqlStatus next, which connects anyway
 	}
 	if _, err := t.sqlRole(ctx, n); !access.Refused(err) {
 		return err
@@ -62,7 +63,7 @@ func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) erro
 	return nil
 }
 
-// sqlStatus asks a server whether it is writable. It sets a's question and error.
+// sqlStatus queries whether a server is writable. It sets a.Asked and a.Err.
 func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st cluster.Status, response []byte) {
 	role, err := t.sqlRole(ctx, n)
 	a.Asked = "SQL: is the node writable?"
@@ -71,7 +72,7 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st 
 	if !access.Refused(err) {
 		t.sql.refused.Delete(n.Name())
 	} else if first, _ := t.sql.refused.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
-		a.Err = errors.New(err.Error()) // not a refusal yet, which would end the run
+		a.Err = errors.New(err.Error()) // during the grace period, hide the refusal, which would end the run
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}
 	if role.Leads {

@@ -14,8 +14,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// clientHints are for names that look like a built-in client. Some are also a store's shell, which would be started as
-// a client program.
+// clientHints maps names that look like a built-in client, but are not, to a hint. Some are also the name of a store's
+// command-line shell, which would otherwise be started as a client program.
 var clientHints = map[string]string{
 	"postgresql": "write client: postgres",
 	"psql":       "write client: postgres",
@@ -106,7 +106,7 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	return out
 }
 
-// address takes :8080/status apart.
+// parsePortPath splits a text such as ":8080/status" into its port and path.
 func address(text string) (port int, path string, err error) {
 	rest, ok := strings.CutPrefix(text, ":")
 	digits, path, _ := strings.Cut(rest, "/")
