@@ -14,9 +14,9 @@ import (
 )
 
 const (
-	minLookups = 3                      // for any statement
-	patience   = 300 * time.Millisecond // beyond the requested delays; a query without a reply has then timed out
-	delayShare = 0.15                   // tolerance of a delay
+	minLookups = 3                      // fewest lookups that allow a verdict
+	patience   = 300 * time.Millisecond // how long to wait for a reply, in addition to the requested delays
+	delayShare = 0.15                   // relative tolerance of a delay
 	delayLeast = 3 * time.Millisecond
 )
 
@@ -25,17 +25,17 @@ type lookup struct {
 	round   int
 	name    string
 	exists  bool
-	current []netip.Addr  // its IPv4 addresses when it was sent
-	delay   time.Duration // that other faults add
-	failing float64       // probability that another fault fails it
-	frozen  bool          // another fault keeps its answer stale
+	current []netip.Addr  // the name's IPv4 addresses when the query was sent
+	delay   time.Duration // delay that other faults add to this query
+	failing float64       // probability that another fault makes this query fail
+	frozen  bool          // another fault keeps the answer for this name stale
 
 	sent  time.Time
 	took  time.Duration
-	reply *nameserver.Reply // nil while there is none
+	reply *nameserver.Reply // nil until a reply has arrived
 }
 
-// failure returns the error that a healthy server would not have given, or "".
+// failure returns the lookup's error, or "" if a healthy server would have replied without one or with the same one.
 func (l lookup) failure() string {
 	switch {
 	case l.reply == nil:
@@ -46,18 +46,20 @@ func (l lookup) failure() string {
 	return l.reply.Error
 }
 
+// isFresh reports whether the lookup succeeded and returned the name's current addresses.
 func (l lookup) fresh() bool { return l.failure() == "" && slices.Equal(l.reply.Addrs, l.current) }
 
-// evidence is the lookups on one node. Its methods compare them with a rule, and return values and a summary.
+// evidence holds the lookups on one node. Its judge methods compare them with a rule, and return the measured values
+// and a summary.
 type evidence struct {
 	*fault.Findings
 	node    string
 	lookups []lookup
-	usual   time.Duration // latency at the baseline
+	usual   time.Duration // lookup latency at baseline
 	now     time.Time
 }
 
-// lacking records that there are too few lookups to judge.
+// reportTooFew records that there are too few lookups to judge.
 func (e evidence) lacking(have int, needs time.Duration) (map[string]any, string) {
 	if slices.ContainsFunc(e.lookups, func(l lookup) bool { return l.failing == 1 }) {
 		e.Unknown(run.Overlapped, "%s: another fault fails all queries", e.node)
@@ -67,7 +69,7 @@ func (e evidence) lacking(have int, needs time.Duration) (map[string]any, string
 	return map[string]any{"n": have}, ""
 }
 
-// latencies returns those of the answered lookups, without the usual latency and the delays of other faults.
+// latencies returns the latencies of the answered lookups, minus the baseline latency and the delays of other faults.
 func (e evidence) latencies() (all []time.Duration) {
 	for _, l := range e.lookups {
 		if l.reply != nil {
@@ -92,7 +94,7 @@ func (e evidence) delay(want time.Duration) (map[string]any, string) {
 	return values, fmt.Sprintf("DNS latency %s (requested %s)", fault.Signed(got), fault.Signed(want))
 }
 
-// samplesFor returns how many lookups can show a share of failures.
+// samplesFor returns how many lookups are needed to verify that the given fraction of queries fails.
 func samplesFor(share float64) int {
 	if share == 1 {
 		return minLookups
@@ -134,8 +136,8 @@ func (e evidence) failures(want nameserver.Rule) (map[string]any, string) {
 	return values, fmt.Sprintf("%s for %.3g%% of DNS queries (requested %.3g%%)", want.Error, 100*got, 100*want.Share)
 }
 
-// staleness judges lookups of names whose addresses have changed. Fresh answers before the first stale one do not
-// count: their record may have changed just before the injection.
+// judgeStaleness judges lookups of names whose addresses have changed. Fresh answers before the first stale one do not
+// count, because their record may have changed just before the injection.
 func (e evidence) staleness() (map[string]any, string) {
 	if len(e.lookups) == 0 {
 		e.NoEffect(run.NotCalled, "%s: no matching name got another address during the fault", e.node)
@@ -167,7 +169,8 @@ func (e evidence) staleness() (map[string]any, string) {
 	return map[string]any{"n": answered, "percent": fault.Round1(100 * share)}, summary
 }
 
-// unaffected returns how many lookups were answered as if the rule did not exist, and how many could have been.
+// countUnaffected returns how many lookups were answered as if the rule did not exist, and how many were considered. It
+// ignores lookups that are pending or that another fault may have failed.
 func (e evidence) unaffected(rule nameserver.Rule) (good, n int) {
 	for _, l := range e.lookups {
 		pending := l.reply == nil && e.now.Sub(l.sent) < l.delay+patience

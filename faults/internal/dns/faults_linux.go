@@ -106,7 +106,7 @@ func printShare(r *fault.Row, _, v fault.Dose) {
 	r.Compare(cmp.Or(v.Float("expected_percent"), 100), v.Float("percent"), fault.Unit("%", 1))
 }
 
-// changeRecord keeps changing a record of its own, so that dns.stale can be calibrated without a restart.
+// changeRecord adds a DNS record and keeps changing its address, so that dns.stale can be calibrated without a restart.
 func changeRecord(ctx context.Context, _ *Bench, n *cluster.Node) (stop func()) {
 	server, err := n.NameServer(ctx)
 	if err != nil {

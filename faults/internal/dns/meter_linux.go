@@ -16,40 +16,42 @@ import (
 )
 
 const (
-	fastPace = 10 * time.Millisecond // between bursts of queries, until there are enough
-	slowPace = 50 * time.Millisecond // between single queries afterwards
+	fastPace = 10 * time.Millisecond // time between bursts of queries, until there are enough samples
+	slowPace = 50 * time.Millisecond // time between single queries, once there are enough samples
 	burst    = 4
 )
 
-// Rounds of lookups. The baseline and each check of the heal have a further one.
+// Round numbers, which group lookups by purpose. The baseline and each check after the heal use a new round, from
+// firstHealthRound upwards.
 const (
-	matching = iota // names that the fault affects
-	control         // a name that it must not affect
+	matching = iota // lookups of names that the fault affects
+	control         // lookups of a name that the fault must not affect
 	firstCheck
 )
 
-// A meter verifies a DNS fault with queries of its own. The server's counters only show whether the node met it.
+// A meter verifies a DNS fault with its own queries. It uses the server's counters only to learn whether the fault
+// affected a query of the node itself.
 type meter struct {
 	b      *Bench
 	nodes  []string
 	rule   nameserver.Rule
 	sites  []*site
-	sent   int // on each node, during the fault
+	sent   int // queries sent on each node during the fault
 	checks int
 	unmet  bool
 }
 
-// A site is a meter's state on one node.
+// A nodeState is a meter's state for one node.
 type site struct {
 	*probe
 	node   string
 	server *nameserver.Server
 	usual  time.Duration
 
-	// Just before the injection:
+	// The remaining fields are recorded just before the injection.
 	zone   nameserver.Zone
 	counts nameserver.Counts
-	twins  int // active faults of the same kind and name
+	twins  int // number of active faults with the same kind and name pattern
 }
 
 func (m *meter) Baseline(ctx context.Context) (fault.Reading, error) {
@@ -89,18 +91,19 @@ func (m *meter) Fires() {
 	}
 }
 
+// countSameMatch returns the number of active faults on a node with the same kind and name pattern as the measured one.
 func (m *meter) twins(s *site) int {
 	differs := func(r nameserver.Rule) bool { return r.Match != m.rule.Match }
 	return len(slices.DeleteFunc(m.b.requested(s.node), differs))
 }
 
-// others returns the rules of a node's active faults without the one that is measured.
+// otherRules returns the rules of a node's active faults, except the measured fault's.
 func (m *meter) others(s *site) []nameserver.Rule {
 	rules := m.b.requested(s.node)
 	own := slices.IndexFunc(rules, func(r nameserver.Rule) bool {
 		return r.Match == m.rule.Match && r.Delay == m.rule.Delay && r.Error == m.rule.Error && r.Share == m.rule.Share
 	})
-	if own < 0 { // it has another intensity than requested
+	if own < 0 { // the measured fault is active with another intensity than requested
 		own = slices.IndexFunc(rules, func(r nameserver.Rule) bool { return r.Match == m.rule.Match })
 	}
 	if own < 0 {
@@ -109,9 +112,10 @@ func (m *meter) others(s *site) []nameserver.Rule {
 	return slices.Delete(rules, own, own+1)
 }
 
-// names returns a name that the fault affects, those of them whose addresses have changed, and one that it spares.
+// probeNames returns the names to look up: one that the fault affects, all affected names whose addresses have changed,
+// and one that the fault does not affect.
 func (m *meter) names(s *site) (affected string, changed []string, spared string) {
-	affected = strings.ReplaceAll(m.rule.Pattern, "*", "x") // if no node has such a name
+	affected = strings.ReplaceAll(m.rule.Pattern, "*", "x") // fallback if no name in the zone matches the pattern
 	zone := s.server.Zone()
 	for _, name := range slices.Backward(zone.Names()) {
 		if !m.rule.Covers(name) {
@@ -126,6 +130,7 @@ func (m *meter) names(s *site) (affected string, changed []string, spared string
 	return affected, changed, spared
 }
 
+// query sends one lookup of a name, and records the effects that the rules of other faults should have on it.
 func (s *site) ask(round int, name string, others []nameserver.Rule) error {
 	l := lookup{round: round, name: name}
 	for _, addr := range s.server.Zone().Lookup(name) {
@@ -213,10 +218,10 @@ func (m *meter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault
 	return f.Answer(values, summary)
 }
 
-// UnmetYet makes the nemesis ask again soon.
+// UnmetYet reports whether the latest Measure did not verify the fault. The nemesis then measures again soon.
 func (m *meter) UnmetYet() bool { return m.unmet }
 
-// met requires that the fault changed a reply to a node's own query.
+// checkNodeQueries records a finding unless the fault changed a reply to one of the nodes' own queries.
 func (m *meter) met(f *fault.Findings, values map[string]any) (summary string) {
 	var matched, affected int
 	asked := map[string]bool{}
@@ -247,14 +252,14 @@ func (m *meter) met(f *fault.Findings, values map[string]any) (summary string) {
 	return ""
 }
 
-// check sends a new round of queries that expect the fault to be absent, and waits for their replies.
+// runHealthRound sends a new round of queries that expect the fault to be absent, and waits for their replies.
 func (m *meter) check(ctx context.Context, count int) (round int, err error) {
 	round = firstCheck + m.checks
 	m.checks++
 	for sent := 0; sent < count && ctx.Err() == nil; sent += burst {
 		for _, s := range m.sites {
 			others := m.b.requested(s.node)
-			if m.twins(s) > s.twins { // the fault itself excuses nothing
+			if m.twins(s) > s.twins { // the measured fault is still active, and its effects must not be excused
 				others = m.others(s)
 			}
 			affected, changed, _ := m.names(s)

@@ -22,7 +22,7 @@ type probe struct {
 	reader sync.WaitGroup
 
 	mu      sync.Mutex // guards the fields below
-	lookups []lookup   // with consecutive ids
+	lookups []lookup   // oldest first; their query ids count up from firstID
 	firstID uint16
 }
 
@@ -54,6 +54,7 @@ func (p *probe) send(l lookup) error {
 	return err
 }
 
+// readReplies stores each reply in its lookup, until the connection is closed.
 func (p *probe) read() {
 	b := make([]byte, 4096)
 	for {
