@@ -1,5 +1,5 @@
-// Package liveness samples a sign of life of each node and records the gaps in it. All signs but [Pings] come from the
-// kernel: they work for any program and send it nothing.
+// Package liveness samples a liveness signal of each node and records the gaps in it. All signals except [Pings] come
+// from the kernel, so they work for any program and send it no requests.
 package liveness
 
 import (
@@ -14,10 +14,10 @@ import (
 	"brownout/internal/stats"
 )
 
-// A Signal is a sign of life.
+// A Signal is a way to observe that a node is alive.
 type Signal struct {
-	Absent string // predicate for a node without it, as in "n1 was stopped"
-	Gap    string // noun for a time without it
+	Absent string // phrase for a node without the signal, such as "was stopped" in "n1 was stopped"
+	Gap    string // noun for a period without the signal, such as "outage"
 
 	watch func(context.Context, *cluster.Cluster, *cluster.Node, *Monitor) // samples until the context ends
 }
@@ -25,13 +25,13 @@ type Signal struct {
 // A Monitor records the gaps in one node's signal.
 type Monitor struct {
 	every time.Duration
-	least time.Duration // gaps shorter than this are only counted
+	least time.Duration // shorter gaps only go into the usualGaps histogram
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
 	mu    sync.Mutex
-	last  time.Time // of the signal
+	last  time.Time // when the signal was last seen
 	usual stats.Hist
 	gaps  []gap
 }
@@ -52,7 +52,7 @@ func Lengths(gaps []gap) (out []time.Duration) {
 // Longest returns the length of the longest gap, or 0.
 func Longest(gaps []gap) time.Duration { return stats.Quantile(Lengths(gaps), 1) }
 
-// maxGaps bounds the memory of a monitor; later gaps push out earlier ones.
+// maxGaps bounds the memory of a monitor. When it is reached, the older half of the gaps is dropped.
 const maxGaps = 1 << 14
 
 // poll samples alive until ctx ends. A sample that comes late, as on a busy host, is not a gap.
@@ -60,19 +60,20 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
 		now := alive()
-		if now && absent { // a sample takes time, and a gap must not seem shorter than it was
+		if now && absent { // use the end of the sample, so that the gap does not seem shorter than it was
 			p.record(time.Now(), true)
 		} else if now {
 			p.record(began, false)
 		}
 		absent = !now
-		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) { // a sample of many threads is expensive
+		// back off when sampling is slow, as with many threads
+		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) {
 			return
 		}
 	}
 }
 
-// record notes the signal. missed is whether it may have been absent since the previous call.
+// record notes that the signal was seen at now. missed is true if it may have been absent since the previous call.
 func (p *Monitor) record(now time.Time, missed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -89,8 +90,8 @@ func (p *Monitor) record(now time.Time, missed bool) {
 	p.last = now
 }
 
-// State returns the gaps of at least p.least that ended after since, the
-// usual gap, and the time of the last signal.
+// State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
+// of the last signal.
 func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -102,7 +103,7 @@ func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last 
 	return gaps, time.Duration(p.usual.Quantile(0.5)), p.last
 }
 
-// Settled waits a little for the first signal after a pause that has just ended.
+// Settled waits up to about 25 ms for the first signal after a pause that finished at end.
 func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 	for range 25 {
 		if _, _, last := p.State(end); !last.Before(end) || !fault.Sleep(ctx, time.Millisecond) {
@@ -115,13 +116,13 @@ func (p *Monitor) Settled(ctx context.Context, end time.Time) {
 type Monitors struct {
 	Signal Signal
 	Nodes  []*cluster.Node
-	Of     []*Monitor // by index in Nodes
+	Of     []*Monitor // one monitor for each of Nodes, in the same order
 }
 
-// baseline is how long the usual gap is measured.
+// baselineLength is how long the usual time between two signals is measured.
 const baseline = 350 * time.Millisecond
 
-// Start samples the nodes at an interval and keeps gaps of least or longer. It returns after the baseline.
+// Start samples the nodes at an interval and keeps gaps of at least minGap. It returns after the baseline.
 func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, every, least time.Duration) error {
 	var err error
 	if g.Nodes, err = b.Nodes(names); err != nil {
@@ -142,7 +143,7 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, ev
 	var errs []error
 	for i, p := range g.Of {
 		if _, _, last := p.State(time.Time{}); last.IsZero() && fault.Triggered(ctx) {
-			p.record(time.Now(), false) // a gap counts from here
+			p.record(time.Now(), false) // a gap is measured from this moment
 		} else if last.IsZero() {
 			errs = append(errs, fmt.Errorf("%s %s before the fault", g.Nodes[i].Name(), g.Signal.Absent))
 		}
@@ -150,7 +151,7 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, ev
 	return errors.Join(errs...)
 }
 
-// sampled reports whether each running node has had the signal after a time.
+// allSeenSince reports whether the signal of each running node was seen after since.
 func (g *Monitors) sampled(since time.Time) bool {
 	for i, p := range g.Of {
 		if _, _, last := p.State(since); !last.After(since) && g.Nodes[i].Running() {
@@ -169,7 +170,7 @@ func (g *Monitors) Stop() {
 	g.Of = nil
 }
 
-// Silent returns the start of the first gap after since that was least or longer.
+// Silent returns the start of the first gap that ended after since and lasted at least minGap.
 func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.Of {
 		gaps, _, _ := p.State(since)
@@ -183,7 +184,8 @@ func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, o
 	return at, ok
 }
 
-// Again waits for one period of a recurring pause and describes a gap of about this length, or returns "".
+// Again checks that a recurring pause has stopped. It waits for one period, and returns a description of any gap of
+// about this length, or "".
 func (g *Monitors) Again(ctx context.Context, length, every time.Duration) string {
 	if every <= 0 {
 		return ""
@@ -195,7 +197,8 @@ func (g *Monitors) Again(ctx context.Context, length, every time.Duration) strin
 	}
 	for i, p := range g.Of {
 		gaps, usual, last := p.State(since)
-		for _, x := range append(gaps, gap{last, time.Now()}) { // on a busy host a pause is late, and may not be over
+		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
+		for _, x := range append(gaps, gap{last, time.Now()}) {
 			if d := x.To.Sub(x.From) - usual; d >= least {
 				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
 					fault.Short(d), fault.Short(x.From.Sub(since)))
@@ -215,7 +218,7 @@ func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Readin
 	for i, p := range g.Of {
 		gaps, _, last := p.State(since)
 		longest := now.Sub(last)
-		if !last.After(since) { // limit may be longer than this look
+		if !last.After(since) { // no signal at all is a failure, even if limit is longer than the observation
 			return fault.No(map[string]any{"max_ns": int64(longest)}, "%s %s for %s",
 				g.Nodes[i].Name(), g.Signal.Absent, fault.Short(longest))
 		}
@@ -246,5 +249,5 @@ const (
 	PauseLateShare  = 0.15
 	PauseLateLeast  = 20 * time.Millisecond
 	HealedPause     = 200 * time.Millisecond // observation time after a heal
-	Interval        = 2 * time.Millisecond   // between samples, unless a fault needs another
+	Interval        = 2 * time.Millisecond   // default time between two samples
 )

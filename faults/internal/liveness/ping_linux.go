@@ -30,6 +30,7 @@ func Answers(n *cluster.Node) bool {
 // only after a second.
 const DialWithin = 200 * time.Millisecond
 
+// ping pings a node until ctx ends, and reconnects whenever the connection breaks.
 func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	target, ok := n.Target().(cluster.Pinger)
 	if !ok {
@@ -74,8 +75,9 @@ func pingOn(ctx context.Context, c net.Conn, ask cluster.Ping, m *Monitor) {
 	}
 }
 
-// readAnswer reads up to the line that is an answer. Before it there may be a greeting, or
-// the rest of the last one. One that ends with the connection needs no end of line.
+// readAnswer reads one reply to a ping. If prefixes is nil, the reply is an HTTP response. Otherwise it is the next
+// line that starts with one of the prefixes; a greeting or the rest of the previous reply is skipped. The last line of
+// a connection needs no newline.
 func readAnswer(in *bufio.Reader, answers []string) error {
 	if answers == nil {
 		resp, err := http.ReadResponse(in, nil)

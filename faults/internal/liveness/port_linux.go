@@ -10,14 +10,14 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// Port is the listening socket on a node's client port, as sock_diag lists it; nothing connects to it. For a program
-// that has not opened such a port, the signal is that it has a process.
+// Port is the signal that a socket listens on a node's client port. It is read through sock_diag, without connecting.
+// For a program that has never opened that port, the signal is that the node has a process.
 var Port = Signal{Absent: "was not serving", Gap: "outage", watch: watchPort}
 
 func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	listens := func() bool { return false }
 	if server, ok := n.Target().(cluster.Server); ok {
-		if diag, err := tcpdiag.Open(n.NetNS()); err == nil { // else the process is all that can be seen
+		if diag, err := tcpdiag.Open(n.NetNS()); err == nil { // without sock_diag, only the process can be observed
 			defer diag.Close()
 			port := uint16(server.ClientPort())
 			listens = func() bool {
@@ -34,6 +34,7 @@ func watchPort(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Moni
 			return open
 		}
 		pids, _ := n.Pids()
-		return slices.ContainsFunc(pids, func(pid int) bool { return tenant.InBox(n, pid) }) // not a fault's helper
+		// ignore the helper processes of faults
+		return slices.ContainsFunc(pids, func(pid int) bool { return tenant.InBox(n, pid) })
 	})
 }

@@ -13,9 +13,9 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Threads is absent while no thread of a node can run user code. It reads the scheduler's state of each thread and the
-// CPU time of each process, not the freezer's state, so it also tells an idle program from a frozen one, and a frozen
-// program from one that has a single running process left.
+// Threads is the signal that some thread of a node can run user code. It reads each thread's scheduler state and each
+// process's CPU time, not the freezer's state. So it distinguishes an idle program from a frozen one, and a fully
+// frozen program from one that has a single running process left.
 var Threads = Signal{Absent: "was stopped", Gap: "full stop", watch: watchThreads}
 
 // ThreadsOf is [Threads] for the processes that find returns for a name.
@@ -26,30 +26,30 @@ func ThreadsOf(name string, find func(*cluster.Node, string) ([]int, error)) Sig
 	return Signal{Absent: "had " + name + " stopped", Gap: name + " stop", watch: watch}
 }
 
-// Allocations is absent while a thread of a node waits for the memory controller.
+// Allocations is the signal that no thread of a node is waiting for the memory controller.
 var Allocations = Signal{Absent: "waited for memory", Gap: "wait for memory", watch: watchAllocations}
 
-// suspended reports whether a signal, a debugger or the cgroup v2 freezer holds a thread. That freezer leaves the
-// thread in interruptible sleep, in the kernel's delivery of signals.
+// isSuspended reports whether a thread is stopped by a signal, a debugger or the cgroup v2 freezer. That freezer leaves
+// the thread in interruptible sleep, inside the kernel's signal delivery code.
 func suspended(t proc.Task) bool {
 	inFreezer := strings.HasPrefix(t.Waiting, "do_freezer_trap") || strings.HasPrefix(t.Waiting, "get_signal")
 	return t.State == 'T' || t.State == 't' || t.State == 'S' && inFreezer
 }
 
-// A state is what one sample shows of a thread.
+// A threadState is the classification of a thread in one sample.
 type state int
 
 const (
 	exited state = iota
-	held         // it cannot run
+	held         // stopped, frozen or in uninterruptible sleep
 	runnable
 	asleep  // in an ordinary, interruptible sleep
-	unknown // it sleeps but is still on a run queue, so the kernel does not say where
+	unknown // sleeping but still on a run queue, so the kernel reports no wait channel
 	states
 )
 
-// stateOf classifies a thread. The cgroup v1 freezer shows as uninterruptible sleep, and no freezer reaches a thread
-// that is in such a sleep already.
+// stateOf classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that state,
+// and no freezer can freeze a thread that is already in it.
 func stateOf(pid, tid int) state {
 	switch t, err := proc.ReadTask(pid, tid); {
 	case err != nil || t.State == 'Z' || t.State == 'X':
@@ -67,7 +67,7 @@ func stateOf(pid, tid int) state {
 // SeesFreezer reports whether the kernel names the function in which a thread sleeps, which [Threads] needs to
 // recognize the cgroup v2 freezer.
 var SeesFreezer = sync.OnceValue(func() bool {
-	for range 100 { // all of our own threads may be runnable at one instant
+	for range 100 { // retry, because all threads of this process may be runnable at one instant
 		tasks, _ := proc.Tasks(os.Getpid())
 		if slices.ContainsFunc(tasks, func(t proc.Task) bool { return t.Waiting != "" }) {
 			return true
@@ -76,7 +76,7 @@ var SeesFreezer = sync.OnceValue(func() bool {
 	return false
 })
 
-// Suspended returns a process of a node that a signal or the cgroup v2 freezer holds.
+// Suspended returns a process of a node that is stopped by a signal or by the cgroup v2 freezer.
 func Suspended(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
@@ -87,25 +87,27 @@ func Suspended(n *cluster.Node) (pid int, ok bool) {
 	return 0, false
 }
 
-// kernelWork is the CPU time that the threads of a stopped node may use to finish system calls and receive signals.
+// maxCPUWhileStopped is the CPU time that the threads of a stopped node may use to finish system calls and receive
+// signals.
 const kernelWork = 2 * time.Millisecond
 
 // A threadWatch samples [Threads]. It reads every thread only when the state changes: one thread that is not stopped
 // proves that the node runs, and a stopped node stays so until it uses CPU time.
 type threadWatch struct {
-	list func() ([]int, error) // the processes in the node's cgroup
-	pids []int                 // all that were seen there and still exist, since a process may leave the cgroup
+	list func() ([]int, error) // returns the processes in the node's cgroup
+	pids []int                 // every process that list has returned and that still exists, even if it left the cgroup
 
-	pid, tid int           // a thread that shows the result of the latest scan
+	pid, tid int           // a thread whose state represents the result of the latest scan
 	stopped  bool          // result of the latest sample
-	sure     bool          // the latest scan found no thread between two states
-	cpu      time.Duration // of pids, when all their threads were stopped
+	sure     bool          // the latest scan found no thread that was runnable or in an unknown state
+	cpu      time.Duration // CPU time of pids when all their threads were found stopped
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
 	m.poll(ctx, (&threadWatch{list: n.Pids}).runs)
 }
 
+// canRun takes one sample and reports whether any thread can run user code.
 func (w *threadWatch) runs() bool {
 	switch s := stateOf(w.pid, w.tid); {
 	case !w.stopped && (s == runnable || s == asleep):
@@ -132,7 +134,7 @@ func (w *threadWatch) scan() (seen [states]int) {
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
 	w.pids = slices.Compact(slices.Sorted(slices.Values(append(w.pids, now...))))
 	for _, pid := range w.pids {
-		tids, _ := proc.Threads(pid) // it may have exited
+		tids, _ := proc.Threads(pid) // the process may have exited
 		for _, tid := range tids {
 			s := stateOf(pid, tid)
 			seen[s]++
@@ -164,7 +166,8 @@ func watchAllocations(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, 
 		pids, _ := n.Pids()
 		return !slices.ContainsFunc(pids, func(pid int) bool {
 			tasks, _ := proc.Tasks(pid)
-			return slices.ContainsFunc(tasks, waits) && tenant.InBox(n, pid) // the meter's own probe always waits
+			// ignore the meter's own probe, which always waits
+			return slices.ContainsFunc(tasks, waits) && tenant.InBox(n, pid)
 		})
 	})
 }

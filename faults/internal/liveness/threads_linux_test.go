@@ -11,7 +11,8 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A node counts as stopped only while all of its processes are, idle and busy ones alike, in its cgroup or not.
+// A node counts as stopped only while all of its processes are stopped, whether idle or busy, and even if they left its
+// cgroup.
 func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	var pids []int
 	for _, script := range []string{"exec sleep 60", "while :; do :; done"} {
@@ -59,8 +60,8 @@ func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	}
 }
 
-// awaitSleep waits until a process is inside the program sleep. While it loads that program it may wait for the disk,
-// which looks like a frozen thread.
+// awaitSleep waits until a process is running the sleep command and is asleep. While it loads the binary it may wait
+// for the disk, which looks like a frozen thread.
 func awaitSleep(t *testing.T, pid int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
