@@ -17,6 +17,7 @@ type Bench struct {
 	memory fault.Ledger[string, memoryRequest]
 }
 
+// At returns the state of memory faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -54,13 +55,14 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		},
 		Trial: fault.Trial[Bench]{
 			Hold: 2 * time.Second, Doses: fault.Times("length", 50, 100, 200, 300, 500), Busy: KeepGrowing,
-			Other: map[string]fault.Trial[Bench]{ // see canStall
+			Other: map[string]fault.Trial[Bench]{ // cgroup v2 supports only some lengths; see checkStallLength
 				"cgroup2": {Hold: 3 * highSleep, Doses: []fault.Dose{{"length_ns": int64(highSleep)}, {"length_ns": int64(2 * highSleep)}}, Busy: KeepGrowing},
 			},
 		},
 	},
 })
 
+// sizeDoses returns one dose for each size in MiB, as the parameter called name.
 func sizes(name string, mib ...int64) (out []fault.Dose) {
 	for _, m := range mib {
 		out = append(out, fault.Dose{name + "_bytes": m << 20, "rate_bytes_per_s": int64(64 << 20)})
@@ -68,14 +70,15 @@ func sizes(name string, mib ...int64) (out []fault.Dose) {
 	return out
 }
 
-// What a node must want for faults that are felt only by those who want more.
+// The functions below create demand for memory during calibration, because memory faults affect only a node that needs
+// more memory.
 
 // KeepHungry reads a large file in a node's cgroup until stop is called.
 func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	const size = 256 << 20
 	f, err := tenant.ScratchFile(b.Bench, n, size)
 	if err != nil {
-		return func() {} // nobody is hungry, and the meter says that the limit never bound
+		return func() {} // without this load, the meter reports that the limit was never reached
 	}
 	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Churn: size, Pace: size}, nil, f)
 	if err != nil || t.Begin() != nil {
@@ -83,7 +86,7 @@ func KeepHungry(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 		return func() {}
 	}
 	end := context.AfterFunc(ctx, t.End)
-	return func() { // whoever was first has ended it
+	return func() { // end the load process unless the end of ctx has already done so
 		if end() {
 			t.End()
 		}
@@ -97,12 +100,12 @@ func KeepGrowing(ctx context.Context, b *Bench, n *cluster.Node) (stop func()) {
 	d := fault.Dose{"heap_bytes": int64(4 << 20), "gogc": int64(50), "alloc_bytes_per_s": int64(64 << 20), "limit_bytes": int64(1 << 20)}
 	storm, err := server.At(b.Bench).Storms.Inject(ctx, []string{n.Name()}, d, server.StormOf)
 	if err != nil {
-		return func() {} // it needs none, and the meter says so
+		return func() {} // the node then allocates nothing, and the meter reports that
 	}
 	return func() {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 		defer cancel()
-		_ = storm.Heal(ctx) // it ends with the cluster at the latest
+		_ = storm.Heal(ctx) // at the latest, the storm ends with the cluster
 	}
 }
 

@@ -25,15 +25,16 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A memoryRequest is what one fault wants of a node's memory.
+// A memoryRequest is one fault's requested change to a node's memory cgroup.
 type memoryRequest struct {
-	limit int64 // bytes; 0 for none
-	room  int64 // bytes beyond what the node holds besides page cache; 0 for no such limit
-	stall bool  // nothing more for anybody until it is over
-	kill  int64 // bytes of a limit that is meant to kill; raised to the node's usage
+	limit int64 // absolute limit in bytes; 0 means no limit
+	room  int64 // limit in bytes above the node's unreclaimable memory; 0 means no such limit
+	stall bool  // block every allocation in the cgroup until the request is removed
+	kill  int64 // limit in bytes that should trigger an OOM kill; raised to the node's usage
 }
 
-// probeMemoryOf tries something in a group of the memory controller of a version.
+// probeMemoryController calls try with a temporary cgroup, if the memory controller belongs to the given cgroup
+// version.
 func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) error) error {
 	return tenant.ProbeController(b.Bench, kind, "memory", version, func(g *cgroup.Group) error {
 		if err := try(g); err != nil {
@@ -44,15 +45,15 @@ func (b *Bench) probeMemoryOf(kind string, version int, try func(*cgroup.Group) 
 	})
 }
 
-// held is what a group could not give back: all but page cache.
+// unreclaimable returns the bytes that the kernel cannot reclaim from a cgroup: all of its usage except page cache.
 func held(m cgroup.Memory) int64 { return max(m.Usage-m.File, m.Anon) }
 
-// limitSlack is what a group needs beyond what it holds to go on at all: its
-// CPUs have some pages in stock each.
+// limitSlack is the memory that a cgroup needs above its unreclaimable usage to make progress, because the kernel
+// precharges some pages for each CPU.
 const limitSlack = 2 << 20
 
-// setMemory makes the lowest of the limits that are asked for a node's own. A
-// stall beats them all.
+// setMemory applies the lowest of the requested limits to a node. An OOM kill takes precedence over a stall, and a
+// stall over all limits.
 func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRequest) error {
 	g := n.Group()
 	low := cgroup.NoLimit
@@ -107,19 +108,19 @@ func (b *Bench) setMemory(ctx context.Context, n *cluster.Node, asked []memoryRe
 		return err
 	}
 	if version == 1 {
-		return g.SetOOMPause(false) // after the limit: who waited has it already
+		return g.SetOOMPause(false) // after raising the limit, so that waiting processes already have their memory
 	}
 	return nil
 }
 
-// writeWithin is shorter than what it saves.
+// writeBackTimeout is how long writeBack waits. It is shorter than the kernel's sleep that writeBack avoids.
 const writeWithin = 30 * time.Millisecond
 
-// writeBack has the kernel write what the files in a directory have of dirty
-// pages: cgroup v1 lets who runs out of memory while its group has some sleep for a
-// tenth of a second, before anybody is killed or told to wait. It is done as far as
-// it goes in some time, and fails silently: without it, all takes longer and no more.
-// What is written may be dropped, too: then there is nothing to be looked through.
+// writeBack flushes the dirty pages of the files in a directory. In cgroup v1, a process that runs out of memory while
+// its cgroup has dirty pages sleeps for 100 ms before the kernel kills or pauses any process. If drop is set, the
+// flushed pages are also evicted, so that reclaim has nothing to scan.
+//
+// writeBack waits for at most writeBackTimeout and ignores errors, because a failure only makes the fault slower.
 func writeBack(dir string, drop bool) {
 	done := make(chan struct{})
 	go func() {
@@ -140,11 +141,11 @@ func writeBack(dir string, drop bool) {
 	}()
 	select {
 	case <-done:
-	case <-time.After(writeWithin): // the disk is slow, perhaps by a fault
+	case <-time.After(writeWithin): // the disk is slow, perhaps because of another fault
 	}
 }
 
-// stallMemory lets nobody in a group have any more memory.
+// stallMemory blocks all further allocations in a cgroup.
 func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 	if version == 2 {
 		return g.SetMemoryHigh(0)
@@ -153,13 +154,14 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 		return err
 	}
 	limit, err := leastMemory(ctx, g, 0)
-	// Who gives memory back at this moment makes room for others.
+	// Keep lowering the limit for a moment: memory that one process frees now would let others allocate.
 	for until := time.Now().Add(stallWithin); err == nil && time.Now().Before(until) && fault.Sleep(ctx, time.Millisecond); {
 		m, looked := g.Memory()
 		if looked != nil || m.UnderOOM {
 			return looked
 		}
-		if low := held(m) + leastSlack; low < limit && g.SetMemoryLimit(low) == nil { // refused if it has grown since
+		// the kernel refuses if the usage has grown since
+		if low := held(m) + leastSlack; low < limit && g.SetMemoryLimit(low) == nil {
 			limit = low
 		}
 	}
@@ -168,11 +170,11 @@ func stallMemory(ctx context.Context, g *cgroup.Group, version int) error {
 
 const (
 	leastSlack  = 128 << 10
-	stallWithin = 10 * time.Millisecond // somebody waits for memory, if anybody needs it
+	stallWithin = 10 * time.Millisecond // a process that needs memory starts to wait for it within this time
 )
 
-// leastMemory limits a group to what it holds and cannot give back, at least to floor, and returns the
-// limit. While that is read the group grows; what is too low v1 refuses.
+// limitToUsage sets a cgroup's limit just above its unreclaimable usage, but not below floor, and returns the limit.
+// The usage may grow meanwhile, and cgroup v1 refuses a limit below it, so it retries with more slack.
 func leastMemory(ctx context.Context, g *cgroup.Group, floor int64) (limit int64, err error) {
 	for slack := int64(leastSlack); ; slack *= 2 {
 		m, err := g.Memory()
@@ -215,12 +217,12 @@ func roomOf(d fault.Dose) (memoryRequest, error) {
 	if room < 1<<20 {
 		return memoryRequest{}, fmt.Errorf("limit of %d bytes: use 1MiB or more", room)
 	}
-	_, err := limitOf(d) // no more than the host has
+	_, err := limitOf(d) // checks that the value does not exceed the host's memory
 	return memoryRequest{room: max(room, limitSlack)}, err
 }
 
-// roomEvery is how often the limit follows what the node holds: its heap grows
-// and shrinks, and it must not be killed for that.
+// limitUpdateInterval is how often memory.pressure adjusts the limit to the node's usage. The node's heap grows and
+// shrinks, and that must not get it OOM-killed.
 const roomEvery = 50 * time.Millisecond
 
 // injectPressure starts a process in each node's cgroup that takes every free page.
@@ -258,11 +260,11 @@ type pressure struct {
 
 	mu      sync.Mutex
 	dose    fault.Dose
-	tenants []*tenant.Tenant // one a node
+	tenants []*tenant.Tenant // one load process for each node
 	files   []*os.File
 }
 
-// feed starts a neighbour in each node's group.
+// startLoad starts a load process in each node's cgroup.
 func (p *pressure) feed(d fault.Dose) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -286,19 +288,20 @@ func (p *pressure) feed(d fault.Dose) error {
 	return nil
 }
 
+// stopLoad kills the load processes and closes their files.
 func (p *pressure) starve() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	tenant.EndAll(p.tenants)
 	for _, f := range p.files {
-		go f.Close() // it has no name: its pages are dropped, which took up to 60 ms
+		go f.Close() // closing the unlinked file drops its pages, which can take 60 ms
 	}
 	p.tenants = nil
 	p.files = nil
 }
 
-// follow keeps the limit at what the nodes hold and the room. A neighbour that
-// had to die for it is replaced.
+// maintain keeps each node's limit at its unreclaimable usage plus the headroom, until ctx ends. It restarts the load
+// processes if one of them was killed.
 func (p *pressure) follow(ctx context.Context) {
 	for fault.Sleep(ctx, roomEvery) {
 		p.mu.Lock()
@@ -308,10 +311,10 @@ func (p *pressure) follow(ctx context.Context) {
 			ended = ended || !t.Alive()
 		}
 		p.mu.Unlock()
-		_ = p.limit.Set(ctx, d) // one that is refused leaves the one before in force
+		_ = p.limit.Set(ctx, d) // if the new limit is refused, the previous one stays active
 		if ended && ctx.Err() == nil {
 			p.starve()
-			_ = p.feed(d) // else the meter sees that there is no pressure
+			_ = p.feed(d) // on failure, the meter detects the missing pressure
 		}
 	}
 }
@@ -332,7 +335,7 @@ func (p *pressure) Heal(ctx context.Context) error {
 		p.cancel()
 	}
 	p.wg.Wait()
-	err := p.limit.Heal(ctx) // first: under it, neighbours take longer to end
+	err := p.limit.Heal(ctx) // lift the limit first, because the load processes exit slowly under it
 	p.starve()
 	return err
 }
@@ -341,7 +344,7 @@ const (
 	// oomLimit is the lowest limit for an OOM kill. The kernel kills the process with the most resident memory, and
 	// oom_score_adj 1000 adds the limit to that. So a limit above the helper's resident set selects the node.
 	oomLimit  = 64 << 20
-	oomTries  = 3 // each with twice the limit
+	oomTries  = 3 // each attempt doubles the limit
 	oomWithin = 5 * time.Second
 )
 
@@ -354,7 +357,7 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	// Until it is healed no other fault starts them.
+	// Register the nodes as down, so that no other fault restarts them before the heal.
 	dead, err := process.At(b.Bench).Downs.Inject(ctx, site.Nodes, fault.Dose{},
 		func(fault.Dose) (syscall.Signal, error) { return process.DyingAnyway, nil })
 	if err != nil {
@@ -376,37 +379,36 @@ func (b *Bench) injectOOM(ctx context.Context, site fault.Site, d fault.Dose) (f
 		heal, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 		defer cancel()
 		err = errors.Join(err, dead.Heal(heal))
-		for _, n := range nodes { // those that died already
+		for _, n := range nodes { // wait for the nodes that were already killed to restart
 			err = errors.Join(err, process.At(b.Bench).WaitBack(heal, n))
 		}
 		return nil, err
 	}
-	// Dead they are; from here on it is a kill like any other.
+	// The nodes are dead, so the rest is the same as for any other kill.
 	return process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, slices.MaxFunc(died, time.Time.Compare),
 		d.Duration("restart")), nil
 }
 
-// starve limits a node to what it holds and has a process in its cgroup ask for
-// more, until the kernel has killed the node, and says when. The limit is gone
-// afterwards.
+// oomKill limits a node to its current usage, and has a helper in its cgroup allocate memory until the kernel kills the
+// node. It returns the time of the kill. The limit is removed afterwards.
 func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, err error) {
-	if !n.Running() { // by another fault
+	if !n.Running() { // another fault has already killed it
 		return time.Now(), nil
 	}
 	pids, err := n.Pids()
 	if err != nil {
 		return died, err
 	}
-	for _, pid := range pids { // to die first may be asked of anybody; to die last, not
+	for _, pid := range pids { // raising oom_score_adj needs no privilege, unlike lowering the helper's
 		err := os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte("1000"), 0)
 		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, unix.ESRCH) {
 			return died, err
 		}
-		// It must not dirty pages any more: see writeBack. Who is stopped can be killed all the same.
+		// Stop the process so that it dirties no more pages; see writeBack. A stopped process can still be killed.
 		if err := unix.Kill(pid, unix.SIGSTOP); err != nil && err != unix.ESRCH {
 			return died, err
 		}
-		defer func() { _ = unix.Kill(pid, unix.SIGCONT) }() // somebody else's in the same group lives on
+		defer func() { _ = unix.Kill(pid, unix.SIGCONT) }() // resume any process in the cgroup that survives
 	}
 	ended, err := n.ExpectEnd()
 	if err != nil {
@@ -422,7 +424,7 @@ func (b *Bench) starve(ctx context.Context, n *cluster.Node) (died time.Time, er
 
 var errHelperKilled = errors.New("the kernel killed brownout's allocating process instead of the node")
 
-// exhaust sets a limit and allocates beyond it, until the node has ended.
+// exhaustMemory sets a limit and allocates beyond it, until the node's process has exited.
 func (b *Bench) exhaust(
 	ctx context.Context, n *cluster.Node, limit int64, ended <-chan struct{},
 ) (died time.Time, err error) {
@@ -430,7 +432,7 @@ func (b *Bench) exhaust(
 	if err != nil {
 		return died, err
 	}
-	// Enough to replace all of the node's processes: the first victim may be a child.
+	// The helper allocates enough to displace all of the node's processes, because the first victim may be a child.
 	t, err := tenant.StartTenant(b.Bench, n.Group(), tenant.Load{Grab: held(m) + 2*limit, Remain: true}, nil)
 	if err != nil {
 		return died, err
@@ -438,11 +440,11 @@ func (b *Bench) exhaust(
 	hold := b.memory.Post([]string{n.Name()},
 		func(fault.Dose) (memoryRequest, error) { return memoryRequest{kill: limit}, nil })
 	defer func() { err = errors.Join(err, hold.Heal(ctx)) }()
-	defer t.End() // while the limit holds
+	defer t.End() // runs before the limit is lifted
 	if err := hold.Set(ctx, nil); err != nil {
 		return died, err
 	}
-	_ = t.Begin() // the limit alone may have ended the node, and the helper with it
+	_ = t.Begin() // may fail if the limit alone has killed the node and the helper
 	for late := time.After(oomWithin); ; {
 		select {
 		case <-ended:
@@ -452,14 +454,14 @@ func (b *Bench) exhaust(
 		case <-time.After(fault.WatchEvery):
 		}
 		if !t.Alive() {
-			if _, spared := liveness.Suspended(n); spared { // a victim is no longer stopped
+			if _, spared := liveness.Suspended(n); spared { // a killed process would have left the stopped state
 				return died, errHelperKilled
 			}
 		}
 	}
 }
 
-// A stallFault lets nodes wait whenever they need new memory.
+// A stallFault provides memory.stall, which blocks nodes whenever they need new memory.
 type stallFault struct {
 	b       *Bench
 	version int
@@ -480,11 +482,11 @@ func (f *stallFault) Probe(context.Context) error {
 
 const highSleep = plan.HighSleep
 
-// highEarly is how much sooner memory.high is lifted: a sleep may be some ticks
-// short, and who wakes up before the end would sleep once more.
+// highLiftMargin is how much earlier than requested memory.high is lifted. The kernel's throttling sleep may be a few
+// ticks short, and a process that wakes up before the stall ends would sleep again.
 const highEarly = 50 * time.Millisecond
 
-// canStall says what is wrong with a length of stalls.
+// checkStallLength returns an error if the cgroup version cannot produce a stall of this length.
 func canStall(version int, length time.Duration) error {
 	if version == 1 || plan.HighStall(length) {
 		return nil
@@ -504,8 +506,8 @@ func (f *stallFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	return process.StartPulses(ctx, d, may, lengths, hold.Heal, hold.Pulse)
 }
 
-// Undone looks whether the neighbours are at work. One that has ended is replaced, and
-// what pauses a node stops its neighbour as well.
+// Undone returns a reason if a load process is stopped or has left its cgroup. It ignores processes that have exited,
+// since those are replaced. It checks nothing while a node is paused, since a pause also stops the load process.
 func (p *pressure) Undone(context.Context, fault.Dose) string {
 	if slices.ContainsFunc(p.nodes, func(n *cluster.Node) bool { return process.At(p.b.Bench).Paused(n.Name()) }) {
 		return ""

@@ -21,7 +21,7 @@ func TestStallsThatMemoryHighGives(t *testing.T) {
 		{2, 200 * time.Millisecond, false},
 		{2, 1900 * time.Millisecond, true}, // within the tolerance of a pause
 		{2, 2 * time.Second, true},
-		{2, 2001 * time.Millisecond, false}, // who wakes up just before its end sleeps once more
+		{2, 2001 * time.Millisecond, false}, // a process that wakes up just before the stall ends would sleep again
 		{2, 3 * time.Second, false},
 		{2, 4 * time.Second, true},
 	} {
@@ -32,7 +32,7 @@ func TestStallsThatMemoryHighGives(t *testing.T) {
 	}
 }
 
-// TestAStallIsNotChangedToWhatCannotBe: nor by a ramp, nor by `brownout fault`.
+// A ramp or "brownout fault" must not change an active stall to a length that cgroup v2 cannot produce.
 func TestAStallIsNotChangedToWhatCannotBe(t *testing.T) {
 	p := &process.Pulses{May: func(d fault.Dose) error { return canStall(2, d.Duration("length")) }}
 	good := fault.Dose{"length_ns": int64(2 * highSleep)}

@@ -17,28 +17,29 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// Tolerances of a limit: the kernel charges in batches, so that a group never
-// reaches it to the page, and lets some charges through that may not fail.
+// Tolerances of a memory limit. The kernel charges memory in batches, so a cgroup never reaches its limit exactly, and
+// it lets charges that must not fail exceed the limit.
 const (
 	limitShare = 0.05
 	limitLeast = 1 << 20
 )
 
-// A memoryMeter reads what the kernel counts of nodes' memory.
+// A memoryMeter reads the kernel's memory counters of the nodes. It is the common part of the limit and pressure
+// meters.
 type memoryMeter struct {
 	b      *Bench
 	nodes  []*cluster.Node
 	before []memorySample
-	others map[string]int // by node: how many other faults limited its memory before
+	others map[string]int // by node: number of other memory faults that were active at baseline
 
-	members membership.Members // of Undone
+	members membership.Members // used by Undone to detect processes that left the cgroup
 }
 
-// A memorySample is what is known of a group's memory at a time.
+// A memorySample is a cgroup's memory counters at one time.
 type memorySample struct {
 	when time.Time
 	cgroup.Memory
-	stalled time.Duration // PSI, some; 0 where it is not counted
+	stalled time.Duration // total "some" time of memory PSI; 0 if the kernel does not count it
 }
 
 func lookAtMemory(n *cluster.Node) (memorySample, error) {
@@ -73,15 +74,15 @@ func (m *memoryMeter) Baseline(context.Context) (fault.Reading, error) {
 
 func (m *memoryMeter) Close() error { return nil }
 
-// A limitMeter has a process fill the node's cgroup with page cache, and looks
-// how much there comes to be.
+// A limitMeter verifies memory.limit. A probe process fills the node's cgroup with page cache, and the meter records
+// the peak usage.
 type limitMeter struct {
 	memoryMeter
 	limit int64
-	peaks []int64        // by node, when they were looked for
-	since []memorySample // after that
+	peaks []int64        // for each node: peak usage in bytes; nil until the probes have run
+	since []memorySample // for each node: its counters right after the probe
 
-	settings membership.Settings // of Undone
+	settings membership.Settings // used by Undone to detect changes to the limit
 }
 
 func meterLimit(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -95,21 +96,22 @@ func meterLimit(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 const (
 	fillPoll = time.Millisecond
-	fillRest = 50 * time.Millisecond // without growth, after which it is full if it holds as much as it should
+	fillRest = 50 * time.Millisecond // a cgroup near its limit counts as full after this long without growth
 	fillMost = 3 * time.Second
 )
 
-// limitTolerance is by how much what a group holds at most may be off its limit.
+// limitTolerance returns how many bytes a cgroup's peak usage may differ from its limit.
 func limitTolerance(limit int64) int64 { return max(int64(limitShare*float64(limit)), limitLeast) }
 
-// fillTime bounds a fill; below the limit it counts from the last growth, so that a slow probe is not taken for a low
-// limit. The probe shares the node's CPU limit.
+// fillTimeoutFor returns the timeout of a fill. It is longer for a node with a CPU limit, which the probe shares. While
+// the usage is below the memory limit, the timeout restarts at each growth, so that a slow probe is not mistaken for a
+// low limit.
 func fillTime(n *cluster.Node) time.Duration {
 	return time.Duration(float64(fillMost) / min(cmp.Or(n.Limits().CPUs, 1), 1))
 }
 
-// fill reads a file of some size in a node's group and returns what the group
-// held at most. A disk may take its time.
+// fillPageCache reads a file of size bytes in a node's cgroup, and returns the cgroup's peak usage. It allows for a
+// slow disk.
 func (m *limitMeter) fill(ctx context.Context, n *cluster.Node, size int64) (peak int64, err error) {
 	least := m.limit - limitTolerance(m.limit)
 	f, err := tenant.ScratchFile(m.b.Bench, n, size)
@@ -200,7 +202,7 @@ func (m *limitMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return found.Answer(values, strings.Join(whys, "; "))
 }
 
-// Healed fills the group again: it must get beyond the limit.
+// Healed fills the cgroup again, and requires its usage to exceed the old limit.
 func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{}
 	for _, n := range m.nodes {
@@ -216,15 +218,15 @@ func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return fault.Yes(values, "the probe filled the cgroup with page cache beyond the old limit")
 }
 
-// A pressureMeter counts how often nodes ran into their limits, how long
-// somebody waited for memory, and how much room there was.
+// A pressureMeter verifies memory.pressure. It measures how often the nodes hit their limits, how long their processes
+// waited for memory, and how much headroom they had.
 type pressureMeter struct {
 	memoryMeter
 	rooms []headroomSample
-	since []memorySample // the first in force
+	since []memorySample // for each node: the first sample during the fault
 }
 
-// A headroomSample is what a group held beyond what it could not give back.
+// A headroomSample holds the peak of a cgroup's reclaimable memory, in bytes, and the number of polls.
 type headroomSample struct{ most, n int64 }
 
 func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -237,7 +239,7 @@ func meterPressure(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 
 const (
 	roomPoll      = 5 * time.Millisecond
-	pressureHits  = 5.0 // a second
+	pressureHits  = 5.0 // fewest limit hits per second that count as pressure
 	pressureShare = 0.15
 )
 
@@ -252,7 +254,7 @@ func (m *pressureMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readin
 			m.rooms = append(m.rooms, headroomSample{})
 		}
 	}
-	settled := time.Now().Add(roomEvery) // the room has to be filled first
+	settled := time.Now().Add(roomEvery) // the load process has to fill the headroom first
 	for fault.Sleep(ctx, roomPoll) {
 		for i, n := range m.nodes {
 			now, err := n.Group().Memory()
@@ -323,7 +325,7 @@ func (m *pressureMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 	return fault.Yes(values, "no node's cgroup reaches the fault's memory limit")
 }
 
-// An oomMeter is a killMeter that also asks the kernel what the nodes died of.
+// An oomMeter is a [process.KillMeter] that also checks the kernel's count of OOM kills.
 type oomMeter struct {
 	*process.KillMeter
 	kills []uint64
@@ -386,14 +388,14 @@ func (m *limitMeter) Undone(_ context.Context, d fault.Dose) string {
 			return fmt.Sprintf("%s's memory limit is %s (requested %.1f MiB)", n.Name(), bytesOf(now),
 				float64(want)/(1<<20))
 		}
-		if why := m.settings.Altered(n.Group(), "memory"); why != "" { // to less
+		if why := m.settings.Altered(n.Group(), "memory"); why != "" { // detects a limit that was lowered
 			return why
 		}
 	}
 	return ""
 }
 
-// Undone looks whether there is a limit at all: what it is follows the node.
+// Undone only checks that a limit exists, because its value follows the node's usage.
 func (m *pressureMeter) Undone(context.Context, fault.Dose) string {
 	if why := m.members.Escaped(m.nodes); why != "" {
 		return why

@@ -23,7 +23,7 @@ func (b *Bench) Resources(n *cluster.Node) []fault.Resource {
 // A resourceMeter verifies a limit that the node itself need not reach.
 type resourceMeter struct{ limitMeter }
 
-// fillLargest is the highest limit that the probe fills within fillMost.
+// maxFillBytes is the highest limit that the probe can fill within fillTimeout.
 const fillLargest = 1 << 30
 
 func (m *resourceMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {

@@ -28,16 +28,16 @@ type stallMeter struct {
 	probes []*stallProbe
 	before []memorySample
 	begun  time.Time
-	idle   bool // in the latest look some node never needed memory, and nothing else was wrong
+	idle   bool // the latest Measure failed only because some node allocated no memory
 
-	asked fault.WatchPeriod // of Undone
+	asked fault.WatchPeriod // tracks the calls of Undone
 }
 
-// A stallProbe is a process that takes memory, and what it had to wait.
+// A stallProbe is a process that allocates memory continuously, and the stalls that it has reported.
 type stallProbe struct {
 	t     *tenant.Tenant
 	wg    sync.WaitGroup
-	takes chan struct{} // closed when it takes memory, or has ended
+	takes chan struct{} // closed when the process has started to allocate, or has exited
 
 	mu   sync.Mutex
 	gaps []tenant.MemoryGap
@@ -81,7 +81,7 @@ func (p *stallProbe) end() {
 	p.wg.Wait()
 }
 
-// since are the gaps of at least least that ended after a time.
+// stallsSince returns the stalls of at least minLength that ended after from, a time in CLOCK_MONOTONIC nanoseconds.
 func (p *stallProbe) since(from int64, least time.Duration) (out []time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -93,7 +93,7 @@ func (p *stallProbe) since(from int64, least time.Duration) (out []time.Duration
 	return out
 }
 
-// last is when the latest gap of at least least ended, zero if there was none.
+// lastStallEnd returns when the latest stall of at least minLength ended, or the zero time if there was none.
 func (p *stallProbe) last(least time.Duration) time.Time {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -105,8 +105,8 @@ func (p *stallProbe) last(least time.Duration) time.Time {
 	return time.Time{}
 }
 
-// waited are those since a time. A stall that has just ended owes one: who waited for
-// memory has to get a CPU first.
+// awaitStalls is like stallsSince, but waits up to about 25 ms for a first stall. The probe needs to be scheduled
+// before it can report a stall that has just ended.
 func (p *stallProbe) waited(ctx context.Context, from int64, least time.Duration) []time.Duration {
 	for range 25 {
 		if gaps := p.since(from, least); gaps != nil || !p.t.Alive() || !fault.Sleep(ctx, time.Millisecond) {
@@ -138,7 +138,7 @@ func (m *stallMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	for _, p := range m.probes {
 		select {
 		case <-p.takes:
-		case <-time.After(time.Second): // another fault may stall it
+		case <-time.After(time.Second): // another fault may be stalling the probe
 		case <-ctx.Done():
 		}
 	}
@@ -195,7 +195,7 @@ func (m *stallMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	return fault.Judge(values, why, bad)
 }
 
-// Spared reports whether the fault was there and the node did not run into it.
+// Spared reports whether the fault was active but did not affect a node, because the node allocated no memory.
 func (m *stallMeter) Spared() bool { return m.idle }
 
 func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
@@ -215,7 +215,7 @@ func (m *stallMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, a, nil
 }
 
-// Relapse looks for stalls in the time in which the next one would come.
+// Relapse waits until the next stall would have been due, and returns a reason if one still happens.
 func (m *stallMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.every) }
 
 func (m *stallMeter) Close() error {
@@ -227,10 +227,10 @@ func (m *stallMeter) Close() error {
 	return nil
 }
 
-// Undone looks whether stalls that come again and again still do.
+// Undone returns a reason if a recurring stall has stopped recurring.
 func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 	if m.every <= 0 {
-		return "" // its length tells
+		return "" // a single stall is verified by its length alone
 	}
 	now := time.Now()
 	began := m.asked.Since(now)
@@ -247,7 +247,7 @@ func (m *stallMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-// Shown is when a process that always needs memory waited for it first.
+// Shown returns when a probe, which allocates all the time, first stalled after the baseline.
 func (m *stallMeter) Shown() (at time.Time, ok bool) {
 	begun := fault.Monotonic() - int64(time.Since(m.begun))
 	now := time.Now()
