@@ -15,6 +15,7 @@ type Bench struct {
 	noisy neighbours
 }
 
+// At returns the state of noisy-neighbour faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench {
 	return fault.Keep(b, func(b *fault.Bench) *Bench { return &Bench{Bench: b} })
 }
@@ -38,7 +39,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// printNoisy prints each requested resource. The error is that of the resource that is furthest off.
+// printNoisy prints each requested resource. The row's error is the largest relative error among them.
 func printNoisy(r *fault.Row, d, v fault.Dose) {
 	for _, x := range []struct {
 		name      string

@@ -30,16 +30,16 @@ func (b *Bench) probe(version int) error {
 }
 
 const (
-	neighbourPeriod = 20 * time.Millisecond // two threads that share a quota are to take turns with nodes often
+	neighbourPeriod = 20 * time.Millisecond // short, so that the neighbour's threads alternate with the nodes often
 	neighbourFile   = 64 << 20
 	discardPort     = 9
 )
 
-// A loadRequest is what a dose asks of a neighbour.
+// A loadRequest is the resource usage that a dose requests from a neighbour.
 type loadRequest struct {
 	cpu    float64 // percent of one CPU
-	disk   int64   // bytes a second
-	bits   int64   // a second, to each node
+	disk   int64   // bytes written per second
+	bits   int64   // bits per second sent to each node
 	memory int64
 }
 
@@ -81,20 +81,20 @@ type neighbour struct {
 	nodes []*cluster.Node
 
 	mu     sync.Mutex
-	burner *cgroup.Group // of those that spin; nil if none do
-	store  *cgroup.Group // of who holds memory
-	eater  *cgroup.Group // of all others
+	burner *cgroup.Group // cgroup of the CPU load; nil if there is none
+	store  *cgroup.Group // cgroup of the memory load; nil if there is none
+	eater  *cgroup.Group // cgroup of the disk and network load; nil if there is none
 	spins  []*tenant.Tenant
 	disk   *tenant.Tenant
 	others []*tenant.Tenant
 	file   *os.File
-	port   int // on the switch; 0 for none: that is a node's
+	port   int // the neighbour's switch port; 0, which belongs to a node, means none
 	ns     *os.File
 
-	settings membership.Settings // of Undone
+	settings membership.Settings // used by Undone to detect changes to the cgroups' limits
 }
 
-// Set lets another tenant take the place of the one there is.
+// Set stops the current load processes and starts new ones for d.
 func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 	w, err := loadOf(d)
 	if err != nil {
@@ -115,7 +115,7 @@ func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 	return nil
 }
 
-// move has a tenant move in.
+// start creates the cgroups and starts a load process for each requested resource.
 func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -177,7 +177,8 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 	return nil
 }
 
-// bounded makes a group that can take nobody's memory beyond what it may hold.
+// newMemoryLimitedGroup creates a load cgroup with a memory limit, so that the load cannot take more than that from
+// others.
 func (n *neighbour) bounded(bytes int64) (*cgroup.Group, error) {
 	g, err := tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, "")
 	if err != nil {
@@ -197,7 +198,7 @@ func (n *neighbour) all() []*tenant.Tenant {
 	return all
 }
 
-// plug gives the tenant a place on the network.
+// attachToSwitch creates a network namespace for the neighbour and connects it to a free switch port.
 func (n *neighbour) plug(ctx context.Context) (err error) {
 	if n.ns, err = netns.New(); err != nil {
 		return err
@@ -221,7 +222,7 @@ func (n *neighbour) plug(ctx context.Context) (err error) {
 	return errors.New("the switch has no port left for the neighbour")
 }
 
-// Heal has the tenant move out.
+// Heal kills the load processes, and releases their cgroups, file and switch port.
 func (n *neighbour) Heal(ctx context.Context) error {
 	n.b.noisy.remove(n)
 	n.mu.Lock()
@@ -262,7 +263,7 @@ func (n *neighbour) Heal(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// Neighbours are those in force, for the meter to look at.
+// activeNeighbours lists the active neighbour.noisy faults, so that a meter can find the one that it measures.
 type neighbours struct {
 	mu  sync.Mutex
 	all []*neighbour
@@ -280,7 +281,7 @@ func (ns *neighbours) remove(n *neighbour) {
 	ns.all = slices.DeleteFunc(ns.all, func(o *neighbour) bool { return o == n })
 }
 
-// of returns the latest that is beside just these nodes.
+// find returns the most recent neighbour of exactly these nodes, or nil.
 func (ns *neighbours) of(nodes []*cluster.Node) *neighbour {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
@@ -292,15 +293,15 @@ func (ns *neighbours) of(nodes []*cluster.Node) *neighbour {
 	return nil
 }
 
-// A neighbourMeter reads what the kernel and the switch count of a tenant. What
-// the tenant itself believes to have done does not count.
+// A neighbourMeter reads a neighbour's resource usage from the counters of the kernel and the switch. It does not rely
+// on reports from the load processes.
 type neighbourMeter struct {
 	b     *Bench
 	names []string
 
 	liveness.Monitors
 	first *consumption
-	from  []cpu.SchedWait // in force
+	from  []cpu.SchedWait // the nodes' run-queue waits when the measurement began
 }
 
 // A consumption is the neighbour's cumulative resource usage at one time.
@@ -308,7 +309,7 @@ type consumption struct {
 	when    time.Time
 	cpu     time.Duration
 	disk    int64
-	packets int64 // bytes of them, as the switch counts
+	packets int64 // bytes sent to the nodes, as counted by the switch
 	memory  int64
 }
 
@@ -345,7 +346,7 @@ func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
 	return waits, err
 }
 
-// waited is how long nodes' threads waited to run, in percent of the time.
+// meanWaitPercent returns the nodes' mean run-queue wait between two samples, in percent of the elapsed time.
 func waited(from, to []cpu.SchedWait) (mean float64) {
 	for i := range from {
 		mean += 100 * float64(to[i].Wait-from[i].Wait) / float64(max(to[i].When.Sub(from[i].When), 1)) / float64(len(from))
@@ -353,7 +354,7 @@ func waited(from, to []cpu.SchedWait) (mean float64) {
 	return max(mean, 0)
 }
 
-// look reads the accounts of the tenant that is there.
+// readConsumption reads the counters of the active neighbour. It returns nil if there is none.
 func (m *neighbourMeter) look() (*consumption, error) {
 	n := m.b.noisy.of(m.Nodes)
 	if n == nil {
@@ -392,7 +393,7 @@ func (m *neighbourMeter) look() (*consumption, error) {
 	return a, nil
 }
 
-// neighbourStart is how long a tenant may take to move in before it is looked at.
+// neighbourStartupTime is how long the load processes get to start before the first sample.
 const neighbourStart = 100 * time.Millisecond
 
 func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -417,7 +418,7 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	switch {
 	case m.first == nil:
 		return fault.No(map[string]any{}, "the neighbour is not running")
-	case last == nil: // this host was so busy that the fault was healed before we looked
+	case last == nil: // the host was so busy that the fault was healed before this sample
 		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have exited")
 	}
 	now, err := waitsOf(m.Nodes)
@@ -455,7 +456,7 @@ func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 
 func (m *neighbourMeter) Close() error { m.Stop(); return nil }
 
-// Undone looks whether the whole tenant is there, with the limits that it has.
+// Undone returns a reason if a load process is not running, or if the limits of its cgroup were changed.
 func (n *neighbour) Undone(context.Context, fault.Dose) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
