@@ -24,16 +24,16 @@ type Signal struct {
 
 // A Monitor records the gaps in one node's signal.
 type Monitor struct {
-	every time.Duration
-	least time.Duration // shorter gaps only go into the usualGaps histogram
+	interval time.Duration
+	minGap   time.Duration // shorter gaps only go into the usualGaps histogram
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu    sync.Mutex
-	last  time.Time // when the signal was last seen
-	usual stats.Hist
-	gaps  []gap
+	mu        sync.Mutex
+	lastSeen  time.Time // when the signal was last seen
+	usualGaps stats.Hist
+	gaps      []gap
 }
 
 // A gap is a time without the signal.
@@ -59,15 +59,15 @@ const maxGaps = 1 << 14
 func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 	for absent := false; ; {
 		began := time.Now()
-		now := alive()
-		if now && absent { // use the end of the sample, so that the gap does not seem shorter than it was
+		present := alive()
+		if present && absent { // use the end of the sample, so that the gap does not seem shorter than it was
 			p.record(time.Now(), true)
-		} else if now {
+		} else if present {
 			p.record(began, false)
 		}
-		absent = !now
+		absent = !present
 		// back off when sampling is slow, as with many threads
-		if !fault.Sleep(ctx, max(p.every, min(time.Since(began), 4*p.every))) {
+		if !fault.Sleep(ctx, max(p.interval, min(time.Since(began), 4*p.interval))) {
 			return
 		}
 	}
@@ -77,17 +77,17 @@ func (p *Monitor) poll(ctx context.Context, alive func() bool) {
 func (p *Monitor) record(now time.Time, missed bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	switch d := now.Sub(p.last); {
-	case p.last.IsZero():
-	case d < p.least:
-		p.usual.Record(int64(d))
+	switch d := now.Sub(p.lastSeen); {
+	case p.lastSeen.IsZero():
+	case d < p.minGap:
+		p.usualGaps.Record(int64(d))
 	case missed:
 		if len(p.gaps) == maxGaps {
 			p.gaps = append(p.gaps[:0], p.gaps[maxGaps/2:]...)
 		}
-		p.gaps = append(p.gaps, gap{p.last, now})
+		p.gaps = append(p.gaps, gap{p.lastSeen, now})
 	}
-	p.last = now
+	p.lastSeen = now
 }
 
 // State returns the gaps of at least p.minGap that ended after since, the median time between two signals, and the time
@@ -100,7 +100,7 @@ func (p *Monitor) State(since time.Time) (gaps []gap, usual time.Duration, last 
 			gaps = append(gaps, g)
 		}
 	}
-	return gaps, time.Duration(p.usual.Quantile(0.5)), p.last
+	return gaps, time.Duration(p.usualGaps.Quantile(0.5)), p.lastSeen
 }
 
 // Settled waits up to about 25 ms for the first signal after a pause that finished at end.
@@ -120,24 +120,24 @@ type Monitors struct {
 }
 
 // baselineLength is how long the usual time between two signals is measured.
-const baseline = 350 * time.Millisecond
+const baselineLength = 350 * time.Millisecond
 
 // Start samples the nodes at an interval and keeps gaps of at least minGap. It returns after the baseline.
-func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, every, least time.Duration) error {
+func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, interval, minGap time.Duration) error {
 	var err error
 	if g.Nodes, err = b.Nodes(names); err != nil {
 		return err
 	}
 	for _, n := range g.Nodes {
 		own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-		p := &Monitor{every: every, least: least, cancel: cancel, done: make(chan struct{})}
+		p := &Monitor{interval: interval, minGap: minGap, cancel: cancel, done: make(chan struct{})}
 		g.Of = append(g.Of, p)
 		go func() {
 			defer close(p.done)
 			g.Signal.watch(own, b.Cluster, n, p)
 		}()
 	}
-	if !fault.Observe(ctx, baseline, func() bool { return g.sampled(time.Time{}) }) {
+	if !fault.Observe(ctx, baselineLength, func() bool { return g.allSeenSince(time.Time{}) }) {
 		return ctx.Err()
 	}
 	var errs []error
@@ -152,7 +152,7 @@ func (g *Monitors) Start(ctx context.Context, b *fault.Bench, names []string, ev
 }
 
 // allSeenSince reports whether the signal of each running node was seen after since.
-func (g *Monitors) sampled(since time.Time) bool {
+func (g *Monitors) allSeenSince(since time.Time) bool {
 	for i, p := range g.Of {
 		if _, _, last := p.State(since); !last.After(since) && g.Nodes[i].Running() {
 			return false
@@ -171,11 +171,11 @@ func (g *Monitors) Stop() {
 }
 
 // Silent returns the start of the first gap that ended after since and lasted at least minGap.
-func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, ok bool) {
+func (g *Monitors) Silent(since time.Time, minGap time.Duration) (at time.Time, ok bool) {
 	for _, p := range g.Of {
 		gaps, _, _ := p.State(since)
 		for _, x := range gaps {
-			if x.To.Sub(x.From) >= least && (!ok || x.From.Before(at)) {
+			if x.To.Sub(x.From) >= minGap && (!ok || x.From.Before(at)) {
 				at = x.From
 				ok = true
 			}
@@ -186,20 +186,20 @@ func (g *Monitors) Silent(since time.Time, least time.Duration) (at time.Time, o
 
 // Again checks that a recurring pause has stopped. It waits for one period, and returns a description of any gap of
 // about this length, or "".
-func (g *Monitors) Again(ctx context.Context, length, every time.Duration) string {
-	if every <= 0 {
+func (g *Monitors) Again(ctx context.Context, length, interval time.Duration) string {
+	if interval <= 0 {
 		return ""
 	}
 	since := time.Now()
-	least := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
-	if !fault.Sleep(ctx, min(every+length, fault.RelapseWithin)) {
+	minGap := max(length-fault.Tolerance(length, PauseEarlyShare, PauseEarlyLeast), 5*PauseEarlyLeast)
+	if !fault.Sleep(ctx, min(interval+length, fault.RelapseWithin)) {
 		return ""
 	}
 	for i, p := range g.Of {
 		gaps, usual, last := p.State(since)
 		// include the ongoing gap: on a busy host a pause starts late, and may not be over yet
 		for _, x := range append(gaps, gap{last, time.Now()}) {
-			if d := x.To.Sub(x.From) - usual; d >= least {
+			if d := x.To.Sub(x.From) - usual; d >= minGap {
 				return fmt.Sprintf("%s %s for %s, %s after the heal", g.Nodes[i].Name(), g.Signal.Absent,
 					fault.Short(d), fault.Short(x.From.Sub(since)))
 			}
@@ -211,7 +211,7 @@ func (g *Monitors) Again(ctx context.Context, length, every time.Duration) strin
 // Alive checks that all nodes have the signal, without a gap longer than limit.
 func (g *Monitors) Alive(ctx context.Context, limit time.Duration) (fault.Reading, fault.Answer, error) {
 	since := time.Now()
-	fault.Observe(ctx, HealedPause, func() bool { return g.sampled(since) })
+	fault.Observe(ctx, HealedPause, func() bool { return g.allSeenSince(since) })
 	now := time.Now()
 	var worst time.Duration
 	node := ""

@@ -36,8 +36,8 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 	if !ok {
 		return
 	}
-	ask := target.Ping()
-	port := cmp.Or(ask.Port, target.ClientPort())
+	request := target.Ping()
+	port := cmp.Or(request.Port, target.ClientPort())
 	for ctx.Err() == nil {
 		dial, cancel := context.WithTimeout(ctx, DialWithin)
 		conn, err := c.DialNode(dial, n.Addr(port))
@@ -46,24 +46,24 @@ func ping(ctx context.Context, c *cluster.Cluster, n *cluster.Node, m *Monitor) 
 			conn, err = g.Admit(ctx, n, conn)
 		}
 		if err == nil {
-			pingOn(ctx, conn, ask, m)
+			pingOn(ctx, conn, request, m)
 			conn.Close()
 		}
-		fault.Sleep(ctx, m.every)
+		fault.Sleep(ctx, m.interval)
 	}
 }
 
 // pingOn pings on one connection until it breaks.
-func pingOn(ctx context.Context, c net.Conn, ask cluster.Ping, m *Monitor) {
+func pingOn(ctx context.Context, c net.Conn, request cluster.Ping, m *Monitor) {
 	defer context.AfterFunc(ctx, func() { c.Close() })()
 	in := bufio.NewReader(c)
-	tick := time.NewTicker(m.every)
+	tick := time.NewTicker(m.interval)
 	defer tick.Stop()
 	for {
-		if _, err := c.Write([]byte(ask.Request)); err != nil {
+		if _, err := c.Write([]byte(request.Request)); err != nil {
 			return
 		}
-		if err := readAnswer(in, ask.Answers); err != nil {
+		if err := readAnswer(in, request.Answers); err != nil {
 			return
 		}
 		m.record(time.Now(), true)
@@ -78,8 +78,8 @@ func pingOn(ctx context.Context, c net.Conn, ask cluster.Ping, m *Monitor) {
 // readAnswer reads one reply to a ping. If prefixes is nil, the reply is an HTTP response. Otherwise it is the next
 // line that starts with one of the prefixes; a greeting or the rest of the previous reply is skipped. The last line of
 // a connection needs no newline.
-func readAnswer(in *bufio.Reader, answers []string) error {
-	if answers == nil {
+func readAnswer(in *bufio.Reader, prefixes []string) error {
+	if prefixes == nil {
 		resp, err := http.ReadResponse(in, nil)
 		if err != nil {
 			return err
@@ -87,14 +87,14 @@ func readAnswer(in *bufio.Reader, answers []string) error {
 		_, err = io.Copy(io.Discard, resp.Body)
 		return errors.Join(err, resp.Body.Close())
 	}
-	for begins := true; ; {
+	for atLineStart := true; ; {
 		line, more, err := in.ReadLine()
 		if err != nil {
 			return err
 		}
-		if begins && slices.ContainsFunc(answers, func(a string) bool { return bytes.HasPrefix(line, []byte(a)) }) {
+		if atLineStart && slices.ContainsFunc(prefixes, func(a string) bool { return bytes.HasPrefix(line, []byte(a)) }) {
 			return nil
 		}
-		begins = !more
+		atLineStart = !more
 	}
 }

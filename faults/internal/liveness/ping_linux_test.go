@@ -6,10 +6,10 @@ import (
 	"testing"
 )
 
-func TestAnswersAreToldFromWhatIsBesideThem(t *testing.T) {
+func TestReadAnswerSkipsLinesThatAreNotReplies(t *testing.T) {
 	for _, tt := range []struct {
-		name, said, begins string
-		answers            int
+		name, input, prefixes string
+		answers               int
 	}{
 		{"Redis", "+PONG\r\n-LOADING\r\n", "+ -", 2},
 		{"a greeting before it", "INFO {}\r\nPONG\r\n", "PONG", 1},
@@ -18,8 +18,8 @@ func TestAnswersAreToldFromWhatIsBesideThem(t *testing.T) {
 		{"the connection ends with it", "imok", "imok", 1},
 		{"none", "\r\nnonsense\r\n", "ok", 0},
 	} {
-		in, n := bufio.NewReader(strings.NewReader(tt.said)), 0
-		for readAnswer(in, strings.Fields(tt.begins)) == nil {
+		in, n := bufio.NewReader(strings.NewReader(tt.input)), 0
+		for readAnswer(in, strings.Fields(tt.prefixes)) == nil {
 			n++
 		}
 		if n != tt.answers {

@@ -21,7 +21,7 @@ var Threads = Signal{Absent: "was stopped", Gap: "full stop", watch: watchThread
 // ThreadsOf is [Threads] for the processes that find returns for a name.
 func ThreadsOf(name string, find func(*cluster.Node, string) ([]int, error)) Signal {
 	watch := func(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-		m.poll(ctx, (&threadWatch{list: func() ([]int, error) { return find(n, name) }}).runs)
+		m.poll(ctx, (&threadWatch{list: func() ([]int, error) { return find(n, name) }}).canRun)
 	}
 	return Signal{Absent: "had " + name + " stopped", Gap: name + " stop", watch: watch}
 }
@@ -31,31 +31,31 @@ var Allocations = Signal{Absent: "waited for memory", Gap: "wait for memory", wa
 
 // isSuspended reports whether a thread is stopped by a signal, a debugger or the cgroup v2 freezer. That freezer leaves
 // the thread in interruptible sleep, inside the kernel's signal delivery code.
-func suspended(t proc.Task) bool {
+func isSuspended(t proc.Task) bool {
 	inFreezer := strings.HasPrefix(t.Waiting, "do_freezer_trap") || strings.HasPrefix(t.Waiting, "get_signal")
 	return t.State == 'T' || t.State == 't' || t.State == 'S' && inFreezer
 }
 
 // A threadState is the classification of a thread in one sample.
-type state int
+type threadState int
 
 const (
-	exited state = iota
-	held         // stopped, frozen or in uninterruptible sleep
+	exited  threadState = iota
+	blocked             // stopped, frozen or in uninterruptible sleep
 	runnable
 	asleep  // in an ordinary, interruptible sleep
 	unknown // sleeping but still on a run queue, so the kernel reports no wait channel
-	states
+	numThreadStates
 )
 
 // stateOf classifies a thread. Uninterruptible sleep counts as blocked: the cgroup v1 freezer appears as that state,
 // and no freezer can freeze a thread that is already in it.
-func stateOf(pid, tid int) state {
+func stateOf(pid, tid int) threadState {
 	switch t, err := proc.ReadTask(pid, tid); {
 	case err != nil || t.State == 'Z' || t.State == 'X':
 		return exited
-	case suspended(t) || t.State == 'D':
-		return held
+	case isSuspended(t) || t.State == 'D':
+		return blocked
 	case t.State == 'R':
 		return runnable
 	case t.Waiting == "" && SeesFreezer():
@@ -80,7 +80,7 @@ var SeesFreezer = sync.OnceValue(func() bool {
 func Suspended(n *cluster.Node) (pid int, ok bool) {
 	pids, _ := n.Pids()
 	for _, pid := range pids {
-		if tasks, _ := proc.Tasks(pid); slices.ContainsFunc(tasks, suspended) {
+		if tasks, _ := proc.Tasks(pid); slices.ContainsFunc(tasks, isSuspended) {
 			return pid, true
 		}
 	}
@@ -89,7 +89,7 @@ func Suspended(n *cluster.Node) (pid int, ok bool) {
 
 // maxCPUWhileStopped is the CPU time that the threads of a stopped node may use to finish system calls and receive
 // signals.
-const kernelWork = 2 * time.Millisecond
+const maxCPUWhileStopped = 2 * time.Millisecond
 
 // A threadWatch samples [Threads]. It reads every thread only when the state changes: one thread that is not stopped
 // proves that the node runs, and a stopped node stays so until it uses CPU time.
@@ -97,39 +97,39 @@ type threadWatch struct {
 	list func() ([]int, error) // returns the processes in the node's cgroup
 	pids []int                 // every process that list has returned and that still exists, even if it left the cgroup
 
-	pid, tid int           // a thread whose state represents the result of the latest scan
-	stopped  bool          // result of the latest sample
-	sure     bool          // the latest scan found no thread that was runnable or in an unknown state
-	cpu      time.Duration // CPU time of pids when all their threads were found stopped
+	pid, tid   int           // a thread whose state represents the result of the latest scan
+	stopped    bool          // result of the latest sample
+	conclusive bool          // the latest scan found no thread that was runnable or in an unknown state
+	cpuAtStop  time.Duration // CPU time of pids when all their threads were found stopped
 }
 
 func watchThreads(ctx context.Context, _ *cluster.Cluster, n *cluster.Node, m *Monitor) {
-	m.poll(ctx, (&threadWatch{list: n.Pids}).runs)
+	m.poll(ctx, (&threadWatch{list: n.Pids}).canRun)
 }
 
 // canRun takes one sample and reports whether any thread can run user code.
-func (w *threadWatch) runs() bool {
+func (w *threadWatch) canRun() bool {
 	switch s := stateOf(w.pid, w.tid); {
 	case !w.stopped && (s == runnable || s == asleep):
 		return true
-	case w.stopped && w.sure && s == held && w.cpuTime() == w.cpu:
+	case w.stopped && w.conclusive && s == blocked && w.cpuTime() == w.cpuAtStop:
 		return false
 	}
 	seen := w.scan()
-	w.sure = seen[unknown]+seen[runnable] == 0
+	w.conclusive = seen[unknown]+seen[runnable] == 0
 	switch {
-	case seen[asleep] > 0, seen[held] == 0 && (w.sure || seen[runnable] > 1): // a thaw wakes all threads
+	case seen[asleep] > 0, seen[blocked] == 0 && (w.conclusive || seen[runnable] > 1): // a thaw wakes all threads
 		w.stopped = false
-	case seen[held] > 0 && seen[runnable] == 0:
-		w.stopped, w.cpu = true, w.cpuTime()
+	case seen[blocked] > 0 && seen[runnable] == 0:
+		w.stopped, w.cpuAtStop = true, w.cpuTime()
 	case w.stopped: // a signal or the end of an I/O makes a frozen thread runnable for a moment
-		w.stopped = (w.cpuTime() - w.cpu).Abs() < kernelWork
+		w.stopped = (w.cpuTime() - w.cpuAtStop).Abs() < maxCPUWhileStopped
 	}
 	return !w.stopped
 }
 
 // scan counts the threads in each state. It ends at the first thread in an ordinary sleep.
-func (w *threadWatch) scan() (seen [states]int) {
+func (w *threadWatch) scan() (seen [numThreadStates]int) {
 	now, _ := w.list()
 	w.pids = slices.DeleteFunc(w.pids, func(pid int) bool { _, err := proc.State(pid); return err != nil })
 	w.pids = slices.Compact(slices.Sorted(slices.Values(append(w.pids, now...))))
@@ -138,7 +138,7 @@ func (w *threadWatch) scan() (seen [states]int) {
 		for _, tid := range tids {
 			s := stateOf(pid, tid)
 			seen[s]++
-			if s == asleep || s == runnable || s == held && seen[runnable] == 0 {
+			if s == asleep || s == runnable || s == blocked && seen[runnable] == 0 {
 				w.pid = pid
 				w.tid = tid
 			}

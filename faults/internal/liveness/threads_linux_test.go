@@ -13,7 +13,7 @@ import (
 
 // A node counts as stopped only while all of its processes are stopped, whether idle or busy, and even if they left its
 // cgroup.
-func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
+func TestThreadWatchReportsStoppedOnlyWhileEveryProcessIsStopped(t *testing.T) {
 	var pids []int
 	for _, script := range []string{"exec sleep 60", "while :; do :; done"} {
 		cmd := exec.Command("sh", "-c", script)
@@ -46,14 +46,14 @@ func TestThreadsAreAbsentOnlyWhileEveryProcessIsStopped(t *testing.T) {
 		}
 		for deadline := time.Now().Add(20 * time.Second); ; time.Sleep(time.Millisecond) {
 			state, _ := proc.State(step.pid)
-			if (state == 'T') == (step.signal == syscall.SIGSTOP) && w.runs() == step.runs {
+			if (state == 'T') == (step.signal == syscall.SIGSTOP) && w.canRun() == step.runs {
 				break
 			} else if time.Now().After(deadline) {
 				t.Fatalf("%s: runs = %t", step.name, !step.runs)
 			}
 		}
 		for range 20 {
-			if w.runs() != step.runs {
+			if w.canRun() != step.runs {
 				t.Fatalf("%s: runs changed to %t", step.name, !step.runs)
 			}
 		}
