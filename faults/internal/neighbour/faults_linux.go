@@ -12,7 +12,7 @@ import (
 // A Bench holds the noisy neighbours of one cluster.
 type Bench struct {
 	*fault.Bench
-	noisy neighbours
+	active activeNeighbours
 }
 
 // At returns the state of noisy-neighbour faults for a bench, and creates it on first use.

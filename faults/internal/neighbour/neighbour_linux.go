@@ -25,14 +25,14 @@ import (
 )
 
 func (b *Bench) probe(version int) error {
-	try := func(g *cgroup.Group) error { return g.SetCPUQuota(50, neighbourPeriod) }
+	try := func(g *cgroup.Group) error { return g.SetCPUQuota(50, cpuQuotaPeriod) }
 	return tenant.ProbeController(b.Bench, "neighbour.noisy", "cpu", version, try)
 }
 
 const (
-	neighbourPeriod = 20 * time.Millisecond // short, so that the neighbour's threads alternate with the nodes often
-	neighbourFile   = 64 << 20
-	discardPort     = 9
+	cpuQuotaPeriod   = 20 * time.Millisecond // short, so that the neighbour's threads alternate with the nodes often
+	scratchFileBytes = 64 << 20
+	discardPort      = 9
 )
 
 // A loadRequest is the resource usage that a dose requests from a neighbour.
@@ -44,21 +44,21 @@ type loadRequest struct {
 }
 
 func loadOf(d fault.Dose) (loadRequest, error) {
-	of := func(key string) int64 { return int64(d.Float(key)) }
-	w := loadRequest{d.Float("cpu"), of("disk_bytes_per_s"), of("net_bits_per_s"), of("memory_bytes")}
+	param := func(key string) int64 { return int64(d.Float(key)) }
+	w := loadRequest{d.Float("cpu"), param("disk_bytes_per_s"), param("net_bits_per_s"), param("memory_bytes")}
 	if w == (loadRequest{}) {
 		return w, errors.New("neighbour.noisy: set at least one of cpu, disk, net and memory")
 	}
-	if most := 100 * float64(cpu.Usable()); w.cpu > most {
-		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpu, most)
+	if limit := 100 * float64(cpu.Usable()); w.cpu > limit {
+		return w, fmt.Errorf("cpu of %v%% exceeds this host's %v%%", w.cpu, limit)
 	}
 	m, err := proc.ReadMemInfo()
 	if err != nil {
 		return w, err
 	}
-	if most := int64(m.Available / 2); w.memory > most {
+	if limit := int64(m.Available / 2); w.memory > limit {
 		return w, fmt.Errorf("memory of %d MiB: the maximum is %d MiB, half of this host's available memory",
-			w.memory>>20, most>>20)
+			w.memory>>20, limit>>20)
 	}
 	return w, nil
 }
@@ -80,16 +80,16 @@ type neighbour struct {
 	b     *Bench
 	nodes []*cluster.Node
 
-	mu     sync.Mutex
-	burner *cgroup.Group // cgroup of the CPU load; nil if there is none
-	store  *cgroup.Group // cgroup of the memory load; nil if there is none
-	eater  *cgroup.Group // cgroup of the disk and network load; nil if there is none
-	spins  []*tenant.Tenant
-	disk   *tenant.Tenant
-	others []*tenant.Tenant
-	file   *os.File
-	port   int // the neighbour's switch port; 0, which belongs to a node, means none
-	ns     *os.File
+	mu          sync.Mutex
+	cpuGroup    *cgroup.Group // cgroup of the CPU load; nil if there is none
+	memoryGroup *cgroup.Group // cgroup of the memory load; nil if there is none
+	ioGroup     *cgroup.Group // cgroup of the disk and network load; nil if there is none
+	cpuLoads    []*tenant.Tenant
+	diskLoad    *tenant.Tenant
+	otherLoads  []*tenant.Tenant
+	file        *os.File
+	port        int // the neighbour's switch port; 0, which belongs to a node, means none
+	ns          *os.File
 
 	settings membership.Settings // used by Undone to detect changes to the cgroups' limits
 }
@@ -103,73 +103,73 @@ func (n *neighbour) Set(ctx context.Context, d fault.Dose) error {
 	if err := ctx.Err(); err != nil {
 		return err
 	}
-	whole, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
+	setCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealWithin)
 	defer cancel()
-	if err := n.Heal(whole); err != nil {
+	if err := n.Heal(setCtx); err != nil {
 		return err
 	}
-	if err := n.move(whole, w); err != nil {
-		return errors.Join(err, n.Heal(whole))
+	if err := n.start(setCtx, w); err != nil {
+		return errors.Join(err, n.Heal(setCtx))
 	}
-	n.b.noisy.add(n)
+	n.b.active.add(n)
 	return nil
 }
 
 // start creates the cgroups and starts a load process for each requested resource.
-func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
+func (n *neighbour) start(ctx context.Context, w loadRequest) (err error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if w.cpu > 0 {
-		if n.burner, err = tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
+		if n.cpuGroup, err = tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, ""); err != nil {
 			return err
 		}
-		if err := n.burner.SetCPUQuota(w.cpu, neighbourPeriod); err != nil {
+		if err := n.cpuGroup.SetCPUQuota(w.cpu, cpuQuotaPeriod); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.burner, tenant.Load{Burn: cpu.SpinThreads(w.cpu)}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.cpuGroup, tenant.Load{Burn: cpu.SpinThreads(w.cpu)}, nil)
 		if err != nil {
 			return err
 		}
-		n.spins = append(n.spins, t)
+		n.cpuLoads = append(n.cpuLoads, t)
 	}
 	if w.disk+w.bits > 0 {
-		if n.eater, err = n.bounded(2 * neighbourFile); err != nil {
+		if n.ioGroup, err = n.newMemoryLimitedGroup(2 * scratchFileBytes); err != nil {
 			return err
 		}
 	}
 	if w.memory > 0 {
-		if n.store, err = n.bounded(w.memory + neighbourFile); err != nil {
+		if n.memoryGroup, err = n.newMemoryLimitedGroup(w.memory + scratchFileBytes); err != nil {
 			return err
 		}
-		t, err := tenant.StartTenant(n.b.Bench, n.store, tenant.Load{Hold: w.memory}, nil)
+		t, err := tenant.StartTenant(n.b.Bench, n.memoryGroup, tenant.Load{Hold: w.memory}, nil)
 		if err != nil {
 			return err
 		}
-		n.others = append(n.others, t)
+		n.otherLoads = append(n.otherLoads, t)
 	}
 	if w.disk > 0 {
-		if n.file, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], neighbourFile); err != nil {
+		if n.file, err = tenant.ScratchFile(n.b.Bench, n.nodes[0], scratchFileBytes); err != nil {
 			return err
 		}
-		if n.disk, err = tenant.StartTenant(n.b.Bench, n.eater,
-			tenant.Load{Churn: neighbourFile, Dirty: true, Sync: true, Pace: w.disk}, nil, n.file); err != nil {
+		if n.diskLoad, err = tenant.StartTenant(n.b.Bench, n.ioGroup,
+			tenant.Load{Churn: scratchFileBytes, Dirty: true, Sync: true, Pace: w.disk}, nil, n.file); err != nil {
 			return err
 		}
 	}
 	if w.bits > 0 {
-		if err := n.plug(ctx); err != nil {
+		if err := n.attachToSwitch(ctx); err != nil {
 			return err
 		}
 		for _, node := range n.nodes {
 			to := net.JoinHostPort(node.ReservedAddrs()[0].String(), strconv.Itoa(discardPort))
-			t, err := tenant.StartTenant(n.b.Bench, n.eater, tenant.Load{UDP: to, Bits: w.bits}, n.ns)
+			t, err := tenant.StartTenant(n.b.Bench, n.ioGroup, tenant.Load{UDP: to, Bits: w.bits}, n.ns)
 			if err != nil {
 				return err
 			}
-			n.others = append(n.others, t)
+			n.otherLoads = append(n.otherLoads, t)
 		}
 	}
-	for _, t := range n.all() {
+	for _, t := range n.allLoads() {
 		if err := t.Begin(); err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (n *neighbour) move(ctx context.Context, w loadRequest) (err error) {
 
 // newMemoryLimitedGroup creates a load cgroup with a memory limit, so that the load cannot take more than that from
 // others.
-func (n *neighbour) bounded(bytes int64) (*cgroup.Group, error) {
+func (n *neighbour) newMemoryLimitedGroup(bytes int64) (*cgroup.Group, error) {
 	g, err := tenant.LoadGroupsAt(n.b.Bench).NewGroup(n.b.Bench, "")
 	if err != nil {
 		return nil, err
@@ -190,16 +190,16 @@ func (n *neighbour) bounded(bytes int64) (*cgroup.Group, error) {
 	return g, nil
 }
 
-func (n *neighbour) all() []*tenant.Tenant {
-	all := slices.Concat(n.spins, n.others)
-	if n.disk != nil {
-		all = append(all, n.disk)
+func (n *neighbour) allLoads() []*tenant.Tenant {
+	all := slices.Concat(n.cpuLoads, n.otherLoads)
+	if n.diskLoad != nil {
+		all = append(all, n.diskLoad)
 	}
 	return all
 }
 
 // attachToSwitch creates a network namespace for the neighbour and connects it to a free switch port.
-func (n *neighbour) plug(ctx context.Context) (err error) {
+func (n *neighbour) attachToSwitch(ctx context.Context) (err error) {
 	if n.ns, err = netns.New(); err != nil {
 		return err
 	}
@@ -224,19 +224,19 @@ func (n *neighbour) plug(ctx context.Context) (err error) {
 
 // Heal kills the load processes, and releases their cgroups, file and switch port.
 func (n *neighbour) Heal(ctx context.Context) error {
-	n.b.noisy.remove(n)
+	n.b.active.remove(n)
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	tenant.EndAll(n.all())
-	n.spins = nil
-	n.others = nil
-	n.disk = nil
+	tenant.EndAll(n.allLoads())
+	n.cpuLoads = nil
+	n.otherLoads = nil
+	n.diskLoad = nil
 	if n.file != nil {
 		n.file.Close()
 		n.file = nil
 	}
 	var errs []error
-	groups := []**cgroup.Group{&n.burner, &n.store, &n.eater}
+	groups := []**cgroup.Group{&n.cpuGroup, &n.memoryGroup, &n.ioGroup}
 	failed := make([]error, len(groups))
 	var wg sync.WaitGroup
 	for i, g := range groups {
@@ -264,25 +264,25 @@ func (n *neighbour) Heal(ctx context.Context) error {
 }
 
 // activeNeighbours lists the active neighbour.noisy faults, so that a meter can find the one that it measures.
-type neighbours struct {
+type activeNeighbours struct {
 	mu  sync.Mutex
 	all []*neighbour
 }
 
-func (ns *neighbours) add(n *neighbour) {
+func (ns *activeNeighbours) add(n *neighbour) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	ns.all = append(ns.all, n)
 }
 
-func (ns *neighbours) remove(n *neighbour) {
+func (ns *activeNeighbours) remove(n *neighbour) {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	ns.all = slices.DeleteFunc(ns.all, func(o *neighbour) bool { return o == n })
 }
 
 // find returns the most recent neighbour of exactly these nodes, or nil.
-func (ns *neighbours) of(nodes []*cluster.Node) *neighbour {
+func (ns *activeNeighbours) find(nodes []*cluster.Node) *neighbour {
 	ns.mu.Lock()
 	defer ns.mu.Unlock()
 	for _, n := range slices.Backward(ns.all) {
@@ -300,17 +300,17 @@ type neighbourMeter struct {
 	names []string
 
 	liveness.Monitors
-	first *consumption
-	from  []cpu.SchedWait // the nodes' run-queue waits when the measurement began
+	startUsage *consumption
+	startWaits []cpu.SchedWait // the nodes' run-queue waits when the measurement began
 }
 
 // A consumption is the neighbour's cumulative resource usage at one time.
 type consumption struct {
-	when    time.Time
-	cpu     time.Duration
-	disk    int64
-	packets int64 // bytes sent to the nodes, as counted by the switch
-	memory  int64
+	when     time.Time
+	cpu      time.Duration
+	disk     int64
+	netBytes int64 // bytes sent to the nodes, as counted by the switch
+	memory   int64
 }
 
 func meterNeighbour(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -335,7 +335,7 @@ func (m *neighbourMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(waited(before, after))}}, nil
+	return fault.Reading{Values: map[string]any{"node_wait_percent": fault.Round1(meanWaitPercent(before, after))}}, nil
 }
 
 func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
@@ -347,7 +347,7 @@ func waitsOf(nodes []*cluster.Node) (waits []cpu.SchedWait, err error) {
 }
 
 // meanWaitPercent returns the nodes' mean run-queue wait between two samples, in percent of the elapsed time.
-func waited(from, to []cpu.SchedWait) (mean float64) {
+func meanWaitPercent(from, to []cpu.SchedWait) (mean float64) {
 	for i := range from {
 		mean += 100 * float64(to[i].Wait-from[i].Wait) / float64(max(to[i].When.Sub(from[i].When), 1)) / float64(len(from))
 	}
@@ -355,8 +355,8 @@ func waited(from, to []cpu.SchedWait) (mean float64) {
 }
 
 // readConsumption reads the counters of the active neighbour. It returns nil if there is none.
-func (m *neighbourMeter) look() (*consumption, error) {
-	n := m.b.noisy.of(m.Nodes)
+func (m *neighbourMeter) readConsumption() (*consumption, error) {
+	n := m.b.active.find(m.Nodes)
 	if n == nil {
 		return nil, nil
 	}
@@ -364,18 +364,18 @@ func (m *neighbourMeter) look() (*consumption, error) {
 	defer n.mu.Unlock()
 	a := &consumption{when: time.Now()}
 	var err error
-	if n.burner != nil {
-		if a.cpu, err = n.burner.CPUUsage(); err != nil {
+	if n.cpuGroup != nil {
+		if a.cpu, err = n.cpuGroup.CPUUsage(); err != nil {
 			return nil, err
 		}
 	}
-	if n.store != nil {
-		if mem, err := n.store.Memory(); err == nil {
+	if n.memoryGroup != nil {
+		if mem, err := n.memoryGroup.Memory(); err == nil {
 			a.memory = mem.Anon
 		}
 	}
-	if n.disk != nil {
-		io, err := proc.ReadIO(n.disk.Pid())
+	if n.diskLoad != nil {
+		io, err := proc.ReadIO(n.diskLoad.Pid())
 		if err != nil {
 			return nil, err
 		}
@@ -387,36 +387,36 @@ func (m *neighbourMeter) look() (*consumption, error) {
 			if err != nil {
 				return nil, err
 			}
-			a.packets += int64(c.Bytes)
+			a.netBytes += int64(c.Bytes)
 		}
 	}
 	return a, nil
 }
 
 // neighbourStartupTime is how long the load processes get to start before the first sample.
-const neighbourStart = 100 * time.Millisecond
+const neighbourStartupTime = 100 * time.Millisecond
 
 func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	w, err := loadOf(d)
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	if m.first == nil {
-		fault.Sleep(ctx, neighbourStart)
-		if m.first, err = m.look(); err != nil {
+	if m.startUsage == nil {
+		fault.Sleep(ctx, neighbourStartupTime)
+		if m.startUsage, err = m.readConsumption(); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if m.from, err = waitsOf(m.Nodes); err != nil {
+		if m.startWaits, err = waitsOf(m.Nodes); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 	}
 	<-ctx.Done()
-	last, err := m.look()
+	last, err := m.readConsumption()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	switch {
-	case m.first == nil:
+	case m.startUsage == nil:
 		return fault.No(map[string]any{}, "the neighbour is not running")
 	case last == nil: // the host was so busy that the fault was healed before this sample
 		return fault.Reading{}, fault.Answer{}, errors.New("too late to measure: the neighbour's processes have exited")
@@ -425,30 +425,30 @@ func (m *neighbourMeter) Measure(ctx context.Context, d fault.Dose) (fault.Readi
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	took := last.when.Sub(m.first.when).Seconds()
-	values := map[string]any{"n": 1, "node_wait_percent": fault.Round1(waited(m.from, now))}
+	took := last.when.Sub(m.startUsage.when).Seconds()
+	values := map[string]any{"n": 1, "node_wait_percent": fault.Round1(meanWaitPercent(m.startWaits, now))}
 	var whys, bad []string
-	compare := func(what, key string, want, got, share, least float64, unit string, scale float64) {
+	compare := func(what, key string, want, got, share, minTolerance float64, unit string, scale float64) {
 		if want == 0 {
 			return
 		}
 		values[key] = fault.Round1(got)
 		whys = append(whys, fmt.Sprintf("%s %.4g%s (requested %.4g%s)", what, got/scale, unit, want/scale, unit))
-		if tol := max(share*want, least); math.Abs(got-want) > tol {
+		if tol := max(share*want, minTolerance); math.Abs(got-want) > tol {
 			bad = append(bad, fmt.Sprintf("%s: tolerance %.3g%s", what, tol/scale, unit))
 		}
 	}
-	compare("cpu", "percent", w.cpu, 100*(last.cpu-m.first.cpu).Seconds()/took, 0.1, 3, "%", 1)
+	compare("cpu", "percent", w.cpu, 100*(last.cpu-m.startUsage.cpu).Seconds()/took, 0.1, 3, "%", 1)
 	compare("memory", "memory_bytes", float64(w.memory), float64(last.memory), 0.1, 4<<20, " MiB", 1<<20)
-	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.first.disk)/took, 0.2, 1<<20, " MiB/s", 1<<20)
-	compare("net", "bits_per_s", float64(w.bits), 8*float64(last.packets-m.first.packets)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
+	compare("disk", "bytes_per_s", float64(w.disk), float64(last.disk-m.startUsage.disk)/took, 0.2, 1<<20, " MiB/s", 1<<20)
+	compare("net", "bits_per_s", float64(w.bits), 8*float64(last.netBytes-m.startUsage.netBytes)/took/float64(len(m.Nodes)), 0.1, 1e5, " Mbit/s", 1e6)
 	why := "the neighbour used " + strings.Join(whys, ", ") +
-		fmt.Sprintf("; the node's run-queue wait was %.1f%%", waited(m.from, now))
+		fmt.Sprintf("; the node's run-queue wait was %.1f%%", meanWaitPercent(m.startWaits, now))
 	return fault.Judge(values, why, bad)
 }
 
 func (m *neighbourMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	if m.b.noisy.of(m.Nodes) != nil {
+	if m.b.active.find(m.Nodes) != nil {
 		return fault.No(map[string]any{}, "the neighbour's processes are still running")
 	}
 	return m.Alive(ctx, 25*liveness.Interval)
@@ -460,10 +460,10 @@ func (m *neighbourMeter) Close() error { m.Stop(); return nil }
 func (n *neighbour) Undone(context.Context, fault.Dose) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if why := tenant.Idle(n.all()); why != "" {
+	if why := tenant.Idle(n.allLoads()); why != "" {
 		return why
 	}
-	for _, g := range []*cgroup.Group{n.burner, n.store, n.eater} {
+	for _, g := range []*cgroup.Group{n.cpuGroup, n.memoryGroup, n.ioGroup} {
 		if g == nil {
 			continue
 		}
