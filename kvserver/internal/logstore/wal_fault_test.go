@@ -121,8 +121,9 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 	}
 }
 
-// TestWALSurvivesTornAppend simulates a power loss that persists only the first sectors of an append, including an
-// append that fills a segment. The entries synced earlier must stay readable, and the log must accept new entries.
+// TestPowerLossDuringAppendKeepsSyncedEntries simulates a power loss that persists only the first sectors of an append,
+// including an append that fills a segment. The entries synced earlier must stay readable, and the log must accept new
+// entries.
 func TestPowerLossAmidAWrite(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reopens the log once per lost sector")
