@@ -124,7 +124,7 @@ func TestWALChangesAreAtomicUnderDiskFailures(t *testing.T) {
 // TestPowerLossDuringAppendKeepsSyncedEntries simulates a power loss that persists only the first sectors of an append,
 // including an append that fills a segment. The entries synced earlier must stay readable, and the log must accept new
 // entries.
-func TestPowerLossAmidAWrite(t *testing.T) {
+func TestPowerLossDuringAppendKeepsSyncedEntries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("reopens the log once per lost sector")
 	}
