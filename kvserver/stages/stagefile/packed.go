@@ -10,9 +10,9 @@ import (
 // Packed is the version of a file that may have blocks of packed records, which take a quarter of the space.
 const Packed = "brownout.stages/2"
 
-// A block is blockMark, the length of its records in 4 bytes, and the records. Each has Kind, Code, Peer and Group as
-// bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Indexes and times are
-// differences to the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
+// A block consists of blockMark, the length of its records in 4 bytes, and the records. Each record has Kind, Code,
+// Peer and Group as bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Each index and
+// time is stored as the difference from the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
 const (
 	blockMark = 0xb2
 	blockHead = 5
@@ -86,7 +86,7 @@ func (u *unpacker) varint() int64 {
 	return int64(v>>1) ^ -int64(v&1)
 }
 
-// unpack calls each for the records of a block, which it decodes into r.
+// unpack decodes the records of a block into r, one at a time, and calls each after every record.
 func unpack(block []byte, r *Record, each func()) error {
 	u := unpacker{b: block}
 	var index uint64

@@ -1,5 +1,5 @@
-// Package stagefile defines and reads the file of trace records that a kvserver node writes: records with the
-// time at which a request passed each stage. Package stages has the recorder.
+// Package stagefile defines and reads the trace file that a kvserver node writes. Its records hold the time at which a
+// request passed each stage. Package stages has the recorder.
 //
 // All nodes of a host share one monotonic clock, so the network latency between two nodes is exactly the arrival time
 // at one minus the departure time at the other.
@@ -28,7 +28,7 @@ const (
 	Store
 	// Send is a message from the leader to the member Peer with the entries A to B.
 	Send
-	// Receive is that message at the follower; Peer is the leader.
+	// Receive is the arrival of a Send at the follower. Peer is the leader.
 	Receive
 	// Apply is the application of the entries A to B to the state machine.
 	Apply
@@ -36,7 +36,7 @@ const (
 	Lost
 	// Through is the leader's write-through of the entries A to B to the downstream cache.
 	Through
-	// Encode is a batch of commands that became the entry A (and B), of N bytes.
+	// Encode is the encoding of a batch of commands into one entry of N bytes. A and B both hold the entry's index.
 	Encode
 	// Still is a stall: the node's threads were due to run and could not. Code is the reason.
 	Still
@@ -70,13 +70,13 @@ const (
 // Stages of a Send.
 const (
 	SendBegun = iota
-	SendDone  // its bytes were given to the socket
+	SendDone  // the message was written to the socket
 	SendAcked // the acknowledgement was read
 )
 
 // Stages of a Receive.
 const (
-	ReceiveBegun    = iota // its first byte was read
+	ReceiveBegun    = iota // the message's first byte was read
 	ReceiveDecoded         // the message was read and decoded
 	ReceiveAnswered        // the acknowledgement was given to the socket
 )
@@ -86,12 +86,12 @@ const (
 	ApplyBegun  = iota
 	ApplyLocked // the state's lock is held
 	ApplyDone
-	ApplyDecoded // between begun and locked: the entries are decoded
+	ApplyDecoded // the entries are decoded; this happens between ApplyBegun and ApplyLocked
 )
 
 // Stages of an Encode.
 const (
-	EncodeBegun = iota // its commands were taken from the queue
+	EncodeBegun = iota // the batch's commands were taken from the queue
 	EncodeDone
 )
 
@@ -104,18 +104,18 @@ const (
 	ThroughDone         // the replies were read, or the write was abandoned
 )
 
-// Stages of a Still.
+// Start and end of a Still (a stall), as indices of [Record.T].
 const (
 	StillFrom = iota
 	StillUntil
 )
 
-// Codes of a Still.
+// Causes of a Still (a stall), as values of [Record.Code].
 const (
 	NoCPU      = 1 + iota // CPU contention, or the CPU quota was exhausted
 	Stopped               // stopped by a signal or a freezer
 	Collecting            // stop-the-world GC pause
-	Busy                  // other goroutines had Go's processors
+	Busy                  // other goroutines occupied all of Go's processors
 )
 
 // NoPeer is the Peer of a record that involves no other member.
@@ -126,7 +126,7 @@ type Record struct {
 	Kind  Kind
 	Code  uint8 // for a Request: kvserver's command code, possibly with [Slow]
 	Peer  uint8 // index into the header's Members
-	Group uint8 // the Raft group that indices belong to
+	Group uint8 // the Raft group to which the entry indexes belong
 	N     uint32
 	A, B  uint64
 	T     [9]int64
@@ -198,7 +198,8 @@ func Old(path string) string { return path + ".old" }
 // ValidLength returns the length of a file in bytes, up to the end of its last complete record.
 func ValidLength(r io.Reader) (int64, error) { return read(r, nil) }
 
-// read skips the content of blocks if each is nil.
+// readRecords calls each for every record, and returns the length of the valid part of the file. If each is nil, it
+// does not decode the contents of blocks.
 func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 	in := bufio.NewReaderSize(r, 1<<16)
 	var h *Header
@@ -232,7 +233,7 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 			return whole, fmt.Errorf("missing %s header", Format)
 		}
 		if first[0] == blockMark {
-			head, _ := in.Peek(blockHead) // the next read has the error
+			head, _ := in.Peek(blockHead) // any error recurs in the ReadFull below
 			size := blockHead
 			if len(head) == blockHead {
 				size += int(min(binary.LittleEndian.Uint32(head[1:]), maxBlock))

@@ -29,7 +29,7 @@ func FuzzRead(f *testing.F) {
 			}
 			n++
 		})
-		if n > len(b)/8 { // the least size of a packed record
+		if n > len(b)/8 { // a packed record takes at least 8 bytes
 			t.Fatalf("%d records in %d bytes", n, len(b))
 		}
 	})
