@@ -1,6 +1,6 @@
-// Command clients is a user of two Go libraries for Redis, with their defaults. The
-// test that runs it (kvserver/clients_test.go) says what it prints and reads. It is a
-// module of its own, so that who builds brownout does not download them.
+// Command clients exercises kvserver through two Go client libraries for Redis, with their default settings. The test
+// that runs it (kvserver/clients_test.go) documents its input and output. It is a separate module, so that building
+// brownout does not download the libraries.
 package main
 
 import (
@@ -16,13 +16,13 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// A store is what a library makes of a string store.
+// A store adapts a client library to the string commands that this program uses.
 type store interface {
 	set(ctx context.Context, key, value string) error
 	get(ctx context.Context, key string) (value string, found bool, err error)
 	appendTo(ctx context.Context, key, value string) (length int64, err error)
 	del(ctx context.Context, key string) (deleted int64, err error)
-	pipeline(ctx context.Context, keys []string) error // sets each to its own name
+	pipeline(ctx context.Context, keys []string) error // sets each key to its own name, in one pipeline
 }
 
 func main() {
@@ -80,7 +80,7 @@ func connect(library, mode string, addrs []string) (store, error) {
 	return goRedis{redis.NewClient(&redis.Options{Addr: addrs[0]})}, nil
 }
 
-// use does each thing once, with keys on all shards.
+// exercise runs every operation of s and checks the results, using keys on all shards.
 func use(ctx context.Context, s store, prefix string) error {
 	keys := make([]string, 12)
 	for i := range keys {
