@@ -9,7 +9,8 @@ import (
 	"time"
 )
 
-// acceptErrors pass: of files, of memory, or because the other end has gone (accept(2)).
+// transientAcceptErrors are the errors of accept(2) that are worth a retry: a shortage of file descriptors or memory,
+// an interrupted call, or a peer that has already disconnected.
 var acceptErrors = []syscall.Errno{
 	syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EPROTO, syscall.EINTR,
 }

@@ -9,7 +9,7 @@ import (
 	"testing"
 )
 
-// A shortListener fails some times.
+// A flakyListener returns the errors in errs, one per Accept, and then succeeds.
 type shortListener struct {
 	net.Listener
 	errs []error

@@ -14,21 +14,22 @@ import (
 	"brownout/kvserver/internal/logstore"
 )
 
-// noFSM forgets everything.
+// noopFSM is a Raft state machine that discards all entries and snapshots.
 type noFSM struct{}
 
 func (noFSM) Apply(*raft.Log) any                 { return nil }
 func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
 func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
-// A follower is one real Raft node of three, over this package's transport. A test plays the others.
+// A follower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the other
+// two nodes.
 type follower struct {
 	t    *testing.T
-	peer // the node's own
+	peer // the follower's own transport
 	raft *raft.Raft
 }
 
-// follow starts node "f". Its peers "a" and "b" never answer it.
+// startFollower starts node "f". Its peers "a" and "b" never reply to it.
 func follow(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore) follower {
 	t.Helper()
 	return followFrom(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
@@ -60,7 +61,7 @@ func headerBy(id string, p peer) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(p.addr)}
 }
 
-// append sends entries that a leader has from prev on, or a heartbeat if prev is 0.
+// append sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
 func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
 	req := &raft.AppendEntriesRequest{RPCHeader: headerBy(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
 	if err := p.AppendEntries("f", f.addr, req, &resp); err != nil {
@@ -69,7 +70,7 @@ func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ..
 	return resp
 }
 
-// vote asks for a vote as a candidate would whose log ends at index 1.
+// vote requests a vote for a candidate whose log ends at index 1.
 func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteResponse) {
 	req := &raft.RequestVoteRequest{RPCHeader: headerBy(id, p), Term: term, LastLogIndex: 1, LastLogTerm: 1}
 	if err := p.RequestVote("f", f.addr, req, &resp); err != nil {
@@ -78,7 +79,7 @@ func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteRes
 	return resp
 }
 
-// A waitingStable writes one value at a time, and each takes long.
+// A slowStableStore serializes its writes and delays each by latency.
 type waitingStable struct {
 	raft.StableStore
 	took time.Duration
@@ -100,8 +101,8 @@ func (s *waitingStable) SetUint64(k []byte, v uint64) error {
 	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
-// TestATermNeverGoesBack sends heartbeats of an older term while a node writes
-// down that there is a newer one, in two groups of one node.
+// TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm sends heartbeats of an older term while a node persists a newer
+// term. It does so in two Raft groups of the same node.
 func TestATermNeverGoesBack(t *testing.T) {
 	const fsync = 4 * time.Millisecond
 	two := func(c *Config) { c.Groups = 2 }
@@ -117,7 +118,7 @@ func TestATermNeverGoesBack(t *testing.T) {
 		for i, n := range nodes {
 			all.Go(func() { n.append("a", a[i], newer, 1, 1) })
 			all.Go(func() {
-				time.Sleep(time.Duration(round) * fsync / 8) // anywhere in the write
+				time.Sleep(time.Duration(round) * fsync / 8) // each round hits a different point of the write
 				n.append("b", b[i], older, 0, 0)
 			})
 		}
@@ -130,8 +131,8 @@ func TestATermNeverGoesBack(t *testing.T) {
 	}
 }
 
-// TestHeartbeatsDoNotWaitForTheDisk: while a node writes entries, it answers its
-// leader's heartbeats, but none that changes anything.
+// TestHeartbeatsDoNotWaitForTheDisk checks that a node that is blocked on a log write still replies to its leader's
+// heartbeats. A heartbeat that would change its term or leader must wait for the main loop.
 func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
 	mem := raft.NewInmemStore()
@@ -170,8 +171,8 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	eventually(t, "contact that the main loop knows of", func() bool { return n.raft.LastContact().After(before) })
 }
 
-// TestNoVoteAfterARestart: a node that accepted a heartbeat and starts again does
-// not help another leader while the lease lasts that the first one has of it.
+// TestRestartedNodeRefusesVotesForOneLease checks that a restarted node grants no vote while a leader may still hold a
+// lease from a heartbeat that the node accepted before the restart.
 func TestNoVoteAfterARestart(t *testing.T) {
 	a, b, mem := newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond
@@ -193,8 +194,8 @@ func TestNoVoteAfterARestart(t *testing.T) {
 	}
 }
 
-// TestOnlyWhatMatchesIsCommitted: a request that a node has all entries of says
-// nothing of those behind them, which a deposed leader left there.
+// TestFollowerCommitsOnlyEntriesThatMatchTheLeader checks that a request does not commit the follower's entries beyond
+// its own last entry. A deposed leader may have left those entries.
 func TestOnlyWhatMatchesIsCommitted(t *testing.T) {
 	f, a, b, mem := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
 	n := follow(t, f, a, b, mem, mem)
@@ -209,8 +210,8 @@ func TestOnlyWhatMatchesIsCommitted(t *testing.T) {
 	}
 }
 
-// TestSnapshotsOfALeader: a node that gets a snapshot goes on from there, whatever
-// another leader had left in its log; one that comes late takes nothing back.
+// TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne checks that a follower continues from an installed snapshot,
+// whatever an earlier leader left in its log, and that a late snapshot does not roll its state back.
 func TestSnapshotsOfALeader(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
@@ -226,7 +227,7 @@ func TestSnapshotsOfALeader(t *testing.T) {
 			defer store.Close()
 			f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
 			n := followFrom(t, f, a, b, logs, logstore.NewVoteStore(store), snaps)
-			defer func() { n.raft.Shutdown().Error() }() // before its log is closed
+			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
 			n.append("b", b, 2, 1, 1, logsOf(2, 10, 2)...)
 			install := func() {
 				t.Helper()

@@ -12,15 +12,15 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// The protocol between nodes. A connection begins with peerMagic and the number
-// of groups (1), which both must have alike; then whoever dialed sends requests and
-// the other answers, not necessarily in order:
+// These constants define the protocol between nodes. A connection starts with peerMagic and one byte with the number of
+// groups, on which both nodes must agree. The node that dialed then sends requests, and the other node sends replies,
+// not necessarily in order. Sizes below are in bytes:
 //
-//	frame    = size(4) id(4) kind(1) group(1) body     size counts from id on; little endian
-//	answer   = its request's id and group, kind | answerBit, body = error-text message
-//	snapshot = after the request's frame come as many raw bytes as it says
+//	frame    = size(4) id(4) kind(1) group(1) body; little endian; size counts from id on
+//	reply    = a frame with the request's id and group, kind|replyBit, and body = error-text message
+//	snapshot = the request's frame, followed by as many raw bytes as the request announces
 //
-// A message is its fields in order (see fields); numbers are unsigned varints.
+// A message is encoded as its fields in order (see coder.fields). Numbers are unsigned varints.
 const (
 	peerMagic   = "brk2"
 	frameHeader = 10
@@ -34,12 +34,12 @@ const (
 	kindHandOver  = 6
 	kindHealth    = 7
 	answerBit     = 0x80
-	firstReadSize = 64 << 10 // a frame gets its memory as it arrives
+	firstReadSize = 64 << 10 // initial allocation for a frame's body, which then grows as data arrives
 )
 
 var errFrame = errors.New("malformed message")
 
-// newRequest returns an empty request of a kind, or nil.
+// newRequest returns an empty request of the given kind, or nil if the kind is unknown.
 func newRequest(kind byte) any {
 	switch kind {
 	case kindAppend:
@@ -60,15 +60,15 @@ func newRequest(kind byte) any {
 	return nil
 }
 
-// A coder goes through the fields of a message, to write or to read them: one
-// list of fields serves both. A message that is written may be shared, so it is
-// not touched. What is read points into the frame.
+// A coder encodes or decodes a message by visiting its fields, so that one list of fields serves both directions.
+// Encoding does not modify the message, which may be shared. Decoded byte slices alias the frame.
 type coder struct {
 	w       []byte
 	r       binfmt.Reader
 	writing bool
 }
 
+// codeUvarint encodes or decodes *v as an unsigned varint.
 func num[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
 	if c.writing {
 		c.w = binary.AppendUvarint(c.w, uint64(*v))
@@ -77,6 +77,7 @@ func num[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
 	}
 }
 
+// blob encodes or decodes a length-prefixed byte slice. An empty slice decodes as nil.
 func (c *coder) blob(v *[]byte) {
 	if c.writing {
 		c.w = binfmt.AppendBytes(c.w, *v)
@@ -105,8 +106,8 @@ func (c *coder) header(h *raft.RPCHeader) {
 	c.blob(&h.Addr)
 }
 
-// fields goes through m. Fields that the library keeps for older versions of
-// itself are not sent: Leader, Candidate and Peers.
+// fields encodes or decodes the fields of m. It omits Leader, Candidate and Peers, which the Raft library keeps only
+// for compatibility with its older versions.
 func (c *coder) fields(m any) {
 	switch m := m.(type) {
 	case *raft.AppendEntriesRequest:
@@ -175,7 +176,7 @@ func (c *coder) entries(all *[]*raft.Log) {
 	n := uint64(len(*all))
 	num(c, &n)
 	if !c.writing {
-		if n > uint64(len(c.r.Rest)) { // an entry takes several bytes
+		if n > uint64(len(c.r.Rest)) { // each entry takes at least one byte, so the count is invalid
 			c.r.Short = true
 			return
 		}
@@ -195,7 +196,7 @@ func (c *coder) entries(all *[]*raft.Log) {
 	}
 }
 
-// instant is a time in Unix nanoseconds, 0 for none.
+// timestamp encodes or decodes a time as Unix nanoseconds, with 0 for the zero time.
 func (c *coder) instant(t *time.Time) {
 	var ns int64
 	if c.writing && !t.IsZero() {
@@ -207,7 +208,8 @@ func (c *coder) instant(t *time.Time) {
 	}
 }
 
-// appendFrame appends a frame with f's header; m may be nil, text is for answers.
+// appendFrame appends a frame with the header of f and the message m, which may be nil. text is the error text of a
+// reply, and is ignored for a request.
 func appendFrame(b []byte, f frame, text string, m any) []byte {
 	start := len(b)
 	b = append(b, 0, 0, 0, 0)
@@ -225,7 +227,7 @@ func appendFrame(b []byte, f frame, text string, m any) []byte {
 	return b
 }
 
-// A frame is one message as it came.
+// A frame is one message with its header parsed and its body still encoded.
 type frame struct {
 	id    uint32
 	kind  byte
@@ -233,7 +235,7 @@ type frame struct {
 	body  []byte
 }
 
-// readFrame reads the next frame. The body is the caller's to keep.
+// readFrame reads the next frame. The caller owns the returned body.
 func readFrame(r io.Reader) (f frame, err error) {
 	var head [frameHeader]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -258,7 +260,7 @@ func readFrame(r io.Reader) (f frame, err error) {
 	return f, nil
 }
 
-// request reads the frame as a request.
+// decodeRequest decodes the frame's body as a request.
 func (f frame) request() (any, error) {
 	m := newRequest(f.kind)
 	if m == nil {
@@ -267,7 +269,7 @@ func (f frame) request() (any, error) {
 	return m, decodeMessage(f.body, m)
 }
 
-// answer reads the frame as the answer to a request, into m.
+// decodeReply decodes the frame's body as a reply into m. It returns the peer's error text, if any.
 func (f frame) answer(m any) (text string, err error) {
 	r := binfmt.Reader{Rest: f.body}
 	text = string(r.Bytes())
@@ -275,7 +277,7 @@ func (f frame) answer(m any) (text string, err error) {
 		return "", errFrame
 	}
 	if len(r.Rest) == 0 && text != "" {
-		return text, nil // an error alone
+		return text, nil // the reply has an error and no message
 	}
 	return text, decodeMessage(r.Rest, m)
 }
@@ -289,7 +291,7 @@ func decodeMessage(b []byte, m any) error {
 	return nil
 }
 
-// isHeartbeat reports whether a request is one that has nothing to do with the log.
+// isHeartbeat reports whether m is an AppendEntries request without entries, log position or commit index.
 func isHeartbeat(m any) bool {
 	a, ok := m.(*raft.AppendEntriesRequest)
 	return ok && a.Term != 0 && len(a.Addr) > 0 && a.PrevLogEntry == 0 && a.PrevLogTerm == 0 && len(a.Entries) == 0 && a.LeaderCommitIndex == 0

@@ -26,10 +26,11 @@ var (
 	errMuted         = errors.New("this node has given up its leadership")
 )
 
-// handOverState is a group's part in handovers.
+// handOverState is one group's state for leadership handovers.
 type handOverState struct {
-	offer   sync.Mutex    // held while a handover waits for the main loop, so that no later leader overtakes it
-	newest  atomic.Uint64 // highest term of any leader's message
+	// held while a handover waits for the main loop, so that no later leader's message overtakes it
+	offer   sync.Mutex
+	newest  atomic.Uint64 // highest term seen in any leader's message
 	invited atomic.Uint64 // term of the last accepted handover; 0 after a plain TimeoutNow
 	muted   atomic.Uint64 // term in which this node sends no more entries or heartbeats
 }
@@ -50,9 +51,10 @@ func (l *Mux) PausedUntil() time.Time {
 	return time.Time{}
 }
 
+// isMuted reports whether this node must not send entries or heartbeats of term.
 func (h *handOverState) mutes(term uint64) bool { return term != 0 && h.muted.Load() == term }
 
-// see must be called before the main loop gets a leader's message.
+// observeLeaderTerm records the term of a leader's message. It must be called before the main loop gets that message.
 func (h *handOverState) see(term uint64) {
 	if term > h.newest.Load() {
 		h.offer.Lock()
@@ -69,7 +71,8 @@ func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
 	return nil
 }
 
-// acceptHandOver passes a current handover to the main loop, which replies on respond.
+// acceptHandOver passes a handover to Raft's main loop, which replies on respond. It rejects a handover that is not
+// from the current term.
 func (l *Group) acceptHandOver(m *HandOverRequest, respond chan raft.RPCResponse) error {
 	h := &l.handOver
 	h.offer.Lock()

@@ -23,18 +23,18 @@ type HealthRequest struct {
 	Probe Probe
 }
 
-// Health is a node's report on itself.
+// Health is a node's report of its own disk, network and CPU performance.
 type Health struct {
 	Appends    uint64        // completed log appends of all shards
-	AppendTime time.Duration // their total latency
+	AppendTime time.Duration // total latency of the completed appends
 	Appending  time.Duration // age of the oldest append in progress
 	Probed     time.Duration // result of the probe: fsync latency, round trip to a quorum, or CPU time per second
 	Took       time.Duration // time between request and reply
-	HandedOver time.Duration // time since the node last left its leadership as a defence; 0 for never
+	HandedOver time.Duration // time since the node last gave up leadership because it was degraded; 0 if it never has
 	Shards     []ShardHealth
 }
 
-// ShardHealth is one shard's part of [Health].
+// ShardHealth is the state of one shard in a [Health] report.
 type ShardHealth struct {
 	LastIndex uint64
 	Leads     bool

@@ -7,35 +7,29 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Heartbeats that are answered beside Raft's main loop.
+// A heartbeatFastPath replies to heartbeats outside Raft's main loop.
 //
-// The main loop waits for the disk, and a leader that hears nothing of its
-// followers meanwhile would step down. The library has a handler for this
-// ([raft.Transport.SetHeartbeatHandler]), but that changes the node's term, role
-// and leader from another goroutine than the main loop, which may be changing them
-// itself: its checks and its changes are apart by an fsync (raft@v1.8.0
-// raft.go:1480 and 2164). A node could so go back to a term in which it had voted,
-// and vote again. That handler is therefore never called. Here a heartbeat is
-// accepted beside the main loop only if it changes nothing: the node is a follower
-// of this very leader in this very term. This reads the node's state and writes none
-// of it, and all that such an answer claims is that the node was in that term when
-// it was given. Every other heartbeat goes through the main loop.
+// The main loop blocks on the disk, and a leader that gets no reply from its followers in that time would step down.
+// The library offers a handler for this case ([raft.Transport.SetHeartbeatHandler]), but the handler changes the node's
+// term, role and leader concurrently with the main loop. An fsync separates its checks from its changes (raft@v1.8.0
+// raft.go:1480 and 2164), so a node could return to a term in which it has already voted, and vote again. That handler
+// is therefore never called. The fast path accepts a heartbeat only if it changes nothing: the node already follows
+// this leader in this term. The fast path only reads the node's state, and its reply claims only that the node was in
+// that term at that moment. Every other heartbeat goes through the main loop.
 //
-// The main loop still must learn that the leader is there, or it would stand for
-// election. So one of the accepted heartbeats at a time is left for it to take
-// when it can.
+// The main loop must still learn that the leader is alive, or it would start an election. So accepted heartbeats are
+// also forwarded to the main loop, at most one at a time.
 //
-// A lease needs more than the term: the follower must not stand for election
-// itself until the lease is over. Only the main loop can promise that, so an
-// answer that was given beside it is marked as such, and begins no lease. Where
-// leases are in use, the main loop is given some time to answer.
+// A lease needs more than a matching term: the follower must not start an election before the lease expires. Only the
+// main loop can guarantee that, so a fast-path reply is marked and does not start a lease. If leases are in use, a
+// heartbeat first waits a short time for the main loop.
 type heartbeatFastPath struct {
-	raft  atomic.Pointer[raft.Raft] // nil: not started, and all goes through its main loop
-	every time.Duration             // between heartbeats that are left for the main loop
-	wait  time.Duration             // for the main loop, before it is done without
+	raft  atomic.Pointer[raft.Raft] // nil until Attach is called; until then all heartbeats go through the main loop
+	every time.Duration             // minimum time between heartbeats that are forwarded to the main loop
+	wait  time.Duration             // how long a heartbeat waits for the main loop before it takes the fast path
 
 	leaving atomic.Bool
-	left    atomic.Pointer[time.Time] // when the main loop took the last one
+	left    atomic.Pointer[time.Time] // when the main loop last received a forwarded heartbeat
 }
 
 func newHeartbeatFastPath(c Config) *heartbeatFastPath {
@@ -46,7 +40,8 @@ func newHeartbeatFastPath(c Config) *heartbeatFastPath {
 // Attach enables the fast path, which answers heartbeats outside r's main loop.
 func (l *Group) Attach(r *raft.Raft) { l.fastPath.raft.Store(r) }
 
-// unchanged answers a heartbeat if it changes nothing, else it returns nil.
+// replyIfUnchanged returns the reply to a heartbeat that changes none of the node's state, and nil for any other
+// heartbeat.
 func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 	r := b.raft.Load()
 	if r == nil || r.State() != raft.Follower {
@@ -58,7 +53,8 @@ func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.Append
 	if r.CurrentTerm() != a.Term {
 		return nil
 	}
-	// The library looks at NoRetryBackoff only in refusals (raft@v1.8.0 replication.go:257).
+	// NoRetryBackoff marks a fast-path reply. The library reads that field only in rejections (raft@v1.8.0
+	// replication.go:257).
 	return &raft.AppendEntriesResponse{
 		RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: a.Term, LastLog: r.LastIndex(), Success: true, NoRetryBackoff: true,
 	}
@@ -67,8 +63,9 @@ func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.Append
 // BeginsLease reports whether a response came from the follower's main loop, so that it may start a lease.
 func BeginsLease(resp *raft.AppendEntriesResponse) bool { return resp.Success && !resp.NoRetryBackoff }
 
-// withholdLease marks a candidate's answer as one that begins no lease. After a handover, the library's candidate
-// accepts the messages of a leader of its term and still goes on with its election (raft@v1.8.0 raft.go:1480).
+// withholdLease marks a successful reply of a node that is not a follower, so that the reply starts no lease. After a
+// handover, the library's candidate accepts messages from a leader of its term and still continues its election
+// (raft@v1.8.0 raft.go:1480).
 func (l *Group) withholdLease(m any) {
 	resp, ok := m.(*raft.AppendEntriesResponse)
 	if r := l.fastPath.raft.Load(); ok && resp.Success && r != nil && r.State() != raft.Follower {
@@ -76,7 +73,7 @@ func (l *Group) withholdLease(m any) {
 	}
 }
 
-// heartbeat answers a heartbeat.
+// handleHeartbeat replies to a heartbeat, through either the main loop or the fast path.
 func (in *inbound) heartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
 	g := in.l.Groups[f.group]
 	rpc := raft.RPC{Command: a, RespChan: respond}
@@ -98,8 +95,8 @@ func (in *inbound) heartbeat(f frame, a *raft.AppendEntriesRequest, respond chan
 	return in.handle(f, rpc, respond)
 }
 
-// leave has the main loop take an accepted heartbeat as soon as it can, if it has
-// not taken one just now. What it makes of it is its own affair.
+// forwardHeartbeat passes a heartbeat that the fast path accepted to the main loop, in the background. It does nothing
+// if another heartbeat is still waiting or was forwarded recently. The main loop's reply is discarded.
 func (l *Group) leave(a *raft.AppendEntriesRequest) {
 	b := l.fastPath
 	if last := b.left.Load(); last != nil && time.Since(*last) < b.every || !b.leaving.CompareAndSwap(false, true) {

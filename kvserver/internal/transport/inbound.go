@@ -13,7 +13,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// serve accepts connections from peers until the link is closed.
+// serve accepts connections from peers until the Mux is closed.
 func (l *Mux) serve() {
 	for {
 		conn, err := Accept(l.ctx, l.ln)
@@ -37,32 +37,33 @@ func (l *Mux) serve() {
 	}
 }
 
-// An inbound connection. Requests of a group are handed to Raft in the order in
-// which they come, each when the one before has been answered: entries build on
-// each other. Only votes and the like do not wait, so that heartbeats which share
-// the connection are not held up by a main loop that waits for its disk.
+// An inbound is a connection that a peer has dialed. A group's requests are passed to Raft in arrival order, each after
+// the previous one has been answered, because entries depend on their predecessors. Control requests such as votes are
+// handled concurrently, so that a main loop that is blocked on its disk does not delay the heartbeats on the same
+// connection.
 //
-// Where there are several groups, each has a goroutine, so that none waits for
-// another one's disk; a single group is served by the one that reads.
+// With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
+// group is served by the goroutine that reads the connection.
 type inbound struct {
 	l    *Mux
 	r    *bufio.Reader
 	conn net.Conn
 	wg   sync.WaitGroup
-	work []chan incoming // by group, nil before its first; none if there is one group
+	// one queue per group, created on its first request; the slice is nil if there is only one group
+	work []chan incoming
 
 	mu  sync.Mutex
 	out []byte
 }
 
-// An incoming message waits for its group.
+// A queuedAppend is a decoded AppendEntries request that waits for its group's goroutine.
 type incoming struct {
 	f              frame
 	m              any
-	begun, decoded int64 // for notes
+	begun, decoded int64 // trace timestamps: when the first byte was read, and when decoding ended
 }
 
-// maxWaiting bounds the requests of a group that wait for the one before.
+// maxQueuedAppends is the capacity of each group's queue of AppendEntries requests.
 const maxWaiting = 16
 
 func (l *Mux) serveConn(conn net.Conn) error {
@@ -123,7 +124,7 @@ func (l *Mux) serveConn(conn net.Conn) error {
 				err = in.handle(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
 			}
 			if err == nil && data.N > 0 {
-				return nil // refused before all was read: nothing else can follow
+				return nil // Raft rejected the snapshot without reading all of it, so the stream cannot continue
 			}
 		default:
 			in.wg.Go(func() {
@@ -138,7 +139,7 @@ func (l *Mux) serveConn(conn net.Conn) error {
 	}
 }
 
-// control answers a request that carries no entries.
+// handleControl replies to a request other than AppendEntries and InstallSnapshot.
 func (in *inbound) control(f frame, m any) error {
 	g := in.l.Groups[f.group]
 	respond := make(chan raft.RPCResponse, 1)
@@ -159,8 +160,8 @@ func (in *inbound) control(f frame, m any) error {
 	return in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
-// enqueue leaves a request to its group's goroutine. It waits while too many do:
-// a leader has no more than maxInFlight under way.
+// enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full; a
+// leader has at most maxInFlight requests outstanding.
 func (in *inbound) enqueue(q incoming) {
 	queue := in.work[q.f.group]
 	if queue == nil {
@@ -174,7 +175,7 @@ func (in *inbound) enqueue(q incoming) {
 					continue
 				}
 				if err = in.append(q, respond); err != nil {
-					in.conn.Close() // the reader finds out
+					in.conn.Close() // makes the next read in serveConn fail
 				}
 			}
 		})
@@ -182,7 +183,7 @@ func (in *inbound) enqueue(q incoming) {
 	queue <- q
 }
 
-// dismiss lets the groups' goroutines end.
+// closeQueues closes the groups' queues, which ends their goroutines.
 func (in *inbound) dismiss() {
 	for _, queue := range in.work {
 		if queue != nil {
@@ -191,7 +192,7 @@ func (in *inbound) dismiss() {
 	}
 }
 
-// append has Raft answer a request with entries, or a heartbeat.
+// handleAppend replies to an AppendEntries request, which may be a heartbeat.
 func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 	m := q.m.(*raft.AppendEntriesRequest)
 	in.l.Groups[q.f.group].handOver.see(m.Term)
@@ -212,7 +213,7 @@ func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 	return err
 }
 
-// handle has Raft's main loop answer a request, and sends the answer.
+// handle passes a request to Raft's main loop and sends the reply.
 func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
 	select {
 	case in.l.Groups[f.group].consume <- rpc:
@@ -222,7 +223,7 @@ func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse
 	}
 }
 
-// await sends the answer to a request that the main loop has taken.
+// awaitAndReply waits for the main loop's response to a request that it has received, and sends that response.
 func (in *inbound) await(f frame, respond <-chan raft.RPCResponse) error {
 	select {
 	case resp := <-respond:

@@ -8,35 +8,35 @@ import (
 	"time"
 )
 
-// A lane is one connection to a peer, dialed when it is needed. Each peer has
-// two: what is short and urgent does not wait behind entries. All groups share them.
+// A lane is an outbound connection to a peer that is dialed on demand. Each peer has two lanes, so that short, urgent
+// messages do not wait behind log entries. All groups share the lanes.
 type lane struct {
 	l    *Mux
 	addr string
 
-	dialing sync.Mutex // held while a connection is made
+	dialing sync.Mutex // held while dialing
 
-	mu   sync.Mutex // guards what follows, and the connection's own
+	mu   sync.Mutex // guards the fields below, and the fields of conn
 	conn *outbound
 	next uint32
 }
 
-// An outbound connection. Nobody who sends ever waits for the network: what the
-// kernel does not take at once is left to a goroutine.
+// An outbound is the current connection of a lane. Senders never block on the network: a goroutine writes whatever the
+// kernel does not accept immediately.
 type outbound struct {
 	net.Conn
-	try     func([]byte) (int, error) // writes what can be written without waiting
+	try     func([]byte) (int, error) // writes as much as possible without blocking
 	waiting map[uint32]*exchange
 	out     []byte
 	spare   []byte
-	busy    bool // drain is at work, and takes out
+	busy    bool // whether drain is running; if so, it writes whatever is appended to out
 }
 
-// An exchange is a request that waits for its answer.
+// A pendingCall is a request that waits for its reply.
 type exchange struct {
 	resp any
 	sent time.Time
-	done func(error) // called once
+	done func(error) // called exactly once, when the reply arrives or the connection fails
 }
 
 // send sends a request. Unless it returns an error, x.done will be called.
@@ -56,7 +56,7 @@ func (n *lane) send(group uint8, kind byte, req any, x *exchange) error {
 	}
 	took, err := c.try(c.out)
 	if err != nil {
-		c.Close() // receive finds out, and tells x
+		c.Close() // receive then fails, and drop calls x.done
 		return nil
 	}
 	c.out = c.out[:copy(c.out, c.out[took:])]
@@ -68,14 +68,14 @@ func (n *lane) send(group uint8, kind byte, req any, x *exchange) error {
 	return nil
 }
 
-// trim lets go of the memory of large messages.
+// trim releases the write buffer if it is empty and has grown beyond 1 MiB.
 func (c *outbound) trim() {
 	if len(c.out) == 0 && cap(c.out) > 1<<20 {
 		c.out = nil
 	}
 }
 
-// drain writes until nothing is left.
+// drain writes c.out to the connection, blocking as needed, until c.out is empty.
 func (n *lane) drain(c *outbound) {
 	for {
 		n.mu.Lock()
@@ -101,7 +101,7 @@ func (n *lane) drain(c *outbound) {
 	}
 }
 
-// dial makes the connection, unless somebody else has meanwhile.
+// dial connects the lane, unless it is already connected.
 func (n *lane) dial() error {
 	n.dialing.Lock()
 	defer n.dialing.Unlock()
@@ -125,7 +125,7 @@ func (n *lane) dial() error {
 	return nil
 }
 
-// receive reads answers until the connection ends.
+// receive reads replies and completes their calls until the connection fails.
 func (n *lane) receive(c *outbound) error {
 	r := bufio.NewReader(c)
 	for {
@@ -153,7 +153,7 @@ func (n *lane) receive(c *outbound) error {
 	}
 }
 
-// drop forgets the connection and fails what waits on it.
+// drop closes c, removes it from the lane and fails its pending calls with err.
 func (n *lane) drop(c *outbound, err error) {
 	n.l.forget(c.Conn)
 	n.mu.Lock()
@@ -171,7 +171,7 @@ func (n *lane) drop(c *outbound, err error) {
 	}
 }
 
-// expire ends the connection if something has waited since before limit.
+// closeIfOverdue closes the connection if a request sent before limit still has no reply.
 func (n *lane) expire(limit time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -186,7 +186,7 @@ func (n *lane) expire(limit time.Time) {
 	}
 }
 
-// A roundTrip is an exchange that somebody waits for.
+// A roundTrip is a pendingCall whose caller blocks until the reply arrives.
 type roundTrip struct {
 	exchange
 	result chan error
@@ -198,7 +198,7 @@ var roundTrips = sync.Pool{New: func() any {
 	return t
 }}
 
-// call sends a request and waits for its answer.
+// call sends a request and waits for its reply.
 func (n *lane) call(group uint8, kind byte, req, resp any) error {
 	t := roundTrips.Get().(*roundTrip)
 	defer roundTrips.Put(t)

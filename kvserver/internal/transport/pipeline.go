@@ -9,41 +9,32 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// Replication beside the leader's own disk.
+// This file replicates entries in parallel with the leader's own disk write.
 //
-// The library writes a leader's entries to its log and then sends them: one
-// fsync after the other. The Raft thesis (Ongaro, 10.2.1) allows both at once,
-// since "the leader may ... write to its disk in parallel with replicating to
-// the followers", as long as it counts itself only when its own write is done.
-// So when Raft stores entries as a leader, they are first sent to every follower
-// that has everything before them ([Group.SendAhead]); then they are stored. When
-// the library comes to send the same request, it gets the answer of the one that
-// is on its way. Why this is safe:
+// The library writes a leader's entries to its log and then sends them, so the two fsyncs are sequential. The Raft
+// thesis (Ongaro, 10.2.1) allows them to overlap: "the leader may ... write to its disk in parallel with replicating to
+// the followers", as long as it counts itself only after its own write is done. So when Raft stores entries as a
+// leader, they are first sent to every follower that has been sent all earlier entries ([Group.SendAhead]), and then
+// stored. When the library later sends the same request, it gets the reply to the request that is already in flight.
+// This is safe for three reasons:
+//   - A request that is sent ahead is one that the leader of this term may send. Its entries have their final index and
+//     term. It is sent only while this node leads that term, which the caller checks in Raft's main goroutine. Its
+//     previous index, previous term and commit index are those of the log. A leader never has two different entries
+//     with the same index and term: if its store fails, it steps down, and a restarted node must win a new term,
+//     because terms and votes are durable before they count.
+//   - The library's request differs from the one sent ahead only in a newer commit index, which followers learn from
+//     the next message. A follower's reply states that it holds these entries durably in this term. That fact stays
+//     true; the library only learns it later, as if the network had been slow.
+//   - The leader still counts itself only after StoreLogs has returned, and the library counts followers only from the
+//     replies that it gets after that. So no entry is committed, and no client gets a reply, earlier than it could with
+//     a faster disk.
 //
-//   - What is sent ahead is a message that a leader of this term may send:
-//     its entries have their final index and term, it is sent only while this
-//     node leads that term (checked by the caller, in Raft's main goroutine),
-//     and the entry before them, its term and the commit index are those of the
-//     log. A leader never has two different entries with one index and term:
-//     if its store fails, it steps down, and a restarted node must win another
-//     term, because terms and votes are durable before they count.
-//   - The library's request that is answered this way is equal to it but for a
-//     newer commit index, which followers learn from the next message.
-//     A follower's answer to it says that the follower holds these
-//     entries durably in this term; that cannot become untrue later, it can only
-//     become known later, as if the network had been slow.
-//   - The leader counts itself as before, when StoreLogs has returned, and the
-//     library counts followers only from the answers that it is given, after
-//     that. So nothing is committed, and no client answered, earlier than the
-//     library would with a faster disk.
-//
-// What remains serial is the library's limit: an entry whose followers are done
-// still waits for the leader's own disk.
+// One limit of the library remains: an entry that the followers have stored still waits for the leader's own disk.
 
-// maxInFlight bounds the requests under way in one pipeline.
+// maxInFlight is the maximum number of unanswered requests in one pipeline.
 const maxInFlight = 4
 
-// A pipeline sends entries to one follower without waiting for answers.
+// A pipeline sends entries to one follower without waiting for replies.
 type pipeline struct {
 	lane  *lane
 	l     *Group
@@ -53,12 +44,12 @@ type pipeline struct {
 	room     sync.Cond
 	broken   error
 	inflight int
-	order    []*appendFuture // what the library waits for
+	order    []*appendFuture // the futures that the library waits for, in the order of its calls
 	header   raft.RPCHeader
-	term     uint64          // of the library's requests; 0 before the first
-	end      uint64          // the last index that has been sent
-	endTerm  uint64          // and its term
-	early    []*appendFuture // sent ahead, and not asked for yet
+	term     uint64          // term of the library's latest request; 0 before the first
+	end      uint64          // index of the last entry sent
+	endTerm  uint64          // term of the last entry sent
+	early    []*appendFuture // requests that were sent ahead and that the library has not yet asked for
 }
 
 // An appendFuture is one request of a pipeline.
@@ -67,7 +58,7 @@ type appendFuture struct {
 	p    *pipeline
 	req  *raft.AppendEntriesRequest
 	resp raft.AppendEntriesResponse
-	note stages.Record // if it has entries
+	note stages.Record // the request's trace record; zero if the request has no entries
 	over bool
 	err  error
 	wait chan struct{}
@@ -108,7 +99,7 @@ func (p *pipeline) Close() error {
 	return nil
 }
 
-// fail ends the pipeline's use. The caller holds mu.
+// fail marks the pipeline as broken and wakes blocked senders. The caller must hold p.mu.
 func (p *pipeline) fail(err error) {
 	if p.broken == nil {
 		p.broken = err
@@ -116,7 +107,8 @@ func (p *pipeline) fail(err error) {
 	p.room.Broadcast()
 }
 
-// AppendEntries implements [raft.AppendPipeline]. The response is the future's.
+// AppendEntries implements [raft.AppendPipeline]. It ignores the response argument; the returned future holds the
+// response.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -148,10 +140,10 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 	return f, nil
 }
 
-// claim returns the request sent ahead that is answered when req would be: the
-// library may ask at once for what was sent in several. A follower that has
-// accepted the last of them has all before it. What was sent ahead otherwise than
-// the library now asks for is forgotten; the follower will skip what it has twice.
+// claimSentAhead returns the request sent ahead whose reply also answers req, or nil if there is none. One request of
+// the library may cover several that were sent ahead; a follower that has accepted the last of them has all earlier
+// ones too. If the requests sent ahead do not match req, they are forgotten, and the follower skips the entries that it
+// receives twice.
 func (p *pipeline) claim(req *raft.AppendEntriesRequest) *appendFuture {
 	n := len(req.Entries)
 	if n == 0 || len(p.early) == 0 {
@@ -195,7 +187,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
 	return f, nil
 }
 
-// finish takes the answer.
+// finish records the reply or the error, and completes the future.
 func (f *appendFuture) finish(err error) {
 	p := f.p
 	p.mu.Lock()
@@ -221,7 +213,7 @@ func (p *pipeline) deliver() {
 		select {
 		case p.ready <- p.order[n]:
 			n++
-		default: // nobody has read for long: the library has given up on this pipeline
+		default: // the channel is full, so the library has stopped reading from this pipeline
 			p.fail(raft.ErrPipelineShutdown)
 			return
 		}
@@ -231,8 +223,8 @@ func (p *pipeline) deliver() {
 	p.order = p.order[:rest]
 }
 
-// ahead sends entries that the library will ask to be sent, if the follower has
-// been sent all before them, and nothing is in the way.
+// sendAhead sends entries before the library asks for them. It does nothing unless the pipeline is healthy and has
+// capacity, the term is unchanged, and the follower has been sent all earlier entries.
 func (p *pipeline) ahead(logs []*raft.Log, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// giveUpAfter sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
+// withTCPUserTimeout returns a dialer control function that sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
 func giveUpAfter(patience time.Duration) func(context.Context, string, string, syscall.RawConn) error {
 	return func(_ context.Context, _, _ string, raw syscall.RawConn) error {
 		var err error
@@ -23,7 +23,7 @@ func giveUpAfter(patience time.Duration) func(context.Context, string, string, s
 	}
 }
 
-// tryWriter returns a function that writes as much to conn as can be written without waiting.
+// nonblockingWriter returns a function that writes as much to conn as is possible without blocking.
 func tryWriter(conn net.Conn) func([]byte) (int, error) {
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err != nil {

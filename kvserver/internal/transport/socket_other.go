@@ -9,12 +9,12 @@ import (
 	"time"
 )
 
-// giveUpAfter does nothing here: only Linux lets a program choose when TCP gives up.
+// withTCPUserTimeout returns nil, because only Linux supports TCP_USER_TIMEOUT.
 func giveUpAfter(time.Duration) func(context.Context, string, string, syscall.RawConn) error {
 	return nil
 }
 
-// tryWriter returns a function that leaves everything to whoever can wait.
+// nonblockingWriter returns a function that writes nothing, so that lane.drain does all writes.
 func tryWriter(net.Conn) func([]byte) (int, error) {
 	return func([]byte) (int, error) { return 0, nil }
 }

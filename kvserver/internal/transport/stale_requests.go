@@ -6,17 +6,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// What a leader sends again, or too late.
+// This file handles requests that a leader repeats or that arrive late.
 //
-// All that a node has applied is committed, so every leader whose term is not over
-// has it too (leader completeness, Raft paper 5.4.3). Where the library does not use
-// that, requests are changed before it gets them.
+// Every entry that a node has applied is committed, so every current leader has it too (leader completeness, Raft paper
+// 5.4.3). The library does not always use this fact, so some requests are adjusted before it gets them.
 
-// settle changes a request for entries so that the library does the right thing.
+// normalizeAppend adjusts an AppendEntries request to avoid two defects of the library. It caps the commit index, and
+// removes the entries that this node has already applied.
 func (l *Group) settle(a *raft.AppendEntriesRequest) {
-	// The library takes the leader's commit index for all of its log, also for entries
-	// behind those of the request, which another leader may have left there
-	// (raft@v1.8.0 raft.go:1591). The paper (figure 2) stops at the last one that is known to match.
+	// The library applies the leader's commit index to its whole log, including entries after those of the request,
+	// which another leader may have left (raft@v1.8.0 raft.go:1591). The paper (figure 2) stops at the last entry that
+	// is known to match.
 	a.LeaderCommitIndex = min(a.LeaderCommitIndex, a.PrevLogEntry+uint64(len(a.Entries)))
 
 	r := l.fastPath.raft.Load()
@@ -27,8 +27,8 @@ func (l *Group) settle(a *raft.AppendEntriesRequest) {
 	if a.PrevLogEntry > applied {
 		return
 	}
-	// The library looks for the entry before the first one in its log, where it is not
-	// if a snapshot has taken its place, and would refuse the request (raft@v1.8.0 raft.go:1502).
+	// The library looks up the previous entry in its log, and would reject the request if a snapshot has replaced that
+	// entry (raft@v1.8.0 raft.go:1502).
 	a.PrevLogEntry = 0
 	a.PrevLogTerm = 0
 	for len(a.Entries) > 0 && a.Entries[0].Index <= applied {
@@ -36,9 +36,9 @@ func (l *Group) settle(a *raft.AppendEntriesRequest) {
 	}
 }
 
-// outdated answers a snapshot that holds nothing new, else it returns nil. The
-// library would go back to its state and delete the entries behind it, which this
-// node may have been counted on to have (raft@v1.8.0 raft.go:1837).
+// skipOutdatedSnapshot discards a snapshot that holds nothing new and returns a successful reply. For any other
+// snapshot it returns nil. The library would roll back to the old snapshot and delete the later entries, although a
+// leader may have counted this node as holding them (raft@v1.8.0 raft.go:1837).
 func (l *Group) outdated(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
 	r := l.fastPath.raft.Load()
 	if r == nil || m.LastLogIndex > r.AppliedIndex() || m.Term < r.CurrentTerm() {
@@ -50,7 +50,8 @@ func (l *Group) outdated(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.
 	return &raft.InstallSnapshotResponse{RPCHeader: raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax}, Term: m.Term, Success: true}, nil
 }
 
-// acceptsStale reports whether a request is of an earlier leader, and has it taken for one of the present leader's.
+// adoptStaleAppend implements the planted bug Config.AcceptStale. If the bug is enabled and a is from an earlier term,
+// it raises a's term to the current one and returns true.
 func (l *Group) acceptsStale(a *raft.AppendEntriesRequest) bool {
 	r := l.fastPath.raft.Load()
 	if !l.stale || r == nil || a.Term >= r.CurrentTerm() {

@@ -15,15 +15,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// TestFollowerCatchesUpAfterAStall has a write to a follower's log hang and then fail, as behind a
-// time-out. With the library's transport the leader may then never send it an entry again
-// (hashicorp/raft#612): its pipeline waits for room, and what would make room has ended with the refusal.
-// BROWNOUT_BUGS=1 also measures how often that happens.
+// TestFollowerCatchesUpAfterAStall makes a write to a follower's log hang and then fail, like an I/O timeout. With the
+// library's transport, the leader may then never send that follower another entry (hashicorp/raft#612): its pipeline
+// waits for a free slot, but the goroutine that frees slots exited after the follower's rejection. With
+// BROWNOUT_BUGS=1, the test also measures how often that happens.
 func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 	tries := 3
 	if os.Getenv("BROWNOUT_BUGS") != "" {
 		tries = 30
-		for _, inFlight := range []int{2, 1} { // the library's default; no pipeline
+		for _, inFlight := range []int{2, 1} { // 2 is the library's default; 1 disables pipelining
 			library := func() (raft.Transport, raft.ServerAddress) {
 				tr, err := raft.NewTCPTransportWithConfig("127.0.0.1:0", nil, &raft.NetworkTransportConfig{
 					MaxPool: 3, MaxRPCsInFlight: inFlight, Timeout: time.Second, Logger: hclog.NewNullLogger(),
@@ -51,13 +51,14 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 	t.Logf("kvserver's transport: the follower caught up in all of %d tries", tries)
 }
 
-// catchesUp reports whether a follower gets entries again after one stall, while its leader writes on.
+// catchesUp reports whether a follower catches up within timeout after one disk stall, while its leader keeps writing.
 func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), within time.Duration) bool {
 	t.Helper()
 	var nodes [2]*raft.Raft
 	var logs [2]*heldStore
 	var members raft.Configuration
-	for i, suffrage := range []raft.ServerSuffrage{raft.Voter, raft.Nonvoter} { // the leader needs no other
+	// the only voter commits without the follower
+	for i, suffrage := range []raft.ServerSuffrage{raft.Voter, raft.Nonvoter} {
 		c := raft.DefaultConfig()
 		c.LocalID, c.LogOutput = raft.ServerID(fmt.Sprint(i)), io.Discard
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
@@ -67,7 +68,7 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer r.Shutdown() // not waited for: a leader with the bug never ends
+		defer r.Shutdown() // do not wait for the shutdown, which never completes on a leader with the bug
 		nodes[i], members.Servers = r, append(members.Servers, raft.Server{Suffrage: suffrage, ID: c.LocalID, Address: addr})
 	}
 	leader, follower := nodes[0], nodes[1]
@@ -97,12 +98,12 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 	return true
 }
 
-// A heldStore lets a test decide when a node's log is written.
+// A blockingLogStore is a log store whose writes a test can block and fail.
 type heldStore struct {
 	raft.LogStore
 	mu   sync.Mutex
-	gate chan struct{} // not nil: writes wait until it is closed
-	err  error         // and then fail with this
+	gate chan struct{} // if not nil, writes block until it is closed
+	err  error         // if not nil, blocked writes fail with this error when they are released
 	held atomic.Int64
 }
 
@@ -120,7 +121,7 @@ func (h *heldStore) StoreLogs(logs []*raft.Log) error {
 	return h.LogStore.StoreLogs(logs)
 }
 
-// hold makes writes wait. The release may make them fail.
+// blockWrites blocks writes until release is called. The blocked writes then fail with err, unless err is nil.
 func (h *heldStore) hold(err error) (release func()) {
 	gate := make(chan struct{})
 	h.mu.Lock()

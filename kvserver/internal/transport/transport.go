@@ -25,22 +25,22 @@ import (
 // A connection is closed if its bytes stay unacknowledged for Config.PeerTimeout, so that nodes do not wait for TCP's
 // exponential backoff after a partition. A slow link still acknowledges bytes and is not affected.
 type Mux struct {
-	addr     string // told to peers, unresolved as it was configured
+	addr     string // the address advertised to peers, as configured and not resolved
 	ln       net.Listener
 	log      hclog.Logger
 	timeout  time.Duration
 	patience time.Duration
-	Groups   []*Group // by shard
+	Groups   []*Group // indexed by shard
 
 	notes   *stages.Recorder
-	members map[string]uint8 // places in the header of notes, by address
+	members map[string]uint8 // maps a node's address to its index in the trace header
 
 	health atomic.Pointer[func(Probe) Health]
 	paused atomic.Pointer[time.Time] // see PausedUntil
 
-	ctx  context.Context // ends with the link
+	ctx  context.Context // canceled when the Mux shuts down
 	shut context.CancelFunc
-	wg   sync.WaitGroup // all its goroutines
+	wg   sync.WaitGroup // tracks all goroutines of the Mux
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
@@ -53,17 +53,17 @@ type Group struct {
 	group    uint8
 	consume  chan raft.RPC
 	fastPath *heartbeatFastPath
-	embargo  *voteEmbargo // nil: never
+	embargo  *voteEmbargo // nil if leases are not in use
 	stale    bool         // see Config.AcceptStale
 	handOver handOverState
 
-	early, claimed atomic.Uint64 // requests sent ahead, and of these asked for by Raft
+	early, claimed atomic.Uint64 // number of requests sent ahead, and how many of those Raft later asked for
 
 	pmu       sync.Mutex
 	pipelines map[*pipeline]struct{}
 }
 
-// The lanes to a peer.
+// These constants index the two lanes to a peer: one for heartbeats and control requests, and one for log entries.
 const (
 	urgent = iota
 	entries
@@ -114,6 +114,7 @@ func (l *Mux) Close() error {
 	return nil
 }
 
+// shutdown closes the listener and all connections without waiting for goroutines to exit.
 func (l *Mux) end() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -131,7 +132,7 @@ func (l *Mux) Conns() int {
 	return len(l.conns)
 }
 
-// keep has conn closed with the link. It reports whether that is still to come.
+// trackConn registers conn to be closed at shutdown. It returns false if the Mux has already shut down.
 func (l *Mux) keep(conn net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -142,7 +143,7 @@ func (l *Mux) keep(conn net.Conn) bool {
 	return true
 }
 
-// start runs f in a goroutine, unless the link has ended.
+// goIfOpen runs f in a goroutine and returns true, unless the Mux has shut down.
 func (l *Mux) start(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -173,10 +174,10 @@ func (l *Mux) dial(addr string) (net.Conn, error) {
 	return conn, nil
 }
 
-// greeting is what a connection to a peer begins with.
+// handshake returns the bytes that start a connection to a peer.
 func (l *Mux) greeting() []byte { return append([]byte(peerMagic), byte(len(l.Groups))) }
 
-// expire looks for peers that do not answer.
+// expireRequests periodically closes the connections on which a request has exceeded the RPC timeout.
 func (l *Mux) expire() {
 	tick := time.NewTicker(max(l.timeout/8, time.Millisecond))
 	defer tick.Stop()
@@ -206,7 +207,7 @@ func hostPort(addr raft.ServerAddress) raft.ServerAddress {
 	return raft.ServerAddress(host)
 }
 
-// member returns a node's index in the trace header, which lacks the nodes that were added later.
+// memberIndex returns a node's index in the trace header, or stages.NoPeer for a node that was added later.
 func (l *Mux) member(addr raft.ServerAddress) uint8 {
 	if i, ok := l.members[string(hostPort(addr))]; ok {
 		return i
@@ -258,7 +259,7 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	rec := l.sending(string(addr), req)
 	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
 	if err == nil {
-		// The call does not tell when its bytes were gone: they count as on their way.
+		// call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
 		rec.T[stages.SendAcked] = l.notes.Now()
 		l.notes.Note(&rec)
@@ -266,7 +267,7 @@ func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raf
 	return err
 }
 
-// sending begins a note about entries for a peer.
+// newSendRecord starts the trace record for sending the entries of req to a peer.
 func (l *Group) sending(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
 		Kind: stages.Send, Group: l.group, Peer: l.member(raft.ServerAddress(addr)),
@@ -325,7 +326,7 @@ func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.T
 	return l.lane(addr, urgent).call(l.group, kindTimeout, req, resp)
 }
 
-// InstallSnapshot implements [raft.Transport]. It has a connection of its own.
+// InstallSnapshot implements [raft.Transport]. It uses a separate connection for each snapshot.
 func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *raft.InstallSnapshotRequest,
 	resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
@@ -334,7 +335,7 @@ func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *r
 		return err
 	}
 	defer l.forget(conn)
-	const scale = 256 << 10 // bytes for which the timeout is meant
+	const scale = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
 	conn.SetDeadline(time.Now().Add(l.timeout * time.Duration(max(1, req.Size/scale))))
 	if _, err := conn.Write(appendFrame(l.greeting(), frame{id: 1, group: l.group, kind: kindSnapshot}, "", req)); err != nil {
 		return err

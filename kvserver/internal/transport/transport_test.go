@@ -17,7 +17,7 @@ import (
 
 var testHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("n1"), Addr: []byte("127.0.0.1:7000")}
 
-// messages holds one of each kind, with no field empty that is sent.
+// sampleMessages returns a request and a reply for each of Raft's message kinds, with every encoded field set.
 func messages() map[byte][2]any {
 	return map[byte][2]any{
 		kindAppend: {
@@ -104,7 +104,7 @@ func FuzzReadFrame(f *testing.F) {
 	})
 }
 
-// A peer is a link whose requests a test answers.
+// A peer is one group's transport, whose incoming requests the test answers in place of Raft.
 type peer struct {
 	*Group
 	addr raft.ServerAddress
@@ -119,7 +119,7 @@ func newPeer(t *testing.T, timeout time.Duration) peer {
 	})[0]
 }
 
-// newPeers returns the links of a node's groups.
+// newPeers starts a Mux and returns one peer for each of its groups.
 func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
 	t.Helper()
 	c := Config{Addr: "127.0.0.1:0", Groups: 1, RPCTimeout: patience, PeerTimeout: patience, Heartbeat: time.Second}
@@ -135,7 +135,7 @@ func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
 	return groups
 }
 
-// answer takes one request and answers it.
+// answer receives one request, replies with resp and err, and returns the request.
 func (p peer) answer(t *testing.T, resp any, err error) any {
 	t.Helper()
 	select {
@@ -176,7 +176,7 @@ func TestPeerThatDoesNotAnswer(t *testing.T) {
 	if err := a.AppendEntries("b", b.addr, request(2, 4, 1), &resp); err == nil {
 		t.Error("a request that was never answered had no error")
 	}
-	go b.answer(t, accepted, nil) // that of the old connection
+	go b.answer(t, accepted, nil) // consumes the request that timed out on the old connection
 	go b.answer(t, accepted, nil)
 	eventually(t, "new connection", func() bool { return a.AppendEntries("b", b.addr, request(2, 4, 1), &resp) == nil })
 }
@@ -198,7 +198,7 @@ func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	// Three messages of 16 MiB fit into no socket, yet sending them waits for nobody.
+	// Three messages of 16 MiB exceed any socket buffer, but sending them must not block.
 	var sent []*raft.AppendEntriesRequest
 	for i := range uint64(3) {
 		req := request(2, 4+i, 2, &raft.Log{Index: 5 + i, Term: 2, Data: bytes.Repeat([]byte{byte(i)}, 16<<20)})
@@ -226,7 +226,8 @@ func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
 	}
 }
 
-// TestAhead: entries sent ahead are sent once, and answered when Raft asks for them.
+// TestSendAhead checks that entries that are sent ahead are sent only once, and that Raft gets their reply when it asks
+// to send them.
 func TestAhead(t *testing.T) {
 	a, b := newPeer(t, 0), newPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
@@ -254,12 +255,12 @@ func TestAhead(t *testing.T) {
 		}
 	}
 
-	a.SendAhead(entry(2, 5), 4) // before the first request nothing is known of the follower
+	a.SendAhead(entry(2, 5), 4) // not sent: the follower's position is unknown before the first request
 	first := ask(request(2, 4, 1))
 	b.answer(t, accepted, nil)
 	ready(first)
-	a.SendAhead(entry(2, 6), 4) // there is a gap
-	a.SendAhead(entry(3, 5), 4) // another term
+	a.SendAhead(entry(2, 6), 4) // not sent: it would leave a gap
+	a.SendAhead(entry(3, 5), 4) // not sent: the term differs
 	if n := a.early.Load(); n != 0 {
 		t.Fatalf("%d messages were sent ahead, want none", n)
 	}
@@ -272,10 +273,10 @@ func TestAhead(t *testing.T) {
 	}
 	empty := ask(request(2, 4, 1))
 	b.answer(t, accepted, nil)
-	ready(empty) // although the other has been answered before
+	ready(empty) // delivered first, although the request sent ahead was answered earlier
 	claimed := ask(request(2, 4, 1, entry(2, 5, 6)...))
 	ready(claimed)
-	// Raft may ask at once for what was sent in two.
+	// One request of Raft may cover two that were sent ahead.
 	a.SendAhead(entry(2, 7), 6)
 	a.SendAhead(entry(2, 8), 6)
 	both := ask(request(2, 6, 2, entry(2, 7, 8)...))
@@ -292,7 +293,7 @@ func TestAhead(t *testing.T) {
 		t.Errorf("sent ahead %d, asked for %d; want 3 and 3", e, c)
 	}
 
-	// What Raft asks for otherwise than it was sent ahead is sent.
+	// A request that does not match the one sent ahead is sent normally.
 	a.SendAhead(entry(2, 9), 6)
 	b.answer(t, accepted, nil)
 	longer := ask(request(2, 8, 2, entry(2, 9, 10)...))
@@ -301,7 +302,7 @@ func TestAhead(t *testing.T) {
 	}
 	ready(longer)
 
-	// A refusal is the answer, too.
+	// Raft also gets the rejection of a request that was sent ahead.
 	a.SendAhead(entry(2, 11), 6)
 	b.answer(t, &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 3}, nil)
 	refused := ask(request(2, 10, 2, entry(2, 11)...))
@@ -310,7 +311,7 @@ func TestAhead(t *testing.T) {
 		t.Errorf("answer %+v, want the follower's refusal", resp)
 	}
 
-	// So is the end of the connection.
+	// Raft also gets the error if the connection closes.
 	a.SendAhead(entry(2, 12), 6)
 	b.Close()
 	lost := ask(request(2, 11, 2, entry(2, 12)...))
@@ -327,7 +328,8 @@ func TestAhead(t *testing.T) {
 	}
 }
 
-// TestPeersMustHaveTheSameShards: a node that is configured otherwise is told so, and takes no part.
+// TestPeersMustHaveTheSameShards checks that a connection is rejected if its handshake has a different number of shards
+// or another protocol version.
 func TestPeersMustHaveTheSameShards(t *testing.T) {
 	l := newPeers(t, func(c *Config) { c.Groups = 2 })[0]
 	for _, tt := range []struct{ greeting, want string }{
@@ -345,7 +347,7 @@ func TestPeersMustHaveTheSameShards(t *testing.T) {
 	}
 }
 
-// patience is how long a test waits for something that should happen soon.
+// testTimeout is how long a test waits for something that should happen soon.
 const patience = 20 * time.Second
 
 func eventually(t *testing.T, what string, holds func() bool) {

@@ -6,19 +6,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Votes after a restart, where leases are in use.
+// A voteEmbargo keeps a restarted node from voting while a leader may still hold a lease.
 //
-// A follower that has accepted a message promises not to vote for another node as
-// long as the lease which its leader has of that. A process that starts does not
-// know what the one before it has promised, so it keeps any such promise: for the
-// length of a lease, it refuses its vote. Its own candidacy comes later than that
-// anyway. Only a node that has never run before has nothing to keep.
+// A follower that accepts a leader's message guarantees not to vote for another node until the resulting lease expires.
+// A new process does not know which guarantees its predecessor gave, so it refuses to vote for the length of one lease.
+// Its own election timeout is longer than that anyway. Only a node that has never run before is exempt.
 type voteEmbargo struct {
 	until time.Time
-	known chan struct{} // closed as soon as it is known whether the node has run before
+	known chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
 }
 
-// newVoteEmbargo returns nil where there are no leases.
+// newVoteEmbargo returns an embargo that lasts one lease, or nil if leases are not in use.
 func newVoteEmbargo(c Config) *voteEmbargo {
 	if c.Lease == 0 {
 		return nil
@@ -36,7 +34,8 @@ func (l *Group) SetFirstStart(fresh bool) {
 	}
 }
 
-// refusal answers a candidate if the node must not vote yet, else it returns nil.
+// refuseVoteDuringEmbargo returns a rejection if m is a vote or pre-vote request and the embargo is active. Otherwise
+// it returns nil.
 func (l *Group) refusal(m any) any {
 	a := l.embargo
 	if a == nil {
