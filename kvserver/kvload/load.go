@@ -30,13 +30,13 @@ type Spec struct {
 type Result struct {
 	Ops     int64
 	Elapsed time.Duration
-	took    []time.Duration // ascending
+	took    []time.Duration // sorted in ascending order
 }
 
 // PerSecond returns the throughput.
 func (r Result) PerSecond() float64 { return float64(r.Ops) / r.Elapsed.Seconds() }
 
-// Quantile returns a latency, with q in 0..1.
+// Quantile returns the q-quantile of the latencies, for q from 0 to 1.
 func (r Result) Quantile(q float64) time.Duration {
 	if len(r.took) == 0 {
 		return 0
@@ -51,7 +51,7 @@ func NewResult(elapsed time.Duration, took ...[]time.Duration) Result {
 	return Result{Ops: int64(len(all)), Elapsed: elapsed, took: all}
 }
 
-// Dial makes n connections.
+// Dial opens n connections. If one fails, it closes the others.
 func Dial(n int, dial func() (net.Conn, error)) (conns []net.Conn, err error) {
 	for range n {
 		c, err := dial()
@@ -81,7 +81,7 @@ func Append(b []byte, words ...string) []byte {
 	return b
 }
 
-// Run drives the server.
+// Run generates the load that s describes and returns its measurements.
 func Run(s Spec) (Result, error) {
 	lines := make([]line, len(s.Conns))
 	var next atomic.Int64
@@ -110,7 +110,7 @@ func Run(s Spec) (Result, error) {
 	return NewResult(elapsed, took...), errors.Join(errs...)
 }
 
-// A line is one connection.
+// A connWorker generates the load of one connection.
 type line struct {
 	*Spec
 	conn     net.Conn
@@ -123,7 +123,7 @@ type line struct {
 
 func (l *line) run() {
 	var out []byte
-	sent := make([]time.Time, 0, 2*l.clients) // of what waits for its reply, in order
+	sent := make([]time.Time, 0, 2*l.clients) // send times of the unanswered commands, oldest first
 	in := make([]byte, 64<<10)
 	have := 0
 	send := func(now time.Time) bool {
@@ -178,7 +178,7 @@ func (l *line) run() {
 	}
 }
 
-// reply returns the size of the reply at the front of b, 0 if it is not all there.
+// checkReply checks the first reply in b and returns its size, or 0 if the reply is incomplete.
 func (l *line) reply(b []byte) (int, error) {
 	end := bytes.IndexByte(b, '\n')
 	if end < 0 {

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// serve answers every command of three bulks or two with reply, and counts what comes in the wrong form.
+// serve reads RESP commands from conn and writes the result of reply for each. It stops at the first error.
 func serve(conn net.Conn, reply func(words []string) string) {
 	r := bufio.NewReader(conn)
 	for {
