@@ -1,4 +1,4 @@
-// Package slots maps keys to shards, for nodes, clients and checkers alike.
+// Package slots maps keys to shards. Nodes, clients and checkers all use this mapping.
 //
 // Keys map to slots as in Redis Cluster, and each shard (a Raft group) owns one range of slots. So Redis Cluster
 // clients can route by CLUSTER SLOTS and -MOVED, and keys with the same {tag} share a shard.
@@ -25,6 +25,7 @@ func Of[K []byte | string](key K) int {
 	return int(crc) % Count
 }
 
+// hashTag returns the text between key's first braces, or the whole key if that text is missing or empty.
 func tag[K []byte | string](key K) K {
 	for i := range len(key) {
 		if key[i] != '{' {
@@ -43,7 +44,7 @@ func tag[K []byte | string](key K) K {
 	return key
 }
 
-// crcTable is that of CRC-16/XMODEM: polynomial 0x1021, most significant bit first.
+// crcTable returns the lookup table of CRC-16/XMODEM: polynomial 0x1021, most significant bit first.
 var crcTable = sync.OnceValue(func() *[256]uint16 {
 	var t [256]uint16
 	for i := range t {

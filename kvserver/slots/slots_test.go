@@ -2,8 +2,8 @@ package slots
 
 import "testing"
 
-// TestSlots compares with the values of the Redis Cluster specification, and of
-// another implementation of the checksum (crc_hqx of Python).
+// TestKeySlotsMatchRedisCluster takes its expected values from the Redis Cluster specification and from Python's
+// crc_hqx.
 func TestSlots(t *testing.T) {
 	for key, want := range map[string]int{
 		"": 0, "foo": 12182, "bar": 5061, "123456789": 0x31c3, "{user1000}.following": 3443, "{user1000}.followers": 3443,
