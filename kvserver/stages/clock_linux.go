@@ -12,16 +12,16 @@ import (
 func monotonic() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_MONOTONIC, &t); err != nil {
-		panic(fmt.Sprintf("stages: clock_gettime: %v", err)) // POSIX has it
+		panic(fmt.Sprintf("stages: clock_gettime: %v", err)) // POSIX requires this clock, so the call cannot fail
 	}
 	return t.Nano()
 }
 
-// clockOffset is what this process's time namespace adds to the host's clock,
-// see time_namespaces(7).
+// clockOffset returns the offset in nanoseconds that this process's time namespace adds to the host's monotonic clock
+// (see time_namespaces(7)).
 func clockOffset() (int64, error) {
 	b, err := os.ReadFile("/proc/self/timens_offsets")
-	if err != nil { // a kernel before 5.6, without time namespaces
+	if err != nil { // kernels before 5.6 have no time namespaces
 		return 0, nil
 	}
 	for line := range strings.Lines(string(b)) {

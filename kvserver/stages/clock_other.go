@@ -6,7 +6,8 @@ import "time"
 
 var started = time.Now()
 
-// monotonic counts from this process's start: there is no cluster on one host to compare with.
+// monotonic returns the nanoseconds since this process started. Only Linux runs a cluster on one host, so the clock
+// need not be shared between processes.
 func monotonic() int64 { return int64(time.Since(started)) }
 
 func clockOffset() (int64, error) { return 0, nil }

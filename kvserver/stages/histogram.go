@@ -5,8 +5,8 @@ import (
 	"math/bits"
 )
 
-// durations is a histogram of how long requests took, in buckets that grow by
-// an eighth: good enough to tell the slowest from the rest.
+// A latencyHistogram counts request latencies in eight buckets per power of two, which is precise enough to separate
+// the slowest requests from the rest.
 type durations struct {
 	n       int
 	buckets [64 * 8]uint32
@@ -17,7 +17,7 @@ func (d *durations) add(ns int64) {
 	d.buckets[bucket(uint64(max(ns, 0)))]++
 }
 
-// bucket is the place of ns: its power of two and the three bits below it.
+// bucketIndex returns the bucket of ns, which is determined by its highest set bit and the three bits below it.
 func bucket(ns uint64) int {
 	if ns < 8 {
 		return int(ns)
@@ -26,7 +26,7 @@ func bucket(ns uint64) int {
 	return (exp-2)*8 + int(ns>>(exp-3))&7
 }
 
-// floor is the smallest ns of a bucket.
+// bucketLowerBound returns the smallest latency in bucket i, in nanoseconds.
 func floor(i int) int64 {
 	if i < 8 {
 		return int64(i)
@@ -36,8 +36,8 @@ func floor(i int) int64 {
 	return int64(8+rest) << (exp - 3)
 }
 
-// slowest returns where the slowest hundredth begins, and forgets all. After fewer
-// requests than are kept anyway it is nowhere.
+// takeSlowThreshold returns the latency at which the slowest 1% of requests begin, and resets the histogram. It returns
+// math.MaxInt64 if there were so few requests that all of them were recorded anyway.
 func (d *durations) slowest() int64 {
 	from := int64(math.MaxInt64)
 	if d.n > perDrain {

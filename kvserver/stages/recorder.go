@@ -13,44 +13,44 @@ import (
 	"brownout/kvserver/stages/stagefile"
 )
 
-// Bounds of a recorder. Of the requests between two drains the first perDrain are
-// noted, and as many more that took longer than 99 of 100 did lately: thousands
-// a second tell all that there is to tell, and cost little.
+// These constants limit a Recorder. Between two drains it records the first requestsPerDrain requests, and at most as
+// many again that were slower than the 99th percentile of the previous interval. A few thousand records per second are
+// a sufficient sample, and cost little.
 const (
 	drainEvery = 50 * time.Millisecond
 	perDrain   = 200
-	packedSize = 25        // typical bytes of a record
-	room       = 1 << 15   // records
-	maxFile    = 512 << 20 // bytes: then the file becomes the old one, and the old one is gone
+	packedSize = 25        // typical size of a packed record in bytes
+	room       = 1 << 15   // records beyond this number are dropped and counted as lost
+	maxFile    = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
 )
 
 // A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
 // discards everything.
 type Recorder struct {
-	base    time.Time // carries a monotonic reading
-	zero    int64     // the host's monotonic clock then
+	base    time.Time // reference time, with a monotonic reading
+	zero    int64     // the host's monotonic clock at base, in nanoseconds
 	path    string
-	head    []byte // the header's line
+	head    []byte // the encoded header line
 	file    *os.File
-	size    int64  // of the file
-	most    int64  // that it may have
-	records int64  // in the file
-	old     int64  // records in the old file
-	out     []byte // encoded, not written yet
-	held    uint64 // so many records are in out or are told there to be lost
-	pending int64  // records in out
+	size    int64  // current size of the file in bytes
+	most    int64  // size in bytes above which the file is rotated
+	records int64  // number of records in the file
+	old     int64  // number of records in the previous, rotated file
+	out     []byte // encoded records that have not been written yet
+	held    uint64 // number of records that out either holds or reports as lost
+	pending int64  // number of records that out holds
 	once    sync.Once
 	stop    chan struct{}
 	done    chan struct{}
 	err     error
 
-	watched chan struct{} // closed when the watch for times without a CPU has ended
+	watched chan struct{} // closed when watchStalls has returned
 
 	mu     sync.Mutex
 	buf    []Record
 	spare  []Record
-	quota  int // Requests that may be noted until the next drain
-	slow   int // the same, of slow ones
+	quota  int // number of Request records that may still be recorded before the next drain
+	slow   int // number of additional slow Request records that may still be recorded before the next drain
 	from   int64
 	took   durations
 	lost   uint64
@@ -88,13 +88,13 @@ func Open(path string, h Header) (*Recorder, error) {
 	go r.drain()
 	go func() {
 		defer close(r.watched)
-		_ = r.watchStill() // where the kernel does not tell, notes have no such times
+		_ = r.watchStill() // fails if the kernel has no schedstat; the trace then has no stall records
 	}()
 	return r, nil
 }
 
-// hostTime is the process's monotonic clock at a time. Of several readings it
-// takes that which was interrupted least: nodes' times are compared to the microsecond.
+// monotonicAt returns the value of the process's monotonic clock at the given time. It takes several readings and uses
+// the one that was interrupted least, because the times of different nodes are compared to the microsecond.
 func hostTime(at time.Time) (ns int64) {
 	best := int64(math.MaxInt64)
 	for range 8 {
@@ -109,7 +109,8 @@ func hostTime(at time.Time) (ns int64) {
 	return ns
 }
 
-// begin writes a header behind the last whole record: a killed node may have left half of one.
+// writeHeader truncates the file after its last complete record and appends a header. A killed node may have left a
+// partial record.
 func (r *Recorder) begin() error {
 	end, err := stagefile.ValidLength(r.file)
 	if err != nil {
@@ -123,7 +124,8 @@ func (r *Recorder) begin() error {
 	return r.write(r.head)
 }
 
-// turn makes room: the file becomes the old one, and that one's records are gone.
+// rotate renames the file to its [Old] name and starts a new file. The records of the previous old file are reported as
+// lost.
 func (r *Recorder) turn() error {
 	lost := r.old
 	r.old = r.records
@@ -143,10 +145,10 @@ func (r *Recorder) turn() error {
 	return r.write((&Record{Kind: Lost, Peer: NoPeer, A: uint64(lost)}).Append(nil))
 }
 
-// write appends b, or nothing.
+// write appends b to the file. If it fails, it removes any part of b that was written.
 func (r *Recorder) write(b []byte) error {
 	if _, err := r.file.WriteAt(b, r.size); err != nil {
-		_ = r.file.Truncate(r.size) // the next write may be shorter
+		_ = r.file.Truncate(r.size) // the next write may be too short to overwrite the partial data
 		return err
 	}
 	r.size += int64(len(b))
@@ -169,8 +171,8 @@ func (r *Recorder) At(t time.Time) int64 {
 	return r.zero + int64(t.Sub(r.base))
 }
 
-// Wants reports whether the caller must record n Requests that lasted took ns, and whether only because they were slow,
-// in which case they are not part of the random sample.
+// Wants reports whether the caller should record n Requests that took the given number of nanoseconds. slow is true if
+// they are kept only because they were slow, and so are not part of the random sample.
 func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	if r == nil {
 		return false, false
@@ -203,7 +205,7 @@ func (r *Recorder) Note(rec *Record) {
 	r.buf = append(r.buf, *rec)
 }
 
-// drain writes what was noted, now and then: never on a request's way.
+// drain periodically writes the buffered records to the file, so that no request waits for a write.
 func (r *Recorder) drain() {
 	defer close(r.done)
 	tick := time.NewTicker(drainEvery)
@@ -212,7 +214,7 @@ func (r *Recorder) drain() {
 		select {
 		case <-tick.C:
 		case <-r.stop:
-			<-r.watched // it may have something to note
+			<-r.watched // watchStalls may still add a record
 			last = true
 		}
 		r.mu.Lock()
@@ -229,8 +231,8 @@ func (r *Recorder) drain() {
 	}
 }
 
-// flush writes the spare buffer and what could not be written before, and reports whether it is worth going
-// on: a node without memory cannot write now, but later.
+// flush writes the records in r.spare and any data left from a failed write. It reports whether recording can continue.
+// A failed write does not stop recording, because a node that is out of memory may be able to write later.
 func (r *Recorder) flush(lost uint64) bool {
 	r.out = stagefile.AppendBlock(r.out, r.spare...)
 	if lost > 0 {

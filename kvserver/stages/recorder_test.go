@@ -11,7 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// readAll reads all but the times in which a busy host kept the test from running.
+// readAll decodes all records in b and the node of each. It skips stall records, which a busy host may cause.
 func readAll(t *testing.T, b []byte) (nodes []string, recs []Record) {
 	t.Helper()
 	err := Read(bytes.NewReader(b), func(h *Header, r *Record) {
@@ -33,7 +33,7 @@ func TestWhatIsNotedIsRead(t *testing.T) {
 		{Kind: Request, Code: 3, Peer: NoPeer, N: 7, A: Hash("k1", []byte("v")), B: 12, T: [9]int64{1, 2, 3, 4, 5, 6, 7, 8, 9}},
 		{Kind: Send, Peer: 2, Group: 3, A: 12, B: 13, T: [9]int64{SendAcked: 1 << 60}},
 	}
-	for range 2 { // also by one that was started again
+	for range 2 { // the second pass appends to the file, like a restarted node
 		r, err := Open(path, Header{Node: "n1", Members: []string{"n1", "n2"}})
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +44,7 @@ func TestWhatIsNotedIsRead(t *testing.T) {
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
-		// And half a record, as of one that was killed.
+		// Append half a record, as a killed node would leave it.
 		f, err := os.OpenFile(path, os.O_APPEND|os.O_WRONLY, 0)
 		if err != nil {
 			t.Fatal(err)
@@ -82,7 +82,7 @@ func TestARecorderWantsSomeRequestsAndTheSlowest(t *testing.T) {
 	if kept, slow := ask(1e6, 3*perDrain); kept != perDrain || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
-	ask(50e6, 2) // the slowest hundredth of 600 are 6
+	ask(50e6, 2) // with the next line, more than the slowest 1% (6 of about 600) take 20 ms or longer
 	ask(20e6, 5)
 	r.quota, r.slow, r.from = perDrain, perDrain, r.took.slowest()
 	if r.from > 20e6 || r.from < 17e6 {
@@ -117,7 +117,7 @@ func TestARecorderDropsTheOldest(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := r.Close(); err != nil { // nobody drains from here on
+	if err := r.Close(); err != nil { // stop the drain goroutine, so that the test controls all writes
 		t.Fatal(err)
 	}
 	if r.file, err = os.OpenFile(path, os.O_RDWR|os.O_TRUNC, 0); err != nil {
@@ -196,7 +196,7 @@ func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
 	}
 	defer file.Close()
 	for _, tt := range []struct {
-		failed int // records that cannot be written at first
+		failed int // number of records in the write that fails
 		want   []Record
 	}{
 		{2, []Record{{Kind: Store}, {Kind: Store}, {Kind: Apply}}},

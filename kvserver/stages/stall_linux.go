@@ -14,29 +14,29 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// How this process is watched: a thread wants to run every so often, and when it could not
-// for longer than waking takes, neither could any other that had been asleep.
+// These constants configure stall detection. A watcher thread wakes on a periodic timer. If it runs later than a normal
+// wakeup explains, any other sleeping thread of the process would have been delayed too.
 const (
-	// Each look costs 0.1 ms of a CPU: while a goroutine waits in the kernel, Go's runtime looks
-	// after it many times a millisecond. So there are few until some of them were late.
-	stillEvery = 4 * time.Millisecond // a stall of 5 ms is always seen
+	// Each wakeup costs 0.1 ms of CPU time, because Go's runtime polls many times per millisecond while a goroutine is
+	// blocked in the kernel. The watcher therefore uses slowPollInterval until some wakeups have been late.
+	stillEvery = 4 * time.Millisecond // short enough to detect every stall of 5 ms
 	calmEvery  = 20 * time.Millisecond
 	stillLeast = int64(300 * time.Microsecond)
-	// Looks are frequent for a while after they were late by so much together, of which
-	// an eighth is forgotten with each look.
+	// The watcher uses fastPollInterval for fastPollDuration after its accumulated lateness has exceeded
+	// latenessThreshold. The accumulated lateness decays by one eighth per wakeup.
 	alarming   = int64(8 * time.Millisecond)
 	alarmedFor = int64(time.Second)
-	// Go's runtime takes a processor back from a goroutine after 10 ms. If a thread got none for
-	// longer, and the process used hardly any CPU time meanwhile, then all of it was stopped.
+	// Go's runtime preempts a goroutine after 10 ms. If the watcher got no processor for longer than that, and the
+	// process used almost no CPU time meanwhile, then the whole process was stopped.
 	stoppedLeast = int64(12 * time.Millisecond)
 )
 
-// watchStill notes times in which this process stood still, see [Still], until the recorder is closed.
+// watchStalls records the stalls of this process (see [Still]) until the recorder is closed.
 //
-// The kernel counts how long the thread was ready and had no CPU. What is left of its being late is
-// told apart by the timer, which counts in the kernel how often it has gone off: often, and the
-// thread did not come to read it, so that it was stopped; once, and it was stopped on its way back
-// from the kernel, or Go's runtime had it wait. Then the process' CPU time tells.
+// The kernel's schedstat gives the time for which the thread was runnable but had no CPU. The timerfd's expiration
+// count explains the rest of a delay. Several expirations mean that the thread could not read the timer, so it was
+// stopped. One expiration means that the thread was either stopped while returning from the kernel or delayed by Go's
+// runtime. The CPU time that the process used distinguishes these two cases.
 func (r *Recorder) watchStill() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -67,7 +67,7 @@ func (r *Recorder) watchStill() error {
 	if err := look(calmEvery); err != nil {
 		return err
 	}
-	// it ran then, so that nothing is told twice
+	// last is when the thread last ran. No stall is recorded before it, so that no period is recorded twice.
 	last := due
 	used := processTime()
 	gc := pauses{}
@@ -75,7 +75,7 @@ func (r *Recorder) watchStill() error {
 	var buf [8]byte
 	for closed := false; !closed; {
 		select {
-		case <-r.stop: // one more look follows, for a stall that began during the last one
+		case <-r.stop: // poll once more, to catch a stall that began during the previous poll
 			closed = true
 		default:
 		}
@@ -116,8 +116,9 @@ func (r *Recorder) watchStill() error {
 	return nil
 }
 
-// parts says why a thread that was due ran only now: for so long it had no CPU, and inKernel is
-// when the timer had last gone off before the thread read it. The process used so much CPU time meanwhile.
+// classifyStall splits the delay between due and now into Still records by cause. noCPU is how long the thread waited
+// for a CPU. lastExpiry is when the timer last expired before the thread read it. used is the CPU time that the process
+// used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
 func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
@@ -136,7 +137,7 @@ func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out [
 		switch left := now - due; {
 		case collected() >= left/2:
 			code = Collecting
-		case (stopped || left >= stoppedLeast) && used < left/4: // the timer has not gone off again
+		case (stopped || left >= stoppedLeast) && used < left/4: // stopped after the timer's last expiration
 			code = Stopped
 		}
 		add(code, now)
@@ -144,7 +145,7 @@ func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out [
 	return out
 }
 
-// processTime is the CPU time that all threads of the process have used, in ns.
+// processCPUTime returns the CPU time that all threads of the process have used, in nanoseconds.
 func processTime() int64 {
 	var t unix.Timespec
 	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
@@ -154,8 +155,8 @@ func processTime() int64 {
 	return t.Nano()
 }
 
-// runDelay is how long a thread has waited for a CPU so far, in ns: the second number
-// of its schedstat. It does not block, so that the runtime need not know of it.
+// runDelay returns how long a thread has waited for a CPU so far, in nanoseconds. That is the second field of its
+// schedstat file, fd. The read does not block, so a raw system call is safe.
 func runDelay(fd int) (int64, error) {
 	var buf [80]byte
 	n, _, errno := unix.RawSyscall6(unix.SYS_PREAD64, uintptr(fd), uintptr(unsafe.Pointer(&buf)), uintptr(len(buf)), 0, 0, 0)
@@ -175,13 +176,13 @@ func runDelay(fd int) (int64, error) {
 	return ns, nil
 }
 
-// pauses are those for the garbage collector, as the runtime counts them.
+// gcPauses tracks the runtime's histogram of garbage collection pauses.
 type pauses struct {
 	sample [1]metrics.Sample
 	counts []uint64
 }
 
-// longest is the longest that ended since it was last asked, in ns, at least.
+// longest returns a lower bound, in nanoseconds, for the longest pause that has ended since the previous call.
 func (p *pauses) longest() int64 {
 	p.sample[0].Name = "/sched/pauses/total/gc:seconds"
 	metrics.Read(p.sample[:])

@@ -20,7 +20,7 @@ func TestPartsOfBeingLate(t *testing.T) {
 	}
 	for _, tt := range []struct {
 		name                                string
-		now, noCPU, kernel, used, collected int64 // ms after 100
+		now, noCPU, kernel, used, collected int64 // in ms; now and kernel count from the due time of 100 ms
 		want                                []Record
 	}{
 		{"a busy CPU", 7, 7, 6, 0, 0, []Record{still(NoCPU, 100, 107)}},
@@ -38,7 +38,8 @@ func TestPartsOfBeingLate(t *testing.T) {
 	}
 }
 
-// TestAStoppedProcessNotesIt stops a process that keeps notes for a while.
+// TestRecorderDetectsSIGSTOP stops a child process that has a Recorder for one second, and expects Stopped records in
+// its trace.
 func TestAStoppedProcessNotesIt(t *testing.T) {
 	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
@@ -47,7 +48,7 @@ func TestAStoppedProcessNotesIt(t *testing.T) {
 			t.Fatal(err)
 		}
 		os.Stdout.WriteString("open\n")
-		os.Stdin.Read(make([]byte, 1)) // until the parent closes it
+		os.Stdin.Read(make([]byte, 1)) // blocks until the parent closes stdin
 		if err := r.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -70,7 +71,7 @@ func TestAStoppedProcessNotesIt(t *testing.T) {
 	if _, err := bufio.NewReader(out).ReadString('\n'); err != nil {
 		t.Fatal(err)
 	}
-	<-time.After(length) // the watch has begun
+	<-time.After(length) // give the child time to start watchStalls
 	if err := c.Process.Signal(unix.SIGSTOP); err != nil {
 		t.Fatal(err)
 	}

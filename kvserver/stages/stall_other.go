@@ -2,5 +2,5 @@
 
 package stages
 
-// watchStill notes nothing: only Linux tells how long a thread had no CPU.
+// watchStalls records nothing, because only Linux reports how long a thread waited for a CPU.
 func (r *Recorder) watchStill() error { return nil }
