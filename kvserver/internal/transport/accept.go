@@ -11,17 +11,17 @@ import (
 
 // transientAcceptErrors are the errors of accept(2) that are worth a retry: a shortage of file descriptors or memory,
 // an interrupted call, or a peer that has already disconnected.
-var acceptErrors = []syscall.Errno{
+var transientAcceptErrors = []syscall.Errno{
 	syscall.EMFILE, syscall.ENFILE, syscall.ENOBUFS, syscall.ENOMEM, syscall.ECONNABORTED, syscall.EPROTO, syscall.EINTR,
 }
 
 // Accept waits for the next connection until ctx ends. It retries after transient errors such as EMFILE.
 func Accept(ctx context.Context, ln net.Listener) (net.Conn, error) {
-	const first, most = 5 * time.Millisecond, 500 * time.Millisecond
-	for pause := first; ; pause = min(2*pause, most) {
+	const minPause, maxPause = 5 * time.Millisecond, 500 * time.Millisecond
+	for pause := minPause; ; pause = min(2*pause, maxPause) {
 		conn, err := ln.Accept()
-		var no syscall.Errno
-		if err == nil || !errors.As(err, &no) || !slices.Contains(acceptErrors, no) {
+		var errno syscall.Errno
+		if err == nil || !errors.As(err, &errno) || !slices.Contains(transientAcceptErrors, errno) {
 			return conn, err
 		}
 		select {

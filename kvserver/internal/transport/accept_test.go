@@ -10,12 +10,12 @@ import (
 )
 
 // A flakyListener returns the errors in errs, one per Accept, and then succeeds.
-type shortListener struct {
+type flakyListener struct {
 	net.Listener
 	errs []error
 }
 
-func (l *shortListener) Accept() (net.Conn, error) {
+func (l *flakyListener) Accept() (net.Conn, error) {
 	if len(l.errs) == 0 {
 		c, _ := net.Pipe()
 		return c, nil
@@ -25,7 +25,7 @@ func (l *shortListener) Accept() (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Err: os.NewSyscallError("accept4", err)}
 }
 
-func TestAcceptOutlivesShortages(t *testing.T) {
+func TestAcceptRetriesTransientErrors(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		errs []error
@@ -36,19 +36,19 @@ func TestAcceptOutlivesShortages(t *testing.T) {
 		{"a socket that is none", []error{syscall.EMFILE, syscall.EBADF}, syscall.EBADF},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			conn, err := Accept(t.Context(), &shortListener{errs: tt.errs})
+			conn, err := Accept(t.Context(), &flakyListener{errs: tt.errs})
 			if !errors.Is(err, tt.want) || (conn == nil) != (tt.want != nil) {
 				t.Errorf("accept = %v, %v; want %v", conn, err, tt.want)
 			}
 		})
 	}
-	if conn, err := (RetryListener{&shortListener{errs: []error{syscall.ENOMEM}}, t.Context()}).Accept(); err != nil ||
+	if conn, err := (RetryListener{&flakyListener{errs: []error{syscall.ENOMEM}}, t.Context()}).Accept(); err != nil ||
 		conn == nil {
 		t.Errorf("a listener that is short of memory: %v, %v", conn, err)
 	}
 	ended, cancel := context.WithCancel(t.Context())
 	cancel()
-	if _, err := Accept(ended, &shortListener{errs: []error{syscall.EMFILE, syscall.EMFILE}}); !errors.Is(err,
+	if _, err := Accept(ended, &flakyListener{errs: []error{syscall.EMFILE, syscall.EMFILE}}); !errors.Is(err,
 		syscall.EMFILE) {
 		t.Errorf("accept after the end = %v", err)
 	}

@@ -15,11 +15,11 @@ import (
 )
 
 // noopFSM is a Raft state machine that discards all entries and snapshots.
-type noFSM struct{}
+type noopFSM struct{}
 
-func (noFSM) Apply(*raft.Log) any                 { return nil }
-func (noFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
-func (noFSM) Restore(r io.ReadCloser) error       { return r.Close() }
+func (noopFSM) Apply(*raft.Log) any                 { return nil }
+func (noopFSM) Snapshot() (raft.FSMSnapshot, error) { return nil, errors.New("none") }
+func (noopFSM) Restore(r io.ReadCloser) error       { return r.Close() }
 
 // A follower is a real Raft node of a three-node cluster that uses this package's transport. The test acts as the other
 // two nodes.
@@ -30,12 +30,12 @@ type follower struct {
 }
 
 // startFollower starts node "f". Its peers "a" and "b" never reply to it.
-func follow(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore) follower {
+func startFollower(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore) follower {
 	t.Helper()
-	return followFrom(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
+	return startFollowerWithSnapshots(t, f, a, b, logs, stable, raft.NewInmemSnapshotStore())
 }
 
-func followFrom(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) follower {
+func startFollowerWithSnapshots(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.StableStore, snaps raft.SnapshotStore) follower {
 	t.Helper()
 	conf := raft.DefaultConfig()
 	conf.LocalID, conf.Logger = "f", hclog.NewNullLogger()
@@ -48,7 +48,7 @@ func followFrom(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.Stab
 	if err != nil {
 		t.Fatal(err)
 	}
-	r, err := raft.NewRaft(conf, noFSM{}, logs, stable, snaps, f)
+	r, err := raft.NewRaft(conf, noopFSM{}, logs, stable, snaps, f)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -57,13 +57,13 @@ func followFrom(t *testing.T, f, a, b peer, logs raft.LogStore, stable raft.Stab
 	return follower{t, f, r}
 }
 
-func headerBy(id string, p peer) raft.RPCHeader {
+func rpcHeaderFrom(id string, p peer) raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: 3, ID: []byte(id), Addr: []byte(p.addr)}
 }
 
 // append sends the follower the entries after index prev, as leader id. If prev is 0, it sends a heartbeat.
 func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ...*raft.Log) (resp raft.AppendEntriesResponse) {
-	req := &raft.AppendEntriesRequest{RPCHeader: headerBy(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
+	req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom(id, p), Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, Entries: logs}
 	if err := p.AppendEntries("f", f.addr, req, &resp); err != nil {
 		f.t.Error(err)
 	}
@@ -72,7 +72,7 @@ func (f follower) append(id string, p peer, term, prev, prevTerm uint64, logs ..
 
 // vote requests a vote for a candidate whose log ends at index 1.
 func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteResponse) {
-	req := &raft.RequestVoteRequest{RPCHeader: headerBy(id, p), Term: term, LastLogIndex: 1, LastLogTerm: 1}
+	req := &raft.RequestVoteRequest{RPCHeader: rpcHeaderFrom(id, p), Term: term, LastLogIndex: 1, LastLogTerm: 1}
 	if err := p.RequestVote("f", f.addr, req, &resp); err != nil {
 		f.t.Error(err)
 	}
@@ -80,37 +80,37 @@ func (f follower) vote(id string, p peer, term uint64) (resp raft.RequestVoteRes
 }
 
 // A slowStableStore serializes its writes and delays each by latency.
-type waitingStable struct {
+type slowStableStore struct {
 	raft.StableStore
-	took time.Duration
-	mu   sync.Mutex
+	latency time.Duration
+	mu      sync.Mutex
 }
 
-func (s *waitingStable) write(f func() error) error {
+func (s *slowStableStore) write(f func() error) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	time.Sleep(s.took)
+	time.Sleep(s.latency)
 	return f()
 }
 
-func (s *waitingStable) Set(k, v []byte) error {
+func (s *slowStableStore) Set(k, v []byte) error {
 	return s.write(func() error { return s.StableStore.Set(k, v) })
 }
 
-func (s *waitingStable) SetUint64(k []byte, v uint64) error {
+func (s *slowStableStore) SetUint64(k []byte, v uint64) error {
 	return s.write(func() error { return s.StableStore.SetUint64(k, v) })
 }
 
 // TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm sends heartbeats of an older term while a node persists a newer
 // term. It does so in two Raft groups of the same node.
-func TestATermNeverGoesBack(t *testing.T) {
+func TestStaleHeartbeatDuringTermWriteDoesNotLowerTerm(t *testing.T) {
 	const fsync = 4 * time.Millisecond
-	two := func(c *Config) { c.Groups = 2 }
-	f, a, b := newPeers(t, two), newPeers(t, two), newPeers(t, two)
+	twoGroups := func(c *Config) { c.Groups = 2 }
+	f, a, b := newPeers(t, twoGroups), newPeers(t, twoGroups), newPeers(t, twoGroups)
 	var nodes [2]follower
 	for i := range nodes {
 		mem := raft.NewInmemStore()
-		nodes[i] = follow(t, f[i], a[i], b[i], mem, &waitingStable{StableStore: mem, took: fsync})
+		nodes[i] = startFollower(t, f[i], a[i], b[i], mem, &slowStableStore{StableStore: mem, latency: fsync})
 	}
 	for round := range uint64(8) {
 		older, newer := 3*round+2, 3*round+3
@@ -136,16 +136,16 @@ func TestATermNeverGoesBack(t *testing.T) {
 func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
 	mem := raft.NewInmemStore()
-	disk := &heldStore{LogStore: mem}
-	n := follow(t, f, a, b, disk, mem)
+	disk := &blockingLogStore{LogStore: mem}
+	n := startFollower(t, f, a, b, disk, mem)
 	if resp := n.append("a", a, 2, 0, 0); !resp.Success || !BeginsLease(&resp) {
 		t.Fatalf("first heartbeat: %+v, want it accepted by the main loop", resp)
 	}
-	release := disk.hold(nil)
+	release := disk.blockWrites(nil)
 	defer release()
 	written := make(chan raft.AppendEntriesResponse, 1)
-	go func() { written <- n.append("a", a, 2, 1, 1, entry(2, 2)...) }()
-	eventually(t, "held write", func() bool { return disk.held.Load() == 1 })
+	go func() { written <- n.append("a", a, 2, 1, 1, makeEntries(2, 2)...) }()
+	eventually(t, "held write", func() bool { return disk.blockedWrites.Load() == 1 })
 
 	before := time.Now()
 	if resp := n.append("a", a, 2, 0, 0); !resp.Success || resp.Term != 2 || BeginsLease(&resp) {
@@ -179,7 +179,7 @@ func TestNoVoteAfterARestart(t *testing.T) {
 	for _, fresh := range []bool{true, false} {
 		began := time.Now()
 		f := newPeers(t, func(c *Config) { c.Lease = lease })[0]
-		n := follow(t, f, a, b, mem, mem)
+		n := startFollower(t, f, a, b, mem, mem)
 		f.SetFirstStart(fresh)
 		term := n.raft.CurrentTerm() + 1
 		granted := n.vote("a", a, term).Granted
@@ -196,11 +196,11 @@ func TestNoVoteAfterARestart(t *testing.T) {
 
 // TestFollowerCommitsOnlyEntriesThatMatchTheLeader checks that a request does not commit the follower's entries beyond
 // its own last entry. A deposed leader may have left those entries.
-func TestOnlyWhatMatchesIsCommitted(t *testing.T) {
+func TestFollowerCommitsOnlyEntriesThatMatchTheLeader(t *testing.T) {
 	f, a, b, mem := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
-	n := follow(t, f, a, b, mem, mem)
-	n.append("b", b, 2, 1, 1, logsOf(2, 10, 2)...)
-	req := &raft.AppendEntriesRequest{RPCHeader: headerBy("a", a), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: logsOf(2, 5, 2), LeaderCommitIndex: 100}
+	n := startFollower(t, f, a, b, mem, mem)
+	n.append("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
+	req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("a", a), Term: 3, PrevLogEntry: 1, PrevLogTerm: 1, Entries: makeLogs(2, 5, 2), LeaderCommitIndex: 100}
 	var resp raft.AppendEntriesResponse
 	if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
 		t.Fatal(err, resp)
@@ -212,7 +212,7 @@ func TestOnlyWhatMatchesIsCommitted(t *testing.T) {
 
 // TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne checks that a follower continues from an installed snapshot,
 // whatever an earlier leader left in its log, and that a late snapshot does not roll its state back.
-func TestSnapshotsOfALeader(t *testing.T) {
+func TestFollowerResumesAfterSnapshotAndIgnoresOutdatedOne(t *testing.T) {
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run(log, func(t *testing.T) {
 			dir := t.TempDir()
@@ -226,14 +226,14 @@ func TestSnapshotsOfALeader(t *testing.T) {
 			}
 			defer store.Close()
 			f, a, b := newPeer(t, 0), newPeer(t, 0), newPeer(t, 0)
-			n := followFrom(t, f, a, b, logs, logstore.NewVoteStore(store), snaps)
+			n := startFollowerWithSnapshots(t, f, a, b, logs, logstore.NewVoteStore(store), snaps)
 			defer func() { n.raft.Shutdown().Error() }() // stop Raft before its log is closed
-			n.append("b", b, 2, 1, 1, logsOf(2, 10, 2)...)
+			n.append("b", b, 2, 1, 1, makeLogs(2, 10, 2)...)
 			install := func() {
 				t.Helper()
 				members := raft.EncodeConfiguration(n.raft.GetConfiguration().Configuration())
 				req := &raft.InstallSnapshotRequest{
-					RPCHeader: headerBy("a", a), SnapshotVersion: 1, Term: 3, LastLogIndex: 5, LastLogTerm: 3, Configuration: members, ConfigurationIndex: 1, Size: 5,
+					RPCHeader: rpcHeaderFrom("a", a), SnapshotVersion: 1, Term: 3, LastLogIndex: 5, LastLogTerm: 3, Configuration: members, ConfigurationIndex: 1, Size: 5,
 				}
 				var resp raft.InstallSnapshotResponse
 				if err := a.InstallSnapshot("f", f.addr, req, &resp, strings.NewReader("state")); err != nil || !resp.Success {
@@ -241,7 +241,7 @@ func TestSnapshotsOfALeader(t *testing.T) {
 				}
 			}
 			install()
-			req := &raft.AppendEntriesRequest{RPCHeader: headerBy("a", a), Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, Entries: logsOf(6, 7, 3), LeaderCommitIndex: 7}
+			req := &raft.AppendEntriesRequest{RPCHeader: rpcHeaderFrom("a", a), Term: 3, PrevLogEntry: 5, PrevLogTerm: 3, Entries: makeLogs(6, 7, 3), LeaderCommitIndex: 7}
 			var resp raft.AppendEntriesResponse
 			if err := a.AppendEntries("f", f.addr, req, &resp); err != nil || !resp.Success {
 				t.Fatalf("entries behind the snapshot: %+v, %v", resp, err)
@@ -259,9 +259,9 @@ func TestSnapshotsOfALeader(t *testing.T) {
 	}
 }
 
-func logsOf(from, to, term uint64) (logs []*raft.Log) {
+func makeLogs(from, to, term uint64) (logs []*raft.Log) {
 	for i := from; i <= to; i++ {
-		logs = append(logs, entry(term, i)...)
+		logs = append(logs, makeEntries(term, i)...)
 	}
 	return logs
 }

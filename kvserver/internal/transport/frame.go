@@ -22,22 +22,22 @@ import (
 //
 // A message is encoded as its fields in order (see coder.fields). Numbers are unsigned varints.
 const (
-	peerMagic   = "brk2"
-	frameHeader = 10
-	maxFrame    = 1 << 30
+	peerMagic       = "brk2"
+	frameHeaderSize = 10
+	maxFrameSize    = 1 << 30
 
-	kindAppend    = 1
-	kindVote      = 2
-	kindPreVote   = 3
-	kindTimeout   = 4
-	kindSnapshot  = 5
-	kindHandOver  = 6
-	kindHealth    = 7
-	answerBit     = 0x80
-	firstReadSize = 64 << 10 // initial allocation for a frame's body, which then grows as data arrives
+	kindAppend     = 1
+	kindVote       = 2
+	kindPreVote    = 3
+	kindTimeoutNow = 4
+	kindSnapshot   = 5
+	kindHandOver   = 6
+	kindHealth     = 7
+	replyBit       = 0x80
+	firstReadSize  = 64 << 10 // initial allocation for a frame's body, which then grows as data arrives
 )
 
-var errFrame = errors.New("malformed message")
+var errMalformedMessage = errors.New("malformed message")
 
 // newRequest returns an empty request of the given kind, or nil if the kind is unknown.
 func newRequest(kind byte) any {
@@ -48,7 +48,7 @@ func newRequest(kind byte) any {
 		return new(raft.RequestVoteRequest)
 	case kindPreVote:
 		return new(raft.RequestPreVoteRequest)
-	case kindTimeout:
+	case kindTimeoutNow:
 		return new(raft.TimeoutNowRequest)
 	case kindSnapshot:
 		return new(raft.InstallSnapshotRequest)
@@ -69,7 +69,7 @@ type coder struct {
 }
 
 // codeUvarint encodes or decodes *v as an unsigned varint.
-func num[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
+func codeUvarint[T ~uint8 | ~int | ~int64 | ~uint64](c *coder, v *T) {
 	if c.writing {
 		c.w = binary.AppendUvarint(c.w, uint64(*v))
 	} else {
@@ -101,7 +101,7 @@ func (c *coder) flag(v *bool) {
 }
 
 func (c *coder) header(h *raft.RPCHeader) {
-	num(c, &h.ProtocolVersion)
+	codeUvarint(c, &h.ProtocolVersion)
 	c.blob(&h.ID)
 	c.blob(&h.Addr)
 }
@@ -112,35 +112,35 @@ func (c *coder) fields(m any) {
 	switch m := m.(type) {
 	case *raft.AppendEntriesRequest:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
-		num(c, &m.PrevLogEntry)
-		num(c, &m.PrevLogTerm)
-		num(c, &m.LeaderCommitIndex)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.PrevLogEntry)
+		codeUvarint(c, &m.PrevLogTerm)
+		codeUvarint(c, &m.LeaderCommitIndex)
 		c.entries(&m.Entries)
 	case *raft.AppendEntriesResponse:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
-		num(c, &m.LastLog)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.LastLog)
 		c.flag(&m.Success)
 		c.flag(&m.NoRetryBackoff)
 	case *raft.RequestVoteRequest:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
-		num(c, &m.LastLogIndex)
-		num(c, &m.LastLogTerm)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.LastLogIndex)
+		codeUvarint(c, &m.LastLogTerm)
 		c.flag(&m.LeadershipTransfer)
 	case *raft.RequestVoteResponse:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
+		codeUvarint(c, &m.Term)
 		c.flag(&m.Granted)
 	case *raft.RequestPreVoteRequest:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
-		num(c, &m.LastLogIndex)
-		num(c, &m.LastLogTerm)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.LastLogIndex)
+		codeUvarint(c, &m.LastLogTerm)
 	case *raft.RequestPreVoteResponse:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
+		codeUvarint(c, &m.Term)
 		c.flag(&m.Granted)
 	case *raft.TimeoutNowRequest:
 		c.header(&m.RPCHeader)
@@ -148,23 +148,23 @@ func (c *coder) fields(m any) {
 		c.header(&m.RPCHeader)
 	case *raft.InstallSnapshotRequest:
 		c.header(&m.RPCHeader)
-		num(c, &m.SnapshotVersion)
-		num(c, &m.Term)
-		num(c, &m.LastLogIndex)
-		num(c, &m.LastLogTerm)
+		codeUvarint(c, &m.SnapshotVersion)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.LastLogIndex)
+		codeUvarint(c, &m.LastLogTerm)
 		c.blob(&m.Configuration)
-		num(c, &m.ConfigurationIndex)
-		num(c, &m.Size)
+		codeUvarint(c, &m.ConfigurationIndex)
+		codeUvarint(c, &m.Size)
 	case *raft.InstallSnapshotResponse:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
+		codeUvarint(c, &m.Term)
 		c.flag(&m.Success)
 	case *HandOverRequest:
 		c.header(&m.RPCHeader)
-		num(c, &m.Term)
-		num(c, &m.Pause)
+		codeUvarint(c, &m.Term)
+		codeUvarint(c, &m.Pause)
 	case *HealthRequest:
-		num(c, &m.Probe)
+		codeUvarint(c, &m.Probe)
 	case *Health:
 		c.health(m)
 	default:
@@ -174,7 +174,7 @@ func (c *coder) fields(m any) {
 
 func (c *coder) entries(all *[]*raft.Log) {
 	n := uint64(len(*all))
-	num(c, &n)
+	codeUvarint(c, &n)
 	if !c.writing {
 		if n > uint64(len(c.r.Rest)) { // each entry takes at least one byte, so the count is invalid
 			c.r.Short = true
@@ -187,22 +187,22 @@ func (c *coder) entries(all *[]*raft.Log) {
 		}
 	}
 	for _, l := range *all {
-		num(c, &l.Index)
-		num(c, &l.Term)
-		num(c, &l.Type)
-		c.instant(&l.AppendedAt)
+		codeUvarint(c, &l.Index)
+		codeUvarint(c, &l.Term)
+		codeUvarint(c, &l.Type)
+		c.timestamp(&l.AppendedAt)
 		c.blob(&l.Data)
 		c.blob(&l.Extensions)
 	}
 }
 
 // timestamp encodes or decodes a time as Unix nanoseconds, with 0 for the zero time.
-func (c *coder) instant(t *time.Time) {
+func (c *coder) timestamp(t *time.Time) {
 	var ns int64
 	if c.writing && !t.IsZero() {
 		ns = t.UnixNano()
 	}
-	num(c, &ns)
+	codeUvarint(c, &ns)
 	if !c.writing && ns != 0 {
 		*t = time.Unix(0, ns)
 	}
@@ -215,7 +215,7 @@ func appendFrame(b []byte, f frame, text string, m any) []byte {
 	b = append(b, 0, 0, 0, 0)
 	b = binary.LittleEndian.AppendUint32(b, f.id)
 	b = append(b, f.kind, f.group)
-	if f.kind&answerBit != 0 {
+	if f.kind&replyBit != 0 {
 		b = binfmt.AppendBytes(b, text)
 	}
 	if m != nil {
@@ -237,18 +237,18 @@ type frame struct {
 
 // readFrame reads the next frame. The caller owns the returned body.
 func readFrame(r io.Reader) (f frame, err error) {
-	var head [frameHeader]byte
+	var head [frameHeaderSize]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
 		return f, err
 	}
 	size := binary.LittleEndian.Uint32(head[:])
-	if size < frameHeader-4 || size > maxFrame {
-		return f, errFrame
+	if size < frameHeaderSize-4 || size > maxFrameSize {
+		return f, errMalformedMessage
 	}
 	f.id = binary.LittleEndian.Uint32(head[4:])
 	f.kind = head[8]
 	f.group = head[9]
-	for left := int(size) - (frameHeader - 4); left > 0; {
+	for left := int(size) - (frameHeaderSize - 4); left > 0; {
 		more := min(left, max(firstReadSize, len(f.body)))
 		at := len(f.body)
 		f.body = append(f.body, make([]byte, more)...)
@@ -261,20 +261,20 @@ func readFrame(r io.Reader) (f frame, err error) {
 }
 
 // decodeRequest decodes the frame's body as a request.
-func (f frame) request() (any, error) {
+func (f frame) decodeRequest() (any, error) {
 	m := newRequest(f.kind)
 	if m == nil {
-		return nil, fmt.Errorf("%w: kind %d", errFrame, f.kind)
+		return nil, fmt.Errorf("%w: kind %d", errMalformedMessage, f.kind)
 	}
 	return m, decodeMessage(f.body, m)
 }
 
 // decodeReply decodes the frame's body as a reply into m. It returns the peer's error text, if any.
-func (f frame) answer(m any) (text string, err error) {
+func (f frame) decodeReply(m any) (text string, err error) {
 	r := binfmt.Reader{Rest: f.body}
 	text = string(r.Bytes())
 	if r.Short {
-		return "", errFrame
+		return "", errMalformedMessage
 	}
 	if len(r.Rest) == 0 && text != "" {
 		return text, nil // the reply has an error and no message
@@ -286,7 +286,7 @@ func decodeMessage(b []byte, m any) error {
 	c := coder{r: binfmt.Reader{Rest: b}}
 	c.fields(m)
 	if c.r.Short || len(c.r.Rest) > 0 {
-		return fmt.Errorf("%w: %T of %d bytes", errFrame, m, len(b))
+		return fmt.Errorf("%w: %T of %d bytes", errMalformedMessage, m, len(b))
 	}
 	return nil
 }

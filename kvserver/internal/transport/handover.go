@@ -29,43 +29,43 @@ var (
 // handOverState is one group's state for leadership handovers.
 type handOverState struct {
 	// held while a handover waits for the main loop, so that no later leader's message overtakes it
-	offer   sync.Mutex
-	newest  atomic.Uint64 // highest term seen in any leader's message
-	invited atomic.Uint64 // term of the last accepted handover; 0 after a plain TimeoutNow
-	muted   atomic.Uint64 // term in which this node sends no more entries or heartbeats
+	mu                sync.Mutex
+	highestLeaderTerm atomic.Uint64 // highest term seen in any leader's message
+	acceptedTerm      atomic.Uint64 // term of the last accepted handover; 0 after a plain TimeoutNow
+	mutedTerm         atomic.Uint64 // term in which this node sends no more entries or heartbeats
 }
 
 // HandOver makes a peer start an election.
 func (l *Group) HandOver(addr raft.ServerAddress, req *HandOverRequest) error {
-	return l.lane(addr, urgent).call(l.group, kindHandOver, req, &raft.TimeoutNowResponse{})
+	return l.lane(addr, urgentLane).call(l.group, kindHandOver, req, &raft.TimeoutNowResponse{})
 }
 
 // Mute stops the entries and heartbeats of term. It works while Raft's main loop is blocked on the disk.
-func (l *Group) Mute(term uint64) { l.handOver.muted.Store(term) }
+func (l *Group) Mute(term uint64) { l.handOver.mutedTerm.Store(term) }
 
 // PausedUntil returns the end of the pause that the last accepted handover requested.
 func (l *Mux) PausedUntil() time.Time {
-	if t := l.paused.Load(); t != nil {
+	if t := l.pausedUntil.Load(); t != nil {
 		return *t
 	}
 	return time.Time{}
 }
 
 // isMuted reports whether this node must not send entries or heartbeats of term.
-func (h *handOverState) mutes(term uint64) bool { return term != 0 && h.muted.Load() == term }
+func (h *handOverState) isMuted(term uint64) bool { return term != 0 && h.mutedTerm.Load() == term }
 
 // observeLeaderTerm records the term of a leader's message. It must be called before the main loop gets that message.
-func (h *handOverState) see(term uint64) {
-	if term > h.newest.Load() {
-		h.offer.Lock()
-		defer h.offer.Unlock()
-		h.newest.Store(max(term, h.newest.Load()))
+func (h *handOverState) observeLeaderTerm(term uint64) {
+	if term > h.highestLeaderTerm.Load() {
+		h.mu.Lock()
+		defer h.mu.Unlock()
+		h.highestLeaderTerm.Store(max(term, h.highestLeaderTerm.Load()))
 	}
 }
 
 // checkVote refuses a forced election in any term but the one after the handover's.
 func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
-	if invited := h.invited.Load(); req.LeadershipTransfer && invited != 0 && req.Term != invited+1 {
+	if handOverTerm := h.acceptedTerm.Load(); req.LeadershipTransfer && handOverTerm != 0 && req.Term != handOverTerm+1 {
 		return fmt.Errorf("election for term %d: %w", req.Term, errStaleHandOver)
 	}
 	return nil
@@ -75,17 +75,17 @@ func (h *handOverState) checkVote(req *raft.RequestVoteRequest) error {
 // from the current term.
 func (l *Group) acceptHandOver(m *HandOverRequest, respond chan raft.RPCResponse) error {
 	h := &l.handOver
-	h.offer.Lock()
-	defer h.offer.Unlock()
-	if r := l.fastPath.raft.Load(); r == nil || r.CurrentTerm() != m.Term || h.newest.Load() > m.Term {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if r := l.fastPath.raft.Load(); r == nil || r.CurrentTerm() != m.Term || h.highestLeaderTerm.Load() > m.Term {
 		return errStaleHandOver
 	}
-	h.invited.Store(m.Term)
+	h.acceptedTerm.Store(m.Term)
 	if m.Pause > 0 {
-		l.paused.Store(new(time.Now().Add(m.Pause)))
+		l.pausedUntil.Store(new(time.Now().Add(m.Pause)))
 	}
 	select {
-	case l.consume <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: m.RPCHeader}, RespChan: respond}:
+	case l.rpcCh <- raft.RPC{Command: &raft.TimeoutNowRequest{RPCHeader: m.RPCHeader}, RespChan: respond}:
 		return nil
 	case <-l.ctx.Done():
 		return raft.ErrTransportShutdown

@@ -45,9 +45,9 @@ func (l *Mux) ServeHealth(report func(Probe) Health) { l.health.Store(&report) }
 
 // Health asks a peer for its report.
 func (l *Mux) Health(addr raft.ServerAddress, p Probe) (h Health, err error) {
-	err = l.lane(addr, urgent).call(0, kindHealth, &HealthRequest{p}, &h)
+	err = l.lane(addr, urgentLane).call(0, kindHealth, &HealthRequest{p}, &h)
 	if err == nil && len(h.Shards) != len(l.Groups) {
-		err = errFrame
+		err = errMalformedMessage
 	}
 	return h, err
 }
@@ -61,17 +61,17 @@ func (l *Mux) reportHealth(m *HealthRequest) raft.RPCResponse {
 }
 
 func (c *coder) health(h *Health) {
-	num(c, &h.Appends)
+	codeUvarint(c, &h.Appends)
 	for _, d := range []*time.Duration{&h.AppendTime, &h.Appending, &h.Probed, &h.Took, &h.HandedOver} {
-		num(c, d)
+		codeUvarint(c, d)
 	}
 	n := uint8(len(h.Shards))
-	num(c, &n)
+	codeUvarint(c, &n)
 	if !c.writing {
 		h.Shards = make([]ShardHealth, n)
 	}
 	for i := range h.Shards {
-		num(c, &h.Shards[i].LastIndex)
+		codeUvarint(c, &h.Shards[i].LastIndex)
 		c.flag(&h.Shards[i].Leads)
 	}
 }

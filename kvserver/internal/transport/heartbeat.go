@@ -24,17 +24,17 @@ import (
 // main loop can guarantee that, so a fast-path reply is marked and does not start a lease. If leases are in use, a
 // heartbeat first waits a short time for the main loop.
 type heartbeatFastPath struct {
-	raft  atomic.Pointer[raft.Raft] // nil until Attach is called; until then all heartbeats go through the main loop
-	every time.Duration             // minimum time between heartbeats that are forwarded to the main loop
-	wait  time.Duration             // how long a heartbeat waits for the main loop before it takes the fast path
+	raft            atomic.Pointer[raft.Raft] // nil until Attach is called; until then all heartbeats go through the main loop
+	forwardInterval time.Duration             // minimum time between heartbeats that are forwarded to the main loop
+	mainLoopTimeout time.Duration             // how long a heartbeat waits for the main loop before it takes the fast path
 
-	leaving atomic.Bool
-	left    atomic.Pointer[time.Time] // when the main loop last received a forwarded heartbeat
+	forwarding    atomic.Bool
+	lastForwarded atomic.Pointer[time.Time] // when the main loop last received a forwarded heartbeat
 }
 
 func newHeartbeatFastPath(c Config) *heartbeatFastPath {
 	// The library sends a heartbeat at most every Heartbeat/10 (raft@v1.8.0 replication.go:402).
-	return &heartbeatFastPath{every: c.Heartbeat / 20, wait: c.Lease / 4}
+	return &heartbeatFastPath{forwardInterval: c.Heartbeat / 20, mainLoopTimeout: c.Lease / 4}
 }
 
 // Attach enables the fast path, which answers heartbeats outside r's main loop.
@@ -42,7 +42,7 @@ func (l *Group) Attach(r *raft.Raft) { l.fastPath.raft.Store(r) }
 
 // replyIfUnchanged returns the reply to a heartbeat that changes none of the node's state, and nil for any other
 // heartbeat.
-func (b *heartbeatFastPath) unchanged(a *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
+func (b *heartbeatFastPath) replyIfUnchanged(a *raft.AppendEntriesRequest) *raft.AppendEntriesResponse {
 	r := b.raft.Load()
 	if r == nil || r.State() != raft.Follower {
 		return nil
@@ -74,22 +74,22 @@ func (l *Group) withholdLease(m any) {
 }
 
 // handleHeartbeat replies to a heartbeat, through either the main loop or the fast path.
-func (in *inbound) heartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
-	g := in.l.Groups[f.group]
+func (in *inbound) handleHeartbeat(f frame, a *raft.AppendEntriesRequest, respond chan raft.RPCResponse) error {
+	g := in.mux.Groups[f.group]
 	rpc := raft.RPC{Command: a, RespChan: respond}
-	if g.fastPath.wait > 0 {
-		patience := time.NewTimer(g.fastPath.wait)
-		defer patience.Stop()
+	if g.fastPath.mainLoopTimeout > 0 {
+		timer := time.NewTimer(g.fastPath.mainLoopTimeout)
+		defer timer.Stop()
 		select {
-		case g.consume <- rpc:
-			return in.await(f, respond)
-		case <-patience.C:
-		case <-in.l.ctx.Done():
+		case g.rpcCh <- rpc:
+			return in.awaitAndReply(f, respond)
+		case <-timer.C:
+		case <-in.mux.ctx.Done():
 			return raft.ErrTransportShutdown
 		}
 	}
-	if resp := g.fastPath.unchanged(a); resp != nil {
-		g.leave(a)
+	if resp := g.fastPath.replyIfUnchanged(a); resp != nil {
+		g.forwardHeartbeat(a)
 		return in.send(f, raft.RPCResponse{Response: resp})
 	}
 	return in.handle(f, rpc, respond)
@@ -97,17 +97,17 @@ func (in *inbound) heartbeat(f frame, a *raft.AppendEntriesRequest, respond chan
 
 // forwardHeartbeat passes a heartbeat that the fast path accepted to the main loop, in the background. It does nothing
 // if another heartbeat is still waiting or was forwarded recently. The main loop's reply is discarded.
-func (l *Group) leave(a *raft.AppendEntriesRequest) {
+func (l *Group) forwardHeartbeat(a *raft.AppendEntriesRequest) {
 	b := l.fastPath
-	if last := b.left.Load(); last != nil && time.Since(*last) < b.every || !b.leaving.CompareAndSwap(false, true) {
+	if last := b.lastForwarded.Load(); last != nil && time.Since(*last) < b.forwardInterval || !b.forwarding.CompareAndSwap(false, true) {
 		return
 	}
-	l.start(func() {
-		defer b.leaving.Store(false)
+	l.goIfOpen(func() {
+		defer b.forwarding.Store(false)
 		select {
-		case l.consume <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
+		case l.rpcCh <- raft.RPC{Command: a, RespChan: make(chan raft.RPCResponse, 1)}:
 			now := time.Now()
-			b.left.Store(&now)
+			b.lastForwarded.Store(&now)
 		case <-l.ctx.Done():
 		}
 	})

@@ -20,16 +20,16 @@ func (l *Mux) serve() {
 		if err != nil {
 			if l.ctx.Err() == nil {
 				l.log.Error("accept peer", "error", err)
-				l.end()
+				l.shutdown()
 			}
 			return
 		}
-		if !l.keep(conn) {
+		if !l.trackConn(conn) {
 			conn.Close()
 			return
 		}
 		l.wg.Go(func() {
-			defer l.forget(conn)
+			defer l.closeConn(conn)
 			if err := l.serveConn(conn); err != nil && l.ctx.Err() == nil && !errors.Is(err, io.EOF) {
 				l.log.Warn("peer connection", "from", conn.RemoteAddr(), "error", err)
 			}
@@ -45,29 +45,29 @@ func (l *Mux) serve() {
 // With several groups, each group has its own goroutine, so that no group waits for another group's disk. A single
 // group is served by the goroutine that reads the connection.
 type inbound struct {
-	l    *Mux
+	mux  *Mux
 	r    *bufio.Reader
 	conn net.Conn
 	wg   sync.WaitGroup
 	// one queue per group, created on its first request; the slice is nil if there is only one group
-	work []chan incoming
+	queues []chan queuedAppend
 
 	mu  sync.Mutex
 	out []byte
 }
 
 // A queuedAppend is a decoded AppendEntries request that waits for its group's goroutine.
-type incoming struct {
+type queuedAppend struct {
 	f              frame
 	m              any
 	begun, decoded int64 // trace timestamps: when the first byte was read, and when decoding ended
 }
 
 // maxQueuedAppends is the capacity of each group's queue of AppendEntries requests.
-const maxWaiting = 16
+const maxQueuedAppends = 16
 
 func (l *Mux) serveConn(conn net.Conn) error {
-	in := &inbound{l: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
+	in := &inbound{mux: l, r: bufio.NewReaderSize(conn, firstReadSize), conn: conn}
 	defer in.wg.Wait()
 	defer conn.Close()
 	magic := make([]byte, len(peerMagic)+1)
@@ -76,50 +76,50 @@ func (l *Mux) serveConn(conn net.Conn) error {
 	}
 	switch groups := int(magic[len(peerMagic)]); {
 	case string(magic[:len(peerMagic)]) != peerMagic:
-		return errFrame
+		return errMalformedMessage
 	case groups != len(l.Groups):
 		return fmt.Errorf("the peer is configured with %d shards, this node with %d", groups, len(l.Groups))
 	}
 	if len(l.Groups) > 1 {
-		in.work = make([]chan incoming, len(l.Groups))
-		defer in.dismiss()
+		in.queues = make([]chan queuedAppend, len(l.Groups))
+		defer in.closeQueues()
 	}
 	respond := make(chan raft.RPCResponse, 1)
 	for {
 		if _, err := in.r.Peek(1); err != nil {
 			return err
 		}
-		begun := l.notes.Now()
+		begun := l.recorder.Now()
 		f, err := readFrame(in.r)
 		if err != nil {
 			return err
 		}
 		if int(f.group) >= len(l.Groups) {
-			return fmt.Errorf("%w: group %d of %d", errFrame, f.group, len(l.Groups))
+			return fmt.Errorf("%w: group %d of %d", errMalformedMessage, f.group, len(l.Groups))
 		}
-		m, err := f.request()
+		m, err := f.decodeRequest()
 		if err != nil {
 			return err
 		}
 		switch m := m.(type) {
 		case *raft.AppendEntriesRequest:
-			q := incoming{f, m, begun, l.notes.Now()}
-			if in.work == nil {
-				err = in.append(q, respond)
+			q := queuedAppend{f, m, begun, l.recorder.Now()}
+			if in.queues == nil {
+				err = in.handleAppend(q, respond)
 			} else {
 				in.enqueue(q)
 			}
 		case *raft.InstallSnapshotRequest:
 			if m.Size < 0 {
-				return errFrame
+				return errMalformedMessage
 			}
 			data := &io.LimitedReader{R: in.r, N: m.Size}
-			old, oerr := l.Groups[f.group].outdated(m, data)
+			skipReply, oerr := l.Groups[f.group].skipOutdatedSnapshot(m, data)
 			switch {
 			case oerr != nil:
 				err = oerr
-			case old != nil:
-				err = in.send(f, raft.RPCResponse{Response: old})
+			case skipReply != nil:
+				err = in.send(f, raft.RPCResponse{Response: skipReply})
 			default:
 				err = in.handle(f, raft.RPC{Command: m, RespChan: respond, Reader: data}, respond)
 			}
@@ -128,7 +128,7 @@ func (l *Mux) serveConn(conn net.Conn) error {
 			}
 		default:
 			in.wg.Go(func() {
-				if in.control(f, m) != nil {
+				if in.handleControl(f, m) != nil {
 					conn.Close()
 				}
 			})
@@ -140,33 +140,33 @@ func (l *Mux) serveConn(conn net.Conn) error {
 }
 
 // handleControl replies to a request other than AppendEntries and InstallSnapshot.
-func (in *inbound) control(f frame, m any) error {
-	g := in.l.Groups[f.group]
+func (in *inbound) handleControl(f frame, m any) error {
+	g := in.mux.Groups[f.group]
 	respond := make(chan raft.RPCResponse, 1)
 	switch m := m.(type) {
 	case *HealthRequest:
-		return in.send(f, in.l.reportHealth(m))
+		return in.send(f, in.mux.reportHealth(m))
 	case *HandOverRequest:
 		if err := g.acceptHandOver(m, respond); err != nil {
 			return in.send(f, raft.RPCResponse{Error: err})
 		}
-		return in.await(f, respond)
+		return in.awaitAndReply(f, respond)
 	case *raft.TimeoutNowRequest:
-		g.handOver.invited.Store(0)
+		g.handOver.acceptedTerm.Store(0)
 	}
-	if no := g.refusal(m); no != nil {
-		return in.send(f, raft.RPCResponse{Response: no})
+	if rejection := g.refuseVoteDuringEmbargo(m); rejection != nil {
+		return in.send(f, raft.RPCResponse{Response: rejection})
 	}
 	return in.handle(f, raft.RPC{Command: m, RespChan: respond}, respond)
 }
 
 // enqueue passes a request to its group's goroutine, which it starts if necessary. It blocks while the queue is full; a
 // leader has at most maxInFlight requests outstanding.
-func (in *inbound) enqueue(q incoming) {
-	queue := in.work[q.f.group]
+func (in *inbound) enqueue(q queuedAppend) {
+	queue := in.queues[q.f.group]
 	if queue == nil {
-		queue = make(chan incoming, maxWaiting)
-		in.work[q.f.group] = queue
+		queue = make(chan queuedAppend, maxQueuedAppends)
+		in.queues[q.f.group] = queue
 		in.wg.Go(func() {
 			var err error
 			respond := make(chan raft.RPCResponse, 1)
@@ -174,7 +174,7 @@ func (in *inbound) enqueue(q incoming) {
 				if err != nil {
 					continue
 				}
-				if err = in.append(q, respond); err != nil {
+				if err = in.handleAppend(q, respond); err != nil {
 					in.conn.Close() // makes the next read in serveConn fail
 				}
 			}
@@ -184,8 +184,8 @@ func (in *inbound) enqueue(q incoming) {
 }
 
 // closeQueues closes the groups' queues, which ends their goroutines.
-func (in *inbound) dismiss() {
-	for _, queue := range in.work {
+func (in *inbound) closeQueues() {
+	for _, queue := range in.queues {
 		if queue != nil {
 			close(queue)
 		}
@@ -193,21 +193,21 @@ func (in *inbound) dismiss() {
 }
 
 // handleAppend replies to an AppendEntries request, which may be a heartbeat.
-func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
+func (in *inbound) handleAppend(q queuedAppend, respond chan raft.RPCResponse) error {
 	m := q.m.(*raft.AppendEntriesRequest)
-	in.l.Groups[q.f.group].handOver.see(m.Term)
+	in.mux.Groups[q.f.group].handOver.observeLeaderTerm(m.Term)
 	if isHeartbeat(m) {
-		return in.heartbeat(q.f, m, respond)
+		return in.handleHeartbeat(q.f, m, respond)
 	}
-	if g := in.l.Groups[q.f.group]; !g.acceptsStale(m) {
-		g.settle(m)
+	if g := in.mux.Groups[q.f.group]; !g.adoptStaleAppend(m) {
+		g.normalizeAppend(m)
 	}
 	err := in.handle(q.f, raft.RPC{Command: m, RespChan: respond}, respond)
 	if n := len(m.Entries); n > 0 && err == nil {
-		in.l.notes.Note(&stages.Record{
-			Kind: stages.Receive, Group: q.f.group, Peer: in.l.member(raft.ServerAddress(m.Addr)),
+		in.mux.recorder.Note(&stages.Record{
+			Kind: stages.Receive, Group: q.f.group, Peer: in.mux.memberIndex(raft.ServerAddress(m.Addr)),
 			A: m.Entries[0].Index, B: m.Entries[n-1].Index,
-			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.l.notes.Now()},
+			T: [9]int64{stages.ReceiveBegun: q.begun, stages.ReceiveDecoded: q.decoded, stages.ReceiveAnswered: in.mux.recorder.Now()},
 		})
 	}
 	return err
@@ -216,20 +216,20 @@ func (in *inbound) append(q incoming, respond chan raft.RPCResponse) error {
 // handle passes a request to Raft's main loop and sends the reply.
 func (in *inbound) handle(f frame, rpc raft.RPC, respond <-chan raft.RPCResponse) error {
 	select {
-	case in.l.Groups[f.group].consume <- rpc:
-		return in.await(f, respond)
-	case <-in.l.ctx.Done():
+	case in.mux.Groups[f.group].rpcCh <- rpc:
+		return in.awaitAndReply(f, respond)
+	case <-in.mux.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }
 
 // awaitAndReply waits for the main loop's response to a request that it has received, and sends that response.
-func (in *inbound) await(f frame, respond <-chan raft.RPCResponse) error {
+func (in *inbound) awaitAndReply(f frame, respond <-chan raft.RPCResponse) error {
 	select {
 	case resp := <-respond:
-		in.l.Groups[f.group].withholdLease(resp.Response)
+		in.mux.Groups[f.group].withholdLease(resp.Response)
 		return in.send(f, resp)
-	case <-in.l.ctx.Done():
+	case <-in.mux.ctx.Done():
 		return raft.ErrTransportShutdown
 	}
 }
@@ -245,7 +245,7 @@ func (in *inbound) send(f frame, resp raft.RPCResponse) error {
 	if m == nil && text == "" {
 		return errors.New("empty response to a request")
 	}
-	f.kind |= answerBit
+	f.kind |= replyBit
 	in.out = appendFrame(in.out[:0], f, text, m)
 	_, err := in.conn.Write(in.out)
 	return err

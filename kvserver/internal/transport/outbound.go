@@ -11,58 +11,58 @@ import (
 // A lane is an outbound connection to a peer that is dialed on demand. Each peer has two lanes, so that short, urgent
 // messages do not wait behind log entries. All groups share the lanes.
 type lane struct {
-	l    *Mux
+	mux  *Mux
 	addr string
 
-	dialing sync.Mutex // held while dialing
+	dialMu sync.Mutex // held while dialing
 
-	mu   sync.Mutex // guards the fields below, and the fields of conn
-	conn *outbound
-	next uint32
+	mu     sync.Mutex // guards the fields below, and the fields of conn
+	conn   *outbound
+	lastID uint32
 }
 
 // An outbound is the current connection of a lane. Senders never block on the network: a goroutine writes whatever the
 // kernel does not accept immediately.
 type outbound struct {
 	net.Conn
-	try     func([]byte) (int, error) // writes as much as possible without blocking
-	waiting map[uint32]*exchange
-	out     []byte
-	spare   []byte
-	busy    bool // whether drain is running; if so, it writes whatever is appended to out
+	tryWrite func([]byte) (int, error) // writes as much as possible without blocking
+	pending  map[uint32]*pendingCall
+	out      []byte
+	spare    []byte
+	draining bool // whether drain is running; if so, it writes whatever is appended to out
 }
 
 // A pendingCall is a request that waits for its reply.
-type exchange struct {
+type pendingCall struct {
 	resp any
 	sent time.Time
 	done func(error) // called exactly once, when the reply arrives or the connection fails
 }
 
 // send sends a request. Unless it returns an error, x.done will be called.
-func (n *lane) send(group uint8, kind byte, req any, x *exchange) error {
+func (n *lane) send(group uint8, kind byte, req any, x *pendingCall) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	c := n.conn
 	if c == nil {
 		return net.ErrClosed
 	}
-	n.next++
+	n.lastID++
 	x.sent = time.Now()
-	c.waiting[n.next] = x
-	c.out = appendFrame(c.out, frame{id: n.next, group: group, kind: kind}, "", req)
-	if c.busy {
+	c.pending[n.lastID] = x
+	c.out = appendFrame(c.out, frame{id: n.lastID, group: group, kind: kind}, "", req)
+	if c.draining {
 		return nil
 	}
-	took, err := c.try(c.out)
+	written, err := c.tryWrite(c.out)
 	if err != nil {
 		c.Close() // receive then fails, and drop calls x.done
 		return nil
 	}
-	c.out = c.out[:copy(c.out, c.out[took:])]
+	c.out = c.out[:copy(c.out, c.out[written:])]
 	if len(c.out) > 0 {
-		c.busy = true
-		n.l.wg.Go(func() { n.drain(c) })
+		c.draining = true
+		n.mux.wg.Go(func() { n.drain(c) })
 	}
 	c.trim()
 	return nil
@@ -84,7 +84,7 @@ func (n *lane) drain(c *outbound) {
 		c.spare = nil
 		if len(b) == 0 {
 			c.out = b
-			c.busy = false
+			c.draining = false
 			n.mu.Unlock()
 			return
 		}
@@ -103,22 +103,22 @@ func (n *lane) drain(c *outbound) {
 
 // dial connects the lane, unless it is already connected.
 func (n *lane) dial() error {
-	n.dialing.Lock()
-	defer n.dialing.Unlock()
+	n.dialMu.Lock()
+	defer n.dialMu.Unlock()
 	n.mu.Lock()
-	there := n.conn != nil
+	connected := n.conn != nil
 	n.mu.Unlock()
-	if there {
+	if connected {
 		return nil
 	}
-	conn, err := n.l.dial(n.addr)
+	conn, err := n.mux.dial(n.addr)
 	if err != nil {
 		return err
 	}
-	c := &outbound{Conn: conn, try: tryWriter(conn), waiting: map[uint32]*exchange{}, out: n.l.greeting()}
+	c := &outbound{Conn: conn, tryWrite: nonblockingWriter(conn), pending: map[uint32]*pendingCall{}, out: n.mux.handshake()}
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if !n.l.start(func() { n.drop(c, n.receive(c)) }) {
+	if !n.mux.goIfOpen(func() { n.drop(c, n.receive(c)) }) {
 		return net.ErrClosed
 	}
 	n.conn = c
@@ -134,13 +134,13 @@ func (n *lane) receive(c *outbound) error {
 			return err
 		}
 		n.mu.Lock()
-		x := c.waiting[f.id]
-		delete(c.waiting, f.id)
+		x := c.pending[f.id]
+		delete(c.pending, f.id)
 		n.mu.Unlock()
-		if x == nil || f.kind&answerBit == 0 {
-			return errFrame
+		if x == nil || f.kind&replyBit == 0 {
+			return errMalformedMessage
 		}
-		text, err := f.answer(x.resp)
+		text, err := f.decodeReply(x.resp)
 		switch {
 		case err != nil:
 			x.done(err)
@@ -155,30 +155,30 @@ func (n *lane) receive(c *outbound) error {
 
 // drop closes c, removes it from the lane and fails its pending calls with err.
 func (n *lane) drop(c *outbound, err error) {
-	n.l.forget(c.Conn)
+	n.mux.closeConn(c.Conn)
 	n.mu.Lock()
 	if n.conn == c {
 		n.conn = nil
 	}
-	left := c.waiting
-	c.waiting = map[uint32]*exchange{}
+	pending := c.pending
+	c.pending = map[uint32]*pendingCall{}
 	n.mu.Unlock()
-	if n.l.ctx.Err() != nil {
+	if n.mux.ctx.Err() != nil {
 		err = net.ErrClosed
 	}
-	for _, x := range left {
+	for _, x := range pending {
 		x.done(err)
 	}
 }
 
 // closeIfOverdue closes the connection if a request sent before limit still has no reply.
-func (n *lane) expire(limit time.Time) {
+func (n *lane) closeIfOverdue(limit time.Time) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.conn == nil {
 		return
 	}
-	for _, x := range n.conn.waiting {
+	for _, x := range n.conn.pending {
 		if x.sent.Before(limit) {
 			n.conn.Close()
 			return
@@ -188,7 +188,7 @@ func (n *lane) expire(limit time.Time) {
 
 // A roundTrip is a pendingCall whose caller blocks until the reply arrives.
 type roundTrip struct {
-	exchange
+	pendingCall
 	result chan error
 }
 
@@ -207,7 +207,7 @@ func (n *lane) call(group uint8, kind byte, req, resp any) error {
 	if err := n.dial(); err != nil {
 		return err
 	}
-	if err := n.send(group, kind, req, &t.exchange); err != nil {
+	if err := n.send(group, kind, req, &t.pendingCall); err != nil {
 		return err
 	}
 	return <-t.result

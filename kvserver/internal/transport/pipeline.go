@@ -37,31 +37,31 @@ const maxInFlight = 4
 // A pipeline sends entries to one follower without waiting for replies.
 type pipeline struct {
 	lane  *lane
-	l     *Group
+	group *Group
 	ready chan raft.AppendFuture
 
-	mu       sync.Mutex
-	room     sync.Cond
-	broken   error
-	inflight int
-	order    []*appendFuture // the futures that the library waits for, in the order of its calls
-	header   raft.RPCHeader
-	term     uint64          // term of the library's latest request; 0 before the first
-	end      uint64          // index of the last entry sent
-	endTerm  uint64          // term of the last entry sent
-	early    []*appendFuture // requests that were sent ahead and that the library has not yet asked for
+	mu            sync.Mutex
+	slotFree      sync.Cond
+	err           error
+	inflight      int
+	awaited       []*appendFuture // the futures that the library waits for, in the order of its calls
+	header        raft.RPCHeader
+	term          uint64          // term of the library's latest request; 0 before the first
+	lastSentIndex uint64          // index of the last entry sent
+	lastSentTerm  uint64          // term of the last entry sent
+	sentAhead     []*appendFuture // requests that were sent ahead and that the library has not yet asked for
 }
 
 // An appendFuture is one request of a pipeline.
 type appendFuture struct {
-	exchange
-	p    *pipeline
-	req  *raft.AppendEntriesRequest
-	resp raft.AppendEntriesResponse
-	note stages.Record // the request's trace record; zero if the request has no entries
-	over bool
-	err  error
-	wait chan struct{}
+	pendingCall
+	p          *pipeline
+	req        *raft.AppendEntriesRequest
+	resp       raft.AppendEntriesResponse
+	trace      stages.Record // the request's trace record; zero if the request has no entries
+	finished   bool
+	err        error
+	finishedCh chan struct{}
 }
 
 var _ raft.AppendFuture = (*appendFuture)(nil)
@@ -72,16 +72,16 @@ func (f *appendFuture) Response() *raft.AppendEntriesResponse { return &f.resp }
 
 // Error implements [raft.Future].
 func (f *appendFuture) Error() error {
-	<-f.wait
+	<-f.finishedCh
 	return f.err
 }
 
 func newPipeline(l *Group, n *lane) *pipeline {
-	p := &pipeline{l: l, lane: n, ready: make(chan raft.AppendFuture, 32*maxInFlight)}
-	p.room.L = &p.mu
-	l.pmu.Lock()
+	p := &pipeline{group: l, lane: n, ready: make(chan raft.AppendFuture, 32*maxInFlight)}
+	p.slotFree.L = &p.mu
+	l.pipelinesMu.Lock()
 	l.pipelines[p] = struct{}{}
-	l.pmu.Unlock()
+	l.pipelinesMu.Unlock()
 	return p
 }
 
@@ -90,9 +90,9 @@ func (p *pipeline) Consumer() <-chan raft.AppendFuture { return p.ready }
 
 // Close implements [raft.AppendPipeline].
 func (p *pipeline) Close() error {
-	p.l.pmu.Lock()
-	delete(p.l.pipelines, p)
-	p.l.pmu.Unlock()
+	p.group.pipelinesMu.Lock()
+	delete(p.group.pipelines, p)
+	p.group.pipelinesMu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.fail(raft.ErrPipelineShutdown)
@@ -101,10 +101,10 @@ func (p *pipeline) Close() error {
 
 // fail marks the pipeline as broken and wakes blocked senders. The caller must hold p.mu.
 func (p *pipeline) fail(err error) {
-	if p.broken == nil {
-		p.broken = err
+	if p.err == nil {
+		p.err = err
 	}
-	p.room.Broadcast()
+	p.slotFree.Broadcast()
 }
 
 // AppendEntries implements [raft.AppendPipeline]. It ignores the response argument; the returned future holds the
@@ -112,19 +112,19 @@ func (p *pipeline) fail(err error) {
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (raft.AppendFuture, error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if f := p.claim(req); f != nil {
-		p.order = append(p.order, f)
+	if f := p.claimSentAhead(req); f != nil {
+		p.awaited = append(p.awaited, f)
 		p.deliver()
 		return f, nil
 	}
-	for p.inflight >= maxInFlight && p.broken == nil {
-		p.room.Wait()
+	for p.inflight >= maxInFlight && p.err == nil {
+		p.slotFree.Wait()
 	}
 	f, err := p.send(req)
 	if err != nil {
 		return nil, err
 	}
-	p.order = append(p.order, f)
+	p.awaited = append(p.awaited, f)
 	p.header = req.RPCHeader
 	end := req.PrevLogEntry
 	endTerm := req.PrevLogTerm
@@ -133,9 +133,9 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 		endTerm = req.Entries[n-1].Term
 	}
 	p.term = req.Term
-	if end >= p.end {
-		p.end = end
-		p.endTerm = endTerm
+	if end >= p.lastSentIndex {
+		p.lastSentIndex = end
+		p.lastSentTerm = endTerm
 	}
 	return f, nil
 }
@@ -144,45 +144,45 @@ func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendE
 // the library may cover several that were sent ahead; a follower that has accepted the last of them has all earlier
 // ones too. If the requests sent ahead do not match req, they are forgotten, and the follower skips the entries that it
 // receives twice.
-func (p *pipeline) claim(req *raft.AppendEntriesRequest) *appendFuture {
+func (p *pipeline) claimSentAhead(req *raft.AppendEntriesRequest) *appendFuture {
 	n := len(req.Entries)
-	if n == 0 || len(p.early) == 0 {
+	if n == 0 || len(p.sentAhead) == 0 {
 		return nil
 	}
-	first, last := p.early[0].req, req.Entries[n-1]
+	first, last := p.sentAhead[0].req, req.Entries[n-1]
 	if first.Term == req.Term && first.PrevLogEntry == req.PrevLogEntry && first.PrevLogTerm == req.PrevLogTerm {
-		for i, f := range p.early {
+		for i, f := range p.sentAhead {
 			if end := f.req.Entries[len(f.req.Entries)-1]; end.Index == last.Index && end.Term == last.Term {
 				f.req = req
-				p.early = p.early[i+1:]
-				p.l.claimed.Add(uint64(i) + 1)
+				p.sentAhead = p.sentAhead[i+1:]
+				p.group.numClaimed.Add(uint64(i) + 1)
 				return f
 			}
 		}
 	}
-	p.early = nil
+	p.sentAhead = nil
 	return nil
 }
 
 // send sends a request. The caller holds mu, so that requests keep their order.
 func (p *pipeline) send(req *raft.AppendEntriesRequest) (*appendFuture, error) {
-	if p.l.handOver.mutes(req.Term) {
+	if p.group.handOver.isMuted(req.Term) {
 		p.fail(errMuted)
 	}
-	if p.broken != nil {
-		return nil, p.broken
+	if p.err != nil {
+		return nil, p.err
 	}
-	f := &appendFuture{p: p, req: req, wait: make(chan struct{})}
-	f.exchange.resp = &f.resp
+	f := &appendFuture{p: p, req: req, finishedCh: make(chan struct{})}
+	f.pendingCall.resp = &f.resp
 	f.done = f.finish
 	if len(req.Entries) > 0 {
-		f.note = p.l.sending(p.lane.addr, req)
+		f.trace = p.group.newSendRecord(p.lane.addr, req)
 	}
-	if err := p.lane.send(p.l.group, kindAppend, req, &f.exchange); err != nil {
+	if err := p.lane.send(p.group.group, kindAppend, req, &f.pendingCall); err != nil {
 		p.fail(err)
 		return nil, err
 	}
-	f.note.T[stages.SendDone] = p.l.notes.Now()
+	f.trace.T[stages.SendDone] = p.group.recorder.Now()
 	p.inflight++
 	return f, nil
 }
@@ -192,47 +192,47 @@ func (f *appendFuture) finish(err error) {
 	p := f.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f.over = true
+	f.finished = true
 	f.err = err
 	if err != nil {
 		p.fail(err)
-	} else if f.note.Kind != 0 {
-		f.note.T[stages.SendAcked] = p.l.notes.Now()
-		p.l.notes.Note(&f.note)
+	} else if f.trace.Kind != 0 {
+		f.trace.T[stages.SendAcked] = p.group.recorder.Now()
+		p.group.recorder.Note(&f.trace)
 	}
-	close(f.wait)
+	close(f.finishedCh)
 	p.inflight--
 	p.deliver()
-	p.room.Signal()
+	p.slotFree.Signal()
 }
 
 // deliver hands finished requests to the library, in the order of its calls. The caller holds mu.
 func (p *pipeline) deliver() {
 	n := 0
-	for n < len(p.order) && p.order[n].over {
+	for n < len(p.awaited) && p.awaited[n].finished {
 		select {
-		case p.ready <- p.order[n]:
+		case p.ready <- p.awaited[n]:
 			n++
 		default: // the channel is full, so the library has stopped reading from this pipeline
 			p.fail(raft.ErrPipelineShutdown)
 			return
 		}
 	}
-	rest := copy(p.order, p.order[n:])
-	clear(p.order[rest:])
-	p.order = p.order[:rest]
+	rest := copy(p.awaited, p.awaited[n:])
+	clear(p.awaited[rest:])
+	p.awaited = p.awaited[:rest]
 }
 
 // sendAhead sends entries before the library asks for them. It does nothing unless the pipeline is healthy and has
 // capacity, the term is unchanged, and the follower has been sent all earlier entries.
-func (p *pipeline) ahead(logs []*raft.Log, commit uint64) {
+func (p *pipeline) sendAhead(logs []*raft.Log, commit uint64) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.broken != nil || p.inflight >= maxInFlight || p.term != logs[0].Term || p.end != logs[0].Index-1 {
+	if p.err != nil || p.inflight >= maxInFlight || p.term != logs[0].Term || p.lastSentIndex != logs[0].Index-1 {
 		return
 	}
 	req := &raft.AppendEntriesRequest{
-		RPCHeader: p.header, Term: p.term, PrevLogEntry: p.end, PrevLogTerm: p.endTerm,
+		RPCHeader: p.header, Term: p.term, PrevLogEntry: p.lastSentIndex, PrevLogTerm: p.lastSentTerm,
 		Entries: logs, LeaderCommitIndex: commit,
 	}
 	f, err := p.send(req)
@@ -240,8 +240,8 @@ func (p *pipeline) ahead(logs []*raft.Log, commit uint64) {
 		return
 	}
 	last := logs[len(logs)-1]
-	p.early = append(p.early, f)
-	p.end = last.Index
-	p.endTerm = last.Term
-	p.l.early.Add(1)
+	p.sentAhead = append(p.sentAhead, f)
+	p.lastSentIndex = last.Index
+	p.lastSentTerm = last.Term
+	p.group.numSentAhead.Add(1)
 }

@@ -10,11 +10,11 @@ import (
 )
 
 // withTCPUserTimeout returns a dialer control function that sets TCP_USER_TIMEOUT (tcp(7)) on new connections.
-func giveUpAfter(patience time.Duration) func(context.Context, string, string, syscall.RawConn) error {
+func withTCPUserTimeout(timeout time.Duration) func(context.Context, string, string, syscall.RawConn) error {
 	return func(_ context.Context, _, _ string, raw syscall.RawConn) error {
 		var err error
 		ctl := raw.Control(func(fd uintptr) {
-			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(patience.Milliseconds()))
+			err = unix.SetsockoptInt(int(fd), unix.IPPROTO_TCP, unix.TCP_USER_TIMEOUT, int(timeout.Milliseconds()))
 		})
 		if ctl != nil {
 			return ctl
@@ -24,22 +24,22 @@ func giveUpAfter(patience time.Duration) func(context.Context, string, string, s
 }
 
 // nonblockingWriter returns a function that writes as much to conn as is possible without blocking.
-func tryWriter(conn net.Conn) func([]byte) (int, error) {
+func nonblockingWriter(conn net.Conn) func([]byte) (int, error) {
 	raw, err := conn.(*net.TCPConn).SyscallConn()
 	if err != nil {
 		return func([]byte) (int, error) { return 0, err }
 	}
 	var b []byte
 	var n int
-	var failed error
+	var writeErr error
 	attempt := func(fd uintptr) bool {
 		for {
-			n, failed = unix.Write(int(fd), b)
-			switch failed {
+			n, writeErr = unix.Write(int(fd), b)
+			switch writeErr {
 			case unix.EINTR:
 				continue
 			case unix.EAGAIN:
-				failed = nil
+				writeErr = nil
 			}
 			n = max(n, 0)
 			return true
@@ -50,7 +50,7 @@ func tryWriter(conn net.Conn) func([]byte) (int, error) {
 		err := raw.Write(attempt)
 		b = nil
 		if err == nil {
-			err = failed
+			err = writeErr
 		}
 		return n, err
 	}

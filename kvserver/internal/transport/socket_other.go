@@ -10,11 +10,11 @@ import (
 )
 
 // withTCPUserTimeout returns nil, because only Linux supports TCP_USER_TIMEOUT.
-func giveUpAfter(time.Duration) func(context.Context, string, string, syscall.RawConn) error {
+func withTCPUserTimeout(time.Duration) func(context.Context, string, string, syscall.RawConn) error {
 	return nil
 }
 
 // nonblockingWriter returns a function that writes nothing, so that lane.drain does all writes.
-func tryWriter(net.Conn) func([]byte) (int, error) {
+func nonblockingWriter(net.Conn) func([]byte) (int, error) {
 	return func([]byte) (int, error) { return 0, nil }
 }

@@ -13,7 +13,7 @@ import (
 
 // normalizeAppend adjusts an AppendEntries request to avoid two defects of the library. It caps the commit index, and
 // removes the entries that this node has already applied.
-func (l *Group) settle(a *raft.AppendEntriesRequest) {
+func (l *Group) normalizeAppend(a *raft.AppendEntriesRequest) {
 	// The library applies the leader's commit index to its whole log, including entries after those of the request,
 	// which another leader may have left (raft@v1.8.0 raft.go:1591). The paper (figure 2) stops at the last entry that
 	// is known to match.
@@ -39,7 +39,7 @@ func (l *Group) settle(a *raft.AppendEntriesRequest) {
 // skipOutdatedSnapshot discards a snapshot that holds nothing new and returns a successful reply. For any other
 // snapshot it returns nil. The library would roll back to the old snapshot and delete the later entries, although a
 // leader may have counted this node as holding them (raft@v1.8.0 raft.go:1837).
-func (l *Group) outdated(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
+func (l *Group) skipOutdatedSnapshot(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.InstallSnapshotResponse, error) {
 	r := l.fastPath.raft.Load()
 	if r == nil || m.LastLogIndex > r.AppliedIndex() || m.Term < r.CurrentTerm() {
 		return nil, nil
@@ -52,9 +52,9 @@ func (l *Group) outdated(m *raft.InstallSnapshotRequest, data io.Reader) (*raft.
 
 // adoptStaleAppend implements the planted bug Config.AcceptStale. If the bug is enabled and a is from an earlier term,
 // it raises a's term to the current one and returns true.
-func (l *Group) acceptsStale(a *raft.AppendEntriesRequest) bool {
+func (l *Group) adoptStaleAppend(a *raft.AppendEntriesRequest) bool {
 	r := l.fastPath.raft.Load()
-	if !l.stale || r == nil || a.Term >= r.CurrentTerm() {
+	if !l.acceptStale || r == nil || a.Term >= r.CurrentTerm() {
 		return false
 	}
 	a.Term = r.CurrentTerm()

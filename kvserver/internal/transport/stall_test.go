@@ -42,9 +42,9 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 			t.Logf("the library's transport, MaxRPCsInFlight %d: the follower stayed behind in %d of %d tries", inFlight, behind, tries)
 		}
 	}
-	ours := func() (raft.Transport, raft.ServerAddress) { p := newPeer(t, time.Second); return p, p.addr }
+	kvTransport := func() (raft.Transport, raft.ServerAddress) { p := newPeer(t, time.Second); return p, p.addr }
 	for try := range tries {
-		if !catchesUp(t, ours, patience) {
+		if !catchesUp(t, kvTransport, testTimeout) {
 			t.Fatalf("try %d: the follower stayed behind", try+1)
 		}
 	}
@@ -52,10 +52,10 @@ func TestFollowerCatchesUpAfterAStall(t *testing.T) {
 }
 
 // catchesUp reports whether a follower catches up within timeout after one disk stall, while its leader keeps writing.
-func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), within time.Duration) bool {
+func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress), timeout time.Duration) bool {
 	t.Helper()
 	var nodes [2]*raft.Raft
-	var logs [2]*heldStore
+	var logs [2]*blockingLogStore
 	var members raft.Configuration
 	// the only voter commits without the follower
 	for i, suffrage := range []raft.ServerSuffrage{raft.Voter, raft.Nonvoter} {
@@ -63,7 +63,7 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 		c.LocalID, c.LogOutput = raft.ServerID(fmt.Sprint(i)), io.Discard
 		c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = 50*time.Millisecond, 50*time.Millisecond, 50*time.Millisecond
 		tr, addr := connect()
-		logs[i] = &heldStore{LogStore: raft.NewInmemStore()}
+		logs[i] = &blockingLogStore{LogStore: raft.NewInmemStore()}
 		r, err := raft.NewRaft(c, new(raft.MockFSM), logs[i], raft.NewInmemStore(), raft.NewDiscardSnapshotStore(), tr)
 		if err != nil {
 			t.Fatal(err)
@@ -85,11 +85,11 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 		}
 	})
 	eventually(t, "entries on the follower", func() bool { return follower.LastIndex() > 20 })
-	release := logs[1].hold(errors.New("the disk timed out"))
+	release := logs[1].blockWrites(errors.New("the disk timed out"))
 	defer release()
-	eventually(t, "follower that is behind", func() bool { return logs[1].held.Load() > 0 && leader.LastIndex() > follower.LastIndex()+50 })
+	eventually(t, "follower that is behind", func() bool { return logs[1].blockedWrites.Load() > 0 && leader.LastIndex() > follower.LastIndex()+50 })
 	release()
-	want, end := leader.LastIndex(), time.Now().Add(within)
+	want, end := leader.LastIndex(), time.Now().Add(timeout)
 	for tick := time.Tick(2 * time.Millisecond); follower.LastIndex() < want; {
 		if now := <-tick; now.After(end) {
 			return false
@@ -99,20 +99,20 @@ func catchesUp(t *testing.T, connect func() (raft.Transport, raft.ServerAddress)
 }
 
 // A blockingLogStore is a log store whose writes a test can block and fail.
-type heldStore struct {
+type blockingLogStore struct {
 	raft.LogStore
-	mu   sync.Mutex
-	gate chan struct{} // if not nil, writes block until it is closed
-	err  error         // if not nil, blocked writes fail with this error when they are released
-	held atomic.Int64
+	mu            sync.Mutex
+	gate          chan struct{} // if not nil, writes block until it is closed
+	err           error         // if not nil, blocked writes fail with this error when they are released
+	blockedWrites atomic.Int64
 }
 
-func (h *heldStore) StoreLogs(logs []*raft.Log) error {
+func (h *blockingLogStore) StoreLogs(logs []*raft.Log) error {
 	h.mu.Lock()
 	gate, err := h.gate, h.err
 	h.mu.Unlock()
 	if gate != nil {
-		h.held.Add(1)
+		h.blockedWrites.Add(1)
 		<-gate
 		if err != nil {
 			return err
@@ -122,7 +122,7 @@ func (h *heldStore) StoreLogs(logs []*raft.Log) error {
 }
 
 // blockWrites blocks writes until release is called. The blocked writes then fail with err, unless err is nil.
-func (h *heldStore) hold(err error) (release func()) {
+func (h *blockingLogStore) blockWrites(err error) (release func()) {
 	gate := make(chan struct{})
 	h.mu.Lock()
 	h.gate, h.err = gate, err

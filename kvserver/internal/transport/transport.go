@@ -25,22 +25,22 @@ import (
 // A connection is closed if its bytes stay unacknowledged for Config.PeerTimeout, so that nodes do not wait for TCP's
 // exponential backoff after a partition. A slow link still acknowledges bytes and is not affected.
 type Mux struct {
-	addr     string // the address advertised to peers, as configured and not resolved
-	ln       net.Listener
-	log      hclog.Logger
-	timeout  time.Duration
-	patience time.Duration
-	Groups   []*Group // indexed by shard
+	addr        string // the address advertised to peers, as configured and not resolved
+	ln          net.Listener
+	log         hclog.Logger
+	rpcTimeout  time.Duration
+	peerTimeout time.Duration
+	Groups      []*Group // indexed by shard
 
-	notes   *stages.Recorder
-	members map[string]uint8 // maps a node's address to its index in the trace header
+	recorder *stages.Recorder
+	members  map[string]uint8 // maps a node's address to its index in the trace header
 
-	health atomic.Pointer[func(Probe) Health]
-	paused atomic.Pointer[time.Time] // see PausedUntil
+	health      atomic.Pointer[func(Probe) Health]
+	pausedUntil atomic.Pointer[time.Time] // see PausedUntil
 
-	ctx  context.Context // canceled when the Mux shuts down
-	shut context.CancelFunc
-	wg   sync.WaitGroup // tracks all goroutines of the Mux
+	ctx    context.Context // canceled when the Mux shuts down
+	cancel context.CancelFunc
+	wg     sync.WaitGroup // tracks all goroutines of the Mux
 
 	mu    sync.Mutex
 	conns map[net.Conn]struct{}
@@ -50,23 +50,23 @@ type Mux struct {
 // A Group is the [raft.Transport] of one group.
 type Group struct {
 	*Mux
-	group    uint8
-	consume  chan raft.RPC
-	fastPath *heartbeatFastPath
-	embargo  *voteEmbargo // nil if leases are not in use
-	stale    bool         // see Config.AcceptStale
-	handOver handOverState
+	group       uint8
+	rpcCh       chan raft.RPC
+	fastPath    *heartbeatFastPath
+	embargo     *voteEmbargo // nil if leases are not in use
+	acceptStale bool         // see Config.AcceptStale
+	handOver    handOverState
 
-	early, claimed atomic.Uint64 // number of requests sent ahead, and how many of those Raft later asked for
+	numSentAhead, numClaimed atomic.Uint64 // number of requests sent ahead, and how many of those Raft later asked for
 
-	pmu       sync.Mutex
-	pipelines map[*pipeline]struct{}
+	pipelinesMu sync.Mutex
+	pipelines   map[*pipeline]struct{}
 }
 
 // These constants index the two lanes to a peer: one for heartbeats and control requests, and one for log entries.
 const (
-	urgent = iota
-	entries
+	urgentLane = iota
+	entriesLane
 )
 
 // Config holds the settings of a [Mux].
@@ -82,43 +82,43 @@ type Config struct {
 }
 
 // Listen starts accepting connections from peers.
-func Listen(c Config, log hclog.Logger, notes *stages.Recorder) (*Mux, error) {
+func Listen(c Config, log hclog.Logger, recorder *stages.Recorder) (*Mux, error) {
 	ln, err := net.Listen("tcp", c.Addr)
 	if err != nil {
 		return nil, fmt.Errorf("listen for peers: %w", err)
 	}
 	l := &Mux{
-		addr: c.Addr, ln: ln, log: log, timeout: c.RPCTimeout, patience: c.PeerTimeout,
+		addr: c.Addr, ln: ln, log: log, rpcTimeout: c.RPCTimeout, peerTimeout: c.PeerTimeout,
 		conns: map[net.Conn]struct{}{}, lanes: map[raft.ServerAddress]*[2]*lane{},
-		notes: notes, members: map[string]uint8{},
+		recorder: recorder, members: map[string]uint8{},
 	}
 	for i := range c.Groups {
 		l.Groups = append(l.Groups, &Group{
-			Mux: l, group: uint8(i), consume: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
-			fastPath: newHeartbeatFastPath(c), embargo: newVoteEmbargo(c), stale: c.AcceptStale,
+			Mux: l, group: uint8(i), rpcCh: make(chan raft.RPC), pipelines: map[*pipeline]struct{}{},
+			fastPath: newHeartbeatFastPath(c), embargo: newVoteEmbargo(c), acceptStale: c.AcceptStale,
 		})
 	}
 	for i, addr := range c.Members {
 		l.members[addr] = uint8(i)
 	}
-	l.ctx, l.shut = context.WithCancel(context.Background())
+	l.ctx, l.cancel = context.WithCancel(context.Background())
 	l.wg.Go(l.serve)
-	l.wg.Go(l.expire)
+	l.wg.Go(l.expireRequests)
 	return l, nil
 }
 
 // Close implements [raft.WithClose]. It aborts the in-flight messages of all groups.
 func (l *Mux) Close() error {
-	l.end()
+	l.shutdown()
 	l.wg.Wait()
 	return nil
 }
 
 // shutdown closes the listener and all connections without waiting for goroutines to exit.
-func (l *Mux) end() {
+func (l *Mux) shutdown() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.shut()
+	l.cancel()
 	l.ln.Close()
 	for conn := range l.conns {
 		conn.Close()
@@ -133,7 +133,7 @@ func (l *Mux) Conns() int {
 }
 
 // trackConn registers conn to be closed at shutdown. It returns false if the Mux has already shut down.
-func (l *Mux) keep(conn net.Conn) bool {
+func (l *Mux) trackConn(conn net.Conn) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil {
@@ -144,7 +144,7 @@ func (l *Mux) keep(conn net.Conn) bool {
 }
 
 // goIfOpen runs f in a goroutine and returns true, unless the Mux has shut down.
-func (l *Mux) start(f func()) bool {
+func (l *Mux) goIfOpen(f func()) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.ctx.Err() != nil {
@@ -154,7 +154,7 @@ func (l *Mux) start(f func()) bool {
 	return true
 }
 
-func (l *Mux) forget(conn net.Conn) {
+func (l *Mux) closeConn(conn net.Conn) {
 	conn.Close()
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -162,12 +162,12 @@ func (l *Mux) forget(conn net.Conn) {
 }
 
 func (l *Mux) dial(addr string) (net.Conn, error) {
-	d := net.Dialer{Timeout: min(l.timeout, l.patience), ControlContext: giveUpAfter(l.patience)}
+	d := net.Dialer{Timeout: min(l.rpcTimeout, l.peerTimeout), ControlContext: withTCPUserTimeout(l.peerTimeout)}
 	conn, err := d.DialContext(l.ctx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
-	if !l.keep(conn) {
+	if !l.trackConn(conn) {
 		conn.Close()
 		return nil, net.ErrClosed
 	}
@@ -175,11 +175,11 @@ func (l *Mux) dial(addr string) (net.Conn, error) {
 }
 
 // handshake returns the bytes that start a connection to a peer.
-func (l *Mux) greeting() []byte { return append([]byte(peerMagic), byte(len(l.Groups))) }
+func (l *Mux) handshake() []byte { return append([]byte(peerMagic), byte(len(l.Groups))) }
 
 // expireRequests periodically closes the connections on which a request has exceeded the RPC timeout.
-func (l *Mux) expire() {
-	tick := time.NewTicker(max(l.timeout/8, time.Millisecond))
+func (l *Mux) expireRequests() {
+	tick := time.NewTicker(max(l.rpcTimeout/8, time.Millisecond))
 	defer tick.Stop()
 	for {
 		select {
@@ -188,12 +188,12 @@ func (l *Mux) expire() {
 		case now := <-tick.C:
 			l.mu.Lock()
 			var all []*lane
-			for _, two := range l.lanes {
-				all = append(all, two[:]...)
+			for _, pair := range l.lanes {
+				all = append(all, pair[:]...)
 			}
 			l.mu.Unlock()
 			for _, n := range all {
-				n.expire(now.Add(-l.timeout))
+				n.closeIfOverdue(now.Add(-l.rpcTimeout))
 			}
 		}
 	}
@@ -208,7 +208,7 @@ func hostPort(addr raft.ServerAddress) raft.ServerAddress {
 }
 
 // memberIndex returns a node's index in the trace header, or stages.NoPeer for a node that was added later.
-func (l *Mux) member(addr raft.ServerAddress) uint8 {
+func (l *Mux) memberIndex(addr raft.ServerAddress) uint8 {
 	if i, ok := l.members[string(hostPort(addr))]; ok {
 		return i
 	}
@@ -219,16 +219,16 @@ func (l *Mux) lane(addr raft.ServerAddress, which int) *lane {
 	addr = hostPort(addr)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	two := l.lanes[addr]
-	if two == nil {
-		two = &[2]*lane{{l: l, addr: string(addr)}, {l: l, addr: string(addr)}}
-		l.lanes[addr] = two
+	pair := l.lanes[addr]
+	if pair == nil {
+		pair = &[2]*lane{{mux: l, addr: string(addr)}, {mux: l, addr: string(addr)}}
+		l.lanes[addr] = pair
 	}
-	return two[which]
+	return pair[which]
 }
 
 // Consumer implements [raft.Transport].
-func (l *Group) Consumer() <-chan raft.RPC { return l.consume }
+func (l *Group) Consumer() <-chan raft.RPC { return l.rpcCh }
 
 // LocalAddr implements [raft.Transport].
 func (l *Group) LocalAddr() raft.ServerAddress { return raft.ServerAddress(l.addr) }
@@ -246,39 +246,39 @@ func (l *Group) SetHeartbeatHandler(func(raft.RPC)) {}
 func (l *Group) AppendEntries(_ raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
-	if l.handOver.mutes(req.Term) {
+	if l.handOver.isMuted(req.Term) {
 		return errMuted
 	}
-	which := entries
+	which := entriesLane
 	if isHeartbeat(req) {
-		which = urgent
+		which = urgentLane
 	}
 	if len(req.Entries) == 0 {
 		return l.lane(addr, which).call(l.group, kindAppend, req, resp)
 	}
-	rec := l.sending(string(addr), req)
+	rec := l.newSendRecord(string(addr), req)
 	err := l.lane(addr, which).call(l.group, kindAppend, req, resp)
 	if err == nil {
 		// call does not report when the request was written, so the write counts as network time.
 		rec.T[stages.SendDone] = rec.T[stages.SendBegun]
-		rec.T[stages.SendAcked] = l.notes.Now()
-		l.notes.Note(&rec)
+		rec.T[stages.SendAcked] = l.recorder.Now()
+		l.recorder.Note(&rec)
 	}
 	return err
 }
 
 // newSendRecord starts the trace record for sending the entries of req to a peer.
-func (l *Group) sending(addr string, req *raft.AppendEntriesRequest) stages.Record {
+func (l *Group) newSendRecord(addr string, req *raft.AppendEntriesRequest) stages.Record {
 	return stages.Record{
-		Kind: stages.Send, Group: l.group, Peer: l.member(raft.ServerAddress(addr)),
+		Kind: stages.Send, Group: l.group, Peer: l.memberIndex(raft.ServerAddress(addr)),
 		A: req.Entries[0].Index, B: req.Entries[len(req.Entries)-1].Index,
-		T: [9]int64{stages.SendBegun: l.notes.Now()},
+		T: [9]int64{stages.SendBegun: l.recorder.Now()},
 	}
 }
 
 // AppendEntriesPipeline implements [raft.Transport].
 func (l *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	n := l.lane(addr, entries)
+	n := l.lane(addr, entriesLane)
 	if err := n.dial(); err != nil {
 		return nil, err
 	}
@@ -287,20 +287,20 @@ func (l *Group) AppendEntriesPipeline(_ raft.ServerID, addr raft.ServerAddress) 
 
 // SendAhead sends a leader's new entries to up-to-date followers before the leader has stored them.
 func (l *Group) SendAhead(logs []*raft.Log, commit uint64) {
-	l.pmu.Lock()
+	l.pipelinesMu.Lock()
 	var few [8]*pipeline
 	all := few[:0]
 	for p := range l.pipelines {
 		all = append(all, p)
 	}
-	l.pmu.Unlock()
+	l.pipelinesMu.Unlock()
 	for _, p := range all {
-		p.ahead(logs, commit)
+		p.sendAhead(logs, commit)
 	}
 }
 
 // SentAhead returns how many messages were sent ahead, and how many of those Raft requested later.
-func (l *Group) SentAhead() (sent, claimed uint64) { return l.early.Load(), l.claimed.Load() }
+func (l *Group) SentAhead() (sent, claimed uint64) { return l.numSentAhead.Load(), l.numClaimed.Load() }
 
 // RequestVote implements [raft.Transport].
 func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest,
@@ -309,21 +309,21 @@ func (l *Group) RequestVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.
 	if err := l.handOver.checkVote(req); err != nil {
 		return err
 	}
-	return l.lane(addr, urgent).call(l.group, kindVote, req, resp)
+	return l.lane(addr, urgentLane).call(l.group, kindVote, req, resp)
 }
 
 // RequestPreVote implements [raft.WithPreVote].
 func (l *Group) RequestPreVote(_ raft.ServerID, addr raft.ServerAddress, req *raft.RequestPreVoteRequest,
 	resp *raft.RequestPreVoteResponse,
 ) error {
-	return l.lane(addr, urgent).call(l.group, kindPreVote, req, resp)
+	return l.lane(addr, urgentLane).call(l.group, kindPreVote, req, resp)
 }
 
 // TimeoutNow implements [raft.Transport].
 func (l *Group) TimeoutNow(_ raft.ServerID, addr raft.ServerAddress, req *raft.TimeoutNowRequest,
 	resp *raft.TimeoutNowResponse,
 ) error {
-	return l.lane(addr, urgent).call(l.group, kindTimeout, req, resp)
+	return l.lane(addr, urgentLane).call(l.group, kindTimeoutNow, req, resp)
 }
 
 // InstallSnapshot implements [raft.Transport]. It uses a separate connection for each snapshot.
@@ -334,10 +334,10 @@ func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *r
 	if err != nil {
 		return err
 	}
-	defer l.forget(conn)
-	const scale = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
-	conn.SetDeadline(time.Now().Add(l.timeout * time.Duration(max(1, req.Size/scale))))
-	if _, err := conn.Write(appendFrame(l.greeting(), frame{id: 1, group: l.group, kind: kindSnapshot}, "", req)); err != nil {
+	defer l.closeConn(conn)
+	const bytesPerTimeout = 256 << 10 // the transfer gets one RPC timeout for each 256 KiB
+	conn.SetDeadline(time.Now().Add(l.rpcTimeout * time.Duration(max(1, req.Size/bytesPerTimeout))))
+	if _, err := conn.Write(appendFrame(l.handshake(), frame{id: 1, group: l.group, kind: kindSnapshot}, "", req)); err != nil {
 		return err
 	}
 	if _, err := io.CopyN(conn, data, req.Size); err != nil {
@@ -347,7 +347,7 @@ func (l *Group) InstallSnapshot(_ raft.ServerID, addr raft.ServerAddress, req *r
 	if err != nil {
 		return err
 	}
-	text, err := f.answer(resp)
+	text, err := f.decodeReply(resp)
 	if err == nil && text != "" {
 		err = errors.New(text)
 	}

@@ -18,7 +18,7 @@ import (
 var testHeader = raft.RPCHeader{ProtocolVersion: 3, ID: []byte("n1"), Addr: []byte("127.0.0.1:7000")}
 
 // sampleMessages returns a request and a reply for each of Raft's message kinds, with every encoded field set.
-func messages() map[byte][2]any {
+func sampleMessages() map[byte][2]any {
 	return map[byte][2]any{
 		kindAppend: {
 			&raft.AppendEntriesRequest{
@@ -38,7 +38,7 @@ func messages() map[byte][2]any {
 			&raft.RequestPreVoteRequest{RPCHeader: testHeader, Term: 1, LastLogIndex: 2, LastLogTerm: 3},
 			&raft.RequestPreVoteResponse{RPCHeader: testHeader, Term: 1, Granted: true},
 		},
-		kindTimeout: {&raft.TimeoutNowRequest{RPCHeader: testHeader}, &raft.TimeoutNowResponse{RPCHeader: testHeader}},
+		kindTimeoutNow: {&raft.TimeoutNowRequest{RPCHeader: testHeader}, &raft.TimeoutNowResponse{RPCHeader: testHeader}},
 		kindSnapshot: {
 			&raft.InstallSnapshotRequest{
 				RPCHeader: testHeader, SnapshotVersion: 1, Term: 2, LastLogIndex: 3, LastLogTerm: 4,
@@ -49,36 +49,36 @@ func messages() map[byte][2]any {
 	}
 }
 
-func TestMessagesComeBackAsTheyWere(t *testing.T) {
-	for kind, two := range messages() {
-		f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 7, group: 5, kind: kind}, "", two[0])))
+func TestMessageEncodingRoundTrips(t *testing.T) {
+	for kind, pair := range sampleMessages() {
+		f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 7, group: 5, kind: kind}, "", pair[0])))
 		if err != nil {
-			t.Fatalf("%T: %v", two[0], err)
+			t.Fatalf("%T: %v", pair[0], err)
 		}
-		got, err := f.request()
-		if diff := cmp.Diff(two[0], got); err != nil || f.id != 7 || f.group != 5 || diff != "" {
-			t.Errorf("%T: %v; id %d (-sent +received):\n%s", two[0], err, f.id, diff)
+		got, err := f.decodeRequest()
+		if diff := cmp.Diff(pair[0], got); err != nil || f.id != 7 || f.group != 5 || diff != "" {
+			t.Errorf("%T: %v; id %d (-sent +received):\n%s", pair[0], err, f.id, diff)
 		}
 		for _, text := range []string{"", "some error"} {
-			f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 8, group: 5, kind: kind | answerBit}, text, two[1])))
+			f, err := readFrame(bytes.NewReader(appendFrame(nil, frame{id: 8, group: 5, kind: kind | replyBit}, text, pair[1])))
 			if err != nil {
-				t.Fatalf("%T: %v", two[1], err)
+				t.Fatalf("%T: %v", pair[1], err)
 			}
-			m := newAnswer(kind)
-			gotText, err := f.answer(m)
-			if diff := cmp.Diff(two[1], m); err != nil || gotText != text || diff != "" {
-				t.Errorf("%T: %v; error text %q, want %q (-sent +received):\n%s", two[1], err, gotText, text, diff)
+			m := newReply(kind)
+			gotText, err := f.decodeReply(m)
+			if diff := cmp.Diff(pair[1], m); err != nil || gotText != text || diff != "" {
+				t.Errorf("%T: %v; error text %q, want %q (-sent +received):\n%s", pair[1], err, gotText, text, diff)
 			}
 		}
 	}
 }
 
 func FuzzReadFrame(f *testing.F) {
-	for kind, two := range messages() {
-		f.Add(appendFrame(nil, frame{id: 1, group: 5, kind: kind}, "", two[0]))
-		f.Add(appendFrame(nil, frame{id: 1, group: 5, kind: kind | answerBit}, "text", two[1]))
+	for kind, pair := range sampleMessages() {
+		f.Add(appendFrame(nil, frame{id: 1, group: 5, kind: kind}, "", pair[0]))
+		f.Add(appendFrame(nil, frame{id: 1, group: 5, kind: kind | replyBit}, "text", pair[1]))
 	}
-	f.Add(binary.LittleEndian.AppendUint32(nil, maxFrame))
+	f.Add(binary.LittleEndian.AppendUint32(nil, maxFrameSize))
 	f.Fuzz(func(t *testing.T, in []byte) {
 		c := bytes.NewReader(in)
 		fr, err := readFrame(c)
@@ -88,18 +88,18 @@ func FuzzReadFrame(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if m, err := fr.request(); err == nil {
+		if m, err := fr.decodeRequest(); err == nil {
 			again, err := readFrame(bytes.NewReader(appendFrame(nil, fr, "", m)))
 			if err != nil {
 				t.Fatal(err)
 			}
-			m2, err := again.request()
+			m2, err := again.decodeRequest()
 			if diff := cmp.Diff(m, m2); err != nil || diff != "" {
 				t.Errorf("%v; a message changed when it was sent again:\n%s", err, diff)
 			}
 		}
-		if m := newAnswer(fr.kind &^ answerBit); m != nil {
-			fr.answer(m)
+		if m := newReply(fr.kind &^ replyBit); m != nil {
+			fr.decodeReply(m)
 		}
 	})
 }
@@ -122,7 +122,7 @@ func newPeer(t *testing.T, timeout time.Duration) peer {
 // newPeers starts a Mux and returns one peer for each of its groups.
 func newPeers(t *testing.T, tune func(*Config)) (groups []peer) {
 	t.Helper()
-	c := Config{Addr: "127.0.0.1:0", Groups: 1, RPCTimeout: patience, PeerTimeout: patience, Heartbeat: time.Second}
+	c := Config{Addr: "127.0.0.1:0", Groups: 1, RPCTimeout: testTimeout, PeerTimeout: testTimeout, Heartbeat: time.Second}
 	tune(&c)
 	l, err := Listen(c, hclog.NewNullLogger(), nil)
 	if err != nil {
@@ -142,46 +142,46 @@ func (p peer) answer(t *testing.T, resp any, err error) any {
 	case rpc := <-p.Consumer():
 		rpc.Respond(resp, err)
 		return rpc.Command
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Error("no request came")
 		return nil
 	}
 }
 
-func entry(term uint64, index ...uint64) (logs []*raft.Log) {
+func makeEntries(term uint64, index ...uint64) (logs []*raft.Log) {
 	for _, i := range index {
 		logs = append(logs, &raft.Log{Index: i, Term: term, Data: fmt.Append(nil, "entry ", i)})
 	}
 	return logs
 }
 
-func request(term, prev, prevTerm uint64, logs ...*raft.Log) *raft.AppendEntriesRequest {
+func makeAppendRequest(term, prev, prevTerm uint64, logs ...*raft.Log) *raft.AppendEntriesRequest {
 	return &raft.AppendEntriesRequest{RPCHeader: testHeader, Term: term, PrevLogEntry: prev, PrevLogTerm: prevTerm, LeaderCommitIndex: 1, Entries: logs}
 }
 
-var accepted = &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 2, Success: true}
+var successReply = &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 2, Success: true}
 
-func TestErrorsOfAPeerComeBack(t *testing.T) {
+func TestRPCReturnsThePeersError(t *testing.T) {
 	a, b := newPeer(t, 0), newPeer(t, 0)
 	go b.answer(t, &raft.RequestVoteResponse{}, errors.New("no vote for you"))
 	var resp raft.RequestVoteResponse
-	if err := a.RequestVote("b", b.addr, messages()[kindVote][0].(*raft.RequestVoteRequest), &resp); err == nil || err.Error() != "no vote for you" {
+	if err := a.RequestVote("b", b.addr, sampleMessages()[kindVote][0].(*raft.RequestVoteRequest), &resp); err == nil || err.Error() != "no vote for you" {
 		t.Errorf("RequestVote = %v, want the peer's error", err)
 	}
 }
 
-func TestPeerThatDoesNotAnswer(t *testing.T) {
+func TestUnansweredRequestTimesOutAndLaneReconnects(t *testing.T) {
 	a, b := newPeer(t, 50*time.Millisecond), newPeer(t, 0)
 	var resp raft.AppendEntriesResponse
-	if err := a.AppendEntries("b", b.addr, request(2, 4, 1), &resp); err == nil {
+	if err := a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp); err == nil {
 		t.Error("a request that was never answered had no error")
 	}
-	go b.answer(t, accepted, nil) // consumes the request that timed out on the old connection
-	go b.answer(t, accepted, nil)
-	eventually(t, "new connection", func() bool { return a.AppendEntries("b", b.addr, request(2, 4, 1), &resp) == nil })
+	go b.answer(t, successReply, nil) // consumes the request that timed out on the old connection
+	go b.answer(t, successReply, nil)
+	eventually(t, "new connection", func() bool { return a.AppendEntries("b", b.addr, makeAppendRequest(2, 4, 1), &resp) == nil })
 }
 
-func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
+func TestLargeSendsDoNotBlockWhenPeerDoesNotRead(t *testing.T) {
 	a := newPeer(t, 0)
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -201,7 +201,7 @@ func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
 	// Three messages of 16 MiB exceed any socket buffer, but sending them must not block.
 	var sent []*raft.AppendEntriesRequest
 	for i := range uint64(3) {
-		req := request(2, 4+i, 2, &raft.Log{Index: 5 + i, Term: 2, Data: bytes.Repeat([]byte{byte(i)}, 16<<20)})
+		req := makeAppendRequest(2, 4+i, 2, &raft.Log{Index: 5 + i, Term: 2, Data: bytes.Repeat([]byte{byte(i)}, 16<<20)})
 		if _, err := p.AppendEntries(req, nil); err != nil {
 			t.Fatal(err)
 		}
@@ -216,7 +216,7 @@ func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		m, err := f.request()
+		m, err := f.decodeRequest()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -228,7 +228,7 @@ func TestManyBytesToAPeerThatDoesNotRead(t *testing.T) {
 
 // TestSendAhead checks that entries that are sent ahead are sent only once, and that Raft gets their reply when it asks
 // to send them.
-func TestAhead(t *testing.T) {
+func TestSendAhead(t *testing.T) {
 	a, b := newPeer(t, 0), newPeer(t, 0)
 	pl, err := a.AppendEntriesPipeline("b", b.addr)
 	if err != nil {
@@ -250,80 +250,80 @@ func TestAhead(t *testing.T) {
 			if got != want || got.Error() != nil {
 				t.Errorf("%v is ready (%v), want %v", got.Request(), got.Error(), want.Request())
 			}
-		case <-time.After(patience):
+		case <-time.After(testTimeout):
 			t.Fatal("nothing is ready")
 		}
 	}
 
-	a.SendAhead(entry(2, 5), 4) // not sent: the follower's position is unknown before the first request
-	first := ask(request(2, 4, 1))
-	b.answer(t, accepted, nil)
+	a.SendAhead(makeEntries(2, 5), 4) // not sent: the follower's position is unknown before the first request
+	first := ask(makeAppendRequest(2, 4, 1))
+	b.answer(t, successReply, nil)
 	ready(first)
-	a.SendAhead(entry(2, 6), 4) // not sent: it would leave a gap
-	a.SendAhead(entry(3, 5), 4) // not sent: the term differs
-	if n := a.early.Load(); n != 0 {
+	a.SendAhead(makeEntries(2, 6), 4) // not sent: it would leave a gap
+	a.SendAhead(makeEntries(3, 5), 4) // not sent: the term differs
+	if n := a.numSentAhead.Load(); n != 0 {
 		t.Fatalf("%d messages were sent ahead, want none", n)
 	}
 
-	a.SendAhead(entry(2, 5, 6), 4)
-	want := request(2, 4, 1, entry(2, 5, 6)...)
+	a.SendAhead(makeEntries(2, 5, 6), 4)
+	want := makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...)
 	want.LeaderCommitIndex = 4
-	if diff := cmp.Diff(any(want), b.answer(t, accepted, nil)); diff != "" {
+	if diff := cmp.Diff(any(want), b.answer(t, successReply, nil)); diff != "" {
 		t.Errorf("message sent ahead (-want +got):\n%s", diff)
 	}
-	empty := ask(request(2, 4, 1))
-	b.answer(t, accepted, nil)
+	empty := ask(makeAppendRequest(2, 4, 1))
+	b.answer(t, successReply, nil)
 	ready(empty) // delivered first, although the request sent ahead was answered earlier
-	claimed := ask(request(2, 4, 1, entry(2, 5, 6)...))
+	claimed := ask(makeAppendRequest(2, 4, 1, makeEntries(2, 5, 6)...))
 	ready(claimed)
 	// One request of Raft may cover two that were sent ahead.
-	a.SendAhead(entry(2, 7), 6)
-	a.SendAhead(entry(2, 8), 6)
-	both := ask(request(2, 6, 2, entry(2, 7, 8)...))
-	b.answer(t, accepted, nil)
+	a.SendAhead(makeEntries(2, 7), 6)
+	a.SendAhead(makeEntries(2, 8), 6)
+	both := ask(makeAppendRequest(2, 6, 2, makeEntries(2, 7, 8)...))
+	b.answer(t, successReply, nil)
 	if n := len(pl.Consumer()); n != 0 {
 		t.Errorf("%d requests are ready before the follower has all of them", n)
 	}
-	b.answer(t, accepted, nil)
+	b.answer(t, successReply, nil)
 	ready(both)
 	if n := len(both.Request().Entries); n != 2 {
 		t.Errorf("what is ready has %d entries, want both", n)
 	}
-	if e, c := a.early.Load(), a.claimed.Load(); e != 3 || c != 3 {
+	if e, c := a.numSentAhead.Load(), a.numClaimed.Load(); e != 3 || c != 3 {
 		t.Errorf("sent ahead %d, asked for %d; want 3 and 3", e, c)
 	}
 
 	// A request that does not match the one sent ahead is sent normally.
-	a.SendAhead(entry(2, 9), 6)
-	b.answer(t, accepted, nil)
-	longer := ask(request(2, 8, 2, entry(2, 9, 10)...))
-	if got := b.answer(t, accepted, nil).(*raft.AppendEntriesRequest); len(got.Entries) != 2 {
+	a.SendAhead(makeEntries(2, 9), 6)
+	b.answer(t, successReply, nil)
+	longer := ask(makeAppendRequest(2, 8, 2, makeEntries(2, 9, 10)...))
+	if got := b.answer(t, successReply, nil).(*raft.AppendEntriesRequest); len(got.Entries) != 2 {
 		t.Errorf("sent %d entries, want 2", len(got.Entries))
 	}
 	ready(longer)
 
 	// Raft also gets the rejection of a request that was sent ahead.
-	a.SendAhead(entry(2, 11), 6)
+	a.SendAhead(makeEntries(2, 11), 6)
 	b.answer(t, &raft.AppendEntriesResponse{RPCHeader: testHeader, Term: 3}, nil)
-	refused := ask(request(2, 10, 2, entry(2, 11)...))
+	refused := ask(makeAppendRequest(2, 10, 2, makeEntries(2, 11)...))
 	ready(refused)
 	if resp := refused.Response(); resp.Success || resp.Term != 3 {
 		t.Errorf("answer %+v, want the follower's refusal", resp)
 	}
 
 	// Raft also gets the error if the connection closes.
-	a.SendAhead(entry(2, 12), 6)
+	a.SendAhead(makeEntries(2, 12), 6)
 	b.Close()
-	lost := ask(request(2, 11, 2, entry(2, 12)...))
+	lost := ask(makeAppendRequest(2, 11, 2, makeEntries(2, 12)...))
 	select {
 	case <-pl.Consumer():
-	case <-time.After(patience):
+	case <-time.After(testTimeout):
 		t.Fatal("nothing is ready")
 	}
 	if lost.Error() == nil || lost.Response().Success {
 		t.Error("a message whose answer was lost was accepted")
 	}
-	if _, err := pl.AppendEntries(request(2, 12, 2), nil); err == nil {
+	if _, err := pl.AppendEntries(makeAppendRequest(2, 12, 2), nil); err == nil {
 		t.Error("a broken pipeline took a request")
 	}
 }
@@ -334,7 +334,7 @@ func TestPeersMustHaveTheSameShards(t *testing.T) {
 	l := newPeers(t, func(c *Config) { c.Groups = 2 })[0]
 	for _, tt := range []struct{ greeting, want string }{
 		{peerMagic + "\x03", "the peer is configured with 3 shards, this node with 2"},
-		{"brk1\x02", errFrame.Error()},
+		{"brk1\x02", errMalformedMessage.Error()},
 	} {
 		ours, theirs := net.Pipe()
 		go func() {
@@ -348,18 +348,18 @@ func TestPeersMustHaveTheSameShards(t *testing.T) {
 }
 
 // testTimeout is how long a test waits for something that should happen soon.
-const patience = 20 * time.Second
+const testTimeout = 20 * time.Second
 
 func eventually(t *testing.T, what string, holds func() bool) {
 	t.Helper()
-	for end := time.Now().Add(patience); !holds(); time.Sleep(2 * time.Millisecond) {
+	for end := time.Now().Add(testTimeout); !holds(); time.Sleep(2 * time.Millisecond) {
 		if time.Now().After(end) {
-			t.Fatalf("no %s within %v", what, patience)
+			t.Fatalf("no %s within %v", what, testTimeout)
 		}
 	}
 }
 
-func newAnswer(kind byte) any {
+func newReply(kind byte) any {
 	switch kind {
 	case kindAppend:
 		return new(raft.AppendEntriesResponse)
@@ -367,7 +367,7 @@ func newAnswer(kind byte) any {
 		return new(raft.RequestVoteResponse)
 	case kindPreVote:
 		return new(raft.RequestPreVoteResponse)
-	case kindTimeout:
+	case kindTimeoutNow:
 		return new(raft.TimeoutNowResponse)
 	case kindSnapshot:
 		return new(raft.InstallSnapshotResponse)

@@ -12,8 +12,8 @@ import (
 // A new process does not know which guarantees its predecessor gave, so it refuses to vote for the length of one lease.
 // Its own election timeout is longer than that anyway. Only a node that has never run before is exempt.
 type voteEmbargo struct {
-	until time.Time
-	known chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
+	until           time.Time
+	firstStartKnown chan struct{} // closed by SetFirstStart, once it is known whether the node has run before
 }
 
 // newVoteEmbargo returns an embargo that lasts one lease, or nil if leases are not in use.
@@ -21,7 +21,7 @@ func newVoteEmbargo(c Config) *voteEmbargo {
 	if c.Lease == 0 {
 		return nil
 	}
-	return &voteEmbargo{until: time.Now().Add(c.Lease), known: make(chan struct{})}
+	return &voteEmbargo{until: time.Now().Add(c.Lease), firstStartKnown: make(chan struct{})}
 }
 
 // SetFirstStart sets whether the group runs on this node for the first time. Vote requests wait for this call.
@@ -30,19 +30,19 @@ func (l *Group) SetFirstStart(fresh bool) {
 		if fresh {
 			a.until = time.Time{}
 		}
-		close(a.known)
+		close(a.firstStartKnown)
 	}
 }
 
 // refuseVoteDuringEmbargo returns a rejection if m is a vote or pre-vote request and the embargo is active. Otherwise
 // it returns nil.
-func (l *Group) refusal(m any) any {
+func (l *Group) refuseVoteDuringEmbargo(m any) any {
 	a := l.embargo
 	if a == nil {
 		return nil
 	}
 	select {
-	case <-a.known:
+	case <-a.firstStartKnown:
 	case <-l.ctx.Done():
 	}
 	if time.Now().After(a.until) {
