@@ -28,9 +28,9 @@ type Spec struct {
 
 // A Result holds a load's measurements.
 type Result struct {
-	Ops     int64
-	Elapsed time.Duration
-	took    []time.Duration // sorted in ascending order
+	Ops       int64
+	Elapsed   time.Duration
+	latencies []time.Duration // sorted in ascending order
 }
 
 // PerSecond returns the throughput.
@@ -38,17 +38,17 @@ func (r Result) PerSecond() float64 { return float64(r.Ops) / r.Elapsed.Seconds(
 
 // Quantile returns the q-quantile of the latencies, for q from 0 to 1.
 func (r Result) Quantile(q float64) time.Duration {
-	if len(r.took) == 0 {
+	if len(r.latencies) == 0 {
 		return 0
 	}
-	return r.took[int(q*float64(len(r.took)-1))]
+	return r.latencies[int(q*float64(len(r.latencies)-1))]
 }
 
 // NewResult returns the Result of a load that [Run] did not generate.
-func NewResult(elapsed time.Duration, took ...[]time.Duration) Result {
-	all := slices.Concat(took...)
+func NewResult(elapsed time.Duration, latencies ...[]time.Duration) Result {
+	all := slices.Concat(latencies...)
 	slices.Sort(all)
-	return Result{Ops: int64(len(all)), Elapsed: elapsed, took: all}
+	return Result{Ops: int64(len(all)), Elapsed: elapsed, latencies: all}
 }
 
 // Dial opens n connections. If one fails, it closes the others.
@@ -83,15 +83,15 @@ func Append(b []byte, words ...string) []byte {
 
 // Run generates the load that s describes and returns its measurements.
 func Run(s Spec) (Result, error) {
-	lines := make([]line, len(s.Conns))
+	workers := make([]connWorker, len(s.Conns))
 	var next atomic.Int64
 	var wg sync.WaitGroup
 	began := time.Now()
-	for i := range lines {
-		l := &lines[i]
-		*l = line{Spec: &s, conn: s.Conns[i], next: &next, from: began.Add(s.Warm), to: began.Add(s.Warm + s.Time)}
-		l.clients = s.Clients / len(lines)
-		if i < s.Clients%len(lines) {
+	for i := range workers {
+		l := &workers[i]
+		*l = connWorker{Spec: &s, conn: s.Conns[i], nextCommand: &next, measureFrom: began.Add(s.Warm), measureUntil: began.Add(s.Warm + s.Time)}
+		l.clients = s.Clients / len(workers)
+		if i < s.Clients%len(workers) {
 			l.clients++
 		}
 		wg.Go(l.run)
@@ -103,32 +103,32 @@ func Run(s Spec) (Result, error) {
 	}
 	var errs []error
 	var took [][]time.Duration
-	for i := range lines {
-		errs = append(errs, lines[i].err)
-		took = append(took, lines[i].took)
+	for i := range workers {
+		errs = append(errs, workers[i].err)
+		took = append(took, workers[i].latencies)
 	}
 	return NewResult(elapsed, took...), errors.Join(errs...)
 }
 
 // A connWorker generates the load of one connection.
-type line struct {
+type connWorker struct {
 	*Spec
-	conn     net.Conn
-	next     *atomic.Int64
-	clients  int
-	from, to time.Time
-	took     []time.Duration
-	err      error
+	conn                      net.Conn
+	nextCommand               *atomic.Int64
+	clients                   int
+	measureFrom, measureUntil time.Time
+	latencies                 []time.Duration
+	err                       error
 }
 
-func (l *line) run() {
+func (l *connWorker) run() {
 	var out []byte
 	sent := make([]time.Time, 0, 2*l.clients) // send times of the unanswered commands, oldest first
 	in := make([]byte, 64<<10)
 	have := 0
 	send := func(now time.Time) bool {
-		i := l.next.Add(1) - 1
-		if l.Count > 0 && i >= l.Count || l.Count == 0 && now.After(l.to) {
+		i := l.nextCommand.Add(1) - 1
+		if l.Count > 0 && i >= l.Count || l.Count == 0 && now.After(l.measureUntil) {
 			return false
 		}
 		out = l.Command(out, i)
@@ -156,7 +156,7 @@ func (l *line) run() {
 		rest := in[:have]
 		done := 0
 		for len(rest) > 0 {
-			size, err := l.reply(rest)
+			size, err := l.checkReply(rest)
 			l.err = err
 			if err != nil {
 				return
@@ -165,8 +165,8 @@ func (l *line) run() {
 				break
 			}
 			rest = rest[size:]
-			if l.Count > 0 || !now.Before(l.from) && now.Before(l.to) {
-				l.took = append(l.took, now.Sub(sent[done]))
+			if l.Count > 0 || !now.Before(l.measureFrom) && now.Before(l.measureUntil) {
+				l.latencies = append(l.latencies, now.Sub(sent[done]))
 			}
 			done++
 		}
@@ -179,7 +179,7 @@ func (l *line) run() {
 }
 
 // checkReply checks the first reply in b and returns its size, or 0 if the reply is incomplete.
-func (l *line) reply(b []byte) (int, error) {
+func (l *connWorker) checkReply(b []byte) (int, error) {
 	end := bytes.IndexByte(b, '\n')
 	if end < 0 {
 		return 0, nil

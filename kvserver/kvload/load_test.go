@@ -36,7 +36,7 @@ func serve(conn net.Conn, reply func(words []string) string) {
 	}
 }
 
-func pipe(t *testing.T, reply func([]string) string) net.Conn {
+func dialFakeServer(t *testing.T, reply func([]string) string) net.Conn {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -63,32 +63,32 @@ func TestRun(t *testing.T) {
 	}
 	t.Run("a count of commands, each once", func(t *testing.T) {
 		seen := make(chan string, 1000)
-		note := func(words []string) string { seen <- words[1]; return answer(words) }
-		got, err := Run(Spec{Conns: []net.Conn{pipe(t, note), pipe(t, note)}, Clients: 5, Count: 100, Command: get, Want: "$"})
+		recordKey := func(words []string) string { seen <- words[1]; return answer(words) }
+		got, err := Run(Spec{Conns: []net.Conn{dialFakeServer(t, recordKey), dialFakeServer(t, recordKey)}, Clients: 5, Count: 100, Command: get, Want: "$"})
 		if err != nil || got.Ops != 100 || got.Quantile(0.5) <= 0 || got.Quantile(1) < got.Quantile(0.5) {
 			t.Errorf("Run = %v, %v; want 100 commands with latencies", got, err)
 		}
-		once := map[string]bool{}
+		distinct := map[string]bool{}
 		for range len(seen) {
-			once[<-seen] = true
+			distinct[<-seen] = true
 		}
-		if len(once) != 100 {
-			t.Errorf("%d different commands came, want 100", len(once))
+		if len(distinct) != 100 {
+			t.Errorf("%d different commands came, want 100", len(distinct))
 		}
 	})
 	t.Run("a time", func(t *testing.T) {
-		got, err := Run(Spec{Conns: []net.Conn{pipe(t, answer)}, Clients: 2, Warm: time.Millisecond, Time: time.Second, Command: get, Want: "$"})
+		got, err := Run(Spec{Conns: []net.Conn{dialFakeServer(t, answer)}, Clients: 2, Warm: time.Millisecond, Time: time.Second, Command: get, Want: "$"})
 		if err != nil || got.Ops == 0 || got.Elapsed != time.Second {
 			t.Errorf("Run = %d in %v, %v; want some in 1s", got.Ops, got.Elapsed, err)
 		}
 	})
 	t.Run("a wrong reply is an error", func(t *testing.T) {
 		refuse := func([]string) string { return "-MOVED 0 elsewhere\r\n" }
-		_, err := Run(Spec{Conns: []net.Conn{pipe(t, refuse)}, Clients: 2, Count: 9, Command: get})
+		_, err := Run(Spec{Conns: []net.Conn{dialFakeServer(t, refuse)}, Clients: 2, Count: 9, Command: get})
 		if err == nil {
 			t.Error("an error passed for any answer")
 		}
-		_, err = Run(Spec{Conns: []net.Conn{pipe(t, refuse)}, Clients: 2, Count: 9, Command: get, Want: "$"})
+		_, err = Run(Spec{Conns: []net.Conn{dialFakeServer(t, refuse)}, Clients: 2, Count: 9, Command: get, Want: "$"})
 		if err == nil || !strings.Contains(err.Error(), "MOVED") {
 			t.Errorf("error = %v, want the reply in it", err)
 		}
