@@ -16,7 +16,7 @@ const (
 
 // Of returns a key's Redis hash slot (cluster.c keyHashSlot). A non-empty {tag} is hashed instead of the key.
 func Of[K []byte | string](key K) int {
-	t := tag(key)
+	t := hashTag(key)
 	table := crcTable()
 	var crc uint16
 	for i := range len(t) {
@@ -26,7 +26,7 @@ func Of[K []byte | string](key K) int {
 }
 
 // hashTag returns the text between key's first braces, or the whole key if that text is missing or empty.
-func tag[K []byte | string](key K) K {
+func hashTag[K []byte | string](key K) K {
 	for i := range len(key) {
 		if key[i] != '{' {
 			continue

@@ -4,7 +4,7 @@ import "testing"
 
 // TestKeySlotsMatchRedisCluster takes its expected values from the Redis Cluster specification and from Python's
 // crc_hqx.
-func TestSlots(t *testing.T) {
+func TestKeySlotsMatchRedisCluster(t *testing.T) {
 	for key, want := range map[string]int{
 		"": 0, "foo": 12182, "bar": 5061, "123456789": 0x31c3, "{user1000}.following": 3443, "{user1000}.followers": 3443,
 		"user1000": 3443, "foo{}{bar}": 8363, "foo{{bar}}zap": 4015, "foo{bar}{zap}": 5061, "{bar": 4015, "}bar{": 1498,
@@ -15,7 +15,7 @@ func TestSlots(t *testing.T) {
 	}
 }
 
-func TestShardsShareTheSlots(t *testing.T) {
+func TestShardRangesPartitionSlotsEvenly(t *testing.T) {
 	for n := 1; n <= MaxShards; n++ {
 		next := 0
 		for shard := range n {
