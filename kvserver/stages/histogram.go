@@ -7,18 +7,18 @@ import (
 
 // A latencyHistogram counts request latencies in eight buckets per power of two, which is precise enough to separate
 // the slowest requests from the rest.
-type durations struct {
+type latencyHistogram struct {
 	n       int
 	buckets [64 * 8]uint32
 }
 
-func (d *durations) add(ns int64) {
+func (d *latencyHistogram) add(ns int64) {
 	d.n++
-	d.buckets[bucket(uint64(max(ns, 0)))]++
+	d.buckets[bucketIndex(uint64(max(ns, 0)))]++
 }
 
 // bucketIndex returns the bucket of ns, which is determined by its highest set bit and the three bits below it.
-func bucket(ns uint64) int {
+func bucketIndex(ns uint64) int {
 	if ns < 8 {
 		return int(ns)
 	}
@@ -27,7 +27,7 @@ func bucket(ns uint64) int {
 }
 
 // bucketLowerBound returns the smallest latency in bucket i, in nanoseconds.
-func floor(i int) int64 {
+func bucketLowerBound(i int) int64 {
 	if i < 8 {
 		return int64(i)
 	}
@@ -38,18 +38,18 @@ func floor(i int) int64 {
 
 // takeSlowThreshold returns the latency at which the slowest 1% of requests begin, and resets the histogram. It returns
 // math.MaxInt64 if there were so few requests that all of them were recorded anyway.
-func (d *durations) slowest() int64 {
+func (d *latencyHistogram) takeSlowThreshold() int64 {
 	from := int64(math.MaxInt64)
-	if d.n > perDrain {
+	if d.n > requestsPerDrain {
 		left := d.n / 100
 		for i := len(d.buckets) - 1; i >= 0; i-- {
 			left -= int(d.buckets[i])
 			if left <= 0 && d.buckets[i] > 0 {
-				from = floor(i)
+				from = bucketLowerBound(i)
 				break
 			}
 		}
 	}
-	*d = durations{}
+	*d = latencyHistogram{}
 	return from
 }

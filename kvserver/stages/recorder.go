@@ -17,44 +17,44 @@ import (
 // many again that were slower than the 99th percentile of the previous interval. A few thousand records per second are
 // a sufficient sample, and cost little.
 const (
-	drainEvery = 50 * time.Millisecond
-	perDrain   = 200
-	packedSize = 25        // typical size of a packed record in bytes
-	room       = 1 << 15   // records beyond this number are dropped and counted as lost
-	maxFile    = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
+	drainInterval      = 50 * time.Millisecond
+	requestsPerDrain   = 200
+	packedSize         = 25        // typical size of a packed record in bytes
+	maxBufferedRecords = 1 << 15   // records beyond this number are dropped and counted as lost
+	maxFileSize        = 512 << 20 // size in bytes above which the file is rotated, replacing the previous old file
 )
 
 // A Recorder buffers trace records and writes them to a file. It is safe for concurrent use, and a nil Recorder
 // discards everything.
 type Recorder struct {
-	base    time.Time // reference time, with a monotonic reading
-	zero    int64     // the host's monotonic clock at base, in nanoseconds
-	path    string
-	head    []byte // the encoded header line
-	file    *os.File
-	size    int64  // current size of the file in bytes
-	most    int64  // size in bytes above which the file is rotated
-	records int64  // number of records in the file
-	old     int64  // number of records in the previous, rotated file
-	out     []byte // encoded records that have not been written yet
-	held    uint64 // number of records that out either holds or reports as lost
-	pending int64  // number of records that out holds
-	once    sync.Once
-	stop    chan struct{}
-	done    chan struct{}
-	err     error
+	base            time.Time // reference time, with a monotonic reading
+	baseHostTime    int64     // the host's monotonic clock at base, in nanoseconds
+	path            string
+	header          []byte // the encoded header line
+	file            *os.File
+	size            int64  // current size of the file in bytes
+	maxSize         int64  // size in bytes above which the file is rotated
+	records         int64  // number of records in the file
+	oldRecords      int64  // number of records in the previous, rotated file
+	out             []byte // encoded records that have not been written yet
+	unwrittenOrLost uint64 // number of records that out either holds or reports as lost
+	pending         int64  // number of records that out holds
+	once            sync.Once
+	stop            chan struct{}
+	done            chan struct{}
+	err             error
 
-	watched chan struct{} // closed when watchStalls has returned
+	watcherDone chan struct{} // closed when watchStalls has returned
 
-	mu     sync.Mutex
-	buf    []Record
-	spare  []Record
-	quota  int // number of Request records that may still be recorded before the next drain
-	slow   int // number of additional slow Request records that may still be recorded before the next drain
-	from   int64
-	took   durations
-	lost   uint64
-	failed bool
+	mu            sync.Mutex
+	buf           []Record
+	spare         []Record
+	quota         int // number of Request records that may still be recorded before the next drain
+	slowQuota     int // number of additional slow Request records that may still be recorded before the next drain
+	slowThreshold int64
+	latencies     latencyHistogram
+	lost          uint64
+	failed        bool
 }
 
 // Open creates or appends to a file. The caller sets h.Node and h.Members.
@@ -63,14 +63,14 @@ func Open(path string, h Header) (*Recorder, error) {
 		return nil, err
 	}
 	r := &Recorder{
-		base: time.Now(), path: path, most: maxFile, stop: make(chan struct{}), done: make(chan struct{}), watched: make(chan struct{}),
-		quota: perDrain, slow: perDrain, from: math.MaxInt64, buf: make([]Record, 0, 1024),
+		base: time.Now(), path: path, maxSize: maxFileSize, stop: make(chan struct{}), done: make(chan struct{}), watcherDone: make(chan struct{}),
+		quota: requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64, buf: make([]Record, 0, 1024),
 	}
 	offset, err := clockOffset()
 	if err != nil {
 		return nil, err
 	}
-	r.zero = hostTime(r.base) - offset
+	r.baseHostTime = monotonicAt(r.base) - offset
 	h.Format = stagefile.Packed
 	h.Offset = offset
 	line, err := json.Marshal(h)
@@ -80,22 +80,22 @@ func Open(path string, h Header) (*Recorder, error) {
 	if r.file, err = os.OpenFile(path, os.O_CREATE|os.O_RDWR, 0o644); err != nil {
 		return nil, err
 	}
-	r.head = append(line, '\n')
-	if err := r.begin(); err != nil {
+	r.header = append(line, '\n')
+	if err := r.writeHeader(); err != nil {
 		r.file.Close()
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
 	go r.drain()
 	go func() {
-		defer close(r.watched)
-		_ = r.watchStill() // fails if the kernel has no schedstat; the trace then has no stall records
+		defer close(r.watcherDone)
+		_ = r.watchStalls() // fails if the kernel has no schedstat; the trace then has no stall records
 	}()
 	return r, nil
 }
 
 // monotonicAt returns the value of the process's monotonic clock at the given time. It takes several readings and uses
 // the one that was interrupted least, because the times of different nodes are compared to the microsecond.
-func hostTime(at time.Time) (ns int64) {
+func monotonicAt(at time.Time) (ns int64) {
 	best := int64(math.MaxInt64)
 	for range 8 {
 		before := monotonic()
@@ -111,7 +111,7 @@ func hostTime(at time.Time) (ns int64) {
 
 // writeHeader truncates the file after its last complete record and appends a header. A killed node may have left a
 // partial record.
-func (r *Recorder) begin() error {
+func (r *Recorder) writeHeader() error {
 	end, err := stagefile.ValidLength(r.file)
 	if err != nil {
 		return err
@@ -121,14 +121,14 @@ func (r *Recorder) begin() error {
 	}
 	r.size = end
 	r.records = end / packedSize
-	return r.write(r.head)
+	return r.write(r.header)
 }
 
 // rotate renames the file to its [Old] name and starts a new file. The records of the previous old file are reported as
 // lost.
-func (r *Recorder) turn() error {
-	lost := r.old
-	r.old = r.records
+func (r *Recorder) rotate() error {
+	lost := r.oldRecords
+	r.oldRecords = r.records
 	if err := r.file.Close(); err != nil {
 		return err
 	}
@@ -139,7 +139,7 @@ func (r *Recorder) turn() error {
 	if r.file, err = os.OpenFile(r.path, os.O_CREATE|os.O_EXCL|os.O_RDWR, 0o644); err != nil {
 		return err
 	}
-	if err := r.begin(); err != nil || lost == 0 {
+	if err := r.writeHeader(); err != nil || lost == 0 {
 		return err
 	}
 	return r.write((&Record{Kind: Lost, Peer: NoPeer, A: uint64(lost)}).Append(nil))
@@ -160,7 +160,7 @@ func (r *Recorder) Now() int64 {
 	if r == nil {
 		return 0
 	}
-	return r.zero + int64(time.Since(r.base))
+	return r.baseHostTime + int64(time.Since(r.base))
 }
 
 // At converts a [time.Time] with a monotonic reading to a record timestamp.
@@ -168,7 +168,7 @@ func (r *Recorder) At(t time.Time) int64 {
 	if r == nil {
 		return 0
 	}
-	return r.zero + int64(t.Sub(r.base))
+	return r.baseHostTime + int64(t.Sub(r.base))
 }
 
 // Wants reports whether the caller should record n Requests that took the given number of nanoseconds. slow is true if
@@ -179,13 +179,13 @@ func (r *Recorder) Wants(took int64, n int) (keep, slow bool) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.took.add(took)
+	r.latencies.add(took)
 	switch {
 	case r.quota > 0:
 		r.quota -= n
 		return true, false
-	case took >= r.from && r.slow > 0:
-		r.slow -= n
+	case took >= r.slowThreshold && r.slowQuota > 0:
+		r.slowQuota -= n
 		return true, true
 	}
 	return false, false
@@ -198,7 +198,7 @@ func (r *Recorder) Note(rec *Record) {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if len(r.buf) >= room || r.failed {
+	if len(r.buf) >= maxBufferedRecords || r.failed {
 		r.lost++
 		return
 	}
@@ -208,20 +208,20 @@ func (r *Recorder) Note(rec *Record) {
 // drain periodically writes the buffered records to the file, so that no request waits for a write.
 func (r *Recorder) drain() {
 	defer close(r.done)
-	tick := time.NewTicker(drainEvery)
+	tick := time.NewTicker(drainInterval)
 	defer tick.Stop()
 	for last := false; !last; {
 		select {
 		case <-tick.C:
 		case <-r.stop:
-			<-r.watched // watchStalls may still add a record
+			<-r.watcherDone // watchStalls may still add a record
 			last = true
 		}
 		r.mu.Lock()
 		r.buf, r.spare = r.spare[:0], r.buf
-		r.quota = perDrain
-		r.slow = perDrain
-		r.from = r.took.slowest()
+		r.quota = requestsPerDrain
+		r.slowQuota = requestsPerDrain
+		r.slowThreshold = r.latencies.takeSlowThreshold()
 		lost := r.lost
 		r.lost = 0
 		r.mu.Unlock()
@@ -238,26 +238,26 @@ func (r *Recorder) flush(lost uint64) bool {
 	if lost > 0 {
 		r.out = (&Record{Kind: Lost, Peer: NoPeer, A: lost}).Append(r.out)
 	}
-	r.held = r.held + uint64(len(r.spare)) + lost
+	r.unwrittenOrLost = r.unwrittenOrLost + uint64(len(r.spare)) + lost
 	r.pending += int64(len(r.spare))
 	if len(r.out) == 0 {
 		return true
 	}
 	if r.err = r.write(r.out); r.err != nil {
-		if r.pending > room {
-			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.held}).Append(r.out[:0])
+		if r.pending > maxBufferedRecords {
+			r.out = (&Record{Kind: Lost, Peer: NoPeer, A: r.unwrittenOrLost}).Append(r.out[:0])
 			r.pending = 0
 		}
 		return true
 	}
 	r.out = r.out[:0]
-	r.held = 0
+	r.unwrittenOrLost = 0
 	r.records += r.pending
 	r.pending = 0
-	if r.size <= r.most {
+	if r.size <= r.maxSize {
 		return true
 	}
-	if r.err = r.turn(); r.err != nil {
+	if r.err = r.rotate(); r.err != nil {
 		r.mu.Lock()
 		r.failed = true
 		r.mu.Unlock()
@@ -271,7 +271,7 @@ func (r *Recorder) Close() error {
 		return nil
 	}
 	r.once.Do(func() { close(r.stop) })
-	<-r.watched
+	<-r.watcherDone
 	<-r.done
 	if err := r.file.Close(); r.err == nil && !errors.Is(err, os.ErrClosed) {
 		r.err = err

@@ -27,7 +27,7 @@ func readAll(t *testing.T, b []byte) (nodes []string, recs []Record) {
 	return nodes, recs
 }
 
-func TestWhatIsNotedIsRead(t *testing.T) {
+func TestRecordsRoundTripAcrossRestartAndTornWrite(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "notes", "stages.bin")
 	want := []Record{
 		{Kind: Request, Code: 3, Peer: NoPeer, N: 7, A: Hash("k1", []byte("v")), B: 12, T: [9]int64{1, 2, 3, 4, 5, 6, 7, 8, 9}},
@@ -65,8 +65,8 @@ func TestWhatIsNotedIsRead(t *testing.T) {
 	}
 }
 
-func TestARecorderWantsSomeRequestsAndTheSlowest(t *testing.T) {
-	r := &Recorder{quota: perDrain, slow: perDrain, from: math.MaxInt64}
+func TestRecorderSamplesFirstAndSlowestRequests(t *testing.T) {
+	r := &Recorder{quota: requestsPerDrain, slowQuota: requestsPerDrain, slowThreshold: math.MaxInt64}
 	ask := func(took int64, n int) (kept, slow int) {
 		for range n {
 			k, s := r.Wants(took, 1)
@@ -79,39 +79,39 @@ func TestARecorderWantsSomeRequestsAndTheSlowest(t *testing.T) {
 		}
 		return kept, slow
 	}
-	if kept, slow := ask(1e6, 3*perDrain); kept != perDrain || slow != 0 {
+	if kept, slow := ask(1e6, 3*requestsPerDrain); kept != requestsPerDrain || slow != 0 {
 		t.Errorf("%d kept, %d of them as slow", kept, slow)
 	}
 	ask(50e6, 2) // with the next line, more than the slowest 1% (6 of about 600) take 20 ms or longer
 	ask(20e6, 5)
-	r.quota, r.slow, r.from = perDrain, perDrain, r.took.slowest()
-	if r.from > 20e6 || r.from < 17e6 {
-		t.Errorf("slow from %d ns, want a little under 20 ms", r.from)
+	r.quota, r.slowQuota, r.slowThreshold = requestsPerDrain, requestsPerDrain, r.latencies.takeSlowThreshold()
+	if r.slowThreshold > 20e6 || r.slowThreshold < 17e6 {
+		t.Errorf("slow from %d ns, want a little under 20 ms", r.slowThreshold)
 	}
-	ask(1e6, perDrain)
+	ask(1e6, requestsPerDrain)
 	if kept, _ := ask(1e6, 100); kept != 0 {
 		t.Errorf("%d more kept, and they were not slow", kept)
 	}
-	if kept, slow := ask(30e6, 2*perDrain); kept != perDrain || slow != perDrain {
+	if kept, slow := ask(30e6, 2*requestsPerDrain); kept != requestsPerDrain || slow != requestsPerDrain {
 		t.Errorf("%d slow ones kept, %d marked", kept, slow)
 	}
-	if r.took.slowest(); r.took.slowest() != math.MaxInt64 {
+	if r.latencies.takeSlowThreshold(); r.latencies.takeSlowThreshold() != math.MaxInt64 {
 		t.Error("something is slow where nothing was")
 	}
 }
 
-func TestBuckets(t *testing.T) {
+func TestBucketLowerBoundIsWithinAnEighthOfValue(t *testing.T) {
 	last := -1
 	for _, ns := range []int64{0, 1, 7, 8, 9, 15, 16, 17, 31, 32, 1000, 1e6, 1e9, math.MaxInt64} {
-		i := bucket(uint64(ns))
-		if i < last || floor(i) > ns || floor(i) < ns-ns/8 {
-			t.Errorf("%d ns is in bucket %d, from %d", ns, i, floor(i))
+		i := bucketIndex(uint64(ns))
+		if i < last || bucketLowerBound(i) > ns || bucketLowerBound(i) < ns-ns/8 {
+			t.Errorf("%d ns is in bucket %d, from %d", ns, i, bucketLowerBound(i))
 		}
 		last = i
 	}
 }
 
-func TestARecorderDropsTheOldest(t *testing.T) {
+func TestRotationDropsOldestRecordsAndReportsThemLost(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "stages.bin")
 	r, err := Open(path, Header{Node: "n1"})
 	if err != nil {
@@ -123,7 +123,7 @@ func TestARecorderDropsTheOldest(t *testing.T) {
 	if r.file, err = os.OpenFile(path, os.O_RDWR|os.O_TRUNC, 0); err != nil {
 		t.Fatal(err)
 	}
-	if err := r.begin(); err != nil {
+	if err := r.writeHeader(); err != nil {
 		t.Fatal(err)
 	}
 	for part := range uint64(3) {
@@ -133,7 +133,7 @@ func TestARecorderDropsTheOldest(t *testing.T) {
 			}
 		}
 		if part < 2 {
-			if err := r.turn(); err != nil {
+			if err := r.rotate(); err != nil {
 				t.Fatal(err)
 			}
 		}
@@ -158,10 +158,10 @@ func TestARecorderDropsTheOldest(t *testing.T) {
 	}
 }
 
-func TestARecorderSaysWhatItLost(t *testing.T) {
-	full := &Recorder{buf: make([]Record, room)}
+func TestRecorderCountsAndReportsLostRecords(t *testing.T) {
+	full := &Recorder{buf: make([]Record, maxBufferedRecords)}
 	full.Note(&Record{Kind: Store})
-	if full.lost != 1 || len(full.buf) != room {
+	if full.lost != 1 || len(full.buf) != maxBufferedRecords {
 		t.Errorf("%d lost, %d kept", full.lost, len(full.buf))
 	}
 	path := filepath.Join(t.TempDir(), "stages.bin")
@@ -181,7 +181,7 @@ func TestARecorderSaysWhatItLost(t *testing.T) {
 	}
 }
 
-func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
+func TestRecorderContinuesAfterFailedWrite(t *testing.T) {
 	full, err := os.OpenFile("/dev/full", os.O_RDWR, 0)
 	if errors.Is(err, os.ErrNotExist) {
 		t.Skip("needs /dev/full")
@@ -200,9 +200,9 @@ func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
 		want   []Record
 	}{
 		{2, []Record{{Kind: Store}, {Kind: Store}, {Kind: Apply}}},
-		{room + 1, []Record{{Kind: Lost, Peer: NoPeer, A: room + 1}, {Kind: Apply}}},
+		{maxBufferedRecords + 1, []Record{{Kind: Lost, Peer: NoPeer, A: maxBufferedRecords + 1}, {Kind: Apply}}},
 	} {
-		r := &Recorder{file: full, most: maxFile, head: []byte("{\"format\":\"" + Format + "\"}\n"), spare: make([]Record, tt.failed)}
+		r := &Recorder{file: full, maxSize: maxFileSize, header: []byte("{\"format\":\"" + Format + "\"}\n"), spare: make([]Record, tt.failed)}
 		for i := range r.spare {
 			r.spare[i].Kind = Store
 		}
@@ -210,7 +210,7 @@ func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
 			t.Fatal("a full disk did not fail, or ended the notes")
 		}
 		r.file = file
-		if err := errors.Join(file.Truncate(0), r.begin()); err != nil {
+		if err := errors.Join(file.Truncate(0), r.writeHeader()); err != nil {
 			t.Fatal(err)
 		}
 		r.spare = []Record{{Kind: Apply}}
@@ -227,7 +227,7 @@ func TestARecorderGoesOnAfterAFailedWrite(t *testing.T) {
 	}
 }
 
-func TestNoRecorderTakesEverything(t *testing.T) {
+func TestNilRecorderIsNoOp(t *testing.T) {
 	var r *Recorder
 	r.Note(&Record{})
 	if keep, _ := r.Wants(1, 1); r.Now() != 0 || keep || r.Close() != nil {

@@ -19,16 +19,16 @@ import (
 const (
 	// Each wakeup costs 0.1 ms of CPU time, because Go's runtime polls many times per millisecond while a goroutine is
 	// blocked in the kernel. The watcher therefore uses slowPollInterval until some wakeups have been late.
-	stillEvery = 4 * time.Millisecond // short enough to detect every stall of 5 ms
-	calmEvery  = 20 * time.Millisecond
-	stillLeast = int64(300 * time.Microsecond)
+	fastPollInterval = 4 * time.Millisecond // short enough to detect every stall of 5 ms
+	slowPollInterval = 20 * time.Millisecond
+	minStall         = int64(300 * time.Microsecond)
 	// The watcher uses fastPollInterval for fastPollDuration after its accumulated lateness has exceeded
 	// latenessThreshold. The accumulated lateness decays by one eighth per wakeup.
-	alarming   = int64(8 * time.Millisecond)
-	alarmedFor = int64(time.Second)
+	latenessThreshold = int64(8 * time.Millisecond)
+	fastPollDuration  = int64(time.Second)
 	// Go's runtime preempts a goroutine after 10 ms. If the watcher got no processor for longer than that, and the
 	// process used almost no CPU time meanwhile, then the whole process was stopped.
-	stoppedLeast = int64(12 * time.Millisecond)
+	minStoppedStall = int64(12 * time.Millisecond)
 )
 
 // watchStalls records the stalls of this process (see [Still]) until the recorder is closed.
@@ -37,7 +37,7 @@ const (
 // count explains the rest of a delay. Several expirations mean that the thread could not read the timer, so it was
 // stopped. One expiration means that the thread was either stopped while returning from the kernel or delayed by Go's
 // runtime. The CPU time that the process used distinguishes these two cases.
-func (r *Recorder) watchStill() error {
+func (r *Recorder) watchStalls() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_CLOEXEC)
@@ -54,23 +54,23 @@ func (r *Recorder) watchStill() error {
 	if err != nil {
 		return err
 	}
-	var every, due, late, calmFrom int64
-	look := func(so time.Duration) error {
-		every = int64(so)
-		due = r.Now() + every
-		t := unix.NsecToTimespec(every)
+	var interval, due, late, fastPollUntil int64
+	setInterval := func(next time.Duration) error {
+		interval = int64(next)
+		due = r.Now() + interval
+		t := unix.NsecToTimespec(interval)
 		if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Interval: t, Value: t}, nil); err != nil {
 			return fmt.Errorf("set timer: %w", err)
 		}
 		return nil
 	}
-	if err := look(calmEvery); err != nil {
+	if err := setInterval(slowPollInterval); err != nil {
 		return err
 	}
 	// last is when the thread last ran. No stall is recorded before it, so that no period is recorded twice.
 	last := due
-	used := processTime()
-	gc := pauses{}
+	used := processCPUTime()
+	gc := gcPauses{}
 	gc.longest()
 	var buf [8]byte
 	for closed := false; !closed; {
@@ -85,30 +85,30 @@ func (r *Recorder) watchStill() error {
 			return fmt.Errorf("read timer: %w", err)
 		}
 		now := r.Now()
-		times := int64(binary.NativeEndian.Uint64(buf[:]))
+		expirations := int64(binary.NativeEndian.Uint64(buf[:]))
 		before := waited
 		if waited, err = runDelay(int(sched.Fd())); err != nil {
 			return err
 		}
 		usedBefore := used
-		used = processTime()
-		if now-max(due, last) >= stillLeast {
-			for _, s := range parts(max(due, last), now, waited-before, due+(times-1)*every, used-usedBefore, gc.longest) {
+		used = processCPUTime()
+		if now-max(due, last) >= minStall {
+			for _, s := range classifyStall(max(due, last), now, waited-before, due+(expirations-1)*interval, used-usedBefore, gc.longest) {
 				r.Note(&s)
 			}
 		}
 		late += max(now-due, 0) - late/8
-		if late > alarming {
-			calmFrom = now + alarmedFor
+		if late > latenessThreshold {
+			fastPollUntil = now + fastPollDuration
 		}
-		due += times * every
+		due += expirations * interval
 		last = now
-		so := calmEvery
-		if now < calmFrom {
-			so = stillEvery
+		next := slowPollInterval
+		if now < fastPollUntil {
+			next = fastPollInterval
 		}
-		if int64(so) != every {
-			if err := look(so); err != nil {
+		if int64(next) != interval {
+			if err := setInterval(next); err != nil {
 				return err
 			}
 		}
@@ -119,25 +119,25 @@ func (r *Recorder) watchStill() error {
 // classifyStall splits the delay between due and now into Still records by cause. noCPU is how long the thread waited
 // for a CPU. lastExpiry is when the timer last expired before the thread read it. used is the CPU time that the process
 // used meanwhile, and gcPause returns the longest recent GC pause. All values are in nanoseconds.
-func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out []Record) {
+func classifyStall(due, now, noCPU, lastExpiry, used int64, gcPause func() int64) (out []Record) {
 	add := func(code uint8, until int64) {
 		until = min(until, now)
-		if until-due >= stillLeast {
+		if until-due >= minStall {
 			out = append(out, Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: due, StillUntil: until}})
 			due = until
 		}
 	}
 	add(NoCPU, due+noCPU)
-	stopped := inKernel-due >= int64(stillEvery)
+	stopped := lastExpiry-due >= int64(fastPollInterval)
 	if stopped {
-		add(Stopped, inKernel)
+		add(Stopped, lastExpiry)
 	}
-	if now-due >= stillLeast {
+	if now-due >= minStall {
 		code := uint8(Busy)
 		switch left := now - due; {
-		case collected() >= left/2:
+		case gcPause() >= left/2:
 			code = Collecting
-		case (stopped || left >= stoppedLeast) && used < left/4: // stopped after the timer's last expiration
+		case (stopped || left >= minStoppedStall) && used < left/4: // stopped after the timer's last expiration
 			code = Stopped
 		}
 		add(code, now)
@@ -146,7 +146,7 @@ func parts(due, now, noCPU, inKernel, used int64, collected func() int64) (out [
 }
 
 // processCPUTime returns the CPU time that all threads of the process have used, in nanoseconds.
-func processTime() int64 {
+func processCPUTime() int64 {
 	var t unix.Timespec
 	_, _, errno := unix.RawSyscall(unix.SYS_CLOCK_GETTIME, unix.CLOCK_PROCESS_CPUTIME_ID, uintptr(unsafe.Pointer(&t)), 0)
 	if errno != 0 {
@@ -177,13 +177,13 @@ func runDelay(fd int) (int64, error) {
 }
 
 // gcPauses tracks the runtime's histogram of garbage collection pauses.
-type pauses struct {
+type gcPauses struct {
 	sample [1]metrics.Sample
 	counts []uint64
 }
 
 // longest returns a lower bound, in nanoseconds, for the longest pause that has ended since the previous call.
-func (p *pauses) longest() int64 {
+func (p *gcPauses) longest() int64 {
 	p.sample[0].Name = "/sched/pauses/total/gc:seconds"
 	metrics.Read(p.sample[:])
 	if p.sample[0].Value.Kind() != metrics.KindFloat64Histogram {

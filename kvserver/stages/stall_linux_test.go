@@ -13,9 +13,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestPartsOfBeingLate(t *testing.T) {
+func TestClassifyStall(t *testing.T) {
 	const ms = int64(time.Millisecond)
-	still := func(code uint8, from, until int64) Record {
+	stall := func(code uint8, from, until int64) Record {
 		return Record{Kind: Still, Code: code, Peer: NoPeer, T: [9]int64{StillFrom: from * ms, StillUntil: until * ms}}
 	}
 	for _, tt := range []struct {
@@ -23,15 +23,15 @@ func TestPartsOfBeingLate(t *testing.T) {
 		now, noCPU, kernel, used, collected int64 // in ms; now and kernel count from the due time of 100 ms
 		want                                []Record
 	}{
-		{"a busy CPU", 7, 7, 6, 0, 0, []Record{still(NoCPU, 100, 107)}},
-		{"stopped", 50, 0, 50, 0, 0, []Record{still(Stopped, 100, 150)}},
-		{"collection", 50, 0, 0, 0, 49, []Record{still(Collecting, 100, 150)}},
-		{"stopped on its way back", 50, 0, 0, 2, 0, []Record{still(Stopped, 100, 150)}},
-		{"other goroutines", 5, 0, 0, 0, 0, []Record{still(Busy, 100, 105)}},
-		{"other goroutines for long", 50, 0, 0, 49, 0, []Record{still(Busy, 100, 150)}},
-		{"one after the other", 60, 10, 40, 0, 15, []Record{still(NoCPU, 100, 110), still(Stopped, 110, 140), still(Collecting, 140, 160)}},
+		{"a busy CPU", 7, 7, 6, 0, 0, []Record{stall(NoCPU, 100, 107)}},
+		{"stopped", 50, 0, 50, 0, 0, []Record{stall(Stopped, 100, 150)}},
+		{"collection", 50, 0, 0, 0, 49, []Record{stall(Collecting, 100, 150)}},
+		{"stopped on its way back", 50, 0, 0, 2, 0, []Record{stall(Stopped, 100, 150)}},
+		{"other goroutines", 5, 0, 0, 0, 0, []Record{stall(Busy, 100, 105)}},
+		{"other goroutines for long", 50, 0, 0, 49, 0, []Record{stall(Busy, 100, 150)}},
+		{"one after the other", 60, 10, 40, 0, 15, []Record{stall(NoCPU, 100, 110), stall(Stopped, 110, 140), stall(Collecting, 140, 160)}},
 	} {
-		got := parts(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.kernel)*ms, tt.used*ms, func() int64 { return tt.collected * ms })
+		got := classifyStall(100*ms, (100+tt.now)*ms, tt.noCPU*ms, (100+tt.kernel)*ms, tt.used*ms, func() int64 { return tt.collected * ms })
 		if d := cmp.Diff(tt.want, got); d != "" {
 			t.Errorf("%s: %s", tt.name, d)
 		}
@@ -40,7 +40,7 @@ func TestPartsOfBeingLate(t *testing.T) {
 
 // TestRecorderDetectsSIGSTOP stops a child process that has a Recorder for one second, and expects Stopped records in
 // its trace.
-func TestAStoppedProcessNotesIt(t *testing.T) {
+func TestRecorderDetectsSIGSTOP(t *testing.T) {
 	const file, length = "STAGES_TEST_FILE", time.Second
 	if path := os.Getenv(file); path != "" {
 		r, err := Open(path, Header{Node: "n1"})

@@ -3,4 +3,4 @@
 package stages
 
 // watchStalls records nothing, because only Linux reports how long a thread waited for a CPU.
-func (r *Recorder) watchStill() error { return nil }
+func (r *Recorder) watchStalls() error { return nil }
