@@ -14,9 +14,9 @@ const Packed = "brownout.stages/2"
 // Peer and Group as bytes, and then varints: N, A, B, a mask of the times that are set, and those times. Each index and
 // time is stored as the difference from the previous one in the block. The A of a Request is a hash, and takes 8 bytes.
 const (
-	blockMark = 0xb2
-	blockHead = 5
-	maxBlock  = 64 << 20
+	blockMark       = 0xb2
+	blockHeaderSize = 5
+	maxBlockSize    = 64 << 20
 )
 
 // AppendBlock appends records as one block.
@@ -59,7 +59,7 @@ func AppendBlock(b []byte, records ...Record) []byte {
 	return b
 }
 
-var errBlock = errors.New("damaged block")
+var errDamagedBlock = errors.New("damaged block")
 
 // An unpacker reads varints. Past the end of its input it returns zeros and sets short.
 type unpacker struct {
@@ -94,10 +94,10 @@ func unpack(block []byte, r *Record, each func()) error {
 	for u.i < len(block) {
 		head := block[u.i:]
 		if len(head) < 4 {
-			return errBlock
+			return errDamagedBlock
 		}
 		*r = Record{Kind: Kind(head[0]), Code: head[1], Peer: head[2], Group: head[3]}
-		if r.Kind == 0 || r.Kind >= kinds {
+		if r.Kind == 0 || r.Kind >= kindLimit {
 			return fmt.Errorf("unknown record kind %d", head[0])
 		}
 		u.i += 4
@@ -115,14 +115,14 @@ func unpack(block []byte, r *Record, each func()) error {
 		r.B = index
 		set := u.uvarint()
 		if set>>len(r.T) != 0 {
-			return errBlock
+			return errDamagedBlock
 		}
 		for ; set != 0; set &= set - 1 {
 			at += u.varint()
 			r.T[bits.TrailingZeros64(set)] = at
 		}
 		if u.short {
-			return errBlock
+			return errDamagedBlock
 		}
 		each()
 	}

@@ -42,7 +42,7 @@ const (
 	Still
 	// Term marks the entries from A on as being of the Raft term B, until a later Term record.
 	Term
-	kinds
+	kindLimit
 )
 
 // Stages of a Request, as indices of [Record.T].
@@ -152,7 +152,7 @@ func (r *Record) decode(b []byte) error {
 	r.Code = b[1]
 	r.Peer = b[2]
 	r.Group = b[3]
-	if r.Kind == 0 || r.Kind >= kinds {
+	if r.Kind == 0 || r.Kind >= kindLimit {
 		return fmt.Errorf("unknown record kind %d", b[0])
 	}
 	r.N = binary.LittleEndian.Uint32(b[4:])
@@ -188,7 +188,7 @@ const Format = "brownout.stages/1"
 // Read calls each for every record of a file. A truncated last record, as a killed node leaves it, is not an error. A
 // restarted node writes a new header.
 func Read(r io.Reader, each func(*Header, *Record)) error {
-	_, err := read(r, each)
+	_, err := readRecords(r, each)
 	return err
 }
 
@@ -196,11 +196,11 @@ func Read(r io.Reader, each func(*Header, *Record)) error {
 func Old(path string) string { return path + ".old" }
 
 // ValidLength returns the length of a file in bytes, up to the end of its last complete record.
-func ValidLength(r io.Reader) (int64, error) { return read(r, nil) }
+func ValidLength(r io.Reader) (int64, error) { return readRecords(r, nil) }
 
 // readRecords calls each for every record, and returns the length of the valid part of the file. If each is nil, it
 // does not decode the contents of blocks.
-func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
+func readRecords(r io.Reader, each func(*Header, *Record)) (validLen int64, err error) {
 	in := bufio.NewReaderSize(r, 1<<16)
 	var h *Header
 	var rec Record
@@ -209,58 +209,58 @@ func read(r io.Reader, each func(*Header, *Record)) (whole int64, err error) {
 	for n := 0; ; n++ {
 		first, err := in.Peek(1)
 		if errors.Is(err, io.EOF) {
-			return whole, nil
+			return validLen, nil
 		}
 		if err != nil {
-			return whole, err
+			return validLen, err
 		}
 		if first[0] == '{' {
 			line, err := in.ReadBytes('\n')
 			if errors.Is(err, io.EOF) {
-				return whole, nil
+				return validLen, nil
 			}
 			if err != nil {
-				return whole, err
+				return validLen, err
 			}
 			h = &Header{}
 			if err := json.Unmarshal(line, h); err != nil || h.Format != Format && h.Format != Packed {
-				return whole, fmt.Errorf("header %.60q: want format %s", line, Format)
+				return validLen, fmt.Errorf("header %.60q: want format %s", line, Format)
 			}
-			whole += int64(len(line))
+			validLen += int64(len(line))
 			continue
 		}
 		if h == nil {
-			return whole, fmt.Errorf("missing %s header", Format)
+			return validLen, fmt.Errorf("missing %s header", Format)
 		}
 		if first[0] == blockMark {
-			head, _ := in.Peek(blockHead) // any error recurs in the ReadFull below
-			size := blockHead
-			if len(head) == blockHead {
-				size += int(min(binary.LittleEndian.Uint32(head[1:]), maxBlock))
+			head, _ := in.Peek(blockHeaderSize) // any error recurs in the ReadFull below
+			size := blockHeaderSize
+			if len(head) == blockHeaderSize {
+				size += int(min(binary.LittleEndian.Uint32(head[1:]), maxBlockSize))
 			}
 			block = slices.Grow(block[:0], size)[:size]
 			_, err := io.ReadFull(in, block)
 			if errors.Is(err, io.ErrUnexpectedEOF) {
-				return whole, nil
+				return validLen, nil
 			}
 			if err == nil && each != nil {
-				err = unpack(block[blockHead:], &rec, func() { each(h, &rec) })
+				err = unpack(block[blockHeaderSize:], &rec, func() { each(h, &rec) })
 			}
 			if err != nil {
-				return whole, fmt.Errorf("block at byte %d: %w", whole, err)
+				return validLen, fmt.Errorf("block at byte %d: %w", validLen, err)
 			}
-			whole += int64(size)
+			validLen += int64(size)
 			continue
 		}
 		if _, err := io.ReadFull(in, buf); errors.Is(err, io.ErrUnexpectedEOF) {
-			return whole, nil
+			return validLen, nil
 		} else if err != nil {
-			return whole, err
+			return validLen, err
 		}
 		if err := rec.decode(buf); err != nil {
-			return whole, fmt.Errorf("record %d: %w", n, err)
+			return validLen, fmt.Errorf("record %d: %w", n, err)
 		}
-		whole += Size
+		validLen += Size
 		if each != nil {
 			each(h, &rec)
 		}

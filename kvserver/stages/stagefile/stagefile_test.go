@@ -5,12 +5,12 @@ import (
 	"testing"
 )
 
-func TestReadRefusesOtherFiles(t *testing.T) {
+func TestReadRejectsInvalidFiles(t *testing.T) {
 	for name, b := range map[string]string{
 		"no header":           string((&Record{Kind: Store}).Append(nil)),
 		"another format":      "{\"format\":\"x/1\"}\n",
 		"not a header":        "{...}\n",
-		"a kind that is none": "{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: kinds}).Append(nil)),
+		"a kind that is none": "{\"format\":\"" + Format + "\"}\n" + string((&Record{Kind: kindLimit}).Append(nil)),
 	} {
 		if err := Read(bytes.NewReader([]byte(b)), func(*Header, *Record) {}); err == nil {
 			t.Errorf("%s: no error", name)
