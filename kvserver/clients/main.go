@@ -38,31 +38,31 @@ func run(library, mode string, addrs []string) error {
 	if err != nil {
 		return fmt.Errorf("connect: %w", err)
 	}
-	if err := use(ctx, s, library+mode); err != nil {
+	if err := exercise(ctx, s, library+mode); err != nil {
 		return err
 	}
 	fmt.Println("used")
 	if mode != "cluster" {
 		return nil
 	}
-	led := make(chan struct{})
+	stdinSignal := make(chan struct{})
 	go func() {
 		bufio.NewReader(os.Stdin).ReadString('\n')
-		close(led)
+		close(stdinSignal)
 	}()
-	again := time.NewTicker(100 * time.Millisecond)
-	defer again.Stop()
-	for told := ""; ; <-again.C {
-		err := use(ctx, s, library+mode)
+	retry := time.NewTicker(100 * time.Millisecond)
+	defer retry.Stop()
+	for lastErr := ""; ; <-retry.C {
+		err := exercise(ctx, s, library+mode)
 		select {
-		case <-led:
+		case <-stdinSignal:
 			if err == nil {
 				fmt.Println("back")
 				return nil
 			}
-			if err.Error() != told {
-				told = err.Error()
-				fmt.Fprintln(os.Stderr, told)
+			if err.Error() != lastErr {
+				lastErr = err.Error()
+				fmt.Fprintln(os.Stderr, lastErr)
 			}
 		default:
 		}
@@ -81,7 +81,7 @@ func connect(library, mode string, addrs []string) (store, error) {
 }
 
 // exercise runs every operation of s and checks the results, using keys on all shards.
-func use(ctx context.Context, s store, prefix string) error {
+func exercise(ctx context.Context, s store, prefix string) error {
 	keys := make([]string, 12)
 	for i := range keys {
 		keys[i] = fmt.Sprint(prefix, i)
