@@ -18,7 +18,7 @@ import (
 // A Table is a device-mapper table with one target for all sectors.
 type Table struct {
 	Sectors uint64 // size in 512-byte sectors
-	Target  string // linear, delay, flakey
+	Target  string // target type: linear, delay or flakey
 	Args    string
 }
 
@@ -40,11 +40,11 @@ const (
 	cmdLoad     = 9
 	cmdStatus   = 12
 	cmdVersions = 13
-	cmdVersion  = 17 // of one target; Linux 5.4
+	cmdVersion  = 17 // gets the version of one target; requires Linux 5.4
 
 	flagSuspend     = 1 << 1
 	flagStatusTable = 1 << 4
-	flagFull        = 1 << 8 // the answer did not fit
+	flagFull        = 1 << 8 // the reply did not fit in the buffer
 	flagSkipLockFS  = 1 << 10
 	flagDeferred    = 1 << 17
 
@@ -57,7 +57,7 @@ var le = binary.NativeEndian
 
 const control = "/dev/mapper/control"
 
-// ioctl gives one command and returns the answer's head and what follows it.
+// ioctl issues one device-mapper command and returns the reply's header and the data that follows it.
 func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data []byte, err error) {
 	if len(name) >= 128 || headSize+len(payload) > bufferSize {
 		return nil, nil, fmt.Errorf("name of %d bytes, table of %d: too long", len(name), len(payload))
@@ -68,7 +68,7 @@ func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data [
 	}
 	defer unix.Close(fd)
 	b := make([]byte, bufferSize)
-	le.PutUint32(b[0:], 4) // version of the interface
+	le.PutUint32(b[0:], 4) // major version of the ioctl interface
 	le.PutUint32(b[12:], bufferSize)
 	le.PutUint32(b[16:], headSize)
 	if payload != nil {
@@ -87,7 +87,7 @@ func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data [
 	return b[:headSize], b[start:], nil
 }
 
-// Create makes a device that is ready for use.
+// Create creates a device and activates the table t on it.
 func Create(name string, t Table) (Device, error) {
 	head, _, err := ioctl(cmdCreate, name, 0, nil)
 	if errors.Is(err, unix.EBUSY) {
@@ -115,7 +115,7 @@ func (d Device) Load(t Table) error {
 	if _, _, err := ioctl(cmdLoad, d.Name, 0, spec); err != nil {
 		return fmt.Errorf("load table %q of dm device %s: %w", t.Target+" "+t.Args, d.Name, err)
 	}
-	// The file system on top need not write everything down first.
+	// Suspend without freezing the file system on top, which would flush all of its data first.
 	if _, _, err := ioctl(cmdSuspend, d.Name, flagSuspend|flagSkipLockFS, nil); err != nil {
 		return fmt.Errorf("suspend dm device %s: %w", d.Name, err)
 	}
@@ -150,7 +150,7 @@ func (d Device) Remove() error {
 	return nil
 }
 
-// List returns the names of all devices; none where there is no device mapper.
+// List returns the names of all devices. The list is empty if the device mapper is unavailable.
 func List() ([]string, error) {
 	_, b, err := ioctl(cmdList, "", 0, nil)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.ENODEV) || errors.Is(err, fs.ErrPermission) {
@@ -159,11 +159,12 @@ func List() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list dm devices: %w", err)
 	}
-	const nameAt = 12 // after the number of the device, and where the next one is
+	const nameAt = 12 // the name follows the device number and the offset of the next entry
 	return entries(b, 8, nameAt), nil
 }
 
-// entries reads a list in which each entry says how far the next one is.
+// parseNameList returns the names in a list of variable-length entries. Each entry holds the distance to the next entry
+// at nextOffset, and a NUL-terminated name at nameOffset.
 func entries(b []byte, nextAt, nameAt int) (names []string) {
 	for len(b) > nameAt {
 		name := text(b[nameAt:])
@@ -187,16 +188,17 @@ func text(b []byte) string {
 	return string(b)
 }
 
-// Probe checks that the kernel has the targets; [errors.ErrUnsupported] names the first missing one.
+// Probe checks that the kernel has the targets. If one is missing, the error names it and matches
+// [errors.ErrUnsupported].
 func Probe(targets ...string) error {
 	for _, t := range targets {
-		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether it did
+		_, _, _ = ioctl(cmdVersion, t, 0, nil) // loads the target's module; the list below shows whether that worked
 	}
 	_, b, err := ioctl(cmdVersions, "", 0, nil)
 	if err != nil {
 		return &unsupported.Error{What: "device mapper", Why: err.Error(), Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root"}
 	}
-	const nameAt = 16 // after where the next one is, and three numbers of a version
+	const nameAt = 16 // the name follows the offset of the next entry and a three-part version
 	have := entries(b, 0, nameAt)
 	for _, t := range targets {
 		if !slices.Contains(have, t) {

@@ -22,7 +22,7 @@ var tests atomic.Int64
 
 const sectors = 8 << 20 / 512
 
-// device is a linear one over a loop device over a file.
+// newTestDevice creates a linear device on top of a file-backed loop device. It also returns the loop device's path.
 func device(t *testing.T) (Device, string) {
 	t.Helper()
 	needs.Host(t, needs.Root, hasDM)
@@ -37,7 +37,7 @@ func device(t *testing.T) (Device, string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer l.Close() // the device mapper uses it from here on
+	defer l.Close() // the device mapper keeps the loop device open
 	d, err := Create(fmt.Sprintf("bo-test%d-%d", os.Getpid(), tests.Add(1)), linear(l.Path()))
 	if err != nil {
 		t.Fatal(err)
@@ -52,7 +52,7 @@ func device(t *testing.T) (Device, string) {
 
 func linear(loop string) Table { return Table{sectors, "linear", loop + " 0"} }
 
-// block does one direct operation on the device and says how long it took.
+// timeDirectIO does one direct read or write on the device and returns how long it took.
 func block(t *testing.T, d Device, write bool) (time.Duration, error) {
 	t.Helper()
 	fd, err := unix.Open(d.Path(), unix.O_RDWR|unix.O_DIRECT|unix.O_CLOEXEC, 0)
@@ -76,8 +76,8 @@ func TestTablesChangeWhatADeviceDoes(t *testing.T) {
 	const delay = 200 * time.Millisecond
 	for _, step := range []struct {
 		table       Table
-		read, write time.Duration // at least
-		fails       bool          // writes
+		read, write time.Duration // minimum expected latencies
+		fails       bool          // whether a write is expected to fail
 	}{
 		{linear(loop), 0, 0, false},
 		{Table{sectors, "delay", fmt.Sprintf("%[1]s 0 0 %[1]s 0 200", loop)}, 0, delay, false},
@@ -118,7 +118,7 @@ func TestWrongTablesAreRefused(t *testing.T) {
 	}
 }
 
-// A device whose removal was asked for while it is in use goes with its last user.
+// A device that is removed while it is in use disappears when its last user closes it.
 func TestRemovalWaitsForTheLastUser(t *testing.T) {
 	d, _ := device(t)
 	fd, err := unix.Open(d.Path(), unix.O_RDONLY|unix.O_CLOEXEC, 0)

@@ -13,7 +13,7 @@ import (
 // A Loop is a loop device. It is detached when its last user closes it; an open Loop counts as a user.
 type Loop struct{ f *os.File }
 
-// Attach makes a file a block device.
+// Attach creates a loop device that is backed by file.
 func Attach(file string) (*Loop, error) {
 	back, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
@@ -25,7 +25,7 @@ func Attach(file string) (*Loop, error) {
 		return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "modprobe loop (CONFIG_BLK_DEV_LOOP); in a container: --privileged"}
 	}
 	defer ctl.Close()
-	const tries = 20 // others take free ones, too
+	const tries = 20 // another process may claim a free device first
 	for range tries {
 		n, err := unix.IoctlRetInt(int(ctl.Fd()), unix.LOOP_CTL_GET_FREE)
 		if err != nil {
@@ -50,11 +50,11 @@ func Attach(file string) (*Loop, error) {
 	return nil, fmt.Errorf("attach %s: no loop device stayed free in %d tries", file, tries)
 }
 
-// Path of the device.
+// Path returns the path of the device node.
 func (l *Loop) Path() string { return l.f.Name() }
 
 // Source returns a path to the device that is valid in any mount namespace of this process.
 func (l *Loop) Source() string { return fmt.Sprintf("/proc/self/fd/%d", l.f.Fd()) }
 
-// Close ends this use of the device.
+// Close releases this reference to the device.
 func (l *Loop) Close() error { return l.f.Close() }
