@@ -16,7 +16,7 @@ func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	if err := c.h.AddrDel(nil, a); err != nil {
 		return fmt.Errorf("remove address %s: %w", p, err)
 	}
-	_ = c.h.RouteDel(localRoute(index, p.Addr())) // the kernel has removed the route if it was its own
+	_ = c.h.RouteDel(localRoute(index, p.Addr())) // the kernel has already removed the route if it had created it
 	return nil
 }
 

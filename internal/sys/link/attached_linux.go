@@ -14,7 +14,7 @@ import (
 // Programs returns a device's ingress filters in order: eBPF programs by name, others by kind.
 func (c *Conn) Programs(index int) (names []string, err error) {
 	all, err := c.h.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, netlink.HANDLE_MIN_INGRESS)
-	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // there is no hook
+	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // the device has no ingress hook
 		return nil, nil
 	}
 	if err != nil {

@@ -1,7 +1,6 @@
-// Package link makes the devices of a private network: veth pairs, a bridge, a
-// TAP, their addresses and permanent neighbours, by netlink and ioctl.
+// Package link creates the devices of a private network by netlink and ioctl: veth pairs, a bridge and a TAP, with
+// their addresses and permanent neighbours.
 //
-// Everything happens through a [Conn], a netlink socket inside one namespace,
-// so that nothing is ever done to the host's own devices by a forgotten
-// argument. Devices die with their namespace; nothing here needs an undo.
+// Operations go through a [Conn], a netlink socket inside one namespace, so that a forgotten argument can never change
+// the host's own devices. Devices are destroyed with their namespace, so nothing needs to be reverted.
 package link

@@ -6,8 +6,8 @@ import (
 	"github.com/vishvananda/netlink"
 )
 
-// EgressProgram runs a loaded eBPF program of type sched_cls on every frame that
-// leaves a device with an Ingress hook, until RemoveEgress.
+// EgressProgram runs a loaded eBPF program of type sched_cls on every frame that leaves a device, until
+// [Conn.RemoveEgress] is called. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) EgressProgram(index, fd int, name string) error {
 	err := c.h.FilterAdd(&netlink.BpfFilter{FilterAttrs: egress(index), Fd: fd, Name: name, DirectAction: true})
 	if err != nil {
@@ -16,7 +16,7 @@ func (c *Conn) EgressProgram(index, fd int, name string) error {
 	return nil
 }
 
-// RemoveEgress detaches the EgressProgram.
+// RemoveEgress detaches the program that [Conn.EgressProgram] attached.
 func (c *Conn) RemoveEgress(index int) error {
 	if err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: egress(index)}); err != nil {
 		return fmt.Errorf("detach the program from egress of link %d: %w", index, err)
@@ -30,7 +30,7 @@ func egress(index int) netlink.FilterAttrs {
 	return a
 }
 
-// SetBridge makes a device a port of a bridge, or of none if bridge is 0.
+// SetBridge makes a device a port of a bridge, or detaches it from its bridge if bridge is 0.
 func (c *Conn) SetBridge(index, bridge int) error {
 	if err := c.h.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, bridge); err != nil {
 		return fmt.Errorf("set the bridge of link %d to %d: %w", index, bridge, err)

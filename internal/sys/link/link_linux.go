@@ -30,8 +30,7 @@ func At(ns *os.File) (*Conn, error) {
 // Close closes the socket.
 func (c *Conn) Close() { c.h.Close() }
 
-// Bridge makes a learning bridge without spanning tree and multicast snooping
-// and brings it up.
+// Bridge creates a learning bridge without spanning tree or multicast snooping, and brings it up.
 func (c *Conn) Bridge(name string, index, mtu int) error {
 	no := false
 	b := &netlink.Bridge{LinkAttrs: attrs(name, index, mtu), MulticastSnooping: &no}
@@ -54,8 +53,8 @@ type Veth struct {
 	PeerNS  *os.File // the peer's namespace
 }
 
-// Veth makes the pair, joins the port to its bridge and brings the port up. The
-// peer is born in its namespace: moving it there would cost an RCU grace period.
+// Veth creates the pair, adds the port to its bridge and brings the port up. The peer is created directly in its
+// namespace, because moving it there would cost an RCU grace period.
 func (c *Conn) Veth(v Veth) error {
 	l := netlink.NewVeth(attrs(v.Name, v.Index, v.MTU))
 	l.Flags = net.FlagUp
@@ -97,7 +96,8 @@ func (c *Conn) Segments(index int) (int, error) {
 	return int(l.Attrs().GSOMaxSegs), nil
 }
 
-// SetSegments sets that maximum. With 1 the sender segments its packets itself, also on existing connections.
+// SetSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
+// existing connections.
 func (c *Conn) SetSegments(index, most int) error {
 	if err := c.h.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, most); err != nil {
 		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, most, err)
@@ -113,7 +113,7 @@ func attrs(name string, index, mtu int) netlink.LinkAttrs {
 	return a
 }
 
-// Delete removes a device; one that is not there is no error.
+// Delete removes a device. A missing device is not an error.
 func (c *Conn) Delete(index int) error {
 	err := c.h.LinkDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
 	if err != nil && !errors.Is(err, unix.ENODEV) {
@@ -145,7 +145,7 @@ func (c *Conn) Running(ctx context.Context, index int) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
-		// Kernels from 5.17 do that work now, because we ask.
+		// Since Linux 5.17, querying the link makes the kernel finish its activation immediately.
 		l, err := c.h.LinkByIndex(index)
 		if err != nil {
 			return fmt.Errorf("find link %d: %w", index, err)
@@ -178,7 +178,8 @@ func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 	}
 }
 
-// Configure gives a device its MTU and the length of its transmit queue in packets (0: leave it).
+// Configure sets a device's MTU and the length of its transmit queue in packets. A queue of 0 leaves the length
+// unchanged.
 func (c *Conn) Configure(index, mtu, queue int) error {
 	l := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
 	if err := c.h.LinkSetMTU(l, mtu); err != nil {
@@ -192,9 +193,8 @@ func (c *Conn) Configure(index, mtu, queue int) error {
 	return nil
 }
 
-// NoLinkLocal stops the kernel from making a link-local IPv6 address for a
-// device, and with it router solicitations and reports. Call it before Up. A
-// kernel without IPv6 has nothing to stop.
+// NoLinkLocal stops the kernel from generating a link-local IPv6 address for a device, and thus from sending router
+// solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
 func (c *Conn) NoLinkLocal(index int) error {
 	const none = 1 // IN6_ADDR_GEN_MODE_NONE
 	err := c.h.LinkSetIP6AddrGenMode(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, none)
@@ -226,8 +226,7 @@ func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
 	return nil
 }
 
-// Overruns returns how many frames a device dropped on transmit. For a TAP they
-// are those that its reader was too slow to take.
+// Overruns returns how many frames a device dropped on transmit. A TAP drops frames when its reader is too slow.
 func (c *Conn) Overruns(index int) (uint64, error) {
 	l, err := c.h.LinkByIndex(index)
 	if err != nil {
@@ -239,7 +238,7 @@ func (c *Conn) Overruns(index int) (uint64, error) {
 	return 0, nil
 }
 
-// Received returns how many frames have come in at a device.
+// Received returns how many frames a device has received.
 func (c *Conn) Received(index int) (uint64, error) {
 	l, err := c.h.LinkByIndex(index)
 	if err != nil {
@@ -251,7 +250,7 @@ func (c *Conn) Received(index int) (uint64, error) {
 	return 0, nil
 }
 
-// Ingress puts a classic ingress and egress hook (clsact) on a device.
+// Ingress adds a clsact qdisc to a device, which provides the hooks for ingress and egress programs.
 func (c *Conn) Ingress(index int) error {
 	err := c.h.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
 		LinkIndex: index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT,
@@ -262,15 +261,15 @@ func (c *Conn) Ingress(index int) error {
 	return nil
 }
 
-// The programs of a device's ingress, in the order in which they see a frame.
+// The tc priorities and the handle of a device's programs. A program with a lower priority number sees a frame first.
 const (
 	firstPriority  = 1
 	usualPriority  = 2
 	programsHandle = 1
 )
 
-// Program runs a loaded eBPF program of type sched_cls on every frame that
-// comes in at a device with an Ingress hook. It stays for the device's life.
+// Program runs a loaded eBPF program of type sched_cls on every frame that a device receives, for the rest of the
+// device's life. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) Program(index, fd int, name string) error {
 	return c.program(index, fd, name, usualPriority)
 }
@@ -284,12 +283,13 @@ func (c *Conn) ReplaceProgram(index, fd int, name string) error {
 	return nil
 }
 
-// FirstProgram runs a second program before that of Program, until RemoveFirst. It passes frames with TC_ACT_UNSPEC.
+// FirstProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.RemoveFirst] is
+// called. The program must return TC_ACT_UNSPEC to pass a frame on.
 func (c *Conn) FirstProgram(index, fd int, name string) error {
 	return c.program(index, fd, name, firstPriority)
 }
 
-// RemoveFirst detaches the FirstProgram, if any.
+// RemoveFirst detaches the program that [Conn.FirstProgram] attached, if any.
 func (c *Conn) RemoveFirst(index int) error {
 	err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: ingress(index, firstPriority)})
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.EINVAL) {
@@ -323,7 +323,7 @@ func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) err
 		r.Scope = netlink.SCOPE_LINK
 		r.Src = p.Addr().AsSlice()
 	} else {
-		const kernel = 256 // the metric of the route that came with the address
+		const kernel = 256 // the metric of the route that the kernel added with the address
 		r.Priority = kernel
 	}
 	if err := c.h.RouteReplace(r); err != nil {
@@ -332,8 +332,7 @@ func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) err
 	return nil
 }
 
-// LocalCongestion is RouteCongestion for connections of a namespace to an
-// address of its own.
+// LocalCongestion is like [Conn.RouteCongestion], but for connections from a namespace to one of its own addresses.
 func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: &net.IPNet{IP: a.AsSlice(), Mask: net.CIDRMask(a.BitLen(), a.BitLen())},
@@ -343,7 +342,7 @@ func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error
 		r.Scope = netlink.SCOPE_HOST
 		r.Src = a.AsSlice()
 	} else {
-		r.Protocol = unix.RTPROT_STATIC // beside the kernel's, which cannot be replaced
+		r.Protocol = unix.RTPROT_STATIC // the kernel's route cannot be replaced, so add this one and then delete it
 	}
 	err := c.h.RouteReplace(r)
 	if err == nil && a.Is6() {

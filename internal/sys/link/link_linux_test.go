@@ -66,7 +66,7 @@ func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
 		}
 	}
 	must(sw.Delete(11))
-	must(sw.Delete(11)) // gone already
+	must(sw.Delete(11)) // deleting a missing device is not an error
 }
 
 func TestTapLivesInItsNamespaceOnly(t *testing.T) {

@@ -10,8 +10,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// offloads by their names in ethtool(8), and the commands that read them
-// (linux/ethtool.h).
+// offloadCommands maps the name of an offload in ethtool(8) to the command that reads its state (linux/ethtool.h).
 var offloads = map[string]uint32{
 	"rx-checksumming": 0x14, "tx-checksumming": 0x16, "scatter-gather": 0x18,
 	"tcp-segmentation-offload": 0x1e, "generic-segmentation-offload": 0x23, "generic-receive-offload": 0x2b,

@@ -24,9 +24,8 @@ func Sysctl(ns *os.File, settings ...Setting) error {
 	})
 }
 
-// Congestion makes the first of the given congestion controls that ns may use
-// its default and returns its name. A namespace may only choose from
-// net.ipv4.tcp_allowed_congestion_control of the host, which can lack cubic.
+// Congestion sets the default congestion control of ns to the first of names that ns may use, and returns that name. A
+// namespace may only choose from the host's net.ipv4.tcp_allowed_congestion_control, which can lack cubic.
 func Congestion(ns *os.File, names ...string) (chosen string, err error) {
 	const path = "/proc/sys/net/ipv4/tcp_congestion_control"
 	err = netns.Do(ns, func() error {

@@ -14,13 +14,12 @@ import (
 
 const tun = "/dev/net/tun"
 
-// Tap makes a TAP device inside ns and returns its file, non-blocking, whose
-// frames carry a virtio-net header of 10 bytes in native order. The kernel may
-// hand over unfinished checksums and whole TCP super-packets (and UDP ones, from
-// 6.2), as the header says. The device lives as long as ns; while nobody reads
-// it, frames sent to it go nowhere.
+// Tap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte virtio-net
+// header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and whole TCP
+// super-packets (and UDP ones, since Linux 6.2). The device lives as long as ns. Frames sent to it are dropped while it
+// has no reader.
 //
-// The error is [errors.ErrUnsupported] where the host has no TUN.
+// The error matches [errors.ErrUnsupported] if the host has no TUN driver.
 func Tap(ns *os.File, name string) (*os.File, error) {
 	var file *os.File
 	err := netns.Do(ns, func() error {
@@ -47,8 +46,8 @@ func ProbeTap() error {
 	return err
 }
 
-// openTun opens the device by its number of the system, not through [os.Open]:
-// it cannot be polled before it is a TAP, and Go would remember that.
+// openTun opens the TUN device as a raw file descriptor, not through [os.Open]. The device cannot be polled until it is
+// configured as a TAP, and Go would then treat the file as unpollable for good.
 func openTun() (int, error) {
 	fd, err := unix.Open(tun, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	switch {
@@ -72,8 +71,8 @@ func makeTap(fd int, name string) error {
 	if err := unix.IoctlIfreq(fd, unix.TUNSETIFF, ifr); err != nil {
 		return fmt.Errorf("TUNSETIFF: %w", err)
 	}
-	// Persistent, so that closing the file does not wait for the device's end,
-	// some 20 ms; it goes with the namespace.
+	// Make the device persistent, so that closing the file does not wait about 20 ms for its destruction. The device is
+	// destroyed with the namespace.
 	if err := unix.IoctlSetInt(fd, unix.TUNSETPERSIST, 1); err != nil {
 		return fmt.Errorf("TUNSETPERSIST: %w", err)
 	}
@@ -81,7 +80,7 @@ func makeTap(fd int, name string) error {
 		tcp = unix.TUN_F_CSUM | unix.TUN_F_TSO4 | unix.TUN_F_TSO6 | unix.TUN_F_TSO_ECN
 		udp = unix.TUN_F_USO4 | unix.TUN_F_USO6
 	)
-	// Without an offload the kernel splits super-packets itself: right, but slower.
+	// Without an offload, the kernel splits super-packets itself, which is correct but slower.
 	for _, offload := range []int{tcp | udp, tcp} {
 		if err = unix.IoctlSetInt(fd, unix.TUNSETOFFLOAD, offload); err == nil {
 			return nil
