@@ -15,17 +15,17 @@ import (
 // method returns are valid until the next call.
 type Poller struct {
 	fd, timer int
-	file      *os.File // fd, in the Go runtime's poller
+	file      *os.File // wraps fd, so that Park can wait in the Go runtime's poller
 	raw       syscall.RawConn
 	coarse    bool // the kernel lacks epoll_pwait2 (Linux 5.11)
 	ready     [256]unix.EpollEvent
 	events    []Event
 }
 
-// An Event is a socket that has something to read.
+// An Event reports that a socket is readable.
 type Event struct {
 	FD, ID int
-	Closed bool // by the peer, or by an error
+	Closed bool // the peer closed the connection, or the socket has an error
 }
 
 // New returns an empty poller.
@@ -55,7 +55,7 @@ type kernelTime struct{ sec, nsec int64 }
 
 // Close releases the poller, but not the sockets.
 func (p *Poller) Close() {
-	_, _ = unix.Close(p.timer), p.file.Close() // neither holds data
+	_, _ = unix.Close(p.timer), p.file.Close() // errors do not matter, since neither file buffers data
 }
 
 // Add watches a socket. Its events carry id.
@@ -64,12 +64,12 @@ func (p *Poller) Add(fd, id int) error {
 	return unix.EpollCtl(p.fd, unix.EPOLL_CTL_ADD, fd, &ev)
 }
 
-// Remove ends the watch of a socket.
+// Remove stops watching a socket.
 func (p *Poller) Remove(fd int) {
 	_ = unix.EpollCtl(p.fd, unix.EPOLL_CTL_DEL, fd, nil) // it fails only for a socket that is not watched
 }
 
-// Poll returns the events so far.
+// Poll returns the pending events without waiting.
 func (p *Poller) Poll() []Event {
 	p.events = p.events[:0]
 	p.poll()
@@ -93,7 +93,8 @@ func (p *Poller) collect(n int) {
 	}
 }
 
-// Wait waits for events for at most d. The caller keeps its processor: with GOMAXPROCS=1, no other goroutine runs.
+// Wait waits for events for at most d. It does not yield to the Go scheduler: with GOMAXPROCS=1, no other goroutine
+// runs meanwhile.
 func (p *Poller) Wait(d time.Duration) ([]Event, error) {
 	if p.coarse {
 		return p.Park(d)
@@ -119,7 +120,7 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 		if parked {
 			return true
 		}
-		// The runtime reports only later events. If there are some already, the timer ends the wait at once.
+		// The runtime's poller reports only new events. If some are already pending, make the timer fire at once.
 		p.poll()
 		if len(p.events) > 0 {
 			d = 0
