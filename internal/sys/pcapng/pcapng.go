@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// Block types, and the options that we write.
+// Block types, option codes and values that a Writer uses.
 const (
 	sectionHeader  = 0x0a0d0d0a
 	interfaceBlock = 1
@@ -27,13 +27,13 @@ const (
 	epbFlags    = 2
 	isbDrop     = 5
 
-	nano = 9 // 10^-9 s
+	nano = 9 // timestamps are in units of 10^-9 s
 )
 
-// A Direction is which way a frame went at its interface.
+// A Direction specifies whether an interface received or sent a frame.
 type Direction uint32
 
-// Directions, as epb_flags has them.
+// Directions, with their values in the epb_flags option.
 const (
 	In  Direction = 1
 	Out Direction = 2
@@ -48,26 +48,26 @@ type Packet struct {
 	Length    int    // original length in bytes
 }
 
-// A Writer writes one section.
+// A Writer writes a pcapng file with a single section.
 type Writer struct {
 	w          io.Writer
 	interfaces int
 	buf        []byte
 }
 
-// NewWriter begins a section with interfaces of these names.
+// NewWriter writes the section header and a description of each named interface, and returns a Writer for the packets.
 func NewWriter(w io.Writer, application string, interfaces ...string) (*Writer, error) {
 	pw := &Writer{w: w, interfaces: len(interfaces)}
 	body := le32(nil, byteOrder)
-	body = le16(body, 1, 0)                                   // version
-	body = binary.LittleEndian.AppendUint64(body, ^uint64(0)) // of unknown length
+	body = le16(body, 1, 0)                                   // format version 1.0
+	body = binary.LittleEndian.AppendUint64(body, ^uint64(0)) // section length: unknown
 	body = option(body, shbUserAppl, []byte(application))
 	if err := pw.block(sectionHeader, option(body, optEnd, nil)); err != nil {
 		return nil, err
 	}
 	for _, name := range interfaces {
 		body := le16(nil, ethernet, 0)
-		body = le32(body, 0) // no limit of the captured length
+		body = le32(body, 0) // snap length: unlimited
 		body = option(body, ifName, []byte(name))
 		body = option(body, ifTSResol, []byte{nano})
 		if err := pw.block(interfaceBlock, option(body, optEnd, nil)); err != nil {

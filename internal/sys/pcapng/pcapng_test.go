@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// blocks takes a file apart, by the lengths at both ends of each block.
+// splitBlocks splits a pcapng file into its blocks, and checks that the lengths at both ends of each block agree.
 func blocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	t.Helper()
 	le := binary.LittleEndian
@@ -32,7 +32,7 @@ func TestFileIsBlocksOfTheFormat(t *testing.T) {
 		t.Fatal(err)
 	}
 	at := 1_700_000_000*time.Second + 123456789
-	for n := range 5 { // all paddings
+	for n := range 5 { // covers every amount of padding
 		if err := w.Write(Packet{Interface: n % 2, At: at, Direction: Out, Data: bytes.Repeat([]byte{7}, 60+n), Length: 1500}); err != nil {
 			t.Fatal(err)
 		}
