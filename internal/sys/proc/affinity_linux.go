@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// allowed is read before anything can narrow the affinity of this process.
+// initialCPUs is the CPU affinity of this process at startup, read before any code can narrow it.
 var allowed, _ = Affinity(0)
 
 // AllowedCPUs returns the CPUs that this process could use when it started.

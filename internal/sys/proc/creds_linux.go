@@ -11,18 +11,18 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Drop permanently removes this thread's privileges, so that a program that it executes has none and can gain none:
-// supplementary groups, gid, uid, all five capability sets, and privilege gain by exec (no_new_privs). uid 0 keeps the
-// user without its capabilities.
+// Drop permanently removes this thread's privileges, so that a program that it executes has none and can gain none. It
+// clears the supplementary groups and all five capability sets, sets gid and uid, and sets no_new_privs. With uid 0,
+// the thread stays root but has no capabilities.
 //
 // The same goroutine must call [syscall.Exec] next: it stays locked to the thread, and the other, still privileged
 // threads end with the exec. Drop uses raw system calls, since Go's setuid changes all threads but not their bounding
 // sets.
 //
-// notes lists the steps that the host refused, such as the bounding set without CAP_SETPCAP. An error means that the
-// user or group did not change.
+// warnings lists the steps that the host refused, such as dropping the bounding set without CAP_SETPCAP. An error means
+// that the user or group did not change.
 func Drop(uid, gid int) (notes []error, err error) {
-	runtime.LockOSThread() // never unlocked
+	runtime.LockOSThread() // never unlocked, because the caller must exec on this thread
 	if err := DropBounding(); err != nil {
 		notes = append(notes, err)
 	}
@@ -40,7 +40,7 @@ func Drop(uid, gid int) (notes []error, err error) {
 	} {
 		if _, _, e := syscall.RawSyscall(c.trap, c.a, c.b, c.b); e != 0 {
 			if c.trap == syscall.SYS_SETGROUPS && uid == unix.Getuid() {
-				notes = append(notes, fmt.Errorf("%s: %w", c.what, e)) // already nobody
+				notes = append(notes, fmt.Errorf("%s: %w", c.what, e)) // the thread already runs as the requested user
 				continue
 			}
 			return notes, fmt.Errorf("%s: %w", c.what, e)
@@ -49,7 +49,7 @@ func Drop(uid, gid int) (notes []error, err error) {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return notes, fmt.Errorf("set no_new_privs: %w", err)
 	}
-	if uid == 0 { // else an exec would give root all of its bounding set again
+	if uid == 0 { // otherwise an exec would give root all capabilities of its bounding set again
 		const locked = 1<<0 | 1<<1 // SECBIT_NOROOT and its lock, capabilities(7)
 		if err := unix.Prctl(unix.PR_SET_SECUREBITS, locked, 0, 0, 0); err != nil {
 			notes = append(notes, fmt.Errorf("keep capabilities from root: %w", err))
@@ -63,8 +63,8 @@ func Drop(uid, gid int) (notes []error, err error) {
 	return notes, nil
 }
 
-// DropBounding removes all capabilities but keep from the calling thread's bounding set, so that no
-// file and no change of user gives them to its children.
+// DropBounding removes all capabilities except those in keep from the calling thread's bounding set, so that its
+// children cannot gain them from a file or a change of user.
 func DropBounding(keep ...uintptr) error {
 	for c := uintptr(0); c < 64; c++ {
 		if slices.Contains(keep, c) {
@@ -72,7 +72,7 @@ func DropBounding(keep ...uintptr) error {
 		}
 		err := unix.Prctl(unix.PR_CAPBSET_DROP, c, 0, 0, 0)
 		if errors.Is(err, unix.EINVAL) {
-			return nil // past the last one
+			return nil // c is beyond the kernel's highest capability
 		}
 		if err != nil {
 			return fmt.Errorf("drop capability %d from the bounding set: %w", c, err)

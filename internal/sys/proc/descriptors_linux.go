@@ -15,14 +15,15 @@ var cached atomic.Int64
 // FileLimit returns this process's limit of open files. Go has raised it to the hard limit.
 func FileLimit() int {
 	var limit syscall.Rlimit
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // the resource is valid
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // cannot fail for a valid resource
 	return int(min(limit.Cur, math.MaxInt32))
 }
 
-// CachedFiles returns how many files all [Reader]s together may keep open under a limit.
+// CachedFiles returns how many files all [Reader]s together may keep open, given the limit of open files.
 func CachedFiles(limit int) int { return limit / cacheDivisor }
 
-// FileLimitFor returns a limit under which a number of files can be open in addition to the [CachedFiles].
+// FileLimitFor returns a limit of open files that leaves room for the given number of files in addition to the
+// [CachedFiles].
 func FileLimitFor(files int) int { return files + (files+cacheDivisor-2)/(cacheDivisor-1) }
 
 // admitToCache counts one more cached file, unless the budget is used up.

@@ -17,7 +17,7 @@ func TestReadersShareABudgetOfOpenFiles(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer func() { _ = syscall.Setrlimit(syscall.RLIMIT_NOFILE, &usual) }()
-	for range 2 { // closed readers return their share
+	for range 2 { // the second round checks that closed readers release their share of the budget
 		readers := []*Reader{NewReader(), NewReader(), NewReader()}
 		kept := 0
 		for _, r := range readers {

@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-// rescanEvery is how often a [Family] looks for new members: that reads all of /proc.
+// rescanInterval is how often a [Family] searches for new descendants. Each search reads all of /proc.
 const rescanEvery = 2 * time.Second
 
 // A Family adds up the CPU time of a process's descendants. The zero value is ready for use.
@@ -15,11 +15,11 @@ type Family struct {
 	mu      sync.Mutex
 	scanned time.Time
 	members map[int]time.Duration // CPU time as last read, by pid
-	ended   time.Duration         // of those that are gone
+	ended   time.Duration         // total CPU time of the members that have exited
 }
 
-// CPUTime returns the CPU time that the descendants of root have used so far. A process that
-// lives between two scans only is missed.
+// CPUTime returns the CPU time that the descendants of root have used so far. It misses a process that starts and exits
+// between two scans.
 func (f *Family) CPUTime(root int) time.Duration {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -42,7 +42,7 @@ func (f *Family) CPUTime(root int) time.Duration {
 
 func (f *Family) scan(root int) {
 	f.scanned = time.Now()
-	entries, _ := os.ReadDir("/proc") // without it the members count as other programs
+	entries, _ := os.ReadDir("/proc") // on error, new descendants are not found and count as unrelated programs
 	children := map[int][]int{}
 	for _, e := range entries {
 		if pid, err := strconv.Atoi(e.Name()); err == nil {

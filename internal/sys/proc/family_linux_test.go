@@ -9,9 +9,9 @@ import (
 )
 
 func TestFamilyCountsGrandchildrenAndKeepsThoseThatEnded(t *testing.T) {
-	// The subshell works, reports, and waits until its input is closed.
+	// The subshell burns CPU, prints a line, and waits until its input is closed.
 	cmd := exec.Command("sh", "-c", `(i=0; while [ $i -lt 50000 ]; do i=$((i+1)); done; echo; read x); true`)
-	in, _ := cmd.StdinPipe() // these fail only after Start
+	in, _ := cmd.StdinPipe() // StdinPipe and StdoutPipe fail only if called after Start
 	out, _ := cmd.StdoutPipe()
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)

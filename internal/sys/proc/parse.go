@@ -14,12 +14,12 @@ import (
 // every architecture that Go runs on.
 const Tick = 10 * time.Millisecond
 
-// A Stat is the part of /proc/PID/stat that we use; numbers of fields are those of proc_pid_stat(5).
+// A Stat holds selected fields of /proc/PID/stat. Field numbers are those of proc_pid_stat(5).
 type Stat struct {
 	PID     int
-	Comm    string // program's name, may hold anything
+	Comm    string // the program's name, which may contain any character
 	State   byte   // R, S, D, Z, T, ...
-	Exiting bool   // PF_EXITING in field 9: it runs no more user code, but may not be a zombie yet
+	Exiting bool   // PF_EXITING in field 9: the task runs no more user code, but may not be a zombie yet
 	PPID    int
 	MinFlt  uint64
 	MajFlt  uint64
@@ -28,14 +28,14 @@ type Stat struct {
 	Reaped  time.Duration // CPU time of the children that it has waited for, fields 16 and 17
 	Threads int
 	Start   uint64 // start time in ticks since boot, field 22: detects pid reuse
-	RSS     int64  // pages
-	CPU     int    // CPU that it last ran on, field 39; -1 if unknown
+	RSS     int64  // resident set size in pages
+	CPU     int    // CPU that the task last ran on, field 39; -1 if unknown
 }
 
 const pfExiting = 0x4
 
 // ParseStat parses /proc/PID/stat. The second field is parenthesized and may itself contain parentheses and spaces, so
-// it ends at the last one.
+// it ends at the last closing parenthesis.
 func ParseStat(b []byte) (Stat, error) {
 	open := bytes.IndexByte(b, '(')
 	end := bytes.LastIndexByte(b, ')')
@@ -44,7 +44,7 @@ func ParseStat(b []byte) (Stat, error) {
 	}
 	s := Stat{Comm: string(b[open+1 : end])}
 	f := strings.Fields(string(b[end+1:]))
-	const first = 3 // number of f[0]
+	const first = 3 // the field number of f[0]
 	if len(f) <= 24-first {
 		return Stat{}, fmt.Errorf("parse process stat %.60q: %d fields", b, len(f)+2)
 	}
@@ -84,12 +84,12 @@ func parseState(b []byte) (byte, error) {
 
 func letter(b byte) bool { return b|0x20 >= 'a' && b|0x20 <= 'z' }
 
-// An IO is /proc/PID/io, in bytes and calls.
+// An IO holds the counters of /proc/PID/io, in bytes and system calls.
 type IO struct {
-	RChar, WChar          uint64 // through read and write calls, cached or not
+	RChar, WChar          uint64 // bytes passed to read and write calls, cached or not
 	SyscR, SyscW          uint64
-	ReadBytes, WriteBytes uint64 // caused at the block layer
-	CancelledWriteBytes   uint64 // dirtied, but truncated before it was written
+	ReadBytes, WriteBytes uint64 // bytes that the process caused to be read and written at the block layer
+	CancelledWriteBytes   uint64 // bytes that were dirtied, but truncated before writeback
 }
 
 // ParseIO parses /proc/PID/io, ignoring unknown lines.
@@ -119,11 +119,11 @@ func ParseIO(b []byte) (IO, error) {
 	return s, nil
 }
 
-// A SchedStat is /proc/PID/schedstat (Documentation/scheduler/sched-stats.rst):
-// of one thread, or of a process's first thread.
+// A SchedStat holds the counters of /proc/PID/schedstat (Documentation/scheduler/sched-stats.rst). They cover one
+// thread; for a process, that is its main thread.
 type SchedStat struct {
-	Run    time.Duration // on a CPU
-	Wait   time.Duration // runnable, but waiting for a CPU
+	Run    time.Duration // time spent running on a CPU
+	Wait   time.Duration // time spent runnable, but waiting for a CPU
 	Slices uint64
 }
 
@@ -155,7 +155,7 @@ func ParseClockOffset(b []byte) (time.Duration, error) {
 	return 0, errors.New("no offset of the monotonic clock")
 }
 
-// A Status is the part of /proc/PID/status that we use.
+// A Status holds selected fields of /proc/PID/status.
 type Status struct {
 	Name                string
 	State               byte
@@ -164,8 +164,8 @@ type Status struct {
 	UID, GID            [4]int // real, effective, saved, filesystem
 	Groups              []int
 	NSPID               []int  // pid in each PID namespace, from the reader's to the innermost
-	SigPending          uint64 // of the thread; bit n-1 is signal n
-	SharedPending       uint64 // of the process
+	SigPending          uint64 // signals pending for the thread; bit n-1 is signal n
+	SharedPending       uint64 // signals pending for the whole process
 	CapInh, CapPrm      uint64
 	CapEff, CapBnd      uint64
 	CapAmb              uint64
@@ -237,7 +237,7 @@ func ParseStatus(b []byte) (Status, error) {
 	return s, nil
 }
 
-// A MemInfo is the part of /proc/meminfo that we use, in bytes.
+// A MemInfo holds selected fields of /proc/meminfo, in bytes.
 type MemInfo struct{ Total, Available, SwapTotal uint64 }
 
 // ParseMemInfo parses /proc/meminfo, ignoring unknown lines.
@@ -266,7 +266,8 @@ func ParseMemInfo(b []byte) (MemInfo, error) {
 // A CPU is the time that one CPU, or all, spent in each mode since boot.
 type CPU struct {
 	User, Nice, System, Idle, IOWait, IRQ, SoftIRQ, Steal time.Duration
-	Guest, GuestNice                                      time.Duration // contained in User and Nice
+	// time running virtual machines; also included in User and Nice
+	Guest, GuestNice time.Duration
 }
 
 // Busy returns the time in which the CPU ran tasks or interrupts. It excludes steal time.
@@ -274,7 +275,7 @@ func (c CPU) Busy() time.Duration {
 	return c.User + c.Nice + c.System + c.IRQ + c.SoftIRQ
 }
 
-// Total returns all time that passed.
+// Total returns the time spent in all modes, including idle and steal time.
 func (c CPU) Total() time.Duration { return c.Busy() + c.Idle + c.IOWait + c.Steal }
 
 // Stolen returns steal time as a share of the demanded CPU time, 0..1. Demand counts as at least a fifth of the total,
@@ -300,18 +301,18 @@ func (c CPU) add(o CPU) CPU {
 	}
 }
 
-// A Host is the part of /proc/stat that we use.
+// A Host holds selected fields of /proc/stat.
 type Host struct {
-	CPU      CPU         // of all CPUs together
-	PerCPU   map[int]CPU // by number; offline CPUs have none
+	CPU      CPU         // times summed over all CPUs
+	PerCPU   map[int]CPU // times by CPU number; offline CPUs have no entry
 	Switches uint64
 	Forks    uint64
 	Running  uint64
 	Blocked  uint64 // tasks blocked on I/O
 }
 
-// Since returns the time that some CPUs have spent since an earlier reading. It leaves out those that were offline
-// at either reading.
+// Since returns the time that the given CPUs have spent in each mode since an earlier reading. It omits CPUs that were
+// offline at either reading.
 func (h Host) Since(earlier Host, cpus []int) (sum CPU) {
 	for _, cpu := range cpus {
 		now, online := h.PerCPU[cpu]
@@ -388,8 +389,8 @@ func ParsePressure(b []byte) (Pressure, error) {
 	return s, nil
 }
 
-// pairs calls f with both halves of every line. Numbers that f cannot read
-// through p end the parsing.
+// forEachKeyValue splits each line at sep and calls f with the key and the value. It stops with an error if p records a
+// parse error in f.
 func pairs(b []byte, sep string, f func(key, value string, p *numbers)) error {
 	var p numbers
 	for line := range strings.Lines(string(b)) {
@@ -409,7 +410,7 @@ func pairs(b []byte, sep string, f func(key, value string, p *numbers)) error {
 	return nil
 }
 
-// numbers reads numbers and keeps the first error.
+// A numberParser parses numbers and remembers the first error.
 type numbers struct{ err error }
 
 func (p *numbers) fail(err error) {
@@ -452,7 +453,8 @@ func (p *numbers) float(s string) float64 {
 	return f
 }
 
-// times reads a count of units as a duration. A duration holds 292 years.
+// duration parses a count of units as a duration. It fails if the result exceeds the 292 years that a duration can
+// hold.
 func (p *numbers) times(s string, unit time.Duration) time.Duration {
 	n := p.uint(s)
 	if n > uint64(math.MaxInt64/unit) {

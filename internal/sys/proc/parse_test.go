@@ -156,7 +156,7 @@ func TestParsePressure(t *testing.T) {
 	}
 }
 
-// The law: what was parsed, printed as the kernel prints it, parses to the same.
+// FuzzPressure checks that a parsed value, printed in the kernel's format, parses to the same value.
 func FuzzPressure(f *testing.F) {
 	f.Add([]byte("some avg10=1.50 avg60=0.25 avg300=0.00 total=2500\nfull avg10=0.50 avg60=0.00 avg300=0.00 total=1000\n"))
 	f.Add([]byte("some total=1\n"))
@@ -186,7 +186,7 @@ func FuzzStat(f *testing.F) {
 		text := fmt.Sprintf("%d (%s) %c %d 0 0 0 0 0 %d 0 %d 0 %d %d %d 0 0 0 %d 0 %d 0 %d",
 			s.PID, s.Comm, s.State, s.PPID, s.MinFlt, s.MajFlt, s.User/Tick, s.System/Tick, s.Reaped/Tick,
 			s.Threads, s.Start, s.RSS)
-		if s.CPU != -1 { // what an older kernel does not tell
+		if s.CPU != -1 { // older kernels omit the CPU field
 			text += fmt.Sprintf("%s %d", strings.Repeat(" 0", 14), s.CPU)
 		}
 		again, err := ParseStat([]byte(text))

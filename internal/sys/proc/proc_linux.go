@@ -53,8 +53,7 @@ func ReadFile(path string) ([]byte, error) {
 	}
 }
 
-// gone makes a process that ended while it was read look like one that is not
-// there: the kernel says ESRCH when the file was opened before the end.
+// wrapESRCH makes ESRCH match [os.ErrNotExist]. The kernel returns ESRCH if a process exits after its file was opened.
 func gone(err error) error {
 	if errors.Is(err, syscall.ESRCH) {
 		return fmt.Errorf("%w: %w", os.ErrNotExist, err)
@@ -66,15 +65,14 @@ func file(pid int, name string) string { return "/proc/" + number(pid) + "/" + n
 
 func number(pid int) string { return strconv.Itoa(pid) }
 
-// ReadStat reads /proc/PID/stat. All readers of a process return
-// [os.ErrNotExist] if there is none.
+// ReadStat reads /proc/PID/stat. Like all functions that read a process's files, it returns [os.ErrNotExist] if the
+// process does not exist.
 func ReadStat(pid int) (Stat, error) { return read(ParseStat, file(pid, "stat")) }
 
 // State reads only the state of a process, for frequent polling; see [Stat].State.
 func State(pid int) (byte, error) { return read(parseState, file(pid, "stat")) }
 
-// ClockOffset reads /proc/PID/timens_offsets: by how much the process's
-// monotonic clock is ahead of the host's.
+// ClockOffset reads /proc/PID/timens_offsets and returns how far the process's monotonic clock is ahead of the host's.
 func ClockOffset(pid int) (time.Duration, error) {
 	return read(ParseClockOffset, file(pid, "timens_offsets"))
 }
@@ -109,7 +107,7 @@ type Task struct {
 	TID     int
 	Name    string
 	State   byte
-	Waiting string // the kernel function it sleeps in; "" if it does not, or the kernel does not say
+	Waiting string // the kernel function in which the thread sleeps (wchan); "" if it is running or unknown
 }
 
 // Tasks returns all threads of a process.
@@ -129,7 +127,7 @@ func Tasks(pid int) ([]Task, error) {
 	return out, err
 }
 
-// Threads returns the numbers of all threads of a process.
+// Threads returns the thread IDs of a process.
 func Threads(pid int) ([]int, error) {
 	tasks, err := os.ReadDir(file(pid, "task"))
 	if err != nil {
@@ -144,7 +142,7 @@ func Threads(pid int) ([]int, error) {
 	return tids, nil
 }
 
-// ReadStatus reads /proc/PID/status. PID may be a thread's.
+// ReadStatus reads /proc/PID/status. pid may be a thread ID.
 func ReadStatus(pid int) (Status, error) { return read(ParseStatus, file(pid, "status")) }
 
 // ReadMemInfo reads /proc/meminfo.
@@ -156,8 +154,8 @@ func ReadHost() (Host, error) { return read(ParseHost, "/proc/stat") }
 // ReadPressure reads a pressure stall file, for example /proc/pressure/io or a cgroup's io.pressure.
 func ReadPressure(path string) (Pressure, error) { return read(ParsePressure, path) }
 
-// StartTime returns the time a process was started at in ticks since boot,
-// which together with its pid names it for as long as the host is up.
+// StartTime returns the start time of a process in ticks since boot. Together with the pid, it identifies the process
+// until the host reboots.
 func StartTime(pid int) (uint64, error) {
 	s, err := ReadStat(pid)
 	return s.Start, err
@@ -193,7 +191,7 @@ func Children(pid int) ([]int, error) {
 	return pids, nil
 }
 
-// childrenByParent looks through all processes.
+// childrenByParent finds the children of pid by reading the parent pid of every process.
 func childrenByParent(pid int) ([]int, error) {
 	entries, err := os.ReadDir("/proc")
 	if err != nil {
@@ -219,14 +217,14 @@ type Pidfd struct {
 	pid int
 }
 
-// Open returns a pidfd of a process, pidfd_open(2). The process need not be a
-// child. [os.ErrNotExist] means that there is none.
+// Open returns a pidfd of a process; see pidfd_open(2). The process need not be a child. The error matches
+// [os.ErrNotExist] if the process does not exist.
 func Open(pid int) (*Pidfd, error) {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open pidfd of %d: %w", pid, gone(err))
 	}
-	if err := unix.SetNonblock(fd, true); err != nil { // for the runtime's poller
+	if err := unix.SetNonblock(fd, true); err != nil { // the runtime's poller needs a non-blocking file
 		unix.Close(fd)
 		return nil, fmt.Errorf("open pidfd of %d: %w", pid, err)
 	}
@@ -246,15 +244,15 @@ func (p *Pidfd) Signal(sig syscall.Signal) error {
 	})
 }
 
-// Ended reports whether the process has exited; a zombie has.
+// Ended reports whether the process has exited. A zombie counts as exited.
 func (p *Pidfd) Ended() bool {
 	ended := false
 	_ = p.control(func(fd int) error { ended = readable(fd); return nil })
 	return ended
 }
 
-// Wait returns when the process has ended, or with ctx's error. It does not
-// reap: a child has to be waited for by its parent as always. One Wait at a time.
+// Wait returns when the process has exited, or with ctx's error. It does not reap the process, so the parent must still
+// wait for it. Calls must not be concurrent.
 func (p *Pidfd) Wait(ctx context.Context) error {
 	c, err := p.f.SyscallConn()
 	if err != nil {
@@ -267,7 +265,7 @@ func (p *Pidfd) Wait(ctx context.Context) error {
 	stop := context.AfterFunc(ctx, func() { defer close(late); _ = p.f.SetReadDeadline(time.Unix(1, 0)) })
 	defer func() {
 		if !stop() {
-			<-late // else it could disturb the next Wait
+			<-late // wait for the callback, or its deadline could interrupt the next Wait
 		}
 	}()
 	if err := c.Read(func(fd uintptr) bool { return readable(int(fd)) }); err != nil {

@@ -9,9 +9,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. All
-// Readers together keep at most [CachedFiles] open. Only one goroutine may use a Reader, and a nil one keeps nothing
-// open.
+// A Reader polls small kernel files and keeps them open, since opening one takes longer than reading it. All Readers
+// together keep at most [CachedFiles] open. Only one goroutine may use a Reader. A nil *Reader works, but keeps no
+// files open.
 type Reader struct {
 	open  map[string]*openFile
 	buf   []byte
@@ -20,22 +20,22 @@ type Reader struct {
 
 type openFile struct {
 	fd   int
-	used bool // since the last sweep
+	used bool // the file was read since the last sweep
 }
 
 const (
-	keepOpen = 512  // files of one Reader; more are opened each time
-	whole    = 2048 // bytes: the kernel hands out longer files in several parts
+	keepOpen = 512  // further files are reopened for each read
+	whole    = 2048 // bytes; the kernel may return a longer file in several reads
 
 	sweepEvery = 5 * time.Second
 )
 
-// NewReader returns a reader that has nothing open yet.
+// NewReader returns a Reader that has no files open yet.
 func NewReader() *Reader {
 	return &Reader{open: map[string]*openFile{}, buf: make([]byte, 2*whole)}
 }
 
-// Read returns what a file holds now. It is valid until the next call.
+// Read returns the current contents of a file. The slice is valid until the next call.
 func (r *Reader) Read(path string) ([]byte, error) {
 	if r == nil {
 		return ReadFile(path)
@@ -45,7 +45,8 @@ func (r *Reader) Read(path string) ([]byte, error) {
 			f.used = true
 			return b, nil
 		}
-		// What it told of has ended. Another of the same name may have begun.
+		// The process or cgroup that the file described is gone. Reopen the path, since a new one may have the same
+		// name.
 		r.drop(path)
 	}
 	if time.Since(r.swept) >= sweepEvery {
@@ -72,7 +73,7 @@ func (r *Reader) Read(path string) ([]byte, error) {
 	return b, nil
 }
 
-// drop closes a cached file.
+// evict closes a cached file and removes it from the cache.
 func (r *Reader) drop(path string) {
 	unix.Close(r.open[path].fd)
 	delete(r.open, path)
@@ -109,8 +110,8 @@ func (r *Reader) from(fd int) ([]byte, error) {
 	}
 }
 
-// pread reads a file from a place on. From the beginning, which is nearly always, it does
-// without the runtime's watch for calls that block: to wake that costs more than the call.
+// pread reads a file at an offset. At offset 0, the usual case, it makes a raw system call: an ordinary one wakes the
+// runtime's sysmon thread, which costs more than the read.
 func pread(fd int, b []byte, from int) (int, error) {
 	if from > 0 {
 		return unix.Pread(fd, b, int64(from))
@@ -122,7 +123,7 @@ func pread(fd int, b []byte, from int) (int, error) {
 	return int(n), nil
 }
 
-// Stat is [ReadStat].
+// Stat is like [ReadStat], but keeps the file open.
 func (r *Reader) Stat(pid int) (Stat, error) { return readBy(r, ParseStat, file(pid, "stat")) }
 
 // State returns the state of a process's first thread, as in [Stat]. That thread stops and continues with the others,
@@ -131,7 +132,7 @@ func (r *Reader) State(pid int) (byte, error) {
 	return readBy(r, parseState, file(pid, "task/"+number(pid)+"/stat"))
 }
 
-// IO is [ReadIO].
+// IO is like [ReadIO], but keeps the file open.
 func (r *Reader) IO(pid int) (IO, error) { return readBy(r, ParseIO, file(pid, "io")) }
 
 // Close closes all files.

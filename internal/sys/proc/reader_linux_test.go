@@ -9,7 +9,7 @@ func TestAReaderClosesFilesThatAreNoLongerRead(t *testing.T) {
 	r := NewReader()
 	defer r.Close()
 	for _, name := range []string{"io", "stat", "statm"} {
-		r.swept = time.Time{} // a sweep is due
+		r.swept = time.Time{} // make the next Read of a new file sweep the cache
 		for _, path := range []string{"/proc/self/comm", "/proc/self/" + name} {
 			if _, err := r.Read(path); err != nil {
 				t.Fatal(err)

@@ -14,7 +14,7 @@ func ReadTask(pid, tid int) (Task, error) {
 	if err != nil {
 		return Task{}, err
 	}
-	where, _ := ReadFile(at + "wchan") // it may have ended
+	where, _ := ReadFile(at + "wchan") // the thread may have exited meanwhile
 	return Task{tid, s.Comm, s.State, strings.TrimPrefix(string(where), "0")}, nil
 }
 

@@ -12,7 +12,7 @@ import (
 const TimerSlack = 50 * time.Microsecond
 
 // UsualSlack resets the calling thread's timer slack to the default. A new process inherits the slack of the thread
-// that starts it, and some of our threads change theirs; with 5 ms a target's latency triples.
+// that starts it, and some of brownout's threads change theirs. A slack of 5 ms triples a target's latency.
 func UsualSlack() {
 	_ = unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(TimerSlack), 0, 0, 0)
 }
@@ -25,7 +25,7 @@ func OnSpareThread(f func()) {
 		defer close(done)
 		runtime.LockOSThread() // never unlocked: the thread ends with this goroutine
 		if unix.Gettid() == os.Getpid() {
-			OnSpareThread(f) // while this goroutine keeps the main thread busy
+			OnSpareThread(f) // gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}

@@ -9,7 +9,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// What a target's timers are worth must not depend on which thread started it.
+// The precision of a target's timers must not depend on which thread started the target.
 func TestAProcessStartsWithTheUsualSlack(t *testing.T) {
 	var got string
 	OnSpareThread(func() {
