@@ -8,7 +8,7 @@ type Kind uint8
 // Kinds of records.
 const (
 	Running Kind = iota + 1 // a thread was on a CPU
-	Leaving                 // a thread leaves its CPU
+	Leaving                 // a thread is being switched off its CPU
 	Lost                    // the buffer was full; N records are missing
 )
 
@@ -16,15 +16,15 @@ const (
 type Record struct {
 	Kind     Kind
 	PID, TID int
-	N        uint64 // number of events that it represents; for Lost, of missing records
+	N        uint64 // number of events that the record represents; for Lost, number of missing records
 	Stack    Stack  // valid until the next record is read
 }
 
 // A Stack is a raw call chain, innermost first: addresses, with a marker before the kernel part and the user part.
 type Stack []byte
 
-// Marks in stacks, include/uapi/linux/perf_event.h: PERF_CONTEXT_*. All numbers
-// from markLeast on are marks.
+// Context markers in stacks (PERF_CONTEXT_* in include/uapi/linux/perf_event.h). Every value of at least
+// minContextMarker is a marker rather than an address.
 const (
 	markKernel = ^uint64(128) + 1
 	markUser   = ^uint64(512) + 1
@@ -50,8 +50,8 @@ const (
 	recordSample = 9
 )
 
-// decode reads one record, header included, and returns false for those that tell
-// us nothing. running has the identifiers of events that look at running threads.
+// decodeRecord decodes one record, including its header. ok is false for a truncated record or one of an unused type.
+// onCPUEvents holds the identifiers of the events that sample running threads.
 func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 	u64 := binary.NativeEndian.Uint64
 	u32 := binary.NativeEndian.Uint32
@@ -59,7 +59,7 @@ func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 		return r, false
 	}
 	switch u32(b) {
-	case recordSample: // identifier, pid and tid, period, number of addresses, addresses
+	case recordSample: // layout: identifier, pid and tid, period, number of addresses, addresses
 		if len(b) < 40 {
 			return r, false
 		}
@@ -69,12 +69,12 @@ func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 		}
 		r = Record{Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]), Stack: b[40 : 40+8*n]}
 		if running[u64(b[8:])] {
-			// its period is a time
+			// The period of this event is a duration rather than an event count.
 			r.Kind = Running
 			r.N = 1
 		}
 		return r, true
-	case recordLost: // identifier, number
+	case recordLost: // layout: identifier, number of lost records
 		return Record{Kind: Lost, N: u64(b[16:])}, true
 	}
 	return r, false

@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// FuzzDecode: whatever the buffer holds, a stack is never longer than its record.
+// FuzzDecode checks that a decoded stack is never longer than its record, for any input.
 func FuzzDecode(f *testing.F) {
 	var b []byte
 	for _, x := range []uint64{recordSample | 80<<48, 7, 12 | 34<<32, 3, 5, markKernel, 0xffffffff81000000, markUser, 0x400000, 0x400100} {

@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Options of a [Sampler].
+// Options configures a [Sampler].
 type Options struct {
 	Hz     int // samples per second and CPU
 	Leaves int // approximate off-CPU samples per second and CPU
@@ -26,7 +26,7 @@ type Options struct {
 type Sampler struct {
 	rings   []*ring
 	events  []int
-	running map[uint64]bool // identifiers of events that look at running threads
+	running map[uint64]bool // identifiers of the events that sample running threads
 }
 
 // Open starts host-wide sampling. Per-cgroup events would be stopped and restarted at each context switch, which costs
@@ -96,7 +96,7 @@ func (s *Sampler) open(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, err e
 	return fd, id, nil
 }
 
-// refused says what would help against an error of perf_event_open.
+// explainOpenError adds a remedy to an error from perf_event_open, if there is one.
 func refused(err error) error {
 	u := &unsupported.Error{What: "stack sampling", Why: "perf_event_open: " + err.Error()}
 	switch {
@@ -113,7 +113,7 @@ func refused(err error) error {
 	return u
 }
 
-// online lists the CPUs that can be looked at.
+// onlineCPUs returns the numbers of the CPUs that are online.
 func online() (cpus []int, err error) {
 	b, err := os.ReadFile("/sys/devices/system/cpu/online")
 	if err != nil {
@@ -165,7 +165,7 @@ func (s *Sampler) Close() error {
 type ring struct {
 	mem, data []byte
 	page      *unix.PerfEventMmapPage
-	scratch   []byte // for a record that goes on at the buffer's beginning
+	scratch   []byte // reassembles a record that wraps around the end of the buffer
 }
 
 func newRing(fd, size int) (*ring, error) {
@@ -185,7 +185,7 @@ func (r *ring) read(f func([]byte)) {
 		at := tail % size // records and the buffer are multiples of 8 bytes, so a header is never torn
 		n := uint64(*(*uint16)(unsafe.Pointer(&r.data[at+6])))
 		if n < 8 || n > head-tail {
-			tail = head // cannot happen; rather lose some than never end
+			tail = head // should not happen; drop the remaining records rather than loop forever
 			break
 		}
 		rec := r.data[at:min(at+n, size)]
