@@ -17,10 +17,12 @@ const ProbeMark = 0x626f
 // OwnMark is the SO_MARK of connections from [Dial]. It distinguishes them from those of a load tool.
 const OwnMark = 0x626e
 
-// ProbeTTL is the IPv4 TTL of link probes. The switch recognizes them by it, since a mark does not leave its namespace.
+// ProbeTTL is the IPv4 TTL of link probes. The switch recognizes probes by their TTL, since a socket mark does not
+// leave its namespace.
 const ProbeTTL = 211
 
-// CraftedTTL is the same for probes whose destination address does not exist, so that no namespace forwards them.
+// CraftedTTL is the TTL of probes whose destination address does not exist. It is 1, so that no namespace forwards
+// them.
 const CraftedTTL = 1
 
 // MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It is a Control function of package net.
@@ -42,7 +44,7 @@ func setMark(c syscall.RawConn, mark int) error {
 func ListenProbe(ctx context.Context, ns *os.File, network, address string) (l net.Listener, err error) {
 	err = Do(ns, func() error {
 		lc := net.ListenConfig{Control: MarkProbe}
-		lc.SetMultipathTCP(false) // its subflows would not have the mark on all kernels
+		lc.SetMultipathTCP(false) // MPTCP subflows do not inherit the mark on all kernels
 		l, err = lc.Listen(ctx, network, address)
 		return err
 	})
@@ -55,7 +57,7 @@ func DialProbe(ctx context.Context, ns *os.File, network, address string) (net.C
 }
 
 // DialProbeFrom is [DialProbe] for TCP over IPv4 from a local port, even one on which a server listens. The server is
-// not affected, and can bind the port again with SO_REUSEADDR. Port 0 is any.
+// not affected, and can bind the port again with SO_REUSEADDR. Port 0 means any port.
 func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string) (net.Conn, error) {
 	if port == 0 {
 		return DialProbe(ctx, ns, "tcp4", address)

@@ -8,12 +8,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// current is the namespace of the calling thread; /proc/self would be that of
-// the main thread.
+// threadNamespacePath is the path of the calling thread's network namespace. /proc/self would refer to the main
+// thread's.
 const current = "/proc/thread-self/ns/net"
 
-// New makes an empty network namespace: nothing but a loopback device that is down.
-// It dies with the last process, socket or file that refers to it.
+// New creates an empty network namespace, which has only a loopback device that is down. The namespace is destroyed
+// with the last process, socket or file that refers to it.
 func New() (*os.File, error) {
 	var ns *os.File
 	err := onThread(func() (err error) {
@@ -26,7 +26,8 @@ func New() (*os.File, error) {
 	return ns, err
 }
 
-// open does not go through [os.Open]: a namespace cannot be polled, and trying costs two system calls.
+// openNamespace opens a namespace file. It avoids [os.Open], which would waste two system calls on trying to register
+// the file with the poller.
 func open(path string) (*os.File, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -47,8 +48,8 @@ func Do(ns *os.File, f func() error) error {
 	})
 }
 
-// setns enters ns through SyscallConn, because Fd would make the file blocking
-// and, worse, let it be closed while we use its number.
+// setns moves the calling thread into ns. It uses SyscallConn, because Fd would make the file blocking and, worse,
+// allow it to be closed while its descriptor is in use.
 func setns(ns *os.File) error {
 	c, err := ns.SyscallConn()
 	if err != nil {
@@ -64,9 +65,9 @@ func setns(ns *os.File) error {
 	return nil
 }
 
-// onThread runs f on a locked thread and brings the thread back to where it
-// was. If that fails the thread stays locked and dies with its goroutine, so
-// that no other goroutine ever runs in the wrong namespace.
+// onLockedThread runs f on a locked thread and then returns the thread to its original network namespace. If that
+// fails, the thread stays locked and exits with its goroutine, so that no other goroutine ever runs in the wrong
+// namespace.
 func onThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {

@@ -7,9 +7,8 @@ import (
 	"syscall"
 )
 
-// Listen opens a listener inside ns. Networks and addresses are those of
-// [net.ListenConfig]; unix sockets in the file system ignore namespaces, those
-// whose name starts with @ do not.
+// Listen opens a listener inside ns. Networks and addresses are those of [net.ListenConfig]. Unix sockets in the file
+// system ignore network namespaces; abstract ones, whose name starts with @, belong to ns.
 func Listen(ctx context.Context, ns *os.File, network, address string) (l net.Listener, err error) {
 	err = Do(ns, func() error {
 		var lc net.ListenConfig
@@ -30,11 +29,10 @@ func ListenPacket(ctx context.Context, ns *os.File, network, address string, con
 	return p, err
 }
 
-// Dial connects from inside ns. The address must be literal: a name would be
-// looked up, and two addresses would be raced, on threads outside of ns.
+// Dial connects from inside ns. The address must be a literal IP address or socket name, because name resolution and
+// the race between two addresses would run on threads outside of ns.
 //
-// The thread waits for the connection, so that a slow link holds one thread per
-// dial until ctx ends.
+// The thread waits for the connection, so on a slow link each dial occupies one thread until ctx ends.
 func Dial(ctx context.Context, ns *os.File, network, address string) (c net.Conn, err error) {
 	err = Do(ns, func() error {
 		d := net.Dialer{FallbackDelay: -1, Control: markOwn}
