@@ -16,7 +16,7 @@ type Namespace struct {
 	Kind int
 }
 
-// Of returns the namespaces of a process: its network, host name, IPC, processes and mounts.
+// Of returns the network, UTS (host name), IPC, PID and mount namespaces of a process.
 func Of(pid int) []Namespace {
 	var all []Namespace
 	for _, ns := range []Namespace{
@@ -24,18 +24,17 @@ func Of(pid int) []Namespace {
 		{"uts", unix.CLONE_NEWUTS},
 		{"ipc", unix.CLONE_NEWIPC},
 		{"pid", unix.CLONE_NEWPID},
-		{"mnt", unix.CLONE_NEWNS}, // the last one takes /proc away
+		{"mnt", unix.CLONE_NEWNS}, // last, because joining it hides the caller's /proc
 	} {
 		all = append(all, Namespace{fmt.Sprintf("/proc/%d/ns/%s", pid, ns.Path), ns.Kind})
 	}
 	return all
 }
 
-// Do runs f on a thread of its own that has joined namespaces. Programs that f starts are in them.
+// Do runs f on a dedicated thread that has joined the namespaces. Programs that f starts run in those namespaces.
 //
-// A thread that shares its root directory with others may not change its mount
-// namespace, and every Go thread does: so one thread is split off for it
-// (unshare(2), CLONE_FS) and never given back to the runtime.
+// A thread cannot change its mount namespace while it shares its root directory with other threads, as every Go thread
+// does. Do therefore unshares one thread (unshare(2), CLONE_FS) and never returns that thread to the runtime.
 func Do(namespaces []Namespace, f func() error) error {
 	files := make([]*os.File, len(namespaces))
 	for i, ns := range namespaces {
@@ -48,7 +47,7 @@ func Do(namespaces []Namespace, f func() error) error {
 	}
 	done := make(chan error, 1)
 	go func() {
-		runtime.LockOSThread() // and never unlocked: the thread dies with its namespaces
+		runtime.LockOSThread() // never unlocked, so the thread exits with this goroutine
 		done <- func() error {
 			if err := unix.Unshare(unix.CLONE_FS); err != nil {
 				return fmt.Errorf("unshare: %w", err)
