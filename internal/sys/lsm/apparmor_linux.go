@@ -56,7 +56,7 @@ func CreateNamespace(name string) error {
 func RemoveNamespace(name string) error {
 	dir, err := openNamespaces()
 	if err != nil {
-		return os.ErrNotExist // then none could be created
+		return os.ErrNotExist // no namespace can have been created, so there is none to remove
 	}
 	defer dir.Close()
 	if err := unix.Unlinkat(int(dir.Fd()), name, unix.AT_REMOVEDIR); err != nil {

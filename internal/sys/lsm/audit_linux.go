@@ -48,7 +48,8 @@ func (l *AuditLog) Watch(denied func(Denial)) {
 	}
 }
 
-// Stop ends [AuditLog.Watch] after a moment, in which a kernel thread delivers the records that it has queued.
+// Stop ends [AuditLog.Watch] after a short delay, during which a kernel thread delivers the records that are still
+// queued.
 func (l *AuditLog) Stop() {
 	const deliveryTime = 20 * time.Millisecond
 	_ = l.socket.SetReadDeadline(time.Now().Add(deliveryTime)) // fails if Watch has already ended
