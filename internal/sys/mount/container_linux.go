@@ -9,12 +9,12 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Overlay mounts a writable view of lower at a directory. Changes go to upper; work is an empty directory on the same
-// file system. They are never synced where the kernel allows that, since the unmount would sync all of that file
-// system.
+// Overlay mounts a writable overlay of lower at the directory at. Changes go to upper; work is an empty directory on
+// the same file system. If the kernel allows it, the overlay is volatile (never synced), because the unmount would
+// otherwise sync that whole file system.
 func Overlay(lower, upper, work, at string) error {
 	var fds []any
-	for _, dir := range []string{lower, upper, work} { // by descriptor: a path may contain a comma or a colon
+	for _, dir := range []string{lower, upper, work} { // pass descriptors, since a path may contain a comma or a colon
 		f, err := os.OpenFile(dir, unix.O_PATH|unix.O_DIRECTORY, 0)
 		if err != nil {
 			return err
@@ -46,7 +46,7 @@ func Clone(path string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), path), nil
 }
 
-// Attach mounts a tree of [Clone] at a path, which it creates if needed.
+// Attach mounts a tree returned by [Clone] at a path, which it creates if needed.
 func Attach(tree *os.File, at string) error {
 	st, err := tree.Stat()
 	if err != nil {

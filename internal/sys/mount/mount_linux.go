@@ -28,8 +28,8 @@ func Bind(from, to string) error {
 	return nil
 }
 
-// BindReadOnly is Bind with everything read-only and without set-user-ID
-// programs. Before Linux 5.12 what is mounted below from stays as it was.
+// BindReadOnly is like [Bind], but makes the mounts read-only and nosuid. Before Linux 5.12, mounts nested below from
+// keep their original flags.
 func BindReadOnly(from, to string) error {
 	if err := Bind(from, to); err != nil {
 		return err
@@ -51,8 +51,8 @@ func NoExec(path string) bool {
 	return unix.Statfs(path, &st) == nil && st.Flags&unix.ST_NOEXEC != 0
 }
 
-// AllowExec lifts noexec from a file or directory in this mount namespace, by mounting it over itself. It needs Linux
-// 5.12, and a kernel or container that refuses leaves noexec in place.
+// AllowExec removes noexec from a file or directory in this mount namespace, by mounting it over itself. It needs Linux
+// 5.12. If the kernel or the container refuses, noexec stays in place.
 func AllowExec(path string) {
 	if NoExec(path) && Bind(path, path) == nil {
 		_ = unix.MountSetattr(-1, path, 0, &unix.MountAttr{Attr_clr: unix.MOUNT_ATTR_NOEXEC})
@@ -93,8 +93,8 @@ var known = []device{
 }
 
 // Devices creates the named device nodes (null, zero, full, random, urandom, tty, fuse) in a directory on a file system
-// without nodev. A container that may not create them gets bind mounts of its own; the error matches [os.ErrNotExist]
-// if it lacks one.
+// without nodev. In a container that may not create device nodes, it bind-mounts them from /dev instead; the error
+// matches [os.ErrNotExist] if /dev lacks one.
 func Devices(dir string, names ...string) error {
 	for _, name := range names {
 		i := slices.IndexFunc(known, func(d device) bool { return d.name == name })
@@ -105,7 +105,7 @@ func Devices(dir string, names ...string) error {
 		p := filepath.Join(dir, name)
 		err := unix.Mknod(p, unix.S_IFCHR|d.mode, int(unix.Mkdev(d.major, d.minor)))
 		if err == nil {
-			err = os.Chmod(p, os.FileMode(d.mode)) // past the umask
+			err = os.Chmod(p, os.FileMode(d.mode)) // Mknod applied the umask to the mode
 		} else if errors.Is(err, unix.EPERM) {
 			err = bindDevice(filepath.Join("/dev", name), p)
 		}
@@ -165,7 +165,7 @@ func Show(root, path string) error {
 	if err := os.MkdirAll(filepath.Dir(to), 0o755); err != nil {
 		return err
 	}
-	// A program finds its libraries beside its real path, so a link to a file stays a link.
+	// A program finds its libraries relative to its real path, so keep a symlink to a file as a symlink.
 	if link, err := os.Lstat(path); err == nil && link.Mode()&os.ModeSymlink != 0 && !st.IsDir() {
 		if real, err := filepath.EvalSymlinks(path); err == nil {
 			return errors.Join(Show(root, real), os.Symlink(real, to))
@@ -187,8 +187,8 @@ func show(from, to string, st os.FileInfo) error {
 
 // Pivot makes dir, which must be a mount point, the root of this namespace, and detaches the old root.
 func Pivot(dir string) error {
-	// Both at one place: the old root is mounted over the new and taken off
-	// again, so no directory is needed to put it in; pivot_root(2).
+	// Use the same directory as new_root and put_old. The old root is then mounted over the new one and detached again,
+	// so it needs no directory of its own; see pivot_root(2).
 	if err := os.Chdir(dir); err != nil {
 		return fmt.Errorf("pivot to %s: %w", dir, err)
 	}

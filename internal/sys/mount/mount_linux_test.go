@@ -28,7 +28,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// box builds a small root in new namespaces and looks around in it.
+// buildAndDescribeRoot builds a small root file system in the new namespaces, and prints facts about it for the parent
+// test to check.
 func box(dir string) error {
 	for _, f := range []func() error{
 		Private,
