@@ -15,9 +15,10 @@ import (
 	"brownout/internal/seed"
 )
 
-// Addresses in each node's network namespace. Queries from ProbeIP meet the same rules as others, but are not counted.
+// Addresses in each node's network namespace. Queries from ProbeIP are subject to the same rules as others, but are not
+// counted.
 const (
-	IP      = "127.0.0.11" // as in Docker, so that a configuration that names its resolver works
+	IP      = "127.0.0.11" // same as Docker's, so that a configuration that hard-codes its resolver works
 	Addr    = IP + ":53"
 	ProbeIP = "127.0.0.12"
 )
@@ -30,8 +31,8 @@ const (
 )
 
 const (
-	maxDelayed = 10_000 // replies that wait at one time; further queries are dropped
-	maxNames   = 64     // in [Counts.Names]
+	maxDelayed = 10_000 // maximum number of replies being delayed at once; further ones are dropped
+	maxNames   = 64     // maximum number of distinct names in [Counts.Names]
 )
 
 // A Match identifies what a rule does, and to which names.
@@ -46,34 +47,35 @@ func (m Match) Covers(name string) bool {
 	return ok || m.Pattern == ""
 }
 
-// A Rule changes replies. Delays add up; of several errors or frozen zones, the first applies.
+// A Rule changes the replies to matching queries. If several rules match, their delays add up, and the first error or
+// frozen zone applies.
 type Rule struct {
 	Match
 	Delay  time.Duration
 	Error  string
-	Share  float64 // of the queries that get Error, 0..1
-	Frozen Zone    // replaces the server's zone
+	Share  float64 // fraction of the matching queries that get Error, 0..1
+	Frozen Zone    // if not nil, the zone to answer from instead of the server's current zone
 }
 
-// Counts are the cumulative queries of a server, without those of probes.
+// Counts holds the cumulative query counts of a server, excluding queries from probes.
 type Counts struct {
 	Names    map[string]int
 	Matched  map[Match]int
-	Affected map[Match]int // the reply differed from that of a healthy server
+	Affected map[Match]int // number of queries whose reply differed from that of a healthy server
 }
 
 // A Server answers the queries of one node, over UDP. It is safe for concurrent use.
 type Server struct {
 	dns     dns.Server
 	closing chan struct{}
-	delayed chan struct{} // holds a token for each reply that waits
+	delayed chan struct{} // semaphore with a token for each reply that is being delayed
 
 	mu       sync.Mutex // guards the fields below; never held during a delay
 	zone     Zone
 	rules    []Rule
 	counts   Counts
 	nodeRNG  *rand.Rand
-	probeRNG *rand.Rand // apart, so that probes do not shift which of the node's queries fail
+	probeRNG *rand.Rand // separate, so that probes do not change which of the node's queries fail
 }
 
 // Serve answers on conn until [Server.Close]. runSeed and node determine which queries fail.
@@ -95,7 +97,7 @@ func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server
 	return s, nil
 }
 
-// Close drops the replies that wait, and closes the socket.
+// Close drops the replies that are being delayed, and closes the socket.
 func (s *Server) Close() error {
 	close(s.closing)
 	return s.dns.Shutdown()
@@ -140,7 +142,8 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 	}
 }
 
-// wait reports whether the reply is still to be sent after d.
+// delayReply sleeps for d and reports whether the reply should then be sent. It returns false if too many replies are
+// being delayed, or if the server is closed.
 func (s *Server) wait(d time.Duration) bool {
 	select {
 	case s.delayed <- struct{}{}:

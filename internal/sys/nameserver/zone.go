@@ -20,7 +20,7 @@ type Host struct {
 	Names []string
 }
 
-// A Zone is all that a server knows. It must not be changed once a server has it.
+// A Zone holds all records of a server. It must not be changed after it is passed to a server.
 type Zone []Host
 
 // Canonical returns a name in lower case and without a final dot.
@@ -67,7 +67,7 @@ func (z Zone) answer(q dns.Question) (records []dns.RR, code int) {
 		return records, code
 	}
 	for _, h := range z {
-		reverse, _ := dns.ReverseAddr(h.Addr.String()) // the address is valid
+		reverse, _ := dns.ReverseAddr(h.Addr.String()) // cannot fail, since the address is valid
 		if strings.EqualFold(reverse, q.Name) {
 			return []dns.RR{&dns.PTR{Hdr: header, Ptr: dns.Fqdn(h.Names[0])}}, dns.RcodeSuccess
 		}
