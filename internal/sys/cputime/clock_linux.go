@@ -12,9 +12,10 @@ func Process() time.Duration { return read(unix.CLOCK_PROCESS_CPUTIME_ID) }
 
 func thread() time.Duration { return read(unix.CLOCK_THREAD_CPUTIME_ID) }
 
-// read bypasses the Go scheduler, because the call never blocks.
+// readClock returns the value of a CPU-time clock. It bypasses the Go scheduler, because the system call never blocks.
 func read(clock uintptr) time.Duration {
 	var ts unix.Timespec
-	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, clock, uintptr(unsafe.Pointer(&ts)), 0) // cannot fail
+	// cannot fail for a valid clock ID
+	_, _, _ = unix.RawSyscall(unix.SYS_CLOCK_GETTIME, clock, uintptr(unsafe.Pointer(&ts)), 0)
 	return time.Duration(ts.Nano())
 }

@@ -11,8 +11,8 @@ import (
 // and a nil Account counts nothing.
 type Account struct{ ns atomic.Int64 }
 
-// Do calls f and adds the CPU time of the calling thread. That costs two system calls, so pass a batch of work.
-// f may make system calls but should not wait for other goroutines: it keeps its thread.
+// Do calls f and adds the CPU time that the calling thread used meanwhile. That costs two system calls, so pass a batch
+// of work. f may make system calls, but should not wait for other goroutines, because it is locked to its thread.
 func (a *Account) Do(f func()) {
 	if a == nil {
 		f()
