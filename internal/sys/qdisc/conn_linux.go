@@ -64,7 +64,8 @@ func (c *Conn) Set(index int, n Netem) error {
 	return nil
 }
 
-// Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports kernel seed support.
+// Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports whether the kernel
+// supports a random seed.
 func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 	msgs, err := c.request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, index).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWQDISC)
 	if err != nil {

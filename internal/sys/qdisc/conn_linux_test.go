@@ -24,8 +24,8 @@ var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 	return err
 }}
 
-// couple is a namespace with a veth pair, of which the first device has an
-// address and takes everybody else's frames to the second.
+// newVethNamespace creates a namespace with a veth pair. The first device has an address, and sends the frames for its
+// neighbour 10.9.0.2 to the second.
 func couple(t *testing.T) (ns *os.File, index, other int) {
 	t.Helper()
 	needs.Host(t, needs.Root, hasNetem)
@@ -61,7 +61,7 @@ func TestKernelHasWhatWasSet(t *testing.T) {
 	if _, _, err := c.Get(index); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("a device without netem: %v", err)
 	}
-	// Each in place of the one before; Set itself reads back.
+	// Each configuration replaces the previous one. Set itself verifies the result by reading it back.
 	for _, n := range []Netem{
 		{Delay: 1_234_567, Limit: 1000},
 		{Delay: 20 * time.Millisecond, Jitter: 5 * time.Millisecond, Limit: 1000},
@@ -81,7 +81,7 @@ func TestKernelHasWhatWasSet(t *testing.T) {
 	}
 }
 
-// The statistics are those of many packets, counted at the other end.
+// The test sends many packets through netem and counts those that arrive at the other end of the veth pair.
 func TestSharesOfManyPackets(t *testing.T) {
 	ns, index, other := couple(t)
 	c, err := At(ns)
@@ -103,12 +103,12 @@ func TestSharesOfManyPackets(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		n     Netem
-		share float64 // that arrives
-		wide  float64 // variance against that of independent packets
+		share float64 // expected number of arrivals per packet sent
+		wide  float64 // variance relative to that of independently affected packets
 	}{
 		{"healthy", Netem{}, 1, 0},
 		{"loss", Netem{Loss: 0.1}, 0.9, 1},
-		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0}}, 1 - 1.0/11, 3}, // theory: (2-p-r)/(p+r)
+		{"bursts", Netem{GE: &GE{0.05, 0.5, 1, 0}}, 1 - 1.0/11, 3}, // in theory the variance ratio is (2-p-r)/(p+r)
 		{"bursts of half", Netem{GE: &GE{0.05, 0.5, 0.5, 0}}, 1 - 0.5/11, 3},
 		{"duplicates", Netem{Duplicate: 0.2}, 1.2, 1},
 		{"all lost", Netem{Loss: 1}, 0, 0},

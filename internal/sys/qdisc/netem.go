@@ -16,18 +16,19 @@ type Netem struct {
 	// spaced points, in units of Jitter. Nil is uniform between -1 and 1.
 	Table []float64
 
-	Loss      float64 // probabilities, 0..1
+	Loss      float64 // probability that a packet is dropped; all probabilities are in 0..1
 	Duplicate float64
 	Reorder   float64 // probability that a packet skips the delay
 	Corrupt   float64 // probability that one bit flips
-	GE        *GE     // loss in bursts, in place of Loss
+	GE        *GE     // if not nil, a model of bursty loss that replaces Loss
 
-	BytesPerSec uint64 // 0: no limit
+	BytesPerSec uint64 // rate limit; 0 means no limit
 	Limit       uint32 // queue limit in packets; the excess is dropped
 	Seed        uint64 // random seed, since Linux 6.7; older kernels ignore it
 }
 
-// GE is the Gilbert-Elliott model. NB: the kernel takes 1-LossBad ("h").
+// GE holds the probabilities of the Gilbert-Elliott loss model: of moving to the bad and to the good state, and of
+// losing a packet in each state. NB: the kernel takes 1-LossBad ("h").
 type GE struct{ ToBad, ToGood, LossBad, LossGood float64 }
 
 // MaxTable is the maximum number of points in a distribution table.
@@ -49,19 +50,19 @@ const (
 
 	nested = 1 << 15 // NLA_F_NESTED
 
-	tableScale = 8192 // NETEM_DIST_SCALE: 1 in a table
+	tableScale = 8192 // NETEM_DIST_SCALE: the value that represents 1.0 in a distribution table
 )
 
-var le = binary.NativeEndian // as netlink has it
+var le = binary.NativeEndian // netlink uses native byte order
 
-// fraction is a probability as the kernel has it.
+// encodeProbability converts a probability to the kernel's 32-bit fixed-point format.
 func fraction(p float64) uint32 { return uint32(math.Round(p * math.MaxUint32)) }
 
-// options are the body of TCA_OPTIONS. All attributes are always there: the
-// kernel keeps what a change does not mention.
+// encodeOptions returns the body of TCA_OPTIONS. It includes attributes even if they are zero, because the kernel keeps
+// the old value of an attribute that a change omits.
 func (n Netem) options() ([]byte, error) {
 	for _, p := range []float64{n.Loss, n.Duplicate, n.Reorder, n.Corrupt} {
-		if !(p >= 0 && p <= 1) { // NaN too
+		if !(p >= 0 && p <= 1) { // negated so that NaN is rejected too
 			return nil, fmt.Errorf("netem: probability %v is not in 0..1", p)
 		}
 	}
@@ -84,7 +85,7 @@ func (n Netem) options() ([]byte, error) {
 	}
 	gap := uint32(0)
 	if n.Reorder > 0 {
-		gap = 1 // every packet may skip, with the probability below
+		gap = 1 // any packet may skip the delay, with the probability in attrReorder
 	}
 	// struct tc_netem_qopt: latency and jitter are in LATENCY64 and JITTER64.
 	b = append(b, u32(0, n.Limit, fraction(n.Loss), gap, fraction(n.Duplicate), 0)...)
@@ -116,15 +117,15 @@ func (n Netem) options() ([]byte, error) {
 	return b, nil
 }
 
-// table is the distribution in the kernel's 16-bit steps, and the jitter that
-// it is to be multiplied with: a heavy tail does not fit into ±4 jitters, so
-// then the steps are made wider and the jitter as much larger.
+// encodeTable returns the jitter to send to the kernel, and the distribution table in the kernel's 16-bit format. That
+// format covers only ±4 times the jitter. For a heavier tail, encodeTable scales the table down and the jitter up by
+// the same factor.
 func (n Netem) table() (time.Duration, []byte, error) {
 	if n.Jitter == 0 {
 		return 0, nil, nil
 	}
 	points := n.Table
-	if points == nil { // not left out: a change would keep the table before
+	if points == nil { // send a uniform table, since the kernel would otherwise keep the previous one
 		points = make([]float64, 4096)
 		for i := range points {
 			points[i] = 2*(float64(i)+0.5)/float64(len(points)) - 1
@@ -151,7 +152,7 @@ func (n Netem) table() (time.Duration, []byte, error) {
 	return sigma, out, nil
 }
 
-// decode reads options back. The kernel does not tell its table.
+// decodeOptions parses the body of TCA_OPTIONS. Table stays nil, because the kernel does not report it.
 func decode(b []byte) (n Netem, seeded bool, err error) {
 	const head = 24
 	if len(b) < head {
@@ -210,7 +211,8 @@ func eachAttr(b []byte, f func(kind uint16, body []byte) error) error {
 	return nil
 }
 
-// same says what of n the kernel does not have, "" for nothing.
+// firstDifference describes the first setting in which got, as read from the kernel, differs from n. It returns "" if
+// they match.
 func (n Netem) same(got Netem) string {
 	near := func(a, b float64) bool { return math.Abs(a-b) < 1e-8 }
 	var bad string

@@ -70,7 +70,7 @@ func TestImpossibleOptionsAreRefused(t *testing.T) {
 	}
 }
 
-// What the kernel makes of a table: sigma*t/NETEM_DIST_SCALE.
+// The kernel computes a delay offset from a table entry t as sigma*t/NETEM_DIST_SCALE. The test does the same.
 func TestTableKeepsAHeavyTail(t *testing.T) {
 	n := Netem{Jitter: time.Millisecond, Table: []float64{-1, 0, 1, 35}}
 	sigma, table, err := n.table()
@@ -94,7 +94,7 @@ func FuzzDecode(f *testing.F) {
 		if err != nil || n.BytesPerSec > 0 && n.Reorder > 0 {
 			return
 		}
-		// What decodes and can be asked for must come back the same.
+		// Options that decode and are valid must survive a round trip.
 		again, err := n.options()
 		if err != nil {
 			return
