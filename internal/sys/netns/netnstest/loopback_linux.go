@@ -10,8 +10,7 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// Loopback returns a namespace of the test's own in which only lo is up. It
-// skips the test where there is no root.
+// Loopback returns a new network namespace in which only lo is up. It skips the test if it is not run as root.
 func Loopback(t testing.TB) *os.File {
 	t.Helper()
 	needs.Host(t, needs.Root)
