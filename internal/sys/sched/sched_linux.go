@@ -14,7 +14,8 @@ import (
 // RealTime gives all current and future threads of this process a SCHED_FIFO priority (1 to 99). A thread that runs for
 // limit without sleeping receives SIGXCPU repeatedly, or kills the process if kill is set (RLIMIT_RTTIME).
 //
-// All threads need it: one that waited for a normal runtime thread stalled for up to 140 ms on a busy host.
+// All threads need the priority: on a busy host, a real-time thread stalled for up to 140 ms while it waited for a
+// runtime thread of normal priority.
 func RealTime(priority uint32, limit time.Duration, kill bool) error {
 	most := unix.Rlimit{Cur: uint64(limit.Microseconds()), Max: unix.RLIM_INFINITY}
 	if kill {
@@ -28,7 +29,8 @@ func RealTime(priority uint32, limit time.Duration, kill bool) error {
 }
 
 // Favour gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
-// autogroups (sched(7)) that counts only within the session, so a session leader also sets the autogroup's value.
+// autogroups (sched(7)), the nice value counts only within the session, so a session leader also sets the autogroup's
+// value.
 func Favour(nice int32) error {
 	if sid, err := unix.Getsid(0); err == nil && sid == os.Getpid() {
 		if err := os.WriteFile("/proc/self/autogroup", strconv.AppendInt(nil, int64(nice), 10), 0); err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -37,12 +39,13 @@ func Favour(nice int32) error {
 	}
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
 	return threads("favour", func(tid int) error {
-		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0) // else their sleeps end up to 50 µs late
+		// Minimize the timer slack; by default a sleep ends up to 50 µs late.
+		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0)
 		return unix.SchedSetAttr(tid, &ordinary, 0)
 	})
 }
 
-// threads does something to each thread of this process that there is now.
+// forEachThread calls f for each current thread of this process. action describes f in error messages.
 func threads(what string, f func(tid int) error) error {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {

@@ -30,13 +30,13 @@ func TestMain(m *testing.M) {
 	}
 }
 
-// TestPriorities: real-time priority holds for threads to come, is told when one of
-// them does not rest, and can be given back. In a process of its own, whose other
-// threads the test does not know.
+// TestRealTimeSignalsBusyThreadAndFavourRevertsIt checks that new threads inherit real-time priority, that a thread
+// that never sleeps causes SIGXCPU, and that Favour restores normal scheduling. It uses a child process, because the
+// priority applies to all threads.
 func TestPriorities(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
-	// Who is preempted by his own runtime may sleep meanwhile, which is a rest.
+	// Disable asynchronous preemption: a preempted thread may sleep, which resets its RLIMIT_RTTIME count.
 	cmd.Env = append(os.Environ(), childEnv+"=1", "GODEBUG=asyncpreemptoff=1", "GOMAXPROCS=4")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Pdeathsig: syscall.SIGKILL}
 	switch out, err := cmd.CombinedOutput(); {
