@@ -12,21 +12,23 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// recover sees only its own goroutine and no fatal error, and a parent process that watched this one would have to
-// relay signals and job control. Instead, the runtime is told to end a crash with SIGABRT, whose handler executes the
-// program again. The process keeps its pid and its standard files, and chooses its exit code.
+// recover catches neither panics in other goroutines nor fatal errors, and a supervising parent process would have to
+// relay signals and job control. Instead, this package configures the runtime to end a crash with SIGABRT, and the
+// signal handler re-executes the program. The re-executed program is called the successor. The process keeps its pid
+// and its standard files, and chooses its exit code.
 
 const stackName = "brownout-crash"
 
-// stackFD is the file that receives the stacks. Helpers and the successor inherit it under this number, and derive the
-// same one from the hard limit of open files.
+// stackFD is the descriptor of the file that receives crash stack traces. Helper processes and the re-executed program
+// inherit the descriptor, and compute the same number from the hard limit of open files.
 var stackFD = func() int {
 	limit := syscall.Rlimit{Max: 1024}
-	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // the resource is valid
+	_ = syscall.Getrlimit(syscall.RLIMIT_NOFILE, &limit) // cannot fail for a valid resource
 	return int(min(1000, limit.Max-2))                   // Go's soft limit is one below the hard one
 }()
 
-// A successor holds the arguments of execve, because a signal handler cannot allocate.
+// A successor describes the program to execute after a crash. The arguments of execve are prepared in advance, because
+// a signal handler cannot allocate.
 type successor struct {
 	path      *byte
 	argv, env []*byte
@@ -35,8 +37,8 @@ type successor struct {
 
 var next atomic.Pointer[successor]
 
-// Handle makes a panic or fatal error in any goroutine execute this program with args and env, or exit with code if
-// that fails. A later call replaces them. Calls must not be concurrent.
+// Handle makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
+// that fails. A later call replaces these settings. Calls must not be concurrent.
 func Handle(code int, args, env []string) error {
 	s := &successor{path: unsafe.StringData("/proc/self/exe\x00"), code: uintptr(code)}
 	var err error
@@ -54,7 +56,7 @@ func Handle(code int, args, env []string) error {
 		return err
 	}
 	action.handler = reflect.ValueOf(onAbort).Pointer()
-	action.mask = 0 // the successor inherits it
+	action.mask = 0 // block no signals, since the re-executed program inherits the mask
 	if err := swapAction(&action, nil); err != nil {
 		return err
 	}
@@ -82,7 +84,7 @@ var ignore = sigaction{handler: 1} // SIG_IGN
 //go:norace
 //go:nocheckptr
 func onAbort() {
-	s := *(**successor)(unsafe.Pointer(&next)) // Load would call the race detector
+	s := *(**successor)(unsafe.Pointer(&next)) // read the pointer directly, since Load would call the race detector
 	// After a fatal signal the runtime passes SIGQUIT among its threads. A pending one would kill the successor.
 	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT), uintptr(unsafe.Pointer(&ignore)), 0,
 		unsafe.Sizeof(ignore.mask), 0, 0)
@@ -91,7 +93,7 @@ func onAbort() {
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.code, 0, 0)
 }
 
-// Collect starts to record the stack of this process and of each child that calls [Join], if they crash.
+// Collect starts recording the crash stack traces of this process and of each child that calls [Join].
 func Collect() error {
 	if _, err := unix.FcntlInt(uintptr(stackFD), unix.F_GETFD, 0); err == nil && !collecting() {
 		return fmt.Errorf("file descriptor %d is in use", stackFD)
@@ -115,20 +117,21 @@ func collecting() bool {
 	return name == "/memfd:"+stackName+" (deleted)"
 }
 
-// Join sends this process's stack to its parent, if that collects them. Its own children do not inherit the file.
+// Join sends this process's crash stack trace to its parent, if the parent has called [Collect]. This process's own
+// children do not inherit the file.
 func Join() {
 	if collecting() {
 		f := os.NewFile(uintptr(stackFD), stackName)
-		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // standard error gets the stack anyway
+		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // on failure, the stack trace still goes to standard error
 		f.Close()
 	}
 }
 
-// Stacks returns all that was recorded since [Collect], also in the successor.
+// Stacks returns the stack traces that were recorded since [Collect]. It also works in the re-executed program.
 func Stacks() string {
 	if !collecting() {
 		return ""
 	}
-	text, _ := os.ReadFile(stackPath) // it is in memory
+	text, _ := os.ReadFile(stackPath) // reading an in-memory file is not expected to fail
 	return string(text)
 }
