@@ -7,4 +7,4 @@ import "time"
 // Process returns 0: CPU time is measured only on Linux.
 func Process() time.Duration { return 0 }
 
-func thread() time.Duration { return 0 }
+func threadCPUTime() time.Duration { return 0 }

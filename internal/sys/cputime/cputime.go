@@ -20,9 +20,9 @@ func (a *Account) Do(f func()) {
 	}
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	began := thread()
+	began := threadCPUTime()
 	f()
-	a.Add(thread() - began)
+	a.Add(threadCPUTime() - began)
 }
 
 // Add adds CPU time that the caller measured.
