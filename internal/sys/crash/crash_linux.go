@@ -17,7 +17,7 @@ import (
 // signal handler re-executes the program. The re-executed program is called the successor. The process keeps its pid
 // and its standard files, and chooses its exit code.
 
-const stackName = "brownout-crash"
+const stackFileName = "brownout-crash"
 
 // stackFD is the descriptor of the file that receives crash stack traces. Helper processes and the re-executed program
 // inherit the descriptor, and compute the same number from the hard limit of open files.
@@ -32,15 +32,15 @@ var stackFD = func() int {
 type successor struct {
 	path      *byte
 	argv, env []*byte
-	code      uintptr
+	exitCode  uintptr
 }
 
-var next atomic.Pointer[successor]
+var currentSuccessor atomic.Pointer[successor]
 
 // Handle makes a panic or fatal error in any goroutine re-execute this program with args and env, or exit with code if
 // that fails. A later call replaces these settings. Calls must not be concurrent.
 func Handle(code int, args, env []string) error {
-	s := &successor{path: unsafe.StringData("/proc/self/exe\x00"), code: uintptr(code)}
+	s := &successor{path: unsafe.StringData("/proc/self/exe\x00"), exitCode: uintptr(code)}
 	var err error
 	if s.argv, err = syscall.SlicePtrFromStrings(append([]string{os.Args[0]}, args...)); err != nil {
 		return err
@@ -48,16 +48,16 @@ func Handle(code int, args, env []string) error {
 	if s.env, err = syscall.SlicePtrFromStrings(env); err != nil {
 		return err
 	}
-	if next.Swap(s) != nil {
+	if currentSuccessor.Swap(s) != nil {
 		return nil
 	}
 	var action sigaction
-	if err := swapAction(nil, &action); err != nil {
+	if err := swapAbortAction(nil, &action); err != nil {
 		return err
 	}
 	action.handler = reflect.ValueOf(onAbort).Pointer()
 	action.mask = 0 // block no signals, since the re-executed program inherits the mask
-	if err := swapAction(&action, nil); err != nil {
+	if err := swapAbortAction(&action, nil); err != nil {
 		return err
 	}
 	debug.SetTraceback("crash")
@@ -67,7 +67,7 @@ func Handle(code int, args, env []string) error {
 // sigaction is the kernel's struct on amd64 and arm64.
 type sigaction struct{ handler, flags, restorer, mask uintptr }
 
-func swapAction(set, old *sigaction) error {
+func swapAbortAction(set, old *sigaction) error {
 	_, _, errno := unix.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGABRT), uintptr(unsafe.Pointer(set)),
 		uintptr(unsafe.Pointer(old)), unsafe.Sizeof(set.mask), 0, 0)
 	if errno != 0 {
@@ -76,7 +76,7 @@ func swapAction(set, old *sigaction) error {
 	return nil
 }
 
-var ignore = sigaction{handler: 1} // SIG_IGN
+var ignoreAction = sigaction{handler: 1} // SIG_IGN
 
 // onAbort runs on the signal stack of a runtime that has stopped. It may only make raw system calls.
 //
@@ -84,25 +84,25 @@ var ignore = sigaction{handler: 1} // SIG_IGN
 //go:norace
 //go:nocheckptr
 func onAbort() {
-	s := *(**successor)(unsafe.Pointer(&next)) // read the pointer directly, since Load would call the race detector
+	s := *(**successor)(unsafe.Pointer(&currentSuccessor)) // read the pointer directly, since Load would call the race detector
 	// After a fatal signal the runtime passes SIGQUIT among its threads. A pending one would kill the successor.
-	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT), uintptr(unsafe.Pointer(&ignore)), 0,
-		unsafe.Sizeof(ignore.mask), 0, 0)
+	_, _, _ = syscall.RawSyscall6(unix.SYS_RT_SIGACTION, uintptr(unix.SIGQUIT), uintptr(unsafe.Pointer(&ignoreAction)), 0,
+		unsafe.Sizeof(ignoreAction.mask), 0, 0)
 	_, _, _ = syscall.RawSyscall(unix.SYS_EXECVE, uintptr(unsafe.Pointer(s.path)), uintptr(unsafe.Pointer(&s.argv[0])),
 		uintptr(unsafe.Pointer(&s.env[0])))
-	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.code, 0, 0)
+	_, _, _ = syscall.RawSyscall(unix.SYS_EXIT_GROUP, s.exitCode, 0, 0)
 }
 
 // Collect starts recording the crash stack traces of this process and of each child that calls [Join].
 func Collect() error {
-	if _, err := unix.FcntlInt(uintptr(stackFD), unix.F_GETFD, 0); err == nil && !collecting() {
+	if _, err := unix.FcntlInt(uintptr(stackFD), unix.F_GETFD, 0); err == nil && !isCollecting() {
 		return fmt.Errorf("file descriptor %d is in use", stackFD)
 	}
-	fd, err := unix.MemfdCreate(stackName, unix.MFD_CLOEXEC)
+	fd, err := unix.MemfdCreate(stackFileName, unix.MFD_CLOEXEC)
 	if err != nil {
 		return os.NewSyscallError("memfd_create", err)
 	}
-	f := os.NewFile(uintptr(fd), stackName)
+	f := os.NewFile(uintptr(fd), stackFileName)
 	defer f.Close()
 	if err := unix.Dup3(fd, stackFD, 0); err != nil {
 		return os.NewSyscallError("dup3", err)
@@ -112,16 +112,16 @@ func Collect() error {
 
 var stackPath = fmt.Sprint("/proc/self/fd/", stackFD)
 
-func collecting() bool {
+func isCollecting() bool {
 	name, _ := os.Readlink(stackPath)
-	return name == "/memfd:"+stackName+" (deleted)"
+	return name == "/memfd:"+stackFileName+" (deleted)"
 }
 
 // Join sends this process's crash stack trace to its parent, if the parent has called [Collect]. This process's own
 // children do not inherit the file.
 func Join() {
-	if collecting() {
-		f := os.NewFile(uintptr(stackFD), stackName)
+	if isCollecting() {
+		f := os.NewFile(uintptr(stackFD), stackFileName)
 		_ = debug.SetCrashOutput(f, debug.CrashOptions{}) // on failure, the stack trace still goes to standard error
 		f.Close()
 	}
@@ -129,7 +129,7 @@ func Join() {
 
 // Stacks returns the stack traces that were recorded since [Collect]. It also works in the re-executed program.
 func Stacks() string {
-	if !collecting() {
+	if !isCollecting() {
 		return ""
 	}
 	text, _ := os.ReadFile(stackPath) // reading an in-memory file is not expected to fail

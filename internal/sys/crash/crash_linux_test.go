@@ -14,7 +14,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-var defects = map[string]func(){
+var crashScenarios = map[string]func(){
 	"panic":       func() { panic("planted") },
 	"nil pointer": func() { (*sync.Mutex)(nil).Lock() },
 	"fatal error": func() { new(sync.Mutex).Unlock() },
@@ -28,11 +28,11 @@ var defects = map[string]func(){
 	},
 	"helper": func() {
 		_ = exec.Command(os.Args[0], "join").Run()
-		succeed()
+		printStacksAndExit()
 	},
 }
 
-func succeed() {
+func printStacksAndExit() {
 	fmt.Print(Stacks())
 	os.Exit(4)
 }
@@ -40,13 +40,13 @@ func succeed() {
 func TestMain(m *testing.M) {
 	switch role := os.Args[len(os.Args)-1]; {
 	case role == "successor":
-		succeed()
+		printStacksAndExit()
 	case role == "join":
 		Join()
 		panic("planted")
-	case defects[role] != nil:
+	case crashScenarios[role] != nil:
 		if errors.Join(Collect(), Handle(9, []string{"successor"}, nil)) == nil {
-			go defects[role]()
+			go crashScenarios[role]()
 			time.Sleep(time.Hour)
 		}
 	default:
@@ -54,8 +54,8 @@ func TestMain(m *testing.M) {
 	}
 }
 
-func TestACrashEndsWithItsStackAndOurExitCode(t *testing.T) {
-	for name := range defects {
+func TestCrashReportsStackAndExitsWithChosenCode(t *testing.T) {
+	for name := range crashScenarios {
 		stack, err := exec.CommandContext(t.Context(), os.Args[0], name).Output()
 		if fmt.Sprint(err) != "exit status 4" || !strings.Contains(string(stack), "crash_linux_test.go") {
 			t.Errorf("%s: %v, want exit status 4 and a stack:\n%s", name, err, stack)
