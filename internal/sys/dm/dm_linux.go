@@ -44,47 +44,47 @@ const (
 
 	flagSuspend     = 1 << 1
 	flagStatusTable = 1 << 4
-	flagFull        = 1 << 8 // the reply did not fit in the buffer
+	flagBufferFull  = 1 << 8 // the reply did not fit in the buffer
 	flagSkipLockFS  = 1 << 10
 	flagDeferred    = 1 << 17
 
-	headSize   = 312
-	bufferSize = 16 << 10
-	request    = 0xc138fd00 // _IOWR(0xfd, cmd, struct dm_ioctl)
+	headerSize       = 312
+	bufferSize       = 16 << 10
+	ioctlRequestBase = 0xc138fd00 // _IOWR(0xfd, cmd, struct dm_ioctl)
 )
 
-var le = binary.NativeEndian
+var nativeEndian = binary.NativeEndian
 
-const control = "/dev/mapper/control"
+const controlPath = "/dev/mapper/control"
 
 // ioctl issues one device-mapper command and returns the reply's header and the data that follows it.
 func ioctl(cmd uintptr, name string, flags uint32, payload []byte) (head, data []byte, err error) {
-	if len(name) >= 128 || headSize+len(payload) > bufferSize {
+	if len(name) >= 128 || headerSize+len(payload) > bufferSize {
 		return nil, nil, fmt.Errorf("name of %d bytes, table of %d: too long", len(name), len(payload))
 	}
-	fd, err := unix.Open(control, unix.O_RDWR|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(controlPath, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
-		return nil, nil, fmt.Errorf("open %s: %w", control, err)
+		return nil, nil, fmt.Errorf("open %s: %w", controlPath, err)
 	}
 	defer unix.Close(fd)
 	b := make([]byte, bufferSize)
-	le.PutUint32(b[0:], 4) // major version of the ioctl interface
-	le.PutUint32(b[12:], bufferSize)
-	le.PutUint32(b[16:], headSize)
+	nativeEndian.PutUint32(b[0:], 4) // major version of the ioctl interface
+	nativeEndian.PutUint32(b[12:], bufferSize)
+	nativeEndian.PutUint32(b[16:], headerSize)
 	if payload != nil {
-		le.PutUint32(b[20:], 1)
+		nativeEndian.PutUint32(b[20:], 1)
 	}
-	le.PutUint32(b[28:], flags)
+	nativeEndian.PutUint32(b[28:], flags)
 	copy(b[48:], name)
-	copy(b[headSize:], payload)
-	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), request|cmd, uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
+	copy(b[headerSize:], payload)
+	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), ioctlRequestBase|cmd, uintptr(unsafe.Pointer(&b[0]))); errno != 0 {
 		return nil, nil, errno
 	}
-	if le.Uint32(b[28:])&flagFull != 0 {
+	if nativeEndian.Uint32(b[28:])&flagBufferFull != 0 {
 		return nil, nil, fmt.Errorf("reply exceeds %d bytes", bufferSize)
 	}
-	start := min(le.Uint32(b[16:]), bufferSize)
-	return b[:headSize], b[start:], nil
+	start := min(nativeEndian.Uint32(b[16:]), bufferSize)
+	return b[:headerSize], b[start:], nil
 }
 
 // Create creates a device and activates the table t on it.
@@ -96,7 +96,7 @@ func Create(name string, t Table) (Device, error) {
 	if err != nil {
 		return Device{}, fmt.Errorf("create dm device %s: %w", name, err)
 	}
-	dev := le.Uint64(head[40:])
+	dev := nativeEndian.Uint64(head[40:])
 	d := Device{Name: name, Major: unix.Major(dev), Minor: unix.Minor(dev)}
 	if err := d.Load(t); err != nil {
 		return Device{}, errors.Join(err, d.Remove())
@@ -108,8 +108,8 @@ func Create(name string, t Table) (Device, error) {
 func (d Device) Load(t Table) error {
 	const specSize = 40
 	spec := make([]byte, (specSize+len(t.Args)+1+7)&^7)
-	le.PutUint64(spec[8:], t.Sectors)
-	le.PutUint32(spec[20:], uint32(len(spec)))
+	nativeEndian.PutUint64(spec[8:], t.Sectors)
+	nativeEndian.PutUint32(spec[20:], uint32(len(spec)))
 	copy(spec[24:40], t.Target)
 	copy(spec[specSize:], t.Args)
 	if _, _, err := ioctl(cmdLoad, d.Name, 0, spec); err != nil {
@@ -135,7 +135,7 @@ func (d Device) Table() (Table, error) {
 	if len(b) < specSize {
 		return Table{}, fmt.Errorf("read table of dm device %s: %d bytes", d.Name, len(b))
 	}
-	return Table{Sectors: le.Uint64(b[8:]), Target: text(b[24:40]), Args: strings.TrimSpace(text(b[specSize:]))}, nil
+	return Table{Sectors: nativeEndian.Uint64(b[8:]), Target: cString(b[24:40]), Args: strings.TrimSpace(cString(b[specSize:]))}, nil
 }
 
 // Remove removes the device once its last user has closed it. The error matches [os.ErrNotExist] if it is gone.
@@ -159,20 +159,20 @@ func List() ([]string, error) {
 	if err != nil {
 		return nil, fmt.Errorf("list dm devices: %w", err)
 	}
-	const nameAt = 12 // the name follows the device number and the offset of the next entry
-	return entries(b, 8, nameAt), nil
+	const nameOffset = 12 // the name follows the device number and the offset of the next entry
+	return parseNameList(b, 8, nameOffset), nil
 }
 
 // parseNameList returns the names in a list of variable-length entries. Each entry holds the distance to the next entry
 // at nextOffset, and a NUL-terminated name at nameOffset.
-func entries(b []byte, nextAt, nameAt int) (names []string) {
-	for len(b) > nameAt {
-		name := text(b[nameAt:])
+func parseNameList(b []byte, nextOffset, nameOffset int) (names []string) {
+	for len(b) > nameOffset {
+		name := cString(b[nameOffset:])
 		if name == "" {
 			return names
 		}
 		names = append(names, name)
-		next := int(le.Uint32(b[nextAt:]))
+		next := int(nativeEndian.Uint32(b[nextOffset:]))
 		if next <= 0 || next > len(b) {
 			return names
 		}
@@ -181,7 +181,7 @@ func entries(b []byte, nextAt, nameAt int) (names []string) {
 	return names
 }
 
-func text(b []byte) string {
+func cString(b []byte) string {
 	if i := slices.Index(b, 0); i >= 0 {
 		b = b[:i]
 	}
@@ -198,8 +198,8 @@ func Probe(targets ...string) error {
 	if err != nil {
 		return &unsupported.Error{What: "device mapper", Why: err.Error(), Cure: "modprobe dm-mod (CONFIG_BLK_DEV_DM), as root"}
 	}
-	const nameAt = 16 // the name follows the offset of the next entry and a three-part version
-	have := entries(b, 0, nameAt)
+	const nameOffset = 16 // the name follows the offset of the next entry and a three-part version
+	have := parseNameList(b, 0, nameOffset)
 	for _, t := range targets {
 		if !slices.Contains(have, t) {
 			return &unsupported.Error{

@@ -18,19 +18,19 @@ import (
 
 var hasDM = needs.Need{Name: "dm", Probe: func() error { return Probe("linear", "delay", "flakey") }}
 
-var tests atomic.Int64
+var deviceCounter atomic.Int64
 
-const sectors = 8 << 20 / 512
+const testSectors = 8 << 20 / 512
 
 // newTestDevice creates a linear device on top of a file-backed loop device. It also returns the loop device's path.
-func device(t *testing.T) (Device, string) {
+func newTestDevice(t *testing.T) (Device, string) {
 	t.Helper()
 	needs.Host(t, needs.Root, hasDM)
 	file := filepath.Join(t.TempDir(), "bo-image")
 	if err := os.WriteFile(file, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.Truncate(file, sectors*512); err != nil {
+	if err := os.Truncate(file, testSectors*512); err != nil {
 		t.Fatal(err)
 	}
 	l, err := Attach(file)
@@ -38,7 +38,7 @@ func device(t *testing.T) (Device, string) {
 		t.Fatal(err)
 	}
 	defer l.Close() // the device mapper keeps the loop device open
-	d, err := Create(fmt.Sprintf("bo-test%d-%d", os.Getpid(), tests.Add(1)), linear(l.Path()))
+	d, err := Create(fmt.Sprintf("bo-test%d-%d", os.Getpid(), deviceCounter.Add(1)), linearTable(l.Path()))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -50,10 +50,10 @@ func device(t *testing.T) (Device, string) {
 	return d, l.Path()
 }
 
-func linear(loop string) Table { return Table{sectors, "linear", loop + " 0"} }
+func linearTable(loop string) Table { return Table{testSectors, "linear", loop + " 0"} }
 
 // timeDirectIO does one direct read or write on the device and returns how long it took.
-func block(t *testing.T, d Device, write bool) (time.Duration, error) {
+func timeDirectIO(t *testing.T, d Device, write bool) (time.Duration, error) {
 	t.Helper()
 	fd, err := unix.Open(d.Path(), unix.O_RDWR|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -71,31 +71,31 @@ func block(t *testing.T, d Device, write bool) (time.Duration, error) {
 	return time.Since(began), err
 }
 
-func TestTablesChangeWhatADeviceDoes(t *testing.T) {
-	d, loop := device(t)
+func TestLoadAppliesDelayAndFlakeyTables(t *testing.T) {
+	d, loop := newTestDevice(t)
 	const delay = 200 * time.Millisecond
 	for _, step := range []struct {
 		table       Table
 		read, write time.Duration // minimum expected latencies
 		fails       bool          // whether a write is expected to fail
 	}{
-		{linear(loop), 0, 0, false},
-		{Table{sectors, "delay", fmt.Sprintf("%[1]s 0 0 %[1]s 0 200", loop)}, 0, delay, false},
-		{Table{sectors, "delay", fmt.Sprintf("%[1]s 0 200 %[1]s 0 0 %[1]s 0 0", loop)}, delay, 0, false},
-		{Table{sectors, "flakey", loop + " 0 0 3600 1 error_writes"}, 0, 0, true},
-		{linear(loop), 0, 0, false},
+		{linearTable(loop), 0, 0, false},
+		{Table{testSectors, "delay", fmt.Sprintf("%[1]s 0 0 %[1]s 0 200", loop)}, 0, delay, false},
+		{Table{testSectors, "delay", fmt.Sprintf("%[1]s 0 200 %[1]s 0 0 %[1]s 0 0", loop)}, delay, 0, false},
+		{Table{testSectors, "flakey", loop + " 0 0 3600 1 error_writes"}, 0, 0, true},
+		{linearTable(loop), 0, 0, false},
 	} {
 		if err := d.Load(step.table); err != nil {
 			t.Fatal(err)
 		}
-		if got, err := d.Table(); err != nil || got.Target != step.table.Target || got.Sectors != sectors {
+		if got, err := d.Table(); err != nil || got.Target != step.table.Target || got.Sectors != testSectors {
 			t.Errorf("table = %+v, %v; want %+v", got, err, step.table)
 		}
-		read, err := block(t, d, false)
+		read, err := timeDirectIO(t, d, false)
 		if err != nil || read < step.read {
 			t.Errorf("%s: a read takes %v, %v; want at least %v", step.table.Target, read, err, step.read)
 		}
-		write, err := block(t, d, true)
+		write, err := timeDirectIO(t, d, true)
 		if (err != nil) != step.fails || err != nil && !errors.Is(err, unix.EIO) || write < step.write {
 			t.Errorf("%s: a write takes %v, %v; want at least %v, an error: %v", step.table.Target, write, err, step.write, step.fails)
 		}
@@ -103,14 +103,14 @@ func TestTablesChangeWhatADeviceDoes(t *testing.T) {
 	}
 }
 
-func TestWrongTablesAreRefused(t *testing.T) {
-	d, loop := device(t)
-	for _, bad := range []Table{{sectors, "nonsense", ""}, {sectors, "delay", loop}, {0, "linear", loop + " 0"}, {sectors, "linear", "/dev/none 0"}} {
+func TestLoadRejectsInvalidTables(t *testing.T) {
+	d, loop := newTestDevice(t)
+	for _, bad := range []Table{{testSectors, "nonsense", ""}, {testSectors, "delay", loop}, {0, "linear", loop + " 0"}, {testSectors, "linear", "/dev/none 0"}} {
 		if err := d.Load(bad); err == nil {
 			t.Errorf("%+v was loaded", bad)
 		}
 	}
-	if _, err := Create(d.Name, linear(loop)); !errors.Is(err, os.ErrExist) {
+	if _, err := Create(d.Name, linearTable(loop)); !errors.Is(err, os.ErrExist) {
 		t.Errorf("a second device of that name: %v", err)
 	}
 	if got, err := d.Table(); err != nil || got.Target != "linear" {
@@ -120,7 +120,7 @@ func TestWrongTablesAreRefused(t *testing.T) {
 
 // A device that is removed while it is in use disappears when its last user closes it.
 func TestRemovalWaitsForTheLastUser(t *testing.T) {
-	d, _ := device(t)
+	d, _ := newTestDevice(t)
 	fd, err := unix.Open(d.Path(), unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		t.Fatal(err)

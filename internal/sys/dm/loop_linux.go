@@ -15,11 +15,11 @@ type Loop struct{ f *os.File }
 
 // Attach creates a loop device that is backed by file.
 func Attach(file string) (*Loop, error) {
-	back, err := os.OpenFile(file, os.O_RDWR, 0)
+	backing, err := os.OpenFile(file, os.O_RDWR, 0)
 	if err != nil {
 		return nil, err
 	}
-	defer back.Close()
+	defer backing.Close()
 	ctl, err := os.OpenFile("/dev/loop-control", os.O_RDWR, 0)
 	if err != nil {
 		return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "modprobe loop (CONFIG_BLK_DEV_LOOP); in a container: --privileged"}
@@ -35,7 +35,7 @@ func Attach(file string) (*Loop, error) {
 		if err != nil {
 			return nil, &unsupported.Error{What: "loop device", Why: err.Error(), Cure: "in a container: --privileged, with the host's /dev"}
 		}
-		cfg := unix.LoopConfig{Fd: uint32(back.Fd())}
+		cfg := unix.LoopConfig{Fd: uint32(backing.Fd())}
 		cfg.Info.Flags = unix.LO_FLAGS_AUTOCLEAR
 		copy(cfg.Info.File_name[:len(cfg.Info.File_name)-1], file)
 		err = unix.IoctlLoopConfigure(int(f.Fd()), &cfg)
