@@ -14,12 +14,12 @@ import (
 // A Poller reports sockets that became readable. It is edge-triggered, and serves one goroutine. The events that a
 // method returns are valid until the next call.
 type Poller struct {
-	fd, timer int
-	file      *os.File // wraps fd, so that Park can wait in the Go runtime's poller
-	raw       syscall.RawConn
-	coarse    bool // the kernel lacks epoll_pwait2 (Linux 5.11)
-	ready     [256]unix.EpollEvent
-	events    []Event
+	fd, timerFD int
+	file        *os.File // wraps fd, so that Park can wait in the Go runtime's poller
+	raw         syscall.RawConn
+	noPwait2    bool // the kernel lacks epoll_pwait2 (Linux 5.11)
+	eventBuf    [256]unix.EpollEvent
+	events      []Event
 }
 
 // An Event reports that a socket is readable.
@@ -39,23 +39,23 @@ func New() (*Poller, error) {
 	p.file = os.NewFile(uintptr(fd), "epoll")
 	var err2, err3 error
 	p.raw, err2 = p.file.SyscallConn()
-	p.timer, err3 = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
-	if err := errors.Join(err1, err2, err3, p.Add(p.timer, 0)); err != nil {
+	p.timerFD, err3 = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
+	if err := errors.Join(err1, err2, err3, p.Add(p.timerFD, 0)); err != nil {
 		p.Close()
 		return nil, fmt.Errorf("create epoll: %w", err)
 	}
-	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(fd), uintptr(unsafe.Pointer(&p.ready)), 1,
-		uintptr(unsafe.Pointer(&kernelTime{})), 0, 0)
-	p.coarse = errno != 0 && errno != unix.EINTR
+	_, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(fd), uintptr(unsafe.Pointer(&p.eventBuf)), 1,
+		uintptr(unsafe.Pointer(&kernelTimespec{})), 0, 0)
+	p.noPwait2 = errno != 0 && errno != unix.EINTR
 	return p, nil
 }
 
-// A kernelTime is struct __kernel_timespec, which has 64 bits on every architecture.
-type kernelTime struct{ sec, nsec int64 }
+// A kernelTimespec is struct __kernel_timespec, which has 64 bits on every architecture.
+type kernelTimespec struct{ sec, nsec int64 }
 
 // Close releases the poller, but not the sockets.
 func (p *Poller) Close() {
-	_, _ = unix.Close(p.timer), p.file.Close() // errors do not matter, since neither file buffers data
+	_, _ = unix.Close(p.timerFD), p.file.Close() // errors do not matter, since neither file buffers data
 }
 
 // Add watches a socket. Its events carry id.
@@ -77,18 +77,18 @@ func (p *Poller) Poll() []Event {
 }
 
 func (p *Poller) poll() {
-	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)),
-		uintptr(len(p.ready)), 0, 0, 0)
-	p.collect(int(n))
+	n, _, _ := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(p.fd), uintptr(unsafe.Pointer(&p.eventBuf)),
+		uintptr(len(p.eventBuf)), 0, 0, 0)
+	p.appendEvents(int(n))
 }
 
-func (p *Poller) collect(n int) {
-	for _, ev := range p.ready[:max(n, 0)] {
-		if int(ev.Fd) != p.timer {
+func (p *Poller) appendEvents(n int) {
+	for _, ev := range p.eventBuf[:max(n, 0)] {
+		if int(ev.Fd) != p.timerFD {
 			p.events = append(p.events, Event{int(ev.Fd), int(ev.Pad), ev.Events&^unix.EPOLLIN != 0})
 		}
 	}
-	if n == len(p.ready) {
+	if n == len(p.eventBuf) {
 		p.poll()
 	}
 }
@@ -96,18 +96,18 @@ func (p *Poller) collect(n int) {
 // Wait waits for events for at most d. It does not yield to the Go scheduler: with GOMAXPROCS=1, no other goroutine
 // runs meanwhile.
 func (p *Poller) Wait(d time.Duration) ([]Event, error) {
-	if p.coarse {
+	if p.noPwait2 {
 		return p.Park(d)
 	}
 	d = max(d, 0)
 	p.events = p.events[:0]
-	timeout := kernelTime{int64(d / time.Second), int64(d % time.Second)}
-	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(p.fd), uintptr(unsafe.Pointer(&p.ready)),
-		uintptr(len(p.ready)), uintptr(unsafe.Pointer(&timeout)), 0, 0)
+	timeout := kernelTimespec{int64(d / time.Second), int64(d % time.Second)}
+	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT2, uintptr(p.fd), uintptr(unsafe.Pointer(&p.eventBuf)),
+		uintptr(len(p.eventBuf)), uintptr(unsafe.Pointer(&timeout)), 0, 0)
 	if errno != 0 && errno != unix.EINTR {
 		return nil, fmt.Errorf("wait for sockets: %w", errno)
 	}
-	p.collect(int(n))
+	p.appendEvents(int(n))
 	return p.events, nil
 }
 
@@ -126,7 +126,7 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 			d = 0
 		}
 		spec := unix.ItimerSpec{Value: unix.NsecToTimespec(max(int64(d), 1))}
-		_, _, errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(p.timer), 0, uintptr(unsafe.Pointer(&spec)),
+		_, _, errno = unix.RawSyscall6(unix.SYS_TIMERFD_SETTIME, uintptr(p.timerFD), 0, uintptr(unsafe.Pointer(&spec)),
 			0, 0, 0)
 		parked = true
 		return errno != 0
@@ -143,24 +143,24 @@ func (p *Poller) Park(d time.Duration) ([]Event, error) {
 
 // Send writes to a socket and returns the number of bytes written, 0 for any error.
 func Send(fd int, b []byte) int {
-	n, _ := transfer(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
+	n, _ := rawSocketIO(unix.SYS_SENDTO, fd, b, unix.MSG_NOSIGNAL)
 	return n
 }
 
 // Receive reads from a socket and returns the number of bytes read, 0 for any error.
 func Receive(fd int, b []byte) int {
-	n, _ := transfer(unix.SYS_RECVFROM, fd, b, 0)
+	n, _ := rawSocketIO(unix.SYS_RECVFROM, fd, b, 0)
 	return n
 }
 
 // Quiet reports whether a socket is open and has nothing to read.
 func Quiet(fd int) bool {
 	var b [1]byte
-	_, errno := transfer(unix.SYS_RECVFROM, fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
+	_, errno := rawSocketIO(unix.SYS_RECVFROM, fd, b[:], unix.MSG_PEEK|unix.MSG_DONTWAIT)
 	return errno == unix.EAGAIN
 }
 
-func transfer(trap uintptr, fd int, b []byte, flags uintptr) (int, syscall.Errno) {
+func rawSocketIO(trap uintptr, fd int, b []byte, flags uintptr) (int, syscall.Errno) {
 	n, _, errno := unix.RawSyscall6(trap, uintptr(fd), uintptr(unsafe.Pointer(unsafe.SliceData(b))), uintptr(len(b)),
 		flags, 0, 0)
 	return max(int(n), 0), errno
