@@ -13,10 +13,10 @@ import (
 func (c *Conn) RemoveAddress(index int, p netip.Prefix) error {
 	ip := p.Addr().AsSlice()
 	a := &netlink.Addr{LinkIndex: index, IPNet: &net.IPNet{IP: ip, Mask: net.CIDRMask(p.Bits(), p.Addr().BitLen())}}
-	if err := c.h.AddrDel(nil, a); err != nil {
+	if err := c.handle.AddrDel(nil, a); err != nil {
 		return fmt.Errorf("remove address %s: %w", p, err)
 	}
-	_ = c.h.RouteDel(localRoute(index, p.Addr())) // the kernel has already removed the route if it had created it
+	_ = c.handle.RouteDel(localRoute(index, p.Addr())) // the kernel has already removed the route if it had created it
 	return nil
 }
 
@@ -28,7 +28,7 @@ func (c *Conn) HiddenRoute(index int, from, to netip.Addr, congestion string) er
 		Congctl: congestion,
 	}
 	for _, r := range []*netlink.Route{localRoute(index, from), out} {
-		if err := c.h.RouteReplace(r); err != nil {
+		if err := c.handle.RouteReplace(r); err != nil {
 			return fmt.Errorf("add route from %s to %s: %w", from, to, err)
 		}
 	}

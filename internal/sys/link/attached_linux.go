@@ -13,7 +13,7 @@ import (
 
 // Programs returns a device's ingress filters in order: eBPF programs by name, others by kind.
 func (c *Conn) Programs(index int) (names []string, err error) {
-	all, err := c.h.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, netlink.HANDLE_MIN_INGRESS)
+	all, err := c.handle.FilterList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, netlink.HANDLE_MIN_INGRESS)
 	if errors.Is(err, unix.EINVAL) || errors.Is(err, unix.ENOENT) { // the device has no ingress hook
 		return nil, nil
 	}
@@ -33,7 +33,7 @@ func (c *Conn) Programs(index int) (names []string, err error) {
 
 // Passes reports whether a device is up and has a carrier.
 func (c *Conn) Passes(index int) (bool, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.handle.LinkByIndex(index)
 	if _, gone := errors.AsType[netlink.LinkNotFoundError](err); gone {
 		return false, nil
 	}
@@ -46,7 +46,7 @@ func (c *Conn) Passes(index int) (bool, error) {
 
 // Direct reports whether the route to an address uses a device and no gateway.
 func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
-	routes, err := c.h.RouteGet(to.AsSlice())
+	routes, err := c.handle.RouteGet(to.AsSlice())
 	if errors.Is(err, unix.ENETUNREACH) || errors.Is(err, unix.EHOSTUNREACH) {
 		return false, nil
 	}
@@ -58,7 +58,7 @@ func (c *Conn) Direct(index int, to netip.Addr) (bool, error) {
 
 // Queue returns the kind of a device's root qdisc.
 func (c *Conn) Queue(index int) (string, error) {
-	all, err := c.h.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
+	all, err := c.handle.QdiscList(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
 	if err != nil {
 		return "", fmt.Errorf("list queues of link %d: %w", index, err)
 	}

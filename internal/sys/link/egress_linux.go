@@ -9,7 +9,7 @@ import (
 // EgressProgram runs a loaded eBPF program of type sched_cls on every frame that leaves a device, until
 // [Conn.RemoveEgress] is called. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) EgressProgram(index, fd int, name string) error {
-	err := c.h.FilterAdd(&netlink.BpfFilter{FilterAttrs: egress(index), Fd: fd, Name: name, DirectAction: true})
+	err := c.handle.FilterAdd(&netlink.BpfFilter{FilterAttrs: egressAttrs(index), Fd: fd, Name: name, DirectAction: true})
 	if err != nil {
 		return fmt.Errorf("attach %s to egress of link %d: %w", name, index, err)
 	}
@@ -18,21 +18,21 @@ func (c *Conn) EgressProgram(index, fd int, name string) error {
 
 // RemoveEgress detaches the program that [Conn.EgressProgram] attached.
 func (c *Conn) RemoveEgress(index int) error {
-	if err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: egress(index)}); err != nil {
+	if err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: egressAttrs(index)}); err != nil {
 		return fmt.Errorf("detach the program from egress of link %d: %w", index, err)
 	}
 	return nil
 }
 
-func egress(index int) netlink.FilterAttrs {
-	a := ingress(index, firstPriority)
+func egressAttrs(index int) netlink.FilterAttrs {
+	a := ingressAttrs(index, firstPriority)
 	a.Parent = netlink.HANDLE_MIN_EGRESS
 	return a
 }
 
 // SetBridge makes a device a port of a bridge, or detaches it from its bridge if bridge is 0.
 func (c *Conn) SetBridge(index, bridge int) error {
-	if err := c.h.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, bridge); err != nil {
+	if err := c.handle.LinkSetMasterByIndex(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, bridge); err != nil {
 		return fmt.Errorf("set the bridge of link %d to %d: %w", index, bridge, err)
 	}
 	return nil

@@ -16,7 +16,7 @@ import (
 
 // A Conn is a netlink socket inside one namespace. It can be used from several
 // goroutines; the kernel takes requests one at a time anyway.
-type Conn struct{ h *netlink.Handle }
+type Conn struct{ handle *netlink.Handle }
 
 // At opens a Conn inside ns. It holds the namespace until it is closed.
 func At(ns *os.File) (*Conn, error) {
@@ -28,14 +28,14 @@ func At(ns *os.File) (*Conn, error) {
 }
 
 // Close closes the socket.
-func (c *Conn) Close() { c.h.Close() }
+func (c *Conn) Close() { c.handle.Close() }
 
 // Bridge creates a learning bridge without spanning tree or multicast snooping, and brings it up.
 func (c *Conn) Bridge(name string, index, mtu int) error {
 	no := false
-	b := &netlink.Bridge{LinkAttrs: attrs(name, index, mtu), MulticastSnooping: &no}
+	b := &netlink.Bridge{LinkAttrs: newLinkAttrs(name, index, mtu), MulticastSnooping: &no}
 	b.Flags = net.FlagUp
-	if err := c.h.LinkAdd(b); err != nil {
+	if err := c.handle.LinkAdd(b); err != nil {
 		return fmt.Errorf("add bridge %s: %w", name, err)
 	}
 	return nil
@@ -56,26 +56,26 @@ type Veth struct {
 // Veth creates the pair, adds the port to its bridge and brings the port up. The peer is created directly in its
 // namespace, because moving it there would cost an RCU grace period.
 func (c *Conn) Veth(v Veth) error {
-	l := netlink.NewVeth(attrs(v.Name, v.Index, v.MTU))
+	l := netlink.NewVeth(newLinkAttrs(v.Name, v.Index, v.MTU))
 	l.Flags = net.FlagUp
 	l.MasterIndex = v.Bridge
 	l.PeerName = v.Peer
 	l.PeerHardwareAddr = v.PeerMAC
 	l.PeerNamespace = netlink.NsFd(v.PeerNS.Fd())
-	if err := c.h.LinkAdd(l); err != nil {
+	if err := c.handle.LinkAdd(l); err != nil {
 		return fmt.Errorf("add veth %s: %w", v.Name, err)
 	}
 	return nil
 }
 
 // Couple creates a veth pair within this namespace, up and without addresses, and returns the second end's index.
-func (c *Conn) Couple(name string, index, mtu int, second string) (int, error) {
-	l := netlink.NewVeth(attrs(name, index, mtu))
-	l.PeerName = second
-	if err := c.h.LinkAdd(l); err != nil {
+func (c *Conn) Couple(name string, index, mtu int, peerName string) (int, error) {
+	l := netlink.NewVeth(newLinkAttrs(name, index, mtu))
+	l.PeerName = peerName
+	if err := c.handle.LinkAdd(l); err != nil {
 		return 0, fmt.Errorf("add veth %s: %w", name, err)
 	}
-	other, err := c.Index(second)
+	other, err := c.Index(peerName)
 	for _, i := range []int{index, other} {
 		if err == nil {
 			err = errors.Join(c.NoLinkLocal(i), c.Up(i))
@@ -89,7 +89,7 @@ func (c *Conn) Couple(name string, index, mtu int, second string) (int, error) {
 
 // Segments returns a device's maximum number of GSO segments.
 func (c *Conn) Segments(index int) (int, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("find link %d: %w", index, err)
 	}
@@ -98,14 +98,14 @@ func (c *Conn) Segments(index int) (int, error) {
 
 // SetSegments sets a device's maximum number of GSO segments. With 1, the sender segments its packets itself, even on
 // existing connections.
-func (c *Conn) SetSegments(index, most int) error {
-	if err := c.h.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, most); err != nil {
-		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, most, err)
+func (c *Conn) SetSegments(index, maxSegments int) error {
+	if err := c.handle.LinkSetGSOMaxSegs(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, maxSegments); err != nil {
+		return fmt.Errorf("set GSO segments of link %d to %d: %w", index, maxSegments, err)
 	}
 	return nil
 }
 
-func attrs(name string, index, mtu int) netlink.LinkAttrs {
+func newLinkAttrs(name string, index, mtu int) netlink.LinkAttrs {
 	a := netlink.NewLinkAttrs()
 	a.Name = name
 	a.Index = index
@@ -115,7 +115,7 @@ func attrs(name string, index, mtu int) netlink.LinkAttrs {
 
 // Delete removes a device. A missing device is not an error.
 func (c *Conn) Delete(index int) error {
-	err := c.h.LinkDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
+	err := c.handle.LinkDel(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}})
 	if err != nil && !errors.Is(err, unix.ENODEV) {
 		return fmt.Errorf("delete link %d: %w", index, err)
 	}
@@ -124,7 +124,7 @@ func (c *Conn) Delete(index int) error {
 
 // Index returns the index of a device.
 func (c *Conn) Index(name string) (int, error) {
-	l, err := c.h.LinkByName(name)
+	l, err := c.handle.LinkByName(name)
 	if err != nil {
 		return 0, fmt.Errorf("find link %s: %w", name, err)
 	}
@@ -133,7 +133,7 @@ func (c *Conn) Index(name string) (int, error) {
 
 // Up brings a device up.
 func (c *Conn) Up(index int) error {
-	if err := c.h.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}); err != nil {
+	if err := c.handle.LinkSetUp(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}); err != nil {
 		return fmt.Errorf("bring link %d up: %w", index, err)
 	}
 	return nil
@@ -146,7 +146,7 @@ func (c *Conn) Running(ctx context.Context, index int) error {
 	defer tick.Stop()
 	for {
 		// Since Linux 5.17, querying the link makes the kernel finish its activation immediately.
-		l, err := c.h.LinkByIndex(index)
+		l, err := c.handle.LinkByIndex(index)
 		if err != nil {
 			return fmt.Errorf("find link %d: %w", index, err)
 		}
@@ -166,7 +166,7 @@ func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for {
-		routes, err := c.h.RouteGet(ip.AsSlice())
+		routes, err := c.handle.RouteGet(ip.AsSlice())
 		if err == nil && len(routes) > 0 && routes[0].Type == unix.RTN_LOCAL {
 			return nil
 		}
@@ -182,11 +182,11 @@ func (c *Conn) Local(ctx context.Context, ip netip.Addr) error {
 // unchanged.
 func (c *Conn) Configure(index, mtu, queue int) error {
 	l := &netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}
-	if err := c.h.LinkSetMTU(l, mtu); err != nil {
+	if err := c.handle.LinkSetMTU(l, mtu); err != nil {
 		return fmt.Errorf("set MTU of link %d to %d: %w", index, mtu, err)
 	}
 	if queue > 0 {
-		if err := c.h.LinkSetTxQLen(l, queue); err != nil {
+		if err := c.handle.LinkSetTxQLen(l, queue); err != nil {
 			return fmt.Errorf("set queue of link %d to %d: %w", index, queue, err)
 		}
 	}
@@ -197,7 +197,7 @@ func (c *Conn) Configure(index, mtu, queue int) error {
 // solicitations and multicast reports. Call it before Up. It does nothing on a kernel without IPv6.
 func (c *Conn) NoLinkLocal(index int) error {
 	const none = 1 // IN6_ADDR_GEN_MODE_NONE
-	err := c.h.LinkSetIP6AddrGenMode(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, none)
+	err := c.handle.LinkSetIP6AddrGenMode(&netlink.Device{LinkAttrs: netlink.LinkAttrs{Index: index}}, none)
 	if err != nil && !errors.Is(err, unix.EAFNOSUPPORT) && !errors.Is(err, unix.EOPNOTSUPP) {
 		return fmt.Errorf("stop link-local address of link %d: %w", index, err)
 	}
@@ -211,7 +211,7 @@ func (c *Conn) Address(index int, p netip.Prefix) error {
 	if p.Addr().Is6() {
 		a.Flags = unix.IFA_F_NODAD
 	}
-	if err := c.h.AddrReplace(nil, a); err != nil {
+	if err := c.handle.AddrReplace(nil, a); err != nil {
 		return fmt.Errorf("add address %s: %w", p, err)
 	}
 	return nil
@@ -219,7 +219,7 @@ func (c *Conn) Address(index int, p netip.Prefix) error {
 
 // Neighbour adds a permanent neighbour entry, so that no ARP or NDP request is sent.
 func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
-	err := c.h.NeighSet(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(), HardwareAddr: mac})
+	err := c.handle.NeighSet(&netlink.Neigh{LinkIndex: index, State: netlink.NUD_PERMANENT, IP: ip.AsSlice(), HardwareAddr: mac})
 	if err != nil {
 		return fmt.Errorf("add neighbour %s: %w", ip, err)
 	}
@@ -228,7 +228,7 @@ func (c *Conn) Neighbour(index int, ip netip.Addr, mac net.HardwareAddr) error {
 
 // Overruns returns how many frames a device dropped on transmit. A TAP drops frames when its reader is too slow.
 func (c *Conn) Overruns(index int) (uint64, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("read statistics of link %d: %w", index, err)
 	}
@@ -240,7 +240,7 @@ func (c *Conn) Overruns(index int) (uint64, error) {
 
 // Received returns how many frames a device has received.
 func (c *Conn) Received(index int) (uint64, error) {
-	l, err := c.h.LinkByIndex(index)
+	l, err := c.handle.LinkByIndex(index)
 	if err != nil {
 		return 0, fmt.Errorf("read statistics of link %d: %w", index, err)
 	}
@@ -252,7 +252,7 @@ func (c *Conn) Received(index int) (uint64, error) {
 
 // Ingress adds a clsact qdisc to a device, which provides the hooks for ingress and egress programs.
 func (c *Conn) Ingress(index int) error {
-	err := c.h.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
+	err := c.handle.QdiscAdd(&netlink.Clsact{QdiscAttrs: netlink.QdiscAttrs{
 		LinkIndex: index, Handle: netlink.MakeHandle(0xffff, 0), Parent: netlink.HANDLE_CLSACT,
 	}})
 	if err != nil {
@@ -263,21 +263,21 @@ func (c *Conn) Ingress(index int) error {
 
 // The tc priorities and the handle of a device's programs. A program with a lower priority number sees a frame first.
 const (
-	firstPriority  = 1
-	usualPriority  = 2
-	programsHandle = 1
+	firstPriority   = 1
+	defaultPriority = 2
+	programsHandle  = 1
 )
 
 // Program runs a loaded eBPF program of type sched_cls on every frame that a device receives, for the rest of the
 // device's life. The device must have the hook that [Conn.Ingress] adds.
 func (c *Conn) Program(index, fd int, name string) error {
-	return c.program(index, fd, name, usualPriority)
+	return c.attachIngressProgram(index, fd, name, defaultPriority)
 }
 
 // ReplaceProgram atomically replaces the program that [Conn.Program] attached.
 func (c *Conn) ReplaceProgram(index, fd int, name string) error {
-	f := &netlink.BpfFilter{FilterAttrs: ingress(index, usualPriority), Fd: fd, Name: name, DirectAction: true}
-	if err := c.h.FilterReplace(f); err != nil {
+	f := &netlink.BpfFilter{FilterAttrs: ingressAttrs(index, defaultPriority), Fd: fd, Name: name, DirectAction: true}
+	if err := c.handle.FilterReplace(f); err != nil {
 		return fmt.Errorf("replace %s at ingress of link %d: %w", name, index, err)
 	}
 	return nil
@@ -286,27 +286,27 @@ func (c *Conn) ReplaceProgram(index, fd int, name string) error {
 // FirstProgram attaches a second ingress program, which runs before that of [Conn.Program] until [Conn.RemoveFirst] is
 // called. The program must return TC_ACT_UNSPEC to pass a frame on.
 func (c *Conn) FirstProgram(index, fd int, name string) error {
-	return c.program(index, fd, name, firstPriority)
+	return c.attachIngressProgram(index, fd, name, firstPriority)
 }
 
 // RemoveFirst detaches the program that [Conn.FirstProgram] attached, if any.
 func (c *Conn) RemoveFirst(index int) error {
-	err := c.h.FilterDel(&netlink.BpfFilter{FilterAttrs: ingress(index, firstPriority)})
+	err := c.handle.FilterDel(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, firstPriority)})
 	if err != nil && !errors.Is(err, unix.ENOENT) && !errors.Is(err, unix.ENODEV) && !errors.Is(err, unix.EINVAL) {
 		return fmt.Errorf("detach the first program from ingress of link %d: %w", index, err)
 	}
 	return nil
 }
 
-func (c *Conn) program(index, fd int, name string, priority uint16) error {
-	err := c.h.FilterAdd(&netlink.BpfFilter{FilterAttrs: ingress(index, priority), Fd: fd, Name: name, DirectAction: true})
+func (c *Conn) attachIngressProgram(index, fd int, name string, priority uint16) error {
+	err := c.handle.FilterAdd(&netlink.BpfFilter{FilterAttrs: ingressAttrs(index, priority), Fd: fd, Name: name, DirectAction: true})
 	if err != nil {
 		return fmt.Errorf("attach %s to ingress of link %d: %w", name, index, err)
 	}
 	return nil
 }
 
-func ingress(index int, priority uint16) netlink.FilterAttrs {
+func ingressAttrs(index int, priority uint16) netlink.FilterAttrs {
 	return netlink.FilterAttrs{
 		LinkIndex: index, Parent: netlink.HANDLE_MIN_INGRESS, Handle: programsHandle, Protocol: unix.ETH_P_ALL, Priority: priority,
 	}
@@ -323,10 +323,10 @@ func (c *Conn) RouteCongestion(index int, p netip.Prefix, congestion string) err
 		r.Scope = netlink.SCOPE_LINK
 		r.Src = p.Addr().AsSlice()
 	} else {
-		const kernel = 256 // the metric of the route that the kernel added with the address
-		r.Priority = kernel
+		const kernelMetric = 256 // the metric of the route that the kernel added with the address
+		r.Priority = kernelMetric
 	}
-	if err := c.h.RouteReplace(r); err != nil {
+	if err := c.handle.RouteReplace(r); err != nil {
 		return fmt.Errorf("route to %s by %s: %w", p.Masked(), congestion, err)
 	}
 	return nil
@@ -344,9 +344,9 @@ func (c *Conn) LocalCongestion(index int, a netip.Addr, congestion string) error
 	} else {
 		r.Protocol = unix.RTPROT_STATIC // the kernel's route cannot be replaced, so add this one and then delete it
 	}
-	err := c.h.RouteReplace(r)
+	err := c.handle.RouteReplace(r)
 	if err == nil && a.Is6() {
-		err = c.h.RouteDel(&netlink.Route{LinkIndex: index, Dst: r.Dst, Table: r.Table, Type: r.Type, Protocol: unix.RTPROT_KERNEL})
+		err = c.handle.RouteDel(&netlink.Route{LinkIndex: index, Dst: r.Dst, Table: r.Table, Type: r.Type, Protocol: unix.RTPROT_KERNEL})
 	}
 	if err != nil {
 		return fmt.Errorf("route to %s by %s: %w", a, congestion, err)

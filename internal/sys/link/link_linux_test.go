@@ -12,9 +12,9 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
+func TestNamespacesOnABridgeConnectWithoutDelay(t *testing.T) {
 	needs.Host(t, needs.Root)
-	space := func() (*os.File, *Conn) {
+	newNamespace := func() (*os.File, *Conn) {
 		ns, err := netns.New()
 		if err != nil {
 			t.Fatal(err)
@@ -26,7 +26,7 @@ func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
 		t.Cleanup(func() { c.Close(); ns.Close() })
 		return ns, c
 	}
-	_, sw := space()
+	_, sw := newNamespace()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -38,7 +38,7 @@ func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
 	ips := [2]netip.Prefix{netip.MustParsePrefix("10.9.8.1/24"), netip.MustParsePrefix("fd09::1/64")}
 	for i := range ns {
 		var c *Conn
-		ns[i], c = space()
+		ns[i], c = newNamespace()
 		must(sw.Veth(Veth{Name: []string{"a", "b"}[i], Index: 10 + i, Bridge: 2, MTU: 1500, Peer: "eth0", PeerMAC: net.HardwareAddr{2, 0, 0, 0, 0, byte(i)}, PeerNS: ns[i]}))
 		index, err := c.Index("eth0")
 		must(err)
@@ -69,7 +69,7 @@ func TestTwoTenantsOfABridgeTalkAtOnce(t *testing.T) {
 	must(sw.Delete(11)) // deleting a missing device is not an error
 }
 
-func TestTapLivesInItsNamespaceOnly(t *testing.T) {
+func TestTapIsVisibleOnlyInItsNamespace(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if err := ProbeTap(); err != nil {
 		needs.Host(t, needs.Need{Name: "tun", Probe: func() error { return err }})
@@ -96,7 +96,7 @@ func TestTapLivesInItsNamespaceOnly(t *testing.T) {
 	}
 }
 
-func TestSettingsAreOfTheNamespace(t *testing.T) {
+func TestSysctlAffectsOnlyItsNamespace(t *testing.T) {
 	needs.Host(t, needs.Root)
 	const path = "/proc/sys/net/ipv4/ip_default_ttl"
 	before, err := os.ReadFile(path)

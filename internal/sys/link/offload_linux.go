@@ -11,7 +11,7 @@ import (
 )
 
 // offloadCommands maps the name of an offload in ethtool(8) to the command that reads its state (linux/ethtool.h).
-var offloads = map[string]uint32{
+var offloadCommands = map[string]uint32{
 	"rx-checksumming": 0x14, "tx-checksumming": 0x16, "scatter-gather": 0x18,
 	"tcp-segmentation-offload": 0x1e, "generic-segmentation-offload": 0x23, "generic-receive-offload": 0x2b,
 }
@@ -25,7 +25,7 @@ func Offloads(ns *os.File, device string) (map[string]bool, error) {
 			return err
 		}
 		defer unix.Close(fd)
-		for name, command := range offloads {
+		for name, command := range offloadCommands {
 			value := struct{ command, data uint32 }{command: command}
 			var req struct { // struct ifreq
 				name [unix.IFNAMSIZ]byte

@@ -12,7 +12,7 @@ func (c *Conn) HostRoute(index int, to netip.Addr, congestion string) error {
 	r := &netlink.Route{
 		LinkIndex: index, Dst: netlink.NewIPNet(to.AsSlice()), Scope: netlink.SCOPE_LINK, Congctl: congestion,
 	}
-	if err := c.h.RouteReplace(r); err != nil {
+	if err := c.handle.RouteReplace(r); err != nil {
 		return fmt.Errorf("add route to %s: %w", to, err)
 	}
 	return nil

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-const tun = "/dev/net/tun"
+const tunPath = "/dev/net/tun"
 
 // Tap creates a TAP device inside ns and returns its non-blocking file. Each frame starts with a 10-byte virtio-net
 // header in native byte order. As that header indicates, the kernel may deliver unfinished checksums and whole TCP
@@ -31,7 +31,7 @@ func Tap(ns *os.File, name string) (*os.File, error) {
 			unix.Close(fd)
 			return fmt.Errorf("make TAP %s: %w", name, err)
 		}
-		file = os.NewFile(uintptr(fd), tun)
+		file = os.NewFile(uintptr(fd), tunPath)
 		return nil
 	})
 	return file, err
@@ -49,16 +49,16 @@ func ProbeTap() error {
 // openTun opens the TUN device as a raw file descriptor, not through [os.Open]. The device cannot be polled until it is
 // configured as a TAP, and Go would then treat the file as unpollable for good.
 func openTun() (int, error) {
-	fd, err := unix.Open(tun, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
+	fd, err := unix.Open(tunPath, unix.O_RDWR|unix.O_NONBLOCK|unix.O_CLOEXEC, 0)
 	switch {
 	case err == nil:
 		return fd, nil
 	case errors.Is(err, fs.ErrNotExist), errors.Is(err, unix.ENXIO), errors.Is(err, unix.ENODEV):
-		return -1, &unsupported.Error{What: "TAP device", Why: tun + ": " + err.Error(), Cure: "modprobe tun; in a container also --device " + tun}
+		return -1, &unsupported.Error{What: "TAP device", Why: tunPath + ": " + err.Error(), Cure: "modprobe tun; in a container also --device " + tunPath}
 	case errors.Is(err, fs.ErrPermission):
-		return -1, &unsupported.Error{What: "TAP device", Why: tun + ": " + err.Error(), Cure: "run as root; in a container add --device " + tun + " --cap-add NET_ADMIN"}
+		return -1, &unsupported.Error{What: "TAP device", Why: tunPath + ": " + err.Error(), Cure: "run as root; in a container add --device " + tunPath + " --cap-add NET_ADMIN"}
 	default:
-		return -1, fmt.Errorf("open %s: %w", tun, err)
+		return -1, fmt.Errorf("open %s: %w", tunPath, err)
 	}
 }
 
