@@ -11,19 +11,19 @@ import (
 )
 
 // AppArmorEnabled reports whether the kernel enforces AppArmor profiles.
-func AppArmorEnabled() bool { return readWord("/sys/module/apparmor/parameters/enabled") == "Y" }
+func AppArmorEnabled() bool { return readTrimmed("/sys/module/apparmor/parameters/enabled") == "Y" }
 
 // SELinuxEnforcing reports whether the kernel enforces an SELinux policy.
-func SELinuxEnforcing() bool { return readWord("/sys/fs/selinux/enforce") == "1" }
+func SELinuxEnforcing() bool { return readTrimmed("/sys/fs/selinux/enforce") == "1" }
 
-// readWord returns the content of a small file, or "" if it cannot be read.
-func readWord(path string) string {
+// readTrimmed returns the content of a small file, or "" if it cannot be read.
+func readTrimmed(path string) string {
 	b, _ := os.ReadFile(path)
 	return strings.TrimSpace(string(b))
 }
 
-// attribute returns the path of one of the calling thread's AppArmor attributes.
-func attribute(name string) string {
+// attributePath returns the path of one of the calling thread's AppArmor attributes.
+func attributePath(name string) string {
 	const dir = "/proc/thread-self/attr/"
 	if _, err := os.Stat(dir + "apparmor"); err != nil { // before Linux 5.8
 		return dir + name
@@ -38,7 +38,7 @@ func attribute(name string) string {
 //
 // It fails if a profile confines this process: the host's administrator then wants its children confined, too.
 func CreateNamespace(name string) error {
-	if label := readWord(attribute("current")); label != "unconfined" {
+	if label := readTrimmed(attributePath("current")); label != "unconfined" {
 		return fmt.Errorf("brownout itself runs under the AppArmor profile %s", label)
 	}
 	dir, err := openNamespaces()
@@ -80,7 +80,7 @@ func Namespaces() []string {
 // children stay there. The setting cannot be cleared, so ExecIn locks the goroutine to its thread for good.
 func ExecIn(namespace string) error {
 	runtime.LockOSThread()
-	if err := os.WriteFile(attribute("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {
+	if err := os.WriteFile(attributePath("exec"), []byte("exec :"+namespace+":unconfined"), 0); err != nil {
 		return fmt.Errorf("enter AppArmor namespace %s: %w", namespace, err)
 	}
 	return nil

@@ -44,14 +44,14 @@ func parseDenial(record string) (d Denial, ok bool) {
 		}
 	}
 	d.PID, _ = strconv.Atoi(fields["pid"]) // 0 if the kernel acted by itself, as on a received packet
-	d.Program = decode(fields["comm"])
-	d.Object = decode(cmp.Or(fields["path"], fields["name"], fields["capname"], fields["family"]))
+	d.Program = decodeAuditString(fields["comm"])
+	d.Object = decodeAuditString(cmp.Or(fields["path"], fields["name"], fields["capname"], fields["family"]))
 	_, permissions, denied := strings.Cut(record, "avc:  denied  { ")
 	switch {
 	case fields["apparmor"] == `"DENIED"`:
 		d.Module = AppArmor
-		d.Profile = decode(fields["profile"])
-		d.Operation = decode(fields["operation"])
+		d.Profile = decodeAuditString(fields["profile"])
+		d.Operation = decodeAuditString(fields["operation"])
 	case denied && fields["permissive"] != "1":
 		d.Module = SELinux
 		d.Profile = fields["scontext"]
@@ -62,9 +62,9 @@ func parseDenial(record string) (d Denial, ok bool) {
 	return d, true
 }
 
-// decode returns the string in a field of an audit record. The kernel quotes it, or writes it in hexadecimal if it
+// decodeAuditString returns the string in a field of an audit record. The kernel quotes it, or writes it in hexadecimal if it
 // contains a space or a special character.
-func decode(value string) string {
+func decodeAuditString(value string) string {
 	if b, err := hex.DecodeString(value); err == nil {
 		return string(b)
 	}
