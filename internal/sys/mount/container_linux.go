@@ -52,14 +52,14 @@ func Attach(tree *os.File, at string) error {
 	if err != nil {
 		return err
 	}
-	switch point, missing := os.Stat(at); {
-	case missing == nil && point.IsDir() && !st.IsDir():
+	switch point, statErr := os.Stat(at); {
+	case statErr == nil && point.IsDir() && !st.IsDir():
 		err = fmt.Errorf("%s is a directory, and the source is a file", at)
-	case missing == nil && !point.IsDir() && st.IsDir():
+	case statErr == nil && !point.IsDir() && st.IsDir():
 		err = fmt.Errorf("%s is a file, and the source is a directory or missing", at)
-	case missing != nil && st.IsDir():
+	case statErr != nil && st.IsDir():
 		err = os.MkdirAll(at, 0o755)
-	case missing != nil:
+	case statErr != nil:
 		err = errors.Join(os.MkdirAll(filepath.Dir(at), 0o755), os.WriteFile(at, nil, 0o644))
 	}
 	if err != nil {

@@ -82,7 +82,7 @@ type device struct {
 	mode         uint32
 }
 
-var known = []device{
+var knownDevices = []device{
 	{"null", 1, 3, 0o666},
 	{"zero", 1, 5, 0o666},
 	{"full", 1, 7, 0o666},
@@ -97,11 +97,11 @@ var known = []device{
 // matches [os.ErrNotExist] if /dev lacks one.
 func Devices(dir string, names ...string) error {
 	for _, name := range names {
-		i := slices.IndexFunc(known, func(d device) bool { return d.name == name })
+		i := slices.IndexFunc(knownDevices, func(d device) bool { return d.name == name })
 		if i < 0 {
 			return fmt.Errorf("make device %s: not known", name)
 		}
-		d := known[i]
+		d := knownDevices[i]
 		p := filepath.Join(dir, name)
 		err := unix.Mknod(p, unix.S_IFCHR|d.mode, int(unix.Mkdev(d.major, d.minor)))
 		if err == nil {
@@ -148,7 +148,7 @@ func Part(from, root, path string) error {
 		}
 		return os.Symlink(link, to)
 	}
-	return show(source, to, st)
+	return createAndBindReadOnly(source, to, st)
 }
 
 // Show bind-mounts a host file or directory read-only below root, at the same path, following links. A path that is
@@ -171,10 +171,10 @@ func Show(root, path string) error {
 			return errors.Join(Show(root, real), os.Symlink(real, to))
 		}
 	}
-	return show(path, to, st)
+	return createAndBindReadOnly(path, to, st)
 }
 
-func show(from, to string, st os.FileInfo) error {
+func createAndBindReadOnly(from, to string, st os.FileInfo) error {
 	if st.IsDir() {
 		if err := os.Mkdir(to, 0o755); err != nil {
 			return err
@@ -208,14 +208,14 @@ func Points(dir string) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	undo := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
+	unescaper := strings.NewReplacer(`\040`, " ", `\011`, "\t", `\012`, "\n", `\134`, `\`)
 	var ps []string
 	for line := range strings.Lines(string(b)) {
 		f := strings.Fields(line)
 		if len(f) < 2 {
 			continue
 		}
-		p := undo.Replace(f[1])
+		p := unescaper.Replace(f[1])
 		if p == dir || strings.HasPrefix(p, strings.TrimSuffix(dir, "/")+"/") {
 			ps = append(ps, p)
 		}

@@ -19,7 +19,7 @@ import (
 
 func TestMain(m *testing.M) {
 	if dir := os.Getenv("BROWNOUT_TEST_CHILD"); dir != "" {
-		if err := box(dir); err != nil {
+		if err := buildAndDescribeRoot(dir); err != nil {
 			fmt.Println(err)
 			os.Exit(1)
 		}
@@ -30,7 +30,7 @@ func TestMain(m *testing.M) {
 
 // buildAndDescribeRoot builds a small root file system in the new namespaces, and prints facts about it for the parent
 // test to check.
-func box(dir string) error {
+func buildAndDescribeRoot(dir string) error {
 	for _, f := range []func() error{
 		Private,
 		func() error { return Tmpfs(dir, 1<<20, 0o755) },
@@ -80,7 +80,7 @@ func box(dir string) error {
 	return nil
 }
 
-func TestRootOfMemoryAndReadOnlyViews(t *testing.T) {
+func TestPivotIntoTmpfsRootWithReadOnlyHostDirs(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	before, err := os.ReadFile("/proc/self/mounts")
@@ -117,7 +117,7 @@ zero [0 0 0 0] <nil>
 	}
 }
 
-func TestDevicesThatAreNotKnownAreErrors(t *testing.T) {
+func TestUnknownOrMissingDeviceIsAnError(t *testing.T) {
 	if err := Devices(t.TempDir(), "mem"); err == nil {
 		t.Error("/dev/mem was made")
 	}
@@ -126,7 +126,7 @@ func TestDevicesThatAreNotKnownAreErrors(t *testing.T) {
 	}
 }
 
-func TestBindReadOnlyLeavesNothingOnError(t *testing.T) {
+func TestBindReadOnlyLeavesNoMountOnError(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir := t.TempDir()
 	if err := BindReadOnly(filepath.Join(dir, "none"), dir); err == nil {
