@@ -12,13 +12,13 @@ import (
 
 // Block types, option codes and values that a Writer uses.
 const (
-	sectionHeader  = 0x0a0d0d0a
-	interfaceBlock = 1
-	statistics     = 5
-	packet         = 6
+	sectionHeaderBlock = 0x0a0d0d0a
+	interfaceBlock     = 1
+	statisticsBlock    = 5
+	packetBlock        = 6
 
-	byteOrder = 0x1a2b3c4d
-	ethernet  = 1 // LINKTYPE_ETHERNET
+	byteOrderMagic   = 0x1a2b3c4d
+	linkTypeEthernet = 1 // LINKTYPE_ETHERNET
 
 	optEnd      = 0
 	shbUserAppl = 4
@@ -27,7 +27,7 @@ const (
 	epbFlags    = 2
 	isbDrop     = 5
 
-	nano = 9 // timestamps are in units of 10^-9 s
+	nanosecondResolution = 9 // timestamps are in units of 10^-9 s
 )
 
 // A Direction specifies whether an interface received or sent a frame.
@@ -50,27 +50,27 @@ type Packet struct {
 
 // A Writer writes a pcapng file with a single section.
 type Writer struct {
-	w          io.Writer
-	interfaces int
-	buf        []byte
+	w             io.Writer
+	numInterfaces int
+	buf           []byte
 }
 
 // NewWriter writes the section header and a description of each named interface, and returns a Writer for the packets.
 func NewWriter(w io.Writer, application string, interfaces ...string) (*Writer, error) {
-	pw := &Writer{w: w, interfaces: len(interfaces)}
-	body := le32(nil, byteOrder)
-	body = le16(body, 1, 0)                                   // format version 1.0
+	pw := &Writer{w: w, numInterfaces: len(interfaces)}
+	body := appendLE32(nil, byteOrderMagic)
+	body = appendLE16(body, 1, 0)                             // format version 1.0
 	body = binary.LittleEndian.AppendUint64(body, ^uint64(0)) // section length: unknown
-	body = option(body, shbUserAppl, []byte(application))
-	if err := pw.block(sectionHeader, option(body, optEnd, nil)); err != nil {
+	body = appendOption(body, shbUserAppl, []byte(application))
+	if err := pw.writeBlock(sectionHeaderBlock, appendOption(body, optEnd, nil)); err != nil {
 		return nil, err
 	}
 	for _, name := range interfaces {
-		body := le16(nil, ethernet, 0)
-		body = le32(body, 0) // snap length: unlimited
-		body = option(body, ifName, []byte(name))
-		body = option(body, ifTSResol, []byte{nano})
-		if err := pw.block(interfaceBlock, option(body, optEnd, nil)); err != nil {
+		body := appendLE16(nil, linkTypeEthernet, 0)
+		body = appendLE32(body, 0) // snap length: unlimited
+		body = appendOption(body, ifName, []byte(name))
+		body = appendOption(body, ifTSResol, []byte{nanosecondResolution})
+		if err := pw.writeBlock(interfaceBlock, appendOption(body, optEnd, nil)); err != nil {
 			return nil, err
 		}
 	}
@@ -79,51 +79,51 @@ func NewWriter(w io.Writer, application string, interfaces ...string) (*Writer, 
 
 // Write adds a frame.
 func (w *Writer) Write(p Packet) error {
-	if p.Interface < 0 || p.Interface >= w.interfaces {
+	if p.Interface < 0 || p.Interface >= w.numInterfaces {
 		return fmt.Errorf("write packet: no interface %d", p.Interface)
 	}
 	at := uint64(p.At)
-	body := le32(w.buf[:0], uint32(p.Interface), uint32(at>>32), uint32(at), uint32(len(p.Data)), uint32(p.Length))
-	body = pad(append(body, p.Data...))
-	body = option(body, epbFlags, le32(nil, uint32(p.Direction)))
-	w.buf = option(body, optEnd, nil)
-	return w.block(packet, w.buf)
+	body := appendLE32(w.buf[:0], uint32(p.Interface), uint32(at>>32), uint32(at), uint32(len(p.Data)), uint32(p.Length))
+	body = padTo32Bits(append(body, p.Data...))
+	body = appendOption(body, epbFlags, appendLE32(nil, uint32(p.Direction)))
+	w.buf = appendOption(body, optEnd, nil)
+	return w.writeBlock(packetBlock, w.buf)
 }
 
 // Drops records the number of frames that an interface's capture missed.
 func (w *Writer) Drops(i int, at time.Duration, n uint64) error {
-	body := le32(nil, uint32(i), uint32(uint64(at)>>32), uint32(at))
-	body = option(body, isbDrop, binary.LittleEndian.AppendUint64(nil, n))
-	return w.block(statistics, option(body, optEnd, nil))
+	body := appendLE32(nil, uint32(i), uint32(uint64(at)>>32), uint32(at))
+	body = appendOption(body, isbDrop, binary.LittleEndian.AppendUint64(nil, n))
+	return w.writeBlock(statisticsBlock, appendOption(body, optEnd, nil))
 }
 
-func (w *Writer) block(kind uint32, body []byte) error {
+func (w *Writer) writeBlock(kind uint32, body []byte) error {
 	size := uint32(len(body) + 12)
-	b := append(le32(make([]byte, 0, size), kind, size), body...)
-	_, err := w.w.Write(le32(b, size))
+	b := append(appendLE32(make([]byte, 0, size), kind, size), body...)
+	_, err := w.w.Write(appendLE32(b, size))
 	return err
 }
 
-func option(b []byte, code uint16, value []byte) []byte {
-	b = le16(b, code, uint16(len(value)))
-	return pad(append(b, value...))
+func appendOption(b []byte, code uint16, value []byte) []byte {
+	b = appendLE16(b, code, uint16(len(value)))
+	return padTo32Bits(append(b, value...))
 }
 
-func pad(b []byte) []byte {
+func padTo32Bits(b []byte) []byte {
 	for len(b)%4 != 0 {
 		b = append(b, 0)
 	}
 	return b
 }
 
-func le16(b []byte, vs ...uint16) []byte {
+func appendLE16(b []byte, vs ...uint16) []byte {
 	for _, v := range vs {
 		b = binary.LittleEndian.AppendUint16(b, v)
 	}
 	return b
 }
 
-func le32(b []byte, vs ...uint32) []byte {
+func appendLE32(b []byte, vs ...uint32) []byte {
 	for _, v := range vs {
 		b = binary.LittleEndian.AppendUint32(b, v)
 	}

@@ -8,7 +8,7 @@ import (
 )
 
 // splitBlocks splits a pcapng file into its blocks, and checks that the lengths at both ends of each block agree.
-func blocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
+func splitBlocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	t.Helper()
 	le := binary.LittleEndian
 	for len(b) > 0 {
@@ -25,7 +25,7 @@ func blocks(t *testing.T, b []byte) (kinds []uint32, bodies [][]byte) {
 	return kinds, bodies
 }
 
-func TestFileIsBlocksOfTheFormat(t *testing.T) {
+func TestWriterProducesValidBlocks(t *testing.T) {
 	var file bytes.Buffer
 	w, err := NewWriter(&file, "test", "n1", "n2")
 	if err != nil {
@@ -43,8 +43,8 @@ func TestFileIsBlocksOfTheFormat(t *testing.T) {
 	if err := w.Write(Packet{Interface: 2}); err == nil {
 		t.Error("a packet of an interface that there is not was written")
 	}
-	kinds, bodies := blocks(t, file.Bytes())
-	want := []uint32{sectionHeader, interfaceBlock, interfaceBlock, packet, packet, packet, packet, packet, statistics}
+	kinds, bodies := splitBlocks(t, file.Bytes())
+	want := []uint32{sectionHeaderBlock, interfaceBlock, interfaceBlock, packetBlock, packetBlock, packetBlock, packetBlock, packetBlock, statisticsBlock}
 	if len(kinds) != len(want) {
 		t.Fatalf("blocks %x, want %x", kinds, want)
 	}
