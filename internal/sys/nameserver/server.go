@@ -31,8 +31,8 @@ const (
 )
 
 const (
-	maxDelayed = 10_000 // maximum number of replies being delayed at once; further ones are dropped
-	maxNames   = 64     // maximum number of distinct names in [Counts.Names]
+	maxDelayedReplies = 10_000 // maximum number of replies being delayed at once; further ones are dropped
+	maxNames          = 64     // maximum number of distinct names in [Counts.Names]
 )
 
 // A Match identifies what a rule does, and to which names.
@@ -66,9 +66,9 @@ type Counts struct {
 
 // A Server answers the queries of one node, over UDP. It is safe for concurrent use.
 type Server struct {
-	dns     dns.Server
-	closing chan struct{}
-	delayed chan struct{} // semaphore with a token for each reply that is being delayed
+	dns        dns.Server
+	closing    chan struct{}
+	delaySlots chan struct{} // semaphore with a token for each reply that is being delayed
 
 	mu       sync.Mutex // guards the fields below; never held during a delay
 	zone     Zone
@@ -81,7 +81,7 @@ type Server struct {
 // Serve answers on conn until [Server.Close]. runSeed and node determine which queries fail.
 func Serve(conn net.PacketConn, zone Zone, runSeed uint64, node string) (*Server, error) {
 	s := &Server{
-		closing: make(chan struct{}), delayed: make(chan struct{}, maxDelayed), zone: zone,
+		closing: make(chan struct{}), delaySlots: make(chan struct{}, maxDelayedReplies), zone: zone,
 		counts:  Counts{Names: map[string]int{}, Matched: map[Match]int{}, Affected: map[Match]int{}},
 		nodeRNG: seed.Stream(runSeed, "dns "+node), probeRNG: seed.Stream(runSeed, "dns probe "+node),
 	}
@@ -136,18 +136,18 @@ func (s *Server) handle(w dns.ResponseWriter, query *dns.Msg) {
 		return
 	}
 	from, _ := netip.ParseAddrPort(w.RemoteAddr().String())
-	reply, delay := s.reply(query, from.Addr().String() == ProbeIP)
-	if reply != nil && (delay == 0 || s.wait(delay)) {
+	reply, delay := s.buildReply(query, from.Addr().String() == ProbeIP)
+	if reply != nil && (delay == 0 || s.delayReply(delay)) {
 		_ = w.WriteMsg(reply) // the resolver may have given up
 	}
 }
 
 // delayReply sleeps for d and reports whether the reply should then be sent. It returns false if too many replies are
 // being delayed, or if the server is closed.
-func (s *Server) wait(d time.Duration) bool {
+func (s *Server) delayReply(d time.Duration) bool {
 	select {
-	case s.delayed <- struct{}{}:
-		defer func() { <-s.delayed }()
+	case s.delaySlots <- struct{}{}:
+		defer func() { <-s.delaySlots }()
 	default:
 		return false
 	}
@@ -159,8 +159,8 @@ func (s *Server) wait(d time.Duration) bool {
 	}
 }
 
-// reply applies the rules to a query. The reply is nil for a timeout.
-func (s *Server) reply(query *dns.Msg, probe bool) (reply *dns.Msg, delay time.Duration) {
+// buildReply applies the rules to a query. The reply is nil for a timeout.
+func (s *Server) buildReply(query *dns.Msg, probe bool) (reply *dns.Msg, delay time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	q := query.Question[0]
@@ -216,9 +216,9 @@ func (c Counts) add(name string, affected map[Match]bool) {
 	if c.Names[name] > 0 || len(c.Names) < maxNames {
 		c.Names[name]++
 	}
-	for m, yes := range affected {
+	for m, wasAffected := range affected {
 		c.Matched[m]++
-		if yes {
+		if wasAffected {
 			c.Affected[m]++
 		}
 	}

@@ -10,7 +10,7 @@ import (
 	"github.com/miekg/dns"
 )
 
-func TestReplies(t *testing.T) {
+func TestServerRepliesAccordingToZoneAndRules(t *testing.T) {
 	host := func(addr string, names ...string) Host { return Host{netip.MustParseAddr(addr), names} }
 	zone := Zone{host("10.0.0.1", "n1", "DB"), host("10.0.0.2", "n2", "DB"), host("fd00::1", "ip6-n1")}
 	old := Zone{host("10.0.0.9", "n1"), host("10.0.0.2", "n2")}
@@ -47,7 +47,7 @@ func TestReplies(t *testing.T) {
 			defer s.Close()
 			s.SetRules([]Rule{tt.rule})
 			for _, probe := range []bool{true, false} {
-				reply, delay := s.reply(new(dns.Msg).SetQuestion(tt.query, tt.kind), probe)
+				reply, delay := s.buildReply(new(dns.Msg).SetQuestion(tt.query, tt.kind), probe)
 				var got []string
 				if reply != nil {
 					got = append(got, dns.RcodeToString[reply.Rcode])
