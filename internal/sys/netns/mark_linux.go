@@ -27,17 +27,17 @@ const CraftedTTL = 1
 
 // MarkProbe gives a socket the [ProbeMark] and the [ProbeTTL]. It is a Control function of package net.
 func MarkProbe(_, _ string, c syscall.RawConn) error {
-	var set error
-	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
-	return cmp.Or(err, set, setMark(c, ProbeMark))
+	var setErr error
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.IPPROTO_IP, unix.IP_TTL, ProbeTTL) })
+	return cmp.Or(err, setErr, setMark(c, ProbeMark))
 }
 
-func markOwn(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
+func setOwnMark(_, _ string, c syscall.RawConn) error { return setMark(c, OwnMark) }
 
 func setMark(c syscall.RawConn, mark int) error {
-	var set error
-	err := c.Control(func(fd uintptr) { set = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
-	return cmp.Or(err, set)
+	var setErr error
+	err := c.Control(func(fd uintptr) { setErr = unix.SetsockoptInt(int(fd), unix.SOL_SOCKET, unix.SO_MARK, mark) })
+	return cmp.Or(err, setErr)
 }
 
 // ListenProbe is [Listen] with the [ProbeMark], which accepted connections inherit.
@@ -63,10 +63,10 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 		return DialProbe(ctx, ns, "tcp4", address)
 	}
 	return dialWith(ctx, ns, "tcp4", address, func(_, _ string, c syscall.RawConn) error {
-		var bound error
+		var bindErr error
 		err := c.Control(func(socket uintptr) {
 			fd := int(socket)
-			bound = cmp.Or(
+			bindErr = cmp.Or(
 				unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 1), // bind ignores conflicts in this mode
 				unix.Bind(fd, &unix.SockaddrInet4{Port: int(port)}),
 				unix.SetsockoptInt(fd, unix.IPPROTO_TCP, unix.TCP_REPAIR, 0),
@@ -74,7 +74,7 @@ func DialProbeFrom(ctx context.Context, ns *os.File, port uint16, address string
 				unix.SetsockoptLinger(fd, unix.SOL_SOCKET, unix.SO_LINGER, &unix.Linger{Onoff: 1}), // no TIME_WAIT
 			)
 		})
-		return cmp.Or(err, bound, MarkProbe("", "", c))
+		return cmp.Or(err, bindErr, MarkProbe("", "", c))
 	})
 }
 

@@ -10,17 +10,17 @@ import (
 
 // threadNamespacePath is the path of the calling thread's network namespace. /proc/self would refer to the main
 // thread's.
-const current = "/proc/thread-self/ns/net"
+const threadNamespacePath = "/proc/thread-self/ns/net"
 
 // New creates an empty network namespace, which has only a loopback device that is down. The namespace is destroyed
 // with the last process, socket or file that refers to it.
 func New() (*os.File, error) {
 	var ns *os.File
-	err := onThread(func() (err error) {
+	err := onLockedThread(func() (err error) {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
 			return fmt.Errorf("unshare network namespace: %w", err)
 		}
-		ns, err = open(current)
+		ns, err = openNamespace(threadNamespacePath)
 		return err
 	})
 	return ns, err
@@ -28,7 +28,7 @@ func New() (*os.File, error) {
 
 // openNamespace opens a namespace file. It avoids [os.Open], which would waste two system calls on trying to register
 // the file with the poller.
-func open(path string) (*os.File, error) {
+func openNamespace(path string) (*os.File, error) {
 	fd, err := unix.Open(path, unix.O_RDONLY|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return nil, fmt.Errorf("open %s: %w", path, err)
@@ -39,7 +39,7 @@ func open(path string) (*os.File, error) {
 // Do runs f on a thread inside ns and returns its error. Goroutines that f starts are outside ns. /proc/sys/net and
 // /proc/thread-self/net show ns.
 func Do(ns *os.File, f func() error) error {
-	return onThread(func() error {
+	return onLockedThread(func() error {
 		err := setns(ns)
 		if err != nil {
 			return err
@@ -68,11 +68,11 @@ func setns(ns *os.File) error {
 // onLockedThread runs f on a locked thread and then returns the thread to its original network namespace. If that
 // fails, the thread stays locked and exits with its goroutine, so that no other goroutine ever runs in the wrong
 // namespace.
-func onThread(f func() error) error {
+func onLockedThread(f func() error) error {
 	done := make(chan error, 1)
 	go func() {
 		runtime.LockOSThread()
-		home, err := open(current)
+		home, err := openNamespace(threadNamespacePath)
 		if err != nil {
 			runtime.UnlockOSThread()
 			done <- err

@@ -42,7 +42,7 @@ func TestNewNamespaceHoldsOnlyLoopback(t *testing.T) {
 	}
 }
 
-func TestNoThreadStaysInANamespace(t *testing.T) {
+func TestDoLeavesNoThreadInTheNamespace(t *testing.T) {
 	needs.Host(t, needs.Root)
 	home := inode(t, "/proc/self/ns/net")
 	ns, err := New()

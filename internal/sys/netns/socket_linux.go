@@ -35,7 +35,7 @@ func ListenPacket(ctx context.Context, ns *os.File, network, address string, con
 // The thread waits for the connection, so on a slow link each dial occupies one thread until ctx ends.
 func Dial(ctx context.Context, ns *os.File, network, address string) (c net.Conn, err error) {
 	err = Do(ns, func() error {
-		d := net.Dialer{FallbackDelay: -1, Control: markOwn}
+		d := net.Dialer{FallbackDelay: -1, Control: setOwnMark}
 		c, err = d.DialContext(ctx, network, address)
 		return err
 	})
