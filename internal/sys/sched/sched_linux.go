@@ -17,15 +17,15 @@ import (
 // All threads need the priority: on a busy host, a real-time thread stalled for up to 140 ms while it waited for a
 // runtime thread of normal priority.
 func RealTime(priority uint32, limit time.Duration, kill bool) error {
-	most := unix.Rlimit{Cur: uint64(limit.Microseconds()), Max: unix.RLIM_INFINITY}
+	rlimit := unix.Rlimit{Cur: uint64(limit.Microseconds()), Max: unix.RLIM_INFINITY}
 	if kill {
-		most.Max = most.Cur
+		rlimit.Max = rlimit.Cur
 	}
-	if err := unix.Setrlimit(unix.RLIMIT_RTTIME, &most); err != nil {
+	if err := unix.Setrlimit(unix.RLIMIT_RTTIME, &rlimit); err != nil {
 		return fmt.Errorf("limit real-time threads: %w", err)
 	}
 	fifo := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_FIFO, Priority: priority}
-	return threads("give real-time priority to", func(tid int) error { return unix.SchedSetAttr(tid, &fifo, 0) })
+	return forEachThread("give real-time priority to", func(tid int) error { return unix.SchedSetAttr(tid, &fifo, 0) })
 }
 
 // Favour gives all current and future threads of this process normal scheduling and a nice value (-20 to 19). With
@@ -38,7 +38,7 @@ func Favour(nice int32) error {
 		}
 	}
 	ordinary := unix.SchedAttr{Size: unix.SizeofSchedAttr, Policy: unix.SCHED_NORMAL, Nice: nice}
-	return threads("favour", func(tid int) error {
+	return forEachThread("favour", func(tid int) error {
 		// Minimize the timer slack; by default a sleep ends up to 50 µs late.
 		_ = os.WriteFile(fmt.Sprintf("/proc/%d/timerslack_ns", tid), []byte("1"), 0)
 		return unix.SchedSetAttr(tid, &ordinary, 0)
@@ -46,10 +46,10 @@ func Favour(nice int32) error {
 }
 
 // forEachThread calls f for each current thread of this process. action describes f in error messages.
-func threads(what string, f func(tid int) error) error {
+func forEachThread(action string, f func(tid int) error) error {
 	tasks, err := os.ReadDir("/proc/self/task")
 	if err != nil {
-		return fmt.Errorf("%s all threads: %w", what, err)
+		return fmt.Errorf("%s all threads: %w", action, err)
 	}
 	for _, t := range tasks {
 		tid, err := strconv.Atoi(t.Name())
@@ -57,7 +57,7 @@ func threads(what string, f func(tid int) error) error {
 			continue
 		}
 		if err := f(tid); err != nil && !errors.Is(err, unix.ESRCH) {
-			return fmt.Errorf("%s thread %d: %w", what, tid, err)
+			return fmt.Errorf("%s thread %d: %w", action, tid, err)
 		}
 	}
 	return nil

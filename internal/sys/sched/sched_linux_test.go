@@ -24,7 +24,7 @@ func TestMain(m *testing.M) {
 	if os.Getenv(childEnv) == "" {
 		os.Exit(m.Run())
 	}
-	if err := child(); err != nil {
+	if err := runChildChecks(); err != nil {
 		os.Stderr.WriteString(err.Error())
 		os.Exit(1)
 	}
@@ -33,7 +33,7 @@ func TestMain(m *testing.M) {
 // TestRealTimeSignalsBusyThreadAndFavourRevertsIt checks that new threads inherit real-time priority, that a thread
 // that never sleeps causes SIGXCPU, and that Favour restores normal scheduling. It uses a child process, because the
 // priority applies to all threads.
-func TestPriorities(t *testing.T) {
+func TestRealTimeSignalsBusyThreadAndFavourRevertsIt(t *testing.T) {
 	needs.Host(t, needs.Root)
 	cmd := exec.CommandContext(t.Context(), "/proc/self/exe")
 	// Disable asynchronous preemption: a preempted thread may sleep, which resets its RLIMIT_RTTIME count.
@@ -47,33 +47,33 @@ func TestPriorities(t *testing.T) {
 	}
 }
 
-func child() error {
+func runChildChecks() error {
 	busy := make(chan os.Signal, 1)
 	signal.Notify(busy, syscall.SIGXCPU)
 	if err := RealTime(1, 50*time.Millisecond, false); err != nil {
 		return err
 	}
-	var over atomic.Bool
+	var signalled atomic.Bool
 	go func() {
 		select {
 		case <-busy:
-			over.Store(true)
+			signalled.Store(true)
 		case <-time.After(3 * time.Second):
 			fmt.Fprintln(os.Stderr, "a thread ran for three seconds, and no signal came")
 			os.Exit(1)
 		}
 	}()
-	told := make(chan error)
+	result := make(chan error)
 	go func() {
-		p, err := policy()
+		p, err := threadPolicy()
 		if err == nil && p != unix.SCHED_FIFO {
 			err = errors.New("a thread has no real-time priority")
 		}
-		for err == nil && !over.Load() {
+		for err == nil && !signalled.Load() {
 		}
-		told <- err
+		result <- err
 	}()
-	if err := <-told; err != nil {
+	if err := <-result; err != nil {
 		return err
 	}
 	if err := Favour(-5); err != nil {
@@ -90,7 +90,7 @@ func child() error {
 	return nil
 }
 
-func policy() (uint32, error) {
+func threadPolicy() (uint32, error) {
 	attr, err := unix.SchedGetAttr(0, 0)
 	if err != nil {
 		return 0, err
