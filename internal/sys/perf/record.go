@@ -26,9 +26,9 @@ type Stack []byte
 // Context markers in stacks (PERF_CONTEXT_* in include/uapi/linux/perf_event.h). Every value of at least
 // minContextMarker is a marker rather than an address.
 const (
-	markKernel = ^uint64(128) + 1
-	markUser   = ^uint64(512) + 1
-	markLeast  = ^uint64(4095) + 1
+	kernelContextMarker = ^uint64(128) + 1
+	userContextMarker   = ^uint64(512) + 1
+	minContextMarker    = ^uint64(4095) + 1
 )
 
 // Each calls f with each address, the innermost first.
@@ -36,8 +36,8 @@ func (s Stack) Each(f func(addr uint64, kernel bool)) {
 	kernel := false
 	for ; len(s) >= 8; s = s[8:] {
 		a := binary.NativeEndian.Uint64(s)
-		if a >= markLeast {
-			kernel = a == markKernel
+		if a >= minContextMarker {
+			kernel = a == kernelContextMarker
 			continue
 		}
 		f(a, kernel)
@@ -52,7 +52,7 @@ const (
 
 // decodeRecord decodes one record, including its header. ok is false for a truncated record or one of an unused type.
 // onCPUEvents holds the identifiers of the events that sample running threads.
-func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
+func decodeRecord(b []byte, onCPUEvents map[uint64]bool) (r Record, ok bool) {
 	u64 := binary.NativeEndian.Uint64
 	u32 := binary.NativeEndian.Uint32
 	if len(b) < 24 {
@@ -68,7 +68,7 @@ func decode(b []byte, running map[uint64]bool) (r Record, ok bool) {
 			return r, false
 		}
 		r = Record{Kind: Leaving, PID: int(int32(u32(b[16:]))), TID: int(int32(u32(b[20:]))), N: u64(b[24:]), Stack: b[40 : 40+8*n]}
-		if running[u64(b[8:])] {
+		if onCPUEvents[u64(b[8:])] {
 			// The period of this event is a duration rather than an event count.
 			r.Kind = Running
 			r.N = 1

@@ -24,41 +24,41 @@ type Options struct {
 
 // A Sampler records stacks. Only one goroutine may read it.
 type Sampler struct {
-	rings   []*ring
-	events  []int
-	running map[uint64]bool // identifiers of the events that sample running threads
+	rings       []*ring
+	eventFDs    []int
+	onCPUEvents map[uint64]bool // identifiers of the events that sample running threads
 }
 
 // Open starts host-wide sampling. Per-cgroup events would be stopped and restarted at each context switch, which costs
 // more than ignoring other programs. An error that matches [errors.ErrUnsupported] names what is missing.
 func Open(o Options) (_ *Sampler, err error) {
-	s := &Sampler{running: map[uint64]bool{}}
+	s := &Sampler{onCPUEvents: map[uint64]bool{}}
 	defer func() {
 		if err != nil {
 			err = errors.Join(err, s.Close())
 		}
 	}()
-	cpus, err := online()
+	cpus, err := onlineCPUs()
 	if err != nil {
 		return nil, err
 	}
-	run := attr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
+	run := softwareEventAttr(unix.PERF_COUNT_SW_CPU_CLOCK, o)
 	run.Sample = uint64(1e9 / o.Hz)
-	leave := attr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
+	leave := softwareEventAttr(unix.PERF_COUNT_SW_CONTEXT_SWITCHES, o)
 	leave.Sample = uint64(o.Leaves)
 	leave.Bits |= unix.PerfBitFreq
 	for _, cpu := range cpus {
-		fd, id, err := s.open(&run, cpu)
+		fd, id, err := s.openEvent(&run, cpu)
 		if err != nil {
 			return nil, err
 		}
-		s.running[id] = true
+		s.onCPUEvents[id] = true
 		r, err := newRing(fd, o.Ring)
 		if err != nil {
 			return nil, err
 		}
 		s.rings = append(s.rings, r)
-		other, _, err := s.open(&leave, cpu)
+		other, _, err := s.openEvent(&leave, cpu)
 		if err != nil {
 			return nil, err
 		}
@@ -66,7 +66,7 @@ func Open(o Options) (_ *Sampler, err error) {
 			return nil, fmt.Errorf("share a perf buffer: %w", err)
 		}
 	}
-	for _, fd := range s.events {
+	for _, fd := range s.eventFDs {
 		if err := unix.IoctlSetInt(fd, unix.PERF_EVENT_IOC_ENABLE, 0); err != nil {
 			return nil, fmt.Errorf("enable perf event: %w", err)
 		}
@@ -74,21 +74,21 @@ func Open(o Options) (_ *Sampler, err error) {
 	return s, nil
 }
 
-func attr(what uint64, o Options) unix.PerfEventAttr {
+func softwareEventAttr(config uint64, o Options) unix.PerfEventAttr {
 	return unix.PerfEventAttr{
-		Type: unix.PERF_TYPE_SOFTWARE, Config: what, Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})),
+		Type: unix.PERF_TYPE_SOFTWARE, Config: config, Size: uint32(unsafe.Sizeof(unix.PerfEventAttr{})),
 		Sample_type:      unix.PERF_SAMPLE_IDENTIFIER | unix.PERF_SAMPLE_TID | unix.PERF_SAMPLE_PERIOD | unix.PERF_SAMPLE_CALLCHAIN,
 		Bits:             unix.PerfBitDisabled | unix.PerfBitExcludeHv | unix.PerfBitExcludeGuest | unix.PerfBitExcludeIdle,
 		Sample_max_stack: uint16(o.Depth),
 	}
 }
 
-func (s *Sampler) open(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, err error) {
+func (s *Sampler) openEvent(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, err error) {
 	fd, err = unix.PerfEventOpen(a, -1, cpu, -1, unix.PERF_FLAG_FD_CLOEXEC)
 	if err != nil {
-		return 0, 0, refused(err)
+		return 0, 0, explainOpenError(err)
 	}
-	s.events = append(s.events, fd)
+	s.eventFDs = append(s.eventFDs, fd)
 	// PERF_EVENT_IOC_ID writes through its argument.
 	if _, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(fd), unix.PERF_EVENT_IOC_ID, uintptr(unsafe.Pointer(&id))); errno != 0 {
 		return 0, 0, fmt.Errorf("identify perf event: %w", errno)
@@ -97,7 +97,7 @@ func (s *Sampler) open(a *unix.PerfEventAttr, cpu int) (fd int, id uint64, err e
 }
 
 // explainOpenError adds a remedy to an error from perf_event_open, if there is one.
-func refused(err error) error {
+func explainOpenError(err error) error {
 	u := &unsupported.Error{What: "stack sampling", Why: "perf_event_open: " + err.Error()}
 	switch {
 	case errors.Is(err, unix.EACCES), errors.Is(err, unix.EPERM):
@@ -114,7 +114,7 @@ func refused(err error) error {
 }
 
 // onlineCPUs returns the numbers of the CPUs that are online.
-func online() (cpus []int, err error) {
+func onlineCPUs() (cpus []int, err error) {
 	b, err := os.ReadFile("/sys/devices/system/cpu/online")
 	if err != nil {
 		return nil, fmt.Errorf("list CPUs: %w", err)
@@ -140,7 +140,7 @@ func online() (cpus []int, err error) {
 func (s *Sampler) Read(f func(Record)) {
 	for _, r := range s.rings {
 		r.read(func(b []byte) {
-			if rec, ok := decode(b, s.running); ok {
+			if rec, ok := decodeRecord(b, s.onCPUEvents); ok {
 				f(rec)
 			}
 		})
@@ -153,11 +153,11 @@ func (s *Sampler) Close() error {
 	for _, r := range s.rings {
 		errs = append(errs, unix.Munmap(r.mem))
 	}
-	for _, fd := range s.events {
+	for _, fd := range s.eventFDs {
 		errs = append(errs, unix.Close(fd))
 	}
 	s.rings = nil
-	s.events = nil
+	s.eventFDs = nil
 	return errors.Join(errs...)
 }
 
