@@ -14,7 +14,7 @@ import (
 )
 
 // A Conn is a netlink socket inside one network namespace.
-type Conn struct{ sh *nl.SocketHandle }
+type Conn struct{ socket *nl.SocketHandle }
 
 // At opens a Conn inside ns.
 func At(ns *os.File) (*Conn, error) {
@@ -26,11 +26,11 @@ func At(ns *os.File) (*Conn, error) {
 }
 
 // Close closes the socket.
-func (c *Conn) Close() { c.sh.Close() }
+func (c *Conn) Close() { c.socket.Close() }
 
-func (c *Conn) request(verb, flags int, index int) *nl.NetlinkRequest {
+func (c *Conn) newRequest(verb, flags int, index int) *nl.NetlinkRequest {
 	req := nl.NewNetlinkRequest(verb, flags)
-	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_ROUTE: c.sh}
+	req.Sockets = map[int]*nl.SocketHandle{unix.NETLINK_ROUTE: c.socket}
 	req.AddData(&nl.TcMsg{
 		Family: nl.FAMILY_ALL, Ifindex: int32(index),
 		Parent: netlink.HANDLE_ROOT, Handle: netlink.MakeHandle(1, 0),
@@ -40,11 +40,11 @@ func (c *Conn) request(verb, flags int, index int) *nl.NetlinkRequest {
 
 // Set makes n the device's root qdisc, or changes it in place, and reads it back. Queued packets keep their due times.
 func (c *Conn) Set(index int, n Netem) error {
-	opts, err := n.options()
+	opts, err := n.encodeOptions()
 	if err != nil {
 		return err
 	}
-	req := c.request(unix.RTM_NEWQDISC, unix.NLM_F_CREATE|unix.NLM_F_REPLACE|unix.NLM_F_ACK, index)
+	req := c.newRequest(unix.RTM_NEWQDISC, unix.NLM_F_CREATE|unix.NLM_F_REPLACE|unix.NLM_F_ACK, index)
 	req.AddData(nl.NewRtAttr(nl.TCA_KIND, nl.ZeroTerminated("netem")))
 	req.AddData(nl.NewRtAttr(nl.TCA_OPTIONS, opts))
 	_, err = req.Execute(unix.NETLINK_ROUTE, 0)
@@ -58,7 +58,7 @@ func (c *Conn) Set(index int, n Netem) error {
 	if err != nil {
 		return err
 	}
-	if bad := n.same(got); bad != "" {
+	if bad := n.firstDifference(got); bad != "" {
 		return fmt.Errorf("set netem of link %d: read back: %s", index, bad)
 	}
 	return nil
@@ -67,7 +67,7 @@ func (c *Conn) Set(index int, n Netem) error {
 // Get reads a device's root qdisc, or returns os.ErrNotExist if it is not netem. seeded reports whether the kernel
 // supports a random seed.
 func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
-	msgs, err := c.request(unix.RTM_GETQDISC, unix.NLM_F_DUMP, index).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWQDISC)
+	msgs, err := c.newRequest(unix.RTM_GETQDISC, unix.NLM_F_DUMP, index).Execute(unix.NETLINK_ROUTE, unix.RTM_NEWQDISC)
 	if err != nil {
 		return n, false, fmt.Errorf("read netem of link %d: %w", index, err)
 	}
@@ -83,7 +83,7 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 		kind := ""
 		opts := []byte(nil)
 		for _, a := range attrs {
-			switch a.Attr.Type &^ nested {
+			switch a.Attr.Type &^ attrNestedFlag {
 			case nl.TCA_KIND:
 				kind = nl.BytesToString(a.Value)
 			case nl.TCA_OPTIONS:
@@ -91,7 +91,7 @@ func (c *Conn) Get(index int) (n Netem, seeded bool, err error) {
 			}
 		}
 		if kind == "netem" {
-			return decode(opts)
+			return decodeOptions(opts)
 		}
 	}
 	return n, false, fmt.Errorf("read netem of link %d: %w", index, os.ErrNotExist)

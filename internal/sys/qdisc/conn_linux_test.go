@@ -26,7 +26,7 @@ var hasNetem = needs.Need{Name: "netem", Probe: func() error {
 
 // newVethNamespace creates a namespace with a veth pair. The first device has an address, and sends the frames for its
 // neighbour 10.9.0.2 to the second.
-func couple(t *testing.T) (ns *os.File, index, other int) {
+func newVethNamespace(t *testing.T) (ns *os.File, index, other int) {
 	t.Helper()
 	needs.Host(t, needs.Root, hasNetem)
 	ns, err := netns.New()
@@ -51,8 +51,8 @@ func couple(t *testing.T) (ns *os.File, index, other int) {
 	return ns, index, other
 }
 
-func TestKernelHasWhatWasSet(t *testing.T) {
-	ns, index, _ := couple(t)
+func TestKernelAcceptsAndReportsNetemSettings(t *testing.T) {
+	ns, index, _ := newVethNamespace(t)
 	c, err := At(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -83,7 +83,7 @@ func TestKernelHasWhatWasSet(t *testing.T) {
 
 // The test sends many packets through netem and counts those that arrive at the other end of the veth pair.
 func TestSharesOfManyPackets(t *testing.T) {
-	ns, index, other := couple(t)
+	ns, index, other := newVethNamespace(t)
 	c, err := At(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -101,10 +101,10 @@ func TestSharesOfManyPackets(t *testing.T) {
 	defer conn.Close()
 	const n = 5000
 	for _, tt := range []struct {
-		name  string
-		n     Netem
-		share float64 // expected number of arrivals per packet sent
-		wide  float64 // variance relative to that of independently affected packets
+		name          string
+		n             Netem
+		share         float64 // expected number of arrivals per packet sent
+		varianceRatio float64 // variance relative to that of independently affected packets
 	}{
 		{"healthy", Netem{}, 1, 0},
 		{"loss", Netem{Loss: 0.1}, 0.9, 1},
@@ -136,10 +136,10 @@ func TestSharesOfManyPackets(t *testing.T) {
 			if tt.share == 1 {
 				p = 0
 			}
-			if most := 4*math.Sqrt(p*(1-p)*tt.wide/n) + 1e-9; math.Abs(got-tt.share) > most {
-				t.Errorf("%.4f of %d arrive, want %.4f ± %.4f", got, n, tt.share, most)
+			if tolerance := 4*math.Sqrt(p*(1-p)*tt.varianceRatio/n) + 1e-9; math.Abs(got-tt.share) > tolerance {
+				t.Errorf("%.4f of %d arrive, want %.4f ± %.4f", got, n, tt.share, tolerance)
 			} else {
-				t.Logf("%.4f of %d arrive, want %.4f ± %.4f", got, n, tt.share, most)
+				t.Logf("%.4f of %d arrive, want %.4f ± %.4f", got, n, tt.share, tolerance)
 			}
 		})
 	}

@@ -48,19 +48,19 @@ const (
 	attrSeed      = 14
 	lossGE        = 2
 
-	nested = 1 << 15 // NLA_F_NESTED
+	attrNestedFlag = 1 << 15 // NLA_F_NESTED
 
 	tableScale = 8192 // NETEM_DIST_SCALE: the value that represents 1.0 in a distribution table
 )
 
-var le = binary.NativeEndian // netlink uses native byte order
+var nativeEndian = binary.NativeEndian // netlink uses native byte order
 
 // encodeProbability converts a probability to the kernel's 32-bit fixed-point format.
-func fraction(p float64) uint32 { return uint32(math.Round(p * math.MaxUint32)) }
+func encodeProbability(p float64) uint32 { return uint32(math.Round(p * math.MaxUint32)) }
 
 // encodeOptions returns the body of TCA_OPTIONS. It includes attributes even if they are zero, because the kernel keeps
 // the old value of an attribute that a change omits.
-func (n Netem) options() ([]byte, error) {
+func (n Netem) encodeOptions() ([]byte, error) {
 	for _, p := range []float64{n.Loss, n.Duplicate, n.Reorder, n.Corrupt} {
 		if !(p >= 0 && p <= 1) { // negated so that NaN is rejected too
 			return nil, fmt.Errorf("netem: probability %v is not in 0..1", p)
@@ -72,14 +72,14 @@ func (n Netem) options() ([]byte, error) {
 	if n.Reorder > 0 && n.BytesPerSec > 0 {
 		return nil, errors.New("netem: reordered packets would bypass the rate limit")
 	}
-	sigma, table, err := n.table()
+	sigma, table, err := n.encodeTable()
 	if err != nil {
 		return nil, err
 	}
 	var b []byte
 	u32 := func(vs ...uint32) (out []byte) {
 		for _, v := range vs {
-			out = le.AppendUint32(out, v)
+			out = nativeEndian.AppendUint32(out, v)
 		}
 		return out
 	}
@@ -88,39 +88,39 @@ func (n Netem) options() ([]byte, error) {
 		gap = 1 // any packet may skip the delay, with the probability in attrReorder
 	}
 	// struct tc_netem_qopt: latency and jitter are in LATENCY64 and JITTER64.
-	b = append(b, u32(0, n.Limit, fraction(n.Loss), gap, fraction(n.Duplicate), 0)...)
+	b = append(b, u32(0, n.Limit, encodeProbability(n.Loss), gap, encodeProbability(n.Duplicate), 0)...)
 	attr := func(kind uint16, body []byte) {
-		b = le.AppendUint16(b, uint16(4+len(body)))
-		b = le.AppendUint16(b, kind)
+		b = nativeEndian.AppendUint16(b, uint16(4+len(body)))
+		b = nativeEndian.AppendUint16(b, kind)
 		b = append(append(b, body...), make([]byte, -len(body)&3)...)
 	}
-	attr(attrLatency64, le.AppendUint64(nil, uint64(n.Delay)))
-	attr(attrJitter64, le.AppendUint64(nil, uint64(sigma)))
+	attr(attrLatency64, nativeEndian.AppendUint64(nil, uint64(n.Delay)))
+	attr(attrJitter64, nativeEndian.AppendUint64(nil, uint64(sigma)))
 	attr(attrCorr, u32(0, 0, 0))
-	attr(attrReorder, u32(fraction(n.Reorder), 0))
-	attr(attrCorrupt, u32(fraction(n.Corrupt), 0))
-	attr(attrRate64, le.AppendUint64(nil, n.BytesPerSec))
+	attr(attrReorder, u32(encodeProbability(n.Reorder), 0))
+	attr(attrCorrupt, u32(encodeProbability(n.Corrupt), 0))
+	attr(attrRate64, nativeEndian.AppendUint64(nil, n.BytesPerSec))
 	attr(attrRate, u32(uint32(min(n.BytesPerSec, math.MaxUint32)), 0, 0, 0))
 	if table != nil {
 		attr(attrDist, table)
 	}
 	if n.GE != nil {
 		g := *n.GE
-		ge := u32(fraction(g.ToBad), fraction(g.ToGood), fraction(1-g.LossBad), fraction(g.LossGood))
+		ge := u32(encodeProbability(g.ToBad), encodeProbability(g.ToGood), encodeProbability(1-g.LossBad), encodeProbability(g.LossGood))
 		inner := append(u32(uint32(lossGE)<<16|uint32(4+len(ge))), ge...) // length, then kind; little endian
-		if le.Uint16([]byte{1, 0}) != 1 {
+		if nativeEndian.Uint16([]byte{1, 0}) != 1 {
 			return nil, errors.New("netem: big-endian machines are not supported")
 		}
-		attr(attrLoss|nested, inner)
+		attr(attrLoss|attrNestedFlag, inner)
 	}
-	attr(attrSeed, le.AppendUint64(nil, n.Seed))
+	attr(attrSeed, nativeEndian.AppendUint64(nil, n.Seed))
 	return b, nil
 }
 
 // encodeTable returns the jitter to send to the kernel, and the distribution table in the kernel's 16-bit format. That
 // format covers only ±4 times the jitter. For a heavier tail, encodeTable scales the table down and the jitter up by
 // the same factor.
-func (n Netem) table() (time.Duration, []byte, error) {
+func (n Netem) encodeTable() (time.Duration, []byte, error) {
 	if n.Jitter == 0 {
 		return 0, nil, nil
 	}
@@ -134,33 +134,33 @@ func (n Netem) table() (time.Duration, []byte, error) {
 	if len(points) > MaxTable {
 		return 0, nil, fmt.Errorf("netem: table has %d points; the kernel accepts %d", len(points), MaxTable)
 	}
-	most := 0.0
+	maxAbs := 0.0
 	for _, p := range points {
-		most = max(most, math.Abs(p))
+		maxAbs = max(maxAbs, math.Abs(p))
 	}
-	wider := math.Max(1, most*tableScale/math.MaxInt16)
+	scale := math.Max(1, maxAbs*tableScale/math.MaxInt16)
 	var out []byte
 	for _, p := range points {
-		out = le.AppendUint16(out, uint16(int16(math.Round(p/wider*tableScale))))
+		out = nativeEndian.AppendUint16(out, uint16(int16(math.Round(p/scale*tableScale))))
 	}
-	sigma := time.Duration(math.Round(float64(n.Jitter) * wider))
+	sigma := time.Duration(math.Round(float64(n.Jitter) * scale))
 	if sigma > math.MaxInt32 {
 		// The kernel computes with 32 bits of nanoseconds here.
 		return 0, nil, fmt.Errorf("netem: jitter %v exceeds the maximum of %v",
-			n.Jitter, time.Duration(math.MaxInt32/wider))
+			n.Jitter, time.Duration(math.MaxInt32/scale))
 	}
 	return sigma, out, nil
 }
 
 // decodeOptions parses the body of TCA_OPTIONS. Table stays nil, because the kernel does not report it.
-func decode(b []byte) (n Netem, seeded bool, err error) {
+func decodeOptions(b []byte) (n Netem, seeded bool, err error) {
 	const head = 24
 	if len(b) < head {
 		return n, false, fmt.Errorf("netem: options of %d bytes", len(b))
 	}
 	p := func(v uint32) float64 { return float64(v) / math.MaxUint32 }
-	n.Limit, n.Loss, n.Duplicate = le.Uint32(b[4:]), p(le.Uint32(b[8:])), p(le.Uint32(b[16:]))
-	gap := le.Uint32(b[12:])
+	n.Limit, n.Loss, n.Duplicate = nativeEndian.Uint32(b[4:]), p(nativeEndian.Uint32(b[8:])), p(nativeEndian.Uint32(b[16:]))
+	gap := nativeEndian.Uint32(b[12:])
 	return n, seeded, eachAttr(b[head:], func(kind uint16, body []byte) error {
 		need := map[uint16]int{attrReorder: 4, attrCorrupt: 4, attrRate: 4, attrRate64: 8, attrLatency64: 8, attrJitter64: 8, attrSeed: 8}[kind]
 		if len(body) < need {
@@ -169,25 +169,25 @@ func decode(b []byte) (n Netem, seeded bool, err error) {
 		switch kind {
 		case attrReorder:
 			if gap > 0 {
-				n.Reorder = p(le.Uint32(body))
+				n.Reorder = p(nativeEndian.Uint32(body))
 			}
 		case attrCorrupt:
-			n.Corrupt = p(le.Uint32(body))
+			n.Corrupt = p(nativeEndian.Uint32(body))
 		case attrRate:
-			n.BytesPerSec = max(n.BytesPerSec, uint64(le.Uint32(body)))
+			n.BytesPerSec = max(n.BytesPerSec, uint64(nativeEndian.Uint32(body)))
 		case attrRate64:
-			n.BytesPerSec = le.Uint64(body)
+			n.BytesPerSec = nativeEndian.Uint64(body)
 		case attrLatency64:
-			n.Delay = time.Duration(le.Uint64(body))
+			n.Delay = time.Duration(nativeEndian.Uint64(body))
 		case attrJitter64:
-			n.Jitter = time.Duration(le.Uint64(body))
+			n.Jitter = time.Duration(nativeEndian.Uint64(body))
 		case attrSeed:
-			n.Seed = le.Uint64(body)
+			n.Seed = nativeEndian.Uint64(body)
 			seeded = true
 		case attrLoss:
 			return eachAttr(body, func(kind uint16, body []byte) error {
 				if kind == lossGE && len(body) >= 16 {
-					v := func(i int) float64 { return p(le.Uint32(body[4*i:])) }
+					v := func(i int) float64 { return p(nativeEndian.Uint32(body[4*i:])) }
 					n.GE = &GE{v(0), v(1), 1 - v(2), v(3)}
 				}
 				return nil
@@ -199,11 +199,11 @@ func decode(b []byte) (n Netem, seeded bool, err error) {
 
 func eachAttr(b []byte, f func(kind uint16, body []byte) error) error {
 	for len(b) >= 4 {
-		size := int(le.Uint16(b))
+		size := int(nativeEndian.Uint16(b))
 		if size < 4 || size > len(b) {
 			return fmt.Errorf("netem: attribute of %d bytes in a message of %d", size, len(b))
 		}
-		if err := f(le.Uint16(b[2:])&^nested, b[4:size]); err != nil {
+		if err := f(nativeEndian.Uint16(b[2:])&^attrNestedFlag, b[4:size]); err != nil {
 			return err
 		}
 		b = b[min(len(b), (size+3)&^3):]
@@ -213,7 +213,7 @@ func eachAttr(b []byte, f func(kind uint16, body []byte) error) error {
 
 // firstDifference describes the first setting in which got, as read from the kernel, differs from n. It returns "" if
 // they match.
-func (n Netem) same(got Netem) string {
+func (n Netem) firstDifference(got Netem) string {
 	near := func(a, b float64) bool { return math.Abs(a-b) < 1e-8 }
 	var bad string
 	check := func(name string, ok bool, want, has any) {
@@ -221,7 +221,7 @@ func (n Netem) same(got Netem) string {
 			bad = fmt.Sprintf("%s is %v, not %v", name, has, want)
 		}
 	}
-	sigma, _, _ := n.table()
+	sigma, _, _ := n.encodeTable()
 	check("delay", got.Delay == n.Delay, n.Delay, got.Delay)
 	check("jitter", got.Jitter == sigma, sigma, got.Jitter)
 	check("duplication", near(got.Duplicate, n.Duplicate), n.Duplicate, got.Duplicate)

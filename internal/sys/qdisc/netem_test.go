@@ -23,22 +23,22 @@ func TestOptionsSurviveTheWayBack(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			tt.n.Seed = 7
-			b, err := tt.n.options()
+			b, err := tt.n.encodeOptions()
 			if err != nil {
 				t.Fatal(err)
 			}
-			got, seeded, err := decode(b)
+			got, seeded, err := decodeOptions(b)
 			if err != nil || !seeded || got.Seed != 7 {
 				t.Errorf("decode = seed %d, %v, %v", got.Seed, seeded, err)
 			}
-			if bad := tt.n.same(got); bad != "" {
+			if bad := tt.n.firstDifference(got); bad != "" {
 				t.Error(bad)
 			}
 		})
 	}
 }
 
-func TestDifferencesAreSeen(t *testing.T) {
+func TestFirstDifferenceDetectsChangedSettings(t *testing.T) {
 	a := Netem{Delay: time.Millisecond, Loss: 0.1, Limit: 10}
 	for _, b := range []Netem{
 		{},
@@ -48,13 +48,13 @@ func TestDifferencesAreSeen(t *testing.T) {
 		{Delay: time.Millisecond, Loss: 0.1, Limit: 10, Corrupt: 0.1},
 		{Delay: time.Millisecond, Loss: 0.1, Limit: 10, GE: &GE{ToBad: 1}},
 	} {
-		if a.same(b) == "" {
+		if a.firstDifference(b) == "" {
 			t.Errorf("%+v passes for %+v", b, a)
 		}
 	}
 }
 
-func TestImpossibleOptionsAreRefused(t *testing.T) {
+func TestEncodeOptionsRejectsInvalidSettings(t *testing.T) {
 	for _, n := range []Netem{
 		{Loss: 1.1},
 		{Duplicate: -0.1},
@@ -64,21 +64,21 @@ func TestImpossibleOptionsAreRefused(t *testing.T) {
 		{Jitter: time.Minute},
 		{Jitter: 1, Table: make([]float64, MaxTable+1)},
 	} {
-		if _, err := n.options(); err == nil {
+		if _, err := n.encodeOptions(); err == nil {
 			t.Errorf("%+v was taken", n)
 		}
 	}
 }
 
 // The kernel computes a delay offset from a table entry t as sigma*t/NETEM_DIST_SCALE. The test does the same.
-func TestTableKeepsAHeavyTail(t *testing.T) {
+func TestEncodeTablePreservesHeavyTail(t *testing.T) {
 	n := Netem{Jitter: time.Millisecond, Table: []float64{-1, 0, 1, 35}}
-	sigma, table, err := n.table()
+	sigma, table, err := n.encodeTable()
 	if err != nil {
 		t.Fatal(err)
 	}
 	for i, want := range n.Table {
-		step := int16(le.Uint16(table[2*i:]))
+		step := int16(nativeEndian.Uint16(table[2*i:]))
 		got := float64(sigma) * float64(step) / tableScale / float64(n.Jitter)
 		if math.Abs(got-want) > 0.001 {
 			t.Errorf("point %d is %.4f jitters, want %v", i, got, want)
@@ -87,24 +87,24 @@ func TestTableKeepsAHeavyTail(t *testing.T) {
 }
 
 func FuzzDecode(f *testing.F) {
-	b, _ := Netem{Delay: 1, Loss: 0.5, GE: &GE{0.1, 0.2, 0.3, 0.4}, Limit: 5}.options()
+	b, _ := Netem{Delay: 1, Loss: 0.5, GE: &GE{0.1, 0.2, 0.3, 0.4}, Limit: 5}.encodeOptions()
 	f.Add(b)
 	f.Fuzz(func(t *testing.T, b []byte) {
-		n, _, err := decode(b)
+		n, _, err := decodeOptions(b)
 		if err != nil || n.BytesPerSec > 0 && n.Reorder > 0 {
 			return
 		}
 		// Options that decode and are valid must survive a round trip.
-		again, err := n.options()
+		again, err := n.encodeOptions()
 		if err != nil {
 			return
 		}
 		n.Table = nil
-		back, _, err := decode(again)
+		back, _, err := decodeOptions(again)
 		if err != nil {
 			t.Fatal(err)
 		}
-		if bad := n.same(back); bad != "" {
+		if bad := n.firstDifference(back); bad != "" {
 			t.Fatalf("%+v comes back as %+v: %s", n, back, bad)
 		}
 	})
