@@ -12,42 +12,41 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// redisVersion is told to clients that adapt to the server's age.
+// redisVersion is the Redis version reported to clients, some of which choose their features by it.
 const redisVersion = "7.0.0"
 
 // serveAdmin serves the admin endpoint, HTTP and JSON, until ctx ends.
 //
-//	GET  /status       Status
-//	GET  /metrics      Metrics
-//	GET  /ask          the same two again and again for less CPU time: see Asker
-//	GET  /statehash    StateHash
-//	POST /kick         {"shard":0}: stand for election now
-//	POST /transfer     {"shard":0,"to":"n2"}; without to, to whoever is most up to date
-//	POST /stepdown     {"shard":0}: the same, to whoever is most up to date
-//	POST /snapshot     take a snapshot of all shards now
-//	POST /compact      the same, and delete the log entries that it covers
-//	POST /defragment   rewrite the file of log "bolt"
-//	GET  /storage      Storage
-//	POST /members/add  MemberRequest, to the shard's leader
-//	POST /members/remove MemberRequest, to the shard's leader
-//	POST /fault/gcpause {"length_ns":n}: stop the world for so long; answers {"pause_ns":m}
-//	GET  /clock        Clocks
-//	POST /fault/clock  ClockRequest: set the wall clock wrong; {} makes it right
-//	POST /fault/gcstorm StormRequest: keep the collector at work; a heap of 0 ends it
-//	POST /fault/lock   LockRequest: hold locks for longer, or in convoys; {} ends it
-//	POST /fault/codec  CodecRequest: encode entries otherwise; {} as configured
-//	POST /profile      ProfileRequest: how much of contention is written down
-//	GET  /settings     Config in force
-//	POST /codec        {"codec":"binary"}: encode with another codec from now on
-//	GET  /collector    Collector
-//	POST /collector    Collector: set GOGC and GOMEMLIMIT, but for what is 0
+//	GET  /status          returns a Status
+//	GET  /metrics         returns Metrics
+//	GET  /ask             polls status and metrics over one connection, for less CPU time; see Asker
+//	GET  /statehash       returns a StateHash
+//	POST /kick            {"shard":0}: starts an election at once
+//	POST /transfer        {"shard":0,"to":"n2"}: transfers leadership; like /stepdown if "to" is absent
+//	POST /stepdown        {"shard":0}: transfers leadership to the first follower that has the whole log
+//	POST /snapshot        takes a snapshot of all shards
+//	POST /compact         takes a snapshot of all shards and deletes the log entries that it covers
+//	POST /defragment      rewrites the file of log "bolt"
+//	GET  /storage         returns a Storage
+//	POST /members/add     MemberRequest, sent to the shard's leader
+//	POST /members/remove  MemberRequest, sent to the shard's leader
+//	POST /fault/gcpause   {"length_ns":n}: stops the world for n ns; returns {"pause_ns":m}
+//	GET  /clock           returns Clocks
+//	POST /fault/clock     ClockRequest: skews the wall clock; {} restores it
+//	POST /fault/gcstorm   StormRequest: keeps the garbage collector busy; a heap size of 0 ends the fault
+//	POST /fault/lock      LockRequest: extends lock hold times or adds convoys; {} ends the fault
+//	POST /fault/codec     CodecRequest: changes how entries are encoded; {} restores the configured encoding
+//	POST /profile         ProfileRequest: sets the sampling rates of the contention profiles
+//	GET  /settings        returns the active Config
+//	POST /codec           {"codec":"binary"}: sets the codec of future entries
+//	GET  /collector       returns a Collector
+//	POST /collector       Collector: sets GOGC and GOMEMLIMIT; 0 leaves a setting unchanged
 //	     /debug/pprof/
 //
-// Without a body, a POST is about shard 0.
+// A POST without a body applies to shard 0.
 //
-// Errors are {"error":"..."} with status 400 (bad request), 409 (not possible
-// now), 501 (not on this system) or 504 (no answer in time). A call ends
-// after ?timeout=, by default 10s; at most 5m.
+// Errors are {"error":"..."} with status 400 (bad request), 409 (not possible in the current state), 501 (not supported
+// on this system) or 504 (timeout). The parameter ?timeout= limits a call; the default is 10s and the maximum 5m.
 func (s *server) serveAdmin(ctx context.Context) error {
 	srv := &http.Server{Handler: s.adminMux(ctx), ReadHeaderTimeout: 5 * time.Second}
 	stop := context.AfterFunc(ctx, func() { srv.Close() })
@@ -58,7 +57,7 @@ func (s *server) serveAdmin(ctx context.Context) error {
 	return nil
 }
 
-// An action answers one admin request; in is the request's body.
+// An adminAction handles one admin request and returns the value to send as JSON; in is the request's body.
 type action func(ctx context.Context, in json.RawMessage) (any, error)
 
 func (s *server) adminMux(ctx context.Context) *http.ServeMux {
@@ -103,9 +102,10 @@ var done = struct {
 	OK bool `json:"ok"`
 }{true}
 
-// errBadRequest marks what the caller did wrong.
+// errBadRequest marks an invalid admin request, which gets status 400.
 var errBadRequest = errors.New("bad request")
 
+// adminHandler adapts do to HTTP. The action's context ends at the request's timeout or when serverCtx ends.
 func adminHandler(server context.Context, do action) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), adminTimeout(r))
@@ -146,16 +146,17 @@ func adminReply(w http.ResponseWriter, out any, err error) {
 	if err != nil {
 		out = map[string]string{"error": err.Error()}
 	}
-	json.NewEncoder(w).Encode(out) // a caller that has gone needs no answer
+	json.NewEncoder(w).Encode(out) // a write error means that the caller has disconnected
 }
 
-// A shardRequest says which shard is meant, and who is to lead it.
+// A shardRequest is the body of an admin request about one shard. To names the next leader in a transfer.
 type shardRequest struct {
 	Shard int    `json:"shard"`
 	To    string `json:"to"`
 }
 
-// meant reads the body of a request about one shard; without one, it is shard 0.
+// parseShardRequest parses the body of a request about one shard and returns that shard's group. A request without a
+// body applies to shard 0.
 func (s *server) meant(in json.RawMessage) (*group, shardRequest, error) {
 	var req shardRequest
 	if in != nil {
@@ -169,6 +170,7 @@ func (s *server) meant(in json.RawMessage) (*group, shardRequest, error) {
 	return s.groups[req.Shard], req, nil
 }
 
+// kick handles POST /kick: this node starts an election in the requested shard.
 func (s *server) kick(_ context.Context, in json.RawMessage) (any, error) {
 	g, _, err := s.meant(in)
 	if err != nil {

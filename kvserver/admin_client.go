@@ -13,17 +13,17 @@ import (
 	"time"
 )
 
-// askUpgrade is the protocol of GET /ask: a byte for each question, and gob for the answers,
-// over a connection that stays. An answer in HTTP and JSON takes ten times the CPU time.
+// askProtocol names the protocol to which GET /ask upgrades: each request is one byte and each response is gob, over a
+// persistent connection. A response in HTTP and JSON takes ten times the CPU time.
 const askUpgrade = "kvserver-ask"
 
-// Questions.
+// The request bytes of askProtocol.
 const (
-	askStatus  = 's' // answered by a Status
-	askMetrics = 'm' // by a Metrics
+	askStatus  = 's' // requests a Status
+	askMetrics = 'm' // requests Metrics
 )
 
-// answer serves GET /ask until the caller has gone or server ends.
+// serveAsk returns the handler of GET /ask, which runs until the caller disconnects or serverCtx ends.
 func (s *server) answer(server context.Context) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		if r.Header.Get("Upgrade") != askUpgrade {
@@ -37,7 +37,7 @@ func (s *server) answer(server context.Context) http.HandlerFunc {
 		}
 		defer conn.Close()
 		defer context.AfterFunc(server, func() { conn.Close() })()
-		_ = conn.SetDeadline(time.Time{}) // who has gone closes the connection
+		_ = conn.SetDeadline(time.Time{}) // no deadline is needed: a caller that exits closes the connection
 		fmt.Fprintf(both, "HTTP/1.1 101 Switching Protocols\r\nConnection: Upgrade\r\nUpgrade: %s\r\n\r\n", askUpgrade)
 		out := gob.NewEncoder(both)
 		for err := both.Flush(); err == nil; err = both.Flush() {
@@ -63,9 +63,9 @@ func (s *server) answer(server context.Context) http.HandlerFunc {
 type Asker struct {
 	socket string
 	mu     sync.Mutex
-	conn   net.Conn // nil: not connected
+	conn   net.Conn // nil while not connected
 	in     *gob.Decoder
-	idle   *time.Timer // hangs up
+	idle   *time.Timer // closes the connection after askIdleTimeout without a request
 }
 
 const askIdle = 30 * time.Second
@@ -109,11 +109,11 @@ func (a *Asker) ask(ctx context.Context, question byte, into any) error {
 			err = a.in.Decode(into)
 		}
 		if !stop() && err == nil {
-			err = ctx.Err() // the deadline is set, or will be
+			err = ctx.Err() // the canceled ctx has set the connection's deadline, or is about to
 		}
 	}
 	if err != nil {
-		a.hangUp() // an answer that comes late must not be taken for the next one
+		a.hangUp() // a late response must not be mistaken for the next request's response
 		return fmt.Errorf("ask %s: %w", a.socket, errors.Join(ctx.Err(), err))
 	}
 	return nil

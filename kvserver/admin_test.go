@@ -53,7 +53,7 @@ func TestAdmin(t *testing.T) {
 	t.Run("an asker hears the same", func(t *testing.T) {
 		a := NewAsker(k.conf[lead].Admin)
 		defer a.Close()
-		for range 3 { // over one connection
+		for range 3 { // all three rounds share one connection
 			var want Status
 			k.admin(lead, "GET", "/status", "", &want)
 			got, err := a.Status(t.Context())
@@ -98,7 +98,7 @@ func TestAdmin(t *testing.T) {
 			t.Errorf("gcpause = %d, %v; want 200 and about 50ms", code, d)
 		}
 		if underRace {
-			return // the race detector's calls are preemption points: the world goes on
+			return // the race detector's calls are preemption points, so the pause does not stop the world
 		}
 		if after := runtimeMetrics().GCPauses; after.Count <= before.Count || after.MaxNS < int64(40*time.Millisecond) {
 			t.Errorf("the runtime's GC pauses went from %+v to %+v, want one of about 50ms", before, after)
@@ -189,7 +189,7 @@ func TestSettingsChangeWhileANodeRuns(t *testing.T) {
 	post("/codec", `{"codec":"yaml"}`, 400)
 	post("/codec", `{}`, 400)
 
-	// What is set during a storm of the collector stays when that ends.
+	// GC settings made during a GC storm remain after the storm ends.
 	post("/fault/gcstorm", `{"heap_bytes":1048576,"gogc":10}`, 200)
 	post("/collector", `{"gogc":321,"memory_bytes":1073741824}`, 200)
 	for _, when := range []string{"during a storm", "after it"} {

@@ -64,7 +64,7 @@ func BenchmarkReadLinearizable(b *testing.B) {
 
 func benchKey(i int64) string { return "key:" + strconv.FormatInt(i*7919%benchKeys, 10) }
 
-// load runs b.N commands by n clients on at most conns connections, and returns the median latency.
+// runLoad runs b.N commands from n clients on at most conns connections, and returns the median latency.
 func load(b *testing.B, k *testCluster, n, conns int, command func(b []byte, i int64) []byte, want string) time.Duration {
 	lead := k.procLeader()
 	lines, err := kvload.Dial(min(n, conns), func() (net.Conn, error) { return net.Dial("tcp", k.conf[lead].Client) })
@@ -110,7 +110,7 @@ func (k *testCluster) cpuTimes() []time.Duration {
 			continue
 		}
 		_, rest, _ := strings.Cut(string(stat), ") ")
-		f := strings.Fields(rest) // proc_pid_stat(5), from field 3 on
+		f := strings.Fields(rest) // f[0] is field 3 of proc_pid_stat(5)
 		user, _ := strconv.Atoi(f[11])
 		system, _ := strconv.Atoi(f[12])
 		used[i] = time.Duration(user+system) * 10 * time.Millisecond
@@ -118,7 +118,7 @@ func (k *testCluster) cpuTimes() []time.Duration {
 	return used
 }
 
-// fsyncP50 measures what one durable append costs here: the floor of a write.
+// fsyncP50 returns the median latency of an append and fsync in dir, which is the lower bound of a write's latency.
 func fsyncP50(tb testing.TB, dir string) time.Duration {
 	f, err := os.Create(filepath.Join(dir, "floor"))
 	if err != nil {

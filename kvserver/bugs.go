@@ -14,28 +14,29 @@ import (
 	"brownout/kvserver/internal/logstore"
 )
 
-// Planted bugs, to see whether a testbed finds them. A node has one only if
-// Config.AllowBugs says so as well.
+// Planted bugs, which show whether a testbed can find them. Config.Bug selects one and requires Config.AllowBugs.
 const (
-	bugFollowerRead  = "stale-follower-read"  // a follower answers reads from its own state
-	bugUnguarded     = "unguarded-lease"      // a lease does not end with time, but when another leader is heard of (reads: lease)
-	bugDirtyRead     = "dirty-read"           // a deposed leader answers reads, with writes that it could not commit
+	bugFollowerRead = "stale-follower-read" // a follower serves reads from its own state
+	// With reads: lease, a lease never times out; it ends only when the node learns of another leader.
+	bugUnguarded     = "unguarded-lease"
+	bugDirtyRead     = "dirty-read"           // a deposed leader serves reads that include its uncommitted writes
 	bugEarlyAck      = "ack-before-quorum"    // a write is acknowledged when it is proposed
-	bugUnsynced      = "ack-before-fsync"     // entries are written, and synced once in a while (log: wal)
-	bugDoubleApply   = "double-apply"         // an entry that takes long is proposed again
-	bugLostAppend    = "append-lost"          // an append during a snapshot is acknowledged, and not done
-	bugBlindCAS      = "cas-ignores-expected" // a cas swaps whatever is there
-	bugResurrection  = "delete-resurrects"    // what was deleted comes back
-	bugReordered     = "reordered-apply"      // the last node applies the writes of an entry from back to front
+	bugUnsynced      = "ack-before-fsync"     // with log: wal, entries are synced only periodically
+	bugDoubleApply   = "double-apply"         // an entry that is slow to commit is proposed again
+	bugLostAppend    = "append-lost"          // an APPEND during a snapshot is acknowledged but not applied
+	bugBlindCAS      = "cas-ignores-expected" // CAS swaps without comparing the current value
+	bugResurrection  = "delete-resurrects"    // deleted keys reappear
+	bugReordered     = "reordered-apply"      // the last node applies the writes of an entry in reverse order
 	bugShortSnapshot = "short-snapshot"       // a snapshot lacks the last writes
-	bugSnapshotNames = "snapshot-names"       // the names of a snapshot's files are not synced, as hashicorp/raft#744 tells of the library
-	bugHang          = "hang-after-election"  // a leader that follows another stores nothing
-	bugVote          = "vote-not-stored"      // a node that restarts has forgotten its term and its vote
-	bugOffByOne      = "snapshot-off-by-one"  // a snapshot lacks the last entry that it says it holds
-	bugStaleTerm     = "stale-term-accepted"  // a follower takes entries from a leader of an earlier term
+	// The directory entries of a snapshot's files are not synced, as hashicorp/raft#744 reports for the library.
+	bugSnapshotNames = "snapshot-names"
+	bugHang          = "hang-after-election" // the log of any leader but the first hangs
+	bugVote          = "vote-not-stored"     // a node loses its term and its vote when it restarts
+	bugOffByOne      = "snapshot-off-by-one" // a snapshot lacks the last entry that it claims to hold
+	bugStaleTerm     = "stale-term-accepted" // a follower accepts entries from a leader of an earlier term
 )
 
-const noBug = "none" // to say so
+const noBug = "none" // the value of Config.Bug that explicitly selects no bug
 
 // Bugs lists the planted bugs.
 var Bugs = []string{
@@ -43,7 +44,7 @@ var Bugs = []string{
 	bugResurrection, bugReordered, bugShortSnapshot, bugSnapshotNames, bugHang, bugVote, bugOffByOne, bugStaleTerm,
 }
 
-// checkBug says what is wrong with the bug of a configuration.
+// checkBug returns an error if c.Bug is unknown, or is set without c.AllowBugs.
 func (c Config) checkBug() error {
 	switch {
 	case c.Bug == "" || c.Bug == noBug:
@@ -56,11 +57,11 @@ func (c Config) checkBug() error {
 	return nil
 }
 
-// retryAfter is how long an entry may take before bugDoubleApply proposes it again.
+// doubleApplyDelay is how long an entry may take before bugDoubleApply proposes it again.
 const retryAfter = 100 * time.Millisecond
 
-// proposed plants the bugs of an entry under way. The caller ends them when the
-// entry's fate is known.
+// injectProposalBugs triggers the planted bugs that affect an entry in flight. The caller calls end when the entry's
+// outcome is known.
 func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
 	switch p.limits.Bug {
 	case bugEarlyAck:
@@ -79,20 +80,20 @@ func (p *proposer) proposed(batch []slot, ops []op, entry []byte) (end func()) {
 	return func() {}
 }
 
-// buggy reports whether a node that does not lead answers reads all the same.
+// servesReadsAsNonLeader reports whether a planted bug makes this node serve reads although it is not the leader.
 func (f *confirmer) buggy() bool {
 	switch f.c.Bug {
 	case bugFollowerRead:
 		return true
 	case bugDirtyRead:
-		return f.currentTerm() > 0 // it led once
+		return f.currentTerm() > 0 // this node has been the leader before
 	case bugUnguarded:
 		return f.currentTerm() == f.raft.CurrentTerm()
 	}
 	return false
 }
 
-// A dirtyState is what a leader was asked to write.
+// A dirtyState holds the SETs submitted to a leader, committed or not, for bugDirtyRead.
 type dirtyState struct{ m sync.Map } // key → value
 
 func (d *dirtyState) note(ops []op) {
@@ -103,8 +104,8 @@ func (d *dirtyState) note(ops []op) {
 	}
 }
 
-// readDirty overlays what a node that does not lead has read with what it was
-// asked to write when it did.
+// readDirty implements bugDirtyRead. On a node that is not the leader, it replaces the results of GETs with the values
+// that were submitted while the node was the leader.
 func (p *proposer) readDirty(ops []op, res []result) {
 	if p.raft.State() == raft.Leader {
 		return
@@ -119,36 +120,38 @@ func (p *proposer) readDirty(ops []op, res []result) {
 	}
 }
 
-// fsmBugs are the bugs of a state machine.
+// fsmBugs holds the state of the bugs planted in the state machine.
 type fsmBugs struct {
 	bug  string
-	last bool // this is the last of the nodes
+	last bool // this node is the last one in Config.Peers
 
-	deleted []deletion // in the order of their time
-	done    int        // commands
-	recent  []before   // the state before the last writes
+	deleted []deletion // deletes that bugDeleteResurrects will revert, oldest first
+	done    int        // number of commands applied so far
+	recent  []before   // the values that the most recent writes replaced
 }
 
+// A deletion is a deleted key with its last value, and the value of fsmBugs.commandCount when it was deleted.
 type deletion struct {
 	key, value string
 	done       int
 }
 
+// A previousValue is the state of a key before a write.
 type before struct {
 	key, value string
 	there      bool
 }
 
 const (
-	resurrectAfter = 200 // commands
-	shortBy        = 16  // writes
+	resurrectAfter = 200 // number of commands after which bugDeleteResurrects restores a deleted key
+	shortBy        = 16  // number of writes that bugShortSnapshot leaves out of a snapshot
 )
 
 func newFSMBugs(c Config) fsmBugs {
 	return fsmBugs{bug: c.Bug, last: c.Peers[len(c.Peers)-1].ID == c.ID}
 }
 
-// place says which of the n commands of an entry is the i-th to be applied.
+// applyOrder returns the index of the command to apply in position i, for an entry of n commands.
 func (b *fsmBugs) place(i, n int) int {
 	if b.bug == bugReordered && b.last {
 		return n - 1 - i
@@ -156,8 +159,8 @@ func (b *fsmBugs) place(i, n int) int {
 	return i
 }
 
-// buggy plants bugs before a command is applied. It reports whether the
-// command is to be forgotten.
+// injectApplyBugs triggers the planted bugs before a command is applied. If skip is true, the caller must return r
+// without applying the command.
 func (f *fsm) buggy(o *op) (r result, forget bool) {
 	b := &f.bugs
 	b.done++
@@ -178,7 +181,7 @@ func (f *fsm) buggy(o *op) (r result, forget bool) {
 	return result{}, false
 }
 
-// remember notes what a write is about to change.
+// recordPreviousValue records the value that a write is about to replace.
 func (f *fsm) remember(o *op) {
 	if !o.kind.isRead() && len(o.args) > 0 {
 		v, there := f.keys.Get(o.args[0])
@@ -186,15 +189,15 @@ func (f *fsm) remember(o *op) {
 	}
 }
 
-// entry begins another entry.
+// beginEntry is called before the commands of each entry are applied.
 func (b *fsmBugs) entry() {
 	if b.bug == bugOffByOne {
 		b.recent = b.recent[:0]
 	}
 }
 
-// resurrect notes deletes, of which one may be a SET of a tombstone, and undoes
-// those of long ago.
+// resurrect implements bugDeleteResurrects. It records o if o is a DEL or the SET of a tombstone, and reverts the
+// deletes that are more than resurrectAfter commands old.
 func (f *fsm) resurrect(o *op) {
 	b := &f.bugs
 	tombstone := func(v string) bool { return strings.HasPrefix(v, "x") }
@@ -212,7 +215,7 @@ func (f *fsm) resurrect(o *op) {
 	}
 }
 
-// shorten takes the last writes out of a view.
+// dropRecentWrites returns v without the most recent writes if a snapshot bug is planted, and otherwise v itself.
 func (f *fsm) shorten(v *view) *view {
 	if f.bugs.bug != bugShortSnapshot && f.bugs.bug != bugOffByOne {
 		return v
@@ -233,7 +236,7 @@ func (f *fsm) shorten(v *view) *view {
 	return &view{keys: fresh.keys.Freeze(), sessions: v.sessions, applied: v.applied, release: func() {}}
 }
 
-// voting returns where a node keeps its term and its vote.
+// stableStoreFor returns the store for a node's term and vote: store, or a volatile one under bugVoteNotStored.
 func voting(c Config, store raft.StableStore) raft.StableStore {
 	if c.Bug == bugVote {
 		return raft.NewInmemStore()
@@ -241,15 +244,16 @@ func voting(c Config, store raft.StableStore) raft.StableStore {
 	return store
 }
 
-// syncEvery is how often bugUnsynced makes the disk durable.
+// lazySyncInterval is how often the log is synced under bugAckBeforeFsync.
 const syncEvery = time.Second
 
-// A hangingLog is a log that may store nothing more, until a channel is closed.
+// A hangingLog is a log store whose appends can be blocked, for bugHangAfterElection.
 type hangingLog struct {
 	raft.LogStore
-	hung atomic.Value // of that channel
+	hung atomic.Value // holds a <-chan struct{}; once it is set, appends block until the channel is closed
 }
 
+// plantLogBug wraps store in a hangingLog if bugHangAfterElection is planted.
 func plantInLog(c Config, store raft.LogStore) raft.LogStore {
 	if c.Bug != bugHang {
 		return store
@@ -257,7 +261,8 @@ func plantInLog(c Config, store raft.LogStore) raft.LogStore {
 	return &hangingLog{LogStore: store}
 }
 
-// elected makes a leader hang that is not the first, until ctx ends.
+// injectElectionBug is called when this node becomes the leader. Under bugHangAfterElection it blocks the log until ctx
+// ends, unless the log is so short that this is the cluster's first leader.
 func (g *group) elected(ctx context.Context) {
 	if h, ok := g.store.meter.LogStore.(*hangingLog); ok && g.raft.LastIndex() > 20 {
 		h.hung.Store(ctx.Done())

@@ -17,23 +17,23 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// The programs in clients/ use libraries for Redis with their defaults:
+// The programs in clients/ use Redis client libraries with their default settings:
 //
 //	PROGRAM library single|cluster|once host:port,...
 //
-// Each prints "used" when it has done everything once. In a cluster it then goes on,
-// whatever fails, until it has read a line: that there is a leader. Once all works
-// again, it prints "back" and ends. With "once" it uses a cluster and ends.
+// Each program prints "used" after it has run all its commands once. In mode "cluster" it then keeps sending commands
+// and ignores failures until it reads a line from stdin, which signals that there is a leader. When all commands
+// succeed again, it prints "back" and exits. In mode "once" it runs its commands against a cluster and exits.
 
-// A redisLibrary is one that a program in clients/ uses.
+// A redisLibrary is a Redis client library, with the program in clients/ that uses it.
 type redisLibrary struct {
 	name string
-	argv []string // of the program, without its arguments
-	once bool     // it does not survive the end of a cluster's node, whatever the server
+	argv []string // the program's command line, without the library, mode and addresses
+	once bool     // the library cannot recover from the loss of a cluster node, with any server
 }
 
-// redisLibraries returns those that this host has. For each that it lacks a test is
-// skipped that says how to get it, or fails with BROWNOUT_REQUIRE=clients.
+// redisLibraries returns the libraries installed on this host. For each missing library it adds a subtest that is
+// skipped with installation instructions, or that fails with BROWNOUT_REQUIRE=clients.
 func redisLibraries(t *testing.T) (all []redisLibrary) {
 	t.Helper()
 	missing := func(name, cure string) {
@@ -59,11 +59,11 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	} else {
 		all = append(all, redisLibrary{"ioredis", []string{node, "clients/client.js"}, false}, redisLibrary{"node-redis", []string{node, "clients/client.js"}, false})
 	}
-	const python = "/usr/bin/python3" // Debian's own, for which its packages are
+	const python = "/usr/bin/python3" // Debian's python3-* packages are installed for this interpreter
 	if version, err := exec.CommandContext(t.Context(), python, "-c", "import redis; print(redis.__version__)").Output(); err != nil {
 		missing("redis-py", "apt install python3-redis")
 	} else {
-		// Version 4 cannot ask for a cluster's form again when a node has gone: it fails to copy its own settings.
+		// redis-py 4 cannot refresh the cluster topology after a node is lost: it fails to copy its own settings.
 		old := strings.HasPrefix(string(version), "4.")
 		all = append(all, redisLibrary{"redis-py", []string{python, "clients/client.py"}, old})
 	}
@@ -75,9 +75,9 @@ func redisLibraries(t *testing.T) (all []redisLibrary) {
 	return all
 }
 
-// TestExternalRedisLibraries has libraries use a store as a single server and as a cluster, of
-// one shard and of several. One shard's leader is killed: they are to be back when it
-// has a successor. That takes node-redis 5 s, after which it asks for a cluster's form.
+// TestExternalRedisLibraries runs each library against kvserver as a single server and as a cluster, with one shard and
+// with several. With one shard it kills the leader, and the libraries must recover once there is a new one. node-redis
+// needs 5 s for that, after which it refreshes the cluster topology.
 func TestExternalRedisLibraries(t *testing.T) {
 	if testing.Short() {
 		t.Skip("builds programs, and waits for elections")
@@ -97,11 +97,11 @@ func TestExternalRedisLibraries(t *testing.T) {
 			for _, p := range k.conf[0].Peers {
 				addrs = append(addrs, p.Client)
 			}
-			slices.Reverse(addrs) // clients ask the first one first: a follower
+			slices.Reverse(addrs) // clients contact the first address first, so make that a follower
 			var used, users sync.WaitGroup
 			led := make(chan struct{})
 			for _, l := range libraries {
-				if shards == 1 { // one node leads all
+				if shards == 1 { // one node leads all keys, so a single-server client works
 					used.Go(func() { useOnce(t, l, "single", k.conf[lead].Client) })
 				}
 				if l.once || shards > 1 {
@@ -122,7 +122,7 @@ func TestExternalRedisLibraries(t *testing.T) {
 	}
 }
 
-// procLeaders waits until all shards have leaders that serve.
+// waitForShardLeaders waits until each shard has a leader process that serves reads.
 func (k *testCluster) procLeaders(shards int) {
 	k.tb.Helper()
 	eventually(k.tb, "a leader of each shard", func() bool {
@@ -145,6 +145,7 @@ func (k *testCluster) procLeaders(shards int) {
 	})
 }
 
+// runLibraryOnce runs the library's program to its end in the given mode, and fails the test if the program fails.
 func useOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
@@ -153,8 +154,8 @@ func useOnce(t *testing.T, l redisLibrary, mode, addrs string) {
 	}
 }
 
-// useCluster calls used when the library has done everything once, and waits until
-// it is back behind led.
+// runLibraryThroughFailover runs the library's program in mode "cluster". It calls used when the program has run all
+// its commands once. After leaderElected is closed, it waits until the program has recovered.
 func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <-chan struct{}) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*patience)
 	defer cancel()
@@ -185,12 +186,12 @@ func useCluster(t *testing.T, l redisLibrary, addrs []string, used func(), led <
 	t.Logf("%s was back after %v", l.name, took.Round(time.Millisecond))
 }
 
-// redisTools has Redis' own tools look at a cluster, if they are there.
+// runRedisTools runs redis-cli and redis-benchmark against a cluster, if they are installed.
 func redisTools(t *testing.T, addr string, leaders int) {
 	t.Helper()
 	host, port, _ := strings.Cut(addr, ":")
 	benchmark := []string{"redis-benchmark", "-h", host, "-p", port, "-t", "set,get", "-n", "200", "-q"}
-	if leaders > 1 { // it refuses a cluster with one master, whatever the server
+	if leaders > 1 { // redis-benchmark --cluster refuses a cluster with one master, with any server
 		benchmark = append(benchmark, "--cluster")
 	}
 	for _, tt := range []struct {
@@ -201,7 +202,7 @@ func redisTools(t *testing.T, addr string, leaders int) {
 		{benchmark, "GET: "},
 	} {
 		if _, err := exec.LookPath(tt.argv[0]); err != nil {
-			continue // redisLibraries has said so
+			continue // redisLibraries has already reported the missing tool
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), patience)
 		out, err := exec.CommandContext(ctx, tt.argv[0], tt.argv[1:]...).CombinedOutput()

@@ -10,39 +10,39 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// A wallClock is what this node takes for the time of day, where it uses that:
-// the TIME command, INFO, and leases of reads. It is the host's clock until it
-// is told to be off, or to run fast or slow.
+// A wallClock is the node's time of day, used by the TIME command, INFO and read leases. It equals the host's clock
+// until a fault gives it an offset or a drift.
 //
-// A lease belongs on a monotonic clock. As long as nobody sets this one it is
-// there: times of a clock that is right carry Go's monotonic reading.
+// A lease should use a monotonic clock. Without a fault it does, because the times of an unskewed wallClock carry Go's
+// monotonic reading.
 type wallClock struct{ skew atomic.Pointer[clockSkew] }
 
-// A clockSkew is how a clock is wrong.
+// A clockSkew is the offset and drift of a wallClock from the host's clock.
 type clockSkew struct {
-	since  time.Time     // from here on it drifts
-	offset time.Duration // already then
-	asked  time.Duration // of it; the rest was gained before
-	rate   float64       // of drift, 0.1 gains a tenth
+	since  time.Time     // when the drift began
+	offset time.Duration // total offset at the time since
+	asked  time.Duration // the part of offset that was requested; the rest is earlier drift
+	rate   float64       // drift rate; 0.1 runs 10 % fast
 }
 
-// at returns what the clock shows at a time of the host's.
+// at returns the clock's reading at the host's time t.
 func (c *wallClock) at(t time.Time) time.Time {
 	s := c.skew.Load()
 	if s == nil {
 		return t
 	}
-	// Without the monotonic reading, by which Go would compare.
+	// Round(0) strips the monotonic reading, which Go would otherwise use in comparisons.
 	return t.Round(0).Add(s.at(t))
 }
 
+// offsetAt returns the offset, including drift, at the host's time t.
 func (s *clockSkew) at(t time.Time) time.Duration {
 	return s.offset + time.Duration(float64(t.Sub(s.since))*s.rate)
 }
 
 func (c *wallClock) now() time.Time { return c.at(time.Now()) }
 
-// Bounds of what a clock can be told.
+// The largest offset and drift rate that a ClockRequest may set.
 const (
 	maxOffset = 100 * 365 * 24 * time.Hour
 	maxDrift  = 10.0
@@ -54,6 +54,7 @@ type ClockRequest struct {
 	Rate     float64 `json:"rate"` // drift: 0.1 runs 10 % fast; must be above -1
 }
 
+// serveFault handles POST /fault/clock.
 func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
 	var req ClockRequest
 	if err := json.Unmarshal(in, &req); err != nil {
@@ -68,7 +69,7 @@ func (c *wallClock) serve(_ context.Context, in json.RawMessage) (any, error) {
 	}
 	now := time.Now()
 	next := &clockSkew{since: now, offset: time.Duration(req.OffsetNS), asked: time.Duration(req.OffsetNS), rate: req.Rate}
-	// A drift that changes its rate keeps what it has gained.
+	// When the drift rate changes, the clock keeps the drift accumulated so far.
 	if was := c.skew.Load(); was != nil && was.rate != 0 && req.Rate != 0 {
 		next.offset += was.at(now) - was.asked
 	}
@@ -83,12 +84,13 @@ type Clocks struct {
 	BoottimeNS  int64 `json:"boottime_ns"`  // CLOCK_BOOTTIME
 }
 
+// serveReadings handles GET /clock.
 func (c *wallClock) read(context.Context, json.RawMessage) (any, error) {
 	mono, boot := kernelClocks()
 	return Clocks{c.now().UnixNano(), mono, boot}, nil
 }
 
-// timeCommand answers TIME as Redis does: seconds, and microseconds within.
+// timeCommand answers TIME as Redis does: Unix seconds, and microseconds within that second.
 func timeCommand(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 	now := f.clock.now()
 	w.Array(2)

@@ -42,7 +42,7 @@ func TestWallClockSkew(t *testing.T) {
 		t.Errorf("what it had gained at another rate became %v, want a little more than 5s", got)
 	}
 	was := c.at(at.Add(time.Hour)).Sub(at)
-	for range 3 { // a ramp sets it again and again
+	for range 3 { // a ramped fault sets the rate repeatedly
 		if err := ask(`{"rate":-0.5}`); err != nil {
 			t.Fatal(err)
 		}
@@ -58,8 +58,8 @@ func TestWallClockSkew(t *testing.T) {
 	}
 }
 
-// TestALeaseOfASkewedClockOutlivesItself: what a clock that is set back does to
-// leases, and what a monotonic one prevents.
+// TestClockSetBackExtendsLease checks that a lease expires on an unskewed clock, but outlasts its duration on a clock
+// that is set back.
 func TestALeaseOfASkewedClockOutlivesItself(t *testing.T) {
 	f := &confirmer{c: Config{Lease: Duration(100 * time.Millisecond)}, need: 1, clock: new(wallClock)}
 	sent := time.Now()

@@ -21,10 +21,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// patience is how long a test waits for something that should happen soon.
+// testTimeout is how long a test waits for something that should happen soon.
 const patience = 20 * time.Second
 
-// clusters numbers the test clusters, so that each has addresses of its own: 127.x.y.n.
+// clusterCounter numbers the test clusters, so that each has its own addresses: 127.x.y.n.
 var clusters atomic.Uint32
 
 // A testCluster runs nodes, inside the test process or as processes of their own.
@@ -32,9 +32,9 @@ type testCluster struct {
 	tb    testing.TB
 	conf  []Config
 	nodes []*testNode
-	procs []*exec.Cmd                       // instead of nodes
-	store func(raft.LogStore) raft.LogStore // around the nodes' logs
-	disks []testDisk                        // instead of store: one for each node
+	procs []*exec.Cmd                       // used instead of nodes if the nodes run as processes
+	store func(raft.LogStore) raft.LogStore // if not nil, wraps each node's log store
+	disks []testDisk                        // one for each node; if not nil, used instead of wrapStore
 }
 
 type testNode struct {
@@ -49,7 +49,7 @@ func startCluster(tb testing.TB, n int, tune func(*Config), under func(id string
 	return startClusterOn(tb, n, tune, under, nil)
 }
 
-// startClusterOn is startCluster with something put around the nodes' logs.
+// startClusterWithStore is like startCluster, but wraps each node's log store with store.
 func startClusterOn(tb testing.TB, n int, tune func(*Config), under func(string, link) link, store func(raft.LogStore) raft.LogStore) *testCluster {
 	tb.Helper()
 	k := &testCluster{tb: tb, conf: testConfigs(tb, n, tune), nodes: make([]*testNode, n), store: store}
@@ -203,7 +203,7 @@ func eventually(tb testing.TB, what string, holds func() bool) {
 	tb.Fatalf("no %s within %v", what, patience)
 }
 
-// A testClient speaks the Redis protocol, and nothing of this package.
+// A testClient is a Redis protocol client that shares no code with the server.
 type testClient struct {
 	tb   testing.TB
 	conn net.Conn
@@ -293,7 +293,7 @@ func (c *testClient) reply() (string, error) {
 	return "", fmt.Errorf("reply begins with %q", line)
 }
 
-// must fails the test unless the reply is want.
+// mustReply sends a command and fails the test unless the reply is want.
 func (c *testClient) must(want string, words ...string) {
 	c.tb.Helper()
 	if got := c.do(words...); got != want {

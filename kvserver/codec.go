@@ -14,17 +14,16 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// A codec is a form of entries: what stands behind an entry's first byte, which
-// is the codec's id. So every node can read what any node has written, whatever
-// codec is its own. Numbers of codecs are on disks: they never change.
+// A codec is an encoding of log entries. An entry's first byte is the id of the codec that encoded the rest, so every
+// node can read what any node has written, whichever codec it uses itself. Ids are stored on disk and must never
+// change.
 //
-// A leader encodes a batch of commands once; these bytes are in its log, in the
-// messages to its followers, and in theirs. Every node decodes them when it
-// applies them. Snapshots and the frames around entries are always binary.
+// A leader encodes a batch of commands once; the same bytes go to its log, to its followers and to their logs. Every
+// node decodes them when it applies the entry. Snapshots and the frames around entries are always binary.
 type codec struct {
 	name   string
 	id     byte
-	encode func(b []byte, ops []op, x *extras) ([]byte, error) // appends
+	encode func(b []byte, ops []op, x *extras) ([]byte, error) // appends the encoded ops to b
 	decode func(b []byte, ops []op) ([]op, error)              // appends to ops, which may point into b
 }
 
@@ -40,9 +39,9 @@ var codecs = [...]codec{
 
 const codecBinary = "binary"
 
-// Bounds of what is added to each command.
+// Limits on the padding and the unused fields added to each command.
 const (
-	maxBloat  = 1 << 20 // bytes
+	maxBloat  = 1 << 20 // bytes of padding
 	maxFields = 1000
 )
 
@@ -61,7 +60,7 @@ func codecCalled(name string) (*codec, error) {
 	return &codecs[i], nil
 }
 
-// codecOf is the codec that an entry was written with.
+// codecOf returns the codec that an entry was encoded with.
 func codecOf(entry []byte) (*codec, error) {
 	if len(entry) == 0 {
 		return nil, binfmt.ErrShort
@@ -73,7 +72,7 @@ func codecOf(entry []byte) (*codec, error) {
 		entry[0], codecs[0].name, codecs[len(codecs)-1].id, codecs[len(codecs)-1].name)
 }
 
-// decodeEntry appends the commands of an entry to ops. They may point into b.
+// decodeEntry appends the commands of the entry b to ops. The appended commands may point into b.
 func decodeEntry(b []byte, ops []op) ([]op, error) {
 	c, err := codecOf(b)
 	if err != nil {
@@ -85,14 +84,15 @@ func decodeEntry(b []byte, ops []op) ([]op, error) {
 	return ops, nil
 }
 
-// Extras are carried by every command and mean nothing, as much does that
-// verbose interfaces carry. Whoever decodes a command reads and forgets them.
+// commandExtras is meaningless data added to every command, to imitate verbose interfaces. Decoders read and discard
+// it.
 type extras struct {
 	fields  []field
 	padding string
-	size    int // about what they add to a command
+	size    int // approximate number of bytes that fields and padding add to a command
 }
 
+// A field is an unused name and value that is added to a command; see Config.CodecFields.
 type field struct {
 	Name  string `json:"name" xml:"name,attr" codec:"name" avro:"name"`
 	Value string `json:"value" xml:",chardata" codec:"value" avro:"value"`
@@ -110,15 +110,15 @@ func newExtras(bloat, fields int) *extras {
 
 func (x *extras) empty() bool { return x.size == 0 }
 
-// A coding is how a node encodes now.
+// An entryEncoder is a codec together with the padding and unused fields that it adds to each command.
 type coding struct {
 	codec         *codec
 	bloat, fields int
 	extras        *extras
-	labels        context.Context // of CPU profiles
+	labels        context.Context // carries the pprof labels for CPU profiles
 }
 
-// newCoding needs a known codec.
+// newEntryEncoder returns an encoder for the named codec, or an error if the codec is unknown or a limit is exceeded.
 func newCoding(name string, bloat, fields int) (*coding, error) {
 	c, err := codecCalled(cmp.Or(name, codecBinary))
 	switch {
@@ -132,10 +132,10 @@ func newCoding(name string, bloat, fields int) (*coding, error) {
 	return &coding{c, bloat, fields, newExtras(bloat, fields), profiled("encode", c.name)}, nil
 }
 
-// weight bounds what a command takes of an entry, before the codec makes it longer.
+// sizeEstimate returns an upper bound of a command's size in an entry, not counting the codec's own overhead.
 func (c *coding) weight(o *op) int { return o.size() + c.extras.size }
 
-// encode makes an entry of commands, size bytes long at least.
+// encode encodes ops as one entry; size is the initial capacity of the buffer.
 func (c *coding) encode(ops []op, size int) ([]byte, error) {
 	b := append(make([]byte, 0, size), c.codec.id)
 	b, err := c.codec.encode(b, ops, c.extras)
@@ -145,7 +145,7 @@ func (c *coding) encode(ops []op, size int) ([]byte, error) {
 	return b, nil
 }
 
-// profiled are the labels that CPU profiles tell coding by.
+// profileLabels returns a context with the pprof labels that identify encoding or decoding in CPU profiles.
 func profiled(stage, codec string) context.Context {
 	return pprof.WithLabels(context.Background(), pprof.Labels("stage", stage, "codec", codec))
 }
@@ -157,13 +157,13 @@ var decodeLabels = func() (all [len(codecs) + 1]context.Context) {
 	return all
 }()
 
-// A codecState is how a node's groups encode, and what coding cost all of them.
+// A codecState holds the encoder that all groups of a node use, and their total cost of encoding and decoding.
 type codecState struct {
-	own atomic.Pointer[coding] // as configured, or set since
-	now atomic.Pointer[coding] // in force
+	own atomic.Pointer[coding] // from the configuration or POST /codec
+	now atomic.Pointer[coding] // the encoder in use: configured with fault applied
 
-	mu    sync.Mutex   // of changes
-	fault CodecRequest // on top of own
+	mu    sync.Mutex   // serializes changes of the encoders and guards fault
+	fault CodecRequest // the active codec fault; zero if there is none
 
 	encoded, decoded codingMeter
 }
@@ -179,7 +179,7 @@ func newCodecState(c Config) (*codecState, error) {
 	return s, nil
 }
 
-// encode makes an entry of commands as c says, in the caller's goroutine.
+// encode encodes ops as one entry with c, in the caller's goroutine, and records the cost.
 func (s *codecState) encode(c *coding, ops []op, size int) (entry []byte, err error) {
 	start := time.Now()
 	pprof.SetGoroutineLabels(c.labels)
@@ -189,7 +189,7 @@ func (s *codecState) encode(c *coding, ops []op, size int) (entry []byte, err er
 	return entry, err
 }
 
-// decode is decodeEntry, measured.
+// decode calls decodeEntry and records the cost.
 func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	start := time.Now()
 	had := len(ops)
@@ -204,7 +204,7 @@ func (s *codecState) decode(entry []byte, ops []op) ([]op, error) {
 	return ops, err
 }
 
-// A codingMeter counts what encoding costs, or decoding. An entry is one event.
+// A codingMeter accumulates the cost of encoding or of decoding. Each entry is one latency sample.
 type codingMeter struct {
 	took            histogram
 	commands, bytes atomic.Uint64

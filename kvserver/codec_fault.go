@@ -14,7 +14,7 @@ type CodecRequest struct {
 	Fields     int    `json:"fields,omitempty"`      // extra unused fields per command
 }
 
-// change puts r in force.
+// setFault makes r the active codec fault. If r is invalid, the previous fault stays active.
 func (s *codecState) change(r CodecRequest) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -27,7 +27,7 @@ func (s *codecState) change(r CodecRequest) error {
 	return err
 }
 
-// apply puts in force what a fault asks on top of the node's own codec. The caller holds mu.
+// updateActive rebuilds the active encoder from the configured encoder and the fault. The caller holds mu.
 func (s *codecState) apply() error {
 	own := s.own.Load()
 	r := s.fault

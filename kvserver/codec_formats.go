@@ -15,26 +15,28 @@ import (
 	msgcodec "github.com/hashicorp/go-msgpack/v2/codec"
 )
 
-// An entryForm is an entry as the codecs see it that work by reflection. Bytes
-// are base64 where the form is text.
+// An entryForm is the struct that the reflection-based codecs encode an entry from. Text formats encode bytes as
+// base64.
 type entryForm struct {
 	Commands []commandForm `json:"commands" codec:"commands" avro:"commands"`
 }
 
+// A commandForm is one command of an entryForm.
 type commandForm struct {
 	Command string     `json:"command" codec:"command" avro:"command"`
 	Args    [][]byte   `json:"args" codec:"args" avro:"args"`
-	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // one at most
+	Once    []onceForm `json:"once,omitempty" codec:"once" avro:"once"` // at most one element
 	Fields  []field    `json:"fields,omitempty" codec:"fields" avro:"fields"`
 	Padding string     `json:"padding,omitempty" codec:"padding" avro:"padding"`
 }
 
+// An onceForm is the session and sequence number of a command sent with ONCE.
 type onceForm struct {
 	Session []byte `json:"session" codec:"session" avro:"session"`
-	Seq     int64  `json:"seq" codec:"seq" avro:"seq"` // the bits of an unsigned number
+	Seq     int64  `json:"seq" codec:"seq" avro:"seq"` // a uint64 converted to int64
 }
 
-// kindWords are the names of commands on disks: they never change.
+// opKindNames are the names of commands in encoded entries. They are stored on disk and must never change.
 var kindWords = [opEnd]string{
 	opSet: "set", opSetNX: "setnx", opSetXX: "setxx", opDel: "del", opAppend: "append", opCAS: "cas", opMSet: "mset",
 	opSession: "session", opGet: "get", opMGet: "mget", opExists: "exists", opStrlen: "strlen", opDBSize: "dbsize",
@@ -52,7 +54,7 @@ func formOf(ops []op, x *extras) *entryForm {
 	return f
 }
 
-// ops appends the form's commands to ops.
+// appendOps appends the entry's commands to ops.
 func (f *entryForm) ops(ops []op) ([]op, error) {
 	for i := range f.Commands {
 		c := &f.Commands[i]
@@ -72,7 +74,8 @@ func (f *entryForm) ops(ops []op) ([]op, error) {
 	return ops, nil
 }
 
-// called gives o the kind that is called so, if it can have o's arguments.
+// setKindByName sets o's kind to the named one. It returns an error if the name is unknown or o has the wrong number of
+// arguments for it.
 func (o *op) called(name string) error {
 	kind := slices.Index(kindWords[1:], name) + 1
 	o.kind = opKind(kind)
@@ -82,7 +85,7 @@ func (o *op) called(name string) error {
 	return nil
 }
 
-// present makes what is empty something that is there.
+// nonNil returns b, or an empty slice if b is nil.
 func present(b []byte) []byte {
 	if b == nil {
 		return []byte{}
@@ -105,7 +108,8 @@ func decodeJSON(b []byte, ops []op) ([]op, error) {
 
 func encodeGob(b []byte, ops []op, x *extras) ([]byte, error) {
 	buf := bytes.NewBuffer(b)
-	err := gob.NewEncoder(buf).Encode(formOf(ops, x)) // types and all: an entry must stand for itself
+	// A new encoder repeats the type definitions, so that each entry can be decoded on its own.
+	err := gob.NewEncoder(buf).Encode(formOf(ops, x))
 	return buf.Bytes(), err
 }
 
@@ -121,7 +125,7 @@ func decodeGob(b []byte, ops []op) ([]op, error) {
 	return f.ops(ops)
 }
 
-var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // tells bytes from text
+var msgpack = &msgcodec.MsgpackHandle{WriteExt: true} // WriteExt distinguishes bytes from strings
 
 func encodeMsgpack(b []byte, ops []op, x *extras) ([]byte, error) {
 	var out []byte
@@ -141,7 +145,7 @@ func decodeMsgpack(b []byte, ops []op) ([]op, error) {
 	return f.ops(ops)
 }
 
-// avroSchema is on disks, though not in them: a new one needs a new codec.
+// avroSchema is not stored in entries, but entries on disk depend on it: a new schema needs a new codec.
 var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [{"name": "commands", "type": {"type": "array", "items":
 	{"type": "record", "name": "command", "fields": [
 		{"name": "command", "type": "string"},
@@ -152,9 +156,9 @@ var avroSchema = avro.MustParse(`{"type": "record", "name": "entry", "fields": [
 			{"name": "name", "type": "string"}, {"name": "value", "type": "string"}]}}},
 		{"name": "padding", "type": "string"}]}}}]}`)
 
-// avroAPIs bound what lengths in an entry may claim by the entry's own: neither
-// arrays nor bytes have more items than it has bytes. The library has such
-// bounds, but keeps what it compiles with them, so there are a few.
+// avroAPIs limit the lengths that an entry may claim according to the entry's size: no array or byte string has more
+// items than the entry has bytes. The library caches compiled decoders for each configuration of limits, so there are
+// only a few size classes.
 var avroAPIs = func() (all []avroAPI) {
 	for n := 1 << 10; n <= 1<<26; n <<= 4 {
 		all = append(all, avroAPI{n, avro.Config{MaxByteSliceSize: n, MaxSliceAllocSize: n}.Freeze()})
@@ -163,7 +167,7 @@ var avroAPIs = func() (all []avroAPI) {
 }()
 
 type avroAPI struct {
-	most int // bytes of an entry
+	most int // size in bytes of the largest entry that this API decodes
 	avro.API
 }
 
@@ -178,7 +182,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 		return nil, fmt.Errorf("entry has %d bytes, more than %d", len(b), avroAPIs[len(avroAPIs)-1].most)
 	}
 	defer func() {
-		if p := recover(); p != nil { // a negative length
+		if p := recover(); p != nil { // the library panics on a negative length
 			err = fmt.Errorf("malformed: %v", p)
 		}
 	}()
@@ -195,7 +199,7 @@ func decodeAvro(b []byte, ops []op) (_ []op, err error) {
 	return f.ops(ops)
 }
 
-// xmlEntry is an entryForm for XML, which has no bytes.
+// xmlEntry is the equivalent of entryForm for XML, which cannot hold raw bytes.
 type xmlEntry struct {
 	XMLName  xml.Name     `xml:"entry"`
 	Commands []xmlCommand `xml:"command"`
@@ -214,7 +218,7 @@ type xmlOnce struct {
 	Seq     uint64   `xml:"seq"`
 }
 
-// xmlBytes is base64 in XML.
+// xmlBytes is a byte slice that is encoded as base64 in XML.
 type xmlBytes []byte
 
 func (x xmlBytes) MarshalText() ([]byte, error) {

@@ -52,7 +52,7 @@ func snapshotOf(tb testing.TB, f *fsm) []byte {
 func TestSnapshotRoundTrip(t *testing.T) {
 	f := filledFSM(300)
 	b := snapshotOf(t, f)
-	g := filledFSM(7) // its state must go
+	g := filledFSM(7) // Restore must discard this state
 	if err := g.Restore(io.NopCloser(bytes.NewReader(b))); err != nil {
 		t.Fatal(err)
 	}
@@ -100,7 +100,8 @@ func TestOldestSessionIsForgotten(t *testing.T) {
 	for i := range maxSessions {
 		open(i)
 	}
-	f.apply(&op{kind: opSet, args: [][]byte{{1}, {1}}, session: []byte("0"), seq: 1}) // used: no longer the oldest
+	// Using session 0 makes session 1 the least recently used.
+	f.apply(&op{kind: opSet, args: [][]byte{{1}, {1}}, session: []byte("0"), seq: 1})
 	open(maxSessions)
 	for id, known := range map[string]bool{"0": true, "1": false, "2": true, fmt.Sprint(maxSessions): true} {
 		if _, got := f.sessions.byID[id]; got != known {
@@ -112,7 +113,8 @@ func TestOldestSessionIsForgotten(t *testing.T) {
 	}
 }
 
-// TestResultsOfSessionsAreBounded: a CAS that misses has the whole value as its result.
+// TestResultsOfSessionsAreBounded fills sessions with failed CAS commands, each of which has the whole current value as
+// its result.
 func TestResultsOfSessionsAreBounded(t *testing.T) {
 	f := newFSM(Config{})
 	key, value := []byte("k"), make([]byte, maxValue)

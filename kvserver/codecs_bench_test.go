@@ -9,16 +9,16 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// Bounds of one turn.
+// The number and length of the time slices in which a codec is measured.
 const (
-	codecTurns = 4 // of each codec
+	codecTurns = 4 // time slices per codec
 	codecWarm  = 100 * time.Millisecond
 	codecTurn  = 400 * time.Millisecond
 )
 
-// BenchmarkPutCodecs compares what clients get with each codec, turn by turn in
-// one run: 100 clients, three nodes as processes, wal, 256-byte values; plain, and
-// with 4 KiB of padding and 20 fields in each command.
+// BenchmarkPutCodecs compares the throughput and latency of the codecs in alternating time slices of one run: 100
+// clients, three nodes as processes, wal, 256-byte values. It runs once with plain commands, and once with 4 KiB of
+// padding and 20 fields in each command.
 func BenchmarkPutCodecs(b *testing.B) {
 	b.Run("plain", func(b *testing.B) { comparePuts(b, 0, 0) })
 	b.Run("fat", func(b *testing.B) { comparePuts(b, 4<<10, 20) })
@@ -40,7 +40,7 @@ func comparePuts(b *testing.B, bloat, fields int) {
 	}
 	for turn := range codecTurns {
 		for i := range codecs {
-			if turn%2 == 1 { // a drift of the host hits all alike
+			if turn%2 == 1 { // reverse the order, so that drift in the host's speed affects all codecs equally
 				i = len(codecs) - 1 - i
 			}
 			before := clusters[i].cpuTimes()
@@ -62,12 +62,12 @@ func comparePuts(b *testing.B, bloat, fields int) {
 		var m Metrics
 		clusters[i].admin(clusters[i].procLeader(), "GET", "/metrics", "", &m)
 		b.Run(codecs[i].name, func(b *testing.B) {
-			for b.Loop() { // it has been measured: the codecs have taken turns
+			for b.Loop() { // empty: the measurement was done above, and this sub-benchmark only reports it
 			}
 			b.ReportMetric(float64(s.ops)/s.took.Seconds(), "ops/s")
 			b.ReportMetric(s.p50, "p50-ms")
 			b.ReportMetric(s.p99, "p99-ms")
-			b.ReportMetric(s.cpu.Seconds()*1e6/float64(s.ops), "cpu-µs/op") // warming included
+			b.ReportMetric(s.cpu.Seconds()*1e6/float64(s.ops), "cpu-µs/op") // includes the warm-up
 			b.ReportMetric(float64(m.Codec.Encode.Bytes)/float64(m.Codec.Encode.Commands), "bytes/op")
 			b.ReportMetric(0, "ns/op")
 		})

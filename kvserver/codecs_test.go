@@ -22,13 +22,13 @@ import (
 
 var updateGolden = flag.Bool("update", false, "write testdata anew")
 
-// sameOps compares commands: an argument that is empty is one whether it is nil or not, a session is not.
+// sameOps compares commands. A nil argument equals an empty one, but a nil session differs from an empty one.
 var sameOps = cmp.Options{cmpopts.EquateEmpty(), cmp.Comparer(func(a, b op) bool {
 	return a.kind == b.kind && slices.EqualFunc(a.args, b.args, bytes.Equal) && a.seq == b.seq &&
 		(a.session == nil) == (b.session == nil) && bytes.Equal(a.session, b.session)
 })}
 
-// entryAs encodes with a codec.
+// encodeWithCodec returns ops encoded as one entry with the named codec.
 func entryAs(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
 	tb.Helper()
 	c, err := newCoding(codec, bloat, fields)
@@ -42,7 +42,7 @@ func entryAs(tb testing.TB, codec string, ops []op, bloat, fields int) []byte {
 	return b
 }
 
-// sampleOps are commands of all kinds, with all bytes.
+// sampleOps returns commands of every kind, whose arguments contain every byte value.
 func sampleOps() []op {
 	all := make([]byte, 256)
 	for i := range all {
@@ -98,9 +98,8 @@ func TestCodecsRoundTrip(t *testing.T) {
 	}
 }
 
-// TestEntriesOnDisksStayReadable holds every codec to what earlier versions
-// wrote. What they write may change only in ways that these versions read: if
-// it does, add to the file and do not replace.
+// TestEntriesOnDisksStayReadable checks every codec against entries that earlier versions wrote. An encoding may change
+// only in ways that those versions can read. If it does change, add to the golden file and keep the old entries.
 func TestEntriesOnDisksStayReadable(t *testing.T) {
 	const path = "testdata/entries.golden"
 	golden := []op{words(opSet, "key1", "value1"), {kind: opAppend, args: [][]byte{[]byte("k"), {0, 255}}, session: []byte("s"), seq: 7}, words(opDel, "a", "b")}
@@ -135,7 +134,8 @@ func TestEntriesOnDisksStayReadable(t *testing.T) {
 		} else if diff := cmp.Diff(golden, got, sameOps); diff != "" {
 			t.Errorf("%s, %d fields (-want +got):\n%s", parts[0], n, diff)
 		}
-		if now := entryAs(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry { // gob numbers its types as they come
+		// gob is exempt from this comparison, because its type ids depend on the order of first use.
+		if now := entryAs(t, parts[0], golden, 3*n, n); parts[0] != "gob" && string(now) != entry {
 			t.Errorf("%s, %d fields, is written differently now:\n%q, was\n%q", parts[0], n, now, entry)
 		}
 	}
@@ -168,14 +168,13 @@ func TestEntriesThatCannotBeReadSayWhy(t *testing.T) {
 	}
 }
 
-// TestDamagedEntriesAreReadInBounds cuts and changes entries of all codecs
-// everywhere: no panic, and no more memory than a bound that does not depend on
-// lengths that an entry claims.
+// TestDecodingDamagedEntriesUsesBoundedMemory truncates and corrupts entries of every codec at many offsets. Decoding
+// must not panic, and must stay within a memory limit that does not depend on the lengths that an entry claims.
 func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 	if testing.Short() {
 		t.Skip("takes seconds")
 	}
-	const most = 192 << 20 // in all; gob takes steps of 10 MiB
+	const most = 192 << 20 // bytes allocated by one decode; gob allocates in steps of 10 MiB
 	for _, name := range codecNames() {
 		t.Run(name, func(t *testing.T) {
 			b := entryAs(t, name, sampleOps()[:6], 10, 2)
@@ -183,7 +182,7 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 			var before, after runtime.MemStats
 			try := func(b []byte) {
 				runtime.ReadMemStats(&before)
-				decodeEntry(b, nil) // any answer will do
+				decodeEntry(b, nil) // only panics and memory use matter, not the result
 				runtime.ReadMemStats(&after)
 				peak = max(peak, after.TotalAlloc-before.TotalAlloc)
 			}
@@ -205,8 +204,8 @@ func TestDamagedEntriesAreReadInBounds(t *testing.T) {
 	}
 }
 
-// TestACodecIsANodesOwn runs nodes with different codecs, hands leadership round,
-// restarts all of them with yet others, and looks for everything in everybody.
+// TestNodesWithDifferentCodecsInteroperate runs nodes with different codecs, makes each the leader in turn, restarts
+// all of them with other codecs, and checks that every node has every write.
 func TestACodecIsANodesOwn(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts nodes and transfers leadership")
@@ -246,7 +245,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 	for i := range k.nodes {
 		var m Metrics
 		eventually(t, k.conf[i].ID+" that leads", func() bool {
-			if lead := k.leader(); lead != i { // on a busy host somebody else may be elected right after a transfer
+			if lead := k.leader(); lead != i { // on a busy host another node may be elected right after a transfer
 				var out any
 				k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[i].ID), &out)
 			}
@@ -255,7 +254,7 @@ func TestACodecIsANodesOwn(t *testing.T) {
 			}
 			write()
 			k.admin(i, "GET", "/metrics", "", &m)
-			return m.Codec.Encode.Commands >= 20 // fewer if it lost the leadership during the writes
+			return m.Codec.Encode.Commands >= 20 // fewer if the node lost its leadership during the writes
 		})
 		if m.Codec.Name != k.conf[i].Codec || m.Codec.Encode.Commands < 20 || m.Codec.Decode.Commands < m.Codec.Encode.Commands || m.Codec.Decode.Bytes == 0 {
 			t.Errorf("%s's account: %+v", k.conf[i].ID, m.Codec)
@@ -291,8 +290,8 @@ func TestBatchesOfFatCommandsStayInBounds(t *testing.T) {
 	}
 }
 
-// TestProfilesTellCodecs looks at a goroutine's labels, which are those of CPU
-// profiles, while it encodes.
+// TestEncodingSetsProfileLabels checks the pprof labels of a goroutine while it encodes. CPU profiles use the same
+// labels.
 func TestProfilesTellCodecs(t *testing.T) {
 	var seen strings.Builder
 	look := &codec{name: "look", encode: func(b []byte, _ []op, _ *extras) ([]byte, error) {
@@ -312,8 +311,7 @@ func TestProfilesTellCodecs(t *testing.T) {
 	}
 }
 
-// BenchmarkCodec is what an entry costs in each codec: 256-byte values, one
-// command and 64 in an entry.
+// BenchmarkCodec measures the cost of an entry in each codec, with 256-byte values and 1 or 64 commands per entry.
 func BenchmarkCodec(b *testing.B) {
 	for _, n := range []int{1, 64} {
 		ops := make([]op, n)
@@ -360,8 +358,8 @@ func fuzzSeeds(f *testing.F) {
 	}
 }
 
-// FuzzEntry reads anything as an entry. What is one can be applied, and written
-// by every codec so that it reads the same.
+// FuzzEntry decodes arbitrary bytes as an entry. An entry that decodes must be safe to apply, and must survive a round
+// trip through every codec.
 func FuzzEntry(f *testing.F) {
 	fuzzSeeds(f)
 	f.Fuzz(func(t *testing.T, b []byte) {
@@ -382,8 +380,8 @@ func FuzzEntry(f *testing.F) {
 	})
 }
 
-// TestACodecIsSwitchedLive switches the leader's codec and back, and reads what
-// comes into everybody's log from the files.
+// TestCodecFaultChangesEntriesInEveryLog switches the leader's codec and back, and checks the new entries in every
+// node's log files.
 func TestACodecIsSwitchedLive(t *testing.T) {
 	k := startCluster(t, 3, func(c *Config) { c.CodecFields = 1 }, nil)
 	lead := k.leader()

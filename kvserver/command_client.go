@@ -10,19 +10,19 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// An identity is what a connection says of itself. [front.mu] guards it.
+// An identity holds the name, library and protocol version that a client has declared. [frontEnd.mu] guards it.
 type identity struct {
 	name, lib, version string
 	resp3              bool
 }
 
-// noSuchUser is Redis' own text (acl.c).
+// replyNoSuchUser is the error text that Redis uses (acl.c).
 const noSuchUser = "WRONGPASS invalid username-password pair or user is disabled."
 
-// badName is Redis' own text (networking.c).
+// replyBadClientName is the error text that Redis uses (networking.c).
 const badName = "ERR Client names cannot contain spaces, newlines or special characters."
 
-// auth answers as a Redis whose default user has no password: any will do for that user.
+// authCommand answers AUTH like a Redis whose default user has no password: it accepts any password for that user.
 func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch {
 	case len(args) == 2:
@@ -36,8 +36,8 @@ func auth(_ *front, w *resp.Writer, _ *client, args [][]byte) {
 	}
 }
 
-// hello answers HELLO [version [AUTH user password] [SETNAME name]] and goes on in
-// that version of the protocol.
+// helloCommand answers HELLO [version [AUTH user password] [SETNAME name]] and switches the connection to that version
+// of the protocol.
 func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	resp3 := w.Version3
 	name := []byte(nil)
@@ -93,7 +93,7 @@ func hello(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	w.Array(0)
 }
 
-// reset makes the connection as it was when it was new.
+// resetCommand answers RESET, which returns the connection to its initial state.
 func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
 	w.Version3 = false
 	cl.stale = false
@@ -104,19 +104,19 @@ func reset(f *front, w *resp.Writer, cl *client, _ [][]byte) {
 	w.Word("RESET")
 }
 
-// identify has change note what a connection says of itself.
+// withIdentity calls change with the connection's identity while holding f.mu.
 func (f *front) identify(cl *client, change func(*identity)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	change(&cl.identity)
 }
 
-// isName reports whether Redis would take it as the name of a client or a library.
+// isValidClientName reports whether Redis would accept name as the name of a client or a library.
 func isName(name []byte) bool {
 	return len(name) <= maxSession && !slices.ContainsFunc(name, func(c byte) bool { return c < '!' || c > '~' })
 }
 
-// clientCommand answers CLIENT. What it refuses, libraries that ask for it go on without.
+// clientCommand answers CLIENT. Client libraries continue without the subcommands that it refuses.
 func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	sub := args[1]
 	rest := args[2:]
@@ -160,9 +160,9 @@ func clientCommand(f *front, w *resp.Writer, cl *client, args [][]byte) {
 	}
 }
 
-// track lets a client switch on what it may use later: with OPTIN nothing is tracked
-// before CLIENT CACHING YES, which is refused. Without it, the client would rely at
-// once on being told of changes.
+// clientTracking answers CLIENT TRACKING. It accepts ON only with OPTIN, because then nothing is tracked before CLIENT
+// CACHING YES, which is refused. Without OPTIN the client would at once rely on invalidation messages, which kvserver
+// does not send.
 func track(w *resp.Writer, options [][]byte) {
 	optin := len(options) > 1 && !slices.ContainsFunc(options[1:], func(o []byte) bool { return !is(o, "optin", "noloop") }) &&
 		slices.ContainsFunc(options[1:], func(o []byte) bool { return is(o, "optin") })
@@ -194,7 +194,8 @@ func (f *front) setInfo(w *resp.Writer, cl *client, what, value []byte) {
 	}
 }
 
-// describe has a line for each of some connections, or of all, in the words of Redis.
+// describeClients returns one line in the format of CLIENT LIST for each given connection, or for all connections if
+// none is given.
 func (f *front) describe(some ...*client) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -222,7 +223,8 @@ func quit(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
 	cl.quit = true
 }
 
-// stale switches a connection to local reads, as a Redis Cluster client asks a replica.
+// staleReadsCommand returns the handler of READONLY (allow is true) or READWRITE. READONLY switches a connection to
+// local reads; a Redis Cluster client sends it to read from a replica.
 func stale(v bool) func(*front, *resp.Writer, *client, [][]byte) {
 	return func(_ *front, w *resp.Writer, cl *client, _ [][]byte) {
 		cl.stale = v

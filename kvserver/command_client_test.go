@@ -10,8 +10,8 @@ import (
 	"testing"
 )
 
-// TestConnectionCommands compares with what Redis 7.0 answers, but for the server's
-// name, and for CLIENT SETINFO and NO-TOUCH, which are of 7.2.
+// TestConnectionCommands compares replies with those of Redis 7.0, except for the server's name, and for CLIENT SETINFO
+// and NO-TOUCH, which Redis 7.2 added.
 func TestConnectionCommands(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const (
@@ -25,7 +25,7 @@ func TestConnectionCommands(t *testing.T) {
 	)
 	for _, tt := range []struct {
 		name  string
-		lines [][2]string // command, answer
+		lines [][2]string // each pair is a command and its expected reply
 	}{
 		{"version 2 is the default", [][2]string{{"HELLO", hello2}, {"GET none", "$-1\r\n"}, {"CONFIG GET save", "*2\r\n$4\r\nsave\r\n$0\r\n\r\n"}}},
 		{"version 3 has nulls and maps of its own", [][2]string{
@@ -100,7 +100,8 @@ func TestConnectionCommands(t *testing.T) {
 	}
 }
 
-// TestConnectionsAreListed: each with its name and version, oldest first.
+// TestClientListShowsAllConnections checks that each connection is listed with its name and protocol version, oldest
+// first.
 func TestConnectionsAreListed(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	a, b := k.dial(0), k.dial(0)
@@ -114,8 +115,8 @@ func TestConnectionsAreListed(t *testing.T) {
 	}
 }
 
-// TestWebPageCannotWrite sends what browsers send for a page's script: the
-// connection ends before the body, which has a command in each line.
+// TestWebPageCannotWrite sends the HTTP requests that a browser would send for a page's script. The server must close
+// the connection before it reaches the body, which contains a command.
 func TestWebPageCannotWrite(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	const body = "Content-Type: text/plain\r\nContent-Length: 16\r\n\r\nSET pwned yes\r\n"

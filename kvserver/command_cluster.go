@@ -13,10 +13,9 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// clusterCommand answers what clients of Redis Cluster ask to find their way:
-// where the slots are, as this node knows it. A node is a master of the shards
-// that it leads, and if it leads none, a replica of the first shard's leader. A
-// cluster of one shard is one, too: its followers redirect to the leader.
+// clusterCommand answers CLUSTER, which Redis Cluster clients use to find the node of each slot. The reply is this
+// node's view. A node is a master of the shards that it leads; if it leads none, it is a replica of the first shard's
+// leader. A cluster with one shard is presented the same way: its followers redirect to the leader.
 func clusterCommand(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	switch sub := args[1]; {
 	case is(sub, "slots") && len(args) == 2:
@@ -36,23 +35,23 @@ func clusterCommand(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	}
 }
 
-// nodeID is a node's name in Redis' form, 40 hexadecimal digits.
+// nodeID returns a node's name in the format of Redis node ids: 40 hexadecimal digits.
 func nodeID(id string) string {
 	sum := sha1.Sum([]byte(id))
 	return hex.EncodeToString(sum[:])
 }
 
-// address splits a peer's address for clients.
+// clientHostPort splits a peer's client address into host and port.
 func (p Peer) address() (host string, port int) {
 	host, text, err := net.SplitHostPort(p.Client)
 	if err != nil {
 		return p.Client, 0
 	}
-	port, _ = strconv.Atoi(text) // a name of a port is of no use to these clients
+	port, _ = strconv.Atoi(text) // 0 for a named port, which Redis clients cannot use
 	return host, port
 }
 
-// clusterSlots lists ranges of slots: first, last, the leader, the others.
+// clusterSlots answers CLUSTER SLOTS. Each range has its first and last slot, its leader, and then the other nodes.
 func (f *front) clusterSlots(w *resp.Writer) {
 	peers, owners := f.owners()
 	w.Array(len(owners))
@@ -72,7 +71,7 @@ func (f *front) clusterSlots(w *resp.Writer) {
 	}
 }
 
-// clusterShards lists the shards in the words of Redis 7.
+// clusterShards answers CLUSTER SHARDS in the format of Redis 7.
 func (f *front) clusterShards(w *resp.Writer) {
 	peers, owners := f.owners()
 	w.Array(len(owners))
@@ -106,10 +105,9 @@ func (f *front) clusterShards(w *resp.Writer) {
 	}
 }
 
-// owners returns the nodes, and for each shard the index of the node that clients should
-// take for its leader. Where none is known, this node stands in: it does answer, and
-// will say where the leader is as soon as there is one. A shard that were missing
-// would be missing to a client until it asks again, which may take a minute.
+// shardOwners returns the nodes, and for each shard the index of the node that clients should treat as its leader. If
+// no leader is known, this node names itself, because it is reachable and will redirect clients as soon as there is a
+// leader. If the shard were left out, a client would miss it until its next topology refresh, which may take a minute.
 func (f *front) owners() (peers []Peer, owners []int) {
 	peers = f.groups[0].voters()
 	for _, g := range f.groups {
@@ -122,7 +120,7 @@ func (f *front) owners() (peers []Peer, owners []int) {
 	return peers, owners
 }
 
-// clusterNodes has a line for each node:
+// clusterNodes returns the reply to CLUSTER NODES, with one line for each node:
 //
 //	id host:port@port flags master-id ping pong epoch link-state slots...
 func (f *front) clusterNodes() string {

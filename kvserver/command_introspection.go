@@ -27,7 +27,7 @@ func info(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	w.Text(all)
 }
 
-// command answers COMMAND: libraries ask where a command's keys are, redis-cli for its hints.
+// commandCommand answers COMMAND. Libraries use it to find a command's keys, and redis-cli uses it for hints.
 func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	names := slices.DeleteFunc(sortedKeys(f.table), func(name string) bool { return f.table[name].frames })
 	if len(args) == 1 {
@@ -80,7 +80,7 @@ func command(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	}
 }
 
-// describe tells libraries of a command in the form of Redis 7.
+// writeInfo writes the command's entry of COMMAND INFO, in the format of Redis 7.
 func (s *spec) describe(w *resp.Writer) {
 	w.Array(10) // name, arity, flags, first key, last key, step, categories, tips, keys, subcommands
 	w.Bulk(s.name)
@@ -104,7 +104,7 @@ func (s *spec) describe(w *resp.Writer) {
 	}
 }
 
-// explain tells people of a command.
+// writeDocs writes the command's entry of COMMAND DOCS.
 func (s *spec) explain(w *resp.Writer) {
 	w.Pairs(4)
 	for _, word := range []string{"summary", s.summary, "since", "1.0.0", "group", s.group, "arguments"} {
@@ -142,7 +142,7 @@ func (f *front) getKeys(w *resp.Writer, words [][]byte) {
 	}
 }
 
-// places says which of a command's words are keys, as clients of Redis Cluster ask.
+// keyPositions returns the positions of the keys among a command's arguments, as Redis Cluster clients expect them.
 func (s *spec) places() (first, last, step int64) {
 	switch {
 	case s.local != nil || s.kind == opDBSize:
@@ -155,7 +155,7 @@ func (s *spec) places() (first, last, step int64) {
 	return 1, 1, 1
 }
 
-// config answers what redis-benchmark asks before it starts.
+// configCommand answers CONFIG GET for the settings that tools such as redis-benchmark request when they start.
 func config(f *front, w *resp.Writer, _ *client, args [][]byte) {
 	if !is(args[1], "get") || len(args) < 3 {
 		w.Fail("ERR only CONFIG GET is supported")

@@ -6,12 +6,11 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// There are no transactions, but what many libraries call a pipeline is one. What
-// its client has sent between MULTI and EXEC was to happen together and must not
-// happen one by one. So MULTI opens a transaction as in Redis, each command in it
-// is refused with a hint, and EXEC says that nothing was done.
+// kvserver has no transactions, but many libraries implement their pipelines as one. Commands between MULTI and EXEC
+// are meant to take effect together and must not be executed one by one. So MULTI opens a transaction as in Redis, each
+// command in it is refused with a hint, and EXEC reports that nothing was executed.
 
-// transact returns what a command means to a client that may be in a transaction.
+// trackTransaction updates the client's MULTI state for s, and returns s with an error reply set if it must be refused.
 func (cl *client) transact(s step) step {
 	name := ""
 	if s.spec != nil {
@@ -37,5 +36,5 @@ func (cl *client) transact(s step) step {
 	return s
 }
 
-// opened answers MULTI, and DISCARD in a transaction.
+// okCommand replies OK. It handles MULTI, and DISCARD in a transaction.
 func opened(_ *front, w *resp.Writer, _ *client, _ [][]byte) { w.Word("OK") }

@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// What clients of Redis may ask for and do not get, by what they are told.
+// unsupportedByHint maps each hint to the space-separated names of the unsupported Redis commands that get it.
 var refusals = map[string]string{
 	"values do not expire":                  "expire pexpire expireat pexpireat expiretime pexpiretime persist setex psetex getex",
 	"GET the value, then CAS":               "incr incrby incrbyfloat decr decrby getset setrange",
@@ -21,7 +21,7 @@ var refusals = map[string]string{
 	"values are strings": "lpush rpush lpop rpop lrange llen blpop brpop hset hget hmget hgetall hdel hincrby sadd srem smembers sismember zadd zrem zrange zscore xadd xread xrange setbit getbit bitcount pfadd pfcount geoadd",
 }
 
-// refused holds why a command is not there, or what to use instead, by its name.
+// unsupportedHints returns a map from the name of an unsupported command to the reason, or to what to use instead.
 var refused = sync.OnceValue(func() map[string]string {
 	out := map[string]string{}
 	for why, names := range refusals {

@@ -6,7 +6,7 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// newTable returns the protocol. Names are at most 16 bytes.
+// newCommandTable returns all commands, indexed by name. Names are at most 16 bytes.
 func newTable() table {
 	t := table{}
 	for _, s := range commands {
@@ -16,7 +16,7 @@ func newTable() table {
 	return t
 }
 
-// Groups of commands, as the manual has them.
+// The command groups that COMMAND DOCS reports.
 const (
 	ofKeys       = "string"
 	ofSessions   = "session"
@@ -25,7 +25,7 @@ const (
 	ofCluster    = "cluster"
 )
 
-// commands are the words of the protocol. COMMAND DOCS and README.md tell of each what stands here.
+// commands lists the commands of the protocol. COMMAND DOCS and the table in README.md are generated from it.
 var commands = []spec{
 	{
 		name: "get", arity: 2, kind: opGet, group: ofKeys, usage: "key",
@@ -107,13 +107,13 @@ var commands = []spec{
 
 	{name: "cluster", arity: -2, local: clusterCommand, group: ofCluster, usage: "SLOTS | SHARDS | NODES | INFO | MYID | KEYSLOT key", summary: "Describes the cluster as Redis Cluster does: which node leads the shard of a key."},
 
-	// Refused, but known: see command_transaction.go.
+	// Transactions are recognized so that they can be refused; see command_transaction.go.
 	{name: "multi", arity: 1, frames: true, local: opened},
 	{name: "exec", arity: 1, frames: true},
 	{name: "discard", arity: 1, frames: true, local: opened},
 }
 
-// didSet answers 1 or 0 where SET says OK or null.
+// writeSetNXReply writes 1 or 0 where SET would reply OK or null.
 func didSet(w *resp.Writer, r *result) {
 	if r.code == resOK {
 		w.Number(1)
@@ -130,10 +130,10 @@ func typeOf(w *resp.Writer, r *result) {
 	}
 }
 
-// endless answers how long a key will live: for ever, or not at all.
+// writeTTLReply converts the result of EXISTS to a TTL: -1 if the key exists, since keys never expire, and -2 if not.
 func endless(w *resp.Writer, r *result) { w.Number(r.n - 2) }
 
-// is reports whether word is one of the given ones, whatever its case.
+// equalsAnyFold reports whether word equals one of the given strings, ignoring case.
 func is(word []byte, among ...string) bool {
 	for _, s := range among {
 		if bytes.EqualFold(word, []byte(s)) {

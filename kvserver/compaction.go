@@ -2,11 +2,10 @@ package kvserver
 
 import "context"
 
-// boundLog keeps the log from outgrowing the state. The library counts entries, of
-// which each holds up to a whole batch of commands. So a snapshot is also made when
-// the log behind the last one has more bytes than that snapshot, and more than
-// Config.SnapshotBytes; and no more than this is kept in front of a snapshot: for a
-// follower that needs more, the snapshot is the shorter way.
+// limitLogSize keeps the log from outgrowing the state, until ctx ends. The Raft library counts only entries, and one
+// entry can hold a whole batch of commands. So a snapshot is also taken when the log after the last snapshot has more
+// bytes than both that snapshot and Config.SnapshotBytes. Entries that a snapshot covers are kept only up to the same
+// limit, because a follower that needs more catches up faster from the snapshot.
 func (g *group) boundLog(ctx context.Context) error {
 	for {
 		select {
@@ -15,7 +14,7 @@ func (g *group) boundLog(ctx context.Context) error {
 		case <-g.store.logs.Grown:
 		}
 		if err := g.shortenLog(ctx); err != nil && ctx.Err() == nil {
-			g.log.Warn("compact log", "error", err) // the next growth is the next attempt
+			g.log.Warn("compact log", "error", err) // tried again when the log next grows
 		}
 	}
 }
@@ -40,7 +39,8 @@ func (g *group) shortenLog(ctx context.Context) error {
 	return err
 }
 
-// newestSnapshot returns its last entry, and how many bytes of log are not too many beside it.
+// newestSnapshot returns the index of the newest snapshot's last entry (0 if there is no snapshot), and the log size
+// limit in bytes: the larger of the snapshot's size and Config.SnapshotBytes.
 func (g *group) newestSnapshot() (index, limit uint64, err error) {
 	limit = uint64(g.c.SnapshotBytes)
 	all, err := g.store.snaps.List()

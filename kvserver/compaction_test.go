@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// TestALogIsBoundedInBytes: few entries that are large make a snapshot, and do not
-// stay behind it, also those that were there when the process started.
+// TestLogSizeIsBoundedInBytes checks that a few large entries trigger a snapshot and are then deleted, including
+// entries that were already in the log when the process started.
 func TestALogIsBoundedInBytes(t *testing.T) {
 	for _, log := range []string{"wal", "bolt", "memory"} {
 		t.Run("log "+log, func(t *testing.T) {

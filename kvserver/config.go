@@ -152,7 +152,7 @@ func sortedKeys[V any](m map[string]V) []string {
 	return keys
 }
 
-// withDefaults returns c with defaults filled in, or everything that is wrong with it at once.
+// withDefaults returns c with defaults filled in, and an error that lists every invalid setting.
 func (c Config) withDefaults() (Config, error) {
 	c.Log = cmp.Or(c.Log, "wal")
 	c.Reads = cmp.Or(c.Reads, "readindex")

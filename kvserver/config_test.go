@@ -171,7 +171,8 @@ func TestNodesShareCPUs(t *testing.T) {
 	}
 }
 
-// TestANodeTakesItsShare: a program that is a node, and one that is told how much to take.
+// TestNodeProcessSetsGOMAXPROCS checks that a node process uses its share of the host's CPUs by default, and
+// Config.Procs if that is set.
 func TestANodeTakesItsShare(t *testing.T) {
 	if testing.Short() {
 		t.Skip("starts processes")

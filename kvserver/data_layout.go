@@ -9,11 +9,11 @@ import (
 	"strings"
 )
 
-// A single shard has the data directory to itself; of several, shard i has
-// shards-N/i below it.
+// shardsDirPrefix starts the name of the directory that holds the shards. With N > 1 shards, shard i is stored in
+// shards-N/i below the data directory. A single shard uses the data directory itself.
 const shardsDir = "shards-"
 
-// groupDir is the directory of a shard.
+// groupDir returns the directory of a shard.
 func (c Config) groupDir(shard int) string {
 	if c.Shards == 1 || c.Dir == "" {
 		return c.Dir
@@ -21,7 +21,7 @@ func (c Config) groupDir(shard int) string {
 	return filepath.Join(c.Dir, shardsDir+strconv.Itoa(c.Shards), strconv.Itoa(shard))
 }
 
-// dataDir is the node's data directory, to which a shard's belongs.
+// dataDir returns the node's data directory, given the directory of one of its shards.
 func dataDir(group string) string {
 	if above := filepath.Dir(group); strings.HasPrefix(filepath.Base(above), shardsDir) {
 		return filepath.Dir(above)
@@ -29,8 +29,8 @@ func dataDir(group string) string {
 	return group
 }
 
-// checkLayout refuses to start with another number of shards than before: the
-// keys would be elsewhere.
+// checkLayout returns an error if the data directory was created with a different number of shards, because keys would
+// then map to the wrong shards.
 func (c Config) checkLayout() error {
 	if c.Log == "memory" {
 		return nil

@@ -13,10 +13,10 @@ import (
 )
 
 const (
-	defenceInterval = 100 * time.Millisecond // between two rounds
+	defenceInterval = 100 * time.Millisecond // time between two rounds of the defender
 	drainLimit      = 600 * time.Millisecond // a handover waits this long for the entry in flight
 
-	cpuTrials                = 3 // a follower must win all of them
+	cpuTrials                = 3 // number of CPU probes in a row in which a follower must beat the leader
 	minCPURetry, maxCPURetry = 5 * time.Second, 80 * time.Second
 )
 
@@ -29,9 +29,9 @@ type defender struct {
 
 	lastRound time.Time
 	lastCPU   time.Duration
-	pausedTo  time.Time     // no handover before
-	cpuRetry  time.Duration // pause after CPU probes that found no better node
-	cpuAt     time.Time     // end of that pause
+	pausedTo  time.Time     // no handover happens before this time
+	cpuRetry  time.Duration // how long to wait after CPU probes that found no better node
+	cpuAt     time.Time     // no CPU probe happens before this time
 
 	handOvers, stepDowns atomic.Uint64
 }
@@ -51,6 +51,7 @@ func (d *defender) run(ctx context.Context) error {
 	}
 }
 
+// runRound steps down from the groups whose log hangs. If there are none, it checks whether this node is a slow leader.
 func (d *defender) round(ctx context.Context) {
 	d.trackHeirs(ctx)
 	limit := time.Duration(d.s.c.StepDownAfter)
@@ -75,7 +76,7 @@ func (d *defender) round(ctx context.Context) {
 	}
 }
 
-// survey asks g's followers, and returns the size of g's quorum.
+// survey returns the health reports of g's followers, and the size of g's quorum.
 func (d *defender) survey(ctx context.Context, g *group, probe transport.Probe) (reports []report, quorum int) {
 	voters := g.voters()
 	quorum = len(voters)/2 + 1
@@ -95,6 +96,8 @@ func (d *defender) stepDown(ctx context.Context, hung []*group, limit time.Durat
 	}
 }
 
+// handOverIfSlow gives the slow-leader rule one observation, and hands over the led groups if the rule finds this node
+// slow.
 func (d *defender) checkSpeed(ctx context.Context, led []*group) {
 	o := observation{probe: d.rule.nextProbe(time.Now())}
 	o.reports, o.quorum = d.survey(ctx, led[0], o.probe)
@@ -115,8 +118,9 @@ func (d *defender) checkSpeed(ctx context.Context, led []*group) {
 		"own", found.own.Round(time.Microsecond), "followers", found.peers.Round(time.Microsecond))
 }
 
-// confirmCPU has this node and its best follower ask for a whole CPU at the same time. A follower's normal load says
-// nothing about its capacity, and a leader is always busier than its followers.
+// confirmCPUStarvation reports whether the best follower gets much more CPU time than this node when both spin at the
+// same time. Normal load cannot show this: it does not reveal a follower's capacity, and a leader is always busier than
+// its followers.
 func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 	switch since := time.Since(d.cpuAt); {
 	case since < 0:
@@ -145,7 +149,7 @@ func (d *defender) confirmCPU(ctx context.Context, found *slowness) bool {
 	return true
 }
 
-// leave suspends writes and hands each group to the first of heirs that can win an election.
+// handOverGroups suspends writes and hands each group to the first of successors that can win an election.
 func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, count *atomic.Uint64, msg string,
 	args ...any,
 ) {
@@ -177,7 +181,8 @@ func (d *defender) leave(ctx context.Context, groups []*group, heirs []report, c
 	}
 }
 
-// awaitHeir waits briefly until the preferred heir has the longest log in all groups, and returns the last reports.
+// awaitSuccessor waits briefly until the preferred successor has the longest log in all groups, and returns the last
+// reports.
 func (d *defender) awaitHeir(ctx context.Context, groups []*group, heir string) []report {
 	for end := time.Now().Add(defenceInterval); ; <-time.After(catchUpPoll) {
 		reports, quorum := d.survey(ctx, groups[0], transport.NoProbe)
@@ -191,7 +196,7 @@ func (d *defender) awaitHeir(ctx context.Context, groups []*group, heir string) 
 	}
 }
 
-// electable returns the first of heirs that the other followers would vote for.
+// firstElectable returns the first of successors that the other followers would vote for.
 func electable(heirs, reports []report, g *group) (Peer, bool) {
 	for _, h := range heirs {
 		if hasLongestLog(h.ID, reports, g) && indexOf(g.voters(), h.ID) >= 0 {
@@ -208,7 +213,7 @@ func hasLongestLog(id string, reports []report, g *group) bool {
 	})
 }
 
-// trackHeirs keeps redirects correct until Raft learns of the new leader, which it cannot while the disk hangs.
+// trackSuccessors keeps redirects correct until Raft learns of the new leader, which it cannot while the disk hangs.
 func (d *defender) trackHeirs(ctx context.Context) {
 	var reports []report
 	asked := false
@@ -232,8 +237,8 @@ func (d *defender) trackHeirs(ctx context.Context) {
 	}
 }
 
-// resign ends this node's service as the leader of term, and makes heir start an election. If that fails, the followers
-// elect a leader after their heartbeat timeout.
+// resign ends this node's service as the leader of term, and makes successor start an election. If that fails, the
+// followers elect a leader after their heartbeat timeout.
 func (g *group) resign(term uint64, heir Peer) {
 	g.heir.Store(&heir)
 	g.reads.renounce(term)

@@ -9,6 +9,7 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
+// startClusterWithTestDisks starts three nodes whose log appends the test can delay or block.
 func startOnDisks(t *testing.T, tune func(*Config)) *testCluster {
 	conf := testConfigs(t, 3, func(c *Config) {
 		steady(c) // only a handover changes the leader
@@ -31,7 +32,7 @@ func TestALeaderWhoseLogHangsStepsDown(t *testing.T) {
 	}
 	heir := k.leader(old)
 	k.dial(heir).must("OK", "SET", "k", "new")
-	c.mustRedirect("k", k.conf[heir].Client) // no lease read
+	c.mustRedirect("k", k.conf[heir].Client) // the old leader must not serve the read from its lease
 	if st, d := k.nodes[old].s.status(), k.nodes[old].s.defences(); st.Role != "follower" || d.StepDowns != 1 {
 		t.Errorf("the old leader is a %s with %+v", st.Role, d)
 	}
@@ -68,13 +69,14 @@ func TestASlowLeaderHandsOverAllItsShards(t *testing.T) {
 
 func TestSlowLeaderRule(t *testing.T) {
 	const ms = time.Millisecond
-	// A node's latencies. probe is that of a disk probe, link the node's own round trip to a quorum.
+	// A node holds a follower's latencies: probe is the result of a disk probe, and link is the follower's own round
+	// trip to a quorum.
 	type node struct{ disk, probe, rtt, link, handedOver time.Duration }
 	fast, fine, stuck := node{disk: ms, probe: ms}, node{disk: 2 * ms}, node{disk: ms, probe: probeFailed}
 	far, near, former := node{rtt: 20 * ms, link: 20 * ms}, node{rtt: 20 * ms, link: ms}, node{handedOver: time.Hour}
 	slow := node{disk: 50 * ms, probe: 50 * ms}
 	for name, tt := range map[string]struct {
-		disk, stall, cpu time.Duration // the leader's
+		disk, stall, cpu time.Duration // the leader's append latency, scheduling stall and CPU time per second
 		every            int           // the leader's disk is slow in one of this many rounds
 		followers        []node
 		cause, heir      string

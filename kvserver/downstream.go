@@ -64,41 +64,41 @@ func (d Downstream) check() (errs []error) {
 	return errs
 }
 
-// A downMeter counts what all of a node's groups wrote through.
+// A downstreamMeter counts the write-through traffic of all groups of a node.
 type downMeter struct {
 	writes, failed, retried, dropped, late atomic.Uint64
 	took, wait                             histogram
 }
 
-// A through is one group's write-through queue.
+// A writeThrough is one group's queue of updates for the downstream cache, with the worker that sends them.
 type through struct {
 	Downstream
-	most  int           // commands that may wait
-	limit time.Duration // for an answer
+	most  int           // maximum number of queued commands
+	limit time.Duration // how long a client's command may wait for its reply
 	read  func(ops []op, res []result)
 	meter *downMeter
 	notes *stages.Recorder
 	group uint8
 	wake  chan struct{}
-	ctx   context.Context // ends with abandon
+	ctx   context.Context // canceled by abandon
 	end   context.CancelFunc
 
 	mu      sync.Mutex
-	waiting []delivery // those under way first
-	queued  int        // commands of them
+	waiting []delivery // queued deliveries, starting with those being sent
+	queued  int        // total number of commands in waiting
 
-	// The worker's own.
-	conn net.Conn // nil: none; closes with ctx
+	// Only the worker goroutine uses the following fields.
+	conn net.Conn // nil while not connected; closed when ctx ends
 	in   *bufio.Reader
 	stop func() bool
 }
 
-// A delivery is what one entry changed.
+// A delivery holds the cache updates that result from one log entry.
 type delivery struct {
-	commands []byte // encoded
+	commands []byte // SET and DEL commands, encoded in the Redis protocol
 	n        int
 	applied  time.Time
-	slots    []slot // that wait for it
+	slots    []slot // the client commands whose replies wait for this delivery
 	res      []result
 	at       passage
 }
@@ -112,12 +112,12 @@ func newThrough(c Config, read func([]op, []result), meter *downMeter) *through 
 	return t
 }
 
-// deliver takes over a batch of commands that have been applied, and answers
-// those that nobody needs to wait for. It keeps nothing of what it is given.
+// deliver queues the cache updates for a batch of applied commands, and at once answers the commands that need not wait
+// for the cache. It does not retain the slices that it is given.
 func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 	d := delivery{applied: time.Now(), at: at}
 	var gets []op
-	var free []int // who need not wait
+	var free []int // indexes of the commands that need not wait for the cache
 	for i := range ops {
 		keys := changed(&ops[i], &res[i])
 		for _, k := range keys {
@@ -130,7 +130,7 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 		d.slots = append(d.slots, batch[i])
 		d.res = append(d.res, res[i])
 	}
-	defer func() { // with its answer, a client's command may be overwritten
+	defer func() { // answer last, because a client's command may be overwritten once it has its reply
 		for _, i := range free {
 			batch[i].pass(res[i], at)
 		}
@@ -139,7 +139,8 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 	if d.n == 0 {
 		return
 	}
-	// What else this entry, or a later one of another leader, made of a key is as good.
+	// Send the keys' current values. It does no harm if they include later writes, from this entry or from another
+	// leader's.
 	values := make([]result, len(gets))
 	t.read(gets, values)
 	for i := range gets {
@@ -164,7 +165,7 @@ func (t *through) deliver(batch []slot, ops []op, res []result, at passage) {
 	nudge(t.wake)
 }
 
-// changed returns the keys that a command has changed.
+// changedKeys returns the keys that a command has changed.
 func changed(o *op, r *result) (keys [][]byte) {
 	switch {
 	case r.code == resFail || r.code == resNil:
@@ -192,7 +193,7 @@ func appendRequest(b []byte, words ...[]byte) []byte {
 	return b
 }
 
-// answer tells the clients of a delivery what came of it.
+// finishDelivery records the outcome of a delivery and answers the commands that waited for it.
 func (t *through) answer(d *delivery, err error) {
 	t.meter.wait.record(time.Since(d.applied))
 	if err != nil {
@@ -209,7 +210,7 @@ func (t *through) answer(d *delivery, err error) {
 	}
 }
 
-// run delivers until abandon.
+// run sends queued deliveries to the cache until abandon is called.
 func (t *through) run() error {
 	defer t.hangUp()
 	for {
@@ -226,7 +227,7 @@ func (t *through) run() error {
 			begun := t.notes.Now()
 			err := t.tryHard(ds)
 			if t.ctx.Err() != nil {
-				return nil // abandon answers
+				return nil // abandon answers the waiting commands
 			}
 			t.notes.Note(&stages.Record{
 				Kind: stages.Through, Group: t.group, Peer: stages.NoPeer, A: ds[0].at.index, B: ds[len(ds)-1].at.index,
@@ -241,7 +242,7 @@ func (t *through) run() error {
 	}
 }
 
-// dequeue removes the deliveries that take returned from the head of the queue.
+// dequeue removes the deliveries that peekBatch returned from the head of the queue.
 func (t *through) dequeue(ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -251,10 +252,10 @@ func (t *through) dequeue(ds []delivery) {
 	t.waiting = slices.Delete(t.waiting, 0, len(ds))
 }
 
-// together is how many commands go downstream at once, unless one delivery is larger.
+// maxPipelineCommands is the most commands sent to the cache in one pipeline, unless a single delivery is larger.
 const together = 1 << 12
 
-// take returns the deliveries at the head of the queue, and leaves them there.
+// peekBatch returns the deliveries at the head of the queue without removing them.
 func (t *through) take() (ds []delivery) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -269,14 +270,14 @@ func (t *through) take() (ds []delivery) {
 	return ds
 }
 
-// tryHard delivers, and tries again as often as it may.
+// sendWithRetries sends the deliveries, and retries up to t.Retries times with exponential backoff.
 func (t *through) tryHard(ds []delivery) error {
 	pause := time.Duration(t.Backoff)
 	for try := 0; ; try++ {
 		began := time.Now()
 		err := t.try(ds, began.Add(time.Duration(t.Timeout)))
 		t.meter.took.record(time.Since(began))
-		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // of dialing, too
+		if e, ok := errors.AsType[net.Error](err); ok && e.Timeout() { // includes dial timeouts
 			t.meter.late.Add(1)
 		}
 		if err == nil || try == t.Retries || t.ctx.Err() != nil {
@@ -293,7 +294,7 @@ func (t *through) tryHard(ds []delivery) error {
 	}
 }
 
-// try writes all commands and reads their answers. After an error the connection is of no use.
+// sendOnce writes all commands and reads their replies. It closes the connection after an error.
 func (t *through) try(ds []delivery, until time.Time) (err error) {
 	defer func() {
 		if err != nil {
@@ -340,7 +341,7 @@ func (t *through) hangUp() {
 	}
 }
 
-// expire answers commands that have waited too long; they go on downstream.
+// expire answers the client commands that have waited too long with UNKNOWN. Their cache updates stay queued.
 func (t *through) expire(now time.Time) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -354,7 +355,7 @@ func (t *through) expire(now time.Time) {
 	}
 }
 
-// abandon ends the work and answers what is left.
+// abandon stops the worker and answers all waiting client commands with UNKNOWN.
 func (t *through) abandon() {
 	t.end()
 	t.mu.Lock()
@@ -366,7 +367,7 @@ func (t *through) abandon() {
 	}
 }
 
-// behind is how many commands wait.
+// queueLength returns the number of cache commands that are queued or in flight.
 func (t *through) behind() int {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -12,11 +12,11 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// A fakeCache notes what it is asked, and answers as decide says: "" does it,
-// "…" never answers.
+// A fakeCache is a downstream cache that records the commands it receives and replies as replyTo specifies: "" is a
+// normal success, "…" is no reply at all, and any other string is sent as it is.
 type fakeCache struct {
 	ln     net.Listener
-	decide func(n int) string // of the n-th command
+	decide func(n int) string // returns the reply to the nth command, counted from 0
 
 	mu    sync.Mutex
 	asked []string
@@ -89,6 +89,7 @@ func (f *fakeCache) all() string {
 	return strings.Join(f.asked, "; ")
 }
 
+// startClusterWithCache starts one node that writes through to f.
 func cached(t *testing.T, f *fakeCache, d Downstream, tune func(*Config)) *testCluster {
 	t.Helper()
 	d.Addr = f.ln.Addr().String()
@@ -100,17 +101,17 @@ func cached(t *testing.T, f *fakeCache, d Downstream, tune func(*Config)) *testC
 	}, nil)
 }
 
-// TestWritesGoThrough: what each write made of its keys, and nothing else, goes
-// downstream in order, before the client has its answer.
+// TestWritesReachCacheBeforeReply checks that the cache receives exactly the new values of the changed keys, in order,
+// before the client gets its reply.
 func TestWritesGoThrough(t *testing.T) {
 	f := newFakeCache(t, func(int) string { return "" })
 	k := cached(t, f, Downstream{}, nil)
 	c := k.dial(0)
 	c.must("(integer) 0", "SESSION", "s")
 	for _, tt := range []struct {
-		want string   // of the client
-		then string   // what the cache heard
-		do   []string // by whom
+		want string   // the reply to the client
+		then string   // the commands that the cache receives
+		do   []string // the client's command
 	}{
 		{"OK", "SET a 1", []string{"SET", "a", "1"}},
 		{"(integer) 2", "SET a 12", []string{"APPEND", "a", "2"}},
@@ -135,7 +136,8 @@ func TestWritesGoThrough(t *testing.T) {
 	}
 }
 
-// TestWhatACacheDoesToClients: who waits, for how long, and what they are told.
+// TestSlowOrFailingCacheAffectsClientReplies checks how long a client waits and which reply it gets, for each behaviour
+// of the cache and each downstream setting.
 func TestWhatACacheDoesToClients(t *testing.T) {
 	const slow = 60 * time.Millisecond
 	refuse := func(int) string { return "-ERR out of order\r\n" }
@@ -180,7 +182,7 @@ func TestWhatACacheDoesToClients(t *testing.T) {
 			if !strings.HasPrefix(got, tt.want) || took < tt.least {
 				t.Errorf("%s after %v, want %s after at least %v", got, took, tt.want, tt.least)
 			}
-			c.must(`"1"`, "GET", "a") // it has been done, whatever the cache did
+			c.must(`"1"`, "GET", "a") // the write is applied, regardless of the cache's reply
 			var m Metrics
 			eventually(t, "end of the delivery", func() bool {
 				k.admin(0, "GET", "/metrics", "", &m)
@@ -190,14 +192,14 @@ func TestWhatACacheDoesToClients(t *testing.T) {
 	}
 }
 
-// TestRaftDoesNotWaitForACache: many writes of many clients share what one
-// pipeline takes, and what has no room is told so.
+// TestRaftDoesNotWaitForACache checks that writes are applied while the cache is blocked, that their updates then share
+// pipelines, and that updates are dropped when the queue is full.
 func TestRaftDoesNotWaitForACache(t *testing.T) {
 	const clients = 40
 	applied := make(chan struct{})
 	f := newFakeCache(t, func(n int) string {
 		if n == 0 {
-			<-applied // only the first is slow: the others wait behind it
+			<-applied // block only the first command; the others queue behind it
 		}
 		return ""
 	})
@@ -229,7 +231,7 @@ func TestRaftDoesNotWaitForACache(t *testing.T) {
 	if n := hung.nodes[0].s.down.dropped.Load(); n != 2 {
 		t.Errorf("%d commands dropped, want 2", n)
 	}
-	hung.stop(0) // with a delivery under way
+	hung.stop(0) // stop the node while a delivery is in flight
 	if got, err := first.reply(); err != nil || !strings.HasPrefix(got, "(error) UNKNOWN server shut down before downstream") {
 		t.Errorf("%s, %v", got, err)
 	}

@@ -8,56 +8,61 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
+// entryVersion is the id of the binary codec.
+//
 // A Raft entry holds many commands, in the order in which they were proposed:
 //
-//	entry   = codec(1) what the codec makes of it
+//	entry   = codec(1) payload
 //
-// This file has the codec that is meant to be used, binary. Others (codec.go) are
-// there to see what they cost. Binary makes of an entry:
+// This file implements the default codec, binary. The others (codec.go) exist to measure their cost. The binary payload
+// is:
 //
-//	count command*
-//	command = kind [session seq] [extras] nargs arg*      session and seq only if kind has bit 0x80,
-//	session = arg                                         extras only if it has bit 0x40
-//	extras  = nfields (name value)* padding               each an arg; read and forgotten
+//	payload = count command*
+//	command = kind [session seq] [extras] nargs arg*
+//	session = arg
+//	extras  = nfields (name value)* padding
 //	arg     = length bytes
 //
-// All numbers but codec and kind are unsigned varints. A node that meets a
-// codec or kind it does not know stops: to guess would be to diverge.
+// session and seq are present only if kind has bit 0x80, and extras only if it has bit 0x40. name, value and padding
+// are each an arg, and are discarded when read. All numbers except codec and kind are unsigned varints. A node stops at
+// an unknown codec or kind, because guessing could make its state diverge.
 const entryVersion = 1
 
-// Limits that every node must share, for replicas decide by them.
+// Size limits in bytes. They must be the same on every node, because the results of commands depend on them.
 const (
 	maxKey     = 64 << 10
 	maxValue   = resp.MaxValue
 	maxSession = 256
 )
 
+// An opKind identifies a replicated command. The comment of each constant lists the command's arguments.
 type opKind uint8
 
 const (
-	opSet     opKind = 1 + iota // key value
-	opSetNX                     // key value: only if absent
-	opSetXX                     // key value: only if present
-	opDel                       // key...
-	opAppend                    // key value
-	opCAS                       // key old new
-	opMSet                      // (key value)...
-	opSession                   // id
-	opGet                       // key; reads are in the log only between the writes of one pipeline
-	opMGet                      // key...
-	opExists                    // key...
-	opStrlen                    // key
-	opDBSize                    //
+	opSet     opKind = 1 + iota // arguments: key value
+	opSetNX                     // arguments: key value; sets the key only if it is absent
+	opSetXX                     // arguments: key value; sets the key only if it is present
+	opDel                       // arguments: key...
+	opAppend                    // arguments: key value
+	opCAS                       // arguments: key old new
+	opMSet                      // arguments: (key value)...
+	opSession                   // argument: session id
+	// argument: key; reads are in the log only if they are between the writes of one pipeline
+	opGet
+	opMGet   // arguments: key...
+	opExists // arguments: key...
+	opStrlen // argument: key
+	opDBSize // no arguments
 	opEnd
 )
 
-// Bits of a command's kind.
+// Flags in the kind byte of an encoded command.
 const (
 	onceBit   = 0x80
 	extrasBit = 0x40
 )
 
-// arity gives the least number of arguments and the size of the groups that may repeat beyond.
+// arity holds, for each kind, the minimum number of arguments and the step in which more may follow (0 if none may).
 var arity = [opEnd]struct{ min, step int }{
 	opSet: {2, 0}, opSetNX: {2, 0}, opSetXX: {2, 0}, opDel: {1, 1}, opAppend: {2, 0}, opCAS: {3, 0}, opMSet: {2, 2},
 	opSession: {1, 0}, opGet: {1, 0}, opMGet: {1, 1}, opExists: {1, 1}, opStrlen: {1, 0}, opDBSize: {0, 0},
@@ -78,11 +83,11 @@ func (k opKind) takes(n int) bool {
 type op struct {
 	kind    opKind
 	args    [][]byte
-	session []byte // nil: no deduplication
+	session []byte // the session id of a ONCE command; nil if the command is not deduplicated
 	seq     uint64
 }
 
-// size bounds the op's encoded length from above.
+// size returns an upper bound of the op's encoded length.
 func (o *op) size() int {
 	n := 1 + 2*binary.MaxVarintLen64 + binary.MaxVarintLen32 + len(o.session)
 	for _, a := range o.args {
@@ -126,7 +131,7 @@ func (x *extras) append(b []byte) []byte {
 	return binfmt.AppendBytes(b, x.padding)
 }
 
-// skipExtras passes over what append has written.
+// skipExtras skips the bytes that commandExtras.appendTo has written.
 func skipExtras(r *binfmt.Reader) {
 	n := r.Uvarint()
 	if n > uint64(len(r.Rest)) {

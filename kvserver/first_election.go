@@ -11,9 +11,9 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// kickOff makes the first election of the groups that are this node's to lead
-// immediate: as soon as the peers listen, it stands for election in each, until
-// there is some leader. Later nobody cares who leads what.
+// startFirstElections avoids the election timeout at startup in the groups that this node should lead first. As soon as
+// the peers listen, it starts elections in each such group until the group has any leader. Later elections have no
+// preferred node.
 func (s *server) kickOff(ctx context.Context) error {
 	var own []*group
 	for _, g := range s.groups {
@@ -32,6 +32,8 @@ func (s *server) kickOff(ctx context.Context) error {
 	return all.Wait()
 }
 
+// campaignUntilLeaderKnown starts an election whenever this node is a follower, until the group has a leader or ctx
+// ends.
 func (g *group) kickOff(ctx context.Context) error {
 	retry := time.NewTicker(50 * time.Millisecond)
 	defer retry.Stop()
@@ -77,8 +79,8 @@ func (s *server) awaitPeers(ctx context.Context, voters []Peer) {
 	}
 }
 
-// kick makes this node stand for election now, whoever leads: it sends itself
-// the message by which a leader hands over.
+// startElection makes this node start an election at once, even if there is a leader. The node sends itself TimeoutNow,
+// the message with which a leader hands over.
 func (g *group) kick() error {
 	req := &raft.TimeoutNowRequest{RPCHeader: g.reads.header}
 	err := g.trans.TimeoutNow(raft.ServerID(g.c.ID), raft.ServerAddress(g.c.Raft), req, &raft.TimeoutNowResponse{})

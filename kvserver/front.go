@@ -27,10 +27,10 @@ type front struct {
 	cache  *readCache // nil if reads never miss
 
 	clients, accepted, rejected atomic.Int64
-	pending                     atomic.Int64 // runs begun and not answered
+	pending                     atomic.Int64 // number of command runs that have begun and are not yet answered
 	commands, failures          atomic.Uint64
 
-	mu    sync.Mutex // guards conns, and what connections say of themselves
+	mu    sync.Mutex // guards conns and each connection's identity
 	conns map[*client]struct{}
 }
 
@@ -45,7 +45,7 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 		}
 	})
 	defer stop()
-	var wg sync.WaitGroup // readers and writers
+	var wg sync.WaitGroup // counts the reader and writer goroutines of all connections
 	defer wg.Wait()
 	for {
 		conn, err := transport.Accept(ctx, ln)
@@ -60,7 +60,7 @@ func (f *front) serve(ctx context.Context, ln net.Listener) error {
 		}
 		f.accept(&wg, conn)
 		if ctx.Err() != nil {
-			conn.Close() // it may have come too late for stop
+			conn.Close() // the AfterFunc above may have run before conn was registered
 		}
 	}
 }
@@ -78,7 +78,8 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 		finished: make(chan struct{}, 1), room: make(chan struct{}, 1), over: make(chan struct{}),
 	}
 	cl.own.call = newCall(make(chan struct{}, 1))
-	cl.own.call.turns = uint(cl.id) // many short connections are like a long one
+	// Stagger the sampling of lock times, so that many short connections are sampled at the same rate as a long one.
+	cl.own.call.turns = uint(cl.id)
 	f.mu.Lock()
 	f.conns[cl] = struct{}{}
 	f.mu.Unlock()
@@ -86,13 +87,13 @@ func (f *front) accept(wg *sync.WaitGroup, conn net.Conn) {
 	wg.Go(func() { f.write(cl) })
 }
 
-// What one connection may have waiting for answers: runs of writes, and their bytes.
+// Limits on one connection's unanswered writes: the number of command runs, and their total size in bytes.
 const (
 	maxPending      = 64
 	maxPendingBytes = 2 * resp.MaxRequest
 )
 
-// maxBurst is how many commands of a pipeline are executed together.
+// maxBurst is the largest number of pipelined commands that are executed together.
 const maxBurst = 512
 
 // A client is one connection's state.
@@ -102,53 +103,54 @@ type client struct {
 	since time.Time
 	identity
 
-	// The reader's own.
+	// The following fields belong to the reader goroutine.
 	in     *resp.Reader
-	stale  bool // READONLY: reads are local
-	multi  bool // between MULTI and EXEC
+	stale  bool // set by READONLY: reads are served from the local state
+	multi  bool // the connection is between MULTI and EXEC
 	quit   bool
-	closed bool // by the client
-	own    run  // what needs no writer
+	closed bool // the client has closed the connection
+	own    run  // reused for the command runs that the reader answers itself
 	plan   []step
-	// When what the reader has last read came in, and was understood.
+	// Trace timestamps: when the latest input was received, and when it was parsed.
 	received, parsed int64
 
-	wmu   sync.Mutex // guards w and notes
+	wmu   sync.Mutex // guards w and traceRecords
 	w     *resp.Writer
-	notes []stages.Record // of requests whose answers wait for the next flush
+	notes []stages.Record // records of the requests whose replies wait for the next flush
 
-	mu      sync.Mutex // guards what follows
-	pending []*run     // writes, in the order of arrival
-	bytes   int        // what they hold
+	mu      sync.Mutex // guards the following fields
+	pending []*run     // unanswered runs of writes, in the order of arrival
+	bytes   int        // total size of the arguments in pending
 	free    []*run
 
-	finished chan struct{} // something in pending may have become answerable
-	room     chan struct{} // pending has become shorter
-	over     chan struct{} // closed by the reader when all is answered
+	finished chan struct{} // signaled when a run in pending may have finished
+	room     chan struct{} // signaled when pending has become shorter
+	over     chan struct{} // closed by the reader when all commands are answered
 }
 
-// A run is a part of a pipeline that is done together.
+// A commandRun is a sequence of consecutive commands of a pipeline that are executed together.
 type run struct {
 	class class
-	group *group // of its reads or writes; of the first of reads on several shards
+	group *group // the group of the run's commands; for reads on several shards, that of the first read
 	plan  []step
 	call  *call
-	bytes int // of the arguments
+	bytes int // total size of the commands' arguments
 
-	refused []string // why reads cannot be done, by shard; "" if they can
+	refused []string // by shard, the error reply to the run's reads; "" if they may proceed
 
-	received, parsed int64 // as the client's then
+	received, parsed int64 // the client's timestamps of the same names when the run began
 }
 
+// A runClass determines how a commandRun is executed.
 type class uint8
 
 const (
-	classLocal class = iota // needs no other node
+	classLocal class = iota // commands that need no other node
 	classRead
-	classWrite // writes; reads between them are answered out of the log
+	classWrite // writes, and any reads between them, which also go through the log
 )
 
-// read reads commands until the connection ends, then waits for their answers.
+// readLoop reads commands until the connection ends, then waits for their replies.
 func (f *front) read(cl *client) {
 	for err := error(nil); err == nil && !cl.quit; {
 		err = cl.in.Fill()
@@ -172,7 +174,7 @@ func (f *front) read(cl *client) {
 	f.clients.Add(-1)
 }
 
-// serveBuffered does all commands that have been read in full.
+// serveBuffered executes all complete commands in the connection's input buffer.
 func (f *front) serveBuffered(cl *client) error {
 	for !cl.quit {
 		var err error
@@ -209,12 +211,11 @@ func (f *front) serveBuffered(cl *client) error {
 	return nil
 }
 
-// begin does the reads or starts the writes at the head of plan that belong
-// together, and returns how many commands that were.
+// executeRun serves the reads, or starts the writes, of the first command run in cmds. It returns the number of
+// commands in that run.
 //
-// Commands of one connection take effect in their order, those on one shard at
-// least: writes keep it by their place in the log, and anything else waits for
-// the writes before it.
+// The commands of one connection take effect in order, at least within a shard: writes are ordered by their position in
+// the log, and any other command waits for the writes before it.
 func (f *front) begin(cl *client, plan []step) (n int) {
 	local := cl.stale || f.c.Reads == "local"
 	n, class, shard := cut(plan, local)
@@ -248,7 +249,7 @@ func (f *front) begin(cl *client, plan []step) (n int) {
 	return n
 }
 
-// start proposes a run of writes. The writer will answer it.
+// submitWrites submits a run of writes to the proposer. The writer goroutine sends the replies.
 func (f *front) start(cl *client, g *group, plan []step) {
 	r := cl.next()
 	r.class = classWrite
@@ -270,21 +271,21 @@ func (f *front) start(cl *client, g *group, plan []step) {
 	cl.pending = append(cl.pending, r)
 	cl.bytes += r.bytes
 	cl.mu.Unlock()
-	if r.call.finished.Load() { // perhaps before it was pending
+	if r.call.finished.Load() { // the call may have finished before the run was added to pending
 		nudge(cl.finished)
 	}
 }
 
-// cut returns how many commands at the head of plan make a run, its class and its
-// shard, the first of reads on several.
+// firstRun returns the length, class and shard of the command run at the head of cmds. For reads on several shards,
+// shard is that of the first read.
 func cut(plan []step, local bool) (n int, c class, shard int) {
-	several := false // reads on several shards, which no write can join
+	several := false // the run has reads on several shards, so no write can join it
 	for i := range plan {
 		s := &plan[i]
 		switch {
 		case s.bad != "":
 		case s.spec.barrier:
-			return max(n, 1), c, shard // with n 0, c is classLocal
+			return max(n, 1), c, shard // a barrier at the head is a run of its own, of classLocal
 		case s.op.kind == 0:
 		case c == classRead && s.op.kind.isRead():
 			several = several || s.shard != shard
@@ -304,7 +305,7 @@ func cut(plan []step, local bool) (n int, c class, shard int) {
 	return n, c, shard
 }
 
-// fill gives the call the operations of plan.
+// fill resets the call and gives it the operations of cmds.
 func (c *call) fill(plan []step) {
 	c.ops = c.ops[:0]
 	c.shards = c.shards[:0]
@@ -321,7 +322,7 @@ func (c *call) fill(plan []step) {
 	}
 }
 
-// fail answers all of a call that nobody else knows.
+// fail sets every result of the call to the error text. No other goroutine may have the call.
 func (c *call) fail(text string) {
 	for i := range c.ops {
 		c.res[i] = failure(text)
@@ -329,7 +330,7 @@ func (c *call) fail(text string) {
 	c.finished.Store(true)
 }
 
-// write answers finished runs, in order, until the reader is done.
+// writeLoop writes the replies of finished runs, in order, until the reader is done.
 func (f *front) write(cl *client) {
 	for {
 		select {
@@ -353,7 +354,7 @@ func (f *front) write(cl *client) {
 	}
 }
 
-// answer writes the replies of a finished run. The caller holds wmu.
+// writeReplies writes the replies of a finished run. The caller holds wmu.
 func (f *front) answer(cl *client, r *run) {
 	c := r.call
 	if r.class == classRead {
@@ -405,7 +406,7 @@ func (f *front) reply(w *resp.Writer, r *result) {
 	}
 }
 
-// next returns a run to use.
+// allocRun returns a recycled command run, or a new one.
 func (cl *client) next() *run {
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -419,7 +420,7 @@ func (cl *client) next() *run {
 
 func (cl *client) recycle(r *run) {
 	if cap(r.plan) > maxBurst/8 {
-		return // one long pipeline must not cost its memory for ever
+		return // do not keep the memory of one long pipeline for the life of the connection
 	}
 	cl.mu.Lock()
 	defer cl.mu.Unlock()
@@ -435,9 +436,8 @@ func (cl *client) head() *run {
 	return cl.pending[0]
 }
 
-// drain waits until at most n runs of writes are under way, and hold no more
-// than so many bytes. The proposer answers everything within Config.Timeout, so
-// it does end.
+// drain waits until at most n runs of writes are pending and they hold at most the given number of bytes. It always
+// returns, because the proposer answers every write within Config.Timeout.
 func (cl *client) drain(n, bytes int) {
 	for {
 		cl.mu.Lock()
@@ -450,14 +450,14 @@ func (cl *client) drain(n, bytes int) {
 	}
 }
 
-// flush sends what the reader has answered itself.
+// flush sends the replies that the reader goroutine has written.
 func (f *front) flush(cl *client) {
 	cl.wmu.Lock()
 	defer cl.wmu.Unlock()
 	f.send(cl)
 }
 
-// send gives what has been answered to the socket. The caller holds wmu.
+// flushLocked sends the buffered replies to the socket and emits their trace records. The caller holds wmu.
 func (f *front) send(cl *client) {
 	cl.w.Flush()
 	if len(cl.notes) == 0 {
@@ -471,8 +471,8 @@ func (f *front) send(cl *client) {
 	cl.notes = cl.notes[:0]
 }
 
-// note keeps when the commands of a run passed their stages, until they are
-// sent. The caller holds wmu.
+// traceRun creates trace records with the stage times of a run's commands, and keeps them until the replies are sent.
+// The caller holds wmu.
 func (f *front) note(cl *client, r *run) {
 	if len(r.call.ops) == 0 || f.notes == nil {
 		return
@@ -495,7 +495,7 @@ func (f *front) note(cl *client, r *run) {
 			value = o.args[len(o.args)-1]
 		case opGet, opDel:
 		default:
-			continue // not of a history's kinds
+			continue // histories do not contain this kind of command
 		}
 		cl.notes = append(cl.notes, stages.Record{
 			Kind: stages.Request, Group: r.call.shards[i], Code: uint8(o.kind) | mark, Peer: stages.NoPeer, N: uint32(cl.id),
@@ -508,6 +508,7 @@ func (f *front) note(cl *client, r *run) {
 	}
 }
 
+// trySignal sends a token on c unless that would block.
 func nudge(c chan struct{}) {
 	select {
 	case c <- struct{}{}:
@@ -515,11 +516,11 @@ func nudge(c chan struct{}) {
 	}
 }
 
-// redisMode is how clients should see any number of nodes and shards, in Redis'
-// words. Those that know one server only are served by the leader all the same.
+// redisMode is the mode reported to clients for any number of nodes and shards. Clients for a single server still work
+// with the leader.
 const redisMode = "cluster"
 
-// role is this node's in Redis' words: it is a master if it leads any group.
+// role returns this node's role in Redis terms: it is a master if it leads any group.
 func (f *front) role() string {
 	for _, g := range f.groups {
 		if _, leader := g.reads.leads(); leader {

@@ -2,8 +2,8 @@ package kvserver
 
 import "slices"
 
-// confirm waits until the reads of a run may be done on the local state, and
-// notes why they cannot be. All shards are asked at once.
+// confirmReads waits until the reads of a run may be served from the local state, or records in the run why they may
+// not. It confirms all shards concurrently.
 func (f *front) confirm(r *run) {
 	c := r.call
 	first := c.shards[0]
@@ -44,7 +44,7 @@ func (f *front) confirm(r *run) {
 	}
 }
 
-// refuse notes why the reads of a shard cannot be done.
+// refuse records why the run's reads on a shard cannot be served.
 func (r *run) refuse(shard int, why string, shards int) {
 	for len(r.refused) < shards {
 		r.refused = append(r.refused, "")
@@ -52,7 +52,7 @@ func (r *run) refuse(shard int, why string, shards int) {
 	r.refused[shard] = why
 }
 
-// look answers a run of reads from the states of their shards.
+// executeReads computes the results of a run of reads from the local state of their shards.
 func (f *front) look(r *run) {
 	c := r.call
 	c.at.locking = f.notes.Now()

@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// FuzzServeCommands sends anything to a node: it answers or hangs up, and goes on serving others.
+// FuzzServeCommands sends arbitrary bytes to a node, which must reply or close the connection, and keep serving other
+// clients.
 func FuzzServeCommands(f *testing.F) {
 	k := startCluster(f, 1, func(c *Config) { c.Log = "memory" }, nil)
 	for _, s := range []string{

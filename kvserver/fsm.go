@@ -15,7 +15,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A result is what a command came to, on its way back to the client.
+// A result is the outcome of a command, before it is encoded as a reply.
 type result struct {
 	code resultCode
 	n    int64
@@ -26,12 +26,12 @@ type result struct {
 type resultCode uint8
 
 const (
-	resOK   resultCode = 1 + iota // +OK
-	resNil                        // null
-	resInt                        // n
-	resBulk                       // s
-	resList                       // list
-	resFail                       // s is the whole error, its word first
+	resOK   resultCode = 1 + iota // the reply is +OK
+	resNil                        // the reply is null
+	resInt                        // the reply is the integer result.n
+	resBulk                       // the reply is the string result.s
+	resList                       // the reply is the array result.list
+	resFail                       // the reply is the error result.s, which includes its prefix, such as ERR
 )
 
 var (
@@ -47,24 +47,24 @@ func failure(text string) result { return result{code: resFail, s: text} }
 // Restore from one goroutine; reads come from many.
 type fsm struct {
 	keys  keyspace.Map
-	locks *locks // of keys, between who applies and who reads
+	locks *locks // protect keys between the applying goroutine and readers
 
-	mu       sync.Mutex // the state is being changed, or looked at as a whole
+	mu       sync.Mutex // held while the state is changed, or while a view of it is taken or released
 	sessions sessions
-	applied  uint64 // index of the last entry that reached this machine
-	open     int    // views
+	applied  uint64 // index of the last entry that this state machine has applied
+	open     int    // number of views that have not been released
 
-	ops   []op  // scratch of Raft's goroutine
-	ends  []int // the same: where in ops each entry's end
+	ops   []op  // scratch space of Raft's goroutine: the commands of the current batch
+	ends  []int // scratch space: for each entry of the batch, the index in ops at which it ends
 	codec *codecState
 	notes *stages.Recorder
-	group uint8 // for notes
+	group uint8 // the shard number, for trace records
 	bugs  fsmBugs
 }
 
 var _ raft.BatchingFSM = (*fsm)(nil)
 
-// newFSM needs Lock and LockShards of a node's configuration.
+// newFSM returns an empty state machine. It uses only c.Lock and c.LockShards.
 func newFSM(c Config) *fsm {
 	f := &fsm{locks: newLocks(c), sessions: newSessions(), codec: &codecState{}}
 	if seed := maphash.MakeSeed(); c.Lock == lockFree {
@@ -78,13 +78,12 @@ func newFSM(c Config) *fsm {
 // Apply implements [raft.FSM].
 func (f *fsm) Apply(l *raft.Log) any { return f.ApplyBatch([]*raft.Log{l})[0] }
 
-// ApplyBatch implements [raft.BatchingFSM]. The response to a command entry is
-// its []result. An entry that cannot be read is a broken log or a newer
-// version's: the only safe answer is to stop.
+// ApplyBatch implements [raft.BatchingFSM]. The response to a command entry is its []result. It panics on an entry that
+// cannot be decoded: the log is then corrupt or from a newer version, and the only safe action is to stop.
 func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 	out := make([]any, len(logs))
 	begun := f.notes.Now()
-	f.decode(logs) // under no lock
+	f.decode(logs) // before taking any lock, so that a slow codec causes no lock waits
 	decoded := f.notes.Now()
 	t := f.locks.beginApply(&f.mu)
 	defer f.mu.Unlock()
@@ -111,7 +110,7 @@ func (f *fsm) ApplyBatch(logs []*raft.Log) []any {
 		}
 		f.applied = l.Index
 	}
-	clear(f.ops) // do not hold the entries' bytes
+	clear(f.ops) // do not keep the entries' bytes alive
 	return out
 }
 
@@ -131,7 +130,8 @@ func (f *fsm) decode(logs []*raft.Log) {
 	}
 }
 
-// turn applies a command of a turn.
+// applyInSection applies one command within a critical section. In mode sharded it takes the locks of the command's
+// keys.
 func (f *fsm) turn(t *turn, o *op) result {
 	if f.locks.mode != lockSharded {
 		r := f.apply(o)
@@ -140,7 +140,7 @@ func (f *fsm) turn(t *turn, o *op) result {
 	}
 	set := f.lockSet(o)
 	if f.bugs.bug != "" {
-		set = f.locks.all() // it may do anything
+		set = f.locks.all() // a planted bug may touch any key
 	}
 	f.locks.lock(t, set)
 	defer f.locks.unlock(t, set)
@@ -167,6 +167,7 @@ func (f *fsm) lockSet(o *op) (set lockSet) {
 	return set
 }
 
+// apply applies one command, with session deduplication and planted bugs.
 func (f *fsm) apply(o *op) result {
 	if f.bugs.bug != "" {
 		if r, forget := f.buggy(o); forget {
@@ -179,7 +180,7 @@ func (f *fsm) apply(o *op) result {
 	return f.do(o)
 }
 
-// do runs one command. It must depend on nothing but the state and the command.
+// execute runs one command. Its effect must depend only on the state and the command.
 func (f *fsm) do(o *op) result {
 	switch a := o.args; o.kind {
 	case opSet:
@@ -227,7 +228,7 @@ func (f *fsm) do(o *op) result {
 	return query(f.keys, o)
 }
 
-// query answers a read from what the caller may look at.
+// query returns the result of a read command. The caller holds the locks needed to read from.
 func query(from keyspace.Reader, o *op) result {
 	switch o.kind {
 	case opGet:
@@ -261,8 +262,8 @@ func query(from keyspace.Reader, o *op) result {
 	panic(fmt.Sprintf("kvserver: unknown command kind %d", o.kind))
 }
 
-// read answers reads from the state as it is here and now, and says how long it
-// had to wait for that, in ns. One in sampled should be timed.
+// read serves reads from the current local state, and returns how long it waited for locks, in ns. The caller should
+// set timed in one of every readSampleRate calls.
 func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	t := f.locks.beginRead(timed)
 	defer func() { f.locks.end(&t); waited = t.waited }()
@@ -282,7 +283,7 @@ func (f *fsm) read(ops []op, res []result, timed bool) (waited int64) {
 	return
 }
 
-// A view is the state at one instant. It must be released.
+// A stateView is an immutable view of the state at one instant. It must be released.
 type view struct {
 	keys     keyspace.Frozen
 	sessions []session
@@ -330,7 +331,7 @@ func (v *view) hash() (digest [sha256.Size]byte) {
 // Snapshot implements [raft.FSM].
 func (f *fsm) Snapshot() (raft.FSMSnapshot, error) { return f.shorten(f.view()), nil }
 
-// Restore implements [raft.FSM]. On error the state is as it was.
+// Restore implements [raft.FSM]. On error the state is unchanged.
 func (f *fsm) Restore(from io.ReadCloser) error {
 	defer from.Close()
 	fresh := f.empty()
@@ -349,7 +350,7 @@ func (f *fsm) Restore(from io.ReadCloser) error {
 	return nil
 }
 
-// empty returns a state without anything in it, for this one to take over.
+// newEmpty returns an empty state of the same kind as f, whose contents can later replace f's.
 func (f *fsm) empty() *fsm {
 	return &fsm{keys: f.keys.Empty(), locks: f.locks, sessions: newSessions()}
 }

@@ -13,16 +13,17 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A gate stands between one node and the network. It can refuse what the node
-// sends to some, and hold back the answers to what it has already sent.
+// A gate wraps one node's transport. It can fail the node's messages to chosen peers, and delay the responses to
+// messages that were delivered.
 type gate struct {
 	link
 	mu   sync.Mutex
 	cut  map[raft.ServerID]bool
-	hold chan struct{} // answers wait until it is closed
+	hold chan struct{} // if not nil, responses are delayed until it is closed
 	held int
 }
 
+// gates holds the gate of each node, by node id.
 type gates map[string]*gate
 
 func (g gates) under(id string, l link) link {
@@ -30,7 +31,7 @@ func (g gates) under(id string, l link) link {
 	return g[id]
 }
 
-// isolate cuts id off from all others, both ways.
+// isolate partitions node id from all others, in both directions.
 func (g gates) isolate(id string) {
 	for _, from := range sortedKeys(g) {
 		for _, to := range sortedKeys(g) {
@@ -55,7 +56,7 @@ func (g *gate) set(to raft.ServerID, cut bool) {
 	g.cut[to] = cut
 }
 
-// holdAnswers makes the answers to all that is sent from now on wait for release.
+// holdResponses delays the responses to all later messages until release is called.
 func (g *gate) holdAnswers() (release func()) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -76,6 +77,7 @@ func (g *gate) waiting() int {
 
 var errCut = errors.New("cut")
 
+// forward calls send unless the peer is cut off, and delays the response if responses are being held.
 func (g *gate) pass(to raft.ServerID, send func() error) error {
 	g.mu.Lock()
 	cut, hold := g.cut[to], g.hold
@@ -109,21 +111,20 @@ func (g *gate) InstallSnapshot(id raft.ServerID, a raft.ServerAddress, q *raft.I
 	return g.pass(id, func() error { return g.link.InstallSnapshot(id, a, q, r, data) })
 }
 
-// AppendEntriesPipeline sends everything through AppendEntries.
+// AppendEntriesPipeline refuses pipelining, so that Raft sends all entries through AppendEntries.
 func (g *gate) AppendEntriesPipeline(raft.ServerID, raft.ServerAddress) (raft.AppendPipeline, error) {
 	return nil, raft.ErrPipelineReplicationNotSupported
 }
 
-// steady makes leaders stay leaders although they hear nothing, for long enough.
+// stableLeaderConfig sets long Raft timeouts, so that an isolated leader stays the leader for the length of a test.
 func steady(c *Config) {
 	c.Log = "memory"
 	c.Heartbeat, c.Election, c.Lease = Duration(4*time.Second), Duration(4*time.Second), Duration(4*time.Second)
 	c.Timeout = Duration(700 * time.Millisecond)
 }
 
-// TestReadIsNotServedByAnOldHeartbeat deposes a leader that does not notice,
-// while answers to messages which it sent before are still on their way. When
-// they arrive, Raft's own VerifyLeader takes them for a proof of leadership.
+// TestReadIsNotServedByAnOldHeartbeat deposes a leader without its noticing, while responses to its earlier messages
+// are still in flight. When they arrive, Raft's own VerifyLeader accepts them as proof of leadership.
 func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	t.Parallel()
 	g := gates{}
@@ -132,7 +133,7 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	oldID := k.conf[old].ID
 	k.dial(old).must("OK", "SET", "k", "old")
 
-	// A read begins while the leader still leads; its heartbeats are answered, but the answers wait.
+	// A read begins while the node is still the leader. Its heartbeats are accepted, but the responses are delayed.
 	release := g[oldID].holdAnswers()
 	defer release()
 	early := make(chan string, 1)
@@ -181,8 +182,8 @@ func TestReadIsNotServedByAnOldHeartbeat(t *testing.T) {
 	}
 }
 
-// TestALeaderStopsWhileClientsRead: a read arrives while the leader waits for its last write. If the read
-// waited, too, nothing would answer it, and the server would never end.
+// TestStoppingLeaderRefusesReads sends a read after the leader has begun to shut down. If the read were queued, it
+// would never be answered, and the server would never exit.
 func TestALeaderStopsWhileClientsRead(t *testing.T) {
 	g := gates{}
 	k := startCluster(t, 3, steady, g.under)
@@ -195,14 +196,15 @@ func TestALeaderStopsWhileClientsRead(t *testing.T) {
 	}
 }
 
-// TestAProposerThatEndsLeavesItsQueue: there the writes get their refusal.
+// TestCanceledProposerLeavesWritesQueued checks that a proposer whose context has ended takes no write from its queue,
+// where the shutdown will refuse it.
 func TestAProposerThatEndsLeavesItsQueue(t *testing.T) {
 	s := startCluster(t, 1, steady, nil).nodes[0].s
 	over, cancel := context.WithCancel(t.Context())
 	cancel()
 	p, c := newProposer(nil, s.c, s.codec, nil), &call{ops: make([]op, 1), res: make([]result, 1)}
 	p.queue = []slot{{c: c, gen: c.begin(1)}}
-	for range 20 { // it sees its end or its wake-up first, by chance
+	for range 20 { // select picks at random between the canceled context and the wake-up
 		nudge(p.wake)
 		p.run(over)
 	}
@@ -220,7 +222,8 @@ func isError(reply string, words ...string) bool {
 	return false
 }
 
-// TestOutcomes follows writes into all the ways in which they can go wrong.
+// TestRepliesOfPartitionedLeader checks the errors that an isolated leader returns, and its redirect after the
+// partition heals.
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
 	g := gates{}
@@ -253,7 +256,7 @@ func TestOutcomes(t *testing.T) {
 	k.dial(k.leader()).must(`"4"`, "GET", "k")
 }
 
-// TestExpiredWrites holds a leader's entry until the client's patience is over.
+// TestExpiredWrites keeps a leader from committing an entry until Config.Timeout has passed.
 func TestExpiredWrites(t *testing.T) {
 	t.Parallel()
 	g := gates{}
@@ -277,11 +280,11 @@ func TestExpiredWrites(t *testing.T) {
 		t.Errorf("write in the queue = %s, want UNAVAIL", got)
 	}
 	g.heal()
-	// The one that was in flight may be done now; the one withdrawn is not, ever.
+	// The write that was in flight can commit now; the withdrawn write must never be applied.
 	c := k.dial(k.leader())
 	eventually(t, "first write", func() bool { return c.do("GET", "a") == `"1"` })
 	c.must("(nil)", "GET", "b")
-	// The connections whose commands expired are still in order.
+	// A connection whose command expired still works.
 	for i := range 20 {
 		c1.must("OK", "SET", "c", fmt.Sprint(i))
 		c1.must(fmt.Sprintf("%q", fmt.Sprint(i)), "GET", "c")

@@ -10,35 +10,33 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// stopTheWorld makes the runtime's own stop-the-world last d, and returns how
-// long it was from the demand for a collection to the end of the hold.
+// stopTheWorld makes the runtime's own stop-the-world pause last d. It returns the time from the start of the
+// collection until the P was released.
 //
-// One thread holds its P in a raw nanosleep: the scheduler does not know that
-// it is in the kernel, and with its signals blocked it cannot be preempted. Another
-// goroutine demands a collection, whose sweep termination must stop every P
-// and so waits for that one. The runtime reports it as a GC pause
-// (/sched/pauses/total/gc:seconds, GODEBUG=gctrace=1).
+// One thread holds its P in a raw nanosleep: the scheduler does not know that the thread is in the kernel, and cannot
+// preempt it because its signals are blocked. Another goroutine starts a collection, whose sweep termination must stop
+// every P and so waits for that one. The runtime reports the wait as a GC pause (/sched/pauses/total/gc:seconds,
+// GODEBUG=gctrace=1).
 func stopTheWorld(d time.Duration) (time.Duration, error) {
-	// One at a time; and to change the number of Ps is a stop of the world, too,
-	// which must not come between the hold and the demand.
+	// Allow only one pause at a time. Also exclude changes of GOMAXPROCS: they stop the world too, which must not
+	// happen after the P is held and before the collection starts.
 	lending.Lock()
 	defer lending.Unlock()
-	if runtime.GOMAXPROCS(0) == 1 { // one to be held, another to demand the collection
+	if runtime.GOMAXPROCS(0) == 1 { // two Ps are needed: one to hold, and one to start the collection
 		runtime.GOMAXPROCS(2)
 		defer runtime.GOMAXPROCS(1)
 	}
-	// A collection that is under way would wait for the held P too, but in its
-	// concurrent phases, without stopping the world. So there is none, and so
-	// little garbage that none begins by itself.
+	// A collection in progress would also wait for the held P, but in its concurrent phases, without stopping the
+	// world. So finish a collection first, which also leaves too little garbage for another to start by itself.
 	runtime.GC()
 	var held atomic.Bool
-	var until atomic.Int64 // CLOCK_MONOTONIC, ns; 0 until the collection is demanded
+	var until atomic.Int64 // end of the pause in ns of CLOCK_MONOTONIC; 0 until the collection starts
 	ended := make(chan int64, 1)
 	go func() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		var old uint64
-		all := ^uint64(0) // others may take the process' signals
+		all := ^uint64(0) // block all signals; other threads can handle the process's signals
 		const setMask = 2 // SIG_SETMASK
 		unix.RawSyscall6(unix.SYS_RT_SIGPROCMASK, setMask, uintptr(unsafe.Pointer(&all)), uintptr(unsafe.Pointer(&old)), 8, 0, 0)
 		held.Store(true) // from here to the end of the loop there is no preemption point
@@ -68,7 +66,7 @@ func stopTheWorld(d time.Duration) (time.Duration, error) {
 		return 0, os.NewSyscallError("clock_gettime", err)
 	}
 	start := now.Nano()
-	until.Store(start + int64(d)) // the hold counts from here, however late this goroutine has come
+	until.Store(start + int64(d)) // the pause is measured from here, however late this goroutine was scheduled
 	runtime.GC()
 	return time.Duration(<-ended - start), nil
 }

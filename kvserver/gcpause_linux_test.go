@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestTheWorldStopsOnHowManyCPUsSoever is in a process of its own: a world that
-// nobody starts again could not fail a test either.
+// TestStopTheWorldWithAnyGOMAXPROCS runs in a child process, because a process whose world never restarts could not
+// report the failure.
 func TestTheWorldStopsOnHowManyCPUsSoever(t *testing.T) {
 	const asked, inside = 30 * time.Millisecond, "BROWNOUT_TEST_STOPPED_WORLD"
 	if os.Getenv(inside) != "" {

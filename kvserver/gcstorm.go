@@ -10,13 +10,13 @@ import (
 	"time"
 )
 
-// A gcStorm keeps the collector at work: ballast that has to be followed pointer
-// by pointer, a low GOGC, a memory limit, garbage at a rate.
+// A gcStorm is a fault that keeps the garbage collector busy, with a pointer-heavy heap ballast, a low GOGC, a memory
+// limit and a steady rate of garbage.
 type gcStorm struct {
 	mu      sync.Mutex
-	end     context.CancelFunc // of the one that is on; nil if none is
+	end     context.CancelFunc // cancels the active storm; nil if there is none
 	over    chan struct{}
-	percent int // GOGC before
+	percent int // the GOGC to restore when the storm ends
 	limit   int64
 }
 
@@ -30,9 +30,10 @@ type StormRequest struct {
 
 const (
 	maxBallast = 64 << 30
-	gcOff      = -1 // as a GOGC
+	gcOff      = -1 // the GOGC value that disables the garbage collector
 )
 
+// serve handles POST /fault/gcstorm.
 func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	var req StormRequest
 	if err := json.Unmarshal(in, &req); err != nil {
@@ -52,12 +53,12 @@ func (g *gcStorm) serve(_ context.Context, in json.RawMessage) (any, error) {
 	return done, nil
 }
 
-// start returns at once; the ballast grows meanwhile. The caller holds mu.
+// start starts a storm and returns at once; the ballast grows in the background. The caller holds mu.
 func (g *gcStorm) start(req StormRequest) {
 	ctx, cancel := context.WithCancel(context.Background())
 	g.end = cancel
 	g.over = make(chan struct{})
-	// Under the storm's GOGC, the collector would scan the growing ballast again and again.
+	// Disable the GC while the ballast grows; with the storm's GOGC it would scan the ballast repeatedly.
 	g.percent = debug.SetGCPercent(gcOff)
 	g.limit = debug.SetMemoryLimit(-1)
 	if req.LimitBytes > 0 {
@@ -67,14 +68,14 @@ func (g *gcStorm) start(req StormRequest) {
 		defer close(g.over)
 		ballast := growBallast(ctx, req.HeapBytes)
 		if meanwhile := debug.SetGCPercent(int(req.GOGC)); meanwhile != gcOff {
-			debug.SetGCPercent(meanwhile) // an operator's setting wins
+			debug.SetGCPercent(meanwhile) // keep a GOGC that an operator set while the ballast grew
 		}
 		makeGarbage(ctx, req.AllocPerS)
 		ballast.touch()
 	}()
 }
 
-// stop ends the one that is on, and gives its memory back. The caller holds mu.
+// stop ends the active storm, if any, and releases its memory. The caller holds mu.
 func (g *gcStorm) stop() {
 	if g.end == nil {
 		return
@@ -84,18 +85,18 @@ func (g *gcStorm) stop() {
 	g.end = nil
 	debug.SetGCPercent(g.percent)
 	debug.SetMemoryLimit(g.limit)
-	go debug.FreeOSMemory() // a collection, for which nobody needs to wait
+	go debug.FreeOSMemory() // runs a collection, which the caller need not wait for
 }
 
-// A pebble of ballast holds nothing but pointers to others: 64 bytes, all of
-// which the collector has to look at.
+// A ballastNode is 64 bytes of pointers, all of which the garbage collector has to scan.
 type pebble struct{ to [8]*pebble }
 
 const pebbleBytes = 64
 
+// A ballast holds the heads of the linked lists that keep a storm's heap live.
 type ballast []*pebble
 
-// growBallast makes pebbles in chains of chains until there are enough.
+// growBallast allocates linked lists of nodes until they total size bytes or ctx ends.
 func growBallast(ctx context.Context, size int64) ballast {
 	const chain = 4096
 	var b ballast
@@ -114,22 +115,22 @@ func growBallast(ctx context.Context, size int64) ballast {
 	return b
 }
 
-// touch keeps the ballast alive to here.
+// keepAlive keeps the ballast reachable until this call.
 func (b ballast) touch() {
 	for _, p := range b {
 		p.to[7] = p
 	}
 }
 
-// garbageTick is how often garbage is made.
+// garbageInterval is the time between two bursts of garbage allocation.
 const garbageTick = time.Millisecond
 
-// A grain of garbage is as large as a pebble and holds no pointers, so that what
-// the collector follows for them is the ballast, however much is made meanwhile.
+// A garbageObject is as large as a ballastNode but holds no pointers, so the garbage collector scans only the ballast,
+// however much garbage is allocated.
 type grain [pebbleBytes]byte
 
-// makeGarbage allocates at a rate until ctx ends. What it does not get to in
-// time, because it has to help the collector, it does not make up for.
+// makeGarbage allocates perS bytes per second until ctx ends. If GC assists delay it, it catches up on at most 0.1 s of
+// allocations.
 func makeGarbage(ctx context.Context, perS int64) {
 	tick := time.NewTicker(garbageTick)
 	defer tick.Stop()

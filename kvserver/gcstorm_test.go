@@ -29,7 +29,7 @@ func TestGCStormComesAndGoes(t *testing.T) {
 		}
 	}
 	const heap = 32 << 20 // far more than what earlier tests still hold or release
-	for range 2 {         // a second one takes the place of the first
+	for range 2 {         // a second storm replaces the first
 		if err := ask(`{"heap_bytes":33554432,"gogc":20,"alloc_bytes_per_s":1048576}`); err != nil {
 			t.Fatal(err)
 		}

@@ -16,27 +16,27 @@ import (
 
 // A group is this node's member of one Raft group: log, state machine, and the write and read paths.
 type group struct {
-	c     Config // the node's, but for Dir, which is the group's
-	index int    // the shard, from 0
+	c     Config // the node's configuration, except that Dir is the group's directory
+	index int    // the shard number, counted from 0
 	log   hclog.Logger
 	clock *wallClock
 	notes *stages.Recorder
 	down  *downMeter
 	fresh bool // this is the group's first start on this node
-	stand bool // and it is for this node to lead it
+	stand bool // this node should be the group's first leader
 
 	store   *storage
 	trans   *meteredTransport
 	raft    *raft.Raft
-	leads   chan bool // from Raft: leadership won or lost
+	leads   chan bool // Raft sends true when this node wins leadership, and false when it loses it
 	fsm     *fsm
 	writes  *proposer
 	reads   *confirmer
 	changes leaderChanges
 	peers   *surveyor
 
-	heir      atomic.Pointer[Peer] // the leader after this node has resigned, until Raft knows one
-	redirects atomic.Uint64        // clients that a node outside the cluster has sent to a member
+	heir      atomic.Pointer[Peer] // the presumed leader after this node has resigned, until Raft knows one
+	redirects atomic.Uint64        // rotates over the members when this node is not one and redirects clients
 	changing  chan struct{}        // holds a token during a membership change
 
 	proposing chan struct{} // closed when the proposer has ended
@@ -72,7 +72,7 @@ func (g *group) open(between seams) (err error) {
 	return g.startRaft()
 }
 
-// close closes what open has opened, which may be half of it.
+// close closes whatever open has opened, even if open failed partway.
 func (g *group) close() []error {
 	var errs []error
 	if g.raft != nil {
@@ -102,7 +102,7 @@ func (g *group) raftConfig() *raft.Config {
 	conf.ShutdownOnRemove = false
 	conf.NoLegacyTelemetry = true
 	conf.Logger = g.log.Named("raft")
-	conf.BatchApplyCh = false // proposer.fate relies on it
+	conf.BatchApplyCh = false // proposer.replyForApplyError relies on an unbuffered apply channel
 	conf.MaxAppendEntries = maxAppend
 	return conf
 }
@@ -125,7 +125,8 @@ func (g *group) startRaft() error {
 	}
 	g.trans.SetFirstStart(g.fresh)
 	g.trans.accepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.accepted(id, term, g.clock.at(sent)) }
-	// Raft may call back as soon as it runs, so the confirmer must be there; it asks Raft nothing before leadership.
+	// Raft may call back as soon as it runs, so create the confirmer first. The confirmer does not use Raft before this
+	// node is the leader.
 	g.reads = newConfirmer(g.c, nil, g.trans, g.redirect)
 	g.reads.clock = g.clock
 	var running atomic.Pointer[raft.Raft]
@@ -162,24 +163,25 @@ func (g *group) startRaft() error {
 	return nil
 }
 
-// maxAppend bounds the entries of one message.
+// maxAppendEntries is the largest number of entries in one AppendEntries message.
 const maxAppend = 64
 
-// ahead sends entries that this node is about to store to its followers, if it
-// stores them because it leads. It is called in Raft's main goroutine.
+// sendAhead sends entries to the followers before this node stores them, if it stores them as the leader. It is called
+// in Raft's main goroutine.
 func (g *group) ahead(r *raft.Raft, logs []*raft.Log) {
 	if len(logs) == 0 || len(logs) > maxAppend {
 		return
 	}
 	term := logs[0].Term
 	commit := r.CommitIndex()
-	// As in confirmer.leads: a leader's role between two equal terms belongs to that term.
+	// As in readConfirmer.leaderTerm: if the term is the same before and after the role is read, the role belongs to
+	// that term.
 	if r.CurrentTerm() == term && r.State() == raft.Leader && r.CurrentTerm() == term && logs[len(logs)-1].Term == term {
 		g.trans.SendAhead(logs, commit)
 	}
 }
 
-// run starts what works until ctx ends. The proposer is not among it: see server.stop.
+// run starts the group's goroutines, which run until ctx ends. The proposer is not added to all; see server.stop.
 func (g *group) run(ctx context.Context, all *errgroup.Group) {
 	all.Go(func() error { return g.reads.run(ctx) })
 	go func() {
@@ -244,7 +246,7 @@ func (g *group) applyBarrier(ctx context.Context, term uint64) {
 		err := await(ctx, g.raft.Barrier(0))
 		// The term is the same before and after, and a term is led only once: the barrier belongs to it.
 		if err == nil && g.leadsTerm(term) {
-			g.reads.setVoters(g.voters()) // membership changes wait for barred
+			g.reads.setVoters(g.voters()) // membership changes wait until markBarrierApplied is called
 			g.reads.barred(term)
 			g.log.Info("log replay complete", "term", term, "index", g.raft.AppliedIndex(), "took", time.Since(start))
 			return
@@ -260,10 +262,10 @@ func (g *group) applyBarrier(ctx context.Context, term uint64) {
 	}
 }
 
-// await waits for a future of Raft's, whose own Error cannot be interrupted.
+// awaitFuture waits for a Raft future or for the end of ctx. The future's own Error method cannot be interrupted.
 func await(ctx context.Context, f raft.Future) error {
 	done := make(chan error, 1)
-	go func() { done <- f.Error() }() // ends with Raft
+	go func() { done <- f.Error() }() // the goroutine ends when Raft shuts down, at the latest
 	select {
 	case err := <-done:
 		return err
@@ -272,7 +274,8 @@ func await(ctx context.Context, f raft.Future) error {
 	}
 }
 
-// redirect says why this node does not serve: where the leader is, or that it knows none.
+// redirect returns the error reply of a node that is not the leader: MOVED with the address to try, or UNAVAIL if it
+// knows none.
 func (g *group) redirect() string {
 	if p := g.contact(); p.ID != g.c.ID {
 		return movedWord + p.Client

@@ -16,19 +16,20 @@ import (
 
 const (
 	maxProbe    = time.Second            // a probe that takes longer has failed
-	probeFailed = time.Hour              // the result of such a probe
+	probeFailed = time.Hour              // the latency reported for a failed probe
 	cpuProbe    = 200 * time.Millisecond // two default periods of a CPU quota
-	probeFile   = "probe"                // in the data directory
+	probeFile   = "probe"                // name of the file in the data directory that disk probes write
 )
 
-// health measures this node for its peers and for its own [defender]. Every node answers, whatever its settings.
+// A healthReporter measures this node's health for its peers and for its own [defender]. Every node answers health
+// requests, whatever its settings.
 type health struct {
 	s          *server
 	diskProbes singleflight.Group
 	handedOver atomic.Pointer[time.Time]
 }
 
-// report returns this node's health after a probe.
+// report runs the given probe and returns this node's health.
 func (h *health) report(probe transport.Probe) (out transport.Health) {
 	start := time.Now()
 	switch probe {
@@ -103,11 +104,12 @@ func probeCPU() time.Duration {
 	for time.Since(start) < cpuProbe {
 		for slice := time.Now(); time.Since(slice) < 50*time.Microsecond; {
 		}
-		runtime.Gosched() // the node keeps serving
+		runtime.Gosched() // yield, so that the node keeps serving
 	}
 	return perSecond(cpuTime()-before, time.Since(start))
 }
 
+// perSecond returns d divided by the number of seconds in elapsed.
 func perSecond(d, elapsed time.Duration) time.Duration {
 	return time.Duration(float64(d) / elapsed.Seconds())
 }
@@ -140,7 +142,7 @@ func (m *stallMeter) run(ctx context.Context) error {
 	}
 }
 
-// take returns the longest stall since the last call.
+// takeLongest returns the longest stall since the last call, and keeps the meter sampling.
 func (m *stallMeter) take() time.Duration {
 	nudge(m.wanted)
 	return time.Duration(m.longest.Swap(0))

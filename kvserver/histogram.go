@@ -15,7 +15,7 @@ type histogram struct {
 
 func (h *histogram) record(d time.Duration) { h.add(d, 1) }
 
-// add records d as often as n.
+// add records n samples of d.
 func (h *histogram) add(d time.Duration, n int64) {
 	v := max(int64(d), 0)
 	h.count.Add(n)
@@ -58,7 +58,7 @@ type Latency struct {
 
 func (h *histogram) summary() Latency { return summaryOf(h) }
 
-// summaryOf summarizes what several histograms have counted.
+// summaryOf returns the combined summary of several histograms.
 func summaryOf(all ...*histogram) Latency {
 	var counts [8 * 61]int64
 	var total, sum, most int64
@@ -94,7 +94,7 @@ type Bucket struct {
 	Count   int64 `json:"count"`
 }
 
-// bucketsOf returns the buckets of several histograms that are not empty.
+// bucketsOf merges several histograms and returns the non-empty buckets.
 func bucketsOf(all ...*histogram) (buckets []Bucket) {
 	for i := range len(all[0].bucket) {
 		var n int64

@@ -6,17 +6,16 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// A web page can have its reader's browser send a text of the page's choice to any
-// port, also on loopback, as the body of a POST. Lines of that text would be
-// commands. But a browser sends the head of its request first, and that is no
-// command: the connection ends there, before anything behind it is done.
+// A web page can make a browser send arbitrary text to any port, including loopback ports, as the body of a POST. The
+// lines of that text would be executed as commands. But a browser sends the request line and headers first, and those
+// are not valid commands, so the server closes the connection before it reaches the body.
 
-// httpHead is what a line of such a head means.
+// httpRequestSpec is the pseudo-command for a line that belongs to an HTTP request. It closes the connection.
 var httpHead = &spec{name: "http", barrier: true, local: hangUp}
 
-// isHTTP reports whether a command that is none, or has the wrong number of
-// arguments, is from the head of an HTTP request: its first line, of any method,
-// or the one that every browser sends, Host. Redis ends the connection at POST and Host:.
+// isHTTP reports whether an unknown command, or one with the wrong number of arguments, is part of an HTTP request: the
+// request line of any method, or the Host header that every browser sends. Redis closes the connection on POST and
+// Host: too.
 func isHTTP(args [][]byte) bool {
 	const host, version = "host:", "HTTP/"
 	name := args[0]
@@ -24,7 +23,7 @@ func isHTTP(args [][]byte) bool {
 		len(args) == 3 && bytes.HasPrefix(args[2], []byte(version))
 }
 
-// hangUp ends the connection without an answer.
+// closeConnection closes the connection without a reply.
 func hangUp(f *front, _ *resp.Writer, cl *client, _ [][]byte) {
 	f.failures.Add(1)
 	cl.quit = true

@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// A stalledLink holds back entries for one peer, as a connection to a host that is down does.
+// A stalledLink blocks AppendEntries to one peer, like a connection to a host that is down.
 type stalledLink struct {
 	link
-	peer   *atomic.Value // raft.ServerID
+	peer   *atomic.Value // holds the raft.ServerID of the blocked peer
 	resume <-chan struct{}
 }
 
@@ -26,8 +26,8 @@ func (l stalledLink) AppendEntries(
 	return l.link.AppendEntries(id, addr, req, resp)
 }
 
-// servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader
-// meanwhile, and has it elected again. It reports whether that node then takes writes.
+// servesAfterFailedTransfers repeats a transfer to a peer that is down, deposes the leader meanwhile, and has it
+// elected again. It reports whether that node then accepts writes.
 func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *group, Peer)) bool {
 	const timeout = Duration(200 * time.Millisecond)
 	g := gates{}
@@ -43,7 +43,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	k.dial(lead).must("OK", "SET", "k", "old")
 	for range 2 {
 		transfer(t.Context(), leader, down)
-		time.Sleep(10 * time.Millisecond) // the library ends a transfer after it has answered
+		time.Sleep(10 * time.Millisecond) // the library cleans up a transfer only after it has returned the result
 	}
 	g.isolate(k.conf[lead].ID)
 	eventually(t, "step down", func() bool { return leader.raft.State() != raft.Leader })
@@ -58,7 +58,7 @@ func servesAfterFailedTransfers(t *testing.T, transfer func(context.Context, *gr
 	})
 	c := k.dial(lead)
 	for end := time.Now().Add(5 * time.Second); time.Now().Before(end); time.Sleep(20 * time.Millisecond) {
-		if leader.raft.State() == raft.Follower { // a busy host
+		if leader.raft.State() == raft.Follower { // on a busy host the node may have lost its leadership again
 			_ = leader.kick()
 		}
 		if c.do("SET", "k", "new") == "OK" && c.do("GET", "k") == `"new"` {
@@ -79,8 +79,8 @@ func TestAFailedTransferLeavesTheLeaderInService(t *testing.T) {
 	}
 }
 
-// TestAFailedTransferOfTheLibrary reports whether hashicorp/raft#696 shows. The test counts it for
-// docs/evidence/track-record.md and does not fail on it.
+// TestAFailedTransferOfTheLibrary logs whether hashicorp/raft#696 reproduces. The result is counted for
+// docs/evidence/track-record.md and does not fail the test.
 func TestAFailedTransferOfTheLibrary(t *testing.T) {
 	if os.Getenv("BROWNOUT_BUGS") == "" {
 		t.Skip("measures a bug of hashicorp/raft: set BROWNOUT_BUGS=1")

@@ -12,14 +12,15 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// hold makes a running node's writes wait.
+// blockLogWrites blocks the log writes of a running node until release is called. They then fail with err, if it is not
+// nil.
 func hold(s *server, err error) (h *heldStore, release func()) {
 	h = s.groups[0].store.meter.LogStore.(*heldStore)
 	return h, h.hold(err)
 }
 
-// TestLeaderWriteIsParallel holds the leader's own disk: its followers get the
-// entry all the same, but nobody is told that it is done before the leader has it.
+// TestLeaderWriteIsParallel blocks the leader's own disk. Its followers must still get the entry, but the client must
+// get no reply before the leader has stored it.
 func TestLeaderWriteIsParallel(t *testing.T) {
 	t.Parallel()
 	k := startClusterOn(t, 3, steady, nil, underHeld)
@@ -64,7 +65,7 @@ func TestLeaderWriteIsParallel(t *testing.T) {
 	}
 }
 
-// TestLeaderWriteFails lets the leader's disk fail when its followers have the entry already.
+// TestFailedLeaderWriteHasUnknownOutcome makes the leader's disk fail when its followers already have the entry.
 func TestLeaderWriteFails(t *testing.T) {
 	t.Parallel()
 	k := startClusterOn(t, 3, func(c *Config) { c.Log = "memory" }, nil, underHeld)
@@ -81,7 +82,7 @@ func TestLeaderWriteFails(t *testing.T) {
 	if got := <-done; !strings.HasPrefix(got, "(error) UNKNOWN") {
 		t.Errorf("SET = %s, want UNKNOWN: the followers have it", got)
 	}
-	// Whatever the next leader made of it, all agree, and go on.
+	// Whether or not the next leader commits the entry, all nodes must reach the same state and keep serving.
 	next := k.leader()
 	nc := k.dial(next)
 	if got := nc.do("GET", "k"); got != `"1"` && got != `"2"` {
@@ -101,12 +102,12 @@ func TestLeaderWriteFails(t *testing.T) {
 
 func underHeld(s raft.LogStore) raft.LogStore { return &heldStore{LogStore: s} }
 
-// A heldStore lets a test decide when a node's log is written.
+// A blockingStore is a log store whose writes a test can block.
 type heldStore struct {
 	raft.LogStore
 	mu   sync.Mutex
-	gate chan struct{} // not nil: writes wait until it is closed
-	err  error         // and then fail with this
+	gate chan struct{} // if not nil, writes wait until it is closed
+	err  error         // if not nil, blocked writes fail with it when they are released
 	held atomic.Int64
 }
 
@@ -124,7 +125,7 @@ func (h *heldStore) StoreLogs(logs []*raft.Log) error {
 	return h.LogStore.StoreLogs(logs)
 }
 
-// hold makes writes wait. The release may make them fail.
+// block makes writes wait until release is called. They then fail with err, if it is not nil.
 func (h *heldStore) hold(err error) (release func()) {
 	gate := make(chan struct{})
 	h.mu.Lock()

@@ -34,11 +34,11 @@ type LockConvoy struct {
 	Busy       bool  `json:"busy"`
 }
 
-// Bounds of what may be asked of locks.
+// Limits of a LockRequest.
 const (
 	maxLockTime   = time.Minute
 	maxContenders = 256
-	convoyShare   = 0.9 // of its period
+	convoyShare   = 0.9 // the largest fraction of its period for which a convoy may hold the lock
 )
 
 func (r LockRequest) check(mode string) error {
@@ -68,8 +68,8 @@ func (r LockRequest) check(mode string) error {
 	return nil
 }
 
-// sleepers are how many may sleep with a lock at once: one, and in mode sharded
-// all tasks of a convoy, each with another lock.
+// maxHolders returns how many goroutines can sleep while holding a lock at the same time: one for the holds, and one
+// for each convoy in each group. In mode sharded all tasks of a convoy count, since each can hold a different lock.
 func (r LockRequest) sleepers(groups []*group) int {
 	n := 0
 	if len(r.Holds) > 0 {
@@ -88,24 +88,25 @@ func (r LockRequest) sleepers(groups []*group) int {
 
 const mostSleepers = 16
 
-// lockFaults are what a node's locks suffer.
+// lockFaults holds the active lock faults of a node.
 type lockFaults struct {
-	holds atomic.Pointer[[]*holding] // nil: none
+	holds atomic.Pointer[[]*holding] // nil if no LockHold is active
 
 	mu      sync.Mutex
-	end     context.CancelFunc // of what is in force; nil if nothing is
-	lent    int                // Ps, to those who sleep with a lock
+	end     context.CancelFunc // cancels the active faults; nil if there are none
+	lent    int                // number of Ps added to GOMAXPROCS for goroutines that sleep while holding a lock
 	convoys sync.WaitGroup
 }
 
-// A holding is a LockHold in force.
+// An activeHold is an active LockHold, with a count of the critical sections that it could have extended.
 type holding struct {
 	LockHold
 	ctx   context.Context
 	turns atomic.Uint64
 }
 
-// wants reports whether it has a turn hold longer: of every n turns, its share.
+// shouldExtend counts a critical section and reports whether to extend it. The extended sections are Share percent of
+// the matching ones, evenly spread.
 func (h *holding) wants(writes bool) bool {
 	if h.Which == "apply" && !writes || h.Which == "read" && writes {
 		return false
@@ -114,7 +115,8 @@ func (h *holding) wants(writes bool) bool {
 	return math.Floor(n*h.Share/100) > math.Floor((n-1)*h.Share/100)
 }
 
-// held is called by who has just taken a lock.
+// extendHold is called right after a lock is taken. It delays the caller as the active holds require, at most once per
+// critical section.
 func (f *lockFaults) held(t *turn) {
 	if t.held {
 		return
@@ -131,9 +133,10 @@ func (f *lockFaults) held(t *turn) {
 	}
 }
 
-// pass lets time pass until end or the end of ctx, at work or asleep.
+// pass lets time pass until the monotonic time end (in ns) or until ctx ends. It spins if busy is set, and otherwise
+// sleeps.
 func pass(ctx context.Context, end int64, busy bool) {
-	const look = 20 * time.Millisecond // at ctx
+	const look = 20 * time.Millisecond // how often ctx is checked
 	for left := end - monotonic(); left > 0 && ctx.Err() == nil; left = end - monotonic() {
 		step := monotonic() + min(left, int64(look))
 		if !busy {
@@ -144,7 +147,7 @@ func pass(ctx context.Context, end int64, busy bool) {
 	}
 }
 
-// set puts r in force, in place of all that was before.
+// set replaces all active lock faults with those of r.
 func (f *lockFaults) set(r LockRequest, groups []*group) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -167,7 +170,7 @@ func (f *lockFaults) set(r LockRequest, groups []*group) {
 	}
 }
 
-// stop ends all, and waits until no task holds a lock. The caller holds mu.
+// stop ends all lock faults, and waits until no convoy task holds a lock. The caller holds mu.
 func (f *lockFaults) stop() {
 	f.holds.Store(nil)
 	if f.end != nil {
@@ -184,8 +187,8 @@ func (f *lockFaults) close() {
 	f.stop()
 }
 
-// doze sleeps until about end. The last of it is the kernel's: its timer wakes 50
-// to 100 µs late, Go's more than a millisecond.
+// sleepUntil sleeps until shortly before the monotonic time end. It sleeps the last 5 ms in the kernel, whose timer
+// wakes 50 to 100 µs late, while Go's wakes more than a millisecond late.
 func doze(ctx context.Context, end int64) {
 	const last, early = int64(5 * time.Millisecond), int64(80 * time.Microsecond)
 	if left := end - monotonic(); left > last {
@@ -214,7 +217,7 @@ func (s *server) lockFault(_ context.Context, in json.RawMessage) (any, error) {
 	return done, nil
 }
 
-// convoy sends tasks for the lock until ctx ends.
+// runConvoy makes the convoy's tasks contend for the lock once per period, until ctx ends.
 func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
@@ -236,7 +239,7 @@ func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 	defer tick.Stop()
 	for {
 		f.scan(ctx, time.Duration(c.HoldNS), c.Busy, func() {
-			for _, call := range calls { // the others come while it has the lock
+			for _, call := range calls { // wake the contenders while the first task holds the lock
 				nudge(call)
 			}
 		})
@@ -248,8 +251,8 @@ func (f *fsm) convoy(ctx context.Context, c LockConvoy) {
 	}
 }
 
-// scan keeps the lock that who applies takes for d; in mode sharded, one after
-// the other. has is called, unless nil, when it has it for the first time.
+// holdApplyLock holds the lock used for applying entries for d. In mode sharded it holds each lock in turn for an equal
+// part of d. It calls onAcquired, if not nil, when it has taken the first lock.
 func (f *fsm) scan(ctx context.Context, d time.Duration, busy bool, has func()) {
 	l := f.locks
 	begin := func() int64 {

@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// quickest is the least time that n commands took.
+// minLatency sends a command n times and returns the lowest latency.
 func quickest(c *testClient, n int, words ...string) time.Duration {
 	least := time.Hour
 	for range n {
@@ -30,8 +30,8 @@ func (k *testCluster) lockFault(r LockRequest) (status int, why string) {
 	return status, e.Error
 }
 
-// TestHeldLocksCostWhatWasAsked: no write, and no read, is quicker than what its
-// turn must hold the lock for, and all are quicker once that is over.
+// TestLockHoldAddsRequestedLatency checks that no affected write or read is faster than the added hold time, and that
+// commands are faster again after the fault ends.
 func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 	const add = 20 * time.Millisecond
 	for _, mode := range lockModes {
@@ -41,7 +41,7 @@ func TestHeldLocksCostWhatWasAsked(t *testing.T) {
 		for _, tt := range []struct {
 			which       string
 			busy        bool
-			write, read bool // wait
+			write, read bool // whether writes and reads are delayed
 		}{{"apply", false, true, false}, {"apply", true, true, false}, {"read", false, false, true}, {"both", false, true, true}} {
 			t.Run(fmt.Sprint(mode, " ", tt.which, " ", tt.busy), func(t *testing.T) {
 				status, why := k.lockFault(LockRequest{Holds: []LockHold{{AddNS: int64(add), Which: tt.which, Share: 100, Busy: tt.busy}}})
@@ -97,8 +97,8 @@ func TestAShareOfTurnsIsHeld(t *testing.T) {
 	}
 }
 
-// TestTheAccountHasEveryHeldTurn: of turns that a fault holds none is left out of
-// the account, so that the share of them is seen in a few requests.
+// TestLockHoldFaultDisablesReadSampling checks that every critical section is timed while a hold fault is active, so
+// that a few requests are enough to show the fraction that is extended.
 func TestTheAccountHasEveryHeldTurn(t *testing.T) {
 	const n, add = 10, 5 * time.Millisecond
 	l := newLocks(Config{Lock: lockRW})
@@ -114,7 +114,8 @@ func TestTheAccountHasEveryHeldTurn(t *testing.T) {
 	}
 }
 
-// TestAConvoyIsWaitedFor: a write that arrives during a convoy waits for its tasks, and the server counts that.
+// TestLockConvoyDelaysWrites checks that a write that arrives during a convoy waits for its tasks, and that the server
+// counts the wait.
 func TestAConvoyIsWaitedFor(t *testing.T) {
 	const hold, others = 10 * time.Millisecond, 3
 	for _, mode := range lockModes {

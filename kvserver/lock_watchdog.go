@@ -16,22 +16,22 @@ import (
 	"github.com/hashicorp/go-hclog"
 )
 
-// A lockWatch writes down what all goroutines are doing while somebody waits for
-// a lock of the state for longer than limit: who holds it is among them.
+// A lockWatchdog dumps the stacks of all goroutines when a goroutine has waited longer than limit for a lock of the
+// state. The dump includes the lock's holder.
 type lockWatch struct {
 	limit   time.Duration
 	dir     string
-	waiting [64]atomic.Int64 // since when, of those that wait; 0: nobody
+	waiting [64]atomic.Int64 // each waiter's monotonic start time in ns; 0 marks a free element
 }
 
-// Bounds of what is written down.
+// Limits on goroutine dumps.
 const (
 	dumpEvery = 10 * time.Second
-	maxDumps  = 8 // in one directory
+	maxDumps  = 8 // number of dump files in one directory
 )
 
-// enter notes that somebody begins to wait, where there is room to. Only who
-// found a lock taken comes here.
+// enter registers a waiter and returns its index in w.waiting, or -1 if that is full. It is called only for contended
+// locks.
 func (w *lockWatch) enter(now int64) (at int) {
 	for i := range w.waiting {
 		at := (int(now) + i) & (len(w.waiting) - 1)
@@ -48,7 +48,7 @@ func (w *lockWatch) leave(at int) {
 	}
 }
 
-// longest is how long somebody has been waiting at a time.
+// longestWait returns how long the oldest current waiter has waited at the time now.
 func (w *lockWatch) longest(now int64) (d time.Duration) {
 	for i := range w.waiting {
 		if since := w.waiting[i].Load(); since != 0 {
@@ -58,7 +58,7 @@ func (w *lockWatch) longest(now int64) (d time.Duration) {
 	return d
 }
 
-// run watches until ctx ends.
+// run checks for long waits until ctx ends.
 func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) error {
 	tick := time.NewTicker(min(max(w.limit/5, 5*time.Millisecond), time.Second))
 	defer tick.Stop()
@@ -80,7 +80,7 @@ func (w *lockWatch) run(ctx context.Context, node string, log hclog.Logger) erro
 	}
 }
 
-// dump writes a file that is not there yet, unless there are enough.
+// dump writes the stacks of all goroutines to a new file, unless maxDumps files already exist.
 func (w *lockWatch) dump(node string, waited time.Duration) error {
 	if err := os.MkdirAll(w.dir, 0o755); err != nil {
 		return err

@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// TestALongWaitIsWrittenDown: while a reader waits, all goroutines are written to
-// a file, its holder among them, and one file is enough for a while.
+// TestLongLockWaitDumpsGoroutines checks that a reader's long wait produces a goroutine dump that includes the lock's
+// holder, and that further waits soon after it produce no more files.
 func TestALongWaitIsWrittenDown(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "notes")
 	k := startCluster(t, 1, func(c *Config) {
@@ -48,7 +48,7 @@ func TestALongWaitIsWrittenDown(t *testing.T) {
 	}
 }
 
-// unlocked gives back what TryRLock took, and is false.
+// releaseReadLock releases the lock that TryRLock took. It returns false, so that it can be used in a condition.
 func unlocked(k *testCluster) bool {
 	k.nodes[0].s.groups[0].fsm.locks.rw.RUnlock()
 	return false
@@ -64,7 +64,7 @@ func TestDumpsAreBounded(t *testing.T) {
 	if found, _ := filepath.Glob(filepath.Join(w.dir, "*")); len(found) != maxDumps {
 		t.Errorf("%d files, want %d", len(found), maxDumps)
 	}
-	for i := range len(w.waiting) + 1 { // more than there is room for
+	for i := range len(w.waiting) + 1 { // one more waiter than the watchdog can track
 		if at := w.enter(int64(i + 1)); (at < 0) != (i == len(w.waiting)) {
 			t.Errorf("waiter %d is at %d", i, at)
 		}

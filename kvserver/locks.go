@@ -9,26 +9,24 @@ import (
 	"brownout/kvserver/internal/keyspace"
 )
 
-// Lock modes: what keeps the one who applies and those who read apart.
+// Lock modes, which determine how readers are isolated from the goroutine that applies entries.
 const (
-	lockGlobal  = "global"        // one mutex over applying and reading
+	lockGlobal  = "global"        // one mutex for both applying and reading
 	lockRW      = "rw"            // one readers-writer lock
 	lockSharded = "sharded"       // one of lock_shards readers-writer locks for each key
-	lockFree    = "lockfree-read" // readers look at the last state that was published, and wait for nobody
+	lockFree    = "lockfree-read" // readers use the last published state and never wait
 )
 
 var lockModes = []string{lockGlobal, lockRW, lockSharded, lockFree}
 
-// locks guard a state. Who applies is one at a time already, by fsm.mu, which is
-// taken first and which readers do not know.
+// stateLocks holds the locks that protect a state machine's keys. Writers are already serialized by fsm.mu, which is
+// taken first and which readers do not use.
 //
-// In the modes global and rw a turn (a run of entries that is applied, or of
-// reads that are answered) holds the lock from its beginning to its end. In mode
-// sharded each of its commands holds the locks of its own keys, all of them if
-// there are many, taken in one order: so a command of many keys is atomic there,
-// too. What tells of all keys at once, as DBSIZE, changes while they are held.
-// In mode lockfree-read a turn of applying shows all that it did at its end, by
-// one atomic pointer, before anybody is answered.
+// In the modes global and rw, a critical section (applying a batch of entries, or serving a batch of reads) holds the
+// lock throughout. In mode sharded, each command holds the locks of all its keys, taken in a fixed order, so a
+// multi-key command is atomic in this mode too. Values that cover all keys, such as DBSIZE, are updated while those
+// locks are held. In mode lockfree-read, all changes of a batch are published at its end through one atomic pointer,
+// before any client gets a reply.
 type locks struct {
 	mode   string
 	whole  sync.Mutex
@@ -39,10 +37,10 @@ type locks struct {
 	watch  *lockWatch
 }
 
-// A lockMeter counts what turns waited for locks and how long they held them.
+// A lockMeter records how long critical sections waited for locks and how long they held them.
 type lockMeter struct{ applyWait, applyHold, readWait, readHold histogram }
 
-// A shardLock is alone on its cache line: neighbours must not slow each other down.
+// A shardLock is padded to a cache line, to avoid false sharing between neighbouring locks.
 type shardLock struct {
 	sync.RWMutex
 	_ [64 - 24]byte
@@ -58,24 +56,24 @@ func newLocks(c Config) *locks {
 
 var started = time.Now()
 
-// monotonic is a time in ns.
+// monotonic returns the monotonic time since the process started, in ns.
 func monotonic() int64 { return int64(time.Since(started)) }
 
-// A turn is what holds locks: a run of entries, or of reads. Times are in ns.
+// A criticalSection tracks the locking for one batch of applied entries or of reads. Times are in ns.
 type turn struct {
 	writes bool
-	timed  int   // for how many turns its times count; 0: it is not timed
-	begun  int64 // if it is timed
-	waited int64 // for locks
-	held   bool  // it has had its first
+	timed  int   // how many critical sections this sample represents; 0 if it is not timed
+	begun  int64 // monotonic start time; set only if the section is timed
+	waited int64 // total time spent waiting for locks
+	held   bool  // the section has taken its first lock, at which hold faults apply
 }
 
-// sampled is how many turns of a client's reads there are for one that is timed:
-// two looks at the clock would be seen in the speed of short ones. While turns are
-// held by a fault all are timed: they are not short, and few.
+// readSampleRate is the number of a client's read batches for each one that is timed. Reading the clock twice would
+// measurably slow down short reads. While a hold fault is active all batches are timed, since they are then slow and
+// few.
 const sampled = 16
 
-// beginApply begins a turn of applying. The caller unlocks mu after end.
+// beginApply locks mu and begins a critical section for applying entries. The caller unlocks mu after calling end.
 func (l *locks) beginApply(mu *sync.Mutex) turn {
 	t := turn{writes: true, timed: 1, begun: monotonic()}
 	if !mu.TryLock() {
@@ -93,7 +91,7 @@ func (l *locks) beginApply(mu *sync.Mutex) turn {
 	return t
 }
 
-// beginRead begins a turn of reading, one of those that are timed or not.
+// beginRead begins a critical section for reads; timed selects it as a sample.
 func (l *locks) beginRead(timed bool) (t turn) {
 	switch {
 	case l.mode == lockFree:
@@ -118,7 +116,7 @@ func (l *locks) beginRead(timed bool) (t turn) {
 	return t
 }
 
-// await takes a lock that is not free.
+// lockContended calls lock for a lock that is not free, and adds the wait to the critical section.
 func (l *locks) await(t *turn, lock func()) {
 	begun := monotonic()
 	defer l.watch.leave(l.watch.enter(begun))
@@ -126,7 +124,7 @@ func (l *locks) await(t *turn, lock func()) {
 	t.waited += monotonic() - begun
 }
 
-// end ends a turn.
+// end ends a critical section: it releases the section's lock and records its times.
 func (l *locks) end(t *turn) {
 	var held time.Duration
 	if t.timed > 0 {
@@ -143,7 +141,7 @@ func (l *locks) end(t *turn) {
 	l.meter.count(t, held)
 }
 
-// count counts a turn that held its locks for a time, if it is timed.
+// record records the wait and hold times of a critical section. The times of sampled reads are weighted.
 func (m *lockMeter) count(t *turn, held time.Duration) {
 	waited := time.Duration(t.waited)
 	if t.writes {
@@ -155,23 +153,23 @@ func (m *lockMeter) count(t *turn, held time.Duration) {
 		m.readHold.add(held, int64(t.timed))
 	}
 	switch {
-	case waited > 0: // all that waited are counted
+	case waited > 0: // every wait is recorded, whether or not the section is sampled
 		m.readWait.record(waited)
 	case t.timed > 0:
 		m.readWait.add(0, int64(t.timed))
 	}
 }
 
-// A lockSet has a bit for each shard's lock.
+// A lockSet has one bit for each lock of mode sharded.
 type lockSet [keyspace.Parts / 64]uint64
 
-// of adds the lock of a place.
+// add adds the lock that protects the given partition of the keyspace; locks is the number of locks.
 func (s *lockSet) add(place uint8, locks int) {
 	i := int(place) % locks
 	s[i/64] |= 1 << (i % 64)
 }
 
-// lock takes the locks of one command, in their order. Only mode sharded has any.
+// lock takes the locks in set in ascending order. The set is empty except in mode sharded.
 func (l *locks) lock(t *turn, set lockSet) {
 	for w, word := range set {
 		for ; word != 0; word &= word - 1 {
@@ -202,7 +200,7 @@ func (l *locks) unlock(t *turn, set lockSet) {
 	}
 }
 
-// all is the set of all locks.
+// all returns the set of all locks of mode sharded.
 func (l *locks) all() (set lockSet) {
 	for i := range l.some {
 		set.add(uint8(i), len(l.some))

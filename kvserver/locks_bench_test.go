@@ -12,20 +12,19 @@ import (
 	"brownout/kvserver/kvload"
 )
 
-// A lockLoad is one row of MEASUREMENTS.md's table.
+// A lockLoad is the workload of one row of the lock table in MEASUREMENTS.md.
 type lockLoad struct {
-	reads   int64 // of 20 commands
+	reads   int64 // number of reads in every 20 commands
 	clients int
-	add     time.Duration // that applying holds the lock longer
+	add     time.Duration // extra time for which applying holds the lock
 }
 
 func (l lockLoad) String() string {
 	return fmt.Sprintf("reads=%d%%/clients=%d/hold=%v", 5*l.reads, l.clients, l.add)
 }
 
-// BenchmarkLocks compares the lock modes, turn by turn in one run, where a lock's
-// part is largest: one node in a process of its own, its log in memory. No mode is
-// better everywhere.
+// BenchmarkLocks compares the lock modes in alternating time slices of one run. It uses the setup in which locks matter
+// most: one node in its own process, with its log in memory. No mode is best for every workload.
 func BenchmarkLocks(b *testing.B) {
 	for _, reads := range []int64{19, 1} {
 		for _, clients := range []int{1, 100} {
@@ -37,9 +36,9 @@ func BenchmarkLocks(b *testing.B) {
 	}
 }
 
-// Bounds of one turn.
+// The number and length of the time slices in which a lock mode is measured.
 const (
-	lockTurns = 4 // of each mode
+	lockTurns = 4 // time slices per mode
 	lockWarm  = 100 * time.Millisecond
 	lockTurn  = 400 * time.Millisecond
 )
@@ -65,7 +64,7 @@ func compareLocks(b *testing.B, load lockLoad) {
 	}
 	for turn := range lockTurns {
 		for i := range lockModes {
-			if turn%2 == 1 { // a drift of the host hits all alike
+			if turn%2 == 1 { // reverse the order, so that drift in the host's speed affects all modes equally
 				i = len(lockModes) - 1 - i
 			}
 			got, err := kvload.Run(kvload.Spec{Conns: conns[i], Clients: load.clients, Warm: lockWarm, Time: lockTurn, Command: command})
@@ -79,7 +78,7 @@ func compareLocks(b *testing.B, load lockLoad) {
 	}
 	for i, mode := range lockModes {
 		b.Run(mode, func(b *testing.B) {
-			// It has been measured: the modes have taken turns.
+			// The measurement was done above; this sub-benchmark only reports it.
 			b.ReportMetric(sums[i].rate, "ops/s")
 			b.ReportMetric(sums[i].p50, "p50-µs")
 			b.ReportMetric(sums[i].p99, "p99-µs")
@@ -88,9 +87,8 @@ func compareLocks(b *testing.B, load lockLoad) {
 	}
 }
 
-// BenchmarkReadTurn is what a read costs in each mode where nobody is in its way,
-// its share of timed turns included; bare is the readers-writer lock without what
-// counts waits and holds, and asks for faults.
+// BenchmarkReadTurn measures an uncontended read in each lock mode, including the cost of sampling. "bare" is the
+// readers-writer lock alone, without metrics and fault checks.
 func BenchmarkReadTurn(b *testing.B) {
 	ops, res := []op{words(opGet, "a")}, make([]result, 1)
 	filled := func(c Config) *fsm {

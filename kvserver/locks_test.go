@@ -18,7 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// lockConfigs are the modes that tests go through.
+// lockConfigs are the lock configurations that the tests cover.
 var lockConfigs = []Config{{Lock: lockGlobal}, {Lock: lockRW}, {Lock: lockSharded, LockShards: 1}, {Lock: lockSharded, LockShards: 16}, {Lock: lockSharded, LockShards: 256}, {Lock: lockFree}}
 
 func lockName(c Config) string { return fmt.Sprint(c.Lock, c.LockShards) }
@@ -39,8 +39,8 @@ func entryOf(index uint64, ops ...op) *raft.Log {
 	return &raft.Log{Index: index, Type: raft.LogCommand, Data: b}
 }
 
-// TestLockModesAgree has state machines of all modes do the same, with many keys
-// and few, deletes, sessions and snapshots on the way: they must end in one state.
+// TestLockModesAgree applies the same random entries, with single-key and multi-key commands, deletes, sessions and
+// snapshots, to state machines of all lock modes. All must end in the same state.
 func TestLockModesAgree(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(3, 9))
@@ -83,7 +83,7 @@ func TestLockModesAgree(t *testing.T) {
 			t.Errorf("%s: a view was disturbed", lockName(c))
 		}
 		v.release()
-		g := newFSM(lockConfigs[(i+1)%len(lockConfigs)]) // what one mode wrote, another reads
+		g := newFSM(lockConfigs[(i+1)%len(lockConfigs)]) // restore the snapshot in a different lock mode
 		g.ApplyBatch(entries[:7])
 		if err := g.Restore(io.NopCloser(bytes.NewReader(half))); err != nil {
 			t.Fatal(err)
@@ -104,9 +104,9 @@ func TestLockModesAgree(t *testing.T) {
 	}
 }
 
-// TestReadersSeeWholeCommands: one applies, many read. A command of two keys is
-// seen whole or not at all, what was answered is seen by who asks after it, and
-// time does not go back. There is one writer, so this is all that linearizability asks.
+// TestReadersSeeWholeCommands runs one writer and many readers. A two-key command must be visible entirely or not at
+// all, a read must see every write acknowledged before it, and reads must never go back to an older state. With a
+// single writer, this is all that linearizability requires.
 func TestReadersSeeWholeCommands(t *testing.T) {
 	const rounds = 900
 	for _, c := range lockConfigs {
@@ -137,7 +137,7 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 					}
 				})
 			}
-			wg.Go(func() { // who looks at the whole
+			wg.Go(func() { // this goroutine checks views of the whole state
 				for !stop.Load() {
 					v := f.view()
 					a := map[string]string{}
@@ -158,7 +158,7 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 				}
 				f.ApplyBatch([]*raft.Log{entryOf(uint64(i)+2, words(opMSet, "a", n, "b", n), other)})
 				answered.Store(i + 1)
-				if i%500 == 499 { // a snapshot of this very state is installed
+				if i%500 == 499 { // restore a snapshot of the current state while the readers run
 					if err := f.Restore(io.NopCloser(bytes.NewReader(snapshotOf(t, f)))); err != nil {
 						t.Error(err)
 					}
@@ -172,7 +172,7 @@ func TestReadersSeeWholeCommands(t *testing.T) {
 
 var blockedReader = regexp.MustCompile(`\[sync\.\w*Mutex.*\n(.+\n)*.*TestWaitsAndHoldsAreCounted`)
 
-// TestWaitsAndHoldsAreCounted holds a reader up behind one who applies.
+// TestWaitsAndHoldsAreCounted blocks a reader behind the apply lock, and checks the recorded wait and hold times.
 func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	for _, c := range lockConfigs[:4] {
 		t.Run(lockName(c), func(t *testing.T) {
@@ -191,7 +191,7 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 				return blockedReader.Match(stacks[:runtime.Stack(stacks, true)])
 			})
 			const pause = 20 * time.Millisecond
-			time.Sleep(pause) // how long it is held is what is tested
+			time.Sleep(pause) // the hold time that the meter must record
 			f.locks.unlock(&mine, f.locks.all())
 			f.locks.end(&mine)
 			f.mu.Unlock()
@@ -207,7 +207,7 @@ func TestWaitsAndHoldsAreCounted(t *testing.T) {
 	}
 }
 
-// TestReadsAllocateNothing: locks and what counts them are on every read's way.
+// TestReadsAllocateNothing checks that locking and its metrics do not allocate, since every read goes through them.
 func TestReadsAllocateNothing(t *testing.T) {
 	if underRace {
 		t.Skip("the race detector allocates")

@@ -13,7 +13,7 @@ import (
 // A LogTail follows the WAL files of a running node, without contacting the node.
 type LogTail struct {
 	dir  string
-	read map[string]int64 // by file: up to here, the end of a commit
+	read map[string]int64 // by file name, the offset read so far, which is the end of a commit
 }
 
 // TailLog follows all logs below a node's data directory from their start.
@@ -31,7 +31,7 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 			files = append(files, path)
 		}
 		if errors.Is(err, fs.ErrNotExist) {
-			return nil // a node deletes what it needs no more
+			return nil // the node deletes old segments concurrently
 		}
 		return err
 	})
@@ -41,7 +41,7 @@ func (t *LogTail) Next(each func(entry []byte)) error {
 	case files == nil:
 		return fmt.Errorf("%s: %w", t.dir, ErrNoLog)
 	}
-	for _, name := range files { // in order: their names begin with an index
+	for _, name := range files { // the files are in log order, because their names begin with an index
 		end, err := logstore.ReadSegment(name, t.read[name], each)
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return fmt.Errorf("read %s: %w", filepath.Base(name), err)

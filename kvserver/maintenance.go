@@ -42,7 +42,7 @@ func (s *server) storage(context.Context, json.RawMessage) (any, error) {
 	return out, nil
 }
 
-// inAllShards returns the handler that runs op in one shard after the other.
+// inAllShards returns an admin action that runs op on each shard in turn.
 func (s *server) inAllShards(op func(*group, context.Context) error) action {
 	return func(ctx context.Context, _ json.RawMessage) (any, error) {
 		var errs []error

@@ -17,7 +17,7 @@ import (
 
 const manual = "README.md"
 
-// TestManual holds the lists in README.md against the code; -update writes them.
+// TestManual checks that the generated tables in README.md match the code; -update rewrites them.
 func TestManual(t *testing.T) {
 	old, err := os.ReadFile(manual)
 	if err != nil {
@@ -49,7 +49,8 @@ func TestManual(t *testing.T) {
 	}
 }
 
-// TestManualHasAllErrors: clients go by the first word of an error.
+// TestManualHasAllErrors checks that README.md explains every error prefix in the source, since clients act on the
+// prefix.
 func TestManualHasAllErrors(t *testing.T) {
 	text, err := os.ReadFile(manual)
 	if err != nil {
@@ -110,7 +111,8 @@ func commandList() string {
 	return b.String()
 }
 
-// settingList has each field of Config, and what is written beside it.
+// settingList returns the README's table of settings, built from the configuration's fields and their trailing
+// comments.
 func settingList(t *testing.T) string {
 	var b strings.Builder
 	b.WriteString("| setting | |\n|---|---|\n")

@@ -65,14 +65,14 @@ func (g *group) leader() (p Peer, known bool) {
 			return g.peerOf(s), true
 		}
 	}
-	if i := indexOf(g.c.Peers, string(id)); i >= 0 { // this node is joining
+	if i := indexOf(g.c.Peers, string(id)); i >= 0 { // a joining node has no Raft configuration yet
 		return g.c.Peers[i], true
 	}
 	return Peer{}, false
 }
 
-// contact returns the node to which clients should go: the leader, or else this node. A node that is not a member will
-// not learn of the next leader, so it names the members in turn.
+// redirectTarget returns the node to which clients should go: the leader, or else this node. A node that is not a
+// member will not learn of the next leader, so it returns the members in rotation.
 func (g *group) contact() Peer {
 	if p, known := g.leader(); known && p.Client != "" {
 		return p
@@ -89,7 +89,8 @@ func (g *group) contact() Peer {
 	return g.c.Peers[indexOf(g.c.Peers, g.c.ID)]
 }
 
-// checkPeers refuses a list of peers that differs from the founders', unless the membership has changed since.
+// checkPeers returns an error if want differs from the peers that the cluster was created with, unless the membership
+// has changed since.
 func (g *group) checkPeers(want raft.Configuration) error {
 	sorted := func(servers []raft.Server) []raft.Server {
 		return slices.SortedFunc(slices.Values(servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
@@ -224,5 +225,5 @@ func retryChange(r *raft.Raft, logs []*raft.Log) bool {
 		return false
 	}
 	<-time.After(changeRetry)
-	return r.State() == raft.Leader // not after a shutdown
+	return r.State() == raft.Leader // stop retrying after a shutdown
 }

@@ -9,18 +9,18 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// A link is what Raft's network transport can do, and a little more.
+// A peerTransport is Raft's network transport, extended with the operations that kvserver needs.
 type link interface {
 	raft.Transport
 	raft.WithPreVote
 	raft.WithClose
-	// SendAhead sends a leader's new entries before they are in its own log, where that is of use.
+	// SendAhead sends a leader's new entries before they are in its own log, to the followers that can use them.
 	SendAhead(logs []*raft.Log, commit uint64)
-	// SentAhead counts the messages sent that way, and those whose answers Raft has asked for since.
+	// SentAhead returns the number of messages that SendAhead has sent, and of those whose responses Raft has used.
 	SentAhead() (sent, claimed uint64)
-	// Attach lets heartbeats that change nothing be answered beside the main loop of r.
+	// Attach lets the transport answer heartbeats that change no state without waiting for r's main loop.
 	Attach(r *raft.Raft)
-	// SetFirstStart says whether this is the group's very first start on this node.
+	// SetFirstStart records whether this is the group's very first start on this node.
 	SetFirstStart(fresh bool)
 
 	HandOver(addr raft.ServerAddress, req *transport.HandOverRequest) error
@@ -29,11 +29,12 @@ type link interface {
 	Health(addr raft.ServerAddress, probe transport.Probe) (transport.Health, error)
 }
 
-// A meteredTransport is the link to the peers, seen from outside: it counts, and it
-// reports when a message was sent that a peer has accepted since.
+// A meteredTransport wraps a peerTransport. It measures AppendEntries calls, and reports the send time of each message
+// that a peer accepts, for read leases.
 type meteredTransport struct {
 	link
-	accepted func(peer raft.ServerID, term uint64, sent time.Time) // set before Raft starts
+	// Called for each accepted message; it must be set before Raft starts.
+	accepted func(peer raft.ServerID, term uint64, sent time.Time)
 
 	rpcs, failed atomic.Uint64
 	rtt          histogram

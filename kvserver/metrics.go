@@ -261,7 +261,7 @@ func summarize(h *metrics.Float64Histogram) (out RuntimeH) {
 	return out
 }
 
-// infoText is the answer to INFO: Redis' form, sections and all.
+// infoText returns the reply to INFO with all sections, in the format of Redis.
 func (s *server) infoText() string {
 	st := s.status()
 	m := s.metrics()

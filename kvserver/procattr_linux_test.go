@@ -2,5 +2,5 @@ package kvserver
 
 import "syscall"
 
-// dieWithParent makes a child end with the test, however the test ends.
+// dieWithParent returns attributes that kill a child process when the test process exits, for any reason.
 func dieWithParent() *syscall.SysProcAttr { return &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// TestMain lets the test binary be a node: nodes that shall be killed must be processes.
+// TestMain runs the test binary as a node if KVSERVER_TEST_NODE is set. Tests that kill nodes need them as processes.
 func TestMain(m *testing.M) {
 	if path := os.Getenv("KVSERVER_TEST_NODE"); path != "" {
 		ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
@@ -77,7 +77,7 @@ func (k *testCluster) spawn(i int) {
 func (k *testCluster) kill(i int) {
 	if cmd := k.procs[i]; cmd != nil {
 		cmd.Process.Kill()
-		cmd.Wait() // its error is the kill
+		cmd.Wait() // the error only reports the kill
 		k.procs[i] = nil
 	}
 }

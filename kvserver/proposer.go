@@ -14,35 +14,36 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A call carries a batch of commands through the proposer or the confirmer. It completes as a whole and is reused.
+// A call carries a batch of commands through the proposer or the readConfirmer. It completes as a whole and is reused.
 type call struct {
 	ops    []op
-	shards []uint8 // of each
+	shards []uint8 // the shard of each op
 	res    []result
 
-	finished atomic.Bool   // every op has its result
-	notify   chan struct{} // gets a token then
-	turns    uint          // of reading
+	finished atomic.Bool   // set when every op has its result
+	notify   chan struct{} // signaled when finished is set
+	turns    uint          // counts batches of reads, to choose those whose lock times are sampled
 
 	abandoned atomic.Bool // the client has closed its connection; see Config.DropAbandoned
 
-	// Guarded by mu, which orders an answer that comes too late with the next use.
+	// mu guards the following fields. gen counts the uses of the call, so that a late result of an earlier use is
+	// ignored.
 	mu   sync.Mutex
 	gen  uint64
 	left int
 	at   passage
 }
 
-// A passage is when a call passed the stages that the front cannot see, for
-// [stages.Record]; all 0 where nothing is noted.
+// stageTimes holds the times at which a call passed the stages that the front end cannot observe, for [stages.Record].
+// The times are 0 if tracing is off.
 type passage struct {
 	queued, proposed, locking, locked, answered int64
-	index                                       uint64 // of the entry
+	index                                       uint64 // index of the log entry that holds the call's commands
 }
 
 func newCall(notify chan struct{}) *call { return &call{notify: notify} }
 
-// begin makes the call ready for n results.
+// begin prepares the call for n results, and returns the generation that its pendingOps must carry.
 func (c *call) begin(n int) (gen uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -52,7 +53,7 @@ func (c *call) begin(n int) (gen uint64) {
 	return c.gen
 }
 
-// A slot is one command of a call, waiting.
+// A pendingOp is a command that waits for its result: op i of call c in generation gen, queued at time queuedAt.
 type slot struct {
 	c   *call
 	gen uint64
@@ -60,10 +61,10 @@ type slot struct {
 	at  time.Time
 }
 
-// answer gives the command its result, unless it has one.
+// answer sets the command's result, unless it already has one.
 func (s slot) answer(r result) { s.pass(r, passage{}) }
 
-// pass is answer for a command that has gone all the way.
+// answerWithTimes is like answer, and also records the stage times of a command that was applied.
 func (s slot) pass(r result, at passage) {
 	s.c.mu.Lock()
 	defer s.c.mu.Unlock()
@@ -85,15 +86,15 @@ func (s slot) pass(r result, at passage) {
 type proposer struct {
 	raft     *raft.Raft
 	limits   Config
-	redirect func() string // why this node cannot take a write: MOVED or UNAVAIL and the rest
+	redirect func() string // returns the MOVED or UNAVAIL reply of a node that is not the leader
 	leads    func() (term uint64, ok bool)
 	notes    *stages.Recorder
-	group    uint8 // for notes
+	group    uint8 // the shard number, for trace records
 	codec    *codecState
 	wake     chan struct{}
 	busy     chan struct{} // holds a token while an entry is in flight, or while writes are suspended
 	dirty    dirtyState
-	through  *through // downstream; nil: nowhere
+	through  *through // the queue for the downstream cache; nil if there is no cache
 
 	mu       sync.Mutex
 	closed   bool
@@ -123,8 +124,8 @@ func (p *proposer) suspend(ctx context.Context) (resume func(), err error) {
 	}
 }
 
-// submit queues c.ops, all or none. If it returns "", the call will be answered;
-// else nothing was done, and the text says why.
+// submit queues all of c.ops or none. If it returns "", the call will be answered. Otherwise nothing was queued, and
+// refused is the error reply.
 func (p *proposer) submit(c *call) (refused string) {
 	size := 0
 	for i := range c.ops {
@@ -132,7 +133,7 @@ func (p *proposer) submit(c *call) (refused string) {
 	}
 	now := time.Now()
 	p.mu.Lock()
-	switch _, leads := p.leads(); { // under mu, so that release sees every accepted write
+	switch _, leads := p.leads(); { // checked under mu, so that failAfterResign sees every accepted write
 	case !leads:
 		p.mu.Unlock()
 		return p.redirect()
@@ -157,8 +158,8 @@ func (p *proposer) submit(c *call) (refused string) {
 	return ""
 }
 
-// run proposes until ctx ends. It returns only when Raft has answered for the
-// entry in flight; server.stop deals with what is left.
+// run proposes queued writes until ctx ends. It returns only after Raft has returned the outcome of the entry in
+// flight; server.stop answers the remaining writes.
 func (p *proposer) run(ctx context.Context) {
 	var entry []op
 	for {
@@ -167,7 +168,8 @@ func (p *proposer) run(ctx context.Context) {
 			return
 		case <-p.wake:
 		}
-		for ctx.Err() == nil { // what is taken must be proposed: the next take forgets it
+		// Check ctx before takeBatch: a batch that was taken must be proposed, because the next takeBatch discards it.
+		for ctx.Err() == nil {
 			coding := p.codec.now.Load()
 			batch := p.take(&entry, coding)
 			if len(batch) == 0 {
@@ -178,7 +180,8 @@ func (p *proposer) run(ctx context.Context) {
 	}
 }
 
-// take moves the head of the queue to the batch in flight.
+// takeBatch moves commands from the head of the queue to the batch in flight, up to the batch limits. It returns that
+// batch and stores its ops in entry.
 func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	clear(*entry)
 	*entry = (*entry)[:0]
@@ -211,7 +214,7 @@ func (p *proposer) take(entry *[]op, coding *coding) []slot {
 	return p.inflight
 }
 
-// propose makes one entry of ops and waits for its fate.
+// propose encodes ops as one entry, waits for its outcome, and answers the batch.
 func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
 	select {
 	case p.busy <- struct{}{}:
@@ -225,7 +228,7 @@ func (p *proposer) propose(batch []slot, ops []op, coding *coding) {
 	for i := range ops {
 		size += coding.weight(&ops[i])
 	}
-	// The buffer lives on in Raft's log cache: it is never used again here.
+	// Raft's log cache keeps the buffer, so it must not be reused here.
 	entry, err := p.codec.encode(coding, ops, size)
 	if err != nil {
 		p.refuse(batch, "ERR "+err.Error())
@@ -268,27 +271,25 @@ func (p *proposer) refuse(batch []slot, text string) {
 	}
 }
 
-// fate says what an error of [raft.Raft.Apply] means for the commands in the
-// entry. Everything is unknown but these two, which Raft v1.8.0 returns
-// before it has touched the log:
+// replyForApplyError returns the reply to the commands of an entry for which [raft.Raft.Apply] failed with err. The
+// outcome is unknown for every error except these two, which Raft v1.8.0 returns before it has touched the log:
 //
-//   - ErrEnqueueTimeout: api.go ApplyLog. One select either hands the future to
-//     applyCh or takes the timer; applyCh is unbuffered (BatchApplyCh is false),
-//     so on the timer's branch nobody has the future.
-//   - ErrNotLeader: raft.go answers a future from applyCh with it in runFollower,
-//     runCandidate, and leaderLoop while it is removing itself. In all three the
-//     future is only held by that select case and goes nowhere else. The other
-//     uses of ErrNotLeader answer futures of other kinds (verify, restore,
-//     configuration, transfer). A future that has reached dispatchLogs, the one
-//     place that appends, is in leaderState.inflight and is answered by
-//     ErrLeadershipLost when runLeader ends, never by ErrNotLeader.
+//   - ErrEnqueueTimeout: in api.go ApplyLog, one select either sends the future to applyCh or times out. applyCh is
+//     unbuffered (BatchApplyCh is false), so after the timeout Raft does not have the future.
+//   - ErrNotLeader: raft.go answers a future from applyCh with it in runFollower, runCandidate, and leaderLoop while
+//     the leader is removing itself. In all three, only that select case holds the future. The other uses of
+//     ErrNotLeader answer futures of other kinds (verify, restore, configuration, transfer). A future that has reached
+//     dispatchLogs, the one place that appends, is in leaderState.inflight and gets ErrLeadershipLost when runLeader
+//     ends, never ErrNotLeader.
 //
-// ErrLeadershipLost (runLeader's cleanup): the entry is in our log and perhaps
-// in others; the next leader may commit it. ErrAbortedByRestore
-// (restoreUserSnapshot): in flight. ErrRaftShutdown: ApplyLog returns it before
-// handing over, but processLogs returns the same for an entry that is already
-// committed. Any other error is StoreLogs' own (dispatchLogs): the disk may
-// well hold the entry, and a restart would find it.
+// After the other errors the entry may still be applied:
+//
+//   - ErrLeadershipLost (runLeader's cleanup): the entry is in this node's log and perhaps in others, so the next
+//     leader may commit it.
+//   - ErrAbortedByRestore (restoreUserSnapshot): the entry was in flight.
+//   - ErrRaftShutdown: ApplyLog returns it before enqueuing the entry, but processLogs also returns it for an entry
+//     that is already committed.
+//   - Any other error comes from StoreLogs (dispatchLogs): the entry may be on disk, where a restart would find it.
 func (p *proposer) fate(err error) string {
 	switch {
 	case errors.Is(err, raft.ErrEnqueueTimeout):
@@ -299,8 +300,8 @@ func (p *proposer) fate(err error) string {
 	return "UNKNOWN " + err.Error()
 }
 
-// expire answers what has waited too long: commands still queued are certainly
-// not done and are withdrawn, commands in flight are unknown.
+// expire answers the commands that have waited longer than Config.Timeout. Queued commands are withdrawn and certainly
+// not executed; commands in flight have an unknown outcome.
 func (p *proposer) expire(now time.Time) {
 	limit := now.Add(-time.Duration(p.limits.Timeout))
 	p.mu.Lock()
@@ -324,14 +325,14 @@ func (p *proposer) withdraw(s slot, reply string) {
 	s.answer(failure(reply))
 }
 
-// waiting is how many commands are in the queue.
+// queueLength returns the number of queued commands.
 func (p *proposer) waiting() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.queue)
 }
 
-// shut refuses what waits and all that comes.
+// shutdown refuses all queued and future writes.
 func (p *proposer) shut() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -358,7 +359,7 @@ func (p *proposer) refuseQueue(reply string) {
 	p.queue = slices.Delete(p.queue, 0, len(p.queue))
 }
 
-// abandon answers what is still in flight after shut and the grace period.
+// abandon answers the writes that are still in flight after shutdown and the grace period with UNKNOWN.
 func (p *proposer) abandon() {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,11 +10,11 @@ import (
 // the cache, but the loader still spends its time on it. Values always come from the replicated state.
 type readCache struct {
 	miss, timeout time.Duration
-	longestWait   time.Duration // for the loader; a miss that would wait longer is refused
+	longestWait   time.Duration // a miss that would wait longer than this for the loader is refused
 
 	mu     sync.Mutex
 	filled map[string]time.Time // when each key's load completes
-	free   time.Time            // when the loader has served all misses
+	free   time.Time            // when the loader will have served all queued misses
 }
 
 // newReadCache returns nil if reads never miss: the cache is off, or the node has no keys from before its start.
@@ -30,7 +30,7 @@ func newReadCache(c Config, restarted bool) *readCache {
 	return rc
 }
 
-// lookUp returns how long a read of key that starts at now waits, and why it then fails; "" if it succeeds.
+// lookUp returns how long a read of key that starts at now must wait, and its error reply, which is "" if it succeeds.
 func (rc *readCache) lookUp(key []byte, now time.Time) (wait time.Duration, failed string) {
 	rc.mu.Lock()
 	defer rc.mu.Unlock()

@@ -10,108 +10,100 @@ import (
 	"github.com/hashicorp/raft"
 )
 
-// Linearizable reads (Ongaro, "Consensus: Bridging Theory and Practice", 6.4).
+// A readConfirmer decides when a leader may serve reads from its local state.
 //
-// A read that arrives at a leader of term T at time t is answered from the
-// local state machine once
+// # Linearizable reads
+//
+// The method follows Ongaro, "Consensus: Bridging Theory and Practice", 6.4. A read that arrives at a leader of term T
+// at time t is served from the local state machine once
 //
 //	(1) this node has applied an entry of its own term T (a barrier, once per term), and
 //	(2) a quorum, this node included, has accepted a heartbeat of term T that
 //	    was *sent after t*.
 //
-// Then it returns the effect of every write acknowledged before t. Let W be
-// such a write, committed in term T'.
+// The read then sees the effect of every write acknowledged before t. Let W be such a write, committed in term T'.
 //
-//   - T' > T is impossible. For W, a quorum was in term T' before t; every
-//     quorum shares a member with the one of (2), which was in term T after t;
-//     and the term of a node never decreases.
-//   - T' < T. W was committed before T's leader was elected, so it is in this
-//     log before the barrier (leader completeness, Raft paper 5.4.3), and the
-//     barrier's future is answered after everything before it has been applied
-//     (raft@v1.8.0 fsm.go:86, runFSM, works its queue in order).
-//   - T' = T. This very node acknowledged W, and a write is acknowledged with
-//     the result of having been applied here, that is before t.
+//   - T' > T is impossible. For W, a quorum was in term T' before t; every quorum shares a member with the quorum of
+//     (2), which was in term T after t; and the term of a node never decreases.
+//   - T' < T. W was committed before T's leader was elected, so it is in this log before the barrier (leader
+//     completeness, Raft paper 5.4.3). The barrier's future completes after all earlier entries have been applied
+//     (raft@v1.8.0 fsm.go:86: runFSM processes its queue in order).
+//   - T' = T. This node acknowledged W, and it acknowledges a write only after applying it, so W was applied here
+//     before t.
 //
-// The same holds for what an earlier linearizable read has returned: it had
-// been applied, hence committed, at that time. So there is no read index to
-// wait for: in this server applied comes before acknowledged.
+// The same holds for a value that an earlier linearizable read has returned: it had been applied, hence committed, at
+// that time. So there is no read index to wait for, because this server applies a write before it acknowledges it.
 //
-// Raft's own [raft.Raft.VerifyLeader] does not give (2). Its futures count any
-// successful answer that comes in after they were registered (raft@v1.8.0
-// replication.go:437 and 664 call notifyAll), also one to a message sent
-// before the read began, whose sender may have been deposed since.
-// TestReadIsNotServedByAnOldHeartbeat shows it returning nil on a leader whose
-// successor has already acknowledged a write. Therefore the heartbeats of (2)
-// are sent here: ordinary Raft heartbeats, by the transport Raft itself uses,
-// one at a time to each peer, each carrying all reads that arrived before it
-// was sent. They need neither Raft's main loop nor the disk, so a slow fsync
-// does not delay reads.
+// Raft's own [raft.Raft.VerifyLeader] does not guarantee (2). Its futures count any successful response that arrives
+// after they were registered (raft@v1.8.0 replication.go:437 and 664 call notifyAll), even the response to a message
+// sent before the read began, whose sender may have been deposed since. TestReadIsNotServedByAnOldHeartbeat shows it
+// returning nil on a leader whose successor has already acknowledged a write. Therefore the readConfirmer sends the
+// heartbeats of (2) itself. They are ordinary Raft heartbeats on Raft's own transport, sent one at a time to each peer,
+// and each confirms all reads that arrived before it was sent. They need neither Raft's main loop nor the disk, so a
+// slow fsync does not delay reads.
 //
-// To know that it leads term T, a node reads its term, its role, and its term
-// again. Raft leaves the leader's role before it changes the term (setState comes
-// before setCurrentTerm: raft@v1.8.0 raft.go:334, 369, 1482, 1690, 1868), and takes
-// the term before the role, so a leader's role between two equal terms belongs to
-// that term.
+// To know that it leads term T, a node reads its term, its role, and its term again. Raft leaves the leader role before
+// it changes the term (setState comes before setCurrentTerm: raft@v1.8.0 raft.go:334, 369, 1482, 1690, 1868), and
+// enters a term before it becomes that term's leader. So if both terms are equal, the leader role belongs to that term.
 //
-// A node's term never decreases because only Raft's main loop ever sets it: the transport does not use the
-// library's heartbeat handler, which could set it back. The transport's own fast path accepts a heartbeat only in the
-// term that it names, which is all that (2) needs.
+// A node's term never decreases because only Raft's main loop ever sets it: the transport does not use the library's
+// heartbeat handler, which could set it back. The transport's own fast path accepts a heartbeat only in the term that
+// it names, which is all that (2) needs.
 //
 // # Lease
 //
-// In mode "lease" a read is served at once if a quorum has accepted a message
-// sent within the last Config.Lease: a follower whose main loop has taken it
-// neither votes for another nor stands for election until Heartbeat ≥ Lease after
-// it, nor does it after a restart (see voteEmbargo in package transport). This assumes
+// In mode "lease" a read is served at once if a quorum has accepted a message sent within the last Config.Lease. A
+// follower whose main loop has accepted a message neither votes for another node nor starts an election for Heartbeat ≥
+// Lease after it, even if the follower restarts (see package transport). This assumes
 //
-//   - that the nodes' clocks run at the same rate. A clock that is told to be wrong
-//     (see wallClock) does to leases what wall clocks do;
-//   - that this process is not stopped between the check and the answer;
-//   - that nothing makes another node stand for election before its time (the kick
-//     command), because such candidates are voted for at once. A leader that hands
-//     over gives up its lease first, and its request is valid for one term only.
+//   - that the nodes' clocks run at the same rate. A clock fault (see wallClock) affects leases as if they used a wall
+//     clock;
+//   - that this process is not stopped between the check and the reply;
+//   - that nothing makes another node start an election early (POST /kick), because such a candidate gets votes at
+//     once. A leader that hands over gives up its lease first, and its request is valid for one term only.
 //
-// Where one of these fails, reads may be stale.
+// If one of these assumptions fails, reads may be stale.
 //
 // # Local
 //
-// Mode "local" (or READONLY on a connection) asks nobody. Reads may be
-// arbitrarily stale, on a deposed leader as on a follower.
+// Mode "local" (or READONLY on a connection) contacts no other node. Reads may be arbitrarily stale, on a deposed
+// leader as on a follower.
 type confirmer struct {
 	c        Config
 	raft     *raft.Raft
 	trans    link
 	redirect func() string
 	header   raft.RPCHeader
-	clock    *wallClock    // of leases
-	changed  chan struct{} // signals new peers
+	clock    *wallClock    // the clock that leases are measured on
+	changed  chan struct{} // signaled when the set of peers has changed
 	resigned atomic.Uint64 // the last term that this node gave up without Raft; see group.resign
 
 	mu       sync.Mutex
 	peers    []*peerProbe // the other voters
-	unprobed []*peerProbe // those without a goroutine yet
-	need     int          // peers that must agree, besides this node
-	term     uint64       // the term that waiting, ready and the peers' accepted belong to
+	unprobed []*peerProbe // the peers for which run has not yet started a goroutine
+	need     int          // number of peers that must confirm a read, besides this node
+	term     uint64       // the term to which waiting and the peers' confirmations belong
 	ready    uint64       // the last term whose barrier has been applied
-	given    uint64       // the last term in which leadership was offered to another: it has no leases any more
-	arrived  uint64       // numbers the reads
-	asked    uint64       // a heartbeat has been sent for all reads up to this number
-	waiting  []slot       // ascending in seq
-	seq      []uint64
-	closed   bool // nothing answers a read that waits any more
+	// the last term in which this node offered its leadership to another; leases of that term are void
+	given   uint64
+	arrived uint64 // sequence number of the latest read
+	asked   uint64 // a heartbeat has been sent for all reads up to this sequence number
+	waiting []slot // unconfirmed reads, oldest first; seq holds their sequence numbers
+	seq     []uint64
+	closed  bool // set at shutdown, after which a waiting read would never be answered
 
 	confirmed, rounds atomic.Uint64
 	wait              histogram
 	dropped           shedding
 }
 
-// A peerProbe is what is known of one peer. Guarded by confirmer.mu.
+// A peerState tracks the heartbeats that one peer has accepted. Guarded by readConfirmer.mu.
 type peerProbe struct {
 	Peer
 	wake     chan struct{}
 	removed  chan struct{} // closed when the peer is no longer a voter
-	accepted uint64        // all reads up to this number are confirmed by it
-	sent     time.Time     // when the newest message was sent that it has accepted in this term
+	accepted uint64        // the peer has confirmed all reads up to this sequence number
+	sent     time.Time     // send time of the newest message that the peer has accepted in this term
 }
 
 func newConfirmer(c Config, r *raft.Raft, t link, redirect func() string) *confirmer {
@@ -149,7 +141,7 @@ func (f *confirmer) setVoters(voters []Peer) {
 	f.release()
 }
 
-// run probes each voter in a goroutine of its own until ctx ends.
+// run starts a heartbeat goroutine for each voter, until ctx ends.
 func (f *confirmer) run(ctx context.Context) error {
 	var probes sync.WaitGroup
 	defer probes.Wait()
@@ -168,7 +160,7 @@ func (f *confirmer) run(ctx context.Context) error {
 	}
 }
 
-// leads returns the term this node leads, if it does.
+// leaderTerm returns the current term, and whether this node is its leader.
 func (f *confirmer) leads() (term uint64, ok bool) {
 	before := f.raft.CurrentTerm()
 	leader := f.raft.State() == raft.Leader
@@ -180,9 +172,9 @@ func (f *confirmer) hasResigned() bool {
 	return f.raft.State() == raft.Leader && f.resigned.Load() == f.raft.CurrentTerm()
 }
 
-// confirm asks that the slot is answered when reads may be done on the local
-// state, with resOK or the reason why not. now reports that they may be done at
-// once, refused is the reason why they cannot be; then the slot is not answered.
+// confirm queues s, to be answered with resOK when its reads may be served from the local state, or with an error. It
+// does not queue or answer s if the reads may be served at once (now is true) or are refused at once (refused is the
+// error reply).
 func (f *confirmer) confirm(s slot) (now bool, refused string) {
 	term, ok := f.leads()
 	if !ok && f.buggy() {
@@ -217,7 +209,8 @@ func (f *confirmer) confirm(s slot) (now bool, refused string) {
 	return false, ""
 }
 
-// enter begins a new term if need be: what was accepted before counts for nothing.
+// advanceTerm moves to term if it is newer. It refuses the waiting reads and discards earlier confirmations. The caller
+// holds mu.
 func (f *confirmer) enter(term uint64) {
 	if term <= f.term {
 		return
@@ -230,7 +223,7 @@ func (f *confirmer) enter(term uint64) {
 	}
 }
 
-// leased reports whether a quorum accepted something sent less than a lease ago.
+// hasLease reports whether a quorum has accepted a message sent less than Config.Lease before now.
 func (f *confirmer) leased(now time.Time) bool {
 	n := 0
 	if f.c.Bug == bugUnguarded {
@@ -247,7 +240,7 @@ func (f *confirmer) leased(now time.Time) bool {
 	return n >= f.need
 }
 
-// renounce gives up the leases of term.
+// revokeLease gives up the leases of term.
 func (f *confirmer) renounce(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -262,7 +255,7 @@ func (f *confirmer) refuse(text string) {
 	f.drop(len(f.waiting))
 }
 
-// drop forgets the first n waiting reads.
+// removeOldest removes the first n waiting reads.
 func (f *confirmer) drop(n int) {
 	rest := copy(f.waiting, f.waiting[n:])
 	clear(f.waiting[rest:])
@@ -296,7 +289,7 @@ func (f *confirmer) release() {
 	f.drop(n)
 }
 
-// accepted notes that a peer has accepted a message of term that left at sent.
+// recordAccepted records that a peer has accepted a message of term that was sent at the given time.
 func (f *confirmer) accepted(id raft.ServerID, term uint64, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -307,7 +300,7 @@ func (f *confirmer) accepted(id raft.ServerID, term uint64, sent time.Time) {
 	}
 }
 
-// probe confirms reads with one peer until ctx ends or the peer is removed.
+// heartbeatLoop confirms reads with one peer until ctx ends or the peer is removed.
 func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 	for {
 		select {
@@ -320,7 +313,7 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 		if f.round(p) {
 			continue
 		}
-		// The peer is out of reach; the others may be enough. Try again while somebody waits.
+		// The peer is unreachable, but the others may form a quorum. Retry as long as reads are waiting.
 		select {
 		case <-ctx.Done():
 			return
@@ -334,7 +327,8 @@ func (f *confirmer) probe(ctx context.Context, p *peerProbe) {
 	}
 }
 
-// round sends one heartbeat for all reads that have arrived.
+// sendHeartbeat sends p one heartbeat for all reads that have arrived. It returns false if the heartbeat failed and
+// should be retried.
 func (f *confirmer) round(p *peerProbe) (reached bool) {
 	f.mu.Lock()
 	term := f.term
@@ -345,7 +339,7 @@ func (f *confirmer) round(p *peerProbe) (reached bool) {
 	if idle {
 		return true
 	}
-	// After this check the message is on its way; it is this that (2) calls sent.
+	// For condition (2) of readConfirmer, the heartbeat counts as sent after this check.
 	if now, ok := f.leads(); !ok || now != term {
 		f.lost(term)
 		return true
@@ -369,7 +363,7 @@ func (f *confirmer) round(p *peerProbe) (reached bool) {
 	return resp.Success
 }
 
-// lost refuses the reads that waited for a confirmation of term.
+// leadershipLost refuses the reads that wait for a confirmation in term.
 func (f *confirmer) lost(term uint64) {
 	text := f.redirect()
 	f.mu.Lock()
@@ -379,7 +373,7 @@ func (f *confirmer) lost(term uint64) {
 	}
 }
 
-// barred notes that the barrier of a term has been applied.
+// markBarrierApplied records that the barrier of term has been applied, which enables reads in that term.
 func (f *confirmer) barred(term uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -388,7 +382,7 @@ func (f *confirmer) barred(term uint64) {
 	f.release()
 }
 
-// expire refuses reads that have waited too long. A read changes nothing, so its fate is never unknown.
+// expire refuses reads that have waited too long. A read changes nothing, so its outcome is never unknown.
 func (f *confirmer) expire(now time.Time) {
 	limit := now.Add(-time.Duration(f.c.Timeout))
 	f.mu.Lock()
@@ -404,7 +398,7 @@ func (f *confirmer) expire(now time.Time) {
 
 const shuttingDown = "UNAVAIL server is shutting down"
 
-// shut refuses all waiting reads, and those that come while the node still leads.
+// shutdown refuses all waiting reads, and those that arrive later while the node is still the leader.
 func (f *confirmer) shut() {
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -9,16 +9,15 @@ import (
 	"time"
 )
 
-// TestKillLosesNothing kills all nodes, or always the leader, with kill -9 under
-// load, again and again, and looks for every write that was acknowledged. A
-// killed leader's followers may have entries that were not in its own log.
+// TestKillLosesNoAcknowledgedWrite repeatedly kills all nodes, or only the leader, with kill -9 under load, and checks
+// that every acknowledged write survives. A killed leader's followers may have entries that were not in its own log.
 func TestKillLosesNothing(t *testing.T) {
 	if testing.Short() {
 		t.Skip("restarts processes and waits for elections")
 	}
 	for _, tt := range []struct {
 		log    string
-		leader bool // only it is killed
+		leader bool // kill only the leader
 	}{{"wal", false}, {"wal", true}, {"bolt", false}, {"bolt", true}} {
 		name := "log " + tt.log + ", all nodes"
 		if tt.leader {
@@ -34,7 +33,8 @@ func TestKillLosesNothing(t *testing.T) {
 			rng := rand.New(rand.NewPCG(1, 2))
 			acked := map[string]string{}
 			round := 0
-			for ; round < 4 || len(acked) < 100 && round < 16; round++ { // a busy host acknowledges few writes
+			// run extra rounds on a busy host, which acknowledges few writes
+			for ; round < 4 || len(acked) < 100 && round < 16; round++ {
 				for key, value := range k.writeUntilKilled(round, time.Duration(50+rng.IntN(200))*time.Millisecond, tt.leader) {
 					acked[key] = value
 				}
@@ -56,7 +56,8 @@ func TestKillLosesNothing(t *testing.T) {
 	}
 }
 
-// checkAcked reads everything from node i: linearizable where it leads, else as soon as the node has caught up.
+// checkAcked checks that node i has every acknowledged write. It uses linearizable reads on the leader; on a follower
+// it waits until the node has caught up.
 func (k *testCluster) checkAcked(i int, acked map[string]string) {
 	k.tb.Helper()
 	c := k.dial(i)
@@ -75,8 +76,8 @@ func (k *testCluster) checkAcked(i int, acked map[string]string) {
 	}
 }
 
-// writeUntilKilled writes by several clients, kills all nodes or the leader
-// after d, and returns what was acknowledged.
+// writeUntilKilled writes from several clients, kills all nodes or only the leader after d, and returns the
+// acknowledged writes.
 func (k *testCluster) writeUntilKilled(round int, d time.Duration, leader bool) map[string]string {
 	lead := k.procLeader()
 	acked := map[string]string{}
@@ -116,7 +117,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 	t.Parallel()
 	for _, log := range []string{"wal", "bolt"} {
 		t.Run("log "+log, func(t *testing.T) {
-			// The wal forgets whole segments only, so the entries must fill some.
+			// The wal deletes only whole segments, so the entries must fill several.
 			k := startCluster(t, 3, func(c *Config) { c.Log, c.TrailingLogs, c.SegmentBytes = log, 10, 1<<20 }, nil)
 			padding := strings.Repeat("x", 40_000)
 			lead := k.leader()
@@ -144,7 +145,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 			if st := k.nodes[behind].s.status(); st.Snapshot == 0 {
 				t.Errorf("follower caught up without a snapshot, want one installed")
 			}
-			// What the snapshot carried of sessions still counts.
+			// The sessions restored from the snapshot still deduplicate writes.
 			if code := k.admin(lead, "POST", "/transfer", fmt.Sprintf(`{"to":%q}`, k.conf[behind].ID), &ok); code != 200 {
 				t.Fatalf("POST /transfer = %d", code)
 			}
@@ -174,7 +175,8 @@ func TestRestartKeepsEverything(t *testing.T) {
 			}
 			for words, want := range map[string]string{"ONCE s 7 APPEND a 2": "(integer) 2", "GET a": `"12"`} {
 				got := ""
-				eventually(t, "leader that answers", func() bool { // with so little patience it may change on a busy host
+				// With such a short heartbeat timeout, the leader may change on a busy host.
+				eventually(t, "leader that answers", func() bool {
 					got = k.dial(k.leader()).do(strings.Fields(words)...)
 					return !isError(got, "UNKNOWN", "UNAVAIL", "MOVED")
 				})

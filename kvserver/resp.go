@@ -9,35 +9,37 @@ import (
 	"brownout/kvserver/internal/resp"
 )
 
-// A step is one command of a pipeline, parsed.
+// A parsedCommand is one command of a pipeline.
 type step struct {
 	spec  *spec
 	args  [][]byte
 	op    op
-	bad   string // refused before it was tried
-	at    int    // its place in the call that carries it
-	shard int    // whose it is; 0 if it has no keys
-	bytes int    // of its arguments
+	bad   string // the error reply if the command is rejected without being executed; otherwise ""
+	at    int    // index of op in the call that carries it
+	shard int    // the shard of the command's keys; 0 if it has no keys
+	bytes int    // total size of args
 }
 
 // A spec describes one command of the protocol.
 type spec struct {
 	name    string
-	arity   int // Redis' convention: arguments with the name; negative means at least
+	arity   int // number of arguments including the name, as in Redis; -n means at least n
 	kind    opKind
 	barrier bool // runs alone, after everything before it has been answered
 	parse   func(t table, args [][]byte) (op, string)
-	local   func(f *front, w *resp.Writer, cl *client, args [][]byte) // answered here and now
-	answer  func(w *resp.Writer, r *result)                           // how a result that is no error is put, if not as it is
-	frames  bool                                                      // begins or ends a transaction
+	// Handles a command that this node answers by itself, without Raft; nil for other commands.
+	local func(f *front, w *resp.Writer, cl *client, args [][]byte)
+	// if not nil, writes a successful result in a custom form
+	answer func(w *resp.Writer, r *result)
+	frames bool // the command begins or ends a transaction
 
-	group, usage, summary string // for people
+	group, usage, summary string // documentation for COMMAND DOCS and README.md
 }
 
-// A table holds the protocol's words by name.
+// A commandTable holds the protocol's commands by lower-case name.
 type table map[string]*spec
 
-// parse finds out what a command means. args[0] is its name.
+// parse parses one command and records its size. args[0] is the command's name.
 func (t table) parse(args [][]byte) step {
 	s := t.meaning(args)
 	for _, a := range args {
@@ -46,6 +48,7 @@ func (t table) parse(args [][]byte) step {
 	return s
 }
 
+// resolve looks up a command and validates its arguments.
 func (t table) meaning(args [][]byte) step {
 	if len(args) == 0 {
 		return step{bad: "ERR unknown command ''"}
@@ -81,7 +84,8 @@ func (t table) meaning(args [][]byte) step {
 	return step{spec: sp, op: o, bad: tooLong(&o)}
 }
 
-// lower appends s in lower case; what does not fit into dst is no command of ours.
+// appendLower appends s in lower case to dst. It returns nil if s exceeds dst's capacity, since no command has such a
+// long name.
 func lower(dst, s []byte) []byte {
 	if len(s) > cap(dst) {
 		return nil
@@ -95,7 +99,8 @@ func lower(dst, s []byte) []byte {
 	return dst
 }
 
-// tooLong refuses what the log must not hold. Every replica has the same limits.
+// sizeLimitError returns an error reply if a key, value or session id of o is too long, and otherwise "". Every replica
+// has the same limits.
 func tooLong(o *op) string {
 	for i, a := range o.args {
 		isValue := i > 0 && (o.kind <= opSetXX || o.kind == opAppend || o.kind == opCAS || o.kind == opMSet && i%2 == 1)
@@ -112,8 +117,8 @@ func tooLong(o *op) string {
 	return ""
 }
 
-// unknownCommand is Redis' own text (server.c commandCheckExistence), by which
-// libraries know that a server does not have a command, and our reason.
+// unknownCommand returns the error text that Redis uses (server.c commandCheckExistence), by which libraries detect
+// that a server lacks a command. It appends kvserver's hint, if there is one.
 func unknownCommand(args [][]byte) string {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "ERR unknown command '%.128s', with args beginning with: ", args[0])
@@ -138,7 +143,7 @@ func parseSet(_ table, args [][]byte) (op, string) {
 			o.kind = opSetNX
 		case is(a, "xx") && o.kind != opSetNX:
 			o.kind = opSetXX
-		case is(a, "keepttl"): // there is none
+		case is(a, "keepttl"): // accepted and ignored, since keys have no TTL
 		case is(a, "ex", "px", "exat", "pxat"):
 			return op{}, "ERR " + strings.ToUpper(string(a)) + " is not supported: values do not expire"
 		case is(a, "get"):
@@ -150,7 +155,7 @@ func parseSet(_ table, args [][]byte) (op, string) {
 	return o, ""
 }
 
-// parseOnce reads ONCE session seq command...
+// parseOnce parses ONCE session seq command...
 func parseOnce(t table, args [][]byte) (op, string) {
 	seq, err := strconv.ParseUint(string(args[2]), 10, 63)
 	if err != nil || seq == 0 {

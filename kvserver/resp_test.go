@@ -137,8 +137,8 @@ func TestInfoHasSections(t *testing.T) {
 	}
 }
 
-// Nothing of what a client meant to happen together happens by itself, it is told
-// why, and its connection goes on.
+// TestRefusedTransactionDoesNothing checks that no command of a transaction is executed, that the client gets the
+// reason, and that its connection still works.
 func TestRefusedTransactionDoesNothing(t *testing.T) {
 	k := startCluster(t, 1, func(c *Config) { c.Log = "memory" }, nil)
 	c := k.dial(0)

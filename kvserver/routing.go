@@ -8,8 +8,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// keys calls each with the names by which a command is placed: its keys, and
-// its session, which lives where it is registered.
+// forEachKey calls each with every name that determines the command's shard: its keys and its session id, since a
+// session exists only in the shard of its id.
 func (o *op) keys(each func([]byte)) {
 	if o.session != nil {
 		each(o.session)
@@ -29,10 +29,10 @@ func (o *op) keys(each func([]byte)) {
 	}
 }
 
-// crossed is the reply to a command whose keys are on several shards.
+// replyCrossSlot is the reply to a command whose keys are on several shards.
 const crossed = "CROSSSLOT keys in request are not on the same shard"
 
-// route finds the shard of a command.
+// route sets the command's shard, or rejects the command if its keys are on several shards.
 func (s *step) route(shards int) {
 	switch {
 	case s.bad != "" || s.op.kind == 0:
@@ -54,8 +54,8 @@ func (s *step) route(shards int) {
 	s.shard = max(at, 0)
 }
 
-// countKeys answers DBSIZE where there are several shards, as a node of Redis
-// Cluster does: with the keys of those that this node leads, as it knows them.
+// countKeys answers DBSIZE if there are several shards. Like a Redis Cluster node, it counts the keys of the shards
+// that this node leads, in its local state.
 func countKeys(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 	n := 0
 	for _, g := range f.groups {
@@ -66,11 +66,11 @@ func countKeys(f *front, w *resp.Writer, _ *client, _ [][]byte) {
 	w.Number(int64(n))
 }
 
-// movedWord begins the refusal of a node that knows who leads. The slot is not
-// in it: it is the key's, and comes in when the reply is written.
+// movedPrefix starts the reply of a node that knows the leader. The hash slot depends on the command's key, so withSlot
+// inserts it when the reply is written.
 const movedWord = "MOVED "
 
-// withSlot completes a refusal.
+// withSlot inserts the hash slot of o's first key into a MOVED reply. It returns other replies unchanged.
 func withSlot(refusal string, o *op) string {
 	to, ok := strings.CutPrefix(refusal, movedWord)
 	if !ok {

@@ -8,9 +8,9 @@ import (
 	"runtime/metrics"
 )
 
-// Settings that an operator changes while a node runs. They last until it ends.
+// This file handles the settings that an operator can change on a running node. Changes last until the process exits.
 
-// settings are those in force.
+// settings handles GET /settings: it returns the configuration with the current codec.
 func (s *server) settings(context.Context, json.RawMessage) (any, error) {
 	c := s.c
 	own := s.codec.own.Load()
@@ -20,8 +20,8 @@ func (s *server) settings(context.Context, json.RawMessage) (any, error) {
 	return c, nil
 }
 
-// setCodec has a node encode with another codec from the next entry on. What a fault asks
-// of its codec stays in force.
+// setCodec handles POST /codec: the node uses the given codec from the next entry on. An active codec fault still takes
+// precedence.
 func (s *server) setCodec(_ context.Context, in json.RawMessage) (any, error) {
 	var r struct {
 		Codec string `json:"codec"`
@@ -38,7 +38,7 @@ func (s *server) setCodec(_ context.Context, in json.RawMessage) (any, error) {
 	return done, nil
 }
 
-// set makes a codec the node's own.
+// setConfigured replaces the node's configured codec.
 func (s *codecState) set(codec string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -57,7 +57,7 @@ type Collector struct {
 	MemoryBytes int64 `json:"memory_bytes"` // GOMEMLIMIT
 }
 
-// collector returns the settings in force, as the runtime has them.
+// getGCSettings handles GET /collector: it returns the GC settings as the runtime reports them.
 func collector(context.Context, json.RawMessage) (any, error) {
 	all := []metrics.Sample{{Name: "/gc/gogc:percent"}, {Name: "/gc/gomemlimit:bytes"}}
 	metrics.Read(all)
@@ -76,7 +76,7 @@ func (s *server) setCollector(_ context.Context, in json.RawMessage) (any, error
 	return done, nil
 }
 
-// set puts settings in force that also stay when a storm ends.
+// setGCSettings applies the GC settings c, and makes them the ones to restore when a storm ends.
 func (g *gcStorm) set(c Collector) {
 	g.mu.Lock()
 	defer g.mu.Unlock()

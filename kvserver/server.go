@@ -96,10 +96,10 @@ type server struct {
 	defender defender
 }
 
-// Seams are what may be put between this node and the world.
+// testHooks lets tests wrap a node's network and disk.
 type seams struct {
-	link  func(link) link                   // to the network; nil: nothing
-	store func(raft.LogStore) raft.LogStore // to the disk; nil: nothing
+	link  func(link) link                   // wraps the transport; may be nil
+	store func(raft.LogStore) raft.LogStore // wraps the log store; may be nil
 }
 
 func (s seams) around(l link) link {
@@ -109,7 +109,7 @@ func (s seams) around(l link) link {
 	return s.link(l)
 }
 
-// open brings up everything but the goroutines of run.
+// openServer creates a server: it opens its listeners and storage and starts Raft. The caller then calls run.
 func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 	s := &server{c: c, started: time.Now()}
 	if s.codec, err = newCodecState(c); err != nil {
@@ -135,7 +135,7 @@ func open(c Config, logTo io.Writer, between seams) (_ *server, err error) {
 			return nil, fmt.Errorf("stages: %w", err)
 		}
 	}
-	// Listen first: peers that want to kick off an election find the port while the disk is still busy.
+	// Listen first, so that peers waiting to start the first election find the port open while storage is being opened.
 	l, err := transport.Listen(c.transport(), s.log.Named("net"), s.notes)
 	if err != nil {
 		return nil, err
@@ -178,7 +178,7 @@ func (s *server) listen() error {
 	if s.c.Admin == "" {
 		return nil
 	}
-	// A socket file of a process that was killed is in the way.
+	// Remove the socket file that a killed process may have left behind.
 	if err := os.Remove(s.c.Admin); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return fmt.Errorf("remove old admin socket: %w", err)
 	}
@@ -198,7 +198,7 @@ func (s *server) run(ctx context.Context) error {
 	s.log.Info("serving", "clients", s.c.Client, "raft", s.c.Raft, "log", s.c.Log, "reads", s.c.Reads, "lock", s.c.Lock, "codec", s.c.Codec, "shards", s.c.Shards,
 		"after", time.Since(s.started).Round(time.Microsecond))
 	g, ctx := errgroup.WithContext(ctx)
-	// Clients are served a little longer than ctx, so that what they wait for still gets its answer.
+	// Clients are served a little longer than ctx lasts, so that their pending commands still get replies.
 	service, endService := context.WithCancel(context.WithoutCancel(ctx))
 	defer endService()
 	for _, ln := range s.clients {
@@ -231,14 +231,12 @@ func (s *server) run(ctx context.Context) error {
 	return errors.Join(err, s.close())
 }
 
-// stop ends client service so that every command gets its answer: what waits is
-// refused, the entry in flight has a moment to commit, and what is left after
-// Raft's end is unknown.
+// stop ends client service so that every command gets a reply. Queued commands are refused, the entry in flight gets a
+// grace period to commit, and commands that remain after Raft has shut down get UNKNOWN.
 //
-// Raft answers every future at its end but one: an entry that was committed and
-// on its way to the state machine in the instant of the shutdown may be
-// forgotten (fsm.go runFSM leaves its queue). So the proposer is waited for,
-// but not for ever.
+// At shutdown Raft completes every future, with one exception: it may drop an entry that is committed but has not yet
+// reached the state machine (runFSM in its fsm.go does not drain its queue). So stop waits for the proposers only for a
+// limited time.
 func (s *server) stop() error {
 	const grace = 500 * time.Millisecond
 	for _, g := range s.groups {
@@ -248,7 +246,7 @@ func (s *server) stop() error {
 	s.awaitProposers(grace)
 	var ends []raft.Future
 	for _, g := range s.groups {
-		g.trans.Close() // Raft waits for its messages to come back: let them fail
+		g.trans.Close() // Raft waits for its outstanding RPCs, so make them fail
 		ends = append(ends, g.raft.Shutdown())
 	}
 	var errs []error
@@ -262,7 +260,7 @@ func (s *server) stop() error {
 			t.abandon()
 		}
 	}
-	// The answers are given; now they must reach the sockets.
+	// All commands have their results; wait until the replies are written to the sockets.
 	tick := time.NewTicker(time.Millisecond)
 	defer tick.Stop()
 	for end := time.Now().Add(grace); s.front.pending.Load() > 0 && time.Now().Before(end); {
@@ -284,12 +282,12 @@ func (s *server) awaitProposers(d time.Duration) {
 	}
 }
 
-// close closes what open has opened. It may be called on a half-open server.
+// close closes whatever openServer has opened. It may be called on a partly opened server.
 func (s *server) close() error {
 	var errs []error
 	s.lockFaults.close()
 	for _, ln := range s.clients {
-		ln.Close() // closed already on the normal way
+		ln.Close() // already closed after a normal shutdown
 	}
 	if s.admin != nil {
 		s.admin.Close()
@@ -301,7 +299,7 @@ func (s *server) close() error {
 	return errors.Join(errs...)
 }
 
-// expire looks for commands that have waited too long.
+// expireLoop periodically answers the commands that have waited too long, until ctx ends.
 func (s *server) expire(ctx context.Context) error {
 	every := s.c.Timeout / 50
 	if s.c.MaxQueueWait > 0 {

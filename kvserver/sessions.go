@@ -2,20 +2,19 @@ package kvserver
 
 import "container/list"
 
-// Sessions let a client send a write again without fear of doing it twice
-// (Ongaro, "Consensus: Bridging Theory and Practice", 6.3). A client registers
-// an id once (SESSION id), then numbers its writes from 1 (ONCE id seq SET k v).
+// Sessions let a client retry a write without the risk of executing it twice (Ongaro, "Consensus: Bridging Theory and
+// Practice", 6.3). A client registers an id once (SESSION id), then numbers its writes from 1 (ONCE id seq SET k v).
 // The last result of every session is kept, on every replica and in snapshots.
 //
-//	seq is new               the write is done, its result kept
-//	seq is the last one      the kept result is returned, nothing is done
-//	seq is older             -OLDSEQ: done before, its result forgotten
-//	session is not known     -NOSESSION: not done
+//	seq is new            the write is executed and its result is kept
+//	seq is the last one   the kept result is returned, and nothing is executed
+//	seq is older          -OLDSEQ: executed earlier, and its result is discarded
+//	session is unknown    -NOSESSION: not executed
 //
-// The number of sessions is bounded, and so are the bytes of their results, since a
-// CAS returns what the key holds; the one unused for longest is forgotten first. Order of use is order in the log, so all replicas forget alike. A
-// client that is told NOSESSION for a repeated write cannot know whether the
-// first one was done; it must go on under an id never used before.
+// The number of sessions is bounded, and so is the size of their results, since a CAS returns the key's value. The
+// least recently used session is evicted first. Use is ordered by the log, so all replicas evict the same sessions. A
+// client that gets NOSESSION for a retried write cannot know whether the first attempt was executed; it must continue
+// with an id that it has never used.
 const (
 	maxSessions     = 4096
 	maxSessionBytes = 64 << 20
@@ -27,18 +26,18 @@ type session struct {
 	last result
 }
 
-// sessions is ordered by last use, oldest first. The zero value is not ready.
+// sessions holds a shard's sessions, least recently used first. Create it with newSessions.
 type sessions struct {
-	byID  map[string]*list.Element // of *session
+	byID  map[string]*list.Element // each element's Value is a *session
 	order *list.List
-	bytes int // of the results
+	bytes int // total size of the sessions' last results
 }
 
 func newSessions() sessions {
 	return sessions{byID: map[string]*list.Element{}, order: list.New()}
 }
 
-// open registers id and returns the number of its last write, 0 for a new one.
+// open registers id and returns the sequence number of its last write, or 0 for a new session.
 func (s *sessions) open(id string) uint64 {
 	if e := s.byID[id]; e != nil {
 		s.order.MoveToBack(e)
@@ -54,7 +53,7 @@ func (s *sessions) put(v session) {
 	s.trim()
 }
 
-// trim forgets sessions until the others keep to the limits. The newest one stays.
+// evict removes the least recently used sessions until the rest are within the limits. It never removes the newest one.
 func (s *sessions) trim() {
 	for len(s.byID) > maxSessions || s.bytes > maxSessionBytes && len(s.byID) > 1 {
 		oldest := s.order.Remove(s.order.Front()).(*session)
@@ -63,7 +62,7 @@ func (s *sessions) trim() {
 	}
 }
 
-// size is how many bytes of values a result holds.
+// size returns the total length in bytes of the strings in a result.
 func (r *result) size() int {
 	n := len(r.s)
 	for i := range r.list {
@@ -72,7 +71,7 @@ func (r *result) size() int {
 	return n
 }
 
-// once calls do unless this write has been done before.
+// once calls do, unless the session has already executed a write with this or a later sequence number.
 func (s *sessions) once(id []byte, seq uint64, do func() result) result {
 	e := s.byID[string(id)]
 	if e == nil {

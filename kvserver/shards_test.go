@@ -15,7 +15,7 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// movedReply is the redirect for a key, as testClient gives it.
+// movedReply returns the redirect for a key, formatted as testClient returns it.
 func movedReply(key, addr string) string {
 	return fmt.Sprintf("(error) MOVED %d %s", slots.Of(key), addr)
 }
@@ -33,11 +33,12 @@ func (c *testClient) mustRedirect(key, addr string) {
 	})
 }
 
-// startSharded starts nodes with several shards, each led by the node it prefers.
+// startSharded starts a cluster with several shards, each led by its preferred first leader.
 func startSharded(t *testing.T, nodes, shards int, tune func(*Config)) *testCluster {
 	t.Helper()
 	k := startCluster(t, nodes, func(c *Config) {
-		c.Shards, c.Kick = shards, c.Kick || shards > 1 // of one shard's nodes, one alone: they would unseat each other
+		// With one shard only one node may start the first election, or the nodes would depose each other.
+		c.Shards, c.Kick = shards, c.Kick || shards > 1
 		if tune != nil {
 			tune(c)
 		}
@@ -71,7 +72,7 @@ func (k *testCluster) leaderOf(shard int) (node int) {
 	return node
 }
 
-// keyOf returns the i-th key of a shard.
+// keyInShard returns the ith key of the form kN that maps to the given shard.
 func keyOf(shard, shards, i int) string {
 	for n := 0; ; n++ {
 		key := fmt.Sprint("k", n)
@@ -193,14 +194,16 @@ func TestShards(t *testing.T) {
 	})
 	t.Run("one connection to a peer carries the messages of all shards", func(t *testing.T) {
 		l := k.nodes[0].s.groups[0].trans.link.(*transport.Group)
-		// Each peer's two lanes there and back, and the two to itself, of which kick needs one.
+		// Each of the two peers has two connections in each direction. The node may also have two to itself, of which
+		// startElection needs one.
 		if n := l.Conns(); n > 2*2*2+2 {
 			t.Errorf("%d connections, want at most 10", n)
 		}
 	})
 }
 
-// TestShardsGoOn stops a node: its shards find other leaders, and the others' leaders stay.
+// TestOnlyShardsOfStoppedNodeChangeLeader stops a node. The shards that it led must elect other leaders, and the other
+// shards must keep theirs.
 func TestShardsGoOn(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for elections")
@@ -226,7 +229,7 @@ func TestShardsGoOn(t *testing.T) {
 			for i := range 40 {
 				c.must("OK", "SET", keyOf(shard, shards, i), value)
 			}
-			for range 15 { // with the 40 above, enough for a snapshot
+			for range 15 { // together with the 40 writes above, this triggers a snapshot
 				c.must("(integer) 1", "DEL", keyOf(shard, shards, 0))
 				c.must("OK", "SET", keyOf(shard, shards, 0), value)
 			}
@@ -268,14 +271,14 @@ func TestShardsGoOn(t *testing.T) {
 	}
 }
 
-// TestShardsDoNotWaitForEachOther holds the disk of one shard on one follower,
-// and of that shard on the other: the writes of the other shards go on.
+// TestShardsDoNotWaitForEachOther blocks the log of one shard on both of its followers. Writes to the other shard must
+// still succeed.
 func TestShardsDoNotWaitForEachOther(t *testing.T) {
 	k := startClusterOn(t, 3, func(c *Config) {
 		steady(c)
 		c.Shards = 2
 		c.Kick = true
-		c.Timeout = Duration(patience) // the held write must outlast the others
+		c.Timeout = Duration(patience) // the blocked write must not time out while the others run
 	}, nil, underHeld)
 	if k.leaderOf(0) != 0 || k.leaderOf(1) != 1 {
 		t.Fatal("leaders are not where they should be")
@@ -350,7 +353,8 @@ func TestShardCountIsForLife(t *testing.T) {
 	}
 }
 
-// TestShardsWithoutLeader: a client that were not told of a shard would have to ask again to find it.
+// TestLeaderlessShardsAreStillListed checks that CLUSTER reports shards that have no leader. Otherwise a client would
+// not find them until its next topology refresh.
 func TestShardsWithoutLeader(t *testing.T) {
 	if testing.Short() {
 		t.Skip("waits for election timeouts")
@@ -379,7 +383,7 @@ func TestShardsWithoutLeader(t *testing.T) {
 	}
 }
 
-// knowsNone reports whether the node knows no shard's leader.
+// knowsNoLeader reports whether the node knows the leader of none of its shards.
 func (f *front) knowsNone() bool {
 	return !slices.ContainsFunc(f.groups, func(g *group) bool { _, known := g.leader(); return known })
 }

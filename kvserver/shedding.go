@@ -9,7 +9,7 @@ import (
 // Load shedding (Config.DropAbandoned, Config.MaxQueueWait). A command is shed only while it is in a queue, under the
 // queue's lock, so a shed write is certainly not applied.
 
-// shedding counts the commands that one queue has shed.
+// shedCounters counts the commands that one queue has shed.
 type shedding struct {
 	abandoned, overdue atomic.Uint64
 }

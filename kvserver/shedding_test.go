@@ -83,7 +83,8 @@ func TestOnlyQueuedReadsAreShed(t *testing.T) {
 	f := &confirmer{c: Config{MaxQueueWait: Duration(time.Second)}, asked: 1}
 	now := time.Now()
 	var calls []*call
-	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} { // in flight, overdue, new
+	// the ages of an in-flight read, an overdue read and a new read
+	for i, age := range []time.Duration{3 * time.Second, 2 * time.Second, 0} {
 		c := &call{res: make([]result, 1)}
 		calls = append(calls, c)
 		f.waiting, f.seq = append(f.waiting, slot{c: c, gen: c.begin(1), at: now.Add(-age)}), append(f.seq, uint64(i+1))

@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// nap keeps its thread asleep for d, or until a signal comes.
+// threadSleep blocks the calling thread for d, or until a signal arrives.
 func nap(d time.Duration) {
 	ts := unix.NsecToTimespec(int64(d))
 	_ = unix.Nanosleep(&ts, nil)

@@ -13,11 +13,11 @@ import (
 // A leader is compared with its followers at the same moment, never with a fixed limit, so a cluster whose nodes are
 // all slow keeps its leader. Each slow round adds one point of evidence, and each normal round removes two.
 const (
-	slowFactor = 2.5                  // a slow leader is this many times slower than its followers
-	slowMargin = 5 * time.Millisecond // and by at least this much
+	slowFactor = 2.5                  // a slow leader is at least this many times slower than its followers
+	slowMargin = 5 * time.Millisecond // a slow leader is also slower by at least this much
 
 	enoughEvidence = 8
-	probeEvidence  = 5 // from here on, followers must also pass a disk probe, and the CPUs are compared
+	probeEvidence  = 5 // From this much evidence on, followers must also pass a disk probe, and the CPUs are compared.
 
 	starvedStall = 10 * time.Millisecond // a leader that stalls this long while it uses little CPU may be starved
 	linkRetry    = time.Second           // pause after a link probe that found no better node
@@ -32,27 +32,27 @@ type observation struct {
 	own     transport.Health
 	probe   transport.Probe
 	reports []report
-	quorum  int // number of nodes
+	quorum  int // number of nodes that form a quorum
 }
 
-// A slowness is the finding that another node would lead much better.
+// A slowLeaderFinding is the conclusion that another node would be a much better leader.
 type slowness struct {
 	cause      string        // disk, link or cpu
 	own, peers time.Duration // latencies; for cpu, CPU time per second
-	heirs      []report      // best first
+	heirs      []report      // the followers that could take over, best first
 }
 
 // A slowLeaderRule accumulates evidence that the leader is slow.
 type slowLeaderRule struct {
 	disk, link, cpu int
-	logs            map[string]appendMeter // by node; "" is the leader
-	probeLinkAt     time.Time              // zero: the leader's link is fast
+	logs            map[string]appendMeter // by node id; "" is the leader
+	probeLinkAt     time.Time              // when the next link probe is due; zero while the leader's link is fast
 }
 
 // An appendMeter turns a node's counters into its current append latency.
 type appendMeter struct {
 	last transport.Health
-	mean time.Duration // in the last round that completed an append
+	mean time.Duration // mean append latency in the last round that completed an append
 }
 
 // latency returns a node's append latency, and whether the node has appended in this round.
@@ -70,7 +70,7 @@ func (r *slowLeaderRule) latency(node string, h transport.Health) (d time.Durati
 	return max(m.mean, h.Appending), active || h.Appending > 0
 }
 
-// nextProbe returns the probe that the followers should take in the next round.
+// nextProbe returns the probe that the followers should run in the next round.
 func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 	switch {
 	case r.disk >= probeEvidence:
@@ -81,7 +81,8 @@ func (r *slowLeaderRule) nextProbe(now time.Time) transport.Probe {
 	return transport.NoProbe
 }
 
-// observe adds a round. A finding with the cause cpu is a suspicion, which CPU probes must confirm.
+// observe adds one round's observation, and reports whether the leader is slow. A finding with the cause cpu is only a
+// suspicion, which CPU probes must confirm.
 func (r *slowLeaderRule) observe(o observation) (found slowness, ok bool) {
 	ownDisk, active := r.latency("", o.own)
 	disks := map[string]time.Duration{}
@@ -152,12 +153,13 @@ func weigh(evidence *int, points int, own, peers, stall time.Duration) bool {
 	return false
 }
 
+// muchSlower reports whether own exceeds other by both slowFactor and slowMargin.
 func muchSlower(own, other time.Duration) bool {
 	return own-other >= slowMargin && float64(own) >= slowFactor*float64(other)
 }
 
-// rankHeirs returns the fit followers, best first. A node that has handed over before may still be slow, so it comes
-// after the others, and the most recent one comes last.
+// rankSuccessors returns the followers for which fit is true, best first. A node that has handed over before may still
+// be slow, so it comes after the others, and the most recent one comes last.
 func rankHeirs(reports []report, disk func(report) time.Duration, fit func(report) bool) []report {
 	heirs := slices.DeleteFunc(slices.Clone(reports), func(p report) bool { return !fit(p) })
 	const never = 1<<63 - 1

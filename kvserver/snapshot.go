@@ -14,14 +14,14 @@ import (
 	"brownout/kvserver/internal/binfmt"
 )
 
-// A snapshot is a stream, so that neither side holds it whole:
+// A snapshot is streamed, so that neither the writer nor the reader holds all of it in memory:
 //
 //	snapshot = "BOKV" version(1) applied nsessions session* nkeys (key value)* crc32c(4, big endian)
 //	session  = id seq result
 //	result   = code n s nlist result*
 //
-// Numbers are unsigned varints (n is a signed one), strings are length and
-// bytes, and the checksum covers all that is before it.
+// Numbers are unsigned varints, except that n is signed. A string is its length followed by its bytes. The checksum
+// covers everything before it.
 const (
 	snapshotMagic   = "BOKV"
 	snapshotVersion = 1
@@ -114,7 +114,8 @@ func (f *fsm) load(from io.Reader) error {
 	return nil
 }
 
-// A streamReader reads and sums. After the first error all values are empty.
+// A streamReader reads the values of a snapshot and computes their checksum. After the first error all values are
+// empty.
 type streamReader struct {
 	r   *bufio.Reader
 	sum hash.Hash32

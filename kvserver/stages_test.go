@@ -15,8 +15,8 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// TestARequestsStagesAreNoted follows one write and one read by the notes of
-// all nodes: every stage is there, in its order.
+// TestTraceRecordsEveryStageInOrder follows one write and one read through the trace records of all nodes. Every stage
+// must be present, in order.
 func TestARequestsStagesAreNoted(t *testing.T) {
 	dir := t.TempDir()
 	file := func(id string) string { return filepath.Join(dir, id, "stages.bin") }
@@ -129,13 +129,12 @@ func TestARequestsStagesAreNoted(t *testing.T) {
 	}
 }
 
-// BenchmarkNotes compares writes of nodes that note stages with those of nodes that
-// do not, turn by turn in one run, and reports what notes cost: the median over pairs
-// of fresh clusters, for one cluster is a few percent faster than the next for no reason,
-// and between which values that median lies with 95 % confidence. It takes some 20
-// pairs (-benchtime 24x) to tell 2 %.
+// BenchmarkNotes measures the overhead of trace records on writes. It compares clusters with and without tracing in
+// alternating time slices of one run. One cluster can be a few percent faster than the next by chance, so it reports
+// the median over pairs of fresh clusters, with its 95 % confidence interval. Detecting a 2 % difference takes about 20
+// pairs (-benchtime 24x).
 func BenchmarkNotes(b *testing.B) {
-	const noteTurn = 10_000 // commands of a turn
+	const noteTurn = 10_000 // number of commands in one time slice
 	value := strings.Repeat("v", benchValue)
 	put := func(b []byte, i int64) []byte { return kvload.Append(b, "SET", benchKey(i), value) }
 	turn := func(k *testCluster, lines []net.Conn, count int64) (cpu, elapsed time.Duration) {
@@ -152,11 +151,11 @@ func BenchmarkNotes(b *testing.B) {
 	}
 	var cpus, times []float64
 	for pair := 0; b.Loop(); pair++ {
-		var used, took [2]time.Duration // without notes, with notes
+		var used, took [2]time.Duration // index 0 is the cluster without tracing, index 1 the one with tracing
 		var k [2]*testCluster
 		var conns [2][]net.Conn
 		for i := range 2 {
-			noted := (pair + i) % 2 // neither is always the older one
+			noted := (pair + i) % 2 // alternate which cluster starts first
 			dir := b.TempDir()
 			k[noted] = startProcesses(b, 3, func(c *Config) {
 				if noted == 1 {
@@ -166,7 +165,8 @@ func BenchmarkNotes(b *testing.B) {
 			conns[noted] = k[noted].lines(b, benchConns)
 			turn(k[noted], conns[noted], noteTurn)
 		}
-		for _, noted := range []int{0, 1, 1, 0, 0, 1, 1, 0} { // a drift of the host hits both alike
+		// In this order, drift in the host's speed affects both clusters equally.
+		for _, noted := range []int{0, 1, 1, 0, 0, 1, 1, 0} {
 			cpu, elapsed := turn(k[noted], conns[noted], noteTurn)
 			used[noted] += cpu
 			took[noted] += elapsed
@@ -192,13 +192,13 @@ func BenchmarkNotes(b *testing.B) {
 	b.ReportMetric(0, "ns/op")
 }
 
-// medianWithin sorts x, and returns its median between the bounds of its 95 %
-// confidence interval: the order statistics that the sign test gives, the extremes
-// where there are too few.
+// medianWithConfidenceInterval sorts x, and returns its median and the bounds of its 95 % confidence interval. The
+// bounds are the order statistics that the sign test gives, or the extremes if there are too few values.
 func medianWithin(x []float64) (low, mid, high float64) {
 	slices.Sort(x)
 	n := len(x)
-	below, tail := 0, math.Pow(0.5, float64(n)) // the chance that no more than below values are less than the median
+	// tail is the probability that at most `below` values are less than the true median.
+	below, tail := 0, math.Pow(0.5, float64(n))
 	for p := tail; ; below++ {
 		p *= float64(n-below) / float64(below+1)
 		if tail+p > 0.025 {
@@ -209,7 +209,7 @@ func medianWithin(x []float64) (low, mid, high float64) {
 	return x[below], x[n/2], x[n-1-below]
 }
 
-// lines opens connections to the leader.
+// dialLeader opens n connections to the leader.
 func (k *testCluster) lines(b *testing.B, n int) []net.Conn {
 	addr := k.conf[k.procLeader()].Client
 	lines, err := kvload.Dial(n, func() (net.Conn, error) { return net.Dial("tcp", addr) })

@@ -11,7 +11,7 @@ import (
 	"brownout/kvserver/stages"
 )
 
-// A storage is everything a node keeps: entries, votes and snapshots.
+// A storage holds the persistent state of one Raft group: log entries, term and vote, and snapshots.
 type storage struct {
 	logs   *logstore.Cache
 	stable *logstore.VoteStore
@@ -21,7 +21,7 @@ type storage struct {
 	close  func() error
 }
 
-// openStorage opens what c.Log names, below c.Dir, and puts it under between.
+// openStorage opens the kind of storage that c.Log names, below c.Dir. If wrap is not nil, it wraps the log store.
 func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between func(raft.LogStore) raft.LogStore) (*storage, error) {
 	m := &meteredLog{notes: notes}
 	mem := raft.NewInmemStore()
@@ -55,11 +55,11 @@ func openStorage(c Config, log hclog.Logger, notes *stages.Recorder, between fun
 // A meteredLog measures the latency of log appends: encoding, write and fsync.
 type meteredLog struct {
 	raft.LogStore
-	before            func([]*raft.Log)      // if not nil, gets what is about to be stored
+	before            func([]*raft.Log)      // if not nil, called with the entries before they are stored
 	retry             func([]*raft.Log) bool // if not nil, reports whether to repeat a failed append
 	notes             *stages.Recorder
-	group             uint8  // for notes
-	term              uint64 // that was noted last; Raft stores from one goroutine
+	group             uint8  // the shard number, for trace records
+	term              uint64 // the last term that was traced; needs no lock, because Raft stores from one goroutine
 	disk              logstore.DiskTimes
 	store, fsync      histogram
 	entries, bytes    atomic.Uint64
@@ -67,7 +67,7 @@ type meteredLog struct {
 	begun             atomic.Int64 // monotonic start time of the append in progress; 0 for none
 }
 
-// appending returns the age of the append in progress; 0 for none.
+// currentAppendAge returns how long the append in progress has run, or 0 if there is none.
 func (m *meteredLog) appending() time.Duration {
 	if begun := m.begun.Load(); begun != 0 {
 		return time.Duration(monotonic() - begun)

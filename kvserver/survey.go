@@ -10,24 +10,24 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// A report is a peer's answer to a health request.
+// A healthReport is a peer's response to a health request.
 type report struct {
 	Peer
 	transport.Health
-	rtt time.Duration // without the time that the peer took to answer
+	rtt time.Duration // round-trip time, excluding the peer's processing time
 }
 
 // A surveyor asks peers for their health.
 type surveyor struct {
 	link link
 	mu   sync.Mutex
-	open map[string]int // unanswered requests by Raft address
+	open map[string]int // number of unanswered requests, by Raft address
 }
 
 const (
 	maxUnanswered = 4
 	surveyTimeout = 2 * maxProbe
-	surveyGrace   = 20 * time.Millisecond // for the other peers, once enough have answered
+	surveyGrace   = 20 * time.Millisecond // how long to wait for the other peers once enough have answered
 )
 
 // survey returns the reports of peers in the order of their arrival. It returns early once need peers have answered,
@@ -71,7 +71,7 @@ func (s *surveyor) survey(ctx context.Context, peers []Peer, need int, probe tra
 	return reports
 }
 
-// begin counts a request to p, unless p has too many.
+// tryBeginRequest counts a request to p. It returns false if p already has too many unanswered requests.
 func (s *surveyor) begin(p Peer) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()

@@ -5,17 +5,18 @@ import (
 	"sync"
 )
 
-// spareThreads are more than a node uses at once, however many of its disk writes block.
+// spareThreads is the number of threads started in advance. It is more than a node uses at once, however many of its
+// disk writes block.
 const spareThreads = 32
 
-// startThreads has the runtime start its threads now and keep them. When a program's memory
-// is used up, the kernel refuses a new thread, and Go's runtime then ends the program.
+// startThreads makes the runtime create its threads in advance and keep them. When a process has used up its memory,
+// the kernel refuses to create a thread, and the Go runtime then crashes.
 func startThreads() {
 	var all, done sync.WaitGroup
 	all.Add(spareThreads)
 	for range spareThreads {
 		done.Go(func() {
-			runtime.LockOSThread() // until all have one
+			runtime.LockOSThread() // occupy a thread until every goroutine has its own
 			all.Done()
 			all.Wait()
 			runtime.UnlockOSThread()
