@@ -171,8 +171,8 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 	eventually(t, "contact that the main loop knows of", func() bool { return n.raft.LastContact().After(before) })
 }
 
-// TestRestartedNodeRefusesVotesForOneLease checks that a restarted node grants no vote while a leader may still hold a
-// lease from a heartbeat that the node accepted before the restart.
+// TestNodeRefusesVotesForOneLeaseAfterRestart checks that a restarted node grants no vote while a leader may still hold
+// a lease from a heartbeat that the node accepted before the restart.
 func TestNoVoteAfterARestart(t *testing.T) {
 	a, b, mem := newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond
