@@ -173,7 +173,7 @@ func TestHeartbeatsDoNotWaitForTheDisk(t *testing.T) {
 
 // TestNodeRefusesVotesForOneLeaseAfterRestart checks that a restarted node grants no vote while a leader may still hold
 // a lease from a heartbeat that the node accepted before the restart.
-func TestNoVoteAfterARestart(t *testing.T) {
+func TestNodeRefusesVotesForOneLeaseAfterRestart(t *testing.T) {
 	a, b, mem := newPeer(t, 0), newPeer(t, 0), raft.NewInmemStore()
 	const lease = 200 * time.Millisecond
 	for _, fresh := range []bool{true, false} {
