@@ -12,30 +12,31 @@ import (
 	"time"
 )
 
-// Errors of requests after the wire's process has exited.
+// Errors that requests return after the link emulator's process has exited.
 var (
 	ErrDead = errors.New("the link emulator has exited")
-	ErrHung = fmt.Errorf("%w: it hung and was killed", ErrDead) // we killed it because it did not reply
+	// the client killed the process because it did not reply
+	ErrHung = fmt.Errorf("%w: it hung and was killed", ErrDead)
 )
 
-// A Client controls a wire process. It is safe for concurrent use.
+// A Client controls a link emulator process. It is safe for concurrent use.
 type Client struct {
-	turn     chan struct{} // one request at a time; holds a token while nobody has it
+	turn     chan struct{} // serializes requests; holds a token while no request is in progress
 	conn     net.Conn
 	in       *bufio.Reader
 	patience time.Duration
 
 	pid  int
-	stop func()        // ends the process; idempotent
-	done chan struct{} // closed when the process has ended
-	err  error         // why; valid after done
+	stop func()        // kills the process; idempotent
+	done chan struct{} // closed when the process has exited
+	err  error         // why the process exited; valid once done is closed
 
 	mu   sync.Mutex
-	hung error // why we ended it, if we did
+	hung error // set if the client killed the process because it did not reply
 }
 
-// patience is how long a wire may take to answer. One that is alive needs
-// microseconds; a host that is starved for so long has spoilt the run anyway.
+// defaultReplyTimeout is how long the link emulator may take to reply. A healthy emulator needs microseconds, and a
+// host that is starved of CPU for this long has invalidated the run anyway.
 const patience = 5 * time.Second
 
 // Set changes the impairment of a directed pair of ports; the zero Impairment clears it. See [Engine.Set] for frames in
@@ -56,7 +57,7 @@ func (c *Client) SetStage(ctx context.Context, src, dst, stage int, imp Impairme
 	return err
 }
 
-// Stats reads the wire's metrics; reset clears its latency distributions.
+// Stats reads the link emulator's metrics. If reset is true, it also clears the latency distributions.
 func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
 	r, err := c.do(ctx, request{Op: opStats, Reset: reset})
 	if err != nil {
@@ -68,16 +69,16 @@ func (c *Client) Stats(ctx context.Context, reset bool) (Stats, error) {
 	return *r.Stats, nil
 }
 
-// Ping returns when the wire answers.
+// Ping waits for a reply from the link emulator.
 func (c *Client) Ping(ctx context.Context) error {
 	_, err := c.do(ctx, request{Op: opPing})
 	return err
 }
 
-// Done returns a channel that is closed when the wire's process has exited.
+// Done returns a channel that is closed when the link emulator's process has exited.
 func (c *Client) Done() <-chan struct{} { return c.done }
 
-// Err returns why the wire has exited, or nil while it runs.
+// Err returns why the link emulator has exited, or nil while it runs.
 func (c *Client) Err() error {
 	select {
 	case <-c.done:
@@ -87,21 +88,21 @@ func (c *Client) Err() error {
 	}
 }
 
-// Pid returns the host pid of the wire's process.
+// Pid returns the host pid of the link emulator's process.
 func (c *Client) Pid() int { return c.pid }
 
-// Kill kills the wire's process without waiting, to simulate a crash.
+// Kill kills the link emulator's process without waiting, to simulate a crash.
 func (c *Client) Kill() { c.stop() }
 
-// Close stops the wire's process and waits for its exit. Frames in flight are lost.
+// Close stops the link emulator's process and waits for its exit. Frames in flight are lost.
 func (c *Client) Close() error {
 	c.stop()
 	<-c.done
 	return c.conn.Close()
 }
 
-// do is one request. The end of ctx ends the wait and not the wire: a request
-// that was sent is carried out, and its answer is taken in before the next one.
+// do sends one request and waits for its reply. Canceling ctx only ends the wait: a request that has been sent is still
+// executed, and its reply is read before the next request is sent.
 func (c *Client) do(ctx context.Context, q request) (reply, error) {
 	if err := context.Cause(ctx); err != nil {
 		return reply{}, fmt.Errorf("%s: %w", q.Op, err)
@@ -112,7 +113,7 @@ func (c *Client) do(ctx context.Context, q request) (reply, error) {
 	case <-ctx.Done():
 		return reply{}, fmt.Errorf("%s: %w", q.Op, context.Cause(ctx))
 	}
-	if err := c.Err(); err != nil { // the turn, if we have it, is nobody's any more
+	if err := c.Err(); err != nil { // the token need not be returned, because no later request can succeed
 		return reply{}, fmt.Errorf("%s: %w", q.Op, err)
 	}
 	type outcome struct {
@@ -136,8 +137,8 @@ func (c *Client) do(ctx context.Context, q request) (reply, error) {
 	}
 }
 
-// exchange sends a request and reads its answer. A wire with which that fails is
-// ended: what it holds back, or lets through, nobody could say.
+// exchange sends a request and reads its reply. If that fails, it kills the link emulator, because its impairments are
+// then unknown.
 func (c *Client) exchange(q request) (r reply, err error) {
 	b, err := json.Marshal(q)
 	if err != nil {
@@ -170,7 +171,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 	return r, nil
 }
 
-// ended returns why a process is no more.
+// exitError returns the error that explains the process's exit, given its exit state and its stderr output.
 func (c *Client) ended(state, said string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"brownout/internal/seed"
 )
 
-// Counters count packets of one directed pair. A super-packet that is passed
-// whole counts once in all of them.
+// Counters count the packets of one directed pair of ports. A super-packet (a GSO packet that stands for several
+// segments) that is forwarded unsplit counts as one packet.
 type Counters struct {
 	Seen         uint64 `json:"seen"`
 	Delayed      uint64 `json:"delayed"`       // packets with any delay
@@ -22,7 +22,7 @@ type Counters struct {
 	Reordered    uint64 `json:"reordered"`
 	Corrupted    uint64 `json:"corrupted"`
 	Unsplit      uint64 `json:"unsplit"` // super-packets of an unknown kind, impaired as one packet
-	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as without offloads
+	Bytes        uint64 `json:"bytes"`   // bytes seen, counted as if super-packets had been segmented
 }
 
 // A Frame is an outgoing frame. The caller returns its Data with [Engine.Free].
@@ -33,9 +33,9 @@ type Frame struct {
 	Data     []byte
 	Held     bool // whether the frame was delayed
 
-	stage uint8         // that holds it
-	ahead uint8         // the filters whose stages it has yet to pass, as a mask
-	left  time.Duration // the rate's queue
+	stage uint8         // the stage whose impairment delays the frame
+	ahead uint8         // bit mask of the matched filters whose stages the frame has yet to pass
+	left  time.Duration // when the frame leaves the rate limit's queue
 	seq   uint64
 }
 
@@ -44,10 +44,10 @@ type Frame struct {
 type Engine struct {
 	seed  uint64
 	pairs [MaxPorts * MaxPorts]*pair
-	all   []*pair // pairs and their stages
+	all   []*pair // all stages of all pairs
 	held  queue
 	seq   uint64
-	bytes int64 // of the buffers held
+	bytes int64 // total capacity of the buffers of the frames in flight
 	limit int64
 	tmp   []byte
 	pool  pool
@@ -55,21 +55,21 @@ type Engine struct {
 	minHold time.Duration // see MinHold
 }
 
-// A pair is one stage of a directed link. Every frame passes stage 0, and then stage i+1 of each filter i that it
-// matched. So all frames that a rate limit applies to share its queue.
+// A linkStage is one stage of a directed link. Every frame passes stage 0, and then stage i+1 for each filter i that it
+// matched. All frames that a rate limit applies to therefore share its queue.
 type pair struct {
 	src, dst int
 	stage    uint8
-	filters  [MaxFilters]*pair // of stage 0
+	filters  [MaxFilters]*pair // the stages of the link's filters; set only in stage 0
 
 	imp      Impairment
 	rng      *rand.Rand
 	trace    []time.Duration
-	at       int     // of the trace
-	every    int64   // packets since the last that LossEvery took
-	first    int64   // packets that LossFirst has taken
-	bad      bool    // Gilbert-Elliott's state
-	ar       float64 // last normal deviate of the jitter
+	at       int     // index of the next delay in trace, modulo its length
+	every    int64   // packets since LossEvery last dropped one
+	first    int64   // packets that LossFirst has dropped
+	bad      bool    // whether the Gilbert-Elliott model is in its bad state
+	ar       float64 // the jitter's previous normal deviate, for autocorrelation
 	nextFree time.Duration
 	lastDue  time.Duration
 	Counters
@@ -103,6 +103,7 @@ func (e *Engine) stage(src, dst, stage int) *pair {
 	return *p
 }
 
+// holds reports whether f is waiting in this stage.
 func (p *pair) holds(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
 
 // Set changes the impairment of a pair for frames that arrive from now on. Frames in flight keep their order and their
@@ -125,7 +126,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		p.first = 0
 	}
 	if imp.Trace != p.imp.Trace {
-		p.trace, _ = imp.trace() // Validate has seen it
+		p.trace, _ = imp.trace() // Validate has already checked the trace
 		p.at = 0
 	}
 	was := p.imp.RateBitsPerSec
@@ -147,7 +148,8 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		p.lastDue = 0
 		return
 	}
-	leaves := func(t time.Duration) time.Duration { return t } // the rate's queue, from now on
+	// maps a frame's departure time from the rate limit's queue to its time at the new rate
+	leaves := func(t time.Duration) time.Duration { return t }
 	if was > 0 && was != imp.RateBitsPerSec {
 		leaves = func(t time.Duration) time.Duration {
 			if t <= now || imp.RateBitsPerSec == 0 {
@@ -170,6 +172,7 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	})
 }
 
+// dropHeld discards the frames that wait in stage p and returns their number.
 func (e *Engine) remove(p *pair) (n int) {
 	kept := e.held[:0]
 	for _, f := range e.held {
@@ -190,13 +193,13 @@ func (e *Engine) remove(p *pair) (n int) {
 // Counters returns the counters of a pair.
 func (e *Engine) Counters(src, dst int) Counters { return e.pair(src, dst).Counters }
 
-// MinHold returns the shortest delay that any impaired pair applies from now on, or 0 if no pair is impaired.
+// MinHold returns the shortest delay that any currently impaired pair applies, or 0 if no pair is impaired.
 func (e *Engine) MinHold() time.Duration { return e.minHold }
 
 // Held returns the number of frames in flight.
 func (e *Engine) Held() int { return len(e.held) }
 
-// Push adds a frame that arrived at arrival. It takes ownership of b, which must come from Alloc.
+// Push adds a frame with the given arrival time. It takes ownership of b, which must come from Alloc.
 func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
 	e.PushMatched(src, dst, 0, b, arrival)
 }
@@ -206,7 +209,8 @@ func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time
 	e.enter(e.pair(src, dst), matched, b, arrival)
 }
 
-// reject queues the ICMP reply to a frame that is too big, and reports whether the frame gets one.
+// rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
+// frame instead.
 func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
 	reply := tooBig(e.tmp, b, p.imp.TooBig)
 	if reply == nil {
@@ -217,7 +221,8 @@ func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
 	return true
 }
 
-// enter passes a frame to a stage. ahead is the mask of the filters that follow.
+// enterStage passes a frame to stage p, and splits a super-packet if the impairment requires it. pendingFilters is the
+// mask of the filters whose stages follow.
 func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 	if p.imp.Partition && (p.imp.TooBig == 0 || e.reject(p, b, arrival)) {
 		p.Seen++
@@ -229,8 +234,8 @@ func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 	if b[1] != gsoNone {
 		s, known := superOf(b)
 		perPacket := p.imp.perPacket()
-		// Below some length a burst at line speed is what a real link's own
-		// offloads would show.
+		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
+		// send such bursts too.
 		const burst = 100 * time.Microsecond
 		if known && (perPacket || p.imp.RateBitsPerSec > 0 && serialise(onWire(b), p.imp.RateBitsPerSec) > burst) {
 			split(b, s, e.tmp, func(seg []byte) {
@@ -248,7 +253,7 @@ func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 	e.packet(p, ahead, b, arrival)
 }
 
-// packet decides the fate of one packet, or of a super-packet that stays whole.
+// impairPacket applies loss and duplication to one packet or unsplit super-packet, and forwards the remaining copies.
 func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 	size := onWire(b)
 	p.Seen++
@@ -267,7 +272,7 @@ func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 	e.forward(p, ahead, b, size, arrival)
 }
 
-// forward queues, delays and corrupts one copy.
+// forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
 func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.imp
 	due := arrival
@@ -314,11 +319,12 @@ func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival tim
 	})
 }
 
-// serialise returns how long size bytes take at a rate.
+// transmitTime returns how long it takes to send size bytes at the given rate.
 func serialise(size, bitsPerSec int64) time.Duration {
 	return time.Duration(math.Round(float64(size) * 8e9 / float64(bitsPerSec)))
 }
 
+// drawLoss advances all loss models by one packet, and reports whether any of them drops it.
 func (p *pair) lost() bool {
 	lost := false
 	if p.first < p.imp.LossFirst {
@@ -347,7 +353,7 @@ func (p *pair) lost() bool {
 	return p.happens(p.imp.Loss) || lost
 }
 
-// delay draws the delay of one packet.
+// drawDelay returns the delay of the next packet, including its jitter and trace delay.
 func (p *pair) delay() time.Duration {
 	imp := &p.imp
 	recorded := time.Duration(0)
@@ -368,7 +374,7 @@ func (p *pair) delay() time.Duration {
 	case Normal:
 		spread = z
 	case Pareto:
-		// Shape 3 and scale 1: mean 3/2, standard deviation sqrt(3)/2.
+		// A Pareto distribution with shape 3 and scale 1 has mean 3/2 and standard deviation sqrt(3)/2.
 		above := max(0.5*math.Erfc(z/math.Sqrt2), 1e-12)
 		spread = (math.Cbrt(1/above) - 1.5) / (math.Sqrt(3) / 2)
 	default:
@@ -377,12 +383,12 @@ func (p *pair) delay() time.Duration {
 	return max(0, imp.Delay+recorded+time.Duration(math.Round(spread*float64(imp.Jitter))))
 }
 
-// uniform draws from the open interval 0..1. We draw through helpers of our own
-// because Go does not promise that those of math/rand/v2 keep their values.
+// uniform returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2, because Go
+// does not guarantee that their values stay the same across releases.
 func (p *pair) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
-// happens draws only for a probability above 0, so that a fault that is off does
-// not use up the stream of one that is on.
+// happens returns true with the given probability. It consumes no random number if the probability is 0, so that a
+// disabled impairment does not change the random sequence of an enabled one.
 func (p *pair) happens(probability float64) bool {
 	return probability > 0 && p.uniform() < probability
 }
@@ -417,13 +423,13 @@ func (e *Engine) Alloc(n int) []byte { return e.pool.get(n) }
 func (e *Engine) Free(b []byte) { e.pool.put(b) }
 
 const (
-	tinyFrame  = 256  // room for what has no data, or little
-	smallFrame = 2048 // and for a frame of an MTU of up to 1978 bytes
+	tinyFrame  = 256  // buffer size for frames with little or no payload
+	smallFrame = 2048 // buffer size for frames with an MTU of up to 1978 bytes
 )
 
-// A pool keeps buffers of three sizes for ever: the process that uses it runs
-// without garbage collection. Frames that are tiny lie close together, since
-// thousands of them in room for 2 KiB each would share a few lines of a cache.
+// A bufferPool reuses buffers of three sizes and never releases them, because the link emulator runs without garbage
+// collection. Tiny frames have their own size so that they lie close together in memory. Thousands of them in 2 KiB
+// buffers would compete for a few CPU cache lines.
 type pool struct{ tiny, small, large [][]byte }
 
 func (p *pool) get(n int) []byte {
@@ -456,7 +462,7 @@ func (p *pool) put(b []byte) {
 	}
 }
 
-// A queue is a heap of frames by due time, then by arrival order.
+// A frameHeap is a min-heap of frames, ordered by due time and then by arrival order.
 type queue []Frame
 
 func (q queue) less(i, j int) bool {
@@ -510,8 +516,8 @@ func (q queue) init() {
 	}
 }
 
-// change changes frames of a pair. Those that become due at the same time leave
-// by their place in the line.
+// updateStage calls f for each frame that waits in stage p, and then restores the heap order. Frames that become due at
+// the same time keep their arrival order.
 func (q queue) change(p *pair, f func(*Frame)) {
 	any := false
 	for i := range q {

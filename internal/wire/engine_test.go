@@ -11,7 +11,7 @@ import (
 
 const ms = time.Millisecond
 
-// ipv4 makes a plain frame of size bytes after the virtio-net header, numbered.
+// numberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given number.
 func ipv4(e *Engine, size, number int) []byte {
 	b := e.Alloc(vnetLen + size)
 	clear(b)
@@ -22,8 +22,8 @@ func ipv4(e *Engine, size, number int) []byte {
 
 func number(f Frame) int { return int(native.Uint32(f.Data[vnetLen+16:])) }
 
-// offer pushes n frames of size bytes, gap apart from time 0, and returns what
-// comes out in its order, each stamped with its due time.
+// sendFrames pushes n frames of size bytes, one every gap from time 0, and returns the frames that the engine emits, in
+// order.
 func offer(e *Engine, n, size int, gap time.Duration) (out []Frame) {
 	pop := func(now time.Duration) {
 		for {
@@ -49,7 +49,8 @@ func engine(imp Impairment) *Engine {
 	return e
 }
 
-// near checks a binomial count against its own standard error.
+// checkBinomial fails the test if got is more than four standard deviations from the mean of n draws with probability
+// p.
 func near(t *testing.T, what string, got uint64, n, p float64) {
 	t.Helper()
 	if sigma := math.Sqrt(n * p * (1 - p)); math.Abs(float64(got)-n*p) > 4*sigma {
@@ -103,8 +104,8 @@ func TestChanceIsBinomial(t *testing.T) {
 	}
 }
 
-// TestGilbertElliottLosesInBursts checks the mean loss and the mean length of
-// bursts, 1/ToGood, where nothing survives the bad state.
+// TestGilbertElliottLosesInBursts checks the mean loss rate and the mean burst length. The latter is 1/ToGood, because
+// the bad state drops every packet.
 func TestGilbertElliottLosesInBursts(t *testing.T) {
 	const n = 200_000
 	g := GE{ToBad: 0.02, ToGood: 0.25, LossBad: 1}
@@ -117,7 +118,7 @@ func TestGilbertElliottLosesInBursts(t *testing.T) {
 		next = number(f) + 1
 	}
 	lost := n - len(out)
-	// The losses of a chain are correlated: its variance is larger by (1+c)/(1-c), c = 1-p-r.
+	// Losses in a Markov chain are correlated, which multiplies the variance by (1+c)/(1-c), where c = 1-ToBad-ToGood.
 	mean, c := g.Mean(), 1-g.ToBad-g.ToGood
 	if sigma := math.Sqrt(n * mean * (1 - mean) * (1 + c) / (1 - c)); math.Abs(float64(lost)-n*mean) > 4*sigma {
 		t.Errorf("lost %d of %d, want %.0f ± %.0f", lost, n, n*mean, sigma)
@@ -130,7 +131,7 @@ func TestGilbertElliottLosesInBursts(t *testing.T) {
 func TestCountedLossesAreExact(t *testing.T) {
 	for _, tt := range []struct {
 		imp  Impairment
-		lost []int // of the first 12
+		lost []int // the numbers of the lost packets among the first 12
 	}{
 		{Impairment{LossEvery: 4}, []int{3, 7, 11}},
 		{Impairment{LossFirst: 3}, []int{0, 1, 2}},
@@ -152,7 +153,7 @@ func TestCountedLossesAreExact(t *testing.T) {
 			t.Errorf("%+v lost %v, want %v", tt.imp, lost, tt.lost)
 		}
 	}
-	// Another fault that comes or goes beside them does not begin the count anew.
+	// Changing another impairment of the link does not restart the count.
 	e := engine(Impairment{LossFirst: 5})
 	first := len(offer(e, 3, 60, time.Microsecond))
 	e.Set(0, 1, Impairment{LossFirst: 5, Duplicate: 1e-9}, 0)
@@ -187,12 +188,13 @@ func TestJitterHasItsDistribution(t *testing.T) {
 	const n = 100_000
 	for _, tt := range []struct {
 		dist     Dist
-		sd       float64 // in units of the jitter
+		sd       float64 // standard deviation, as a multiple of Jitter
 		min, max time.Duration
 	}{
 		{Uniform, 1 / math.Sqrt(3), 15 * ms, 25 * ms},
 		{Normal, 1, 0, 50 * ms},
-		{Pareto, 1, 17100 * time.Microsecond, 10 * time.Second}, // infinite kurtosis: sd is only roughly met
+		// the kurtosis is infinite, so the sample's sd converges slowly
+		{Pareto, 1, 17100 * time.Microsecond, 10 * time.Second},
 	} {
 		t.Run(string(tt.dist), func(t *testing.T) {
 			out := offer(engine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Dist: tt.dist}), n, 60, time.Microsecond)
@@ -246,16 +248,16 @@ func TestJitterReordersUnlessOrdered(t *testing.T) {
 }
 
 func TestRateIsExact(t *testing.T) {
-	const n, size = 1000, 1250 // 1 ms at 10 Mbit/s
+	const n, size = 1000, 1250 // one frame takes 1 ms at 10 Mbit/s
 	e := engine(Impairment{RateBitsPerSec: 10e6, QueueBytes: 10 * size})
-	out := offer(e, n, size, ms/2) // twice the rate
+	out := offer(e, n, size, ms/2) // send at twice the rate limit
 	for i := 1; i < len(out); i++ {
 		if gap := out[i].Due - out[i-1].Due; gap != ms {
 			t.Fatalf("frame %d came %v after the one before, want 1ms", i, gap)
 		}
 	}
 	c := e.Counters(0, 1)
-	// 500 ms pass while frames come in; the queue's 10 come out after that.
+	// 500 frames leave during the 500 ms of sending, and the 10 queued frames leave afterwards.
 	if len(out) < 509 || len(out) > 511 || int(c.QueueDropped) != n-len(out) {
 		t.Errorf("%d came out and %d found no room, want about 510 of %d and the rest", len(out), c.QueueDropped, n)
 	}
@@ -291,7 +293,7 @@ func TestChangesOfADelayNeverReorder(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		to   Impairment
-		last time.Duration // when all frames from before are out
+		last time.Duration // due time of the last frame that was sent before the change
 	}{
 		{"removing the delay lets all out at once", Impairment{}, 50 * ms},
 		{"a shorter delay bounds those held", Impairment{Delay: 10 * ms}, 60 * ms},
@@ -322,15 +324,14 @@ func TestChangesOfADelayNeverReorder(t *testing.T) {
 	}
 }
 
-// TestChangesOfARateActOnWhatWaits changes the rate while 100 frames wait, of
-// which one leaves every 10 ms.
+// TestRateChangeAppliesToQueuedFrames queues 100 frames that leave 10 ms apart, and changes the rate halfway through.
 func TestChangesOfARateActOnWhatWaits(t *testing.T) {
 	const size, queue = 1250, 1 << 20
 	at := func(bits int64) Impairment { return Impairment{RateBitsPerSec: bits, QueueBytes: queue, Delay: 5 * ms} }
 	for _, tt := range []struct {
 		name string
 		to   Impairment
-		last time.Duration // when the last of all frames is out
+		last time.Duration // due time of the last frame
 	}{
 		{"ten times as fast", at(1e7), 505*ms + 51*ms},
 		{"half as fast", at(5e5), 505*ms + 1020*ms},
@@ -343,7 +344,7 @@ func TestChangesOfARateActOnWhatWaits(t *testing.T) {
 			for i := range 100 {
 				e.Push(0, 1, ipv4(e, size, i), 0)
 			}
-			for i := range 49 { // until 5 ms before the change
+			for i := range 49 { // the frames that are due before the change at 500 ms
 				if f, ok := e.Pop(500 * ms); !ok || number(f) != i || f.Due != time.Duration(i+1)*10*ms+5*ms {
 					t.Fatalf("frame %d due at %v in place %d", number(f), f.Due, i)
 				}
@@ -369,7 +370,7 @@ func TestOvertakingSkipsItsOwnDelayOnly(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		imp    Impairment
-		passed time.Duration // delay of those that overtake
+		passed time.Duration // expected delay of a reordered packet
 	}{
 		{"alone", Impairment{Delay: 5 * ms, Reorder: 0.25}, 0},
 		{"on a slow link", Compose(Impairment{Delay: 5 * ms, Reorder: 0.25}, Impairment{Delay: 20 * ms}), 20 * ms},

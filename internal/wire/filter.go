@@ -13,16 +13,16 @@ const (
 
 // A Filter selects the packets that meet all of its conditions. The zero value selects every packet.
 type Filter struct {
-	Ports    [16]uint16 `json:"ports,omitzero"`    // source or destination ports; zeros follow the last one
+	Ports    [16]uint16 `json:"ports,omitzero"`    // source or destination ports; unused elements at the end are 0
 	Protocol uint8      `json:"protocol,omitzero"` // TCP or UDP
-	Above    int        `json:"above,omitzero"`    // the IP packet has more bytes than this
+	Above    int        `json:"above,omitzero"`    // matches only IP packets of more than this many bytes
 }
 
-// A Packet is what a [Filter] sees of a packet that has one port of interest.
+// A Packet holds the properties of a packet that a [Filter] tests, with only one of its two ports.
 type Packet struct {
 	Protocol uint8
 	Port     uint16
-	Size     int // with the IP header
+	Size     int // in bytes, including the IP header
 }
 
 // PortList returns the filter's ports.

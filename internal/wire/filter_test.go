@@ -6,7 +6,8 @@ import (
 	"time"
 )
 
-// leaving sends a frame of 1000 bytes with each mask at time 0, calls change, and returns when the frames leave, in ms.
+// departureTimes pushes one frame of 1000 bytes for each filter mask at time 0, calls change, and returns the times at
+// which the frames leave, in milliseconds.
 func leaving(e *Engine, masks []uint8, change func()) (due []int64) {
 	for _, mask := range masks {
 		e.PushMatched(0, 1, mask, e.Alloc(vnetLen+1000), 0)

@@ -5,16 +5,16 @@ import (
 	"time"
 )
 
-// A frame is what a TAP with IFF_VNET_HDR gives and takes: a virtio-net header
-// in native order, then Ethernet. (Virtual I/O Device 1.2, section 5.1.6.)
+// A frame, as read from and written to a TAP device with IFF_VNET_HDR, is a virtio-net header in native byte order
+// followed by an Ethernet frame (Virtual I/O Device 1.2, section 5.1.6).
 const (
 	vnetLen  = 10
 	etherLen = 14
 	// maxFrame is the largest frame: a TCP super-packet of 64 KiB and its headers.
 	maxFrame = vnetLen + etherLen + 64<<10 + 64
 
-	// maxSegments bounds what one read can become. The kernel's own bound is
-	// 64 KiB of segments of 48 bytes.
+	// maxSegments limits the number of segments into which a super-packet is split. The kernel's own limit is 64 KiB
+	// divided into segments of 48 bytes.
 	maxSegments = 2048
 
 	needsCsum = 1 // VIRTIO_NET_HDR_F_NEEDS_CSUM
@@ -25,15 +25,14 @@ const (
 
 var native = binary.NativeEndian
 
-// The switch's eBPF program puts a mark over both MAC addresses, which say
-// nothing but two port numbers anyway: destination and source (port+1), the mask
-// of the matched filters, a byte of nothing, and when the frame came in, by CLOCK_MONOTONIC.
-// NB: internal/sys/bpf writes it.
+// The switch's eBPF program overwrites both MAC addresses, which only encode port numbers, with a mark. The mark holds
+// the destination port + 1, the source port + 1, the mask of the matched filters, one unused byte, and the frame's
+// arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
 
-// markMatched is the offset of that mask in a frame.
+// markFilterOffset is the offset in a frame of the mark's mask of matched filters.
 const markMatched = vnetLen + 2
 
-// readMark returns the ports and the arrival of a frame, or false if it is none of ours.
+// readMark returns the ports and the arrival time of a frame. ok is false if the frame has no valid mark.
 func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 	if len(b) < vnetLen+etherLen {
 		return 0, 0, 0, false
@@ -45,7 +44,7 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 	return src, dst, arrival, src >= 0 && src < MaxPorts && dst >= 0 && dst < MaxPorts
 }
 
-// restoreMAC undoes the mark.
+// restoreMAC replaces the mark with the MAC addresses of the two ports.
 func restoreMAC(b []byte, src, dst int) {
 	m := b[vnetLen:]
 	m[0] = 0x02
@@ -62,17 +61,18 @@ func restoreMAC(b []byte, src, dst int) {
 	m[11] = byte(src + 1)
 }
 
-// A super is a super-packet taken apart: its headers end where its payload begins.
+// A gsoLayout describes the headers and segments of a super-packet, which is a GSO packet that stands for several TCP
+// or UDP segments.
 type super struct {
-	transport int // offset of TCP or UDP from the Ethernet header
-	header    int // length of all headers with Ethernet's
-	size      int // payload of each segment but the last
+	transport int // offset of the TCP or UDP header from the start of the Ethernet header
+	header    int // total length of the Ethernet, IP and transport headers
+	size      int // payload size of each segment except the last
 	segments  int
 	tcp, v6   bool
 }
 
-// superOf returns the shape of a super-packet, or false if b is a plain frame
-// or of a kind that cannot be split.
+// parseGSOLayout returns the layout of a super-packet. ok is false if b is a plain frame or of a kind that cannot be
+// split.
 func superOf(b []byte) (s super, ok bool) {
 	kind := b[1] &^ gsoECN
 	if kind == gsoNone || b[0]&needsCsum == 0 {
@@ -109,7 +109,8 @@ func superOf(b []byte) (s super, ok bool) {
 	return s, s.segments <= maxSegments
 }
 
-// onWire returns how many bytes b is on a network without offloads.
+// segmentedSize returns the number of bytes that b takes on a network without offloads, where each segment has its own
+// headers.
 func onWire(b []byte) int64 {
 	n := len(b) - vnetLen
 	if b[1] == gsoNone {
@@ -121,10 +122,9 @@ func onWire(b []byte) int64 {
 	return int64(n)
 }
 
-// split calls emit with each segment of a super-packet in turn, in buf, as TCP
-// and UDP segmentation of the kernel make them (RFC 9293 on sequence numbers,
-// RFC 3168 section 6.1.2 on CWR): checksums are left unfinished, with the sum of
-// the pseudo-header renewed.
+// splitSuperPacket builds each segment of a super-packet in buf and calls emit with it. It segments as the kernel does
+// (see RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it
+// holds only the sum of the segment's pseudo-header.
 func split(b []byte, s super, buf []byte, emit func([]byte)) {
 	p := b[vnetLen:]
 	payload := p[s.header:]
@@ -154,7 +154,7 @@ func split(b []byte, s super, buf []byte, emit func([]byte)) {
 		}
 		t := q[s.transport:]
 		pseudo += uint64(transportLen + n)
-		check := 6 // of the checksum in UDP
+		check := 6 // offset of the checksum in a UDP header
 		if s.tcp {
 			check = 16
 			pseudo += 6
@@ -178,8 +178,8 @@ func split(b []byte, s super, buf []byte, emit func([]byte)) {
 	}
 }
 
-// finishCsum completes an unfinished checksum, so that a later bit flip is
-// noticed instead of being signed.
+// finishChecksum completes a partial checksum, so that the receiver detects a later bit flip. Otherwise the checksum
+// would be computed over the corrupted data.
 func finishCsum(b []byte) {
 	if b[0]&needsCsum != 0 {
 		start, off := int(native.Uint16(b[6:])), int(native.Uint16(b[8:]))
@@ -187,7 +187,7 @@ func finishCsum(b []byte) {
 		if start+off+2 <= len(p) {
 			c := ^fold(sum(p[start:], 0))
 			if c == 0 {
-				c = 0xffff // 0 means none in UDP
+				c = 0xffff // in UDP, 0 means that there is no checksum
 			}
 			binary.BigEndian.PutUint16(p[start+off:], c)
 		}
@@ -195,7 +195,7 @@ func finishCsum(b []byte) {
 	clear(b[:vnetLen])
 }
 
-// sum adds up 16-bit words as the Internet checksum does (RFC 1071).
+// checksumAdd adds the 16-bit words of b to the running Internet checksum s (RFC 1071).
 func sum(b []byte, s uint64) uint64 {
 	for len(b) >= 4 {
 		s += uint64(binary.BigEndian.Uint32(b))
@@ -211,6 +211,7 @@ func sum(b []byte, s uint64) uint64 {
 	return s
 }
 
+// checksumFold reduces a running Internet checksum to 16 bits.
 func fold(s uint64) uint16 {
 	for s > 0xffff {
 		s = s>>16 + s&0xffff

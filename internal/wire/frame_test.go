@@ -7,7 +7,7 @@ import (
 	"testing"
 )
 
-// superPacket makes a super-packet with a partial checksum as a TAP gives it.
+// superPacket builds a super-packet with a partial checksum, as it would be read from a TAP device.
 func superPacket(tcp, v6 bool, payload, size int) []byte {
 	ip := 20
 	if v6 {
@@ -15,7 +15,7 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 	}
 	header := 8
 	if tcp {
-		header = 32 // with options
+		header = 32 // a TCP header with options
 	}
 	b := make([]byte, vnetLen+etherLen+ip+header+payload)
 	p := b[vnetLen:]
@@ -36,12 +36,12 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 		b[1] = gsoTCP4
 		binary.BigEndian.PutUint16(p[12:], 0x0800)
 		h[0], h[8], h[9] = 0x45, 64, proto
-		binary.BigEndian.PutUint16(h[4:], 0xfffe) // the ID wraps
+		binary.BigEndian.PutUint16(h[4:], 0xfffe) // makes the IP ID wrap around
 		copy(h[12:], []byte{10, 77, 0, 1, 10, 77, 0, 2})
 	}
 	if tcp {
 		native.PutUint16(b[8:], 16)
-		binary.BigEndian.PutUint32(t[4:], 0xfffffff0) // the sequence number wraps
+		binary.BigEndian.PutUint32(t[4:], 0xfffffff0) // makes the sequence number wrap around
 		t[12], t[13] = 8<<4, 0x80|0x10|0x08|0x01      // CWR, ACK, PSH, FIN
 	} else {
 		b[1] = gsoUDP
@@ -53,7 +53,7 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 	return b
 }
 
-// verify checks a finished frame's checksums as a receiver does.
+// verifyFrame checks a frame's lengths and checksums as a receiver would, and returns its payload.
 func verify(t *testing.T, b []byte) (payload []byte) {
 	t.Helper()
 	p := b[vnetLen:]
@@ -169,14 +169,13 @@ func TestSuperPacketsAreSplitOnlyWherePacketsHaveAFate(t *testing.T) {
 	}
 }
 
-// FuzzFrame feeds the engine what a TAP could never give, and checks that it
-// neither crashes nor loses a buffer.
+// FuzzFrame feeds the engine malformed frames, and checks that it neither crashes nor leaks a buffer.
 func FuzzFrame(f *testing.F) {
 	f.Add(superPacket(true, false, 3000, 1000))
 	f.Add(superPacket(false, true, 3000, 1000))
 	f.Add(make([]byte, vnetLen+etherLen))
 	f.Fuzz(func(t *testing.T, raw []byte) {
-		if len(raw) < vnetLen+etherLen+1 || len(raw) > maxFrame { // a TAP gives no such
+		if len(raw) < vnetLen+etherLen+1 || len(raw) > maxFrame { // a TAP device never delivers frames of these sizes
 			return
 		}
 		e := engine(Impairment{Delay: ms, Corrupt: 1, Duplicate: 0.5})

@@ -2,12 +2,13 @@ package wire
 
 import "encoding/binary"
 
-// tooBig builds in buf the frame with which a router rejects the frame b on a link of this MTU (RFC 1191, RFC 4443
-// section 3.2), without MAC addresses. It returns nil if the router would fragment the packet instead.
+// icmpTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU (RFC
+// 1191, RFC 4443 section 3.2). The caller must set the MAC addresses. It returns nil if the router would fragment the
+// packet instead.
 func tooBig(buf, b []byte, mtu int) []byte {
 	const (
 		link         = vnetLen + etherLen
-		quoted       = 128 // bytes of the rejected packet
+		quoted       = 128 // how many bytes of the rejected packet the reply includes
 		dontFragment = 0x40
 		icmp4, icmp6 = 1, 58
 		hops         = 64

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// MaxPorts is the number of ports of a wire: 0..62.
+// MaxPorts is the number of ports of a link emulator. They are numbered 0 to 62.
 const MaxPorts = 63
 
 // An Impairment is the combined faults of one directed link; the zero value is a healthy link. They apply in this
@@ -28,23 +28,25 @@ type Impairment struct {
 	Trace string `json:"trace,omitzero"`
 
 	Loss      float64 `json:"loss,omitzero"`       // probability of losing a packet, 0..1
-	LossEvery int64   `json:"loss_every,omitzero"` // every Nth packet is lost, counted from the next
+	LossEvery int64   `json:"loss_every,omitzero"` // drop every Nth packet, counting from when the impairment is set
 	LossFirst int64   `json:"loss_first,omitzero"` // the next N packets are lost
 	GE        GE      `json:"ge,omitzero"`         // bursty loss, in addition to Loss
 	Duplicate float64 `json:"duplicate,omitzero"`
-	Reorder   float64 `json:"reorder,omitzero"` // probability that a packet skips Ahead of its delay; needs a delay
-	Corrupt   float64 `json:"corrupt,omitzero"` // probability that one bit of a packet flips; checksums catch it
+	// probability that a packet skips part of its delay (see Ahead); requires a delay
+	Reorder float64 `json:"reorder,omitzero"`
+	Corrupt float64 `json:"corrupt,omitzero"` // probability that one bit of a packet flips; checksums catch it
 
 	Ahead time.Duration `json:"ahead_ns,omitzero"` // delay that a reordered packet skips; default: all of it
 
-	// RateBitsPerSec limits Ethernet frames, counted from the MAC header to the
-	// end of the payload: no preamble, checksum or gap, as tc(8) counts.
+	// RateBitsPerSec limits the link's bandwidth. Like tc(8), it counts each Ethernet frame from the MAC header to the
+	// end of the payload, without preamble, checksum or inter-frame gap.
 	RateBitsPerSec int64 `json:"rate_bits_per_s,omitzero"`
 	// QueueBytes is the size of the rate limit's tail-drop queue. Default: 100 ms at the rate, at least 24 KiB.
 	QueueBytes int64 `json:"queue_bytes,omitzero"`
 
 	Partition bool `json:"partition,omitzero"` // drop all frames
-	// TooBig makes a partition act as a router with this MTU: it replies with ICMP, or passes what it may fragment.
+	// TooBig, if not 0, makes a partition act as a router with this MTU. It rejects a packet with an ICMP reply, or
+	// forwards the packet if fragmentation is allowed.
 	TooBig int `json:"too_big,omitzero"`
 
 	// Match selects the impaired packets. The switch applies it; the engine and [Compose] ignore it.
@@ -64,8 +66,8 @@ const (
 // GE is the Gilbert-Elliott loss model: a link is in a good or a bad state, and may switch before each packet. The zero
 // value loses nothing. (E. O. Elliott, Bell System Technical Journal 42, 1963.)
 type GE struct {
-	ToBad    float64 `json:"to_bad,omitzero"`    // p: probability of good to bad
-	ToGood   float64 `json:"to_good,omitzero"`   // r: probability of bad to good
+	ToBad    float64 `json:"to_bad,omitzero"`    // p: probability of switching from the good state to the bad state
+	ToGood   float64 `json:"to_good,omitzero"`   // r: probability of switching from the bad state to the good state
 	LossBad  float64 `json:"loss_bad,omitzero"`  // 1-h: probability of losing a packet while bad
 	LossGood float64 `json:"loss_good,omitzero"` // 1-k: probability of losing a packet while good
 }
@@ -79,13 +81,13 @@ func (g GE) Mean() float64 {
 	return bad*g.LossBad + (1-bad)*g.LossGood
 }
 
-// perPacket says that each packet has a fate of its own, so that a super-packet
-// must be split before.
+// actsPerPacket reports whether the impairment treats each packet individually, so that a super-packet must be split
+// first.
 func (i Impairment) perPacket() bool {
 	return i.Loss > 0 || i.LossEvery > 0 || i.LossFirst > 0 || i.Trace != "" || i.GE != GE{} || i.Duplicate > 0 || i.Reorder > 0 || i.Corrupt > 0 || i.Jitter > 0
 }
 
-// minHold returns the shortest time for which a frame that survives is held.
+// minHold returns a lower bound for the delay of any frame that is not dropped.
 func (i Impairment) minHold() time.Duration {
 	switch {
 	case i.Reorder > 0:
@@ -93,13 +95,14 @@ func (i Impairment) minHold() time.Duration {
 	case i.Trace != "", i.Jitter > 0 && i.Dist == Normal:
 		return 0
 	case i.Jitter > 0:
-		return max(0, i.Delay-2*i.Jitter) // no further down than √3 of it
+		return max(0, i.Delay-2*i.Jitter) // uniform and Pareto jitter never subtract more than this
 	default:
 		return i.Delay
 	}
 }
 
-// ahead is how much of its delay a reordered packet skips.
+// reorderSkip returns how much of its delay a reordered packet skips. If Ahead is not set, the result exceeds any
+// delay.
 func (i Impairment) ahead() time.Duration {
 	if i.Ahead > 0 {
 		return i.Ahead
@@ -110,13 +113,13 @@ func (i Impairment) ahead() time.Duration {
 // Skipped returns the largest delay that a reordered packet skips.
 func (i Impairment) Skipped() time.Duration { return i.ahead() }
 
-// Recorded returns the delays of a valid Trace, nil without one.
+// Recorded returns the delays in Trace, or nil if Trace is empty or invalid.
 func (i Impairment) Recorded() []time.Duration {
 	trace, _ := i.trace()
 	return trace
 }
 
-// mostTrace bounds a trace: the whole impairment is one control message.
+// maxTraceLen limits the number of delays in a trace, because the whole impairment must fit in one control message.
 const mostTrace = 10_000
 
 // MakeTrace encodes delays for [Impairment.Trace].
@@ -131,7 +134,7 @@ func MakeTrace(delays []time.Duration) string {
 	return string(b)
 }
 
-// trace reads Trace.
+// parseTrace parses the delays in Trace.
 func (i Impairment) trace() (out []time.Duration, err error) {
 	if i.Trace == "" {
 		return nil, nil
@@ -146,7 +149,7 @@ func (i Impairment) trace() (out []time.Duration, err error) {
 	return out, nil
 }
 
-// queue returns the room of the rate's queue in bytes.
+// queueCapacity returns the size of the rate limit's queue in bytes.
 func (i Impairment) queue() int64 {
 	if i.QueueBytes > 0 {
 		return i.QueueBytes
@@ -171,7 +174,7 @@ func (i Impairment) Validate() error {
 		{"reorder", i.Reorder},
 		{"corrupt", i.Corrupt},
 	} {
-		if !(p.value >= 0 && p.value <= 1) { // NaN too
+		if !(p.value >= 0 && p.value <= 1) { // this form also rejects NaN
 			errs = append(errs, fmt.Errorf("%s: %v is not in 0..1", p.name, p.value))
 		}
 	}
@@ -231,7 +234,7 @@ func Compose(faults ...Impairment) Impairment {
 	either := func(a, b float64) float64 { return a + b - a*b }
 	var jitter float64
 	var largest time.Duration
-	free := false // some jitter or trace lets packets overtake
+	free := false // whether any fault's jitter or trace may reorder packets
 	for _, f := range faults {
 		if f.Partition && (!all.Partition || f.TooBig < all.TooBig) {
 			all.TooBig = f.TooBig
@@ -255,7 +258,7 @@ func Compose(faults ...Impairment) Impairment {
 		all.LossFirst = max(all.LossFirst, f.LossFirst)
 		all.Loss = either(all.Loss, f.Loss)
 		all.Duplicate = either(all.Duplicate, f.Duplicate)
-		if f.Reorder > 0 { // of its own delay, not of others'
+		if f.Reorder > 0 { // a reordered packet skips only this fault's delay
 			all.Ahead = max(all.Ahead, cmp.Or(f.Ahead, f.Delay))
 		}
 		all.Reorder = either(all.Reorder, f.Reorder)

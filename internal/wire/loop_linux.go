@@ -26,44 +26,43 @@ import (
 const (
 	controlFD, tapFD = 3, 4
 
-	holdLimit   = 256 << 20 // bytes of frames on their way; more are dropped and counted
-	memoryLimit = 512 << 20 // where the garbage collector comes back, as a last resort
+	holdLimit   = 256 << 20 // most bytes of frames in flight; further frames are dropped and counted
+	memoryLimit = 512 << 20 // heap size at which the garbage collector runs, as a last resort
 
-	priority = 20 // of the real-time threads; anything above ordinary does
-	// cpuLimit is how long a real-time thread may run without ever sleeping
-	// before the kernel kills it. The loop rests long before: see busyLimit.
+	priority = 20 // SCHED_FIFO priority of the threads; any real-time priority would do
+	// cpuLimit is how long a real-time thread may run without sleeping before the kernel kills it. The loop avoids that
+	// by sleeping for forcedSleep whenever it has been busy for busyLimit.
 	cpuLimit  = time.Second
 	busyLimit = 200 * time.Millisecond
 	rest      = 50 * time.Microsecond
 
-	// A sleep ends late, by an amount the loop learns. It wakes up early by
-	// that much, at most maxEarly, and spins the rest of the way; all spinning
-	// together takes at most one part in spinShare of the time.
+	// Sleeps end late, by an amount that the loop estimates. The loop wakes up early by that amount, at most
+	// maxEarlyWake, and busy-waits for the rest. Busy-waiting takes at most 1/spinShare of the time.
 	maxEarly  = 100 * time.Microsecond
 	spinShare = 20
-	spinSaved = 10 * time.Millisecond // of unused budget
+	spinSaved = 10 * time.Millisecond // upper limit for the unused busy-wait budget
 
-	// The Go scheduler asks for its turn every 10 ms, and would take it when we
-	// wake up to send, so it gets it before, when there is time.
+	// The Go scheduler preempts a goroutine every 10 ms, which could happen just when the loop wakes up to send. The
+	// loop therefore yields every yieldInterval, when no frame is due for at least yieldMargin.
 	turn     = 5 * time.Millisecond
 	turnTime = 200 * time.Microsecond
 
-	// While traffic flows and every impairment holds frames for longer than
-	// twice this, incoming frames wake nobody up but wait for up to this long.
+	// While traffic flows and every impairment delays frames by more than twice readBatchInterval, incoming frames do
+	// not wake the loop. They wait for up to readBatchInterval and are read together.
 	batch = time.Millisecond
 
-	// Who is this late has more frames in front of the TAP than it can move one
-	// by one. It reads on before it writes: what is due together leaves together.
+	// If a frame is overdue by backlogLateness, the TAP has more frames than the loop can forward one by one. The loop
+	// then keeps reading before it writes, so that frames that are due together are written together.
 	behind = 50 * time.Microsecond
 
-	idleAfter = 50 * time.Millisecond // without a frame
+	idleAfter = 50 * time.Millisecond // the loop counts as idle after this long without a frame
 
 	mostStill  = 1000
-	mostAtOnce = 64  // frames, before the clock and requests have their turn
-	mostBefore = 512 // frames that came in before a change and are taken in before it: half a millisecond
+	mostAtOnce = 64  // most frames that are read before the loop checks its timer and requests
+	mostBefore = 512 // most frames that are read before an impairment changes; reading them takes about 0.5 ms
 )
 
-// Main is the wire's process. It returns the exit code.
+// Main runs the link emulator's process and returns its exit code.
 func Main(args []string) int {
 	if err := serve(args); err != nil {
 		fmt.Fprintln(os.Stderr, err)
@@ -78,11 +77,11 @@ func serve(args []string) error {
 	if err := fs.Parse(args); err != nil {
 		return err
 	}
-	// Nothing on the path of frames allocates once the pools are warm. A
-	// collection would stop the world, and its helper threads may be starved.
+	// Forwarding does not allocate once the buffer pools are warm. A garbage collection would stop the world, and its
+	// worker threads may be starved of CPU.
 	debug.SetGCPercent(-1)
 	debug.SetMemoryLimit(memoryLimit)
-	runtime.GOMAXPROCS(max(4, runtime.GOMAXPROCS(0))) // a P is free for the loop whenever it returns from a sleep
+	runtime.GOMAXPROCS(max(4, runtime.GOMAXPROCS(0))) // keep a Go processor (P) free for the loop whenever it wakes up
 
 	file := os.NewFile(controlFD, "control")
 	conn, err := net.FileConn(file)
@@ -103,36 +102,37 @@ func serve(args []string) error {
 	case err := <-ended:
 		return err
 	case err := <-talked:
-		return err // the process ends, and the loop with it
+		return err // returning exits the process, which also ends the loop
 	}
 }
 
-// A loop forwards frames. Only the thread of run uses its fields, except for the mailbox.
+// A loop forwards frames. Only the goroutine that calls run uses its fields, except for the request and reply channels,
+// wakeFD and sched.
 type loop struct {
 	engine      *Engine
 	clock       clock.Clock
-	epoll       int // timer, bell and TAP
-	quiet       int // timer and bell only, see batch
-	timer, bell int // timerfd, eventfd
+	epoll       int // epoll set of the timer, wakeFD and the TAP
+	quiet       int // epoll set of only the timer and wakeFD; see readBatchInterval
+	timer, bell int // a timerfd for the next due frame, and an eventfd that signals a request
 
 	asked    chan request
 	answered chan reply
-	sched    Sched // of talk's goroutine
+	sched    Sched // the current scheduling class; used only by serveRequests
 
 	scratch       []byte
-	train         []Frame       // on its way out
-	coupled       []byte        // room for it in one piece
-	longest       int           // that this kernel takes
-	armed         time.Duration // 0: the timer is off
-	early         time.Duration // learned lateness of sleeps
-	budget        time.Duration // for spinning
-	settled       time.Duration // when budget was last filled
-	slept         time.Duration // when the thread last really slept
-	fetched       bool          // whether a frame came in since it last slept
-	yielded       time.Duration // when the scheduler last had its turn
+	train         []Frame       // the frames that are being written together
+	coupled       []byte        // buffer in which the train is merged into one super-packet
+	longest       int           // most frames that this kernel accepts in one write
+	armed         time.Duration // when the timer fires, or 0 if it is not armed
+	early         time.Duration // estimate of how late a sleep ends
+	budget        time.Duration // remaining time that may be spent busy-waiting
+	settled       time.Duration // when spinBudget was last refilled
+	slept         time.Duration // when the thread last blocked in the kernel
+	fetched       bool          // whether a frame has been read since the last sleep
+	yielded       time.Duration // when the loop last yielded to the Go scheduler
 	start         time.Duration
 	late, transit *hdrhistogram.Histogram
-	stats         Stats // only the counts, and Still
+	stats         Stats // holds only the counters and the list of stalls; the rest is computed on request
 }
 
 func newLoop(seed uint64) (*loop, error) {
@@ -171,8 +171,8 @@ func newLoop(seed uint64) (*loop, error) {
 	return l, nil
 }
 
-// talk serves the supervisor until it goes away. JSON is worked here, so that it
-// costs the loop nothing.
+// serveRequests serves the supervisor's requests until it disconnects or sends opQuit. It does the JSON encoding and
+// decoding, to keep that work off the forwarding loop.
 func (l *loop) talk(conn net.Conn) error {
 	l.sched = promote()
 	in := bufio.NewReaderSize(conn, 64<<10)
@@ -215,12 +215,12 @@ func (l *loop) talk(conn net.Conn) error {
 			return fmt.Errorf("write reply: %w", err)
 		}
 		if q.Op == opSet {
-			l.sched = promote() // the runtime may have made threads since; nobody waits for it
+			l.sched = promote() // cover any threads that the runtime has started since; the reply has already been sent
 		}
 	}
 }
 
-// answer serves one request on the loop's thread.
+// handleRequest executes one request on the loop's goroutine.
 func (l *loop) answer(q request) (r reply) {
 	switch q.Op {
 	case opSet:
@@ -228,13 +228,13 @@ func (l *loop) answer(q request) (r reply) {
 			r.Error = fmt.Sprintf("no pair %d to %d", q.Src, q.Dst)
 			return r
 		}
-		// What came in before the change meets what was in force then, and what
-		// the change lets out is out before the answer: whoever takes the pair
-		// off the wire next sends nothing past it.
+		// Frames that arrived before the change get the previous impairment. Frames that the change releases are
+		// written before the reply, so that no later frame overtakes them if the caller then routes the pair around the
+		// emulator.
 		for first := l.stats.Reads; l.stats.Reads-first < mostBefore; {
 			n := l.stats.Reads
 			if l.receive() != nil || l.stats.Reads-n < mostAtOnce {
-				break // an error comes again
+				break // a read error recurs in run
 			}
 		}
 		now := l.clock.Now()
@@ -244,7 +244,7 @@ func (l *loop) answer(q request) (r reply) {
 		s := l.stats
 		s.Lateness = spreadOf(l.late)
 		s.Transit = spreadOf(l.transit)
-		s.Still = slices.Clone(s.Still) // the loop goes on while it is sent
+		s.Still = slices.Clone(s.Still) // the loop keeps changing the original while the reply is sent
 		s.Uptime = l.clock.Now() - l.start
 		s.Held = l.engine.Held()
 		for _, p := range l.engine.all {
@@ -260,10 +260,10 @@ func (l *loop) answer(q request) (r reply) {
 	return r
 }
 
-// run moves frames for ever.
+// run forwards frames until an error occurs.
 func (l *loop) run() error {
-	// Not locked to a thread: all are scheduled alike, see promote, and giving
-	// the Go scheduler its turn would take two thread switches instead of none.
+	// The goroutine is not locked to a thread. All threads have the same priority (see raisePriority), and with a
+	// locked thread each yield to the Go scheduler would cost two thread switches.
 	events := make([]unix.EpollEvent, 4)
 	now := l.clock.Now()
 	l.settled = now
@@ -295,8 +295,8 @@ func (l *loop) run() error {
 	}
 }
 
-// wait sleeps until a frame or a request comes in or the next frame is due, or
-// about to be: then it returns again and again until it is.
+// wait blocks until a frame or a request arrives, or until the next frame is almost due. From then on it returns
+// immediately, so that the caller busy-waits until the frame is due. It returns the number of events.
 func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	l.budget = min(spinSaved, l.budget+(now-l.settled)/spinShare)
 	l.settled = now
@@ -308,7 +308,7 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 		early = 0
 	}
 	if some && due-now <= early {
-		// An awake thread that polls. A frame may come in meanwhile.
+		// Busy-wait, and poll for frames that arrive meanwhile.
 		n := l.poll(events)
 		spent := l.clock.Now() - now
 		l.budget -= spent
@@ -316,15 +316,15 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 		return n, nil
 	}
 	if now-l.slept > busyLimit {
-		// Never asleep for long: let others have the core, and show the
-		// kernel's watchdog that we are not stuck.
+		// The loop has not slept for busyLimit. Sleep briefly to let other threads run, and to reset the kernel's
+		// real-time watchdog.
 		l.stats.Yields++
 		ts := unix.NsecToTimespec(int64(rest))
 		unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil)
 		l.slept = l.clock.Now()
 		return 0, nil
 	}
-	// Frames that wait already cost no sleep.
+	// Skip the sleep if events are already pending.
 	if n := l.poll(events); n > 0 {
 		return n, nil
 	}
@@ -338,8 +338,8 @@ func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
 	if some {
 		wake = due - early
 		if l.fetched && l.engine.MinHold() > 2*batch {
-			// Traffic is flowing. Frames that come in now carry their time with
-			// them and are not due for long: they are fetched with the next wake-up.
+			// Traffic is flowing. New frames carry their arrival time and are not due soon, so they can be read at the
+			// next wakeup.
 			epoll = l.quiet
 			wake = min(wake, now+batch)
 		}
@@ -383,8 +383,8 @@ func (l *loop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, erro
 	return int(n), nil
 }
 
-// learn follows the 80th percentile of how late sleeps end: a step up for each
-// sleep that ended later, a quarter of it down for each other.
+// updateEarlyWake tracks the 80th percentile of how late sleeps end. It raises the estimate by one step if this sleep
+// ended later than estimated, and otherwise lowers it by a quarter of a step.
 func (l *loop) learn(late time.Duration) {
 	const step = 2 * time.Microsecond
 	if late > l.early {
@@ -394,8 +394,7 @@ func (l *loop) learn(late time.Duration) {
 	}
 }
 
-// poll asks for events without waiting. It does not tell the scheduler, which
-// would take 100 ns more.
+// poll returns the number of pending events without blocking. It bypasses the Go scheduler, which saves 100 ns.
 func (l *loop) poll(events []unix.EpollEvent) int {
 	n, _, errno := unix.RawSyscall6(unix.SYS_EPOLL_PWAIT, uintptr(l.epoll), uintptr(unsafe.Pointer(&events[0])), uintptr(len(events)), 0, 0, 0)
 	if errno != 0 {
@@ -404,8 +403,7 @@ func (l *loop) poll(events []unix.EpollEvent) int {
 	return int(n)
 }
 
-// receive takes in what the TAP has, a limited number of frames at a time, and
-// sends what is due meanwhile.
+// receive reads up to maxReadBatch frames from the TAP, and sends the frames that become due meanwhile.
 func (l *loop) receive() error {
 	for range mostAtOnce {
 		n, errno := rawRead(tapFD, l.scratch)
@@ -442,7 +440,7 @@ func (l *loop) receive() error {
 	return nil
 }
 
-// send writes out what is due and returns the time.
+// send writes all frames that are due, and returns the current time.
 func (l *loop) send(now time.Duration) time.Duration {
 	for {
 		l.train = l.engine.PopTrain(l.train[:0], now, l.longest)
@@ -452,7 +450,7 @@ func (l *loop) send(now time.Duration) time.Duration {
 		l.write()
 		now = l.clock.Now()
 		for _, f := range l.train {
-			// Out of the histogram's range can only be a frame that is more than 10 s late; it counts as that.
+			// A frame that is more than 10 s late exceeds the histogram's range, and is recorded as 10 s late.
 			h := l.transit
 			if f.Held {
 				h = l.late
@@ -466,7 +464,7 @@ func (l *loop) send(now time.Duration) time.Duration {
 	}
 }
 
-// stood notes that frames which were due at from were written at to only.
+// recordStall records that frames that were due at from were not written until to.
 func (l *loop) stood(from, to time.Duration) {
 	all := l.stats.Still
 	if n := len(all); n > 0 && (from <= all[n-1].End || n == cap(all)) {
@@ -476,7 +474,7 @@ func (l *loop) stood(from, to time.Duration) {
 	l.stats.Still = append(all, Still{from, to})
 }
 
-// write writes the train.
+// writeTrain writes the frames of l.train to the TAP, in a single write if possible.
 func (l *loop) write() {
 	l.stats.Writes += uint64(len(l.train))
 	if len(l.train) > 1 {
@@ -484,7 +482,7 @@ func (l *loop) write() {
 		case 0:
 			l.stats.Trains++
 			return
-		case unix.EINVAL: // before Linux 6.2
+		case unix.EINVAL: // kernels before 6.2 reject UDP super-packets on a TAP
 			l.longest = 1
 		}
 	}
@@ -510,7 +508,8 @@ func rawWrite(fd int, b []byte) unix.Errno {
 	return unix.EINTR
 }
 
-// promote gives this process real-time scheduling, or the best that is allowed.
+// raisePriority gives this process real-time scheduling or, if that is not allowed, the highest nice priority. It
+// returns the resulting class.
 func promote() Sched {
 	if sched.RealTime(priority, cpuLimit, true) == nil {
 		return SchedFIFO

@@ -6,14 +6,13 @@ import (
 	"github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// Supervisor and wire talk in lines of JSON over a socket pair, one request and
-// its reply at a time.
+// The supervisor and the link emulator exchange lines of JSON over a socket pair, one request and its reply at a time.
 
 type op string
 
 const (
-	opSet   op = "set"   // a pair's impairment; the zero one clears it
-	opStats op = "stats" // read, with Reset also start the histograms anew
+	opSet   op = "set"   // sets a pair's impairment; the zero Impairment clears it
+	opStats op = "stats" // reads the metrics; with Reset, also clears the histograms
 	opPing  op = "ping"
 	opQuit  op = "quit"
 )
@@ -32,30 +31,31 @@ type reply struct {
 	Stats *Stats `json:"stats,omitempty"`
 }
 
-// Stats are a wire's own metrics. Counters cover its lifetime; the two distributions, the time since the last reset.
+// Stats are the link emulator's own metrics. The counters cover its lifetime. Lateness and Transit cover the time since
+// the last reset.
 type Stats struct {
 	// Lateness is the time from when a delayed frame was due until it was written to the TAP: the emulation's error.
 	Lateness Spread `json:"lateness"`
-	// Transit is the time from the switch to the TAP for undelayed frames: the wire's overhead.
+	// Transit is the time that an undelayed frame takes from the switch to the TAP: the link emulator's overhead.
 	Transit Spread `json:"transit"`
 
 	Sched   Sched         `json:"sched"`
 	CPU     time.Duration `json:"cpu_ns"`    // CPU time of the process
-	Uptime  time.Duration `json:"uptime_ns"` // CPU time of the process
-	Spun    time.Duration `json:"spun_ns"`   // part of CPU spent busy-waiting
+	Uptime  time.Duration `json:"uptime_ns"` // time since the forwarding loop was created
+	Spun    time.Duration `json:"spun_ns"`   // the part of the CPU time that was spent busy-waiting
 	Wakeups uint64        `json:"wakeups"`
 	Yields  uint64        `json:"yields"` // sleeps taken only to avoid monopolising a core
 	Reads   uint64        `json:"reads"`
 	Writes  uint64        `json:"writes"` // frames written
 	Trains  uint64        `json:"trains"` // TAP writes with more than one frame
-	// Strays are frames without a mark; WriteErrors are frames that the TAP refused.
+	// Strays counts frames that lacked the switch's mark. WriteErrors counts frames that the TAP rejected.
 	Strays      uint64 `json:"strays"`
 	WriteErrors uint64 `json:"write_errors"`
 	Held        int    `json:"held"` // frames in flight
 	// Still lists stalls of [StillLeast] or longer, by the host's monotonic clock. When the list is full, the last
 	// stall is extended.
 	Still []Still `json:"still,omitempty"`
-	// Overruns are frames that the wire was too slow to read. The supervisor fills it in.
+	// Overruns counts frames that the link emulator was too slow to read. The supervisor sets it.
 	Overruns uint64 `json:"overruns"`
 
 	Pairs []PairStats `json:"pairs,omitempty"` // every pair that was ever impaired or seen
@@ -64,7 +64,7 @@ type Stats struct {
 // StillLeast is the shortest stall that is recorded as a [Still].
 const StillLeast = 5 * time.Millisecond
 
-// A Still is a stall: a time range in which frames were due and the wire did not forward them.
+// A Still is a stall: a time range in which frames were due and the link emulator did not forward them.
 type Still struct {
 	Start time.Duration `json:"start_ns"`
 	End   time.Duration `json:"end_ns"`
@@ -99,7 +99,7 @@ func spreadOf(h *hdrhistogram.Histogram) Spread {
 	}
 }
 
-// Sched is the scheduling class of the wire's thread.
+// Sched is the scheduling class of the link emulator's threads.
 type Sched string
 
 // Scheduling classes, from best to worst.

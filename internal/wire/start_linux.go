@@ -20,19 +20,19 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A Process configures how a wire is started.
+// A Process configures how a link emulator is started.
 type Process struct {
 	Exe  string   // a program that calls [Main] when given Args
 	Args []string // leading arguments, usually "_wire"
 	Env  []string // the complete environment
-	Tap  *os.File // TAP device; the caller keeps it open beyond the wire's exit
+	Tap  *os.File // TAP device; the caller keeps it open until after the link emulator has exited
 	Seed uint64   // random seed
 
-	Patience time.Duration // reply timeout, after which the wire counts as hung; default 5 s
+	Patience time.Duration // reply timeout, after which the link emulator counts as hung; default 5 s
 }
 
-// Start starts a wire process and returns when it answers. The process dies
-// with ours: by the parent death signal, and because its control socket closes.
+// Start starts a link emulator process and waits for its first reply. The process exits when this one does, both
+// through the parent death signal and because its control socket closes.
 func Start(ctx context.Context, p Process) (*Client, error) {
 	fds, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
@@ -48,11 +48,12 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	}
 
 	cmd := exec.Command(p.Exe, append(p.Args, "-seed", strconv.FormatUint(p.Seed, 10))...)
-	cmd.Env = append([]string{"GODEBUG=asyncpreemptoff=1"}, p.Env...) // signals would cut sleeps short
-	cmd.ExtraFiles = []*os.File{theirs, p.Tap}                        // 3 and 4
+	cmd.Env = append([]string{"GODEBUG=asyncpreemptoff=1"}, p.Env...) // preemption signals would interrupt sleeps
+	cmd.ExtraFiles = []*os.File{theirs, p.Tap}                        // become controlFD (3) and tapFD (4)
 	var talk tail
 	cmd.Stderr = &talk
-	// Ctrl-C and timeout(1) signal a whole process group, and the links must carry traffic until the run has ended.
+	// Use a separate process group: Ctrl-C and timeout(1) signal a whole group, and the links must carry traffic until
+	// the run has ended.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 
 	c := &Client{
@@ -62,8 +63,8 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	c.turn <- struct{}{}
 	started := make(chan error, 1)
 	go func() {
-		// The death signal is sent when the thread that forked dies, so that
-		// thread stays until the child is gone.
+		// The kernel sends the parent death signal when the forking thread exits, so keep this thread alive until the
+		// child has exited.
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		proc.UsualSlack()
@@ -73,7 +74,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 		if err != nil {
 			return
 		}
-		_ = cmd.Wait() // its state says how it ended
+		_ = cmd.Wait() // cmd.ProcessState reports how the process exited
 		c.err = c.ended(cmd.ProcessState.String(), strings.TrimSpace(talk.String()))
 		close(c.done)
 	}()
@@ -90,7 +91,7 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	return c, nil
 }
 
-// A tail keeps the last of what is written to it.
+// A tailBuffer keeps the last 4 KiB that were written to it.
 type tail struct {
 	mu sync.Mutex
 	b  []byte

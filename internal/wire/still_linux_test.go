@@ -12,7 +12,7 @@ func TestTimesInWhichTheWireStoodStill(t *testing.T) {
 	for _, s := range [][2]time.Duration{{10, 20}, {12, 21}, {30, 40}, {50, 60}} {
 		l.stood(s[0], s[1])
 	}
-	// Two that overlap are one, and where there is no room the last one grows.
+	// Overlapping stalls are merged, and the last stall is extended when the list is full.
 	if d := cmp.Diff([]Still{{10, 21}, {30, 60}}, l.stats.Still); d != "" {
 		t.Error(d)
 	}

@@ -6,21 +6,20 @@ import (
 	"time"
 )
 
-// A train is a run of UDP datagrams of one flow that are due already. One write
-// takes them all, as a super-packet that the receiver's kernel takes apart
-// again before any socket sees it (UDP segmentation offload, Linux 6.2 for a
-// TAP): none leaves later than by a write of its own, and the kernel's path,
-// most of the wire's time, is walked once. Network cards do the same under load.
+// A train is a sequence of UDP datagrams of one flow that are all due. They are written together as one super-packet,
+// which the receiver's kernel splits before any socket sees it (UDP segmentation offload, supported on a TAP since
+// Linux 6.2). No datagram leaves later than it would with its own write, and the kernel's network path, where the link
+// emulator spends most of its time, runs only once. Network cards do the same under load.
 //
-// TCP's segments never travel so: how many packets arrive decides how its
-// receiver acknowledges, and a fault must not change that.
+// TCP segments are never merged, because the number of arriving packets determines how the receiver acknowledges them,
+// and a fault must not change that.
 const (
-	maxTrain      = 64       // frames: UDP_MAX_SEGMENTS of the kernel before 6.9
-	maxTrainBytes = 60 << 10 // an IP packet has 64 KiB at most
+	maxTrain      = 64       // most frames in a train; UDP_MAX_SEGMENTS of kernels before 6.9
+	maxTrainBytes = 60 << 10 // stays below the 64 KiB limit of an IP packet
 )
 
-// PopTrain appends to run the next frame that is due at now, and following frames that can be written with it, up to a
-// maximum count.
+// PopTrain appends to run the next frame that is due at now, and the following frames that can be written together with
+// it, up to maxFrames in total.
 func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {
@@ -39,8 +38,8 @@ func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
 	return run
 }
 
-// couples reports whether a datagram can travel behind first, in whose train all
-// before it had first's length.
+// canJoinTrain reports whether datagram b can be added to the train that starts with first. All frames already in the
+// train must have the length of first.
 func couples(first, b []byte) bool {
 	const udp4, udp6 = etherLen + 20, etherLen + 40
 	if len(b) > len(first) || first[0] != needsCsum || !bytes.Equal(first[:vnetLen], b[:vnetLen]) ||
@@ -51,8 +50,8 @@ func couples(first, b []byte) bool {
 	q := b[vnetLen:]
 	switch transport := int(native.Uint16(first[6:])); {
 	case transport == udp4 && len(q) > udp4+8:
-		// All but the length, the identification and the checksum. The
-		// identification of what is no fragment means nothing (RFC 6864).
+		// Compare all header fields except the length, the identification and the checksum. The identification is
+		// meaningless in an unfragmented packet (RFC 6864).
 		const fragment = 0x3f
 		return p[12] == 0x08 && p[13] == 0 && p[14] == 0x45 && p[20]&fragment == 0 && p[21] == 0 && p[23] == 17 &&
 			bytes.Equal(p[:16], q[:16]) && bytes.Equal(p[20:24], q[20:24]) && bytes.Equal(p[26:udp4+4], q[26:udp4+4])
@@ -63,9 +62,8 @@ func couples(first, b []byte) bool {
 	return false
 }
 
-// couple makes one super-packet of datagrams of which each [couples] with the
-// first and all but the last are as long. It writes into buf and is the inverse
-// of split.
+// mergeTrain merges the datagrams of run into one super-packet in buf. It is the inverse of splitSuperPacket. Each
+// datagram must satisfy canJoinTrain with the first, and all but the last must have the same length.
 func couple(buf []byte, run []Frame) []byte {
 	first := run[0].Data
 	transport := int(native.Uint16(first[6:]))

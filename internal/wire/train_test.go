@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// datagrams pushes the segments of a UDP super-packet as frames of their own.
+// pushDatagrams splits a UDP super-packet and pushes each segment as a separate frame, after passing it to change if
+// that is not nil.
 func datagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byte)) (whole []byte, n int) {
 	whole = superPacket(false, v6, payload, size)
 	s, _ := superOf(whole)
@@ -24,8 +25,8 @@ func datagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byt
 	return whole, n
 }
 
-// TestTrainIsTheSuperPacketThatWasSplit couples segments again: but for what is
-// computed from the rest, the bytes must be those that were taken apart.
+// TestMergeTrainIsInverseOfSplit splits a super-packet and merges the segments again. The result must have the original
+// payload, and valid lengths and checksums.
 func TestTrainIsTheSuperPacketThatWasSplit(t *testing.T) {
 	for _, v6 := range []bool{false, true} {
 		for _, payload := range []int{1001, 2000, 20_001} {
@@ -43,7 +44,7 @@ func TestTrainIsTheSuperPacketThatWasSplit(t *testing.T) {
 				}
 				finishCsum(whole)
 				finishCsum(got)
-				// superPacket leaves lengths and the IP checksum to the kernel.
+				// Compare only the payloads, because superPacket does not fill in the lengths and the IP checksum.
 				if want := verify(t, got); !bytes.Equal(want, whole[vnetLen+s.header:]) {
 					t.Error("the payload has changed")
 				}
@@ -64,7 +65,7 @@ func TestWhoTravelsTogether(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		change func(int, []byte)
-		want   int // of 10
+		want   int // how many of the 10 frames are in the first train
 	}{
 		{"one flow", nil, 10},
 		{"another identification", at(4, func(b []byte) { b[ip4+4]++ }), 10},
