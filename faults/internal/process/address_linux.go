@@ -21,23 +21,24 @@ func (b *Bench) Readdress(ctx context.Context, node string, d fault.Dose) error 
 	if err != nil || !d.NewAddress() {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin) // no half change
+	// not cancellable, so the change is never left half done
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.ApplyWithin)
 	defer cancel()
 	return n.ChangeAddress(ctx)
 }
 
-// replyWithin is how long the address probe waits. A reply on a healthy link takes microseconds.
+// addressReplyTimeout is how long the address probe waits. A reply on a healthy link takes microseconds.
 const replyWithin = 20 * time.Millisecond
 
 // An addressCheck verifies address: new on one node.
 type addressCheck struct {
 	n        *cluster.Node
 	old      netip.Addr
-	verified netip.Addr // the new one, once the probe has reached it
+	verified netip.Addr // the new address; invalid until the probe has reached it
 }
 
-// judgeAddresses adds the number of verified changes to values. It returns a phrase for them, and one for each other
-// node.
+// judgeAddresses probes each node's address change, and stores the number of verified changes in values. why describes
+// the verified changes, and bad has one message for each node whose change was not verified.
 func judgeAddresses(
 	c *cluster.Cluster, checks []*addressCheck, values map[string]any,
 ) (why string, bad []string, err error) {
@@ -58,7 +59,7 @@ func judgeAddresses(
 }
 
 // probe returns what is wrong with the node's addresses, or "". Datagrams show which addresses reach the node, even
-// while it has no power, and a connection attempt shows that nothing rejects the old one.
+// while it has no power. A connection attempt checks that the old address does not reply at all, not even with a reset.
 func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
 	if a.verified.IsValid() {
 		return "", nil
@@ -69,7 +70,8 @@ func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
 	}
 	control := c.ProbeAddr(a.n.Name())
 	got, err := reached(c.ClientNetNS(), a.n, a.old, now, control)
-	if err == nil && got[control] < datagrams { // a link fault is in the way
+	// a link fault drops the datagrams, so send from the node's own namespace
+	if err == nil && got[control] < datagrams {
 		got, err = reached(a.n.NetNS(), a.n, a.old, now)
 	}
 	switch {
@@ -84,10 +86,10 @@ func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
 	return "", nil
 }
 
-const datagrams = 8 // to each address
+const datagrams = 8
 
-// reached returns how many datagrams from a namespace to each address arrived at a node. It returns early once all to
-// the last address have.
+// countArrivals sends datagrams from a namespace to each address, and returns how many of them arrived at the node. It
+// returns early once all datagrams to the last address have arrived.
 func reached(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Addr]int, error) {
 	const buffer = 1 << 16
 	in, err := stamp.Open(n.NetNS(), netip.IPv4Unspecified(), buffer)
@@ -116,7 +118,7 @@ func reached(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Add
 	return got, nil
 }
 
-// replies reports whether a connection attempt is accepted or rejected.
+// repliesToSYN reports whether a connection attempt to addr is accepted or rejected, as opposed to timing out.
 func replies(from *os.File, addr netip.Addr) bool {
 	ctx, cancel := context.WithTimeout(context.Background(), replyWithin)
 	defer cancel()

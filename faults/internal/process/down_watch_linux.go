@@ -11,35 +11,33 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A downWatch times how long a node is without its program: from the end of
-// the last of its processes, told by their pidfds, to the birth of another
-// child of the box's init in the node's cgroup. Both times are the kernel's,
-// not the provider's. How long the new program then takes to serve is the
-// program's own matter, which its listening socket shows.
+// A downWatch measures a node's downtime: from the exit of its last process, seen through pidfds, until the sandbox's
+// init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the provider. The
+// time that the new process needs to start serving is not included; its listening socket shows that.
 type downWatch struct {
 	n     *cluster.Node
 	old   []*proc.Pidfd
-	lives int // of the node when old was opened
+	lives int // how often the node had been started when old was opened
 
 	mu         sync.Mutex
-	died, born time.Time     // zero until it is so
-	late       time.Duration // by which died may be late: on a busy host, the watch waits for a CPU
+	died, born time.Time     // when the last old process exited and a new one appeared; zero until then
+	late       time.Duration // by how much exitedAt may be late, as when the watch waits for a CPU
 }
 
-// bornPoll is how often one looks for a new process. It is the error of a downtime.
+// newProcessPollInterval is how often the watch looks for a new process. It limits the precision of a downtime.
 const bornPoll = time.Millisecond
 
-// alivePoll is how often the watch notes that a process is still alive.
+// alivePollInterval is how often the watch records that a process is still alive.
 const alivePoll = 5 * time.Millisecond
 
-// run returns when a new process was seen, or with the end of ctx.
+// run watches the node until it has a new process or ctx ends.
 func (w *downWatch) run(ctx context.Context) {
-	alive := time.Now() // the last time that a process was known to be
+	alive := time.Now() // the last time that a process was known to be alive
 	for _, fd := range w.old {
 		for now := time.Now(); !fd.Ended(); now = time.Now() {
 			alive = now
 			wait, cancel := context.WithTimeout(ctx, alivePoll)
-			_ = fd.Wait(wait) // Ended tells
+			_ = fd.Wait(wait) // the loop condition checks whether the process has exited
 			cancel()
 			if ctx.Err() != nil {
 				return
@@ -50,7 +48,7 @@ func (w *downWatch) run(ctx context.Context) {
 	w.died = time.Now()
 	w.late = w.died.Sub(alive)
 	w.mu.Unlock()
-	// Before the start, a new child of init is an orphan that the old program forked late.
+	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
 	for !w.restarted() || !w.another() {
 		if !fault.Sleep(ctx, bornPoll) {
 			return
@@ -64,8 +62,8 @@ func (w *downWatch) run(ctx context.Context) {
 // restarted reports whether a start of the node has begun.
 func (w *downWatch) restarted() bool { return w.n.Lives() > w.lives }
 
-// another says whether the node has a process that the box's init started
-// since. Others may be in its cgroup: a tenant that takes its memory, a probe.
+// hasNewProcess reports whether the node's cgroup has a new child of the sandbox's init. Other processes in the cgroup,
+// such as load processes and probes, do not count.
 func (w *downWatch) another() bool {
 	pids, err := w.n.Pids()
 	if err != nil {
@@ -80,8 +78,7 @@ func (w *downWatch) another() bool {
 	})
 }
 
-// down is how long the node has been, or was, without its program, and whether
-// that is over.
+// downtime returns how long the node has been without a process so far, and whether the downtime is over.
 func (w *downWatch) down() (d time.Duration, over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -94,7 +91,7 @@ func (w *downWatch) down() (d time.Duration, over bool) {
 	return w.born.Sub(w.died), true
 }
 
-// uncertainty is by how much the downtime may have been longer than measured.
+// uncertainty returns how much longer than measured the downtime may have been.
 func (w *downWatch) uncertainty() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()

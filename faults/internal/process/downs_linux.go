@@ -13,9 +13,9 @@ import (
 
 // Values that take the place of a signal in [Downs].
 const (
-	// DyingAnyway means that something else takes the node down: it must not be started meanwhile.
+	// DyingAnyway sends no signal. It only keeps the node from being started while some other mechanism takes it down.
 	DyingAnyway = syscall.Signal(0)
-	// PowerCut is SIGKILL for a node that sends nothing from before the signal until its restart.
+	// PowerCut is SIGKILL, and also silences the node's network from before the signal until its restart.
 	PowerCut = syscall.Signal(-1)
 )
 
@@ -24,10 +24,10 @@ const (
 // same time, and a node that is slow to exit or to start delays no other.
 type Downs struct {
 	b       *fault.Bench
-	ledgers sync.Map // by node
+	ledgers sync.Map // by node name: a *fault.Ledger of the requested signals
 
 	mu     sync.Mutex
-	doomed []*cluster.Node // by faults with restart: never
+	doomed []*cluster.Node // nodes that faults with "restart: never" have taken down for good
 }
 
 // Inject takes nodes down with the signal that value returns. It returns when the last of
@@ -46,7 +46,7 @@ func (s *Downs) Inject(
 // Asked reports whether a fault keeps a node down. It waits for a kill or a start in progress.
 func (s *Downs) Asked(node string) bool { return s.ledger(node).Asked(node) }
 
-// signal is Inject for one node.
+// signal calls Inject for one node and a fixed signal.
 func (s *Downs) signal(ctx context.Context, node string, sig syscall.Signal) (fault.Injection, error) {
 	return s.Inject(ctx, []string{node}, nil, func(fault.Dose) (syscall.Signal, error) { return sig, nil })
 }
@@ -56,7 +56,7 @@ func (s *Downs) ledger(node string) *fault.Ledger[string, syscall.Signal] {
 	return l.(*fault.Ledger[string, syscall.Signal])
 }
 
-// apply ends a node's program with the latest signal that was requested, or starts it again.
+// apply kills a node with the most recently requested signal, or starts it again if no request is left.
 func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) error {
 	n, err := s.b.Node(node)
 	if err != nil {
@@ -87,7 +87,7 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 	return nil
 }
 
-// perNode is a fault that has one injection for each node.
+// perNodeInjections is a fault that consists of one injection for each node.
 type perNode []fault.Injection
 
 // injectEach injects on all nodes at the same time. If one fails, it heals the others.

@@ -16,14 +16,16 @@ type Bench struct {
 	*fault.Bench
 	Frozen map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
 	Downs  Downs
-	stuck  sync.Map // by node: the threads that its latest freeze did not reach, in words
+	stuck  sync.Map // by node: a description of the threads that its latest freeze did not reach
 
 	emulated sync.Map // by node: whether its latest gc.pause was emulated
 
-	stops   fault.Ledger[string, string] // by node: the names of its paused processes
-	stopped map[*cluster.Node][]int      // their pids; guarded by stops
+	stops fault.Ledger[string, string] // by node: the names of its paused processes
+	// by node: the pids of the processes paused by name; guarded by the mutex of namedPauses
+	stopped map[*cluster.Node][]int
 }
 
+// At returns the state of process faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -46,7 +48,8 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Sources: []fault.Source[Bench]{
 			fault.By("freezer2", NewPause("freezer2")),
 			fault.By("sigstop", NewPause("sigstop")),
-			fault.By("freezer1", NewPause("freezer1")), // last, since a process that it holds ignores kill -9
+			// last choice, since a process that it has frozen ignores SIGKILL
+			fault.By("freezer1", NewPause("freezer1")),
 		},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},

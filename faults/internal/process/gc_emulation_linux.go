@@ -22,7 +22,7 @@ func CanPauseGC(nodes []*cluster.Node) bool {
 // A gcEmulation injects gc.pause into any program by freezing its processes.
 type gcEmulation struct {
 	b     *Bench
-	pause *pauseFault // set by the first probe that passes
+	pause *pauseFault // nil until a call of Probe has succeeded
 }
 
 // NewGCEmulation returns the provider of gc.pause for programs whose runtime cannot be asked for a pause.
@@ -43,7 +43,7 @@ func (g *gcEmulation) Inject(ctx context.Context, site fault.Site, d fault.Dose)
 	return g.pause.Inject(ctx, site, d)
 }
 
-// SetEmulated records whether the gc.pause that starts on the nodes is emulated, so that its result says so.
+// SetEmulated records whether the gc.pause that is starting on the nodes is emulated, so that the meter can report it.
 func (b *Bench) SetEmulated(nodes []string, emulated bool) {
 	for _, n := range nodes {
 		b.emulated.Store(n, emulated)

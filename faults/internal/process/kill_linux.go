@@ -51,11 +51,11 @@ func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return withRestart(all, restart), nil
 }
 
-// graceOf is the time that a program has to exit after SIGTERM. The default is Docker's.
+// graceOf returns the time that a program has to exit after SIGTERM. The default of 10 s is the same as Docker's.
 func graceOf(d fault.Dose) time.Duration { return cmp.Or(d.Duration("grace"), 10*time.Second) }
 
-// takeDown returns when the node has no process. A graceful shutdown runs outside of the
-// node's ledger: it may take long, and another fault may kill the node meanwhile.
+// takeDown signals a node and waits until it has no process. A graceful shutdown runs outside of the node's ledger,
+// because it may take long, and another fault may kill the node meanwhile.
 func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.killNamed(ctx, node, d)
@@ -77,26 +77,28 @@ func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fa
 	return hold, nil
 }
 
-// ComeBack returns the injection of nodes that dead keeps down. They are started when it is
-// healed or, if after is positive, that long after they died.
+// ComeBack wraps dead, an injection that keeps nodes down. The result restarts the nodes when it is healed or, if after
+// is positive, that long after the time died.
 func (b *Bench) ComeBack(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
 	return withRestart(perNode{b.comeBack(ctx, nodes, dead, died, after)}, after)
 }
 
-// A killing is nodes that are down until they are healed or their restart is due.
+// A killInjection keeps nodes down until it is healed or their restart is due.
 type killing struct {
 	b     *Bench
 	nodes []string
 	dead  fault.Injection
 
 	cancel  context.CancelFunc
-	started chan struct{} // closed when the timer has started the nodes, or never will
-	idle    chan struct{} // closed when the timer's goroutine has returned
-	ready   time.Time     // when that saw the nodes ready, zero if it did not; valid then
+	started chan struct{} // closed when the restart timer has started the nodes, or never will
+	idle    chan struct{} // closed when the restart timer's goroutine has returned
+	ready   time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
 }
 
+// newKillInjection returns the injection for nodes that dead keeps down. If after is positive, it starts a timer that
+// restarts them that long after died.
 func (b *Bench) comeBack(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) *killing {
@@ -104,7 +106,7 @@ func (b *Bench) comeBack(
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
 		defer close(k.idle)
-		// Heal repeats a start or a wait that fails, and reports the error.
+		// If the start or the wait fails here, Heal repeats it and reports the error.
 		up := after > 0 && fault.Sleep(ctx, time.Until(died.Add(after))) && dead.Heal(context.WithoutCancel(ctx)) == nil
 		close(k.started)
 		if up && k.waitBack(ctx) == nil {
@@ -127,6 +129,7 @@ func (k *killing) Heal(ctx context.Context) error {
 	return errors.Join(k.dead.Heal(ctx), k.waitBack(ctx))
 }
 
+// waitBack waits until all restarted nodes are ready.
 func (k *killing) waitBack(ctx context.Context) error {
 	nodes, err := k.b.Nodes(k.nodes)
 	if err != nil {
@@ -135,13 +138,13 @@ func (k *killing) waitBack(ctx context.Context) error {
 	return atOnce(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
 }
 
-// A restarting is killings with a restart time: a fault that ends by itself.
+// A timedRestart is a set of kills with a restart time, so the fault ends by itself.
 type restarting struct {
 	perNode
 	done chan struct{}
 }
 
-// withRestart makes killings a [fault.Finite] injection if they have a restart time.
+// withRestart wraps kills in a [fault.Finite] injection if they have a restart time.
 func withRestart(killings perNode, after time.Duration) fault.Injection {
 	if after <= 0 {
 		return killings
@@ -158,7 +161,7 @@ func withRestart(killings perNode, after time.Duration) fault.Injection {
 
 func (r restarting) Done() <-chan struct{} { return r.done }
 
-// EndedAt is when the last node was ready again.
+// EndedAt returns when the last node was ready again, or zero if a node was not ready before the heal.
 func (r restarting) EndedAt() (last time.Time) {
 	for _, k := range r.perNode {
 		ready := k.(*killing).ready
@@ -190,16 +193,16 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 		if err == nil || ctx.Err() != nil {
 			return err
 		}
-		if b.Downs.Asked(n.Name()) { // which waits for whoever is killing or starting it
+		if b.Downs.Asked(n.Name()) { // Asked waits for a kill or a start that is in progress
 			return nil
 		}
 		if n.Lives() == lives && !n.Running() {
-			return err // it ended by itself
+			return err // the process exited on its own
 		}
 	}
 }
 
-// startAgain starts a node that does not run, unless a fault wants it down.
+// startAgain starts a node that is not running, unless a fault keeps it down.
 func (b *Bench) startAgain(ctx context.Context, node string) error {
 	ask, err := b.Downs.signal(ctx, node, DyingAnyway)
 	if err != nil {

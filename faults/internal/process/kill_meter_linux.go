@@ -23,20 +23,21 @@ type KillMeter struct {
 	StaysDown bool // the fault has restart: never
 	names     []string
 	restart   time.Duration
-	grace     time.Duration // after SIGTERM; 0 for other signals
+	grace     time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
 	silent    bool          // the nodes must not reply while they are down
 
 	liveness.Monitors
-	old    []*proc.Pidfd   // of the processes before the kill
-	whose  []string        // node of each
-	downs  []*downWatch    // of each node
-	syns   []*synProbe     // of each node, if silent
-	addrs  []*addressCheck // of each node
+	old    []*proc.Pidfd   // the processes that ran before the kill
+	whose  []string        // the node's name for each entry of oldProcs
+	downs  []*downWatch    // one for each node
+	syns   []*synProbe     // one for each node, if mustBeSilent is set
+	addrs  []*addressCheck // one for each node
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 	begun  time.Time
 }
 
+// MeterKill returns the meter of process.kill, which is a [*KillMeter].
 func MeterKill(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m := &KillMeter{B: b, names: site.Nodes, restart: d.Duration("restart"), StaysDown: d.StaysDown()}
 	m.Signal = liveness.Port
@@ -53,9 +54,8 @@ func meterTerm(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 const (
 
-	// Tolerances of a downtime. Whoever is to start the node has to get a CPU
-	// first, and may have had data to put in their place: in one of 20 runs
-	// on two busy CPUs it came 107 ms late.
+	// Tolerances of a downtime. The goroutine that restarts a node has to be scheduled first, and may have to restore
+	// the node's data. In one of 20 runs on two busy CPUs, the restart was 107 ms late.
 	downEarlyShare = 0.02
 	downEarlyLeast = 10 * time.Millisecond
 	downLateShare  = 0.15
@@ -65,7 +65,7 @@ const (
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	const leastGap = 10 * liveness.Interval
 	every := liveness.Interval
-	if fault.Hurried(ctx) { // the length of the outage is of no interest
+	if fault.Hurried(ctx) { // a hurried run does not need the exact length of the outage
 		every = leastGap
 	}
 	if err := m.Start(ctx, m.B.Bench, m.names, every, leastGap); err != nil {
@@ -83,14 +83,14 @@ func (m *KillMeter) Fires() {
 		return
 	}
 	_ = m.unwatch()
-	if m.watch() != nil { // it has just ended, perhaps
+	if m.watch() != nil { // a process may have just exited, so try once more
 		_ = m.unwatch()
 		_ = m.watch()
 	}
 }
 
-// watch opens the nodes' processes and times how long there is none. A node that is
-// down already is without one from now on.
+// watch opens pidfds for the nodes' processes and starts to measure their downtime. For a node that is already down,
+// the downtime counts from this call.
 func (m *KillMeter) watch() error {
 	own, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
@@ -102,7 +102,7 @@ func (m *KillMeter) watch() error {
 		}
 		for _, pid := range pids {
 			fd, err := proc.Open(pid)
-			if errors.Is(err, os.ErrNotExist) { // a short-lived worker
+			if errors.Is(err, os.ErrNotExist) { // a short-lived worker has exited
 				continue
 			}
 			if err != nil {
@@ -125,9 +125,10 @@ func (m *KillMeter) watch() error {
 	return nil
 }
 
+// unwatch stops the goroutines that watch started, and closes the pidfds.
 func (m *KillMeter) unwatch() error {
 	m.cancel()
-	m.wg.Wait() // they hold the pidfds
+	m.wg.Wait() // the goroutines use the pidfds
 	var errs []error
 	for _, fd := range m.old {
 		errs = append(errs, fd.Close())
@@ -140,7 +141,7 @@ func (m *KillMeter) unwatch() error {
 	return errors.Join(errs...)
 }
 
-// silence is the longest time, up to an end, in which a node did not listen.
+// longestOutage returns the longest time until end in which node i was not listening on its port.
 func (m *KillMeter) silence(i int, end time.Time) time.Duration {
 	gaps, _, last := m.Of[i].State(m.begun)
 	return max(end.Sub(last), liveness.Longest(gaps))
@@ -152,7 +153,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	killed := map[string]bool{}
 	var alive []string
 	for i, n := range m.Nodes {
-		if len(m.downs[i].old) == 0 { // it was down already
+		if len(m.downs[i].old) == 0 { // the node was already down
 			killed[n.Name()] = true
 		}
 	}
@@ -179,7 +180,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 			alive = append(alive, fmt.Sprintf("%s: another program restarted the node: "+
 				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(without-silent)))
 		}
-		// A downtime that lasts says nothing yet of how long it will be.
+		// A downtime that is still going on can be too long, but not too short.
 		early := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast)
 		late := fault.Tolerance(m.restart, downLateShare, downLateLeast)
 		early += m.downs[i].uncertainty()
@@ -229,7 +230,7 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	return values, fault.Answer{Yes: true, Why: why}, nil
 }
 
-// shutdown adds the longest time from SIGTERM to a node's exit to values, and returns it as a phrase.
+// describeShutdown stores the longest time from SIGTERM to a node's exit in values, and returns it as a phrase.
 func (m *KillMeter) shutdown(values map[string]any) string {
 	var longest time.Duration
 	var killed []string
@@ -250,6 +251,7 @@ func (m *KillMeter) shutdown(values map[string]any) string {
 	return "; the shutdown took " + fault.Short(longest)
 }
 
+// lastServing returns when node i was last seen listening on its port.
 func (m *KillMeter) lastOf(i int) time.Time {
 	_, _, last := m.Of[i].State(time.Time{})
 	return last
@@ -299,6 +301,7 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	return reading, answer, err
 }
 
+// AsInt returns v if it is an int64, and 0 otherwise.
 func AsInt(v any) int64 { n, _ := v.(int64); return n }
 
 func (m *KillMeter) Close() error {

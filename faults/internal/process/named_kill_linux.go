@@ -11,19 +11,19 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// replacedWithin is how long a heal waits for the process before it restarts the whole node.
+// respawnTimeout is how long a heal waits for the node to replace a killed process before it restarts the whole node.
 const replacedWithin = time.Second
 
-// A namedKill is a node that has lost the processes with a name.
+// A namedKill is an active kill of only those processes of a node that have a given name.
 type namedKill struct {
 	b       *Bench
 	n       *cluster.Node
 	name    string
-	lives   int // of the node before the kill
+	lives   int // how often the node had been started before the kill
 	release func()
 }
 
-// killNamed signals the processes with a name, and returns when they have exited.
+// killNamed signals the processes that the dose selects by name, and returns when they have exited.
 func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (fault.Injection, error) {
 	n, err := f.b.Node(node)
 	if err != nil {
@@ -47,12 +47,12 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	return k, nil
 }
 
-// end sends a signal and waits for the exits.
+// signalAndWait sends a signal to all processes and waits for them to exit.
 func (all pidfds) end(ctx context.Context, sig syscall.Signal, within time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
 	for _, fd := range all {
-		_ = fd.Signal(sig) // it may have exited
+		_ = fd.Signal(sig) // the process may have exited already
 	}
 	for _, fd := range all {
 		if err := fd.Wait(ctx); err != nil {
@@ -65,14 +65,14 @@ func (all pidfds) end(ctx context.Context, sig syscall.Signal, within time.Durat
 // Set changes nothing: the processes are gone.
 func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal brings the processes back, unless the node has done so itself.
+// Heal waits for the node to replace the killed processes, and restarts the node if it does not.
 func (k *namedKill) Heal(ctx context.Context) error {
 	defer k.release()
 	for late := time.Now().Add(replacedWithin); k.n.Running() && time.Now().Before(late); {
 		if _, err := named(k.n, k.name); err == nil || k.n.Lives() != k.lives {
 			return nil
 		}
-		if k.n.Outlived() { // not sooner: the exit of the first process may not have been reported yet
+		if k.n.Outlived() { // do not release earlier: the exit of the first process may not have been reported yet
 			k.release()
 		}
 		if !fault.Sleep(ctx, 5*time.Millisecond) {

@@ -18,7 +18,7 @@ type program struct {
 	argv []string
 }
 
-// interpreters are the programs whose script, module or jar names the process, too.
+// interpreters are the programs whose processes can also be selected by the name of their script, module or jar.
 var interpreters = []string{"sh", "bash", "dash", "python", "perl", "ruby", "node", "php", "java"}
 
 // script returns the base name of what an interpreter runs, or "".
@@ -30,7 +30,7 @@ func (p program) script() string {
 		switch before := p.argv[i]; {
 		case strings.HasPrefix(arg, "-"), before == "-cp", before == "-classpath":
 		case strings.HasPrefix(before, "-") && strings.HasSuffix(before, "c") && len(before) <= len("-euxc"):
-			return "" // a command, not a file
+			return "" // the argument of -c is a command, not a file
 		default:
 			return path.Base(arg)
 		}
@@ -38,17 +38,17 @@ func (p program) script() string {
 	return ""
 }
 
-// is reports whether the parameter process selects p.
+// matches reports whether name, the value of a fault's "process" parameter, selects p.
 func (p program) is(name string) bool {
 	line := strings.Join(p.argv, " ") + " "
-	first, rest, _ := strings.Cut(line, " ") // a process title has spaces in argv[0]
+	first, rest, _ := strings.Cut(line, " ") // a process that sets its title has spaces in argv[0]
 	return name != "" && (name == p.comm || name == p.script() ||
 		strings.HasPrefix(line, name+" ") || strings.HasPrefix(path.Base(first)+" "+rest, name+" "))
 }
 
 // programsOf lists a node's own processes, without the helpers of other faults.
 func programsOf(n *cluster.Node) (all []program) {
-	pids, _ := n.Pids() // a node without a cgroup has none
+	pids, _ := n.Pids() // a node without a cgroup has no processes
 	for _, pid := range pids {
 		line, _ := proc.ReadFile(fmt.Sprintf("/proc/%d/cmdline", pid))
 		if st, err := proc.ReadStat(pid); err == nil && !tenant.Ended(st) && tenant.InBox(n, pid) {
@@ -58,7 +58,7 @@ func programsOf(n *cluster.Node) (all []program) {
 	return all
 }
 
-// named returns the processes of a node that have a name. If there is none, the error lists the names that exist.
+// pidsByName returns the processes of a node that match name. If there is none, the error lists the names that exist.
 func named(n *cluster.Node, name string) (pids []int, err error) {
 	var others []string
 	for _, p := range programsOf(n) {
@@ -80,14 +80,14 @@ func named(n *cluster.Node, name string) (pids []int, err error) {
 	return nil, fmt.Errorf("%s has no process %q; set process to one of %q", n.Name(), name, slices.Compact(others))
 }
 
-// pidfds are processes that a reused pid cannot be mistaken for.
+// pidfds are handles of processes. Unlike pids, they cannot come to refer to another process.
 type pidfds []*proc.Pidfd
 
-// openNamed is [named] with pidfds, which the caller closes.
+// openNamed is like [pidsByName], but returns pidfds, which the caller must close.
 func openNamed(n *cluster.Node, name string) (all pidfds, err error) {
 	pids, err := named(n, name)
 	for _, pid := range pids {
-		if fd, err := proc.Open(pid); err == nil { // else it has exited
+		if fd, err := proc.Open(pid); err == nil { // an error means that the process has exited
 			all = append(all, fd)
 		}
 	}

@@ -11,21 +11,22 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A namedMeter verifies that the processes with a name exited, and counts the others that outlived them.
+// A namedMeter verifies that the processes selected by name have exited, and counts the other processes that survived.
 type namedMeter struct {
 	b     *Bench
 	nodes []*cluster.Node
 	name  string
 
-	// By node, from just before the fault.
+	// These slices have one entry for each node, recorded just before the fault.
 	victims []pidfds
 	others  [][]int
 	lives   []int
 
-	survivors int // the most that a reading found
+	survivors int // the highest number of surviving processes in any reading
 }
 
-// orNamed returns a meter that is whole, unless the fault selects processes by name.
+// withNamedMeter wraps a meter constructor. The result returns a namedMeter if the fault selects processes by name, and
+// calls nodeMeter otherwise.
 func orNamed(whole func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
 ) func(*Bench, fault.Site, fault.Dose) (fault.Meter, error) {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -47,7 +48,7 @@ func (m *namedMeter) Fires() {
 	m.Close()
 	m.lives = admin.LivesOf(m.nodes)
 	for _, n := range m.nodes {
-		victims, _ := openNamed(n, m.name) // Measure reports that there were none
+		victims, _ := openNamed(n, m.name) // if no process matches, Measure reports it
 		var others []int
 		for _, p := range programsOf(n) {
 			if !p.is(m.name) {
@@ -59,7 +60,7 @@ func (m *namedMeter) Fires() {
 	}
 }
 
-// surviving counts the other processes that still run.
+// countSurvivors counts the processes that were not selected and are still running.
 func (m *namedMeter) surviving() (count int) {
 	for i, n := range m.nodes {
 		for _, p := range programsOf(n) {

@@ -9,7 +9,7 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// pauseNamed is process.pause for the processes with a name. Each pause looks them up again.
+// pauseNamed injects process.pause into the processes that the dose selects by name. Each pause looks them up again.
 func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	hold := b.stops.Post(site.Nodes, func(fault.Dose) (string, error) { return d.String("process"), nil })
 	nodes, err := b.Nodes(site.Nodes)
@@ -24,7 +24,8 @@ func (b *Bench) pauseNamed(ctx context.Context, site fault.Site, d fault.Dose) (
 	return StartPulses(ctx, d, nil, b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
-// stopNamed stops the processes that have one of the names, and continues those that it stopped for other names.
+// stopNamed stops the processes that match one of the names, and resumes those that it stopped earlier and that match
+// none.
 func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) error {
 	var stopped, released []int
 	// A process that sleeps uninterruptibly stops before it runs any user code.
@@ -33,7 +34,7 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 		fault.InPlace(ctx)
 		return time.Now().After(late)
 	}
-	for known := -1; known < len(stopped); { // again for those that were forked meanwhile
+	for known := -1; known < len(stopped); { // repeat, to catch processes that were forked meanwhile
 		known = len(stopped)
 		released = nil
 		for _, p := range programsOf(n) {
@@ -51,7 +52,7 @@ func (b *Bench) stopNamed(ctx context.Context, n *cluster.Node, names []string) 
 		}
 	}
 	b.stopped[n] = stopped
-	if b.Frozen["sigstop"].Asked(n.Name()) { // the end of that pause continues them
+	if b.Frozen["sigstop"].Asked(n.Name()) { // the whole node is paused, and the end of that pause resumes them
 		return nil
 	}
 	return setStopped(ctx, released, false, enough)

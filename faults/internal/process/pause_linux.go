@@ -24,6 +24,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
+// pauseProviders are the providers of process.pause, in order of preference.
 var pauseNames = []string{"freezer2", "sigstop", "freezer1"}
 
 // A pauseFault freezes all processes of a node.
@@ -32,6 +33,7 @@ type pauseFault struct {
 	how string
 }
 
+// NewPause returns the constructor of a process.pause provider: "freezer2", "sigstop" or "freezer1".
 func NewPause(how string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &pauseFault{b, how} }
 }
@@ -69,16 +71,16 @@ func freezerVersion(how string) int {
 	return 2
 }
 
-// probeStop stops a process of ours. Only a sandbox that filters system calls
-// would refuse.
+// probeStop checks that SIGSTOP works by stopping a child process. It fails only in a sandbox that filters system
+// calls.
 func probeStop(ctx context.Context) error {
 	cmd := exec.CommandContext(ctx, "/proc/self/exe", "_spin", "-wait")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
-	in, err := cmd.StdinPipe() // open until Wait: it waits for our word
+	in, err := cmd.StdinPipe() // the child idles until its stdin is closed
 	if err != nil {
 		return err
 	}
-	runtime.LockOSThread() // the death signal comes with the end of this thread
+	runtime.LockOSThread() // Pdeathsig kills the child when this thread exits
 	defer runtime.UnlockOSThread()
 	if err := cmd.Start(); err != nil {
 		return err
@@ -91,8 +93,8 @@ func probeStop(ctx context.Context) error {
 	return nil
 }
 
-// Inject freezes at once, thaws after length, and freezes again from start to
-// start if every says so.
+// Inject freezes the nodes at once and thaws them after the dose's length. If the dose has "every", a new pause starts
+// at that interval.
 func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	if d.Has("process") {
 		return f.b.pauseNamed(ctx, site, d)
@@ -121,8 +123,8 @@ func (b *Bench) Paused(node string) bool {
 	return slices.ContainsFunc(pauseNames, func(how string) bool { return b.Frozen[how].Asked(node) })
 }
 
-// setFrozen stops or thaws a node. It returns when all its processes stand
-// still, or run. A node that is down has nothing to freeze.
+// setFrozen freezes or thaws a node, and returns when all its processes are stopped or running. A node that is down has
+// nothing to freeze.
 func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) error {
 	n, err := b.Node(node)
 	if err != nil {
@@ -130,7 +132,7 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 	}
 	stuck := stuckTasks{stops: how == "sigstop", when: time.Now().Add(stuckAfter - stuckLook)}
 	enough := func() bool {
-		fault.InPlace(ctx) // a held thread stops before it runs any user code
+		fault.InPlace(ctx) // a thread that a trigger holds stops before it runs any user code
 		return stuck.only(n)
 	}
 	if how == "sigstop" {
@@ -148,13 +150,13 @@ func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) er
 		return fr.Thaw(ctx)
 	}
 	err = fr.FreezeOr(ctx, enough)
-	if fr.Version == 2 { // whom v1 has frozen looks asleep as well
+	if fr.Version == 2 { // skipped for v1, whose frozen threads also appear to be in uninterruptible sleep
 		b.stuck.Store(node, stuck.String())
 	}
 	return stuck.named(err)
 }
 
-// stopAll is setStopped for a node's processes, including those that are forked before their parent stops.
+// stopAll calls setStopped for a node's processes, including those that are forked before their parent stops.
 func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() bool) error {
 	var done []int
 	for {
@@ -170,9 +172,9 @@ func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() b
 	}
 }
 
-// setStopped sends SIGSTOP or SIGCONT to processes and waits until the kernel
-// says that they obeyed, or enough that those which have to stop cannot run
-// before they do. Processes that end meanwhile are no error.
+// setStopped sends SIGSTOP or SIGCONT to processes and waits until the kernel reports the new state. The wait for a
+// stop also ends when stoppedEnough reports that the remaining threads cannot run before they stop. A process that
+// exits meanwhile is not an error.
 func setStopped(ctx context.Context, pids []int, stopped bool, enough func() bool) error {
 	sig := syscall.SIGCONT
 	if stopped {
@@ -186,17 +188,17 @@ func setStopped(ctx context.Context, pids []int, stopped bool, enough func() boo
 		if !stopped {
 			continue
 		}
-		// The kernel leaves it to one thread to stop all. That one may be in
-		// uninterruptible sleep, so each gets the signal; SIGCONT takes all back.
+		// The kernel picks one thread to stop all the others. That thread may be in uninterruptible sleep, so signal
+		// every thread. SIGCONT cancels all of these signals.
 		tids, _ := proc.Threads(pid)
 		for _, tid := range tids {
-			_ = unix.Tgkill(pid, tid, sig) // it may have ended
+			_ = unix.Tgkill(pid, tid, sig) // the thread may have exited
 		}
 	}
 	for _, pid := range pids {
 		for {
 			st, err := proc.ReadStat(pid)
-			halted := st.State == 'T' || st.State == 't' // the latter under the tracer of clock.skew
+			halted := st.State == 'T' || st.State == 't' // 't' is a stop under the tracer of clock.skew
 			if errors.Is(err, os.ErrNotExist) || err == nil && halted == stopped || stopped && enough() {
 				break
 			}
@@ -216,31 +218,32 @@ func setStopped(ctx context.Context, pids []int, stopped bool, enough func() boo
 // Pulses are an active fault that causes one pause or periodic pauses.
 type Pulses struct {
 	cancel context.CancelFunc
-	end    func(context.Context) error // of a pause that would not end; nil if there is nothing to do
-	done   chan struct{}               // closed when no pause is on, nor will be
-	ended  time.Time                   // of the last pause; valid then
+	end    func(context.Context) error // called by Heal, to end a pause that failed to end; may be nil
+	done   chan struct{}               // closed when the last pause is over
+	ended  time.Time                   // when the last pause ended; valid once done is closed
 	May    func(fault.Dose) error      // validates a dose; nil accepts any
 
 	mu   sync.Mutex
 	Dose fault.Dose
 }
 
-// StartPulses calls pulse for each pause; pulse calls begun when the pause starts and returns when it ends. An error of
-// the first pulse is returned, and a later one is left for the meter to detect. may, if not nil, validates a dose.
-// lengths returns the length of the next pause.
+// StartPulses starts a fault of one pause or periodic pauses. It calls pulse for each pause; pulse calls begun when the
+// pause starts and returns when it ends. An error of the first pulse is returned, and a later one is left for the meter
+// to detect. validate, if not nil, checks a dose. lengths returns the length of the next pause. end, if not nil, is
+// called by the heal.
 func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error) (fault.Injection, error) {
 	p := &Pulses{end: end, done: make(chan struct{}), May: may}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
-	// It outlives Inject's context; whoever injected heals.
+	// The pauses outlive Inject's context. The caller ends them with Heal.
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
 	first := make(chan error, 1)
 	tell := func(err error) {
 		select {
 		case first <- err:
-		default: // told
+		default: // an earlier result is already in the channel
 		}
 	}
 	go func() {
@@ -273,7 +276,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 	return p, nil
 }
 
-// Set changes length and every from the next pause on.
+// Set changes the length and the interval of the pauses, starting with the next one.
 func (p *Pulses) Set(_ context.Context, d fault.Dose) error {
 	if d.Duration("length") <= 0 {
 		return fmt.Errorf("pause of %v: the length must be above 0", d.Duration("length"))
@@ -303,12 +306,12 @@ func (p *Pulses) Heal(ctx context.Context) error {
 	return p.end(ctx)
 }
 
-// A onePulse ends by itself.
+// A singlePulse is a fault with only one pause, so it ends by itself.
 type onePulse struct{ *Pulses }
 
 func (p onePulse) Done() <-chan struct{} { return p.done }
 
-// EndedAt is when the pause ended.
+// EndedAt returns when the pause ended.
 func (p onePulse) EndedAt() time.Time { return p.ended }
 
 // PauseLengths returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can

@@ -14,7 +14,8 @@ import (
 	"brownout/internal/stats"
 )
 
-// The collector stops a program a little later, and by its own account.
+// Tolerances of GC pauses, and how to read the runtime's statistics. A GC pause seen through pings may be longer than
+// other pauses. The lengths that the runtime itself reports have a tighter lower bound.
 const (
 	gcLate     = 60 * time.Millisecond
 	gcOwnShare = 0.03
@@ -30,18 +31,19 @@ const (
 type pauseMeter struct {
 	b      *Bench
 	nodes  []string
-	gc     bool // the runtime has to report the pauses
+	gc     bool // the pauses are real GC pauses, which the runtime must report
 	asGC   bool // the fault is gc.pause, which may be emulated
 	length time.Duration
 	every  time.Duration
-	draw   func() time.Duration // the lengths that were drawn, one after the other; nil if all are the same
-	drawn  []time.Duration
+	// returns the next randomly generated pause length; nil if all pauses have the same length
+	draw  func() time.Duration
+	drawn []time.Duration
 
 	liveness.Monitors
-	before []admin.GCStats // of each node; nil where it has none
-	begun  time.Time       // baseline ended
+	before []admin.GCStats // for each node: its GC statistics at baseline; zero if it reports none
+	begun  time.Time       // when the baseline ended
 
-	asked fault.WatchPeriod // of Undone
+	asked fault.WatchPeriod // tracks the calls of Undone
 }
 
 func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -96,7 +98,7 @@ func GCStatsOf(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
 	return admin.Of(n).GCStats(ctx)
 }
 
-// want is the q-quantile of the first n pauses that were asked for.
+// requestedQuantile returns the q-quantile of the lengths of the first n requested pauses.
 func (m *pauseMeter) want(q float64, n int) time.Duration {
 	if m.draw == nil {
 		return m.length
@@ -112,17 +114,18 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	end := time.Now()
 	emulated := m.asGC && (!m.gc || m.b.emulates(m.nodes))
 	m.gc = m.asGC && !emulated
-	// A node that stands still right now cannot tell; it has a moment.
+	// A node that is paused right now cannot report its statistics, so give it a second.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
 	var all, own []time.Duration
 	var bad []string
-	accounts := 0 // that could be read
+	accounts := 0 // number of nodes whose GC statistics could be read
 	for i, n := range m.Nodes {
 		m.Of[i].Settled(ctx, end)
 		acc, err := GCStatsOf(ctx, n)
 		end := end
-		if _, _, last := m.Of[i].State(m.begun); err == nil && last.Before(end) { // it was paused until just now
+		// the node was paused until a moment ago
+		if _, _, last := m.Of[i].State(m.begun); err == nil && last.Before(end) {
 			end = time.Now()
 			m.Of[i].Settled(ctx, end)
 		}
@@ -132,8 +135,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		var inside []time.Duration
 		for try := 0; err == nil; try++ {
 			inside = acc.Since(m.before[i], m.length/2)
-			// The runtime writes a pause down when its cycle is over, which is
-			// later than the pause.
+			// The runtime records a pause only at the end of its GC cycle, so the latest pause may still be missing.
 			if !m.gc || len(inside) >= len(outside) || try == accountTries || !fault.Sleep(ctx, accountPause) {
 				break
 			}
@@ -186,7 +188,7 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 	return fault.Reading{Values: values}, fault.Answer{Yes: true, Why: why}, nil
 }
 
-// pauses returns the gaps that count as pauses, of those observed over a time.
+// pausesAmong returns the gaps that count as pauses. It returns no more than were scheduled in the observed time.
 func (m *pauseMeter) pauses(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
 	most := 1
 	if m.every > 0 {
@@ -195,7 +197,8 @@ func (m *pauseMeter) pauses(gaps []time.Duration, usual, observed time.Duration)
 	return fault.Stalls(gaps, usual, m.length, most)
 }
 
-// judge says why what was seen of one node is not the pause that was asked for, "" if it is.
+// judge returns why one node's pauses do not match the requested ones, or "" if they do. observed are the pauses that
+// the meter saw, and reported are those in the runtime's GC statistics.
 func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, silent, usual time.Duration) string {
 	if len(outside) == 0 {
 		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.Gap, fault.Short(m.length))
@@ -245,17 +248,15 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 	return ""
 }
 
-// pauseEarly is by how much a pause may seem too short. Less what is usual between
-// answers it may be too little by as much: it can begin right after one. That is
-// nothing but on a busy host.
+// earlyTolerance returns how much too short a pause may seem. The usual gap between samples is subtracted from each
+// pause, which is too much if the pause began right after a sample. This matters only on a busy host.
 func pauseEarly(length, usual time.Duration) time.Duration {
 	return fault.Tolerance(length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast) + min(usual, length/4)
 }
 
-// shortened says that some pauses were too short, which a median does not tell:
-// noise makes none shorter, but one gap that was none may be among them, or a few.
-// Where the runtime knows how many there were, and all of those are seen, the others
-// were none.
+// checkShortPauses returns a reason if too many pauses were too short, which their median would hide. Noise never
+// shortens a pause, but it can add a few short gaps that were no pauses, so a few are tolerated. If the runtime reports
+// full-length pauses and the meter saw all of them, the remaining gaps are noise.
 func (m *pauseMeter) shortened(outside, inside []time.Duration, usual time.Duration) string {
 	least := m.length - pauseEarly(m.length, usual)
 	below := func(pauses []time.Duration) (n int) {
@@ -276,7 +277,7 @@ func (m *pauseMeter) shortened(outside, inside []time.Duration, usual time.Durat
 		fault.Short(m.length))
 }
 
-// quantiles are those that are compared: of a heavy tail also its end.
+// quantiles returns the quantiles to compare: the median, and for heavy-tailed lengths also the maximum.
 func (m *pauseMeter) quantiles() []float64 {
 	if m.draw == nil {
 		return []float64{0.5}
@@ -301,22 +302,22 @@ func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, a, err
 }
 
-// Relapse looks for pauses in the time in which the next one would come. What is
-// shorter than a host's noise does not show.
+// Relapse waits until the next pause would have been due, and returns a reason if one still happens. It cannot detect
+// pauses that are shorter than the host's noise.
 func (m *pauseMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.every) }
 
 func (m *pauseMeter) Close() error { m.Stop(); return nil }
 
-// Undone looks whether pauses that come again and again still do.
+// Undone returns a reason if a recurring pause has stopped recurring.
 func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 	if m.every <= 0 {
-		return "" // its length tells
+		return "" // a single pause is verified by its length alone
 	}
 	now := time.Now()
 	began := m.asked.Since(now)
 	for i, n := range m.Nodes {
 		gaps, _, last := m.Of[i].State(began)
-		if now.Sub(last) >= m.length/2 { // in one
+		if now.Sub(last) >= m.length/2 { // the node is paused right now
 			continue
 		}
 		from := began
@@ -333,5 +334,5 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 	return ""
 }
 
-// Shown is when the first pause began.
+// Shown returns when the first pause began.
 func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.begun, m.length/2) }

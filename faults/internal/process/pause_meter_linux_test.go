@@ -37,7 +37,7 @@ func TestPausesThatSomebodyShortenedAreSeenBehindTheirMedian(t *testing.T) {
 	for _, tt := range []struct {
 		name    string
 		seen    []time.Duration
-		account []time.Duration // of the runtime
+		account []time.Duration // the pauses that the runtime reports
 		ok      bool
 	}{
 		{"all whole", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 299 * s}, nil, true},
@@ -83,7 +83,7 @@ func TestHeavyTailedPausesHaveTheMedianAskedFor(t *testing.T) {
 	}
 }
 
-// TestACrashLoopMayLackOneTurn, which may be under way, and a tenth of many.
+// A crash loop may be short of one crash, which may be in progress, or of a tenth of many crashes.
 func TestACrashLoopMayLackOneTurn(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
@@ -92,7 +92,7 @@ func TestACrashLoopMayLackOneTurn(t *testing.T) {
 	}{
 		{100 * ms, time.Second, 1},
 		{1100 * ms, time.Second, 1},
-		{4400 * ms, time.Second, 4}, // of 5: a node that stood still for 3s has 3
+		{4400 * ms, time.Second, 4}, // 4 of 5 scheduled; a loop that stalled for 3s has only 3
 		{1500 * ms, 250 * ms, 6},
 		{20 * time.Second, time.Second, 19},
 		{30 * time.Second, time.Second, 28},
@@ -100,7 +100,7 @@ func TestACrashLoopMayLackOneTurn(t *testing.T) {
 		if got := leastCrashes(tt.since, tt.every); got != tt.want {
 			t.Errorf("%v after the first, one each %v: at least %d, want %d", tt.since, tt.every, got, tt.want)
 		}
-		// An honest one begins its turns when the last node was killed and is up again.
+		// A correct crash loop starts its schedule only after the last node was killed and has restarted.
 		for up := time.Duration(0); up < tt.every; up += tt.every / 10 {
 			if honest := 1 + int(max(tt.since-up, 0)/tt.every); honest < leastCrashes(tt.since, tt.every) {
 				t.Errorf("%v after the first, one each %v: %d are too few", tt.since, tt.every, honest)

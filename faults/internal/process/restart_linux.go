@@ -20,7 +20,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// Values of the parameter data that change what a restarted node finds.
+// Values of the "data" parameter that change a node's data before its restart.
 const (
 	dataLost  = "lost"
 	dataOlder = "older"
@@ -66,22 +66,23 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 	return r, nil
 }
 
-// A restarts is an active process.restart, which restarts nodes one at a time.
+// A rollingRestart is an active process.restart, which restarts nodes one at a time.
 type restarts struct {
 	b      *Bench
 	nodes  []*cluster.Node
 	dose   fault.Dose
 	data   string
 	down   time.Duration
-	copies map[string]string // of data, by node
+	copies map[string]string // by node: the directory with the older copy of its data
 
 	cancel context.CancelFunc
 	done   chan struct{}
 	err    error     // valid when done is closed
-	ended  time.Time // when the last node was ready, zero if it was not; valid then
+	ended  time.Time // when the last node was ready, or zero; valid once done is closed
 }
 
-// restart ends with a node that is ready, also when ctx ends meanwhile.
+// restart kills one node, changes its data as requested, starts it and waits until it is ready. It starts the node even
+// if ctx ends meanwhile.
 func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 	whole := context.WithoutCancel(ctx)
 	dead, err := r.b.Downs.signal(whole, n.Name(), syscall.SIGKILL)
@@ -114,24 +115,24 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 			return err
 		}
 	}
-	fault.Sleep(ctx, r.down-time.Since(died)) // its data took some time
+	fault.Sleep(ctx, r.down-time.Since(died)) // the time spent on the data counts towards the downtime
 	return nil
 }
 
 func (r *restarts) Done() <-chan struct{} { return r.done }
 
-// EndedAt is when the last node was ready again.
+// EndedAt returns when the last node was ready again.
 func (r *restarts) EndedAt() time.Time { return r.ended }
 
-// Set is not possible: what is done is done.
+// Set changes nothing: a restart cannot be changed once it has begun.
 func (r *restarts) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal lets the restart that is under way come to its end, and begins no other.
+// Heal waits for the restart in progress, and cancels the remaining ones.
 func (r *restarts) Heal(ctx context.Context) error {
 	r.cancel()
-	<-r.done // restart has bounds of its own, and its error names the node that is not ready
+	<-r.done // restart has its own timeouts, and its error names the node that is not ready
 	errs := []error{r.err, r.dropCopies()}
-	r.err = nil // told once
+	r.err = nil // report the error only once
 	for _, n := range r.nodes {
 		if ctx.Err() == nil || errs[0] == nil { // without time left, a healthy node would seem not ready
 			errs = append(errs, r.b.WaitBack(ctx, n))
@@ -149,9 +150,9 @@ func (r *restarts) dropCopies() error {
 	return errors.Join(errs...)
 }
 
-// snapshot copies a node's data while the node stands still, as a snapshot of
-// its disk would show them, with what the kernel had not written yet. It reads
-// what backs the node's disk: what the node wrote is there at once.
+// snapshot copies a node's data while the node is frozen, and returns the directory of the copy. Like a disk snapshot
+// the copy is from one instant, but it includes data that the kernel has not written yet. It reads the directory that
+// backs the node's disk, where the node's writes appear at once.
 func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err error) {
 	if dir, err = os.MkdirTemp(n.Dir(), "older-"); err != nil {
 		return "", err
@@ -162,7 +163,7 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 		}
 	}()
 	data := filepath.Join(n.Dir(), "data")
-	_ = copyTree(data, dir) // while it runs: then it stands still for the rest only
+	_ = copyTree(data, dir) // copy most data while the node runs, so that it is frozen only for the rest
 	if f, none := b.freezer(ctx); none == nil {
 		hold, err := b.Frozen[f.how].Inject(ctx, []string{n.Name()}, nil,
 			func(fault.Dose) (bool, error) { return true, nil })
@@ -174,7 +175,7 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 	return dir, copyTree(data, dir)
 }
 
-// empty removes all that is in a directory.
+// emptyDir removes everything in a directory.
 func empty(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
@@ -187,9 +188,8 @@ func empty(dir string) error {
 	return errors.Join(errs...)
 }
 
-// copyTree makes a directory hold what another one does: directories, links and
-// plain files, with their owners, modes and holes. It writes only what differs, and
-// leaves alone what belongs to slowfs.
+// copyTree makes the directory to a copy of from: directories, symlinks and regular files, with their owners, modes and
+// holes. It writes only what differs, and does not touch slowfs's trash directory.
 func copyTree(from, to string) error {
 	entries, err := os.ReadDir(from)
 	if err != nil {
@@ -211,7 +211,7 @@ func copyTree(from, to string) error {
 		}
 	}
 	for _, e := range entries {
-		if e.Name() == faultfs.Trash { // what a loss of power needs, below the node's file system
+		if e.Name() == faultfs.Trash { // slowfs keeps these files for a power loss, and the node cannot see them
 			continue
 		}
 		if err := copyEntry(filepath.Join(from, e.Name()), filepath.Join(to, e.Name())); err != nil {
@@ -286,7 +286,7 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 		switch {
 		case errors.Is(err, unix.ENXIO): // a hole up to the end
 			begin = end
-		case err != nil: // a filesystem that does not know its holes
+		case err != nil: // the file system does not support SEEK_DATA
 			begin = at
 		default:
 			if e, err := unix.Seek(int(in.Fd()), begin, unix.SEEK_HOLE); err == nil {
@@ -304,13 +304,13 @@ func copyFile(from, to string, info fs.FileInfo) (err error) {
 	return nil
 }
 
-// copyHole makes a part of a file a hole.
+// copyHole turns a range of a file into a hole, or fills it with zeros if the file system cannot punch holes.
 func copyHole(to *os.File, at, end int64) error {
 	if at == end {
 		return nil
 	}
 	if data, err := unix.Seek(int(to.Fd()), at, unix.SEEK_DATA); errors.Is(err, unix.ENXIO) || err == nil && data >= end {
-		return nil // it is one
+		return nil // the range is already a hole
 	}
 	err := unix.Fallocate(int(to.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, end-at)
 	if errors.Is(err, unix.EOPNOTSUPP) {
@@ -319,17 +319,16 @@ func copyHole(to *os.File, at, end int64) error {
 	return err
 }
 
-// Zeroes are a file of any length that holds nothing else.
+// A zeroReader reads as an endless file of zeros.
 type zeroes struct{}
 
 func (zeroes) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
 
-// copyStep is what is read at once.
+// copyStep is the number of bytes that copyData reads at a time.
 const copyStep = 64 << 10
 
-// copyData copies a part of a file into another one where they differ. So zeroes
-// stay the hole that they are in a new file: a log that is made in its full length
-// is zeroes for the most part, but no hole.
+// copyData copies a range of one file to another, and writes only the chunks that differ. So zeros remain holes in a
+// new file, which saves space for a preallocated log that is mostly written zeros.
 func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 	buf := make([]byte, copyStep)
 	old := make([]byte, copyStep)
@@ -347,7 +346,7 @@ func copyData(from io.ReaderAt, to *os.File, at, end int64) error {
 		}
 		at += int64(n)
 		if errors.Is(err, io.EOF) {
-			return nil // it has become shorter
+			return nil // the source file has shrunk
 		}
 		if err != nil {
 			return err
@@ -377,7 +376,7 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 	return l, nil
 }
 
-// A crashloop is one in force.
+// A crashloop is an active process.crashloop.
 type crashloop struct {
 	b      *Bench
 	nodes  []*cluster.Node
@@ -400,6 +399,7 @@ func (l *crashloop) crash(ctx context.Context, n *cluster.Node) error {
 	return dead.Heal(up)
 }
 
+// run crashes a node at the loop's interval until ctx ends.
 func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 	for last := time.Now(); ; {
 		l.mu.Lock()
@@ -408,7 +408,7 @@ func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 		if !fault.Sleep(ctx, time.Until(last.Add(every))) {
 			return
 		}
-		// What took longer than a turn is not made up for.
+		// Crashes that were missed because one took longer than the interval are skipped.
 		last = last.Add(every)
 		if time.Since(last) > every {
 			last = time.Now()
@@ -432,16 +432,17 @@ func (l *crashloop) Set(_ context.Context, d fault.Dose) error {
 	return nil
 }
 
-// Heal ends the loop with every node up.
+// Heal ends the loop and waits until every node is ready.
 func (l *crashloop) Heal(ctx context.Context) error {
 	l.cancel()
 	l.wg.Wait()
 	l.mu.Lock()
 	errs := []error{l.err}
-	l.err = nil // told once
+	l.err = nil // report the error only once
 	l.mu.Unlock()
 	for _, n := range l.nodes {
-		if err := l.b.startAgain(ctx, n.Name()); err != nil { // it runs, unless a crash was cut short
+		// the node is already running, unless a crash was interrupted
+		if err := l.b.startAgain(ctx, n.Name()); err != nil {
 			errs = append(errs, err)
 			continue
 		}

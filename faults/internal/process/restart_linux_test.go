@@ -12,8 +12,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// TestOlderDataIsTheNodesOnly: slowfs keeps what a loss of power needs beside
-// the node's files, and has it also when older ones are put in their place.
+// slowfs keeps the files that a power loss needs in a trash directory next to the node's files. That directory is not
+// part of the node's data, and must not be copied with it.
 func TestOlderDataIsTheNodesOnly(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{faultfs.Trash + "/1", "wal/log", "meta"} {
@@ -44,11 +44,11 @@ func TestOlderDataIsTheNodesOnly(t *testing.T) {
 	}
 }
 
-// TestOlderDataNeedNoMoreRoom: what is copied is the same, with holes for zeroes.
+// The copy has the same contents as its source, but stores runs of zeros as holes.
 func TestOlderDataNeedNoMoreRoom(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
-	log := make([]byte, 40*copyStep+100) // zeroes, written as such
-	copy(log[3*copyStep-2:], "entry")    // across two steps
+	log := make([]byte, 40*copyStep+100) // explicitly written zeros, not a hole
+	copy(log[3*copyStep-2:], "entry")    // spans two chunks of copyStep bytes
 	copy(log[len(log)-3:], "end")
 	if err := os.WriteFile(filepath.Join(from, "log"), log, 0o600); err != nil {
 		t.Fatal(err)
@@ -67,7 +67,7 @@ func TestOlderDataNeedNoMoreRoom(t *testing.T) {
 	}
 }
 
-// TestACopyFollowsItsSource: what was copied once is made the same again.
+// Copying again brings an existing copy up to date with every kind of change to its source.
 func TestACopyFollowsItsSource(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	write := func(name string, size, at int64, what string) {
@@ -117,5 +117,5 @@ func TestACopyFollowsItsSource(t *testing.T) {
 	write("file-then-dir/new", 1, 0, "y")
 	write("dir-then-file", 1, 0, "y")
 	same()
-	same() // and nothing to be done
+	same() // once more, with no changes to copy
 }

@@ -18,14 +18,14 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// Marks in a node's data: one made before the fault, one right after its
-// begin. What becomes of them tells which data a node was given.
+// Marker files in a node's data directory: one is created before the fault, and one right after it begins. Which of
+// them survive shows which data the node was restarted with.
 const (
 	markBefore = faultfs.Probing + "-before"
 	markAfter  = faultfs.Probing + "-after"
 )
 
-// A restartMeter is a killMeter that also looks at the data.
+// A restartMeter is a [KillMeter] that also checks which data the nodes were restarted with.
 type restartMeter struct {
 	*KillMeter
 	data   string
@@ -58,7 +58,7 @@ func (m *restartMeter) mark(name string) error {
 }
 
 func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	if !m.marked && m.data == dataOlder { // the copy was taken before; what follows is younger
+	if !m.marked && m.data == dataOlder { // the copy has been taken, so it lacks this marker
 		m.marked = true
 		if err := m.mark(markAfter); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
@@ -79,7 +79,7 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 	return r, a, nil
 }
 
-// wrongData says on which node the data are not what was asked for.
+// wrongData describes the nodes whose data is not as requested, or returns "".
 func (m *restartMeter) wrongData() (string, error) {
 	var bad []string
 	for _, n := range m.Nodes {
@@ -113,8 +113,8 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 	return m.KillMeter.Healed(ctx)
 }
 
-// A crashMeter counts how often the first process of a node exited. Its children come and
-// go without a crash, and many die in one.
+// A crashMeter verifies process.crashloop by counting how often each node's main process exited. It ignores child
+// processes, which also exit without a crash, and of which many exit in one crash.
 type crashMeter struct {
 	b     *Bench
 	names []string
@@ -126,20 +126,20 @@ type crashMeter struct {
 	begun  time.Time
 
 	mu      sync.Mutex
-	crashes []*crashes // of each node
+	crashes []*crashes // one for each node
 }
 
-// Crashes are the exits of a node's first processes.
+// A crashRecord counts the exits of one node's main process.
 type crashes struct {
 	node  *cluster.Node
-	main  *proc.Pidfd // its first process at the last look; nil if it had none
-	life  int         // of the node when the latest one was opened
+	main  *proc.Pidfd // the node's main process at the latest poll; nil if it had none
+	life  int         // how often the node had been started when main was last opened
 	ended int
 
-	first, last time.Time // ends that were seen
+	first, last time.Time // when the first and the latest exit were seen
 
 	looked time.Time
-	none   time.Duration // since the first end without any process: another fault may have the node down
+	none   time.Duration // total time without a process since the first exit; another fault may keep the node down
 }
 
 func meterCrashloop(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -174,7 +174,7 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"n": len(m.crashes)}}, nil
 }
 
-// look opens processes that are new, counts those that ended, and says how many did so far.
+// poll counts main processes that have exited, opens their replacements, and returns the total number of exits so far.
 func (m *crashMeter) look() (ended int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -204,10 +204,10 @@ func (m *crashMeter) look() (ended int) {
 	return ended
 }
 
-// firstProcess opens the oldest child of the box's init in the node's cgroup; nil if there is none.
+// openMainProcess opens the oldest child of the sandbox's init in the node's cgroup. It returns nil if there is none.
 func firstProcess(n *cluster.Node) *proc.Pidfd {
 	var first proc.Stat
-	pids, _ := n.Pids() // it may be being killed
+	pids, _ := n.Pids() // may fail while the node is being killed
 	for _, pid := range pids {
 		st, err := proc.ReadStat(pid)
 		if err == nil && st.PPID == n.InitPid() && (first.PID == 0 || st.Start < first.Start) {
@@ -217,7 +217,7 @@ func firstProcess(n *cluster.Node) *proc.Pidfd {
 	if first.PID == 0 {
 		return nil
 	}
-	fd, _ := proc.Open(first.PID) // it may have exited
+	fd, _ := proc.Open(first.PID) // the process may have exited
 	return fd
 }
 
@@ -226,14 +226,14 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	got := m.look()
 	every := d.Duration("every")
 	looked := time.Since(m.begun)
-	most := 1 + int(looked/every) // of a node: the first is at once
+	most := 1 + int(looked/every) // for each node; the first crash happens at once
 	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * most, "every_ns": int64(looked)}}
 	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*most,
 		fault.Short(looked), fault.Short(every))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
-	var begun time.Time // all take their turns from when the last was killed first
+	var begun time.Time // the schedule of all nodes starts at the latest of their first crashes
 	for _, c := range m.crashes {
 		if c.first.After(begun) {
 			begun = c.first
@@ -256,8 +256,8 @@ func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return fault.Judge(values.Values, why, bad)
 }
 
-// leastCrashes is how many a node must have had so long after its first: one may be
-// under way, and a busy host may lose a tenth. More that are missing were not made.
+// minCrashes returns the fewest crashes that a node must have had, given the time since its first one. One crash may be
+// in progress, and a busy host may miss a tenth. If more are missing, they were not injected.
 func leastCrashes(since, every time.Duration) int {
 	turns := 1 + int(since/every)
 	return max(turns-max(turns/10, 1), 1)
@@ -272,7 +272,7 @@ func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	return r, a, err
 }
 
-// Relapse looks whether another process ends in the time in which it would.
+// Relapse waits until the next crash would have been due, and returns a reason if one still happens.
 func (m *crashMeter) Relapse(ctx context.Context) string {
 	before := m.look()
 	if !fault.Sleep(ctx, min(m.every+liveness.HealedPause, fault.RelapseWithin)) {
@@ -301,7 +301,7 @@ func (m *crashMeter) Close() error {
 	return nil
 }
 
-// Shown is when the first process ended.
+// Shown returns when the first crash was seen.
 func (m *crashMeter) Shown() (at time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()

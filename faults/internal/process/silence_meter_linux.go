@@ -62,8 +62,8 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 			if len(open) == 0 {
 				continue
 			}
-			replies, _ := unix.Poll(open, 0) // after EINTR, the next poll sees them
-			if p.w.restarted() {             // checked after the poll, so that a reply is older than the start
+			replies, _ := unix.Poll(open, 0) // after EINTR, the next poll sees the replies
+			if p.w.restarted() {             // checked after the poll, so that every counted reply predates the restart
 				return nil
 			}
 			p.mu.Lock()
@@ -92,7 +92,8 @@ func (p *synProbe) connect() (int, error) {
 	if err != nil {
 		return 0, err
 	}
-	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark) // else it counts as a load tool's request
+	// without the mark, the SYN would count as a load tool's request
+	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark)
 	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.w.n.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
 		unix.Close(fd)
@@ -101,8 +102,8 @@ func (p *synProbe) connect() (int, error) {
 	return fd, nil
 }
 
-// judgeSilence adds the counts of the probes to values. It returns a phrase for nodes that
-// were silent, and one for each node that replied.
+// judgeSilence stores the counts of the probes in values. why describes the result for silent nodes, and bad has one
+// message for each node that replied.
 func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []string, err error) {
 	sent := 0
 	answered := 0

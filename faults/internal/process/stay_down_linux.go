@@ -10,13 +10,14 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// A stayingDown is a fault with restart: never.
+// A permanentKill is an active fault with "restart: never".
 type stayingDown struct {
 	fault.Injection // keeps the nodes down until it is healed
 	nodes           []*cluster.Node
 }
 
-// StayDown returns the injection of nodes that dead keeps down, and that its end does not start again.
+// StayDown wraps dead, an injection that keeps nodes down, so that healing it does not restart them. It returns an
+// error if no replica would be left.
 func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
 	nodes, err := b.Nodes(names)
 	b.Downs.mu.Lock()
@@ -37,7 +38,7 @@ func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injecti
 // Set changes nothing: a node is down or it is not.
 func (stayingDown) Set(context.Context, fault.Dose) error { return nil }
 
-// Heal takes the nodes out of the run. One that an action has removed or added meanwhile keeps that state.
+// Heal takes the nodes out of the run. A node that an action has removed or added meanwhile keeps that membership.
 func (s stayingDown) Heal(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {
@@ -47,7 +48,7 @@ func (s stayingDown) Heal(ctx context.Context) error {
 	return s.Injection.Heal(ctx)
 }
 
-// StillDown verifies the end of a fault with restart: never: no node has a process.
+// StillDown verifies the end of a fault with "restart: never": none of its nodes may have a process.
 func (m *KillMeter) StillDown() (fault.Reading, fault.Answer, error) {
 	for _, n := range m.Nodes {
 		if pids, err := n.Pids(); err != nil || len(pids) > 0 && n.Membership() == cluster.Down {

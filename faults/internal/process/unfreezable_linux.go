@@ -11,25 +11,26 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// stuckTasks are threads of a node that a freeze does not reach, since they are
-// in uninterruptible sleep: behind a disk that hangs, for example. They run
-// nothing before they have been frozen, so that the node stands still without
-// them, although the kernel does not call it frozen.
+// stuckTasks detects the threads of a node that a freeze cannot reach because they are in uninterruptible sleep, for
+// example on a hung disk. Such threads freeze before they run any user code. So the node is effectively paused,
+// although the kernel does not report it as frozen.
 type stuckTasks struct {
-	stops   bool      // by SIGSTOP: who sleeps otherwise may wake up
-	when    time.Time // of the latest look
+	stops   bool      // the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
+	when    time.Time // time of the latest scan
 	asleep  map[int]string
-	running bool // some thread was, then
-	said    bool // that they are all that is left
+	running bool // the latest scan found a thread that may be running
+	said    bool // the stuck threads are the only ones that are not frozen yet
 }
 
 const (
-	stuckAfter = 10 * time.Millisecond // from the freeze to the first look, which is dear: nearly all take less
-	stuckLook  = 2 * time.Millisecond  // between two looks: who was just woken, to be frozen, is running in one of them
+	// time from the freeze to the first scan; scans are expensive, and nearly all freezes finish sooner
+	stuckAfter = 10 * time.Millisecond
+	// time between two scans; a thread that was just woken to be frozen is running in one of them
+	stuckLook = 2 * time.Millisecond
 )
 
-// only says whether in two looks no thread of n ran, and the same one was in
-// uninterruptible sleep.
+// onlyStuckRemain scans the threads of n. It reports whether no thread was running in two consecutive scans, and some
+// thread was in uninterruptible sleep in both.
 func (s *stuckTasks) only(n *cluster.Node) bool {
 	if time.Since(s.when) < stuckLook {
 		return false
@@ -39,12 +40,13 @@ func (s *stuckTasks) only(n *cluster.Node) bool {
 	pids, err := n.Pids()
 	for _, pid := range pids {
 		tasks, e := proc.Tasks(pid)
-		s.running = s.running || err != nil || e != nil // who cannot be seen may run
+		s.running = s.running || err != nil || e != nil // a thread that cannot be read may be running
 		for _, t := range tasks {
 			switch {
 			case t.State == 'R', s.stops && t.State == 'S':
 				s.running = true
-			case t.State == 'D' && t.Waiting != "__refrigerator": // which is where v1 freezes
+			case t.State == 'D' && t.Waiting != "__refrigerator":
+				// __refrigerator is where the v1 freezer holds threads
 				s.asleep[t.TID] = fmt.Sprintf("thread %d (%s) of %s in uninterruptible sleep", t.TID, t.Name, n.Name())
 				if t.Waiting != "" {
 					s.asleep[t.TID] += " in " + t.Waiting
@@ -59,7 +61,7 @@ func (s *stuckTasks) only(n *cluster.Node) bool {
 	return s.said
 }
 
-// String tells of them, if only they were left; "" if all stand still.
+// String describes the stuck threads if they were the only ones not frozen, and returns "" otherwise.
 func (s *stuckTasks) String() string {
 	if !s.said {
 		return ""
@@ -67,7 +69,7 @@ func (s *stuckTasks) String() string {
 	return strings.Join(slices.Sorted(maps.Values(s.asleep)), ", ")
 }
 
-// named adds to a freeze's error which tasks did not stand still.
+// annotate adds the threads in uninterruptible sleep to the error of a freeze.
 func (s *stuckTasks) named(err error) error {
 	if err == nil || len(s.asleep) == 0 {
 		return err
