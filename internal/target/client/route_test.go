@@ -13,7 +13,7 @@ import (
 	"brownout/internal/workload"
 )
 
-// A fakeStore simulates three nodes in memory. Followers serve stale reads and redirect writes. The tests run in
+// A store is a fake cluster of three nodes in memory. Followers serve stale reads and redirect writes. The tests run in
 // virtual time.
 type store struct {
 	mu                sync.Mutex
