@@ -13,8 +13,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// assignInstances gives each node its container's name, its static addresses, and an address in every other IPv4
-// subnet that its networks declare: access rules and bind addresses name those subnets.
+// assignInstances gives each node its container name, its static addresses, and an address in every other IPv4 subnet
+// that its networks declare. Those addresses are needed because access rules and bind addresses refer to the subnets.
 func (p *project) assignInstances() {
 	taken := map[netip.Addr]string{cluster.IP4(0): "brownout's clients"}
 	for _, s := range p.services {
@@ -26,7 +26,7 @@ func (p *project) assignInstances() {
 			}
 		}
 	}
-	port := 0 // of the switch; the clients have the first
+	port := 0 // the node's port on the cluster's switch; port 0 belongs to the clients
 	for _, s := range p.services {
 		for k := range s.container.Instances {
 			port++
@@ -51,7 +51,8 @@ func (p *project) assignInstances() {
 	}
 }
 
-// assignStatic gives the first node of a service the address text, if any.
+// assignStatic parses text as an IP address and assigns it to the first node of a service. It does nothing if text is
+// empty.
 func (p *project) assignStatic(s *service, network, key, text string, taken map[netip.Addr]string) {
 	if text == "" {
 		return
@@ -67,7 +68,7 @@ func (p *project) assignStatic(s *service, network, key, text string, taken map[
 		return
 	}
 	taken[ip] = "service " + s.Name
-	bits := 64 // an external network has no subnet in the file
+	bits := 64 // Use a default prefix length, because the file declares no subnet for an external network.
 	if ip.Is4() {
 		bits = 24
 	}

@@ -10,8 +10,8 @@ import (
 
 func (p *project) speaksAMQP() bool { return slices.Equal(p.shared.Client, []string{"amqp"}) }
 
-// rabbitSetting returns a setting of the first replica that has it: from the official image's variable, from that of
-// Bitnami's image, or from a mounted rabbitmq.conf.
+// rabbitSetting returns a RabbitMQ setting from the first replica that has it. It looks at the official image's
+// variable, then at a mounted rabbitmq.conf, and then at the variable of Bitnami's image.
 func (p *project) rabbitSetting(official, bitnami, key string) (value string) {
 	for _, s := range p.services {
 		if !s.replica {
@@ -26,7 +26,8 @@ func (p *project) rabbitSetting(official, bitnami, key string) (value string) {
 	return value
 }
 
-// amqpLogin returns the account that RabbitMQ creates at its first start, or nil for the client's default.
+// amqpLogin returns the account that RabbitMQ creates at its first start, or nil if the client should use its default
+// account.
 func (p *project) amqpLogin() *plan.Auth {
 	user := p.rabbitSetting("RABBITMQ_DEFAULT_USER", "RABBITMQ_USERNAME", "default_user")
 	password := p.rabbitSetting("RABBITMQ_DEFAULT_PASS", "RABBITMQ_PASSWORD", "default_pass")
@@ -39,7 +40,7 @@ func (p *project) amqpLogin() *plan.Auth {
 	return &plan.Auth{User: user, Password: cmp.Or(password, "guest")}
 }
 
-// virtualHost returns the one in which the client declares its queues; "" for the default.
+// virtualHost returns the virtual host in which the client declares its queues, or "" for the default.
 func (p *project) virtualHost() string {
 	return cmp.Or(p.shared.Database, p.rabbitSetting("RABBITMQ_DEFAULT_VHOST", "RABBITMQ_VHOST", "default_vhost"))
 }

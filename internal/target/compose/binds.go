@@ -8,14 +8,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// A bind is one service's bind mount.
+// A bindMount is a bind mount of one service.
 type bind struct {
 	*plan.Mount
 	service *service
-	path    string // on the host, without links
+	path    string // the source path on the host, with symbolic links resolved
 }
 
-// shareBinds makes the nodes that mount a host path, or parts of it, use one copy if any of them can write to it.
+// markSharedBinds makes the nodes that mount the same host path, or parts of it, use a single copy if any of them can
+// write to it.
 func (p *project) shareBinds() {
 	var all []bind
 	for _, s := range p.services {
@@ -38,16 +39,17 @@ func (p *project) shareBinds() {
 	}
 }
 
-// shares reports whether a write through one of two mounts can be visible to another node through the other.
+// sharesWritesWith reports whether a write through one of the two mounts can be visible to another node through the
+// other mount.
 func (b bind) shares(o bind) bool {
 	twoNodes := b.service != o.service || b.service.count > 1
 	return twoNodes && !(b.ReadOnly && o.ReadOnly) && (inside(b.path, o.path) || inside(o.path, b.path))
 }
 
-// inside reports whether path is dir, or below it.
+// isUnder reports whether path is dir or lies below dir.
 func inside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
-// realPath resolves the links in the part of an absolute path that exists.
+// realPath resolves the symbolic links in an absolute path, as far as the path exists.
 func realPath(path string) string {
 	if resolved, err := filepath.EvalSymlinks(path); err == nil {
 		return resolved

@@ -14,24 +14,26 @@ import (
 	"go.yaml.in/yaml/v4"
 )
 
-// Bounds of a project, with everything that it includes and extends.
+// Limits on the size of a project, including all files that it includes or extends.
 const (
 	maxFiles  = 200
-	maxValues = 100_000 // with aliases and port ranges expanded
-	portCost  = 8       // values that one port of a range expands to
+	maxValues = 100_000 // maximum number of YAML values, after aliases and port ranges are expanded
+	portCost  = 8       // number of values that each port of a range expands to
 )
 
-// A survey checks what compose-go will read and expand, before it does: the library has no bounds.
+// A limitChecker measures everything that compose-go will read and expand before the library runs, because the library
+// has no size limits of its own.
 type survey struct {
 	env      map[string]string
 	extended map[string]bool
 	files    int
 	values   int
 	bytes    int
-	problem  *Problem // the first
+	problem  *Problem // the first problem found, or nil
 }
 
-// checkBounds returns the first place where the project exceeds a bound, or nil. env has the variables for paths.
+// checkBounds returns the first place where the project exceeds a size limit, or nil. env holds the variables to
+// substitute in paths.
 func (p *project) checkBounds(env map[string]string) *Problem {
 	s := survey{env: env, extended: map[string]bool{}}
 	for _, f := range p.files {
@@ -40,7 +42,7 @@ func (p *project) checkBounds(env map[string]string) *Problem {
 	return s.problem
 }
 
-// checkDotEnv checks the optional .env file in dir.
+// checkDotEnv returns an error if dir has a .env file that is too large, unreadable or not a regular file.
 func checkDotEnv(dir string) error {
 	name := filepath.Join(dir, ".env")
 	if st, err := os.Stat(name); err != nil || st.IsDir() {
@@ -63,7 +65,7 @@ func (s *survey) count(f sourceFile, n *yaml.Node, values, bytes int) {
 	}
 }
 
-// expand counts the values at and below n. The bound also ends a cycle of aliases.
+// countValues counts the values at and below n. The limit on values also stops a cycle of aliases.
 func (s *survey) expand(f sourceFile, n *yaml.Node) {
 	n = cmp.Or(n.Alias, n)
 	s.count(f, n, 1, len(n.Value))
@@ -74,7 +76,7 @@ func (s *survey) expand(f sourceFile, n *yaml.Node) {
 	}
 }
 
-// composeFile checks a file whose paths are relative to dir.
+// checkFile checks a compose file whose paths are relative to dir.
 func (s *survey) composeFile(f sourceFile, dir string) {
 	s.expand(f, f.root)
 	if s.problem != nil {
@@ -113,7 +115,7 @@ func (s *survey) service(f sourceFile, service *yaml.Node, dir string) {
 	}
 	for _, n := range items(service, "ports") {
 		if m := portRange.FindStringSubmatch(s.text(n)); m != nil {
-			first, _ := strconv.Atoi(m[1]) // digits
+			first, _ := strconv.Atoi(m[1]) // The pattern matches only digits, so Atoi cannot fail.
 			last, _ := strconv.Atoi(m[2])
 			s.count(f, n, portCost*max(last-first, 0), 0)
 		}
@@ -128,7 +130,8 @@ func (s *survey) service(f sourceFile, service *yaml.Node, dir string) {
 	}
 }
 
-// read returns the content of the file that n names. The library reports a missing one.
+// readReferenced returns the content of the file that n names. It ignores a missing file, which compose-go reports
+// later.
 func (s *survey) read(f sourceFile, n *yaml.Node, dir string) []byte {
 	name := s.text(n)
 	if s.problem != nil || name == "" || name == os.DevNull {
@@ -142,7 +145,8 @@ func (s *survey) read(f sourceFile, n *yaml.Node, dir string) []byte {
 	return text
 }
 
-// follow checks the compose file that n names. Its paths are relative to home.
+// checkReferenced checks the compose file that n names, relative to dir. The paths inside that file are relative to
+// home.
 func (s *survey) follow(f sourceFile, n *yaml.Node, dir, home string) {
 	s.files++
 	if s.files > maxFiles {
@@ -154,16 +158,17 @@ func (s *survey) follow(f sourceFile, n *yaml.Node, dir, home string) {
 	}
 }
 
-// text returns a scalar with its variables replaced.
+// interpolate returns the value of a scalar with its variables substituted.
 func (s *survey) text(n *yaml.Node) string {
-	text, _ := template.SubstituteWithOptions(n.Value, func(name string) (string, bool) { // the library reports errors
+	// compose-go reports substitution errors later.
+	text, _ := template.SubstituteWithOptions(n.Value, func(name string) (string, bool) {
 		value, ok := s.env[name]
 		return value, ok
 	}, template.WithoutLogging)
 	return text
 }
 
-// items returns the value of a key, or its items if it is a list.
+// itemsOf returns the items of the list at a key of n. A value that is not a list is returned as the only item.
 func items(n *yaml.Node, key string) (out []*yaml.Node) {
 	_, value := child(n, key, 0)
 	if value == nil {
@@ -179,7 +184,8 @@ func items(n *yaml.Node, key string) (out []*yaml.Node) {
 	return out
 }
 
-// orField returns a scalar itself, and the items of a key in its long form.
+// scalarOrItemsOf handles the short and the long syntax of a compose field. It returns n itself if n is a scalar, and
+// otherwise the items at key.
 func orField(n *yaml.Node, key string) []*yaml.Node {
 	if n.Kind == yaml.ScalarNode {
 		return []*yaml.Node{n}

@@ -1,5 +1,6 @@
-// Package compose is the target that runs the services of a compose file, without a daemon. [Resolve] turns the file
-// and its images' configurations into node groups, on any system; [Open] runs one of them. See docs/targets/compose.md.
+// Package compose is the target that runs the services of a compose file without a container daemon. [Resolve] converts
+// the file and the configurations of its images to node groups, and works on any operating system. [Open] runs one of
+// those groups. See docs/targets/compose.md.
 package compose
 
 import (
@@ -18,42 +19,43 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Kind is the compose target.
+// Kind describes the compose target.
 var Kind = kind.Kind{Name: "compose", Doc: "the services of a compose file, from saved images, without a daemon"}
 
 // A Spec holds a scenario's fields for a compose file. Paths are relative to the scenario's directory.
 type Spec struct {
-	Files    []string            // later files override earlier ones
-	Images   []string            // archives and layouts, each PATH or NAME=PATH
+	Files    []string            // compose files; later files override earlier ones
+	Images   []string            // image archives and OCI layouts, each written as PATH or NAME=PATH
 	Profiles []string            // profiles to enable
-	Services map[string]Override // by service name
+	Services map[string]Override // overrides, keyed by service name
 
 	// EnvFallback lists env files that may be missing, each FILE or FILE=REPLACEMENT.
 	EnvFallback []string `json:",omitempty"`
 }
 
-// An Override replaces what the compose file says, or what brownout infers, about one service.
+// An Override replaces settings of one service that come from the compose file or that brownout infers.
 type Override struct {
-	Replica *bool // clients address its nodes
-	Job     *bool // it runs once and exits
-	Nodes   *int  // 0 leaves the service out
+	Replica *bool // whether clients send requests to the service's nodes
+	Job     *bool // whether the service runs once and exits
+	Nodes   *int  // number of nodes; 0 omits the service
 	Port    int
 	Ready   plan.Question
-	Set     string       `json:",omitempty"` // its replica set
-	Leader  string       `json:",omitempty"` // its fixed primaries, in place of the target's leader
+	Set     string       `json:",omitempty"` // name of the service's replica set
+	Leader  string       `json:",omitempty"` // the service's fixed primaries; overrides the target's leader field
 	Data    []string     // directories that become volumes
 	Metrics *plan.Scrape `json:",omitempty"`
 }
 
-// Resolved is a compose project as node groups. Groups is nil if there are errors.
+// Resolved is a compose project that has been converted to node groups. Groups is nil if there are errors.
 type Resolved struct {
 	Groups           []plan.Group
 	Errors, Warnings []Problem
-	Auth             *plan.Auth // the login that the replicas require of the Redis client; nil if none is known
+	Auth             *plan.Auth // the credentials that the replicas require from clients; nil if none are known
 }
 
-// Resolve reads the compose files and the images' configurations; it unpacks nothing. Replicas get port, client and
-// probes from shared, whose Env holds variables for interpolation. dir is the scenario's directory.
+// Resolve converts a compose project to node groups. It reads the compose files and the images' configurations, but
+// unpacks nothing. Replicas take their port, client and probes from shared, whose Env holds the variables for
+// interpolation. dir is the scenario's directory.
 func Resolve(spec Spec, shared plan.Program, dir string) Resolved {
 	p := &project{spec: spec, shared: shared}
 	if !p.resolve(dir) {
@@ -105,7 +107,8 @@ func (p *project) resolve(dir string) bool {
 	return p.errors == nil
 }
 
-// selectServices collects the services that have nodes.
+// selectServices fills p.services with the services that have at least one node. It reports whether there were no
+// errors.
 func (p *project) selectServices() bool {
 	for _, name := range slices.Sorted(maps.Keys(p.spec.Services)) {
 		_, enabled := p.Services[name]
@@ -160,7 +163,7 @@ func (p *project) assignRoles() {
 		p.failField("file", "write services: {NAME: {replica: true}}",
 			"no service of %s serves clients", p.files[0].name)
 	}
-	var shown int // a port that any replica declares
+	var shown int // the first client port that any replica declares
 	for _, s := range replicas {
 		shown = cmp.Or(shown, s.clientPort(usual))
 	}
@@ -176,7 +179,8 @@ func (p *project) assignRoles() {
 	}
 }
 
-// ownPort returns the client port that a service configures or declares; 0 for none.
+// ownPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort is the
+// protocol's default port.
 func (p *project) ownPort(s *service, usual int) int {
 	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposes(port)) {
 		return port
@@ -184,7 +188,7 @@ func (p *project) ownPort(s *service, usual int) int {
 	return s.clientPort(usual)
 }
 
-// groups returns one group for each service.
+// groups returns one node group for each service.
 func (p *project) groups() (groups []plan.Group) {
 	for _, s := range p.services {
 		o := p.spec.Services[s.Name]
@@ -223,7 +227,7 @@ func (p *project) groups() (groups []plan.Group) {
 	return groups
 }
 
-// groupNames replaces the services in a list with commas by their groups.
+// groupNames replaces each service name in a comma-separated list with the name of its node group.
 func (p *project) groupNames(list string) string {
 	names := strings.Split(list, ",")
 	for i, name := range names {
@@ -235,17 +239,19 @@ func (p *project) groupNames(list string) string {
 	return strings.Join(names, ",")
 }
 
-// until maps the conditions of depends_on.
+// untilByCondition maps each depends_on condition to the corresponding plan.Until value.
 var until = map[string]string{
 	types.ServiceConditionStarted:               plan.UntilStarted,
 	types.ServiceConditionHealthy:               plan.UntilReady,
 	types.ServiceConditionCompletedSuccessfully: plan.UntilCompleted,
 }
 
-// StartTimeout is the default of target.start_timeout. Entrypoints of databases initialize their data first.
+// StartTimeout is the default of target.start_timeout. It is long because the entrypoints of database images initialize
+// their data first.
 const StartTimeout = 2 * time.Minute
 
-// HasDisk reports whether a container keeps any directory on its node's disk, where disk faults act.
+// HasDisk reports whether a container keeps any directory on its node's disk, which is the disk that disk faults
+// affect.
 func HasDisk(c *plan.Container) bool {
 	return slices.ContainsFunc(c.Mounts, func(m plan.Mount) bool {
 		return !m.ReadOnly && !m.IsFile && (m.Kind == plan.MountVolume || m.Kind == plan.MountBind || m.Subpath != "")

@@ -29,7 +29,8 @@ var images = imagetest.Save(
 	imagetest.Image{Name: "tool:latest", Config: v1.Config{Cmd: []string{"tool"}}},
 )
 
-// resolved resolves a compose file in a directory named app, with more files as pairs of name and content.
+// resolveProject writes a compose file to a new directory named app, changes to that directory, and resolves the
+// project. more holds additional files, as pairs of name and content.
 func resolved(t *testing.T, text string, services map[string]Override, more ...string) Resolved {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "app")
@@ -120,7 +121,7 @@ func TestRoles(t *testing.T) {
 	for _, c := range []struct {
 		services  string
 		overrides map[string]Override
-		want      string // * marks a replica, ! a job
+		want      string // the group names, with * after a replica and ! after a job
 	}{
 		{members + `front: {image: tool, ports: [7000]}`, nil, "a* b* front"},
 		{members + `front: {image: "db:1", command: db grpc-proxy}`, nil, "a* b* front"},

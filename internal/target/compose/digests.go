@@ -8,10 +8,12 @@ import (
 	"brownout/internal/target/compose/image"
 )
 
-// Many archives record no digests, so an image that is pinned by one needs an entry NAME@DIGEST=PATH.
+// Many archives record no digests, so an image that is pinned by digest needs an entry NAME@DIGEST=PATH in
+// target.images.
 
-// pinned returns the only image that a reference with a digest can mean: by its repository, else the one without a
-// name, as docker save writes it, else the only one.
+// findPinned returns the image that a reference with a digest refers to, and reports whether the match is unique. It
+// first considers the images of the same repository, then the images without a name (which is how docker save writes a
+// pinned image), and then all images.
 func pinned(images []image.Image, ref string) (image.Image, bool) {
 	for _, fits := range []func(image.Image) bool{
 		func(i image.Image) bool { return ofRepository(i, ref) },
@@ -32,7 +34,8 @@ func ofRepository(i image.Image, ref string) bool {
 	return slices.ContainsFunc(i.Names, func(name string) bool { return image.SameRepository(name, ref) })
 }
 
-// withPinned returns the images of the archive at path, and the one that ref means under that name.
+// withPinned returns the images of the archive at path, plus a copy of the image that ref refers to, with ref as its
+// name.
 func (p *project) withPinned(images []image.Image, ref, path string) []image.Image {
 	if _, _, err := image.Find(images, ref); err == nil {
 		return images
@@ -50,7 +53,8 @@ func (p *project) withPinned(images []image.Image, ref, path string) []image.Ima
 	return append(images, i)
 }
 
-// pinnedEntry returns the image that probably is a service's pinned one, and its entry for target.images; "" for none.
+// pinnedEntry guesses which image a service's digest reference refers to. It returns that image and an entry for
+// target.images, or an empty entry if it cannot guess.
 func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, string) {
 	i, ok := pinned(all, s.Image)
 	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || len(i.Names) > 0 && !ofRepository(i, s.Image) {

@@ -8,7 +8,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// containers prints something of each service's container, or else the errors.
+// formatContainers formats the value that field extracts from each service's container. If r has errors, it formats
+// those instead.
 func containers(r Resolved, of func(*plan.Container) any) string {
 	if r.Errors != nil {
 		return fmt.Sprint(r.Errors)

@@ -12,16 +12,16 @@ import (
 	"brownout/internal/plan"
 )
 
-// A Draft holds the choices of a first scenario for a compose project.
+// A Draft holds the choices for generating a starter scenario for a compose project.
 type Draft struct {
 	Spec    Spec
 	Roles   []Role   // the services that need an entry in target.services
-	Victims []Victim // the services that get faults; the first is a replica
-	Client  string   // built-in protocol of the replicas; "" for none
-	Front   *Front   // nil if no service is known to speak HTTP
-	SQL     bool     // Client runs transactions
+	Victims []Victim // the services to inject faults into; the first is a replica
+	Client  string   // the built-in client protocol for the replicas, or "" if there is none
+	Front   *Front   // the HTTP entry point; nil if no service is known to serve HTTP
+	SQL     bool     // Client is an SQL protocol, so the workload runs transactions
 	Supply  []string // shell commands that produce the missing images
-	Notes   []string // choices that the user should know of, as sentences
+	Notes   []string // sentences that explain choices to the user
 }
 
 // A Role is an entry of target.services.
@@ -29,20 +29,21 @@ type Role struct {
 	Service               string
 	Replica, Job, LeftOut bool
 	Port                  int
-	ReadyPath             string // of an HTTP readiness probe
+	ReadyPath             string // path of an HTTP readiness probe; may be empty
 }
 
-// A Victim is a stateful service.
+// A Victim is a stateful service that the generated scenario injects faults into.
 type Victim struct {
-	On       string // selector
-	Syncs    bool   // it is known to fsync files on its node's disk
-	Volatile bool   // by its configuration, a crash loses acknowledged writes
+	On       string // selector for the node that gets the faults
+	Syncs    bool   // the service is known to fsync files on its node's disk
+	Volatile bool   // the service is configured so that a crash loses acknowledged writes
 }
 
-// maxVictims bounds the length of the timeline.
+// maxVictims limits the number of victims, which keeps the generated timeline short.
 const maxVictims = 3
 
-// NewDraft chooses the replicas, the faults' targets and the load of a project whose images may still be missing.
+// NewDraft chooses the replicas, the fault targets and the load for a compose project. The project's images may still
+// be missing.
 func NewDraft(spec Spec, dir string) (Draft, error) {
 	p := &project{spec: spec, draft: true}
 	if !p.resolve(dir) {
@@ -50,7 +51,8 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	}
 	sets := p.replicaSets()
 	d := Draft{Front: p.front(sets)}
-	if d.Front == nil { // only a built-in client can produce a real load
+	// Without an HTTP entry point, only a built-in client can produce a real load, so prefer a store that has one.
+	if d.Front == nil {
 		i := slices.IndexFunc(sets, func(set []*service) bool {
 			return set[0].store().builtIn() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
 		})
@@ -67,12 +69,13 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		sets = append(sets, replicas)
 	}
 	first := sets[0][0]
-	d.SQL = first.store().speaksSQL() && d.Front == nil // an application's own requests reach all its stores
+	// Prefer HTTP to SQL, because an application's own requests reach all of its stores.
+	d.SQL = first.store().speaksSQL() && d.Front == nil
 	broker := first.store().protocol == "amqp"
 	if first.store().builtIn() || d.SQL || broker && d.Front == nil {
 		d.Client = first.store().protocol
 	}
-	if d.Client != "" || d.Front == nil { // the load reaches no other store
+	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
 		sets = sets[:1]
 	}
 	for _, set := range sets[:min(len(sets), maxVictims)] {
@@ -108,8 +111,8 @@ func (st store) builtIn() bool { return st.protocol == "redis" || st.protocol ==
 
 func (st store) speaksSQL() bool { return plan.ProtocolOf(st.protocol).SQL }
 
-// replicaSets returns the stores in the order of [stores], each with its primary first. Two services of one kind, such
-// as a cache and a queue, are separate stores unless their configuration connects them.
+// replicaSets groups the services into replica sets, in the order of [knownStores] and each with its primary first. Two
+// services of the same kind, such as a cache and a queue, form separate sets unless their configuration connects them.
 func (p *project) replicaSets() (sets [][]*service) {
 	byStore := map[store][]*service{}
 	for _, s := range p.services {
@@ -133,13 +136,13 @@ func (p *project) replicaSets() (sets [][]*service) {
 	return sets
 }
 
-// primaryOf returns the host that a Redis service replicates; "" for none.
+// primaryOf returns the host that a Redis service replicates from, or "" if there is none.
 func (p *project) primaryOf(s *service) string {
 	host, _, _ := strings.Cut(p.setting(s, "replicaof|slaveof"), " ")
 	return cmp.Or(host, s.env["REDIS_MASTER_HOST"], s.env["VALKEY_PRIMARY_HOST"])
 }
 
-// joins reports whether s is configured as a member of the same store as o.
+// inSameStore reports whether s is configured as a member of the same store as o.
 func (p *project) joins(s, o *service) bool {
 	if s.store().protocol != "redis" {
 		const number = "-_0123456789"
@@ -149,7 +152,7 @@ func (p *project) joins(s, o *service) bool {
 	return sharded(s) && sharded(o) || slices.Contains(o.hostNames(), p.primaryOf(s))
 }
 
-// refersTo reports whether the settings or variables of s have a name or an address of o.
+// refersTo reports whether the settings or variables of s contain a host name or an address of o.
 func (p *project) refersTo(s, o *service) bool {
 	text := p.settings(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
 	names := o.hostNames()
@@ -187,7 +190,7 @@ func (p *project) victim(s *service) Victim {
 	return v
 }
 
-// draftPort returns the port on which clients reach a service; 0 if it is unknown.
+// draftPort returns the port on which clients reach a service, or 0 if it is unknown.
 func (p *project) draftPort(s *service) int {
 	if st := s.store(); st.port != 0 {
 		return cmp.Or(p.configuredPort(s), st.port)
@@ -202,11 +205,12 @@ func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 		case slices.Contains(slices.Concat(sets...), s):
 			r.Port = p.draftPort(s)
 		case front != nil && front.Group == s.group:
-			if sets[0][0].store().builtIn() { // the load does not use it
+			// The load uses a built-in client, so it does not use the HTTP entry point.
+			if sets[0][0].store().builtIn() {
 				continue
 			}
 			r.Port = front.Port
-			if s.health == nil { // a proxy listens before its application does
+			if s.health == nil { // Probe with HTTP, because a proxy listens before the application behind it does.
 				r.ReadyPath = front.Path
 			}
 		case p.runsTests(s):

@@ -10,7 +10,8 @@ import (
 )
 
 func TestDraft(t *testing.T) {
-	for _, c := range [][2]string{ // * marks a replica, ! a job, - a service that is left out
+	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
+	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
 		{
 			`a: {image: redis, command: redis-server --port 7002 --replicaof b 7001},
@@ -77,7 +78,8 @@ func TestDraftReplacesMissingEnvFiles(t *testing.T) {
 	}
 }
 
-// FuzzSettings: whatever a command is, a later flag overrides it, and a health check gives a path or no port.
+// FuzzSettings checks two properties for any shell script: a later flag overrides the script's settings, and healthURL
+// returns either an absolute path or no port.
 func FuzzSettings(f *testing.F) {
 	f.Add(`x --port "${A:-1}" $(cat /a) a.conf`, uint16(7))
 	f.Add("wget -qO- http://localhost:99999/a?b", uint16(0))

@@ -7,10 +7,12 @@ import (
 	"strings"
 )
 
-// Repositories rarely contain their env files. [Spec.EnvFallback] says what to read while one is missing.
+// Repositories rarely contain their env files. [Spec.EnvFallback] specifies which file to read in place of a missing
+// one.
 
-// fallback returns the file to read in place of a missing env file; "" for none. ok is false if the file exists, or
-// if the scenario has no entry for it. A draft gets an entry if the project has an example, or if required is set.
+// envFallback returns the file to read in place of a missing env file, or "" if there is no replacement. ok is false if
+// the env file exists, or if the scenario has no entry for it. For a draft, envFallback adds an entry if the project
+// has an example file or if required is set.
 func (p *project) fallback(path string, required bool) (other string, ok bool) {
 	if !p.absent(path) {
 		return "", false
@@ -44,7 +46,7 @@ func (p *project) fallback(path string, required bool) (other string, ok bool) {
 	return example, true
 }
 
-// exampleOf returns the template of an env file, such as .env.example; "" if there is none.
+// findEnvExample returns the path of an env file's template, such as .env.example, or "" if there is none.
 func exampleOf(path string) string {
 	dir, name := filepath.Split(path)
 	for _, word := range []string{"example", "sample", "template", "dist", "default"} {

@@ -8,15 +8,16 @@ import (
 	"strings"
 )
 
-// A Front is the service to which a first scenario sends HTTP requests.
+// A Front is the HTTP entry point of a project: the service to which a generated scenario sends HTTP requests.
 type Front struct {
 	Group   string
 	Port    int
 	Path    string
-	Guessed bool // no health check has Path, so it may not exist
+	Guessed bool // no health check without credentials requests Path, so requests to it may fail
 }
 
-// Words in the name of a service or of its image.
+// Words in the name of a service or its image that mark it as a reverse proxy, or as a supporting tool that is not the
+// entry point.
 var (
 	proxyWords = strings.Fields("proxy nginx haproxy caddy envoy traefik varnish openresty gateway lb")
 	sideWords  = strings.Fields(`adminer pgadmin phpmyadmin commander redisinsight insight exporter prometheus grafana
@@ -29,7 +30,8 @@ var (
 	otherPorts = []int{21, 22, 25, 53, 443, 465, 587, 1025, 1883, 5005, 5678, 6432, 8443, 9229, 23790, 26379, 50051}
 )
 
-// front returns the service that is most likely the project's HTTP entry point, or nil. sets are its stores.
+// findFront returns the service that is most likely the project's HTTP entry point, or nil. sets holds the replica sets
+// of the project's stores.
 func (p *project) front(sets [][]*service) *Front {
 	stateful := slices.Concat(sets...)
 	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
@@ -39,7 +41,8 @@ func (p *project) front(sets [][]*service) *Front {
 	var best *service
 	highest := 0
 	for _, s := range others {
-		if s.named(proxyWords) && sets != nil && !hasApplication { // it forwards the store's own protocol
+		// Without an application, the proxy forwards the store's own protocol instead of HTTP.
+		if s.named(proxyWords) && sets != nil && !hasApplication {
 			continue
 		}
 		if score := p.frontScore(s, stateful); score > highest {
@@ -56,12 +59,14 @@ func (p *project) front(sets [][]*service) *Front {
 	f := &Front{Group: best.group, Port: p.draftPort(best), Path: "/", Guessed: true}
 	if port, path := p.healthURL(best); port == f.Port {
 		f.Path = path
-		f.Guessed = find(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != "" // it logs in
+		// The path may be unusable if the health check sends credentials.
+		f.Guessed = find(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != ""
 	}
 	return f
 }
 
-// frontScore is 0 for a service that cannot be the entry point.
+// frontScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be the
+// entry point.
 func (p *project) frontScore(s *service, stateful []*service) int {
 	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") && s.named(proxyWords)
 	if p.httpPort(s) == 0 || s.named(sideWords) || routesByDocker || path.Base(s.repository()) == "mongo-express" {
@@ -90,15 +95,16 @@ func (p *project) frontScore(s *service, stateful []*service) int {
 	return score
 }
 
-// named reports whether the name of the service or of its image has one of some words.
+// nameHasWord reports whether the name of the service or of its image contains one of the words.
 func (s *service) named(words []string) bool {
 	return hasWord(words, s.Name) || !s.unnamed && hasWord(words, path.Base(s.repository()))
 }
 
-// httpPort returns the port on which a service most likely serves plain HTTP; 0 for none.
+// httpPort returns the port on which a service most likely serves plain HTTP, or 0 if there is none.
 func (p *project) httpPort(s *service) int {
 	ports := s.ports()
-	if declared := len(s.Ports) + len(s.Expose); declared > 0 { // these override the image's
+	// Ports that the compose file declares override those of the image.
+	if declared := len(s.Ports) + len(s.Expose); declared > 0 {
 		ports = ports[:min(len(ports), declared)]
 	}
 	ports = slices.DeleteFunc(ports, func(port int) bool {
@@ -117,7 +123,8 @@ func (p *project) httpPort(s *service) int {
 	return cmp.Or(cmp.Or(ports...), checked)
 }
 
-// healthURL returns the port and the path that a service's health check requests of the service itself; 0 for none.
+// healthURL returns the port and the path of the HTTP request that a service's health check sends to the service
+// itself. The port is 0 if there is no such request.
 func (p *project) healthURL(s *service) (port int, path string) {
 	check := p.expandScript(s, strings.Join(s.health, " "))
 	scheme := `http://`

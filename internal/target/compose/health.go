@@ -19,7 +19,8 @@ const (
 	healthRetries       = 3
 )
 
-// healthCheck merges the service's health check with the image's, field by field. As in Docker, a zero inherits.
+// mergeHealthCheck merges the service's health check with the image's, field by field. As in Docker, a zero field
+// inherits the image's value.
 func (s *service) healthCheck() {
 	own := cmp.Or(s.HealthCheck, &types.HealthCheckConfig{})
 	inherited := cmp.Or(s.image.Config.Healthcheck, &v1.HealthConfig{})

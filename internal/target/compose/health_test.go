@@ -15,7 +15,7 @@ import (
 
 func TestHealthSchedulesAreMergedAsInDocker(t *testing.T) {
 	const s = time.Second
-	// imagetest cannot write StartInterval.
+	// Build the archive by hand, because imagetest cannot write StartInterval.
 	config := fmt.Appendf(nil, `{"os": "linux", "architecture": %q, "rootfs": {"type": "layers"},
 		"config": {"Cmd": ["x"], "Healthcheck": {"Test": ["CMD", "ping"],
 		"Interval": %d, "StartPeriod": %d, "StartInterval": %d, "Retries": 7}}}`,

@@ -11,20 +11,20 @@ import (
 	"github.com/compose-spec/compose-go/v2/types"
 )
 
-// honoured are the keys of a service that take effect, or that have no effect in Docker either.
+// supportedKeys lists the service keys that take effect, or that have no effect in Docker either.
 var honoured = strings.Fields(`command configs container_name cpu_period cpu_quota cpus depends_on entrypoint env_file
 	environment expose extends extra_hosts group_add healthcheck hostname image init links mem_limit pids_limit profiles
 	read_only restart scale secrets shm_size stop_signal tmpfs ulimits user volumes volumes_from working_dir
 	deploy.replicas deploy.resources.limits deploy.restart_policy.condition deploy.restart_policy.max_attempts
 	networks.*.aliases networks.*.ipv4_address networks.*.ipv6_address`)
 
-// harmless are the ignored keys that cannot be why a service does not start.
+// harmlessKeys lists the ignored keys that cannot cause a service to fail to start.
 var harmless = strings.Fields(`annotations attach blkio_config build cap_drop cpu_shares cpuset develop label_file
 	labels logging mem_reservation mem_swappiness memswap_limit oom_score_adj platform ports pull_policy
 	stop_grace_period deploy.labels deploy.placement deploy.resources.reservations deploy.restart_policy.delay
 	deploy.restart_policy.window deploy.rollback_config deploy.update_config`)
 
-// consequences explain what happens in place of an ignored key.
+// ignoredKeyHints explains, for some ignored keys, what brownout does instead.
 var consequences = map[string]string{
 	"ports":        "nothing is published on this host, and clients reach the nodes directly",
 	"build":        "the image comes from target.images",
@@ -33,7 +33,7 @@ var consequences = map[string]string{
 	"cap_add":      "a node is root only inside its user namespace",
 }
 
-// warnIgnored gives one warning for each ignored key, at its first use.
+// warnIgnored adds one warning for each ignored key, at the position of its first use.
 func (p *project) warnIgnored(services []*service) {
 	users := map[string][]string{}
 	first := map[string]string{}
@@ -87,19 +87,20 @@ func (p *project) warnIgnored(services []*service) {
 	}
 }
 
-// ignore warns that something at a key of a service does not take effect.
+// ignore warns that a setting at a key of a service has no effect, and records it. what describes the setting.
 func (p *project) ignore(service, key, hint, what string) {
 	p.warn(service, key, hint, "%s is ignored (%s)", what, service)
 	p.recordIgnored(service, key, what)
 }
 
-// recordIgnored keeps what is ignored, with its position, for the verdict on a failed start.
+// recordIgnored records an ignored setting and its position, so that the verdict can list it if the service fails to
+// start.
 func (p *project) recordIgnored(service, key, what string) {
 	at := p.about(service, key, "", "")
 	p.ignored[service] = append(p.ignored[service], fmt.Sprintf("%s (%s:%d)", what, filepath.Base(at.File), at.Line))
 }
 
-// ignoredBelow returns the paths in a service's tree that are not honoured.
+// ignoredPaths returns the paths of the keys in a service's tree that are not in supportedKeys.
 func ignoredBelow(tree map[string]any, prefix string) (paths []string) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		path := prefix + name
@@ -116,7 +117,7 @@ func ignoredBelow(tree map[string]any, prefix string) (paths []string) {
 	return paths
 }
 
-// generic replaces the name of a network in a path by *.
+// wildcardNetwork replaces the network name in a key path with *.
 func generic(path string) string {
 	parts := strings.Split(path, ".")
 	if parts[0] == "networks" && len(parts) > 1 {

@@ -10,17 +10,18 @@ import (
 	"brownout/internal/target/compose/image"
 )
 
-// DefaultArchive is the name of the archive in remedies and in generated scenarios.
+// DefaultArchive is the path of the image archive that error hints and generated scenarios use.
 const DefaultArchive = "./images.tar"
 
-// findImages sets each service's image. All missing images make one error, with the commands that supply them.
+// findImages sets each service's image. It reports all missing images in a single error, which includes the commands
+// that supply them.
 func (p *project) findImages(services []*service) {
 	all := p.listImages()
 	var missing []*service
 	var first error
 	for _, s := range services {
 		img, exact, err := image.Find(all, s.Image)
-		if err != nil && s.unnamed { // Compose 1 joined project and service with an underscore
+		if err != nil && s.unnamed { // Compose v1 joined the project and service names with an underscore.
 			if old, _, e := image.Find(all, p.Name+"_"+s.Name); e == nil {
 				img = old
 				exact = true
@@ -90,7 +91,8 @@ func (p *project) findImages(services []*service) {
 	p.fail(missing[0].Name, key, hint, "service %s: %s", missing[0].Name, msg)
 }
 
-// listImages returns the images of all archives. An absent archive has none: its remedy is that of a missing image.
+// listImages returns the images of all archives. It skips a missing archive, because the error for the missing images
+// has the same remedy.
 func (p *project) listImages() (all []image.Image) {
 	cache, err := image.DefaultCache()
 	if err != nil {
@@ -124,7 +126,7 @@ func (p *project) absent(path string) bool {
 	return errors.Is(err, os.ErrNotExist)
 }
 
-// SplitEntry splits an entry of target.images, PATH or NAME=PATH.
+// SplitEntry splits an entry of target.images, which has the form PATH or NAME=PATH.
 func SplitEntry(entry string) (name, path string) {
 	if name, path, ok := strings.Cut(entry, "="); ok && !strings.HasPrefix(name, ".") && !strings.HasPrefix(name, "/") {
 		return name, path
@@ -132,7 +134,8 @@ func SplitEntry(entry string) (name, path string) {
 	return "", entry
 }
 
-// commands returns the shell commands, for the working directory, that save the images of all services.
+// supplyCommands returns the shell commands that pull or build the missing images and save them to an archive. Paths in
+// the commands are relative to the working directory.
 func (p *project) commands(services, missing []*service) (commands []string) {
 	var build, names []string
 	for _, s := range missing {
@@ -160,7 +163,8 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 			archive = path
 		}
 	}
-	for _, s := range services { // docker save replaces the archive, so it must keep the images that it has
+	// docker save replaces the archive, so also list the images that the archive already holds.
+	for _, s := range services {
 		keep := slices.Contains(missing, s) || s.image.Source == within(p.dir, archive)
 		if keep && !slices.Contains(names, quote(s.Image)) {
 			names = append(names, quote(s.Image))
@@ -169,7 +173,7 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 	return append(commands, "docker save -o "+quote(within(p.shownDir, archive))+" "+strings.Join(names, " "))
 }
 
-// quote returns a word for a shell.
+// shellQuote quotes a word for the shell, if necessary.
 func quote(word string) string {
 	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}!#~") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"

@@ -16,7 +16,7 @@ import (
 	"brownout/internal/quantity"
 )
 
-// mounts returns a service's volumes, bind mounts, tmpfs, secrets and configs, parents first.
+// mounts returns a service's volumes, bind mounts, tmpfs mounts, secrets and configs, with parent directories first.
 func (p *project) mounts(s *service) []plan.Mount {
 	at := map[string]plan.Mount{}
 	add := func(m plan.Mount) {
@@ -33,7 +33,8 @@ func (p *project) mounts(s *service) []plan.Mount {
 			p.fail(s.Name, "volumes_from", "", "service %s: %s is not a service of this file", s.Name, from)
 			continue
 		}
-		for _, m := range p.services[i].container.Mounts { // volumes_from implies depends_on, so these are resolved
+		// volumes_from implies depends_on, so the other service's mounts are already resolved.
+		for _, m := range p.services[i].container.Mounts {
 			if m.Kind == plan.MountVolume || m.Kind == plan.MountBind {
 				m.ReadOnly = m.ReadOnly || mode == "ro"
 				add(m)
@@ -64,7 +65,8 @@ func (p *project) mounts(s *service) []plan.Mount {
 	for _, ref := range s.Configs {
 		add(p.file(s, "configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(p.Configs[ref.Source])))
 	}
-	for _, target := range p.spec.Services[s.Name].Data { // also replaces a shared volume
+	// A data directory also replaces a shared volume at the same path.
+	for _, target := range p.spec.Services[s.Name].Data {
 		add(anonymous(s.Name, target))
 	}
 	if _, ok := at["/"]; ok {
@@ -73,13 +75,13 @@ func (p *project) mounts(s *service) []plan.Mount {
 	return slices.SortedFunc(maps.Values(at), func(a, b plan.Mount) int { return strings.Compare(a.Target, b.Target) })
 }
 
-// anonymous returns a volume that is named after its service and path.
+// anonymousVolume returns the mount of a volume that is named after its service and target path.
 func anonymous(service, target string) plan.Mount {
 	name := strings.NewReplacer("_", "__", "/", "_").Replace(path.Clean("/" + target))
 	return plan.Mount{Kind: plan.MountVolume, Target: target, Source: "_" + service + name}
 }
 
-// volume converts an entry of a service's volumes; ok is false if it is left out.
+// volumeMount converts an entry of a service's volumes to a mount. ok is false if the entry is ignored.
 func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m plan.Mount, ok bool) {
 	m = plan.Mount{Kind: v.Type, Target: v.Target, Source: v.Source, ReadOnly: v.ReadOnly}
 	switch v.Type {
@@ -124,10 +126,11 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 	return m, true
 }
 
-// owns reports whether a path is within the project's directory.
+// isProjectPath reports whether a path is within the project's directory.
 func (p *project) owns(file string) bool { return inside(file, p.home) }
 
-// file converts a secret or a config; key says which. The plan names a source file, and does not hold its content.
+// fileMount converts a secret or a config to a mount. key is "secrets" or "configs". For a source file, the plan stores
+// only the path and not the content.
 func (p *project) file(
 	s *service, key, dir string, ref types.FileReferenceConfig, f types.FileObjectConfig,
 ) plan.Mount {
@@ -152,7 +155,7 @@ func (p *project) file(
 	return m
 }
 
-// share marks the volumes that more than one node mounts.
+// markSharedVolumes marks the volumes that more than one node mounts.
 func (p *project) share() {
 	users := map[string][]*service{}
 	for _, s := range p.services {

@@ -4,5 +4,5 @@ package compose
 
 import "brownout/internal/target/kind"
 
-// Open is nil: nodes need Linux.
+// Open is nil on this system, because nodes run only on Linux.
 var Open kind.Constructor

@@ -21,7 +21,7 @@ import (
 	"brownout/internal/plan"
 )
 
-// maxFile is the largest compose file, in bytes.
+// maxFileBytes is the size limit of a compose file and of the files that it refers to.
 const maxFile = 4 << 20
 
 // A Problem is an error or a warning. Its position is in a compose file, or else at a field of the scenario's target.
@@ -43,28 +43,28 @@ func (p Problem) String() string {
 	return text
 }
 
-// A project is a compose project while it is being resolved.
+// A project holds the state of a compose project while it is being resolved.
 type project struct {
 	*types.Project
 	spec             Spec
-	shared           plan.Program // the fields of the target itself
-	draft            bool         // missing images are no error
-	dir, shownDir    string       // the scenario's directory: absolute, and as the user named it
-	home             string       // the first compose file's directory, absolute
-	services         []*service   // in start order
+	shared           plan.Program // program fields that the scenario sets on the target as a whole
+	draft            bool         // set by NewDraft; missing images are then not an error
+	dir, shownDir    string       // the scenario's directory, as an absolute path and as the user wrote it
+	home             string       // absolute path of the first compose file's directory
+	services         []*service   // the services that have nodes, in start order
 	supply           []string     // commands that produce the missing images
-	files            []sourceFile // for positions
+	files            []sourceFile // the parsed compose files, used to find the positions of problems
 	errors, warnings []Problem
-	ignored          map[string][]string // by service; see [plan.Container.Ignored]
+	ignored          map[string][]string // ignored settings by service name; see [plan.Container.Ignored]
 	notes            []string            // see [Draft.Notes]
 }
 
 type sourceFile struct {
-	name string // relative to the working directory, as the user would open it
+	name string // path relative to the working directory, as the user would open it
 	root *yaml.Node
 }
 
-// open parses the compose files. It reports whether there is a project.
+// load parses the compose files and reports whether it succeeded.
 func (p *project) open(dir string) bool {
 	var err error
 	p.shownDir = dir
@@ -132,7 +132,7 @@ func (p *project) open(dir string) bool {
 	return true
 }
 
-// readFile reads a regular file of bounded size. It never opens a device or a FIFO.
+// readFile reads a regular file of at most limit bytes. It never opens a device or a FIFO.
 func readFile(name string, limit int64) ([]byte, error) {
 	st, err := os.Stat(name)
 	if err != nil {
@@ -146,10 +146,10 @@ func readFile(name string, limit int64) ([]byte, error) {
 		return nil, err
 	}
 	defer f.Close()
-	return io.ReadAll(io.LimitReader(f, st.Size())) // a file of /proc has size 0, and may never end
+	return io.ReadAll(io.LimitReader(f, st.Size())) // A file in /proc reports size 0, and reading it may never end.
 }
 
-// read parses a file for its positions, and reports errors in its syntax.
+// parseSource parses a compose file to obtain the positions of its keys, and records any syntax error.
 func (p *project) read(name string) {
 	text, err := readFile(name, maxFile)
 	if err != nil {
@@ -170,13 +170,14 @@ func (p *project) read(name string) {
 	p.files = append(p.files, sourceFile{name, root})
 }
 
-// syntaxError takes the position out of a message of the YAML library.
+// syntaxError converts an error message of the YAML library to a Problem, extracting the position from the message.
 func syntaxError(file, msg string) Problem {
 	e := Problem{File: file, Line: 1, Col: 1, Msg: msg}
 	if m := regexp.MustCompile(`.*line (\d+)(?:, column (\d+))?: (.*)`).FindStringSubmatch(msg); m != nil {
-		line, _ := strconv.Atoi(m[1]) // digits or nothing
+		line, _ := strconv.Atoi(m[1]) // The submatches are digits or empty, and an empty one yields 0.
 		col, _ := strconv.Atoi(m[2])
-		if strings.Contains(msg, "while parsing") { // its parser counts lines from 0, its scanner from 1
+		// The library's parser counts lines from 0, while its scanner counts from 1.
+		if strings.Contains(msg, "while parsing") {
 			line++
 		}
 		e.Line = max(line, 1)
@@ -186,7 +187,8 @@ func syntaxError(file, msg string) Problem {
 	return e
 }
 
-// invisibleCause names white space that YAML does not accept, in the line of a syntax error or next to it.
+// whitespaceHint returns a hint about white space that YAML does not accept, on or next to the line of a syntax error.
+// It returns "" if there is none.
 func invisibleCause(text string, line int) string {
 	lines := strings.Split(text, "\n")
 	for n := max(line-1, 1); n <= min(line+1, len(lines)); n++ {
@@ -200,8 +202,8 @@ func invisibleCause(text string, line int) string {
 	return ""
 }
 
-// failLoad locates an error of compose-go, which has no position, by the path or the service that it names. unset
-// are the variables without a value.
+// failLoad records an error of compose-go. Such errors have no position, so failLoad infers one from the key path or
+// the service that the message names. unset lists the variables without a value.
 func (p *project) failLoad(err error, unset []string) {
 	msg := strings.ReplaceAll(err.Error(), p.dir+string(filepath.Separator), "")
 	msg = regexp.MustCompile(`^validating \S+: +`).ReplaceAllString(msg, "")
@@ -232,7 +234,8 @@ func (p *project) failLoad(err error, unset []string) {
 	p.errors = append(p.errors, p.at(path, hint, msg))
 }
 
-// at returns a problem at a path, or at its longest prefix that a file has. Later files override earlier ones.
+// problemAt returns a problem positioned at a key path, or at the longest prefix of the path that a compose file
+// contains. Later files override earlier ones.
 func (p *project) at(path []string, hint, msg string) Problem {
 	best := Problem{File: p.files[0].name, Line: 1, Col: 1, Msg: msg, Hint: hint}
 	deepest := 0
@@ -255,7 +258,8 @@ func (p *project) at(path []string, hint, msg string) Problem {
 	return best
 }
 
-// child returns an entry of a mapping, also through aliases and merge keys, or an item of a sequence.
+// lookupChild returns the entry of a mapping with the given name, following aliases and merge keys. For a sequence,
+// name is the index of an item.
 func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 	if n.Alias != nil {
 		n = n.Alias
@@ -275,7 +279,7 @@ func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 		}
 	}
 	for _, m := range merged[:min(len(merged), 8)] {
-		if depth < 3 { // anchors may be cyclic
+		if depth < 3 { // Limit the depth, because anchors may be cyclic.
 			key, value = child(m, name, depth+1)
 			if key != nil {
 				break
@@ -304,7 +308,8 @@ func (p *project) failField(field, hint, format string, a ...any) {
 	p.errors = append(p.errors, Problem{Field: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 }
 
-// ordered returns the services after their dependencies, and otherwise in the order of the file.
+// servicesInStartOrder returns the services with each one after its dependencies, and otherwise in the order of the
+// file.
 func (p *project) ordered() (out []types.ServiceConfig) {
 	names := slices.Sorted(maps.Keys(p.Services))
 	lines := map[string]int{}
@@ -332,8 +337,8 @@ func (p *project) ordered() (out []types.ServiceConfig) {
 	return out
 }
 
-// portable returns a host path for the plan: relative to the scenario if it is near, so that the plan is the same in
-// every checkout.
+// portablePath returns a host path for the plan. A path in or near the project's directory becomes relative to the
+// scenario, so that the plan is the same in every checkout.
 func (p *project) portable(path string) string {
 	if rel, err := filepath.Rel(p.home, path); err == nil && !strings.HasPrefix(rel, "../..") {
 		if rel, err = filepath.Rel(p.dir, path); err == nil {
@@ -343,6 +348,7 @@ func (p *project) portable(path string) string {
 	return path
 }
 
+// resolvePath returns path if it is absolute, and otherwise joins it to dir.
 func within(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path

@@ -25,14 +25,14 @@ func findJobs(services []*service) {
 		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
 		stays := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
 			s.HealthCheck != nil && s.health != nil || s.idles()
-		// A name such as seed or init may also be that of a cluster's first member, which others depend on.
+		// A service named seed or init may also be a cluster's first member, which other services depend on.
 		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
 		s.job = awaited || !stays && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name)
 	}
 }
 
-// guessReplicas returns the services that clients address: the largest family of services with the same image that
-// uses the port, without proxies, exporters and jobs. port is 0 if unknown.
+// guessReplicas returns the services that clients most likely connect to. These are the largest family of services (see
+// [service.family]) that uses the port, excluding proxies, exporters and jobs. port is 0 if it is unknown.
 func guessReplicas(services []*service, port int) []*service {
 	rest := slices.DeleteFunc(slices.Clone(services), func(s *service) bool { return s.job })
 	inFamily := func(test func(*service) bool) func(*service) bool {
@@ -45,12 +45,13 @@ func guessReplicas(services []*service, port int) []*service {
 	rest = prefer(rest, inFamily(func(s *service) bool { return s.exposes(port) }))
 	rest = prefer(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
 	var best []*service
-	for _, s := range rest { // of equal families the last wins: Kafka, not the ZooKeeper that it depends on
+	// Among families of equal size the last one wins, which picks Kafka over the ZooKeeper that it depends on.
+	for _, s := range rest {
 		if family := s.family(rest); nodes(family) >= nodes(best) {
 			best = family
 		}
 	}
-	// A service that waits for several members and runs a program of its own is a tool from the same image.
+	// A service that waits for several members and runs a different program is a tool that uses the same image.
 	return prefer(best, func(s *service) bool {
 		awaited := 0
 		alike := 0
@@ -66,7 +67,7 @@ func guessReplicas(services []*service, port int) []*service {
 	})
 }
 
-// prefer returns the services that pass a test, or all if none does.
+// filterOrAll returns the services that pass a test, or all services if none passes.
 func prefer(all []*service, test func(*service) bool) []*service {
 	if some := slices.DeleteFunc(slices.Clone(all), func(s *service) bool { return !test(s) }); len(some) > 0 {
 		return some
@@ -87,7 +88,8 @@ func hasWord(words []string, texts ...string) bool {
 	return slices.ContainsFunc(parts, func(w string) bool { return slices.Contains(words, w) })
 }
 
-// family returns the services among all that have the image of s in any version, or its name with another number.
+// family returns the services among all that are related to s: those with the same image in any version, and those
+// whose name differs only in a trailing number.
 func (s *service) family(all []*service) []*service {
 	stem := func(s *service) string { return strings.TrimRight(s.Name, "0123456789") }
 	return slices.DeleteFunc(slices.Clone(all), func(o *service) bool {
@@ -120,13 +122,13 @@ func (s *service) program() string {
 	return strings.Join(words, " ")
 }
 
-// idles reports whether the service only stays alive, as a toolbox does.
+// idles reports whether the service's command does nothing but keep the container alive, as in a toolbox container.
 func (s *service) idles() bool {
 	command := strings.TrimSpace(strings.Join(s.argv, " "))
 	return strings.HasSuffix(command, "sleep infinity") || strings.HasSuffix(command, "tail -f /dev/null")
 }
 
-// ports returns the TCP ports that the compose file, and then the image, declares for the service.
+// ports returns the service's TCP ports: first those that the compose file declares, then those of the image.
 func (s *service) ports() (ports []int) {
 	var declared []string
 	for _, p := range s.Ports {
@@ -140,10 +142,11 @@ func (s *service) ports() (ports []int) {
 	return ports
 }
 
-// clientPort returns the first port that the service declares, but prefers the protocol's usual one; 0 for none.
+// clientPort returns defaultPort, the protocol's default port, if the service uses it. Otherwise it returns the first
+// port that the service declares, or 0 if there is none.
 func (s *service) clientPort(usual int) int {
 	ports := s.ports()
-	if len(s.Ports) > 0 { // a published port overrides the image's
+	if len(s.Ports) > 0 { // Published ports override the image's ports.
 		ports = ports[:min(len(ports), len(s.Ports))]
 	}
 	if slices.Contains(ports, usual) || s.mentions(usual) && len(s.Ports) == 0 {

@@ -7,25 +7,26 @@ import (
 	"brownout/internal/escape/secret"
 )
 
-// maxSecretFile is the size of the largest secret file whose content is masked, in bytes.
+// maxSecretFileBytes is the size of the largest secret file whose content is masked.
 const maxSecretFile = 32 << 10
 
-// registerVariables registers the secrets among the variables for interpolation. They can end up anywhere.
+// registerVariables registers the secrets among the interpolation variables for masking, because their values can
+// appear anywhere in the project.
 func registerVariables(env map[string]string) {
 	var s secret.Set
 	for name, value := range env {
-		if value != os.Getenv(name) { // brownout's own are known
+		if value != os.Getenv(name) { // The variables of brownout's own environment are already known.
 			s.Learn(secret.Field{Name: name, Text: value})
 		}
 	}
 	s.Register()
 }
 
-// registerSecrets registers the project's secrets, and those that its config files declare.
+// registerSecrets registers for masking the project's secrets, and any secrets found in its config files.
 func (p *project) registerSecrets() {
 	var s secret.Set
 	read := func(file string) string {
-		text, _ := readFile(file, maxSecretFile) // the service that mounts it reports an error
+		text, _ := readFile(file, maxSecretFile) // A read error is reported for the service that mounts the file.
 		return string(text)
 	}
 	for name, f := range p.Secrets {

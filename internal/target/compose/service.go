@@ -21,23 +21,23 @@ import (
 // A service is a service of the project, merged with the configuration of its image.
 type service struct {
 	types.ServiceConfig
-	group   string // name of its node group
+	group   string // name of the service's node group
 	count   int
-	unnamed bool // the file names no image; Image is the name that a build gives it
+	unnamed bool // the compose file names no image, so Image is the name that a build would give it
 	image   image.Image
 
 	argv         []string
 	env          map[string]string
 	container    plan.Container
 	job, replica bool
-	port         int // of a replica
+	port         int // the client port; set only for a replica
 
-	health         []string // command of the health check; nil for none
+	health         []string // command of the health check; nil if there is none
 	healthTimeout  time.Duration
 	healthSchedule plan.HealthSchedule
 }
 
-// newService returns a service with its names, before its image is known.
+// newService returns a service with its group name and image name set. The image itself is looked up later.
 func (p *project) newService(config types.ServiceConfig) *service {
 	s := &service{ServiceConfig: config, count: config.GetScale(), group: groupName(config.Name)}
 	s.unnamed = s.Image == ""
@@ -53,21 +53,22 @@ func (p *project) newService(config types.ServiceConfig) *service {
 	return s
 }
 
-// groupName returns a service's name in a form that is a valid selector and has no other meaning.
+// groupName converts a service name to a group name that is a valid selector and is not a reserved word.
 func groupName(service string) string {
 	name := strings.ToLower(strings.ReplaceAll(service, ".", "-"))
-	if !selector.ValidGroup(name) || name == "any" || name == "nearest" { // values of workload.endpoints
+	// "any" and "nearest" are values of workload.endpoints.
+	if !selector.ValidGroup(name) || name == "any" || name == "nearest" {
 		name = "svc-" + name
 	}
 	return name[:min(len(name), 60)]
 }
 
-// merge resolves a service against its image, by Docker's rules.
+// mergeWithImage combines a service's settings with the configuration of its image, following Docker's rules.
 func (p *project) merge(s *service) {
 	config := s.image.Config
 	entrypoint := config.Entrypoint
 	command := config.Cmd
-	if s.Entrypoint != nil { // also drops the image's command
+	if s.Entrypoint != nil { // Overriding the entrypoint also drops the image's command.
 		entrypoint = slices.DeleteFunc(slices.Clone(s.Entrypoint), func(w string) bool {
 			return w == "" && len(s.Entrypoint) == 1
 		})
@@ -88,7 +89,7 @@ func (p *project) merge(s *service) {
 	for name, value := range s.Environment {
 		if value != nil {
 			s.env[name] = *value
-		} else if name != "PATH" { // a variable without a value also removes the image's
+		} else if name != "PATH" { // A variable without a value also removes the image's variable of that name.
 			delete(s.env, name)
 		}
 	}
@@ -117,7 +118,8 @@ func (p *project) merge(s *service) {
 	s.healthCheck()
 }
 
-// aliases returns the names of a service other than that of its only node.
+// aliases returns the additional host names of a service. It omits the group name if that is already the name of the
+// service's only node.
 func (p *project) aliases(s *service) []string {
 	names := []string{s.Name, s.ContainerName, s.Hostname}
 	if s.count == 1 && s.ContainerName == "" {
@@ -152,11 +154,12 @@ func (s *service) limits() {
 		c.MemoryBytes = cmp.Or(int64(l.MemoryBytes), c.MemoryBytes)
 		c.Pids = cmp.Or(l.Pids, c.Pids)
 	}
-	c.CPUs, _ = strconv.ParseFloat(strconv.FormatFloat(float64(cpus), 'g', -1, 32), 64) // 0.1, not 0.10000000149
+	// Convert through text, so that float32(0.1) becomes 0.1 and not 0.10000000149.
+	c.CPUs, _ = strconv.ParseFloat(strconv.FormatFloat(float64(cpus), 'g', -1, 32), 64)
 	if c.CPUs == 0 {
 		c.CPUs = float64(s.CPUQuota) / float64(cmp.Or(s.CPUPeriod, 100_000))
 	}
-	// -1 is unlimited
+	// A limit of -1 means unlimited, which the plan represents as 0.
 	c.CPUs = max(c.CPUs, 0)
 	c.MemoryBytes = max(c.MemoryBytes, 0)
 	c.Pids = max(c.Pids, 0)

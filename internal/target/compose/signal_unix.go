@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// signalOf parses SIGINT, INT, 2 or SIGRTMIN+3. The empty name is signal 0, for the default.
+// signalOf parses a signal name such as SIGINT, INT, 2 or SIGRTMIN+3. The empty name yields signal 0, which selects the
+// default.
 func signalOf(name string) (sig syscall.Signal, ok bool) {
 	const rtMin, rtMax = 34, 64
 	name = strings.TrimPrefix(strings.ToUpper(name), "SIG")

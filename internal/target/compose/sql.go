@@ -7,7 +7,8 @@ import (
 	"brownout/internal/plan"
 )
 
-// variable returns a service's variable, or the content of the file that NAME_FILE names.
+// envValue returns the value of a service's environment variable. If the variable NAME_FILE is set, it returns the
+// content of that file instead.
 func (p *project) variable(s *service, name string) string {
 	if file := s.env[name+"_FILE"]; file != "" {
 		return strings.TrimRight(p.mounted(s, file), "\r\n")
@@ -15,8 +16,8 @@ func (p *project) variable(s *service, name string) string {
 	return s.env[name]
 }
 
-// sqlLogin returns the account and the database that the usual images create from the replicas' environment. A standby
-// often repeats only some of the primary's variables.
+// sqlLogin returns the account and the database that common database images create from the replicas' environment. It
+// searches all replicas, because a standby often repeats only some of the primary's variables.
 func (p *project) sqlLogin(protocol string) (login plan.Auth, database string) {
 	get := func(prefixes, name string) (value string) {
 		for _, s := range p.services {
@@ -38,7 +39,7 @@ func (p *project) sqlLogin(protocol string) (login plan.Auth, database string) {
 	database = get(prefixes, "DATABASE")
 	root := plan.Auth{User: "root", Password: get(prefixes, "ROOT_PASSWORD")}
 	user := plan.Auth{User: get(prefixes, "USER"), Password: get(prefixes, "PASSWORD")}
-	// Only root may ask whether a node replicates another.
+	// Prefer root, because only root may query a node's replication status.
 	remoteRoot := root.Password != "" && cmp.Or(get(prefixes, "ROOT_HOST"), "%") == "%" &&
 		get(prefixes, "RANDOM_ROOT_PASSWORD") == ""
 	if remoteRoot || user.User == "" || database == "" {
@@ -47,7 +48,7 @@ func (p *project) sqlLogin(protocol string) (login plan.Auth, database string) {
 	return user, database
 }
 
-// database returns the one in which an SQL client creates its table.
+// database returns the database in which an SQL client creates its table, or the virtual host for an AMQP client.
 func (p *project) database() string {
 	if p.speaksAMQP() {
 		return p.virtualHost()

@@ -12,15 +12,16 @@ import (
 	"brownout/internal/plan"
 )
 
-// A store is a well-known stateful server.
+// A store describes a well-known stateful server, such as PostgreSQL or Redis.
 type store struct {
-	names    string // of its images and programs
+	names    string // space-separated names of the store's images and programs
 	port     int
 	protocol string // redis, etcd, http, postgres, mysql or amqp; "" for any other
-	portVars string // variables that set its port
+	portVars string // space-separated environment variables that set the store's port
 }
 
-// stores has databases before the caches, queues and coordinators that run beside them.
+// knownStores lists the well-known stores. Databases come before the caches, queues and coordinators that accompany
+// them.
 var stores = []store{
 	{
 		"postgres postgresql postgis pgvector timescaledb citus patroni spilo", 5432, "postgres",
@@ -49,12 +50,12 @@ var stores = []store{
 	{"memcached", 11211, "", ""},
 }
 
-// variantWords may accompany a store's name in that of an image or a service. Any other word, as in mongo-express,
-// makes it another program.
+// variantWords lists the words that may accompany a store's name in the name of an image or a service. Any other word,
+// as in mongo-express, indicates a different program.
 var variantWords = strings.Fields(`server db database cache stack cluster ha repmgr galera xtradb alpine cp oss docker
 	community enterprise node master primary slave replica standby secondary`)
 
-// storeNamed returns the store that a name stands for, or the zero store.
+// storeNamed returns the store that an image, program or service name refers to, or the zero store.
 func storeNamed(name string) store {
 	var words []string
 	for _, w := range strings.FieldsFunc(strings.ToLower(name), func(r rune) bool { return r == '-' || r == '_' }) {
@@ -71,7 +72,8 @@ func storeNamed(name string) store {
 	return store{}
 }
 
-// store returns the store that the service runs, or the zero store. A store's image also runs its tools.
+// store returns the store that the service runs, or the zero store. It also inspects the command, because a store's
+// image can run the store's client tools too.
 func (s *service) store() store {
 	command := strings.Join(s.argv, " ")
 	server := find(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
@@ -90,7 +92,7 @@ func (s *service) store() store {
 		image = ""
 	}
 	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
-		// These images have no subcommands, so any other command is another program.
+		// The Redis and PostgreSQL images have no subcommands, so any other command is a different program.
 		direct := st.protocol == "redis" || st.protocol == "postgres"
 		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
 		starts := hasWord(strings.Fields(st.names), own) || find(`(\.sh|\.conf|entrypoint)`, own) != ""
@@ -99,7 +101,7 @@ func (s *service) store() store {
 		}
 		return st
 	}
-	for _, st := range stores { // any image, by a port that nothing else uses
+	for _, st := range stores { // Recognize any other image by a port that only one store uses.
 		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !hasWord(auxiliaryWords, s.Name, image) {
 			return st
 		}
@@ -107,7 +109,8 @@ func (s *service) store() store {
 	return store{}
 }
 
-// find returns the first group that is not empty in the last match: a later setting overrides an earlier one.
+// findLast returns the first non-empty group of the last match of expr in text. It uses the last match because a later
+// setting overrides an earlier one.
 func find(expr, text string) string {
 	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
 	if all == nil {
@@ -116,7 +119,7 @@ func find(expr, text string) string {
 	return cmp.Or(all[len(all)-1][1:]...)
 }
 
-// mounted returns the content of a file that the compose file mounts into the service; "" if there is none.
+// readMounted returns the content of a file that the compose file mounts into the service, or "" if there is none.
 func (p *project) mounted(s *service, file string) string {
 	file = within(s.container.Dir, file)
 	for _, m := range slices.Backward(s.container.Mounts) {
@@ -127,12 +130,13 @@ func (p *project) mounted(s *service, file string) string {
 			return m.Content
 		}
 		text, _ := readFile(path.Join(within(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFile)
-		return string(text) // a job may create the file later
+		return string(text) // Ignore a read error, because a job may create the file later.
 	}
 	return ""
 }
 
-// settings returns the configuration files that the service's command names, and then the command, one flag a line.
+// settingsText returns the content of the configuration files that the service's command names, followed by the command
+// with one flag per line.
 func (p *project) settings(s *service) string {
 	var files, flags strings.Builder
 	for i, arg := range s.argv {
@@ -155,7 +159,8 @@ func (p *project) settings(s *service) string {
 	return files.String() + strings.NewReplacer(" --", "\n", " -c ", "\n").Replace(flags.String())
 }
 
-// expandScript replaces the variables of a shell script, and $(cat FILE) of a mounted file.
+// expandScript substitutes the variables in a shell script, and replaces $(cat FILE) with the content of a mounted
+// file.
 func (p *project) expandScript(s *service, script string) string {
 	script = os.Expand(script, func(name string) string {
 		name, rest, _ := strings.Cut(name, ":")
@@ -170,7 +175,8 @@ func (p *project) expandScript(s *service, script string) string {
 	})
 }
 
-// setting returns the value of a flag, or of a line in a configuration file; "" if it is not set.
+// setting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
+// is a regular expression.
 func (p *project) setting(s *service, name string) string {
 	value := find(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settings(s))
 	if text, err := strconv.Unquote(value); err == nil {
@@ -179,7 +185,7 @@ func (p *project) setting(s *service, name string) string {
 	return value
 }
 
-// configuredPort returns the port that a store's command, files or variables set; 0 if they set none.
+// configuredPort returns the port that a store's command, files or variables set, or 0 if they set none.
 func (p *project) configuredPort(s *service) int {
 	st := s.store()
 	text := p.setting(s, "port")
@@ -199,7 +205,7 @@ func (p *project) configuredPort(s *service) int {
 	return portOf(text)
 }
 
-// portOf parses a port; 0 if text is none.
+// parsePort parses a port number. It returns 0 if text is not a valid port.
 func portOf(text string) int {
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
@@ -208,10 +214,10 @@ func portOf(text string) int {
 	return int(port)
 }
 
-// redisPassword returns the password that a Redis service requires; "" if none is known.
+// redisPassword returns the password that a Redis service requires, or "" if none is known.
 func (p *project) redisPassword(s *service) string {
 	password := p.setting(s, "requirepass")
-	if !strings.Contains(s.repository(), "bitnami") { // other images ignore these variables
+	if !strings.Contains(s.repository(), "bitnami") { // Only Bitnami's images read the variables below.
 		return password
 	}
 	return cmp.Or(password, s.env["REDIS_PASSWORD"], s.env["VALKEY_PASSWORD"],

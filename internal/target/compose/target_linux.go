@@ -15,10 +15,11 @@ import (
 	"brownout/internal/target/program"
 )
 
-// A target runs one service. Probes and clients are those of exec.
+// A target runs one compose service. It reuses the probes and clients of the exec target.
 type target struct {
 	*program.Target
-	// Program hides the method of [cluster.Installed]: the plan has the image's ID, and no file of the host runs.
+	// Program is the service's program. The field also shadows the embedded Program method of [cluster.Installed],
+	// which does not apply: the plan holds the image's ID, and no host executable runs.
 	Program   plan.Program
 	home      string
 	furniture cluster.Furniture
@@ -46,7 +47,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, &kind.FieldError{Field: "images", Err: fmt.Errorf("image %s: %w", c.Image, err)}
 	}
-	passwd, _ := image.ReadFile(root, "/etc/passwd") // optional: a numeric user needs neither file
+	passwd, _ := image.ReadFile(root, "/etc/passwd") // Both files are optional, because a numeric user needs neither.
 	group, _ := image.ReadFile(root, "/etc/group")
 	user, err := lookupUser(c.User, c.GroupAdd, string(passwd), string(group))
 	if err != nil {
@@ -61,7 +62,8 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 		Container: &cluster.Container{
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
 			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
-			Omit: []string{realPath(within(dir, c.Archive))}, // it often is in a project that mounts itself
+			// The archive is often inside a project directory that the service mounts.
+			Omit: []string{realPath(within(dir, c.Archive))},
 		},
 		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
 		Limits: cluster.Limits{CPUs: c.CPUs, MemoryBytes: c.MemoryBytes, Pids: c.Pids},
@@ -102,8 +104,8 @@ func (t *target) Command(n *cluster.Node) cluster.Command {
 	}
 	cmd.Restart = cluster.RestartPolicy(c.Restart)
 	cmd.MaxRestarts = c.MaxRestarts
-	cmd.StopSignal, _ = signalOf(c.StopSignal) // validated with the scenario
-	// Nothing in a compose file marks a job that no service waits for, so any auxiliary service may finish.
+	cmd.StopSignal, _ = signalOf(c.StopSignal) // The signal was validated with the scenario.
+	// A compose file cannot mark a job that no service waits for, so any auxiliary service is allowed to exit.
 	cmd.OneShot = !n.Serves() && cmd.Restart != cluster.RestartAlways
 	return cmd
 }

@@ -17,8 +17,8 @@ type account struct {
 	home     string
 }
 
-// lookupUser resolves USER or USER:GROUP, and further groups, in an image's /etc/passwd and /etc/group.
-// A number needs no entry.
+// lookupUser resolves spec, which is USER or USER:GROUP, and the supplementary groups in groupAdd. passwd and group
+// hold the image's /etc/passwd and /etc/group. A numeric ID needs no entry in them.
 func lookupUser(spec string, groupAdd []string, passwd, group string) (account, error) {
 	user, primary, _ := strings.Cut(spec, ":")
 	entry, uid, err := lookupID("user", cmp.Or(user, "0"), passwd)
@@ -53,7 +53,8 @@ func lookupUser(spec string, groupAdd []string, passwd, group string) (account, 
 	return a, nil
 }
 
-// lookupID finds a name or number in a passwd or group file. entry is nil for a number that the file lacks.
+// lookupID finds a name or a numeric ID in the content of a passwd or group file. entry is nil for a numeric ID that
+// the file does not list.
 func lookupID(what, name, file string) (entry []string, id int, err error) {
 	number := name
 	for _, r := range records(file) {
