@@ -18,12 +18,12 @@ import (
 	"brownout/internal/quantity"
 )
 
-// Bounds on an archive's structure.
+// Limits on the structure of an archive.
 const (
-	maxDocument = 4 << 20 // bytes of a manifest or configuration
-	maxMembers  = 100_000 // files in an archive
-	maxLinks    = 40      // symbolic links in one path
-	maxName     = 4096    // bytes of a path
+	maxDocument = 4 << 20 // maximum size of a manifest or configuration
+	maxMembers  = 100_000 // maximum number of files in an archive
+	maxLinks    = 40      // maximum number of symbolic links to follow in one path
+	maxName     = 4096    // maximum length of a path
 )
 
 // An archive gives access to the files of a directory or of a tar file.
@@ -39,8 +39,8 @@ type member struct {
 	link         string
 }
 
-// openArchive opens a directory or a tar file. A compressed file is expanded into an unlinked file in tmp, up to limit
-// bytes; with documentsOnly, members that are too large to be manifests are left out.
+// openArchive opens a directory or a tar file. It expands a compressed file into an unlinked file in the directory tmp,
+// up to limit bytes. If documentsOnly is set, it omits the members that are too large to be manifests.
 func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, error) {
 	st, err := os.Stat(name)
 	if err != nil {
@@ -80,7 +80,8 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 	return a, nil
 }
 
-// index records where each member is in a.file. With spool, it first appends the member to that file.
+// indexMembers records the position of each member in a.file. If spool is set, it first appends the member to that
+// file.
 func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
 	for range maxMembers {
 		h, err := r.Next()
@@ -98,7 +99,7 @@ func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
 		}
 		name := path.Clean("/" + h.Name)
 		switch {
-		case h.Typeflag == tar.TypeSymlink: // docker save links layers that several images share
+		case h.Typeflag == tar.TypeSymlink: // docker save uses symbolic links for layers that several images share.
 			a.members[name] = member{link: path.Join(path.Dir(name), h.Linkname)}
 		case h.Typeflag == tar.TypeLink:
 			a.members[name] = member{link: path.Clean("/" + h.Linkname)}
@@ -142,7 +143,7 @@ func (a *archive) open(name string) (io.ReadCloser, error) {
 	return nil, &fs.PathError{Op: "open", Path: name, Err: fs.ErrNotExist}
 }
 
-// document returns the content of a small file.
+// document returns the content of a file of at most maxDocumentBytes, such as a manifest.
 func (a *archive) document(name string) ([]byte, error) {
 	r, err := a.open(name)
 	if err != nil {
@@ -160,7 +161,7 @@ func readDocument(r io.Reader, name string) ([]byte, error) {
 	return b, err
 }
 
-// openRegular opens a file below dir. It refuses a FIFO, which would block, and a device.
+// openRegular opens a regular file below dir. It rejects devices, and FIFOs, which would block.
 func openRegular(dir *os.Root, name string) (io.ReadCloser, error) {
 	if st, err := dir.Stat(name); err != nil {
 		return nil, err
@@ -173,7 +174,7 @@ func openRegular(dir *os.Root, name string) (io.ReadCloser, error) {
 // decompress returns the content of r, which may be compressed with gzip or zstd.
 func decompress(r io.Reader) (plain io.ReadCloser, compressed bool, err error) {
 	buffered := bufio.NewReaderSize(r, 64<<10)
-	magic, _ := buffered.Peek(4) // a read error recurs on the next read
+	magic, _ := buffered.Peek(4) // A read error is returned again by the next read.
 	switch {
 	case bytes.HasPrefix(magic, []byte{0x1f, 0x8b}):
 		plain, err = gzip.NewReader(buffered)
@@ -190,7 +191,7 @@ func decompress(r io.Reader) (plain io.ReadCloser, compressed bool, err error) {
 	return io.NopCloser(buffered), false, nil
 }
 
-// A budget is a number of bytes that may still be read or written.
+// A byteBudget tracks how many more bytes may be read or written.
 type budget struct{ left, limit int64 }
 
 func newBudget(limit int64) *budget { return &budget{limit, limit} }
@@ -204,7 +205,7 @@ func (b *budget) spend(n int64) error {
 	return nil
 }
 
-// A bounded reader fails when its budget is spent.
+// A budgetReader is a reader that fails once it has exceeded its budget.
 type bounded struct {
 	r      io.Reader
 	budget *budget

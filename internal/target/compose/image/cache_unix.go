@@ -27,13 +27,13 @@ const (
 
 const (
 	defaultLimit = 16 << 30
-	partial      = ".partial" // suffix of whatever is still being written
+	partial      = ".partial" // suffix of the files and directories that are still being written
 )
 
-// A Cache is a directory of unpacked images, each under its ID, and of the listings of archives.
+// A Cache is a directory that holds unpacked images, each under its ID, and the lists of images in archives.
 type Cache struct {
-	Dir   string // "" if the user has none; listings then are not cached
-	Limit int64  // bytes of one image or archive, uncompressed
+	Dir   string // "" if the user has no cache directory, in which case listings are not cached
+	Limit int64  // maximum uncompressed size of one image or archive, in bytes
 }
 
 // DefaultCache returns the cache that the environment selects, by default in the user's cache directory.
@@ -66,7 +66,7 @@ func (c Cache) List(source string) ([]Image, error) {
 		if images, err = list(a, base); err != nil {
 			return nil, err
 		}
-		// The listing is optional, and a torn one does not parse.
+		// Ignore errors. The cached listing is optional, and a partly written one fails to parse.
 		if b, err := json.Marshal(images); err == nil && listing != "" && os.MkdirAll(c.Dir, 0o700) == nil {
 			_ = os.WriteFile(listing, b, 0o600)
 		}
@@ -77,19 +77,20 @@ func (c Cache) List(source string) ([]Image, error) {
 	return images, nil
 }
 
-// listing returns the cache file for this version of an archive; "" for a directory, which is cheap to list.
+// listingPath returns the path of the cached listing for the current version of an archive. It returns "" for a
+// directory, which is cheap to list.
 func (c Cache) listing(source string) string {
 	var st unix.Stat_t
 	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return ""
 	}
-	const format = 2 // raise it when [Image] gets a field
+	const format = 2 // Increment format when [Image] gains a field.
 	version := sha256.Sum256(fmt.Append(nil, format, filepath.Base(source), st.Dev, st.Ino, st.Size, st.Mtim, st.Ctim))
 	return filepath.Join(c.Dir, hex.EncodeToString(version[:16])+".json")
 }
 
-// Unpack returns the root directory of the image with this ID, and unpacks it from source unless it is cached.
-// As root, it gives each file the image's owner plus idBase.
+// Unpack returns the root directory of the image with this ID, and unpacks it from source unless it is cached. When run
+// as root, it adds idBase to the user and group ID of each file.
 func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 	sum, err := hex.DecodeString(strings.TrimPrefix(id, "sha256:"))
 	if err != nil || len(sum) != sha256.Size {
@@ -98,7 +99,8 @@ func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 	if c.Dir == "" {
 		return "", fmt.Errorf("no cache directory for images; set %s", DirEnv)
 	}
-	dir := filepath.Join(c.Dir, fmt.Sprintf("%x-%d-%d", sum, os.Geteuid(), idBase)) // both decide the owners
+	// The effective UID and idBase together determine the files' owners.
+	dir := filepath.Join(c.Dir, fmt.Sprintf("%x-%d-%d", sum, os.Geteuid(), idBase))
 	root := filepath.Join(dir, "rootfs")
 	if _, err := os.Stat(root); err == nil {
 		return root, nil
@@ -119,7 +121,7 @@ func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 		return "", err
 	}
 	defer lock.Close()
-	if _, err := os.Stat(root); err == nil { // another process was first
+	if _, err := os.Stat(root); err == nil { // Another process unpacked the image while this one waited for the lock.
 		return root, nil
 	}
 	if _, err := c.removePartial(); err != nil {
@@ -137,7 +139,8 @@ func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 	return root, nil
 }
 
-// Clean removes what a killed process left half unpacked, and returns the paths. It leaves a busy cache alone.
+// Clean removes the partly unpacked images that killed processes left behind, and returns their paths. It does nothing
+// while another process holds the cache's lock.
 func (c Cache) Clean() ([]string, error) {
 	lock, err := c.lock(unix.LOCK_EX | unix.LOCK_NB)
 	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, unix.EWOULDBLOCK) {
@@ -165,7 +168,7 @@ func (c Cache) lock(how int) (*os.File, error) {
 	return f, nil
 }
 
-// removePartial removes unfinished images. The caller holds the lock.
+// removePartial removes partly unpacked images. The caller must hold the lock.
 func (c Cache) removePartial() (removed []string, err error) {
 	entries, err := os.ReadDir(c.Dir)
 	for _, e := range entries {
@@ -178,7 +181,7 @@ func (c Cache) removePartial() (removed []string, err error) {
 	return removed, err
 }
 
-// extract applies all layers to dir/rootfs. Other users cannot enter dir.
+// extract applies all layers of an image to dir/rootfs. It creates dir so that other users cannot enter it.
 func (c Cache) extract(img Image, dir string, idBase int) error {
 	var disk unix.Statfs_t
 	if err := unix.Statfs(c.Dir, &disk); err != nil {

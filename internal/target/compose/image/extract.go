@@ -15,28 +15,28 @@ import (
 )
 
 const (
-	maxEntries = 2_000_000 // files of an image, in all layers
-	maxDepth   = 128       // directories in a path
+	maxEntries = 2_000_000 // maximum number of files in all layers of an image
+	maxDepth   = 128       // maximum number of directories in a path
 	maxID      = 65535     // largest user and group id that a node maps
 	nobody     = 65534
-	entryCost  = 4096 // bytes charged for each file, directory and link
+	entryCost  = 4096 // bytes charged to the write budget for each file, directory and link
 
 	whiteout = ".wh."         // prefix of an entry that deletes a file of a lower layer
-	opaque   = ".wh..wh..opq" // entry that empties its directory of the lower layers' files
+	opaque   = ".wh..wh..opq" // name of an entry that deletes the lower layers' files in its directory
 )
 
-// implied describes a directory that no layer lists.
+// impliedDirHeader is the header used for a directory that no layer lists.
 var implied = &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}
 
 // An extractor applies layers to a directory. Every operation goes through an [os.Root].
 type extractor struct {
 	root          *os.Root
-	idBase        int  // added to every owner
-	owners        bool // set owners, which needs root
+	idBase        int  // offset added to every user and group ID
+	owners        bool // whether to set the files' owners, which requires root
 	read, written *budget
 	entries       int
-	fresh         map[string]bool // paths that the current layer wrote, and their parents
-	skipped       map[string]bool // devices and FIFOs, to which hard links may refer
+	fresh         map[string]bool // paths that the current layer wrote, and their parent directories
+	skipped       map[string]bool // devices and FIFOs that were not created; hard links may still refer to them
 }
 
 func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
@@ -46,7 +46,7 @@ func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
 	}
 }
 
-// layer applies one layer and returns the digest of its uncompressed bytes.
+// applyLayer applies one layer and returns the digest of its uncompressed bytes.
 func (x *extractor) layer(r io.Reader) (digest string, err error) {
 	plain, _, err := decompress(r)
 	if err != nil {
@@ -65,14 +65,14 @@ func (x *extractor) layer(r io.Reader) (digest string, err error) {
 			return "", err
 		}
 		x.entries += 1 + len(h.Name)/256
-		if x.entries > maxEntries { // long names cost memory
+		if x.entries > maxEntries { // A long name counts as several entries, because it uses more memory.
 			return "", fmt.Errorf("more than %d files", maxEntries)
 		}
 		if err := x.entry(h, files); err != nil {
 			return "", fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 	}
-	if _, err := io.Copy(io.Discard, in); err != nil { // padding counts for the digest
+	if _, err := io.Copy(io.Discard, in); err != nil { // Read the trailing padding, which is part of the digest.
 		return "", err
 	}
 	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), nil
@@ -117,7 +117,7 @@ func (x *extractor) entry(h *tar.Header, content io.Reader) error {
 	return x.create(name, h, content)
 }
 
-// create makes an entry at a path that does not exist.
+// create creates the entry h at a path that does not exist yet.
 func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err error) {
 	if err := x.written.spend(entryCost); err != nil {
 		return err
@@ -128,7 +128,9 @@ func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err e
 		err = x.root.Mkdir(name, 0o700)
 	case tar.TypeReg, tar.TypeGNUSparse:
 		err = x.file(name, h.Size, content)
-	case tar.TypeSymlink: // the target is only ever resolved within the root: here by resolve, on a node by the kernel
+	case tar.TypeSymlink:
+		// The link's target needs no check. It is only resolved within the root, here by resolveLinks and on a node by
+		// the kernel.
 		err = x.root.Symlink(h.Linkname, name)
 	case tar.TypeLink:
 		to, err := x.locate(h.Linkname)
@@ -158,7 +160,7 @@ func (x *extractor) file(name string, size int64, content io.Reader) error {
 	return errors.Join(err, f.Close())
 }
 
-// attributes sets owner, mode and time. Files lose setuid and setgid.
+// setAttributes sets an entry's owner, mode and modification time. It clears the setuid and setgid bits of files.
 func (x *extractor) attributes(name string, h *tar.Header) error {
 	if x.owners {
 		if err := x.root.Lchown(name, x.idBase+mapped(h.Uid), x.idBase+mapped(h.Gid)); err != nil {
@@ -171,7 +173,7 @@ func (x *extractor) attributes(name string, h *tar.Header) error {
 		return nil
 	case tar.TypeDir:
 		if !x.owners {
-			mode |= 0o700 // only root writes into a read-only directory
+			mode |= 0o700 // Only root can write into a read-only directory.
 		}
 		return x.root.Chmod(name, mode&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid))
 	}
@@ -185,7 +187,7 @@ func mapped(id int) int {
 	return id
 }
 
-// parents creates the directories that a layer implies without listing them.
+// createParents creates the directories that a layer implies without listing them.
 func (x *extractor) parents(dir string) error {
 	if st, err := x.root.Lstat(dir); err == nil && st.IsDir() {
 		for ; !x.fresh[dir]; dir = path.Dir(dir) {
@@ -200,7 +202,8 @@ func (x *extractor) parents(dir string) error {
 	return x.create(dir, implied, nil)
 }
 
-// hide removes what lower layers have at a path. Entries of the current layer stay, whatever their order.
+// removeLower removes the files that lower layers have at a path. It keeps the entries of the current layer, regardless
+// of their order in the layer.
 func (x *extractor) hide(name string) error {
 	if x.fresh[name] {
 		return x.hideBelow(name)
@@ -227,7 +230,7 @@ func (x *extractor) hideBelow(dir string) error {
 	return err
 }
 
-// locate returns the path of an entry with the links among its parents resolved.
+// resolveEntryPath returns the path of an entry, with the symbolic links among its parent directories resolved.
 func (x *extractor) locate(name string) (string, error) {
 	if len(name) > maxName {
 		return "", fmt.Errorf("the path has more than %d bytes", maxName)
@@ -240,12 +243,12 @@ func (x *extractor) locate(name string) (string, error) {
 	return path.Join(dir, path.Base(name)), err
 }
 
-// resolve follows the symbolic links in a path as if root were the root directory. The path need not exist.
+// resolveLinks follows the symbolic links in a path as if root were the root directory. The path need not exist.
 func resolve(root *os.Root, name string) (string, error) {
 	done := "/"
 	rest := strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
-		next := path.Join(done, rest[0]) // ".." stops at the root
+		next := path.Join(done, rest[0]) // Joining ".." cannot go above the root.
 		rest = rest[1:]
 		if len(next) > maxName || strings.Count(next, "/") > maxDepth {
 			return "", syscall.ENAMETOOLONG

@@ -6,5 +6,5 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// flush writes the file system of dir to disk, so that a crash of the host cannot leave a cached image with holes.
+// flush syncs the file system that contains dir, so that a host crash cannot leave an incomplete image in the cache.
 func flush(dir *os.File) error { return unix.Syncfs(int(dir.Fd())) }

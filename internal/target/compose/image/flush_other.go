@@ -4,5 +4,5 @@ package image
 
 import "os"
 
-// flush syncs only the directory: no node runs from this cache.
+// flush syncs only the directory itself. That suffices, because nodes do not run on this system.
 func flush(dir *os.File) error { return dir.Sync() }

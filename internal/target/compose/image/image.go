@@ -15,15 +15,15 @@ import (
 
 // An Image is one image of an archive or layout, for one platform.
 type Image struct {
-	ID       string    // digest of its configuration, which covers the content of its layers
-	Names    []string  // tags, as the archive spells them
-	Digests  []string  // of the manifests and indexes that lead to it; old archives have none
-	Platform string    // linux/amd64
+	ID       string    // digest of the image's configuration, which covers the content of its layers
+	Names    []string  // the image's tags, as written in the archive
+	Digests  []string  // digests of the manifests and indexes that refer to the image; old archives have none
+	Platform string    // such as linux/amd64
 	Config   v1.Config // entrypoint, environment, volumes, ...
-	Layers   []Layer   // lowest first
+	Layers   []Layer   // the layers, starting with the base layer
 	Source   string    `json:"-"` // path of the archive or layout
 
-	HealthStartInterval time.Duration // of Config.Healthcheck, whose type lacks the field
+	HealthStartInterval time.Duration // start interval of Config.Healthcheck, whose type lacks that field
 }
 
 // A Layer is a tar file of changes, possibly compressed.
@@ -35,7 +35,7 @@ type Layer struct {
 // Platform is the only platform whose images run on this host.
 const Platform = "linux/" + runtime.GOARCH
 
-// A NotFoundError reports that no archive has an image.
+// A NotFoundError reports that none of the archives contains a requested image.
 type NotFoundError struct {
 	Ref       string
 	Platforms []string // other platforms for which the image exists
@@ -48,8 +48,9 @@ func (e *NotFoundError) Error() string {
 	return fmt.Sprintf("image %s is in none of target.images", e.Ref)
 }
 
-// Find returns the first image that ref names, by Docker's rules: postgres is library/postgres:latest.
-// If ref has a digest, an archive that records none matches by the whole name or by the tag, and exact is false.
+// Find returns the first image that ref names, following Docker's rules: for example, postgres means
+// library/postgres:latest. If ref has a digest, an image without recorded digests matches by the whole name or by the
+// tag, and exact is then false.
 func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	tag, digest, _ := strings.Cut(ref, "@")
 	if _, err := name.ParseReference(ref); err != nil {
@@ -63,7 +64,7 @@ func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	rules := []func(Image) bool{
 		tagged(tag),
 		func(i Image) bool { return i.ID == ref },
-		tagged("localhost/" + tag), // as podman and buildah name their builds
+		tagged("localhost/" + tag), // podman and buildah name their builds with this prefix.
 	}
 	if digest != "" {
 		rules = []func(Image) bool{
@@ -96,7 +97,7 @@ func SameRepository(a, b string) bool {
 	return errX == nil && errY == nil && x.Context().Name() == y.Context().Name()
 }
 
-// canonical returns a tag with its registry, namespace and version; an invalid tag stays as it is.
+// canonicalTag returns a tag with its registry, namespace and version filled in. It returns an invalid tag unchanged.
 func canonical(tag string) string {
 	t, err := name.NewTag(tag)
 	if err != nil {

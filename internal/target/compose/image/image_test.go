@@ -23,7 +23,7 @@ import (
 	"brownout/internal/target/compose/image/imagetest"
 )
 
-// layer builds a layer from entries such as "dir/", "file=text", "link->target", "hard=>target" and "device!".
+// buildLayer builds a layer from entries such as "dir/", "file=text", "link->target", "hard=>target" and "device!".
 func layer(lines ...string) []byte {
 	var entries []imagetest.Entry
 	for _, line := range lines {
@@ -43,7 +43,7 @@ func layer(lines ...string) []byte {
 	return imagetest.Tar(entries...)
 }
 
-// tree lists a directory in the notation of layer.
+// listTree lists a directory in the notation of buildLayer.
 func tree(t *testing.T, dir string) string {
 	var all []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
@@ -86,7 +86,7 @@ func zstded(b []byte) []byte {
 	return w.EncodeAll(b, nil)
 }
 
-// apply extracts layers into parent/root, and fails the test if anything else in parent changes.
+// applyLayers extracts layers into parent/root, and fails the test if anything else in parent changes.
 func apply(t *testing.T, layers ...[]byte) (dir string, err error) {
 	parent := t.TempDir()
 	write(t, filepath.Join(parent, "outside/secret"), []byte("s"))
@@ -162,10 +162,10 @@ func FuzzLayers(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		var layers [][]byte
 		func() {
-			defer func() { _ = recover() }() // a name that tar cannot encode
+			defer func() { _ = recover() }() // layersOf panics on a name that tar cannot encode.
 			layers = layersOf(text)
 		}()
-		_, _ = apply(t, layers...) // checks that nothing leaves the root
+		_, _ = apply(t, layers...) // applyLayers checks that nothing outside the root changes.
 	})
 }
 
@@ -187,12 +187,13 @@ func TestOwnersAndModes(t *testing.T) {
 	}
 }
 
-// hub is the default registry as archives and compose files spell it.
+// dockerHub is the default registry, as archives and compose files spell it.
 var hub = strings.TrimPrefix(name.DefaultRegistry, "index.")
 
 var sample = imagetest.Image{Name: "db:1", Layers: layersOf("a=1 b=2 | .wh.a=")}
 
-// layout returns the files of an OCI layout with sample for two platforms, and a third whose blobs are absent.
+// ociLayout returns the files of an OCI layout. The layout holds sampleImage for two platforms, and a third manifest
+// whose blobs are missing.
 func layout(annotations map[string]string) (files []imagetest.Entry) {
 	add := func(kind types.MediaType, b []byte) v1.Descriptor {
 		files = append(files, imagetest.File("blobs/sha256/"+imagetest.Digest(b).Hex, b))

@@ -14,9 +14,9 @@ import (
 	v1 "github.com/google/go-containerregistry/pkg/v1"
 )
 
-// Bounds on the manifests of one archive.
+// Limits on the manifests of one archive.
 const (
-	maxDocuments = 64 << 20 // bytes of all documents read
+	maxDocuments = 64 << 20 // maximum total size of the manifests and configurations that are read
 	maxManifests = 2000
 	maxLayers    = 256
 )
@@ -24,19 +24,20 @@ const (
 // Annotations that name an image in an OCI index.
 const (
 	fullName = "io.containerd.image.name"
-	refName  = "org.opencontainers.image.ref.name" // a full name, or only a tag
+	refName  = "org.opencontainers.image.ref.name" // holds either a full name or only a tag
 )
 
 // A lister collects the images of one archive.
 type lister struct {
 	*archive
-	base      string // the archive's file name without extensions: the repository of images without one
+	base      string // the archive's file name without extensions, used as the repository of images that have none
 	images    []Image
 	manifests int
 	bytes     int
 }
 
-// list returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive is both.
+// listImages returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive has both
+// formats.
 func list(a *archive, base string) ([]Image, error) {
 	l := &lister{archive: a, base: base}
 	var index v1.IndexManifest
@@ -83,13 +84,14 @@ func (l *lister) names(d v1.Descriptor) []string {
 	return []string{l.base + ":" + ref, ref}
 }
 
-// descend adds the images below a descriptor. Absent blobs are no error: an archive holds only the pulled platforms.
+// addFromDescriptor adds the images below a descriptor. A missing blob is not an error, because an archive holds only
+// the platforms that were pulled.
 func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 	l.manifests++
 	if l.manifests > maxManifests {
 		return fmt.Errorf("more than %d manifests", maxManifests)
 	}
-	if d.Platform != nil && d.Platform.OS == "unknown" { // an attestation
+	if d.Platform != nil && d.Platform.OS == "unknown" { // Skip attestations, which have the platform "unknown".
 		return nil
 	}
 	var doc struct {
@@ -113,7 +115,7 @@ func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 		}
 	}
 	if kind := doc.Config.MediaType; doc.Config.Digest.Hex == "" || kind != "" && !kind.IsConfig() {
-		return nil // an index, a signature or another artifact
+		return nil // The document is an index, a signature or another artifact, and not an image.
 	}
 	var layers []string
 	for _, layer := range doc.Layers {
@@ -126,14 +128,14 @@ func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 	return err
 }
 
-// add records an image. want is the digest of its configuration, if known.
+// add records an image. want is the expected digest of its configuration, or "" if that is unknown.
 func (l *lister) add(config, want string, layers, names, digests []string) error {
-	var file struct { // not v1.ConfigFile: some builders write dates that it rejects
+	var file struct { // Do not use v1.ConfigFile, because some builders write dates that it rejects.
 		OS, Architecture string
 		Config           v1.Config
 		RootFS           v1.RootFS
 	}
-	var extra struct { // what v1.Config lacks
+	var extra struct { // extra holds the field that v1.Config lacks.
 		Config struct {
 			Healthcheck struct{ StartInterval time.Duration }
 		}
