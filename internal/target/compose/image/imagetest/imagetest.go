@@ -18,7 +18,7 @@ type Entry struct {
 	Content []byte
 }
 
-// File returns a regular, executable file.
+// File returns the entry for a regular, executable file.
 func File(name string, content []byte) Entry {
 	return Entry{tar.Header{Name: name, Typeflag: tar.TypeReg, Mode: 0o755}, content}
 }
@@ -53,7 +53,7 @@ func (i Image) ConfigFile(arch string) []byte {
 	return JSON(file)
 }
 
-// Save returns an archive as docker save wrote it before version 25.
+// Save returns an archive in the format that docker save used before Docker 25.
 func Save(images ...Image) []byte {
 	var files []Entry
 	var manifest []map[string]any
@@ -77,7 +77,7 @@ func Digest(b []byte) v1.Hash {
 	return v1.Hash{Algorithm: "sha256", Hex: fmt.Sprintf("%x", sha256.Sum256(b))}
 }
 
-// JSON encodes plain data.
+// JSON returns the JSON encoding of v. It panics if v cannot be encoded.
 func JSON(v any) []byte {
 	b, err := json.Marshal(v)
 	must(err)
