@@ -13,12 +13,14 @@ import (
 	"brownout/cluster"
 )
 
-// get makes an occasional request to an admin socket; frequent ones use an asker.
+// adminGet sends a GET request to an admin socket on a new connection. Frequent requests use a [kvserver.Asker]
+// instead.
 func get(ctx context.Context, socket, path string, into any) error {
 	return request(ctx, socket, http.MethodGet, path, nil, into)
 }
 
-// post sends an operator's request. A request that the node finds invalid returns a [cluster.Rejection].
+// adminPost sends an operator's request to an admin socket. It returns a [cluster.Rejection] if the node rejects the
+// request as invalid or unsupported.
 func post(ctx context.Context, socket, path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
@@ -51,7 +53,7 @@ func request(ctx context.Context, socket, method, path string, body []byte, into
 		return nil
 	}
 	failure := struct{ Error string }{resp.Status}
-	_ = reply.Decode(&failure) // without a message, the status is the message
+	_ = reply.Decode(&failure) // If the body has no message, the HTTP status serves as the message.
 	if resp.StatusCode == http.StatusBadRequest || resp.StatusCode == http.StatusNotImplemented {
 		return &cluster.Rejection{Message: failure.Error}
 	}

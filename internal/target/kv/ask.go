@@ -16,14 +16,14 @@ import (
 
 // An Answer is kvserver's reply to one command.
 type Answer struct {
-	Text         string // as redis-cli prints it
+	Text         string // the reply, formatted as redis-cli prints it
 	Error        bool   // the reply is an error
 	Addr         string // address of the node that replied
-	Call, Return int64  // send and receive times on the host's monotonic clock, ns
+	Call, Return int64  // send and receive times in ns, on the host's monotonic clock
 }
 
-// Ask sends one command to the node that serves its key, words[1]. It first finds that node and connects with a
-// read-only command, so the timing is that of a client that already knows the cluster.
+// Ask sends the command in words to the node that serves its key, words[1]. It first finds and connects to that node
+// with a read-only command, so the timing is that of a client that already knows the cluster.
 func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addrs []string, words []string) (Answer, error) {
 	if len(words) < 2 {
 		return Answer{}, errors.New("the command has no key")
@@ -44,7 +44,7 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 	return Answer{}, fmt.Errorf("no node serves %s: %w", words[1], errors.Join(errs...))
 }
 
-// askAt asks one node. It returns where else to ask if that node does not serve the key.
+// askNode sends a command to one node. If that node does not serve the key, next is the address to try instead.
 func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string) (a Answer, next string, err error) {
 	conn, err := dial(ctx, addr)
 	if err != nil {
@@ -80,7 +80,7 @@ func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net
 	if err != nil {
 		return a, "", err
 	}
-	if to, ok := redirect(r, addrs); ok { // the leader changed just now: not done
+	if to, ok := redirect(r, addrs); ok { // The leader has just changed, so the command was not executed.
 		return a, to, nil
 	}
 	a.Text = r.String()
@@ -88,10 +88,11 @@ func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net
 	return a, "", nil
 }
 
-// maxRedirects bounds how often one question follows a redirect.
+// maxRedirects limits how many redirects Ask follows from one starting node.
 const maxRedirects = 3
 
-// redirect is where a -MOVED sends its reader. Only known nodes are followed.
+// redirectTarget returns the address in a -MOVED reply. ok is false for any other reply, and for an address that is not
+// in known.
 func redirect(r resp.Reply, known []string) (addr string, ok bool) {
 	f := strings.Fields(r.Text)
 	if r.Kind != '-' || len(f) != 3 || f[0] != "MOVED" || !slices.Contains(known, f[2]) {

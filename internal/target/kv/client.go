@@ -28,14 +28,15 @@ func NewDialer() *client.Dialer {
 	}
 }
 
-// How nodes answer reads, as clients are told, and that with which each answers by itself.
+// optionReads is the client option that holds the nodes' read mode. readsLocal is the mode in which each node serves
+// reads from its own state.
 const (
 	optionReads = "reads"
 	readsLocal  = "local"
 )
 
-// Leaders implements [client.Asker]. In CLUSTER SLOTS a node stands in for a leader that it
-// does not know. Where nodes answer reads by themselves, CLUSTER INFO must rule that out.
+// Leaders implements [client.Asker]. A node that does not know a shard's leader lists itself in CLUSTER SLOTS. With
+// local reads, Leaders also sends CLUSTER INFO to rule out that case.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	var before, list, after resp.Reply
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
@@ -63,8 +64,8 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	return leaders, nil
 }
 
-// leadersOf reads an answer to CLUSTER SLOTS: a range for each shard, with its first slot, its last,
-// and its nodes, the leader first.
+// parseLeaders returns each shard's leader address from a CLUSTER SLOTS reply. The reply has one entry per shard, which
+// holds the first slot, the last slot and the nodes, with the leader first.
 func leadersOf(r resp.Reply) (out []string) {
 	for _, shard := range r.List {
 		if len(shard.List) < 3 || len(shard.List[2].List) < 2 {
@@ -80,7 +81,7 @@ func leadersOf(r resp.Reply) (out []string) {
 type caller struct {
 	client.Conns
 	to    workload.Cluster
-	local bool // nodes answer reads by themselves
+	local bool // each node serves reads from its own state
 	out   []byte
 }
 
@@ -107,17 +108,19 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.Attempt{Reply: rep}
 	}
 	a := client.Attempt{Result: errorOf(r), Err: err}
-	if a.Result == client.Maybe && r.Kind != '-' { // an answer to another question: those that follow would be, too
+	// The reply belongs to another request, so all later replies would be mismatched too.
+	if a.Result == client.Maybe && r.Kind != '-' {
 		c.Drop(addr)
 	}
-	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 { // MOVED slot host:port
+	// The reply has the form "MOVED slot host:port".
+	if f := strings.Fields(r.Text); a.Result == client.Moved && len(f) == 3 {
 		a.To = c.to.EndpointAt(f[2])
 	}
 	return a
 }
 
-// errorOf says what an answer that is none means for its operation; see
-// package kvserver for the meaning of the words.
+// classifyFailure returns the attempt result for a reply that is not a success. Package kvserver defines the error
+// codes.
 func errorOf(r resp.Reply) client.Result {
 	if r.Kind != '-' {
 		return client.Maybe
@@ -130,7 +133,7 @@ func errorOf(r resp.Reply) client.Result {
 	case "ERR", "NOSESSION", "NOPROTO":
 		return client.Refused
 	}
-	return client.Maybe // UNKNOWN, and words that we do not know
+	return client.Maybe // This covers UNKNOWN and any unrecognized error code.
 }
 
 // ShardOf implements [client.Sharder].

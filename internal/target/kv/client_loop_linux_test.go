@@ -17,7 +17,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// The generator's event loop hands every unusual reply to the client, which must neither resend nor misreport.
+// The load generator's event loop hands every unusual reply to the client. The client must not resend an operation that
+// may have been applied, or report a wrong outcome.
 func TestEventLoopKeepsOutcomes(t *testing.T) {
 	t.Parallel()
 	answers := map[int64]struct {
@@ -33,7 +34,8 @@ func TestEventLoopKeepsOutcomes(t *testing.T) {
 		6: {"+O", history.Unknown, 1},
 		7: {"+OK\r\n+OK\r\n", history.OK, 1},
 	}
-	const every = 40 // tens of operations, so that most run in the loop
+	// The unusual replies repeat after this many tens of operations, so most operations stay in the event loop.
+	const every = 40
 	s, sends := newFake(t), map[int64]int{}
 	s.mu.Lock()
 	s.decide = func(args []string) (string, bool) {

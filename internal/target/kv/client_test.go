@@ -19,8 +19,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// A fakeKV answers commands as kvserver does, out of a map. decide may answer
-// first; the answer "" hangs up, "…" stays silent.
+// A fakeKV is a fake kvserver that stores its values in a map. If intercept is set, it may override the reply to a
+// command. The reply "" closes the connection, and "…" sends nothing.
 type fakeKV struct {
 	ln     net.Listener
 	decide func(args []string) (string, bool)
@@ -87,7 +87,7 @@ func (s *fakeKV) serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for {
-		r, err := resp.Read(in) // a command is an array of strings, as replies may be
+		r, err := resp.Read(in) // resp.Read can parse a command too, because a command is an array of strings.
 		if err != nil {
 			return
 		}
@@ -212,7 +212,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		name   string
 		answer string
 		want   history.Outcome
-		asked  string // how often: 1, or "more"
+		asked  string // expected number of sends: "1" or "more"
 	}{
 		{"certainly not done: tried again, then failed", "-UNAVAIL no leader is known\r\n", history.Fail, "more"},
 		{"perhaps done: unknown, and never tried again", "-UNKNOWN no answer from a quorum\r\n", history.Unknown, "1"},
@@ -235,7 +235,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 			asked := 0
 			s.decide = func([]string) (string, bool) {
 				asked++
-				if asked > 7 { // a deadline could end the retries in the middle of an attempt
+				if asked > 7 { // End the retries here, because a deadline could end them in the middle of an attempt.
 					return "-ERR enough\r\n", true
 				}
 				return answer, true
@@ -261,7 +261,7 @@ func TestNobodyListeningIsAFailure(t *testing.T) {
 	}
 }
 
-// TestEachShardHasItsLeader: a redirect for one key is remembered for its shard, and for no other.
+// The client must remember a redirect for the key's shard, and for no other shard.
 func TestEachShardHasItsLeader(t *testing.T) {
 	const shards = 2
 	servers := []*fakeKV{newFake(t), newFake(t)}
@@ -294,8 +294,8 @@ func TestEachShardHasItsLeader(t *testing.T) {
 	}
 }
 
-// TestLocalReadsGoToTheLeader: a node that answers reads by itself sends no client to the leader,
-// but the reads at the end of a run must find what was acknowledged.
+// With local reads, a follower does not redirect reads. The client must still read from the leader, because the final
+// reads of a run must find all acknowledged writes.
 func TestLocalReadsGoToTheLeader(t *testing.T) {
 	behind, leader := newFake(t), newFake(t)
 	host, port, _ := net.SplitHostPort(leader.addr())
@@ -327,8 +327,8 @@ func TestRedirectsLeadToTheLeaderAndAreRemembered(t *testing.T) {
 		wantA, wantB  int
 		wantLeaderGot int
 	}{
-		{"leader", 1, 0, 4}, // once, then never again
-		{"n2", 0, 4, 4},     // asked every time
+		{"leader", 1, 0, 4}, // The client is redirected only once.
+		{"n2", 0, 4, 4},     // The client tries n2 first every time.
 		{"any", 4, 0, 4},
 		{"n3", 0, 0, 4},
 	} {
@@ -353,7 +353,7 @@ func TestLeaderThatDiesIsReplaced(t *testing.T) {
 		t.Fatalf("first operation: %+v", rep)
 	}
 	a.close()
-	time.Sleep(50 * time.Millisecond) // the end of the connection is noticed before anything is sent
+	time.Sleep(50 * time.Millisecond) // Let the client notice the closed connection before it sends anything.
 	if rep := do(t, c, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n2" {
 		t.Errorf("after the leader's end: %+v", rep)
 	}
@@ -373,7 +373,7 @@ func TestClientIsUsableAfterUnknown(t *testing.T) {
 	if rep := do(t, c, time.Second, put); rep.Outcome != history.Unknown {
 		t.Fatalf("silence: %+v", rep)
 	}
-	// Were the first answer to come now, it must not be taken for the second's.
+	// A late reply to the first request must not be mistaken for the reply to the second.
 	if rep := do(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
 		t.Errorf("after it: %+v", rep)
 	}

@@ -19,7 +19,7 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// sources returns all telemetry sources of a cluster.
+// telemetrySources returns all telemetry sources of a cluster.
 func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 	t.Helper()
 	peers := map[netip.Addr]string{}
@@ -59,7 +59,7 @@ func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 	return append(all, host.Source())
 }
 
-// A failover on real nodes, watched by telemetry.
+// This test runs a failover on real nodes, and checks that telemetry is sampled during it.
 func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
@@ -99,8 +99,8 @@ func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
 	}
 }
 
-// checkNames connects to each address that a node's name has. A program that connects by
-// name takes them in turn, and each that refuses costs it a round trip.
+// checkHostsFileAddrs connects to each address that the hosts file lists for a node. A program that connects by name
+// tries the addresses in turn, and each refused connection costs it a round trip.
 func checkNames(t *testing.T, ctx context.Context, c *cluster.Cluster) {
 	t.Helper()
 	found := 0

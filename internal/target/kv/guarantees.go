@@ -7,7 +7,8 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// guarantees hold at every endpoint, and also with a planted bug: that is what makes it a bug.
+// guarantees returns kvserver's guarantees for config. They apply at every endpoint. They also apply with a planted
+// bug, which is meant to violate them.
 func guarantees(config map[string]string, _ int) run.Guarantees {
 	g := run.Guarantees{
 		Consistency: kind.Promised("kvserver with reads: readindex guarantees linearizable reads and writes"),
@@ -26,7 +27,8 @@ func guarantees(config map[string]string, _ int) run.Guarantees {
 	return g
 }
 
-// failover allows for a message that times out and a split vote: each timeout is drawn up to twice its setting.
+// failoverTime returns how long kvserver's timeouts may delay a failover. It allows for one RPC that times out and for
+// a split vote. Raft randomizes the heartbeat and election timeouts up to twice their settings.
 func failover(config map[string]string) time.Duration {
 	return kind.Duration(config, "rpc_timeout") + 2*kind.Duration(config, "heartbeat") +
 		2*kind.Duration(config, "election")

@@ -11,7 +11,7 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// Kind is kvserver, brownout's own store.
+// Kind describes kvserver, brownout's own store.
 var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
 	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
@@ -19,10 +19,10 @@ var Kind = kind.Kind{
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},
-	Fixed: []string{"log", "shards"}, // the log that is there decides them
+	Fixed: []string{"log", "shards"}, // The existing log on disk determines these settings.
 }
 
-// adminPaths are what its nodes serve on their admin socket.
+// adminPaths lists the paths that kvserver's nodes serve on their admin socket.
 var adminPaths = []string{
 	"/metrics", "/clock", "/debug/pprof/heap",
 	"/transfer", "/codec", "/collector",
@@ -31,12 +31,12 @@ var adminPaths = []string{
 
 var onOff = []string{"true", "false"}
 
-// defencesOff has the value that turns each defence off.
+// defencesOff maps each defence setting to the value that turns it off.
 var defencesOff = map[string]string{
 	"defend": "false", "drop_abandoned": "false", "max_queue_wait": "0s", "step_down_after": "0s", "hand_over": "false",
 }
 
-// settings are those of kvserver that an experiment is about. The defaults are its own.
+// settings lists the kvserver settings that are relevant to experiments. The defaults are kvserver's own.
 var settings = []kind.Setting{
 	{
 		Name: "log", Form: kind.Word, Words: []string{"wal", "bolt", "memory"}, Default: "wal",
@@ -172,7 +172,7 @@ var settings = []kind.Setting{
 	},
 }
 
-// cacheSettings are those by which its nodes write through to a cache.
+// cacheSettings lists the settings that control how the nodes write through to a cache.
 var cacheSettings = []kind.Setting{
 	{
 		Name: "timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms",
@@ -193,7 +193,7 @@ var cacheSettings = []kind.Setting{
 	},
 }
 
-// refuses reports an action that these settings do not allow.
+// refusalReason explains why config does not allow an operator action. msg is empty if the action is allowed.
 func refuses(action string, config map[string]string, _ int) (msg, hint string) {
 	if action == "store.defragment" && config["log"] != "bolt" {
 		return "kvserver with log: " + config["log"] + " has no free pages to release",
@@ -202,7 +202,7 @@ func refuses(action string, config map[string]string, _ int) (msg, hint string) 
 	return "", ""
 }
 
-// check says what is wrong with settings together.
+// checkSettings returns the errors in the combination of settings.
 func check(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
@@ -231,15 +231,16 @@ func check(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// Variants cycles through the read modes, log stores, snapshot rates and timeouts for the runs of a hunt.
+// Variants returns the --set overrides for one run of a hunt. Successive runs cycle through the read modes, log stores,
+// snapshot rates and timeouts. unreachable lists the moments that cannot occur with those overrides.
 func Variants(run int) (out [][]string, unreachable []string) {
 	const set = "target.config."
 	out = [][]string{{set + "reads=" + []string{"readindex", "lease"}[run%2]}}
-	switch run % 3 { // snapshots that cover nearly the whole log, frequent ones, or rare ones
+	switch run % 3 { // Cycle through snapshots that cover nearly the whole log, frequent snapshots, and rare snapshots.
 	case 0:
 		out = append(out,
 			[]string{set + "snapshot_threshold=32", set + "snapshot_interval=50ms", set + "trailing_logs=1"})
-		unreachable = []string{"snapshot install"} // a wal still serves deleted entries from its newest file
+		unreachable = []string{"snapshot install"} // The WAL still serves deleted entries from its newest file.
 	case 1:
 		out = append(out,
 			[]string{set + "snapshot_threshold=16", set + "snapshot_interval=20ms", set + "trailing_logs=64"})
@@ -247,7 +248,7 @@ func Variants(run int) (out [][]string, unreachable []string) {
 	default:
 		unreachable = []string{"snapshot install", "log truncation"}
 	}
-	if run%4 != 3 { // elections shorter than most faults
+	if run%4 != 3 { // In three of four runs, make elections shorter than most faults.
 		out = append(out, []string{set + "heartbeat=300ms", set + "election=300ms", set + "lease=150ms"})
 	}
 	return out, unreachable

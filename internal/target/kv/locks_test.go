@@ -17,8 +17,8 @@ import (
 	"brownout/kvserver"
 )
 
-// TestEveryLockModeIsLinearizable has clients at work on three nodes of each
-// mode, with snapshots on the way, and judges their history.
+// TestEveryLockModeIsLinearizable runs concurrent clients against three nodes in each lock mode, with frequent
+// snapshots, and checks the history.
 func TestEveryLockModeIsLinearizable(t *testing.T) {
 	t.Parallel()
 	for i, mode := range []string{"global", "rw", "sharded", "lockfree-read"} {
@@ -66,7 +66,7 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 	}
 }
 
-// work has clients do operations on few keys.
+// runClients runs concurrent clients that send random operations on a few keys, and returns their history.
 func work(t *testing.T, ends []workload.Endpoint) (ops []history.Op) {
 	const clients, each, keys = 8, 400, 5
 	var mu sync.Mutex

@@ -49,8 +49,8 @@ func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(c
 	return nil
 }
 
-// RemoveMember implements [cluster.Reconfigurable]. A leader hands over first, which spares the clients an election
-// timeout.
+// RemoveMember implements [cluster.Reconfigurable]. If the node is a leader, it first transfers leadership, which
+// spares the clients an election timeout.
 func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 	req := kvserver.MemberRequest{Peer: kvserver.Peer{ID: n.Name()}}
 	for req.Shard = range t.Shards() {
@@ -70,7 +70,7 @@ func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 	return nil
 }
 
-// leader waits until one of n's peers leads a shard and serves.
+// waitForLeader waits until one of n's peers leads a shard and serves reads, and returns that peer.
 func (t *Server) leader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
 	err = poll(ctx, func() error {
 		var term uint64
@@ -99,7 +99,7 @@ func (t *Server) status(ctx context.Context, n *cluster.Node) (kvserver.Status, 
 	return t.asker(n.Admin(), "status").Status(ctx)
 }
 
-// poll calls try until it succeeds, and returns its last error when ctx ends.
+// poll calls try until it succeeds. If ctx ends first, poll returns the last error of try.
 func poll(ctx context.Context, try func() error) error {
 	for {
 		err := try()
@@ -133,7 +133,7 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maint
 	return post(ctx, n.Admin(), maintenancePaths[op], struct{}{})
 }
 
-// Marker implements [cluster.Maintained]. With shards, a marker is the sum over them.
+// Marker implements [cluster.Maintained]. With several shards, a marker's value is the sum over all shards.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	var s kvserver.Storage
 	err := get(ctx, n.Admin(), "/storage", &s)

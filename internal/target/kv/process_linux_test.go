@@ -40,7 +40,7 @@ var testLoad = plan.Load{
 	Mix: []plan.Share{{Kind: "get", P: 0.4}, {Kind: "put", P: 0.3}, {Kind: "cas", P: 0.1}, {Kind: "append", P: 0.1}, {Kind: "delete", P: 0.1}},
 }
 
-// inNamespace starts a fake server and a load generator in a namespace of their own.
+// startInNamespace starts a fake server and a load generator in a new network namespace.
 func inNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec) {
 	t.Helper()
 	needs.Host(t, needs.Root)
@@ -188,7 +188,7 @@ func TestKilledGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 		_, err := g.Run(ctx, spec)
 		failed <- err
 	}()
-	for { // until there is something to recover
+	for { // Wait until the spool holds enough operations to recover.
 		if st, err := os.Stat(spec.Spool); err == nil && st.Size() > 4000 {
 			break
 		}

@@ -18,7 +18,7 @@ import (
 	"brownout/kvserver"
 )
 
-// Ports of kvserver on its node's addresses.
+// The ports on which kvserver listens.
 const (
 	kvClientPort = 6379
 	kvRaftPort   = 7000
@@ -33,21 +33,22 @@ const (
 	kvStages     = kvNotes + "/stages.bin"
 )
 
-// Server starts kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first node calls an
-// election on its first start; with several shards, each node does so for its own.
+// Server is the target that runs kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first
+// node starts an election on its first start. With several shards, each node does so for its own shards.
 type Server struct {
 	config   map[string]any
-	through  map[string]any // the nodes' settings of downstream; nil: they write through to nothing
+	through  map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
 	mu       sync.Mutex
-	askers   map[asked]*kvserver.Asker // of what is asked for many times a second
-	own      map[string]map[string]any // settings of single nodes, by their names; see Reset
-	founders map[string][]peer         // each founder's peers at its first start
+	askers   map[asked]*kvserver.Asker // persistent connections for requests that are sent many times a second
+	own      map[string]map[string]any // settings that Reset has overridden, by node name
+	founders map[string][]peer         // the peer list of each founding member at its first start, by node name
 }
 
 // Open is the target's [kind.Constructor].
 func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config) }
 
-// New returns the target for settings, which are fields of kvserver's configuration. It reports all errors at once.
+// New returns the target for the given settings, which are fields of kvserver's configuration. It reports all errors at
+// once.
 func New(settings map[string]string) (*Server, error) {
 	t := &Server{config: map[string]any{}, own: map[string]map[string]any{}, askers: map[asked]*kvserver.Asker{}}
 	t.founders = map[string][]peer{}
@@ -67,7 +68,7 @@ func New(settings map[string]string) (*Server, error) {
 	return t, nil
 }
 
-// Through implements [cluster.Caching]. The cache is a single kvserver.
+// Through implements [cluster.Caching]. It makes the nodes write through to the cache, which is a single kvserver.
 func (t *Server) Through(settings map[string]string) error {
 	t.through = map[string]any{}
 	for name, value := range settings {
@@ -82,7 +83,7 @@ func (t *Server) Through(settings map[string]string) error {
 	return nil
 }
 
-// typed is a setting as JSON has it.
+// jsonValue converts a setting to an integer or a boolean if it parses as one, so that it gets the right JSON type.
 func typed(value string) any {
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return n
@@ -93,7 +94,7 @@ func typed(value string) any {
 	return value
 }
 
-// check says what kvserver says of the settings.
+// validate checks the settings with kvserver's own configuration parser.
 func (t *Server) check() error {
 	probe, err := t.example()
 	if err == nil {
@@ -102,19 +103,19 @@ func (t *Server) check() error {
 	return err
 }
 
-// example is the configuration of a node in a cluster of one, beside a cache.
+// exampleConfig returns the configuration of the node in a single-node cluster with a cache.
 func (t *Server) example() ([]byte, error) {
 	return t.json([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0, cluster.IP4(2))
 }
 
-// A peer is what the configuration needs of a node.
+// A peer holds the properties of a node that kvserver's configuration needs.
 type peer struct {
 	name  string
 	host  string // see [cluster.Node.Host]
 	addr  netip.Addr
-	ip6   netip.Addr // invalid if it has none
-	joins bool       // it is added to a running cluster
-	cpus  int        // CPUs that it has to itself; 0 if it shares the host's
+	ip6   netip.Addr // invalid if the node has no IPv6 address
+	joins bool       // the node is added to a running cluster
+	cpus  int        // number of CPUs dedicated to the node; 0 if it shares the host's
 }
 
 func peerOf(n *cluster.Node) peer {
@@ -125,7 +126,8 @@ func peerOf(n *cluster.Node) peer {
 	return p
 }
 
-// peers returns the list in n's configuration. A founder keeps the list of its first start, as kvserver requires.
+// peers returns the peer list for n's configuration. A founding member keeps the list of its first start, as kvserver
+// requires.
 func (t *Server) peers(n *cluster.Node) (peers []peer) {
 	for _, p := range n.Peers() {
 		peers = append(peers, peerOf(p))
@@ -141,13 +143,14 @@ func (t *Server) peers(n *cluster.Node) (peers []peer) {
 	return t.founders[n.Name()]
 }
 
-// member is how the other nodes and the clients reach it.
+// member returns the peer's ID and the addresses at which the other nodes and the clients reach it.
 func (p peer) member() kvserver.Peer {
 	at := func(port int) string { return p.host + ":" + strconv.Itoa(port) }
 	return kvserver.Peer{ID: p.name, Raft: at(kvRaftPort), Client: at(kvClientPort)}
 }
 
-// listens is where it serves clients: on all addresses that its name has.
+// listenAddrs returns the comma-separated addresses on which the peer serves clients. They cover all addresses that its
+// name resolves to.
 func (p peer) listens() string {
 	if !p.ip6.IsValid() {
 		return hostPort(p.addr, kvClientPort)
@@ -157,13 +160,14 @@ func (p peer) listens() string {
 
 func hostPort(a netip.Addr, port int) string { return netip.AddrPortFrom(a, uint16(port)).String() }
 
-// json is the configuration of peer me; cache is where they write through to.
+// configJSON returns the configuration of peers[self]. cache is the address of the cache that the nodes write through
+// to.
 func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	c := maps.Clone(t.config)
 	t.mu.Lock()
 	own := t.own[peers[me].name]
 	if lock, ok := own["lock"]; ok && lock != "sharded" {
-		delete(c, "lock_shards") // of the lock before
+		delete(c, "lock_shards") // lock_shards applied only to the previous lock mode.
 	}
 	maps.Copy(c, own)
 	t.mu.Unlock()
@@ -194,8 +198,8 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	return json.MarshalIndent(c, "", "  ")
 }
 
-// cacheJSON is the configuration of the cache: one node that keeps nothing, and
-// whose requests are nobody's story.
+// cacheJSON returns the configuration of the cache. The cache is a single node that keeps its log in memory and does
+// not trace its requests.
 func cacheJSON(me peer) ([]byte, error) {
 	client := hostPort(me.addr, kvClientPort)
 	raft := hostPort(me.addr, kvRaftPort)
@@ -234,7 +238,7 @@ func (t *Server) Shards() int {
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	peers := slices.Clone(t.peers(n))
 	me := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
-	now := peerOf(n) // it listens on its current addresses
+	now := peerOf(n) // The node must listen on its current addresses, which may have changed since its first start.
 	peers[me].addr = now.addr
 	peers[me].ip6 = now.ip6
 	var config []byte
@@ -243,12 +247,14 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	case n:
 		config, err = cacheJSON(peers[0])
 	case nil:
-		config, err = t.json(peers, me, netip.Addr{}) // invalid as a downstream: kvserver reports it
+		// There is no cache. If a downstream is configured, kvserver reports the invalid address.
+		config, err = t.json(peers, me, netip.Addr{})
 	default:
 		config, err = t.json(peers, me, c.IP4())
 	}
 	if err != nil {
-		config = fmt.Appendf(nil, "%q", err) // cannot happen: it was encoded before; kvserver would say what it is
+		// This cannot happen, because the settings were encoded before. If it does, kvserver fails on this text.
+		config = fmt.Appendf(nil, "%q", err)
 	}
 	return cluster.Command{
 		Argv:  []string{"/bin/brownout", "kvserver", "--config", "/" + kvConfigFile},
@@ -262,7 +268,7 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	// A leader serves once the barrier of its term is applied; a follower, once it knows a leader.
+	// A leader is ready once it has applied the barrier of its term. A follower is ready once it knows a leader.
 	ready := func(g kvserver.GroupStatus) bool { return g.Leader != "" && (g.Role != "leader" || g.Readable) }
 	out := cluster.Status{Node: n.Name(), Role: st.Role, Leader: st.Leader, Term: st.Term, Applied: st.Applied, Ready: ready(st.GroupStatus)}
 	for _, g := range st.Shards {
@@ -293,7 +299,8 @@ func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 	return n, metrics[run.LogFsyncTime], ok
 }
 
-// An asked thing has a connection of its own, so that nobody waits for others' answers.
+// An askerKey identifies the connection for one kind of request to one admin socket. Each kind has its own connection,
+// so that no request waits for the reply to another kind.
 type asked struct{ socket, what string }
 
 func (t *Server) asker(socket, what string) *kvserver.Asker {
@@ -307,7 +314,7 @@ func (t *Server) asker(socket, what string) *kvserver.Asker {
 	return a
 }
 
-// numbers makes flat numbers of what a node says.
+// flattenMetrics converts a node's metrics to a flat map from metric name to value.
 func numbers(m kvserver.Metrics) map[string]float64 {
 	v := map[string]float64{
 		run.KVClients: float64(m.Clients), run.KVCommands: float64(m.Commands), run.KVFailures: float64(m.Failures),
@@ -367,7 +374,8 @@ func numbers(m kvserver.Metrics) map[string]float64 {
 	return v
 }
 
-// raftNumbers adds what Raft says of one group: of several shards, raft_… is shard 0's.
+// addRaftMetrics adds the statistics of one Raft group to v. With several shards, the metrics with the plain raft_
+// prefix are those of shard 0.
 func raftNumbers(v map[string]float64, group string, stats map[string]string) {
 	for name, stat := range map[string]string{
 		run.KVRaftCommitIndex: "commit_index", run.KVRaftAppliedIndex: "applied_index", run.KVRaftLastLogIndex: "last_log_index",

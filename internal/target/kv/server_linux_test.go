@@ -106,7 +106,7 @@ func TestWrongSettingsAreNamedAllAtOnce(t *testing.T) {
 	}
 }
 
-// startKV runs a kvserver of one node in this process.
+// startKV runs a single-node kvserver in this process.
 func startKV(t testing.TB) (addr, admin string) {
 	t.Helper()
 	free := func() string {
@@ -133,7 +133,7 @@ func startKV(t testing.TB) (addr, admin string) {
 	return c.Client, c.Admin
 }
 
-// The real server against the real client, and its numbers.
+// This test runs the real client against the real server, and then checks the server's metrics.
 func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 	addr, admin := startKV(t)
 	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})

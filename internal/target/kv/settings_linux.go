@@ -12,7 +12,7 @@ import (
 	"brownout/kvserver"
 )
 
-// decided are the fields of kvserver's configuration that the cluster sets.
+// managedFields lists the fields of kvserver's configuration that brownout sets, and that a scenario must not set.
 var decided = []string{"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps", "downstream"}
 
 // Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
@@ -46,7 +46,7 @@ func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]
 	t.own[n.Name()] = now
 	t.mu.Unlock()
 	wanted, err := t.wanted(n)
-	if err != nil { // the next start shall not fail for it
+	if err != nil { // Restore the previous settings, so that the invalid ones do not break the next start.
 		t.mu.Lock()
 		t.own[n.Name()] = before
 		t.mu.Unlock()
@@ -56,7 +56,7 @@ func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]
 	return wanted, nil
 }
 
-// wanted are the settings with which a node's program would start now.
+// nextStartSettings returns the settings with which a node's program would start now.
 func (t *Server) wanted(n *cluster.Node) (map[string]string, error) {
 	full, err := kvserver.ParseConfig(t.Command(n).Files[kvConfigFile])
 	if err != nil {
@@ -65,7 +65,7 @@ func (t *Server) wanted(n *cluster.Node) (map[string]string, error) {
 	return withDefences(full)
 }
 
-// InForce implements [cluster.Resettable].
+// InForce implements [cluster.Resettable]. It queries the node for its active settings.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
@@ -84,7 +84,8 @@ func withDefences(c kvserver.Config) (map[string]string, error) {
 	return all, err
 }
 
-// words returns the fields of v, but for those named, as a scenario would write them.
+// fieldsAsSettings returns the JSON fields of v in the form in which a scenario writes them. It omits the fields listed
+// in without.
 func words(v any, without []string) (map[string]string, error) {
 	b, err := json.Marshal(v)
 	if err != nil {

@@ -16,7 +16,7 @@ func TestSettingsInForce(t *testing.T) {
 	}
 	for name, want := range map[string]string{
 		"log": "bolt", "reads": "readindex", "heartbeat": "300ms",
-		"election": "300ms", // follows the heartbeat
+		"election": "300ms", // The election timeout defaults to the heartbeat timeout.
 		"id":       "", "peers": "", "downstream": "",
 	} {
 		if config[name] != want {
