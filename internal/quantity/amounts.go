@@ -12,7 +12,7 @@ import (
 
 var counts = []unit{{"", 1}, {"k", 1e3}, {"M", 1e6}}
 
-// ParseCount parses a number of things: "128", "10k", "1M", "1_000", "1e3".
+// ParseCount parses a count, such as "128", "10k", "1M", "1_000" or "1e3".
 func ParseCount(s string) (int64, error) {
 	num, name, err := split(s, "count", "10k")
 	if err != nil {
@@ -26,7 +26,7 @@ func ParseCount(s string) (int64, error) {
 	return 0, fmt.Errorf("%q is not a count: write it as 128, 10k or 1M", s)
 }
 
-// Count prints a number of things as [ParseCount] reads it.
+// Count formats a count in a form that [ParseCount] accepts.
 func Count(v int64) string { return format(v, counts) }
 
 // ParsePercent parses "30%" as 30.
@@ -43,13 +43,13 @@ func ParsePercent(s string) (float64, error) {
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)
 	}
 	e := noUnit(num, "%")
-	if v, _ := scaled(num, 100).Float64(); v <= 100 { // it may be a fraction
+	if v, _ := scaled(num, 100).Float64(); v <= 100 { // The number may be meant as a fraction, as in 0.07 for 7%.
 		e.Choices = slices.Insert(e.Choices, 0, Percent(v))
 	}
 	return 0, e
 }
 
-// Percent prints 30 as "30%".
+// Percent formats 30 as "30%".
 func Percent(v float64) string { return plain(v) + "%" }
 
 // AsCPUPercent converts millicores or CPUs, such as "500m" or "1.5 cores", to a percentage of one CPU. It returns any
@@ -141,16 +141,16 @@ func (r Rate) String() string {
 	return PerSecond(r.PerS)
 }
 
-// PerSecond prints an absolute rate.
+// PerSecond formats an absolute rate, as in "2000/s".
 func PerSecond(v float64) string { return plain(v) + "/s" }
 
-// A Ratio compares with the baseline: "3x baseline" or "80% of baseline".
+// A Ratio is a value relative to the baseline, such as "3x baseline" or "80% of baseline".
 type Ratio struct {
-	Value   float64 // as written: 3, or 80
+	Value   float64 // the number as written: 3 for "3x", or 80 for "80%"
 	Percent bool
 }
 
-// Factor returns the multiplier of the baseline's value.
+// Factor returns the number by which the baseline's value is multiplied.
 func (r Ratio) Factor() float64 {
 	if r.Percent {
 		return r.Value / 100

@@ -6,28 +6,29 @@ import (
 	"strings"
 )
 
-// The first unit is the base; printing uses the largest that divides.
+// In each list, the first unit is the base unit. Formatting uses the largest unit that divides the value.
 var (
 	sizes     = []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
 	bitRates  = []unit{{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}, {"Tbit/s", 1e12}}
 	byteRates = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
 )
 
-// prefixes are decimal without an i and binary with one, as in SI and Kubernetes.
+// prefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i, and
+// decimal otherwise.
 var prefixes = map[string]unit{
 	"": {"", 1}, "k": {"k", 1e3}, "m": {"M", 1e6}, "g": {"G", 1e9}, "t": {"T", 1e12},
 	"ki": {"Ki", 1 << 10}, "mi": {"Mi", 1 << 20}, "gi": {"Gi", 1 << 30}, "ti": {"Ti", 1 << 40},
 }
 
-// dataUnit matches a prefix, bits or bytes, and "per second"; each may be missing.
+// dataUnitPattern matches a unit that consists of a prefix, bits or bytes, and "per second". Each part is optional.
 var dataUnit = pattern(`^(?i)([kmgt]i?)?(bits?|bytes?|b)?\s*(ps|/\s*s(?:ec(?:ond)?)?)?$`)
 
-// A data is an amount or a rate of bits or bytes.
+// A dataAmount is a parsed amount or rate of bits or bytes.
 type data struct {
 	num     string
 	prefix  unit
-	base    string // as written: "", b, B, or a word
-	written string // the whole unit
+	base    string // the base unit as written: "", "b", "B", or a word such as "bytes"
+	written string // the whole unit as written
 	rate    bool
 }
 
@@ -43,9 +44,10 @@ func parseData(s, what, example string) (data, error) {
 	return data{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
 }
 
-// is reports whether the unit is spelled out as word, which is bit or byte.
+// spellsOut reports whether the base unit is spelled out as word, which is "bit" or "byte".
 func (d data) is(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
 
+// withBase formats the amount with its number and prefix, followed by the given base unit.
 func (d data) in(base string) string { return d.num + d.prefix.name + base }
 
 func (d data) value(what string) (int64, error) {
@@ -66,7 +68,7 @@ func ParseSize(s string) (int64, error) {
 	return d.value("size")
 }
 
-// Size prints a number of bytes as [ParseSize] reads it.
+// Size formats a number of bytes in a form that [ParseSize] accepts.
 func Size(v int64) string { return format(v, sizes) }
 
 // ParseBitRate parses bits per second: "10Mbit/s", "1Gbps", "100mbit", "100Mb/s".
@@ -83,7 +85,7 @@ func ParseBitRate(s string) (int64, error) {
 	return 0, ambiguous(s, d.in("bit/s"), d.in("B/s"))
 }
 
-// BitRate prints bits per second as [ParseBitRate] reads them.
+// BitRate formats bits per second in a form that [ParseBitRate] accepts.
 func BitRate(v int64) string { return format(v, bitRates) }
 
 // ParseByteRate parses bytes per second: "1MiB/s", "10MB/s", "10mb/s". Mb/s, in mixed case, is ambiguous.
@@ -100,7 +102,7 @@ func ParseByteRate(s string) (int64, error) {
 	return 0, ambiguous(s, d.in("B/s"), d.in("bit/s"))
 }
 
-// ByteRate prints bytes per second as [ParseByteRate] reads them.
+// ByteRate formats bytes per second in a form that [ParseByteRate] accepts.
 func ByteRate(v int64) string { return format(v, byteRates) }
 
 // AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
@@ -113,8 +115,8 @@ func AsBitRate(s string) string {
 	return s
 }
 
-// AsByteRate respells a rate in bytes or in spelled-out bits so that it cannot be taken for a bit rate. It returns any
-// other text unchanged.
+// AsByteRate rewrites a rate in bytes or in spelled-out bits so that it cannot be mistaken for a bit rate. It returns
+// any other text unchanged.
 func AsByteRate(s string) string {
 	d, _ := parseData(s, "", "")
 	if v, err := ParseBitRate(s); err == nil && d.is("bit") && v%8 == 0 {
@@ -126,7 +128,7 @@ func AsByteRate(s string) string {
 	return s
 }
 
-// AsSize respells a size without a B, such as 512m, so that it cannot be taken for a count or a duration. It returns
+// AsSize rewrites a size without a B, such as 512m, so that it cannot be mistaken for a count or a duration. It returns
 // any other text unchanged.
 func AsSize(s string) string {
 	if d, err := parseData(s, "", ""); err == nil && d.written != "" && d.base == "" && !d.rate {

@@ -19,7 +19,8 @@ var durations = []unit{
 	{"d", int64(24 * time.Hour)},
 }
 
-// durationNames are the other names of each of durations. All may end in a plural s.
+// durationAliases lists the alternative names of each unit in durationUnits, in the same order. Each may end in a
+// plural s.
 var durationNames = [][]string{
 	{"nsec", "nanosecond"},
 	{"usec", "microsecond"},
@@ -30,8 +31,8 @@ var durationNames = [][]string{
 	{"day"},
 }
 
-// ParseDuration parses a duration that is not negative: "20ms", "1m30s", "200us" (or µs), ".5s", "2 min", "0". Several
-// parts go from the larger unit to the smaller.
+// ParseDuration parses a non-negative duration, such as "20ms", "1m30s", "200us" (or µs), ".5s", "2 min" or "0". The
+// parts of a compound duration must go from the largest unit to the smallest.
 func ParseDuration(s string) (time.Duration, error) {
 	var sum int64
 	least := len(durations)
@@ -74,7 +75,7 @@ func ParseDuration(s string) (time.Duration, error) {
 	}
 }
 
-// durationUnit returns the unit called name and its index in durations, or -1.
+// durationUnit returns the unit called name and its index in durationUnits. The index is -1 if there is no such unit.
 func durationUnit(name string) (unit, int) {
 	name = strings.NewReplacer("µ", "u", "μ", "u").Replace(strings.ToLower(name))
 	for i, u := range durations {
@@ -85,7 +86,7 @@ func durationUnit(name string) (unit, int) {
 	return unit{}, -1
 }
 
-// Near adapts the choices for a duration to a field whose values are usually about typical. In a field of several
+// Near adjusts the suggested units for a duration, given the typical value of its field. If that value is several
 // seconds, 4 can only mean 4s, while 500 may still mean 500ms.
 func (e *UnitError) Near(typical time.Duration) {
 	v, err := strconv.ParseFloat(e.Number, 64)
@@ -98,8 +99,8 @@ func (e *UnitError) Near(typical time.Duration) {
 	}
 }
 
-// Duration prints d, which must not be negative, as [ParseDuration] reads it:
-// exactly, in the unit a person would choose.
+// Duration formats d exactly, in the most natural unit and in a form that [ParseDuration] accepts. d must not be
+// negative.
 func Duration(d time.Duration) string {
 	switch {
 	case d == 0:
@@ -124,7 +125,7 @@ func Duration(d time.Duration) string {
 	return b.String()
 }
 
-// decimal prints v/per, where per is a power of ten, without trailing zeros.
+// formatDecimal formats v/per without trailing zeros. per must be a power of ten.
 func decimal(v, per int64) string {
 	s := fmt.Sprint(v / per)
 	if v%per == 0 {
@@ -145,7 +146,7 @@ func ParseSpread(s string) (Spread, error) {
 		return Spread{Mean: m}, err
 	}
 	d, err := ParseDuration(dev)
-	if e, ok := errors.AsType[*UnitError](err); ok { // a choice must be a whole value
+	if e, ok := errors.AsType[*UnitError](err); ok { // Each suggestion must be a complete value, so add the mean to it.
 		for i, c := range e.Choices {
 			e.Choices[i] = Duration(m) + " ± " + c
 		}

@@ -10,15 +10,15 @@ import (
 	"time"
 )
 
-// What reports print is measured, and rounded to three digits that matter. What a
-// scenario says is printed exactly; see [Duration] and [Size].
+// These are the units for measured values, which reports round to three significant digits. Values from a scenario are
+// printed exactly instead; see [Duration] and [Size].
 
 var (
 	times         = []unit{{"ns", 1}, {"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}}
 	measuredBytes = append(sizes[:len(sizes):len(sizes)], unit{"PiB", 1 << 50})
 )
 
-// Digits prints v with three significant digits, or all digits before the decimal point.
+// Digits formats v with three significant digits, or with all digits before the decimal point if there are more.
 func Digits(v float64) string {
 	switch a := math.Abs(v); {
 	case a >= 99.95:
@@ -30,7 +30,7 @@ func Digits(v float64) string {
 	return plain(rounded)
 }
 
-// Time prints a measured duration given in ns: 22.1ms.
+// Time formats a measured duration given in ns, as in "22.1ms".
 func Time(ns int64) string {
 	if ns == 0 {
 		return "0s"
@@ -38,10 +38,10 @@ func Time(ns int64) string {
 	return measured(float64(ns), times)
 }
 
-// At prints a point in time of a run, to the millisecond: 8.003s.
+// At formats a time offset in a run, given in ns, to the millisecond, as in "8.003s".
 func At(ns int64) string { return plain(math.Round(float64(ns)/1e6)/1e3) + "s" }
 
-// measured prints v in the largest unit of which it has one, once rounded.
+// formatMeasured formats v in the largest unit in which its rounded value is at least 1.
 func measured(v float64, units []unit) string {
 	i := 0
 	for i+1 < len(units) && math.Abs(v) >= float64(units[i+1].size)*0.9995 {
@@ -50,13 +50,14 @@ func measured(v float64, units []unit) string {
 	return Digits(v/float64(units[i].size)) + units[i].name
 }
 
-// named are the units that the end of a field's name tells.
+// unitsBySuffix maps the suffix of a field's name to the units for its value.
 var named = []struct {
 	suffix string
 	units  []unit
 }{{"_ns", times}, {"_bytes_per_s", byteRates}, {"_bits_per_s", bitRates}, {"_bytes", measuredBytes}}
 
-// Field prints a fault parameter in the unit that its name's suffix implies: add_ns 20e6 is "add 20ms".
+// Field formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
+// 20e6 becomes "add 20ms".
 func Field(name string, v any) string {
 	if list, ok := v.(string); ok && name == "trace" {
 		return name + " " + traceOf(list)
@@ -65,7 +66,8 @@ func Field(name string, v any) string {
 	if !ok {
 		return fmt.Sprintf("%s %v", name, v)
 	}
-	if name == "size_bytes" && f < 9000 && math.Mod(f, 512) != 0 { // as an MTU, of which each byte counts
+	// Print a size such as an MTU exactly, because each byte matters.
+	if name == "size_bytes" && f < 9000 && math.Mod(f, 512) != 0 {
 		return "size " + plain(f) + "B"
 	}
 	for _, n := range named {
@@ -79,7 +81,7 @@ func Field(name string, v any) string {
 	return name + " " + Digits(f)
 }
 
-// ratesOf describes a recorded bandwidth, or returns "" for another list.
+// summarizeRates summarizes a recorded bandwidth trace. It returns "" if list is not a list of rates.
 func ratesOf(list string) string {
 	var all []float64
 	for step := range strings.SplitSeq(list, ",") {
@@ -97,14 +99,14 @@ func ratesOf(list string) string {
 		measured(slices.Max(all), bitRates))
 }
 
-// traceOf describes a list of recorded delays or rates, which may have thousands.
+// summarizeTrace summarizes a list of recorded delays or rates, which may have thousands of entries.
 func traceOf(list string) string {
 	if rates := ratesOf(list); rates != "" {
 		return rates
 	}
 	var all []time.Duration
 	for word := range strings.SplitSeq(list, ",") {
-		d, _ := time.ParseDuration(strings.TrimSpace(word)) // the scenario's check has read them
+		d, _ := time.ParseDuration(strings.TrimSpace(word)) // The durations were validated with the scenario.
 		all = append(all, d)
 	}
 	if len(all) == 1 {
@@ -114,7 +116,7 @@ func traceOf(list string) string {
 		Time(int64(slices.Max(all))))
 }
 
-// number64 is a number of any type, as files and programs have them.
+// toFloat64 converts a value of any integer or floating-point type to float64, and reports whether v has such a type.
 func number64(v any) (float64, bool) {
 	switch r := reflect.ValueOf(v); {
 	case r.CanInt():

@@ -16,10 +16,10 @@ import (
 	"sync"
 )
 
-// longest is the length of the longest text that is looked at.
+// maxTextLen is the length, in bytes, of the longest text that the parsers accept.
 const longest = 64
 
-// A unit is a word and how many base units it is.
+// A unit is a unit of measurement, with its name and its size in base units.
 type unit struct {
 	name string
 	size int64
@@ -37,7 +37,7 @@ func (e *UnitError) Error() string {
 		strings.TrimPrefix(strings.Join(e.Choices[:last], ", ")+" or "+e.Choices[last], " or ")
 }
 
-// Keep removes the choices that are not valid, unless none is.
+// Keep removes the choices for which valid returns false. If no choice is valid, it keeps them all.
 func (e *UnitError) Keep(valid func(choice string) bool) {
 	if kept := slices.DeleteFunc(slices.Clone(e.Choices), func(c string) bool { return !valid(c) }); len(kept) > 0 {
 		e.Choices = kept
@@ -56,7 +56,7 @@ func ambiguous(text, one, other string) error {
 	return fmt.Errorf("%s is ambiguous; write %s or %s", text, one, other)
 }
 
-// pattern compiles a regular expression on first use.
+// lazyRegexp returns a function that compiles a regular expression on first use.
 func pattern(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
@@ -66,8 +66,8 @@ var (
 	thousands     = pattern(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
 )
 
-// split returns the number at the start of s, in a form that strconv reads, and the text after it without outer
-// spaces. what names the quantity in errors, and example is a valid one.
+// splitNumber returns the number at the start of s, in a form that strconv accepts, and the remaining text with spaces
+// trimmed. what names the quantity in errors, and example is a valid value to suggest.
 func split(s, what, example string) (num, rest string, err error) {
 	if len(s) > longest {
 		return "", "", fmt.Errorf("%q... is not a %s: %d characters", s[:20], what, len(s))
@@ -94,7 +94,7 @@ func split(s, what, example string) (num, rest string, err error) {
 	return decimal, rest, nil
 }
 
-// scaled returns num, which split has returned, times size.
+// scaled returns num times size. num must be a result of splitNumber.
 func scaled(num string, size int64) *big.Rat {
 	r, _ := new(big.Rat).SetString(num)
 	return r.Mul(r, new(big.Rat).SetInt64(size))
@@ -102,7 +102,8 @@ func scaled(num string, size int64) *big.Rat {
 
 func isZero(num string) bool { return scaled(num, 1).Sign() == 0 }
 
-// whole returns num units as a whole number of base units.
+// toBaseUnits converts num units of u to base units. It returns an error unless the result is a whole number that fits
+// in an int64.
 func whole(num string, u unit, what string) (int64, error) {
 	r := scaled(num, u.size)
 	if !r.IsInt() {
@@ -114,7 +115,8 @@ func whole(num string, u unit, what string) (int64, error) {
 	return r.Num().Int64(), nil
 }
 
-// float returns the float64 that is nearest to r, if plain prints it short enough to be parsed again.
+// ratToFloat returns the float64 nearest to r. It returns an error if the formatted value would be too long to parse
+// again.
 func float(r *big.Rat) (float64, error) {
 	v, _ := r.Float64()
 	if len(plain(v))+len("/s") > longest {
@@ -125,7 +127,7 @@ func float(r *big.Rat) (float64, error) {
 
 func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
-// folded returns s in lower case without spaces.
+// normalize returns s in lower case and without spaces.
 func folded(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
 
 func names(units []unit) string {
@@ -136,7 +138,7 @@ func names(units []unit) string {
 	return strings.Join(words, ", ")
 }
 
-// format prints v in the largest of the first n units that divides it.
+// formatExact formats v in the largest of the units that divides it.
 func format(v int64, units []unit) string {
 	for i := len(units) - 1; i > 0; i-- {
 		if v != 0 && v%units[i].size == 0 {

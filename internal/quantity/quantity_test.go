@@ -74,7 +74,7 @@ func TestDurationsPrintAndParseToTheSame(t *testing.T) {
 	}
 }
 
-// law is one parser with its printer; print(parse(s)) must be a fixed point.
+// roundTrips pairs each parser with its formatter. The result of print(parse(s)) must be a fixed point.
 var laws = []struct {
 	name  string
 	again func(string) (string, error)
@@ -211,8 +211,8 @@ func TestRespelling(t *testing.T) {
 	}
 }
 
-// FuzzLaws: whatever a parser accepts prints to text that parses to the same
-// value, and prints the same again.
+// FuzzLaws checks that every value that a parser accepts is formatted as text that parses to the same value, and that
+// formatting it again gives the same text.
 func FuzzLaws(f *testing.F) {
 	for _, s := range []string{
 		"20ms", "1m30s", "5ms ± 1ms", "64KiB", "10k", "10Mbit/s", "1MiB/s", "0.5%", "50% of max",
