@@ -21,8 +21,8 @@ func (in Cluster) Replicas() int { return len(in.Nodes.Replicas()) }
 
 var groupName = regexp.MustCompile(`^[a-z][a-z0-9_-]{0,62}$`)
 
-// ValidGroup reports whether name can name a node group: it must not be a node's name or another selector. A
-// group called cache or leaders takes the place of that term.
+// ValidGroup reports whether name is valid as the name of a node group. It must not be a node's name or another
+// selector term. The exceptions are cache and leaders: a group with such a name replaces that term.
 func ValidGroup(name string) bool {
 	return groupName.MatchString(name) && (parseWord(name).Kind == Unknown || name == Cache || name == Leaders)
 }
@@ -30,7 +30,7 @@ func ValidGroup(name string) bool {
 // An Error describes an invalid selector. All errors of this package have this type.
 type Error struct {
 	Msg  string
-	Hint string // what was probably meant; may be empty
+	Hint string // a suggested correction; may be empty
 }
 
 func (e *Error) Error() string { return e.Msg }
@@ -42,7 +42,7 @@ func (e *Error) hint(format string, a ...any) *Error {
 	return e
 }
 
-// everywhere are the words that every selector takes.
+// commonTerms lists the terms that are valid in every selector.
 var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButLeader, Minority, Majority}
 
 // Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
@@ -95,7 +95,8 @@ func (w Word) check(in Cluster, known []string) error {
 	case w.Kind == Role && scope != nil && !scope.HasLeader():
 		return wrong("%s: brownout cannot determine this program's leader", w.Text).
 			hint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
-	case w.Kind == Role && w.ofNodes(): // the leader of a group's nodes may be in another group
+	case w.Kind == Role && w.ofNodes():
+		// The leader of a group's nodes may be in another group of the same replica set.
 		scope = in.Nodes.InSet(scope[0].Set)
 	}
 	if len(scope) < needs(w.Name) {
@@ -108,7 +109,8 @@ func (w Word) check(in Cluster, known []string) error {
 	return nil
 }
 
-// unknown returns the error for a word that is no selector. Its hint offers only what this cluster accepts.
+// unknownTermError returns the error for a word that is not a selector. Its hint suggests only terms that are valid in
+// this cluster.
 func (in Cluster) unknown(w Word, known []string) error {
 	terms := slices.DeleteFunc(slices.Clone(known), func(term string) bool {
 		return parseWord(term).check(in, known) != nil
@@ -132,7 +134,7 @@ func (l Layout) labels() []string {
 	return slices.Compact(slices.Sorted(slices.Values(all)))
 }
 
-// needs is how many nodes a cluster must have for a word to mean any.
+// minClusterSize returns how many nodes a cluster must have for the term name to select at least one node.
 func needs(name string) int {
 	switch name {
 	case Follower, Followers, OneFollower, AllButLeader, EveryPair, Others:
@@ -143,7 +145,7 @@ func needs(name string) int {
 	return 1
 }
 
-// CheckNode returns an error if name has the form n9 and the cluster has no such node.
+// CheckNode returns an error if name is a numbered node name, such as n9, and the cluster has no such node.
 func (in Cluster) CheckNode(name string) error {
 	if _, numbered := Number(name); !numbered || in.Nodes.Named(name) != nil {
 		return nil

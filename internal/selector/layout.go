@@ -17,20 +17,22 @@ const (
 
 // A Member is a node that a cluster will have.
 type Member struct {
-	Name      string
-	Group     string
-	Set       string     // its replica set; "" if it is no replica, or the only set has no name
-	Leaders   Leadership // of its replica set
-	Serves    bool       // it is a replica of the store
-	Job       bool       // it has exited before the load starts
-	Spare     bool       // a member.add starts it
-	Shorthand bool       // its group comes from target.nodes or target.downstream, not from the scenario's groups
+	Name  string
+	Group string
+	// name of the node's replica set; "" if the node is not a replica, or if the only set has no name
+	Set     string
+	Leaders Leadership // how many leaders the node's replica set has
+	Serves  bool       // the node is a replica of the store
+	Job     bool       // the node runs once and exits before the load starts
+	Spare   bool       // the node starts only when a member.add action adds it
+	// the node's group comes from target.nodes or target.downstream, not from the scenario's groups
+	Shorthand bool
 }
 
-// A Layout lists a cluster's nodes in start order, spares last. Package plan makes it.
+// A Layout lists a cluster's nodes in start order, with spare nodes last. Package plan builds it.
 type Layout []Member
 
-// Where returns the nodes that keep accepts.
+// Where returns the nodes for which keep returns true.
 func (l Layout) Where(keep func(Member) bool) (kept Layout) {
 	for _, n := range l {
 		if keep(n) {
@@ -86,7 +88,8 @@ func (l Layout) distinct(of func(Member) string) (names []string) {
 	return names
 }
 
-// Example returns a node's name for a hint: that of replica i, from 0, or of another node if there are fewer.
+// Example returns a node name to use in a hint. It is the name of replica i, counting from 0, or of another node if
+// there are too few replicas.
 func (l Layout) Example(i int) string {
 	running := append(l.Replicas(), l.Where(func(n Member) bool { return !n.Serves && !n.Job })...)
 	if len(running) == 0 {
@@ -110,7 +113,8 @@ func (n Member) numbered() bool {
 	return ok
 }
 
-// Named returns the node or the group called name, or else the replica set.
+// Named returns the nodes of the node, group or replica set called name. A node or group takes precedence over a
+// replica set.
 func (l Layout) Named(name string) Layout {
 	if name == "" {
 		return nil
@@ -136,7 +140,8 @@ func (l Layout) Scope(w Word) Layout {
 	return replicas.InSet(replicas[0].Set)
 }
 
-// Candidates returns the nodes that a selector can pick at some time. Only names select nodes that are no replicas.
+// Candidates returns the nodes that a selector could pick at any time. A node that is not a replica can be selected
+// only by its name or its group's name.
 func (l Layout) Candidates(s Selector) Layout {
 	var all Layout
 	for _, w := range s.Words {
@@ -152,7 +157,7 @@ func (l Layout) Candidates(s Selector) Layout {
 	return l.Where(func(n Member) bool { return slices.Contains(all, n) })
 }
 
-// HasLeader reports whether one of the nodes can be found to lead.
+// HasLeader reports whether any of the nodes belongs to a replica set whose leader brownout can determine.
 func (l Layout) HasLeader() bool {
 	return slices.ContainsFunc(l, func(n Member) bool { return n.Serves && n.Leaders != NoLeader })
 }

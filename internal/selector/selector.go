@@ -1,5 +1,5 @@
 // Package selector parses and validates node selectors, such as "leader of shard 1", "n1,n2" or "minority | majority".
-// Roles move, so cluster.Select resolves them to nodes only when a fault is injected.
+// Roles change over time, so cluster.Select resolves a selector to nodes only when a fault is injected.
 package selector
 
 import (
@@ -11,7 +11,7 @@ import (
 // Selector terms other than the names of nodes and groups.
 const (
 	Leader       = "leader"
-	Leaders      = "leaders"  // of every replica set and shard
+	Leaders      = "leaders"  // the leaders of all replica sets and shards
 	Follower     = "follower" // a random follower
 	OneFollower  = "one follower"
 	Followers    = "followers"
@@ -19,22 +19,23 @@ const (
 	Minority     = "minority"
 	Majority     = "majority"
 	All          = "all"
-	Client       = "client"     // the load generator; only in network faults
+	Client       = "client"     // the load generator; valid only in network faults
 	Cache        = "cache"      // the group that target.downstream adds
-	EveryPair    = "every pair" // only in from and to
-	Others       = "others"     // the last group of a split
+	EveryPair    = "every pair" // valid only in the fields from and to
+	Others       = "others"     // all remaining nodes; valid only as the last group of a split
 )
 
-// A Kind says how a term resolves to nodes. A group's name is Unknown until it is checked against a cluster.
+// A Kind describes how a term resolves to nodes. A group's name has the kind Unknown, because only a check against a
+// cluster can recognize it.
 type Kind int
 
 // Kinds of terms.
 const (
 	Unknown Kind = iota
-	Node         // by name: n3
-	Role         // by role at injection time: leader
-	Drawn        // at random: minority
-	Fixed        // always the same: all, client
+	Node         // selects a node by name, as in n3
+	Role         // selects by role at injection time, as in leader
+	Drawn        // selects nodes at random, as in minority
+	Fixed        // always selects the same nodes, as in all or client
 )
 
 var kinds = map[string]Kind{
@@ -45,23 +46,23 @@ var kinds = map[string]Kind{
 
 // A Word is one term of a selector. Words are comparable.
 type Word struct {
-	Text  string // with single spaces: "leader of shard 1"
+	Text  string // the term with white space normalized, as in "leader of shard 1"
 	Kind  Kind
 	Name  string // the part before "of": "leader", "n3"
 	Of    string // the part after "of": "shard 1", "key k7", a replica set, a group, or ""
 	Shard int    // 1 for "shard 1"; 0 if Of is empty; -1 if Of is not a shard
-	Key   string // k7 of "key k7"
+	Key   string // the key if Of names one, such as k7 for "key k7"
 }
 
 // A Selector is a list of terms; it selects the union of their nodes.
 type Selector struct {
-	Text  string // as it was written
+	Text  string // the selector as it was written
 	Words []Word
 }
 
 // A Split lists the sides of a network partition.
 type Split struct {
-	Text   string // as it was written
+	Text   string // the split as it was written
 	Groups []Selector
 }
 
@@ -93,7 +94,8 @@ func parseWord(text string) Word {
 	if w.Of == "" {
 		return w
 	}
-	if w.Kind != Role && (w.Kind != Drawn || !w.ofNodes()) { // only roles are of a shard
+	// Only a role can be qualified by a shard or a key. A random term can be qualified by a replica set or a group.
+	if w.Kind != Role && (w.Kind != Drawn || !w.ofNodes()) {
 		w.Kind = Unknown
 	}
 	w.Shard = -1
@@ -108,12 +110,12 @@ func parseWord(text string) Word {
 	return w
 }
 
-// ofNodes reports whether the word is qualified by a replica set or a group.
+// hasGroupScope reports whether the word is qualified by a replica set or a group.
 func (w Word) ofNodes() bool {
 	return w.Of != "" && !strings.HasPrefix(w.Of, "shard ") && !strings.HasPrefix(w.Of, "key ")
 }
 
-// Number returns 3 for n3; ok is false if name does not have that form.
+// Number returns the number in a node name, such as 3 for n3. ok is false if name does not have that form.
 func Number(name string) (i int, ok bool) {
 	digits, ok := strings.CutPrefix(name, "n")
 	if !ok || digits == "" || len(digits) > 4 || digits[0] == '0' && digits != "0" {
@@ -128,12 +130,12 @@ func Number(name string) (i int, ok bool) {
 	return i, true
 }
 
-// Has reports whether one of the selector's words is name, of whichever shard.
+// Has reports whether the selector has a term called name, ignoring any "of" qualifier.
 func (s Selector) Has(name string) bool {
 	return slices.ContainsFunc(s.Words, func(w Word) bool { return w.Name == name })
 }
 
-// Is reports whether the selector is this word alone.
+// Is reports whether the selector consists of only this word.
 func (s Selector) Is(word string) bool { return len(s.Words) == 1 && s.Words[0].Text == word }
 
 // Without returns the selector without word and without empty terms, and reports whether it had word.
@@ -161,7 +163,8 @@ func (s Split) Words() (out []Word) {
 	return out
 }
 
-// Sole returns the canonical term for a selector that always selects exactly one node, or else the zero Word.
+// Sole returns the canonical term for a selector that always selects exactly one node in a cluster of the given size.
+// For any other selector, it returns the zero Word.
 func (s Selector) Sole(nodes int) Word {
 	if len(s.Words) != 1 {
 		return Word{}
@@ -182,7 +185,7 @@ func (s Selector) Sole(nodes int) Word {
 	return Word{}
 }
 
-// least is how many nodes some words mean at least, in a cluster of so many.
+// minSelected returns the minimum number of nodes that the words select in a cluster of the given size.
 func least(words []Word, nodes int) int {
 	named := map[string]bool{}
 	most := 0
@@ -229,7 +232,7 @@ func InShards(text string, shardOf func(key string) int) string {
 		words := strings.Split(g, ",")
 		for j, text := range words {
 			if w := parseWord(text); w.Kind == Role && w.Key != "" {
-				of := strings.Index(text, "of") // which is in no role's name
+				of := strings.Index(text, "of") // No role's name contains "of", so this finds the qualifier.
 				end := strings.TrimRight(text, " \t\r\n")
 				words[j] = text[:of] + "of shard " + strconv.Itoa(shardOf(w.Key)) + text[len(end):]
 			}

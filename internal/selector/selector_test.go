@@ -59,7 +59,7 @@ func TestCheck(t *testing.T) {
 	for _, tt := range []struct {
 		in   string
 		c    Cluster
-		want string // what is said, with its hint
+		want string // the expected error message and hint
 	}{
 		{"n1, leader of shard 1", three, ""},
 		{"leader of key k7", three, ""},
@@ -115,7 +115,7 @@ func TestCheck(t *testing.T) {
 	}
 }
 
-// TestSole: two selectors mean the same one at all times if their words are equal.
+// Two selectors always select the same single node if Sole returns equal words for them.
 func TestSole(t *testing.T) {
 	for _, tt := range []struct {
 		in    string
@@ -163,9 +163,9 @@ func TestInShards(t *testing.T) {
 	}
 }
 
-// FuzzSelector: no text panics; spaces mean nothing; what is sound in a cluster is
-// sound in its own normal form, names known words only, and has no keys when they
-// are replaced by shards.
+// FuzzSelector checks that no input causes a panic and that white space is insignificant. A split that is valid in a
+// cluster must also be valid in normalized form, must contain only known words, and must have no keys left after
+// InShards.
 func FuzzSelector(f *testing.F) {
 	for _, s := range []string{"leader of shard 1, n3", "minority | majority", "n1,client | others", "leader of key k7", "one follower", ",|,"} {
 		f.Add(s, 3, 2)
