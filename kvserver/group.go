@@ -125,8 +125,8 @@ func (g *group) startRaft() error {
 	}
 	g.trans.SetFirstStart(g.fresh)
 	g.trans.accepted = func(id raft.ServerID, term uint64, sent time.Time) { g.reads.accepted(id, term, g.clock.at(sent)) }
-	// Raft may call back as soon as it runs, so create the confirmer first. The confirmer does not use Raft before this
-	// node is the leader.
+	// Raft may call back as soon as it runs, so create the readConfirmer first. It does not use Raft before this node
+	// is the leader.
 	g.reads = newConfirmer(g.c, nil, g.trans, g.redirect)
 	g.reads.clock = g.clock
 	var running atomic.Pointer[raft.Raft]

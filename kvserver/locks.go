@@ -19,8 +19,8 @@ const (
 
 var lockModes = []string{lockGlobal, lockRW, lockSharded, lockFree}
 
-// stateLocks holds the locks that protect a state machine's keys. Writers are already serialized by fsm.mu, which is
-// taken first and which readers do not use.
+// locks holds the locks that protect a state machine's keys. Writers are already serialized by fsm.mu, which is taken
+// first and which readers do not use.
 //
 // In the modes global and rw, a critical section (applying a batch of entries, or serving a batch of reads) holds the
 // lock throughout. In mode sharded, each command holds the locks of all its keys, taken in a fixed order, so a

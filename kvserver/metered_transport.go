@@ -9,7 +9,7 @@ import (
 	"brownout/kvserver/internal/transport"
 )
 
-// A peerTransport is Raft's network transport, extended with the operations that kvserver needs.
+// A peerLink is Raft's network transport, extended with the operations that kvserver needs.
 type link interface {
 	raft.Transport
 	raft.WithPreVote
@@ -29,8 +29,8 @@ type link interface {
 	Health(addr raft.ServerAddress, probe transport.Probe) (transport.Health, error)
 }
 
-// A meteredTransport wraps a peerTransport. It measures AppendEntries calls, and reports the send time of each message
-// that a peer accepts, for read leases.
+// A meteredTransport wraps a peerLink. It measures AppendEntries calls, and reports the send time of each message that
+// a peer accepts, for read leases.
 type meteredTransport struct {
 	link
 	// Called for each accepted message; it must be set before Raft starts.

@@ -54,7 +54,7 @@ import (
 //
 // In mode "lease" a read is served at once if a quorum has accepted a message sent within the last Config.Lease. A
 // follower whose main loop has accepted a message neither votes for another node nor starts an election for Heartbeat ≥
-// Lease after it, even if the follower restarts (see package transport). This assumes
+// Lease after it, even if the follower restarts (see voteEmbargo in package transport). This assumes
 //
 //   - that the nodes' clocks run at the same rate. A clock fault (see wallClock) affects leases as if they used a wall
 //     clock;
@@ -289,7 +289,7 @@ func (f *confirmer) release() {
 	f.drop(n)
 }
 
-// recordAccepted records that a peer has accepted a message of term that was sent at the given time.
+// onAccepted records that a peer has accepted a message of term that was sent at the given time.
 func (f *confirmer) accepted(id raft.ServerID, term uint64, sent time.Time) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
