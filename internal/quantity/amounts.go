@@ -10,39 +10,39 @@ import (
 	"time"
 )
 
-var counts = []unit{{"", 1}, {"k", 1e3}, {"M", 1e6}}
+var countUnits = []unit{{"", 1}, {"k", 1e3}, {"M", 1e6}}
 
 // ParseCount parses a count, such as "128", "10k", "1M", "1_000" or "1e3".
 func ParseCount(s string) (int64, error) {
-	num, name, err := split(s, "count", "10k")
+	num, name, err := splitNumber(s, "count", "10k")
 	if err != nil {
 		return 0, err
 	}
-	for _, u := range counts {
+	for _, u := range countUnits {
 		if strings.EqualFold(u.name, name) {
-			return whole(num, u, "count")
+			return toBaseUnits(num, u, "count")
 		}
 	}
 	return 0, fmt.Errorf("%q is not a count: write it as 128, 10k or 1M", s)
 }
 
 // Count formats a count in a form that [ParseCount] accepts.
-func Count(v int64) string { return format(v, counts) }
+func Count(v int64) string { return formatExact(v, countUnits) }
 
 // ParsePercent parses "30%" as 30.
 func ParsePercent(s string) (float64, error) {
-	num, name, err := split(s, "percentage", "30%")
+	num, name, err := splitNumber(s, "percentage", "30%")
 	if err != nil {
 		return 0, err
 	}
-	name = folded(name)
+	name = normalize(name)
 	switch {
 	case name == "%" || name == "percent" || name == "pct" || name == "" && isZero(num):
-		return float(scaled(num, 1))
+		return ratToFloat(scaled(num, 1))
 	case name != "":
 		return 0, fmt.Errorf("%q is not a percentage; write it as 30%%", s)
 	}
-	e := noUnit(num, "%")
+	e := noUnitError(num, "%")
 	if v, _ := scaled(num, 100).Float64(); v <= 100 { // The number may be meant as a fraction, as in 0.07 for 7%.
 		e.Choices = slices.Insert(e.Choices, 0, Percent(v))
 	}
@@ -50,17 +50,17 @@ func ParsePercent(s string) (float64, error) {
 }
 
 // Percent formats 30 as "30%".
-func Percent(v float64) string { return plain(v) + "%" }
+func Percent(v float64) string { return formatFloat(v) + "%" }
 
 // AsCPUPercent converts millicores or CPUs, such as "500m" or "1.5 cores", to a percentage of one CPU. It returns any
 // other text unchanged.
 func AsCPUPercent(s string) string {
-	num, name, err := split(s, "", "")
+	num, name, err := splitNumber(s, "", "")
 	if err != nil {
 		return s
 	}
 	r := scaled(num, 100)
-	switch strings.TrimSuffix(folded(name), "s") {
+	switch strings.TrimSuffix(normalize(name), "s") {
 	case "cpu", "vcpu", "core":
 	case "m", "mcpu", "millicore", "millicpu":
 		if strings.EqualFold(name, "ms") {
@@ -76,14 +76,14 @@ func AsCPUPercent(s string) string {
 
 // ParseFactor parses "3x" as 3.
 func ParseFactor(s string) (float64, error) {
-	num, name, err := split(s, "ratio", "3x")
+	num, name, err := splitNumber(s, "ratio", "3x")
 	if err != nil {
 		return 0, err
 	}
-	if !slices.Contains([]string{"x", "×", "*", "times"}, folded(name)) {
+	if !slices.Contains([]string{"x", "×", "*", "times"}, normalize(name)) {
 		return 0, fmt.Errorf("%q is not a ratio; write it as 3x", s)
 	}
-	return float(scaled(num, 1))
+	return ratToFloat(scaled(num, 1))
 }
 
 // A Rate is an offered load: operations per second, or a share of the calibrated maximum throughput.
@@ -93,13 +93,13 @@ type Rate struct {
 }
 
 var (
-	ofMax    = pattern(`^(?i)(.*?)\s*of\s+(?:the\s+)?max(?:imum)?\s*$`)
-	rateUnit = pattern(`^([km]?)(?:i?ops|(?:ops?|operations?|reqs?|requests?|quer(?:y|ies)|[rqt])?(?:/|per|p)([a-z]+))$`)
+	ofMaxPattern    = lazyRegexp(`^(?i)(.*?)\s*of\s+(?:the\s+)?max(?:imum)?\s*$`)
+	rateUnitPattern = lazyRegexp(`^([km]?)(?:i?ops|(?:ops?|operations?|reqs?|requests?|quer(?:y|ies)|[rqt])?(?:/|per|p)([a-z]+))$`)
 )
 
 // ParseRate parses "2000/s", "2k/s", "300 op/s", "300rps", "600/min" or "50% of max".
 func ParseRate(s string) (Rate, error) {
-	if m := ofMax().FindStringSubmatch(s); m != nil {
+	if m := ofMaxPattern().FindStringSubmatch(s); m != nil {
 		v, err := ParsePercent(m[1])
 		if err == nil && v == 0 {
 			err = fmt.Errorf("%s sends no requests", s)
@@ -111,14 +111,14 @@ func ParseRate(s string) (Rate, error) {
 		}
 		return Rate{OfMax: v}, err
 	}
-	num, name, err := split(s, "rate", "2000/s")
+	num, name, err := splitNumber(s, "rate", "2000/s")
 	if err != nil {
 		return Rate{}, err
 	}
-	if m := rateUnit().FindStringSubmatch(folded(name)); m != nil {
+	if m := rateUnitPattern().FindStringSubmatch(normalize(name)); m != nil {
 		if per, i := durationUnit(cmp.Or(m[2], "s")); i >= 0 {
 			r := scaled(num, prefixes[m[1]].size)
-			v, err := float(r.Mul(r, big.NewRat(int64(time.Second), per.size)))
+			v, err := ratToFloat(r.Mul(r, big.NewRat(int64(time.Second), per.size)))
 			return Rate{PerS: v}, err
 		}
 	}
@@ -127,7 +127,7 @@ func ParseRate(s string) (Rate, error) {
 		if isZero(num) {
 			return Rate{}, nil
 		}
-		return Rate{}, noUnit(num+name, "/s")
+		return Rate{}, noUnitError(num+name, "/s")
 	case "%":
 		return Rate{}, fmt.Errorf("%s has no reference; write %s of max", s, s)
 	}
@@ -142,7 +142,7 @@ func (r Rate) String() string {
 }
 
 // PerSecond formats an absolute rate, as in "2000/s".
-func PerSecond(v float64) string { return plain(v) + "/s" }
+func PerSecond(v float64) string { return formatFloat(v) + "/s" }
 
 // A Ratio is a value relative to the baseline, such as "3x baseline" or "80% of baseline".
 type Ratio struct {
@@ -158,11 +158,11 @@ func (r Ratio) Factor() float64 {
 	return r.Value
 }
 
-var ofBaseline = pattern(`^(?i)(.*?)\s*(?:of\s+)?(?:the\s+)?baseline\s*$`)
+var ofBaselinePattern = lazyRegexp(`^(?i)(.*?)\s*(?:of\s+)?(?:the\s+)?baseline\s*$`)
 
 // ParseRatio parses "3x baseline" ("3x the baseline", "3 x baseline") or "80% of baseline".
 func ParseRatio(s string) (Ratio, error) {
-	if m := ofBaseline().FindStringSubmatch(s); m != nil {
+	if m := ofBaselinePattern().FindStringSubmatch(s); m != nil {
 		if v, err := ParseFactor(cmp.Or(m[1], "1x")); err == nil {
 			return Ratio{Value: v}, nil
 		}
@@ -177,5 +177,5 @@ func (r Ratio) String() string {
 	if r.Percent {
 		return Percent(r.Value) + " of baseline"
 	}
-	return plain(r.Value) + "x baseline"
+	return formatFloat(r.Value) + "x baseline"
 }

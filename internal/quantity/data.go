@@ -8,9 +8,9 @@ import (
 
 // In each list, the first unit is the base unit. Formatting uses the largest unit that divides the value.
 var (
-	sizes     = []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
-	bitRates  = []unit{{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}, {"Tbit/s", 1e12}}
-	byteRates = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
+	sizeUnits     = []unit{{"B", 1}, {"KiB", 1 << 10}, {"MiB", 1 << 20}, {"GiB", 1 << 30}, {"TiB", 1 << 40}}
+	bitRateUnits  = []unit{{"bit/s", 1}, {"kbit/s", 1e3}, {"Mbit/s", 1e6}, {"Gbit/s", 1e9}, {"Tbit/s", 1e12}}
+	byteRateUnits = []unit{{"B/s", 1}, {"KiB/s", 1 << 10}, {"MiB/s", 1 << 20}, {"GiB/s", 1 << 30}}
 )
 
 // prefixes maps a lower-case unit prefix to its size. As in SI and Kubernetes, a prefix is binary if it ends in i, and
@@ -21,37 +21,37 @@ var prefixes = map[string]unit{
 }
 
 // dataUnitPattern matches a unit that consists of a prefix, bits or bytes, and "per second". Each part is optional.
-var dataUnit = pattern(`^(?i)([kmgt]i?)?(bits?|bytes?|b)?\s*(ps|/\s*s(?:ec(?:ond)?)?)?$`)
+var dataUnitPattern = lazyRegexp(`^(?i)([kmgt]i?)?(bits?|bytes?|b)?\s*(ps|/\s*s(?:ec(?:ond)?)?)?$`)
 
 // A dataAmount is a parsed amount or rate of bits or bytes.
-type data struct {
-	num     string
-	prefix  unit
-	base    string // the base unit as written: "", "b", "B", or a word such as "bytes"
-	written string // the whole unit as written
-	rate    bool
+type dataAmount struct {
+	num      string
+	prefix   unit
+	base     string // the base unit as written: "", "b", "B", or a word such as "bytes"
+	unitText string // the whole unit as written
+	isRate   bool
 }
 
-func parseData(s, what, example string) (data, error) {
-	num, name, err := split(s, what, example)
+func parseData(s, what, example string) (dataAmount, error) {
+	num, name, err := splitNumber(s, what, example)
 	if err != nil {
-		return data{}, err
+		return dataAmount{}, err
 	}
-	m := dataUnit().FindStringSubmatch(name)
+	m := dataUnitPattern().FindStringSubmatch(name)
 	if m == nil || prefixes[strings.ToLower(m[1])].size == 0 {
-		return data{}, fmt.Errorf("%q is not a %s: unknown unit %q; write it as %s", s, what, name, example)
+		return dataAmount{}, fmt.Errorf("%q is not a %s: unknown unit %q; write it as %s", s, what, name, example)
 	}
-	return data{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
+	return dataAmount{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
 }
 
 // spellsOut reports whether the base unit is spelled out as word, which is "bit" or "byte".
-func (d data) is(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
+func (d dataAmount) spells(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
 
 // withBase formats the amount with its number and prefix, followed by the given base unit.
-func (d data) in(base string) string { return d.num + d.prefix.name + base }
+func (d dataAmount) withBase(base string) string { return d.num + d.prefix.name + base }
 
-func (d data) value(what string) (int64, error) {
-	return whole(d.num, unit{d.written, d.prefix.size}, what)
+func (d dataAmount) value(what string) (int64, error) {
+	return toBaseUnits(d.num, unit{d.unitText, d.prefix.size}, what)
 }
 
 // ParseSize parses a number of bytes: "256B", "64KiB", "512Mi", or decimal "64kB", "1KB", "1G".
@@ -60,56 +60,56 @@ func ParseSize(s string) (int64, error) {
 	switch {
 	case err != nil:
 		return 0, err
-	case d.written == "" && !isZero(d.num):
-		return 0, noUnit(d.num, "B", "KiB", "MiB", "GiB")
-	case d.rate || d.is("bit"):
+	case d.unitText == "" && !isZero(d.num):
+		return 0, noUnitError(d.num, "B", "KiB", "MiB", "GiB")
+	case d.isRate || d.spells("bit"):
 		return 0, fmt.Errorf("%q is not a size in bytes; write it as 256B, 64KiB or 1MB", s)
 	}
 	return d.value("size")
 }
 
 // Size formats a number of bytes in a form that [ParseSize] accepts.
-func Size(v int64) string { return format(v, sizes) }
+func Size(v int64) string { return formatExact(v, sizeUnits) }
 
 // ParseBitRate parses bits per second: "10Mbit/s", "1Gbps", "100mbit", "100Mb/s".
 func ParseBitRate(s string) (int64, error) {
 	d, err := parseData(s, "bit rate", "10Mbit/s")
 	switch {
-	case err != nil || d.written == "" && isZero(d.num):
+	case err != nil || d.unitText == "" && isZero(d.num):
 		return 0, err
-	case d.written == "":
-		return 0, noUnit(d.num, "Mbit/s", "kbit/s", "Gbit/s")
-	case d.is("bit") || d.base == "b" && d.rate:
+	case d.unitText == "":
+		return 0, noUnitError(d.num, "Mbit/s", "kbit/s", "Gbit/s")
+	case d.spells("bit") || d.base == "b" && d.isRate:
 		return d.value("bit rate")
 	}
-	return 0, ambiguous(s, d.in("bit/s"), d.in("B/s"))
+	return 0, ambiguousError(s, d.withBase("bit/s"), d.withBase("B/s"))
 }
 
 // BitRate formats bits per second in a form that [ParseBitRate] accepts.
-func BitRate(v int64) string { return format(v, bitRates) }
+func BitRate(v int64) string { return formatExact(v, bitRateUnits) }
 
 // ParseByteRate parses bytes per second: "1MiB/s", "10MB/s", "10mb/s". Mb/s, in mixed case, is ambiguous.
 func ParseByteRate(s string) (int64, error) {
 	d, err := parseData(s, "byte rate", "1MiB/s")
 	switch {
-	case err != nil || d.written == "" && isZero(d.num):
+	case err != nil || d.unitText == "" && isZero(d.num):
 		return 0, err
-	case d.written == "":
-		return 0, noUnit(d.num, "MiB/s", "KiB/s", "B/s")
-	case d.rate && (d.is("byte") || d.base == "B" || d.base == "b" && d.written == strings.ToLower(d.written)):
+	case d.unitText == "":
+		return 0, noUnitError(d.num, "MiB/s", "KiB/s", "B/s")
+	case d.isRate && (d.spells("byte") || d.base == "B" || d.base == "b" && d.unitText == strings.ToLower(d.unitText)):
 		return d.value("byte rate")
 	}
-	return 0, ambiguous(s, d.in("B/s"), d.in("bit/s"))
+	return 0, ambiguousError(s, d.withBase("B/s"), d.withBase("bit/s"))
 }
 
 // ByteRate formats bytes per second in a form that [ParseByteRate] accepts.
-func ByteRate(v int64) string { return format(v, byteRates) }
+func ByteRate(v int64) string { return formatExact(v, byteRateUnits) }
 
 // AsBitRate converts a rate that is clearly in bytes, such as 10MB/s, to bits. It returns any other text unchanged.
 func AsBitRate(s string) string {
 	d, _ := parseData(s, "", "")
-	clear := d.is("byte") || d.base == "B" && (d.written != strings.ToUpper(d.written) || len(d.prefix.name) == 2)
-	if v, err := ParseByteRate(s); err == nil && clear && v <= math.MaxInt64/8 {
+	clearlyBytes := d.spells("byte") || d.base == "B" && (d.unitText != strings.ToUpper(d.unitText) || len(d.prefix.name) == 2)
+	if v, err := ParseByteRate(s); err == nil && clearlyBytes && v <= math.MaxInt64/8 {
 		return BitRate(8 * v)
 	}
 	return s
@@ -119,11 +119,11 @@ func AsBitRate(s string) string {
 // any other text unchanged.
 func AsByteRate(s string) string {
 	d, _ := parseData(s, "", "")
-	if v, err := ParseBitRate(s); err == nil && d.is("bit") && v%8 == 0 {
+	if v, err := ParseBitRate(s); err == nil && d.spells("bit") && v%8 == 0 {
 		return ByteRate(v / 8)
 	}
 	if _, err := ParseByteRate(s); err == nil && d.base == "b" {
-		return d.in("B/s")
+		return d.withBase("B/s")
 	}
 	return s
 }
@@ -131,8 +131,8 @@ func AsByteRate(s string) string {
 // AsSize rewrites a size without a B, such as 512m, so that it cannot be mistaken for a count or a duration. It returns
 // any other text unchanged.
 func AsSize(s string) string {
-	if d, err := parseData(s, "", ""); err == nil && d.written != "" && d.base == "" && !d.rate {
-		return d.in("B")
+	if d, err := parseData(s, "", ""); err == nil && d.unitText != "" && d.base == "" && !d.isRate {
+		return d.withBase("B")
 	}
 	return s
 }

@@ -9,7 +9,7 @@ import (
 	"time"
 )
 
-var durations = []unit{
+var durationUnits = []unit{
 	{"ns", 1},
 	{"us", int64(time.Microsecond)},
 	{"ms", int64(time.Millisecond)},
@@ -21,7 +21,7 @@ var durations = []unit{
 
 // durationAliases lists the alternative names of each unit in durationUnits, in the same order. Each may end in a
 // plural s.
-var durationNames = [][]string{
+var durationAliases = [][]string{
 	{"nsec", "nanosecond"},
 	{"usec", "microsecond"},
 	{"msec", "milli", "millisecond"},
@@ -35,31 +35,31 @@ var durationNames = [][]string{
 // parts of a compound duration must go from the largest unit to the smallest.
 func ParseDuration(s string) (time.Duration, error) {
 	var sum int64
-	least := len(durations)
+	prevUnit := len(durationUnits)
 	for rest := s; ; {
-		num, after, err := split(rest, "duration", "20ms")
+		num, after, err := splitNumber(rest, "duration", "20ms")
 		if err != nil {
 			return 0, err
 		}
 		end := strings.IndexAny(after+"0", "0123456789.")
 		name := strings.TrimSpace(after[:end])
-		first := least == len(durations)
+		first := prevUnit == len(durationUnits)
 		u, i := durationUnit(name)
 		switch {
 		case after == "" && first && isZero(num):
 			return 0, nil
 		case after == "" && first:
-			return 0, noUnit(num, "ms", "s")
+			return 0, noUnitError(num, "ms", "s")
 		case after == "":
-			return 0, noUnit(s, durations[max(least-1, 0)].name)
+			return 0, noUnitError(s, durationUnits[max(prevUnit-1, 0)].name)
 		case after == "M" && first:
-			return 0, ambiguous(s, num+"m for minutes", "a number of days for months, such as 30d")
+			return 0, ambiguousError(s, num+"m for minutes", "a number of days for months, such as 30d")
 		case i < 0:
-			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, names(durations))
-		case i >= least:
+			return 0, fmt.Errorf("%q is not a duration: unknown unit %q, want one of %s", s, name, unitNames(durationUnits))
+		case i >= prevUnit:
 			return 0, fmt.Errorf("%q is not a duration: %s after a smaller unit or itself", s, name)
 		}
-		v, err := whole(num, u, "duration")
+		v, err := toBaseUnits(num, u, "duration")
 		if err != nil {
 			return 0, err
 		}
@@ -67,7 +67,7 @@ func ParseDuration(s string) (time.Duration, error) {
 		if sum < 0 {
 			return 0, fmt.Errorf("%s is too large for a duration", s)
 		}
-		least = i
+		prevUnit = i
 		rest = after[end:]
 		if rest == "" {
 			return time.Duration(sum), nil
@@ -78,8 +78,8 @@ func ParseDuration(s string) (time.Duration, error) {
 // durationUnit returns the unit called name and its index in durationUnits. The index is -1 if there is no such unit.
 func durationUnit(name string) (unit, int) {
 	name = strings.NewReplacer("µ", "u", "μ", "u").Replace(strings.ToLower(name))
-	for i, u := range durations {
-		if u.name == name || slices.Contains(durationNames[i], strings.TrimSuffix(name, "s")) {
+	for i, u := range durationUnits {
+		if u.name == name || slices.Contains(durationAliases[i], strings.TrimSuffix(name, "s")) {
 			return u, i
 		}
 	}
@@ -108,25 +108,25 @@ func Duration(d time.Duration) string {
 	case d < time.Microsecond:
 		return fmt.Sprintf("%dns", d)
 	case d < time.Millisecond:
-		return decimal(int64(d), int64(time.Microsecond)) + "us"
+		return formatDecimal(int64(d), int64(time.Microsecond)) + "us"
 	case d < time.Second:
-		return decimal(int64(d), int64(time.Millisecond)) + "ms"
+		return formatDecimal(int64(d), int64(time.Millisecond)) + "ms"
 	}
 	var b strings.Builder
-	for _, u := range []unit{durations[5], durations[4]} {
+	for _, u := range []unit{durationUnits[5], durationUnits[4]} {
 		if n := int64(d) / u.size; n > 0 {
 			fmt.Fprintf(&b, "%d%s", n, u.name)
 			d -= time.Duration(n * u.size)
 		}
 	}
 	if d > 0 {
-		b.WriteString(decimal(int64(d), int64(time.Second)) + "s")
+		b.WriteString(formatDecimal(int64(d), int64(time.Second)) + "s")
 	}
 	return b.String()
 }
 
 // formatDecimal formats v/per without trailing zeros. per must be a power of ten.
-func decimal(v, per int64) string {
+func formatDecimal(v, per int64) string {
 	s := fmt.Sprint(v / per)
 	if v%per == 0 {
 		return s

@@ -14,8 +14,8 @@ import (
 // printed exactly instead; see [Duration] and [Size].
 
 var (
-	times         = []unit{{"ns", 1}, {"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}}
-	measuredBytes = append(sizes[:len(sizes):len(sizes)], unit{"PiB", 1 << 50})
+	measuredTimeUnits = []unit{{"ns", 1}, {"µs", 1e3}, {"ms", 1e6}, {"s", 1e9}}
+	measuredSizeUnits = append(sizeUnits[:len(sizeUnits):len(sizeUnits)], unit{"PiB", 1 << 50})
 )
 
 // Digits formats v with three significant digits, or with all digits before the decimal point if there are more.
@@ -27,7 +27,7 @@ func Digits(v float64) string {
 		return strconv.FormatFloat(v, 'g', 3, 64)
 	}
 	rounded, _ := strconv.ParseFloat(strconv.FormatFloat(v, 'g', 3, 64), 64)
-	return plain(rounded)
+	return formatFloat(rounded)
 }
 
 // Time formats a measured duration given in ns, as in "22.1ms".
@@ -35,14 +35,14 @@ func Time(ns int64) string {
 	if ns == 0 {
 		return "0s"
 	}
-	return measured(float64(ns), times)
+	return formatMeasured(float64(ns), measuredTimeUnits)
 }
 
 // At formats a time offset in a run, given in ns, to the millisecond, as in "8.003s".
-func At(ns int64) string { return plain(math.Round(float64(ns)/1e6)/1e3) + "s" }
+func At(ns int64) string { return formatFloat(math.Round(float64(ns)/1e6)/1e3) + "s" }
 
 // formatMeasured formats v in the largest unit in which its rounded value is at least 1.
-func measured(v float64, units []unit) string {
+func formatMeasured(v float64, units []unit) string {
 	i := 0
 	for i+1 < len(units) && math.Abs(v) >= float64(units[i+1].size)*0.9995 {
 		i++
@@ -51,28 +51,28 @@ func measured(v float64, units []unit) string {
 }
 
 // unitsBySuffix maps the suffix of a field's name to the units for its value.
-var named = []struct {
+var unitsBySuffix = []struct {
 	suffix string
 	units  []unit
-}{{"_ns", times}, {"_bytes_per_s", byteRates}, {"_bits_per_s", bitRates}, {"_bytes", measuredBytes}}
+}{{"_ns", measuredTimeUnits}, {"_bytes_per_s", byteRateUnits}, {"_bits_per_s", bitRateUnits}, {"_bytes", measuredSizeUnits}}
 
 // Field formats a fault parameter in the unit that the suffix of its name implies. For example, add_ns with the value
 // 20e6 becomes "add 20ms".
 func Field(name string, v any) string {
 	if list, ok := v.(string); ok && name == "trace" {
-		return name + " " + traceOf(list)
+		return name + " " + summarizeTrace(list)
 	}
-	f, ok := number64(v)
+	f, ok := toFloat64(v)
 	if !ok {
 		return fmt.Sprintf("%s %v", name, v)
 	}
 	// Print a size such as an MTU exactly, because each byte matters.
 	if name == "size_bytes" && f < 9000 && math.Mod(f, 512) != 0 {
-		return "size " + plain(f) + "B"
+		return "size " + formatFloat(f) + "B"
 	}
-	for _, n := range named {
+	for _, n := range unitsBySuffix {
 		if short, ok := strings.CutSuffix(name, n.suffix); ok {
-			return short + " " + measured(f, n.units)
+			return short + " " + formatMeasured(f, n.units)
 		}
 	}
 	if strings.HasSuffix(name, "percent") {
@@ -82,7 +82,7 @@ func Field(name string, v any) string {
 }
 
 // summarizeRates summarizes a recorded bandwidth trace. It returns "" if list is not a list of rates.
-func ratesOf(list string) string {
+func summarizeRates(list string) string {
 	var all []float64
 	for step := range strings.SplitSeq(list, ",") {
 		_, rate, _ := strings.Cut(strings.TrimSpace(step), " ")
@@ -93,15 +93,15 @@ func ratesOf(list string) string {
 		all = append(all, float64(bits))
 	}
 	if len(all) == 1 {
-		return "of 1 rate of " + measured(all[0], bitRates)
+		return "of 1 rate of " + formatMeasured(all[0], bitRateUnits)
 	}
-	return fmt.Sprintf("of %d rates from %s to %s", len(all), measured(slices.Min(all), bitRates),
-		measured(slices.Max(all), bitRates))
+	return fmt.Sprintf("of %d rates from %s to %s", len(all), formatMeasured(slices.Min(all), bitRateUnits),
+		formatMeasured(slices.Max(all), bitRateUnits))
 }
 
 // summarizeTrace summarizes a list of recorded delays or rates, which may have thousands of entries.
-func traceOf(list string) string {
-	if rates := ratesOf(list); rates != "" {
+func summarizeTrace(list string) string {
+	if rates := summarizeRates(list); rates != "" {
 		return rates
 	}
 	var all []time.Duration
@@ -117,7 +117,7 @@ func traceOf(list string) string {
 }
 
 // toFloat64 converts a value of any integer or floating-point type to float64, and reports whether v has such a type.
-func number64(v any) (float64, bool) {
+func toFloat64(v any) (float64, bool) {
 	switch r := reflect.ValueOf(v); {
 	case r.CanInt():
 		return float64(r.Int()), true

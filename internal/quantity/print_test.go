@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestWhatIsMeasuredIsPrintedAlike(t *testing.T) {
+func TestFormatMeasuredValues(t *testing.T) {
 	for _, tt := range []struct{ got, want string }{
 		{Time(0), "0s"},
 		{Time(950), "950ns"},

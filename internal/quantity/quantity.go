@@ -17,7 +17,7 @@ import (
 )
 
 // maxTextLen is the length, in bytes, of the longest text that the parsers accept.
-const longest = 64
+const maxTextLen = 64
 
 // A unit is a unit of measurement, with its name and its size in base units.
 type unit struct {
@@ -44,7 +44,7 @@ func (e *UnitError) Keep(valid func(choice string) bool) {
 	}
 }
 
-func noUnit(num string, units ...string) *UnitError {
+func noUnitError(num string, units ...string) *UnitError {
 	e := &UnitError{Number: num}
 	for _, u := range units {
 		e.Choices = append(e.Choices, num+u)
@@ -52,24 +52,24 @@ func noUnit(num string, units ...string) *UnitError {
 	return e
 }
 
-func ambiguous(text, one, other string) error {
+func ambiguousError(text, one, other string) error {
 	return fmt.Errorf("%s is ambiguous; write %s or %s", text, one, other)
 }
 
 // lazyRegexp returns a function that compiles a regular expression on first use.
-func pattern(expr string) func() *regexp.Regexp {
+func lazyRegexp(expr string) func() *regexp.Regexp {
 	return sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(expr) })
 }
 
 var (
-	leadingNumber = pattern(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
-	thousands     = pattern(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
+	leadingNumber    = lazyRegexp(`^\+?((?:[0-9]+(?:[_,][0-9]+)*\.?[0-9]*|\.[0-9]+)(?:[eE][+-]?[0-9]{1,2})?)([^.]|$)`)
+	thousandsPattern = lazyRegexp(`^[1-9][0-9]{0,2}(,[0-9]{3})+(\.[0-9]*)?$`)
 )
 
 // splitNumber returns the number at the start of s, in a form that strconv accepts, and the remaining text with spaces
 // trimmed. what names the quantity in errors, and example is a valid value to suggest.
-func split(s, what, example string) (num, rest string, err error) {
-	if len(s) > longest {
+func splitNumber(s, what, example string) (num, rest string, err error) {
+	if len(s) > maxTextLen {
 		return "", "", fmt.Errorf("%q... is not a %s: %d characters", s[:20], what, len(s))
 	}
 	s = strings.TrimSpace(s)
@@ -82,13 +82,13 @@ func split(s, what, example string) (num, rest string, err error) {
 	}
 	grouped := strings.ReplaceAll(num, ",", "")
 	decimal := strings.Replace(num, ",", ".", 1)
-	_, notDecimal := strconv.ParseFloat(decimal, 64)
-	switch isGrouped := thousands().MatchString(num); {
-	case isGrouped && notDecimal == nil:
-		return "", "", ambiguous(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
+	_, decimalErr := strconv.ParseFloat(decimal, 64)
+	switch isGrouped := thousandsPattern().MatchString(num); {
+	case isGrouped && decimalErr == nil:
+		return "", "", ambiguousError(s, grouped+rest, strings.TrimSuffix(strings.TrimRight(decimal, "0"), ".")+rest)
 	case isGrouped:
 		return grouped, rest, nil
-	case notDecimal != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
+	case decimalErr != nil || strings.ContainsAny(rest[:min(1, len(rest))], "0123456789,_"):
 		return "", "", fmt.Errorf("%q is not a %s; write it as %s", s, what, example)
 	}
 	return decimal, rest, nil
@@ -104,7 +104,7 @@ func isZero(num string) bool { return scaled(num, 1).Sign() == 0 }
 
 // toBaseUnits converts num units of u to base units. It returns an error unless the result is a whole number that fits
 // in an int64.
-func whole(num string, u unit, what string) (int64, error) {
+func toBaseUnits(num string, u unit, what string) (int64, error) {
 	r := scaled(num, u.size)
 	if !r.IsInt() {
 		return 0, fmt.Errorf("%s%s is below the resolution of a %s", num, u.name, what)
@@ -117,20 +117,20 @@ func whole(num string, u unit, what string) (int64, error) {
 
 // ratToFloat returns the float64 nearest to r. It returns an error if the formatted value would be too long to parse
 // again.
-func float(r *big.Rat) (float64, error) {
+func ratToFloat(r *big.Rat) (float64, error) {
 	v, _ := r.Float64()
-	if len(plain(v))+len("/s") > longest {
+	if len(formatFloat(v))+len("/s") > maxTextLen {
 		return 0, fmt.Errorf("%g is out of range", v)
 	}
 	return v, nil
 }
 
-func plain(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
+func formatFloat(v float64) string { return strconv.FormatFloat(v, 'f', -1, 64) }
 
 // normalize returns s in lower case and without spaces.
-func folded(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
+func normalize(s string) string { return strings.Join(strings.Fields(strings.ToLower(s)), "") }
 
-func names(units []unit) string {
+func unitNames(units []unit) string {
 	words := make([]string, len(units))
 	for i, u := range units {
 		words[i] = u.name
@@ -139,7 +139,7 @@ func names(units []unit) string {
 }
 
 // formatExact formats v in the largest of the units that divides it.
-func format(v int64, units []unit) string {
+func formatExact(v int64, units []unit) string {
 	for i := len(units) - 1; i > 0; i-- {
 		if v != 0 && v%units[i].size == 0 {
 			return fmt.Sprintf("%d%s", v/units[i].size, units[i].name)

@@ -64,7 +64,7 @@ func TestParseDuration(t *testing.T) {
 	}
 }
 
-func TestDurationsPrintAndParseToTheSame(t *testing.T) {
+func TestDurationFormatAndParseRoundTrip(t *testing.T) {
 	if err := quick.Check(func(v int64, shift uint8) bool {
 		d := time.Duration(v & math.MaxInt64 >> (shift % 63))
 		got, err := ParseDuration(Duration(d))
@@ -75,22 +75,22 @@ func TestDurationsPrintAndParseToTheSame(t *testing.T) {
 }
 
 // roundTrips pairs each parser with its formatter. The result of print(parse(s)) must be a fixed point.
-var laws = []struct {
+var roundTrips = []struct {
 	name  string
 	again func(string) (string, error)
 }{
-	{"duration", law(ParseDuration, Duration)},
-	{"spread", law(ParseSpread, Spread.String)},
-	{"size", law(ParseSize, Size)},
-	{"count", law(ParseCount, Count)},
-	{"bit rate", law(ParseBitRate, BitRate)},
-	{"byte rate", law(ParseByteRate, ByteRate)},
-	{"percent", law(ParsePercent, Percent)},
-	{"rate", law(ParseRate, Rate.String)},
-	{"ratio", law(ParseRatio, Ratio.String)},
+	{"duration", roundTrip(ParseDuration, Duration)},
+	{"spread", roundTrip(ParseSpread, Spread.String)},
+	{"size", roundTrip(ParseSize, Size)},
+	{"count", roundTrip(ParseCount, Count)},
+	{"bit rate", roundTrip(ParseBitRate, BitRate)},
+	{"byte rate", roundTrip(ParseByteRate, ByteRate)},
+	{"percent", roundTrip(ParsePercent, Percent)},
+	{"rate", roundTrip(ParseRate, Rate.String)},
+	{"ratio", roundTrip(ParseRatio, Ratio.String)},
 }
 
-func law[T comparable](parse func(string) (T, error), print func(T) string) func(string) (string, error) {
+func roundTrip[T comparable](parse func(string) (T, error), print func(T) string) func(string) (string, error) {
 	return func(s string) (string, error) {
 		v, err := parse(s)
 		if err != nil {
@@ -105,7 +105,7 @@ func law[T comparable](parse func(string) (T, error), print func(T) string) func
 	}
 }
 
-func TestAmounts(t *testing.T) {
+func TestParseAndFormatEachQuantityType(t *testing.T) {
 	for _, tt := range []struct{ law, in, prints, err string }{
 		{"size", "256B", "256B", ""},
 		{"size", "64KiB", "64KiB", ""},
@@ -176,7 +176,7 @@ func TestAmounts(t *testing.T) {
 		{"spread", "5ms ± 1", "", "1 has no unit"},
 		{"spread", "± 1ms", "", "is not a duration"},
 	} {
-		for _, l := range laws {
+		for _, l := range roundTrips {
 			if l.name != tt.law {
 				continue
 			}
@@ -188,7 +188,7 @@ func TestAmounts(t *testing.T) {
 	}
 }
 
-func TestRespelling(t *testing.T) {
+func TestAsFunctionsRewriteUnambiguousUnits(t *testing.T) {
 	for _, tt := range []struct {
 		respell  func(string) string
 		in, want string
@@ -221,7 +221,7 @@ func FuzzLaws(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, s string) {
-		for _, l := range laws {
+		for _, l := range roundTrips {
 			printed, err := l.again(s)
 			if err != nil {
 				continue
