@@ -35,26 +35,26 @@ type Error struct {
 
 func (e *Error) Error() string { return e.Msg }
 
-func wrong(format string, a ...any) *Error { return &Error{Msg: fmt.Sprintf(format, a...)} }
+func errorf(format string, a ...any) *Error { return &Error{Msg: fmt.Sprintf(format, a...)} }
 
-func (e *Error) hint(format string, a ...any) *Error {
+func (e *Error) withHint(format string, a ...any) *Error {
 	e.Hint = fmt.Sprintf(format, a...)
 	return e
 }
 
 // commonTerms lists the terms that are valid in every selector.
-var everywhere = []string{Leader, Follower, Followers, OneFollower, All, AllButLeader, Minority, Majority}
+var commonTerms = []string{Leader, Follower, Followers, OneFollower, All, AllButLeader, Minority, Majority}
 
 // Check validates a selector. [Client], [EveryPair] and [Others] are accepted only if listed in also.
 func (s Selector) Check(in Cluster, also ...string) error {
-	known := slices.Concat(everywhere, also)
+	known := slices.Concat(commonTerms, also)
 	seen := map[string]bool{}
 	for _, w := range s.Words {
 		switch {
 		case w.Text == "":
-			return wrong("%q names no node between its commas", s.Text)
+			return errorf("%q names no node between its commas", s.Text)
 		case seen[w.Text]:
-			return wrong("%q names %s twice", s.Text, w.Text)
+			return errorf("%q names %s twice", s.Text, w.Text)
 		}
 		seen[w.Text] = true
 		if err := w.check(in, known); err != nil {
@@ -62,7 +62,7 @@ func (s Selector) Check(in Cluster, also ...string) error {
 		}
 	}
 	if len(seen) > 1 && (seen[All] || seen[EveryPair]) {
-		return wrong("%q: all includes every node already", s.Text)
+		return errorf("%q: all includes every node already", s.Text)
 	}
 	return nil
 }
@@ -74,9 +74,9 @@ func (w Word) check(in Cluster, known []string) error {
 	case w.Kind == Node:
 		return in.CheckNode(w.Name)
 	case w.Text == Cache:
-		return wrong("there is no cache in this cluster").hint("add one with target.downstream")
+		return errorf("there is no cache in this cluster").withHint("add one with target.downstream")
 	case w.Kind == Unknown || w.Name != Leaders && !slices.Contains(known, w.Name):
-		return in.unknown(w, known)
+		return in.unknownTermError(w, known)
 	}
 	if number, ok := strings.CutPrefix(w.Of, "shard "); ok {
 		if err := in.CheckShard(number); err != nil {
@@ -87,31 +87,31 @@ func (w Word) check(in Cluster, known []string) error {
 	switch qualifiers := in.Nodes.Replicas().labels(); {
 	case w.Kind == Fixed:
 		scope = in.Nodes.Where(func(n Member) bool { return n.Serves || !n.Job && !n.Shorthand })
-	case w.ofNodes() && scope == nil && qualifiers == nil:
-		return wrong("%q is neither a shard nor a key", w.Of).hint("write leader of shard 0, or leader of key k7")
-	case w.ofNodes() && scope == nil:
-		return wrong("%q is not a shard, key or group of replicas", w.Of).
-			hint("groups: %s", strings.Join(qualifiers, ", "))
+	case w.hasGroupScope() && scope == nil && qualifiers == nil:
+		return errorf("%q is neither a shard nor a key", w.Of).withHint("write leader of shard 0, or leader of key k7")
+	case w.hasGroupScope() && scope == nil:
+		return errorf("%q is not a shard, key or group of replicas", w.Of).
+			withHint("groups: %s", strings.Join(qualifiers, ", "))
 	case w.Kind == Role && scope != nil && !scope.HasLeader():
-		return wrong("%s: brownout cannot determine this program's leader", w.Text).
-			hint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
-	case w.Kind == Role && w.ofNodes():
+		return errorf("%s: brownout cannot determine this program's leader", w.Text).
+			withHint("select nodes by name, such as %s, or set target.leader", scope.Example(0))
+	case w.Kind == Role && w.hasGroupScope():
 		// The leader of a group's nodes may be in another group of the same replica set.
 		scope = in.Nodes.InSet(scope[0].Set)
 	}
-	if len(scope) < needs(w.Name) {
+	if len(scope) < minClusterSize(w.Name) {
 		among := "cluster"
 		if len(scope) < in.Replicas() {
 			among = "replica set or group"
 		}
-		return wrong("%s matches no node in a %s of %s", w.Name, among, count(len(scope.Replicas()), "node"))
+		return errorf("%s matches no node in a %s of %s", w.Name, among, pluralize(len(scope.Replicas()), "node"))
 	}
 	return nil
 }
 
 // unknownTermError returns the error for a word that is not a selector. Its hint suggests only terms that are valid in
 // this cluster.
-func (in Cluster) unknown(w Word, known []string) error {
+func (in Cluster) unknownTermError(w Word, known []string) error {
 	terms := slices.DeleteFunc(slices.Clone(known), func(term string) bool {
 		return parseWord(term).check(in, known) != nil
 	})
@@ -135,7 +135,7 @@ func (l Layout) labels() []string {
 }
 
 // minClusterSize returns how many nodes a cluster must have for the term name to select at least one node.
-func needs(name string) int {
+func minClusterSize(name string) int {
 	switch name {
 	case Follower, Followers, OneFollower, AllButLeader, EveryPair, Others:
 		return 2
@@ -150,11 +150,11 @@ func (in Cluster) CheckNode(name string) error {
 	if _, numbered := Number(name); !numbered || in.Nodes.Named(name) != nil {
 		return nil
 	}
-	numbered := in.Nodes.Where(Member.numbered)
+	numbered := in.Nodes.Where(Member.isNumbered)
 	if numbered == nil {
-		return wrong("there is no %s: the nodes have names", name).hint("use %s", in.Nodes.Hint())
+		return errorf("there is no %s: the nodes have names", name).withHint("use %s", in.Nodes.Hint())
 	}
-	return wrong("there is no %s: the cluster has %s", name, count(len(numbered), "node")).hint("%s", numbered.Hint())
+	return errorf("there is no %s: the cluster has %s", name, pluralize(len(numbered), "node")).withHint("%s", numbered.Hint())
 }
 
 // CheckShard returns an error if the cluster has no shard with this number.
@@ -162,25 +162,25 @@ func (in Cluster) CheckShard(number string) error {
 	if i, err := strconv.Atoi(number); err == nil && i >= 0 && i < in.Shards {
 		return nil
 	}
-	err := wrong("there is no shard %s: the cluster has %s", number, count(in.Shards, "shard"))
+	err := errorf("there is no shard %s: the cluster has %s", number, pluralize(in.Shards, "shard"))
 	if in.Shards > 1 {
-		return err.hint("shard 0 to shard %d", in.Shards-1)
+		return err.withHint("shard 0 to shard %d", in.Shards-1)
 	}
-	return err.hint("add shards with target.config.shards; for your own Redis Cluster, write target.shards")
+	return err.withHint("add shards with target.config.shards; for your own Redis Cluster, write target.shards")
 }
 
 // Check validates the sides of a split.
 func (s Split) Check(in Cluster) error {
 	last := len(s.Groups) - 1
 	if last < 1 {
-		return wrong("split %q has one group", s.Text).
-			hint("separate two or more groups with |, as in %s | others", in.Nodes.Example(0))
+		return errorf("split %q has one group", s.Text).
+			withHint("separate two or more groups with |, as in %s | others", in.Nodes.Example(0))
 	}
 	replicas := in.Replicas()
-	taken := least(Split{Groups: s.Groups[:last]}.Words(), len(in.Nodes.Scope(Word{}).Replicas()))
+	taken := minSelected(Split{Groups: s.Groups[:last]}.Words(), len(in.Nodes.Scope(Word{}).Replicas()))
 	sidecars := in.Nodes.Where(func(n Member) bool { return !n.Serves && !n.Job && !n.Shorthand })
 	if s.Groups[last].Is(Others) && taken >= replicas+len(sidecars) {
-		return wrong("split %q leaves no node for others in a cluster of %s", s.Text, count(replicas, "node"))
+		return errorf("split %q leaves no node for others in a cluster of %s", s.Text, pluralize(replicas, "node"))
 	}
 	seen := map[string]int{}
 	for i, g := range s.Groups {
@@ -189,17 +189,17 @@ func (s Split) Check(in Cluster) error {
 			also = append(also, Others)
 		}
 		if g.Is("") {
-			return wrong("split %q: group %d is empty", s.Text, i+1)
+			return errorf("split %q: group %d is empty", s.Text, i+1)
 		}
 		if err := g.Check(in, also...); err != nil {
 			return err
 		}
 		for _, w := range g.Words {
 			if w.Text == All {
-				return wrong("split %q: all leaves no node for another group", s.Text)
+				return errorf("split %q: all leaves no node for another group", s.Text)
 			}
 			if before, ok := seen[w.Text]; ok {
-				return wrong("split %q: %s is in group %d and in group %d", s.Text, w.Text, before, i+1)
+				return errorf("split %q: %s is in group %d and in group %d", s.Text, w.Text, before, i+1)
 			}
 			seen[w.Text] = i + 1
 		}
@@ -207,7 +207,7 @@ func (s Split) Check(in Cluster) error {
 	return nil
 }
 
-func count(n int, what string) string {
+func pluralize(n int, what string) string {
 	if n == 1 {
 		return "1 " + what
 	}

@@ -100,15 +100,15 @@ func (l Layout) Example(i int) string {
 
 // Hint lists the nodes for a message, as in "n1 to n3, cache".
 func (l Layout) Hint() string {
-	names := l.Where(Member.numbered).Names()
+	names := l.Where(Member.isNumbered).Names()
 	if len(names) > 1 {
 		names = []string{names[0] + " to " + names[len(names)-1]}
 	}
-	named := l.Where(func(n Member) bool { return !n.numbered() && !n.Job })
+	named := l.Where(func(n Member) bool { return !n.isNumbered() && !n.Job })
 	return strings.Join(append(names, named.Names()...), ", ")
 }
 
-func (n Member) numbered() bool {
+func (n Member) isNumbered() bool {
 	_, ok := Number(n.Name)
 	return ok
 }
@@ -130,9 +130,9 @@ func (l Layout) Named(name string) Layout {
 func (l Layout) Scope(w Word) Layout {
 	replicas := l.Where(func(n Member) bool { return n.Serves })
 	switch {
-	case w.ofNodes() && replicas.InSet(w.Of) != nil:
+	case w.hasGroupScope() && replicas.InSet(w.Of) != nil:
 		return replicas.InSet(w.Of)
-	case w.ofNodes():
+	case w.hasGroupScope():
 		return replicas.InGroup(w.Of)
 	case w.Name == Leaders || replicas == nil:
 		return replicas

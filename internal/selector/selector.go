@@ -95,7 +95,7 @@ func parseWord(text string) Word {
 		return w
 	}
 	// Only a role can be qualified by a shard or a key. A random term can be qualified by a replica set or a group.
-	if w.Kind != Role && (w.Kind != Drawn || !w.ofNodes()) {
+	if w.Kind != Role && (w.Kind != Drawn || !w.hasGroupScope()) {
 		w.Kind = Unknown
 	}
 	w.Shard = -1
@@ -111,7 +111,7 @@ func parseWord(text string) Word {
 }
 
 // hasGroupScope reports whether the word is qualified by a replica set or a group.
-func (w Word) ofNodes() bool {
+func (w Word) hasGroupScope() bool {
 	return w.Of != "" && !strings.HasPrefix(w.Of, "shard ") && !strings.HasPrefix(w.Of, "key ")
 }
 
@@ -186,9 +186,9 @@ func (s Selector) Sole(nodes int) Word {
 }
 
 // minSelected returns the minimum number of nodes that the words select in a cluster of the given size.
-func least(words []Word, nodes int) int {
+func minSelected(words []Word, nodes int) int {
 	named := map[string]bool{}
-	most := 0
+	largest := 0
 	leads := false
 	follow := false
 	for _, w := range words {
@@ -208,22 +208,22 @@ func least(words []Word, nodes int) int {
 		case Client, Cache, Others:
 			n = 0
 		}
-		if w.ofNodes() {
+		if w.hasGroupScope() {
 			n = 1
 		}
 		if w.Kind == Node {
 			named[w.Name] = true
 		}
-		most = max(most, n)
+		largest = max(largest, n)
 	}
 	if leads && follow {
 		return nodes
 	}
-	return max(len(named), most)
+	return max(len(named), largest)
 }
 
 // Least returns the minimum number of nodes that s selects in a cluster of the given size.
-func (s Selector) Least(nodes int) int { return least(s.Words, nodes) }
+func (s Selector) Least(nodes int) int { return minSelected(s.Words, nodes) }
 
 // InShards rewrites each "of key k7" in a selector or split to the key's shard, and keeps all other text.
 func InShards(text string, shardOf func(key string) int) string {
