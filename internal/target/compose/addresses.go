@@ -35,15 +35,15 @@ func (p *project) assignInstances() {
 				node.Name = fmt.Sprintf("%s-%s-%d", p.Name, s.Name, k+1)
 			}
 			p.assignDynamic(s, node, taken)
-			usual := cluster.IP4(port)
+			defaultIP := cluster.IP4(port)
 			if node.IP4().IsValid() {
 				continue
 			}
-			if taken[usual] != "" {
+			if taken[defaultIP] != "" {
 				p.fail(s.Name, "networks", "use another subnet", "service %s gets %s, the address of %s",
-					s.Name, usual, taken[usual])
+					s.Name, defaultIP, taken[defaultIP])
 			}
-			taken[usual] = "service " + s.Name
+			taken[defaultIP] = "service " + s.Name
 		}
 		if s.count == 1 && s.container.Instances[0].Addresses == nil {
 			s.container.Instances = nil

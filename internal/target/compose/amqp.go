@@ -17,10 +17,10 @@ func (p *project) rabbitSetting(official, bitnami, key string) (value string) {
 		if !s.replica {
 			continue
 		}
-		conf := p.mounted(s, cmp.Or(s.env["RABBITMQ_CONFIG_FILE"], "/etc/rabbitmq/rabbitmq.conf"))
-		value = cmp.Or(value, p.variable(s, official), find(`(?m)^[ \t]*`+key+`[ \t]*=[ \t]*(\S+)`, conf))
+		conf := p.readMounted(s, cmp.Or(s.env["RABBITMQ_CONFIG_FILE"], "/etc/rabbitmq/rabbitmq.conf"))
+		value = cmp.Or(value, p.envValue(s, official), findLast(`(?m)^[ \t]*`+key+`[ \t]*=[ \t]*(\S+)`, conf))
 		if hasWord([]string{"bitnami", "bitnamilegacy"}, s.repository()) {
-			value = cmp.Or(value, p.variable(s, bitnami))
+			value = cmp.Or(value, p.envValue(s, bitnami))
 		}
 	}
 	return value

@@ -15,7 +15,7 @@ func TestAMQPLogin(t *testing.T) {
 		`environment: {RABBITMQ_DEFAULT_USER: app, RABBITMQ_DEFAULT_PASS: pw-1x}`: "app:pw-1x@",
 		`volumes: ["./mq.conf:/etc/rabbitmq/rabbitmq.conf:ro"]`:                   "ops:pw-2x@",
 	} {
-		resolved(t, `services: {mq: {image: "db:1", `+service+"}}", nil,
+		resolveProject(t, `services: {mq: {image: "db:1", `+service+"}}", nil,
 			"mq.conf", "default_user = ops\ndefault_pass = pw-2x\n# default_vhost = no\n")
 		spec := Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}
 		r := Resolve(spec, plan.Program{Client: []string{"amqp"}}, ".")

@@ -9,7 +9,7 @@ import (
 )
 
 // A bindMount is a bind mount of one service.
-type bind struct {
+type bindMount struct {
 	*plan.Mount
 	service *service
 	path    string // the source path on the host, with symbolic links resolved
@@ -17,19 +17,19 @@ type bind struct {
 
 // markSharedBinds makes the nodes that mount the same host path, or parts of it, use a single copy if any of them can
 // write to it.
-func (p *project) shareBinds() {
-	var all []bind
+func (p *project) markSharedBinds() {
+	var all []bindMount
 	for _, s := range p.services {
 		for i, m := range s.container.Mounts {
 			if m.Kind == plan.MountBind {
-				all = append(all, bind{&s.container.Mounts[i], s, realPath(within(p.dir, m.Source))})
+				all = append(all, bindMount{&s.container.Mounts[i], s, realPath(resolvePath(p.dir, m.Source))})
 			}
 		}
 	}
-	shared := slices.DeleteFunc(slices.Clone(all), func(b bind) bool { return !slices.ContainsFunc(all, b.shares) })
-	slices.SortStableFunc(shared, func(a, b bind) int { return len(a.path) - len(b.path) })
+	shared := slices.DeleteFunc(slices.Clone(all), func(b bindMount) bool { return !slices.ContainsFunc(all, b.sharesWritesWith) })
+	slices.SortStableFunc(shared, func(a, b bindMount) int { return len(a.path) - len(b.path) })
 	for _, b := range all {
-		i := slices.IndexFunc(shared, func(top bind) bool { return inside(b.path, top.path) })
+		i := slices.IndexFunc(shared, func(top bindMount) bool { return isUnder(b.path, top.path) })
 		if i < 0 {
 			continue
 		}
@@ -41,13 +41,13 @@ func (p *project) shareBinds() {
 
 // sharesWritesWith reports whether a write through one of the two mounts can be visible to another node through the
 // other mount.
-func (b bind) shares(o bind) bool {
+func (b bindMount) sharesWritesWith(o bindMount) bool {
 	twoNodes := b.service != o.service || b.service.count > 1
-	return twoNodes && !(b.ReadOnly && o.ReadOnly) && (inside(b.path, o.path) || inside(o.path, b.path))
+	return twoNodes && !(b.ReadOnly && o.ReadOnly) && (isUnder(b.path, o.path) || isUnder(o.path, b.path))
 }
 
 // isUnder reports whether path is dir or lies below dir.
-func inside(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
+func isUnder(path, dir string) bool { return strings.HasPrefix(path+"/", dir+"/") }
 
 // realPath resolves the symbolic links in an absolute path, as far as the path exists.
 func realPath(path string) string {

@@ -89,7 +89,7 @@ func (p *project) login() *plan.Auth {
 
 // resolve fills p.services, and reports whether it found no errors.
 func (p *project) resolve(dir string) bool {
-	if !p.open(dir) || !p.selectServices() {
+	if !p.load(dir) || !p.selectServices() {
 		return false
 	}
 	p.findImages(p.services)
@@ -97,10 +97,10 @@ func (p *project) resolve(dir string) bool {
 		return false
 	}
 	for _, s := range p.services {
-		p.merge(s)
+		p.mergeWithImage(s)
 	}
-	p.share()
-	p.shareBinds()
+	p.markSharedVolumes()
+	p.markSharedBinds()
 	p.assignInstances()
 	p.assignRoles()
 	p.warnIgnored(p.services)
@@ -117,7 +117,7 @@ func (p *project) selectServices() bool {
 			p.failField("services."+name, hint, "%s has no service %q", p.files[0].name, name)
 		}
 	}
-	for _, config := range p.ordered() {
+	for _, config := range p.servicesInStartOrder() {
 		if n := p.spec.Services[config.Name].Nodes; n != nil {
 			config.Scale = n
 		}
@@ -125,7 +125,7 @@ func (p *project) selectServices() bool {
 			p.services = append(p.services, p.newService(config))
 		}
 	}
-	if n := nodes(p.services); n < 1 || n > cluster.MaxNodes {
+	if n := countNodes(p.services); n < 1 || n > cluster.MaxNodes {
 		p.failField("file", "select services with profiles, or with services: {NAME: {nodes: 0}}",
 			"%s has %d containers to start; want 1 to %d", p.files[0].name, n, cluster.MaxNodes)
 	}
@@ -135,43 +135,43 @@ func (p *project) selectServices() bool {
 // assignRoles decides which services are jobs and replicas, and the replicas' ports.
 func (p *project) assignRoles() {
 	findJobs(p.services)
-	var open, named []*service
+	var undecided, explicitReplicas []*service
 	for _, s := range p.services {
 		o := p.spec.Services[s.Name]
 		switch {
 		case o.Replica == nil:
-			open = append(open, s)
+			undecided = append(undecided, s)
 		case *o.Replica:
-			named = append(named, s)
+			explicitReplicas = append(explicitReplicas, s)
 			s.job = false
 		}
 		if o.Job != nil {
 			s.job = *o.Job
 		}
 		awaited := slices.ContainsFunc(p.services, func(other *service) bool { return awaitsCompletion(other, s.Name) })
-		if s.job && slices.Contains(named, s) || !s.job && awaited {
+		if s.job && slices.Contains(explicitReplicas, s) || !s.job && awaited {
 			p.failField("services."+s.Name, "remove replica and job",
 				"service %s runs once, so it is a job and no replica", s.Name)
 		}
 	}
-	usual := plan.ProtocolOf(p.shared.Client...).Port
-	replicas := named
-	if named == nil {
-		replicas = guessReplicas(open, cmp.Or(p.shared.Port, usual))
+	defaultPort := plan.ProtocolOf(p.shared.Client...).Port
+	replicas := explicitReplicas
+	if explicitReplicas == nil {
+		replicas = guessReplicas(undecided, cmp.Or(p.shared.Port, defaultPort))
 	}
 	if len(replicas) == 0 {
 		p.failField("file", "write services: {NAME: {replica: true}}",
 			"no service of %s serves clients", p.files[0].name)
 	}
-	var shown int // the first client port that any replica declares
+	var declaredPort int // the first client port that any replica declares
 	for _, s := range replicas {
-		shown = cmp.Or(shown, s.clientPort(usual))
+		declaredPort = cmp.Or(declaredPort, s.clientPort(defaultPort))
 	}
 	for _, s := range replicas {
 		s.replica = true
-		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, usual), shown, usual,
+		s.port = cmp.Or(p.spec.Services[s.Name].Port, p.shared.Port, p.ownPort(s, defaultPort), declaredPort, defaultPort,
 			s.store().port)
-		if s.port == 0 && !p.draft {
+		if s.port == 0 && !p.isDraft {
 			p.failField("port", "write services: {"+s.Name+": {port: 7000}}",
 				"service %s declares no port, and the target has none", s.Name)
 			break
@@ -181,11 +181,11 @@ func (p *project) assignRoles() {
 
 // ownPort returns the client port that a service configures or declares, or 0 if there is none. defaultPort is the
 // protocol's default port.
-func (p *project) ownPort(s *service, usual int) int {
+func (p *project) ownPort(s *service, defaultPort int) int {
 	if port := p.configuredPort(s); port != 0 && (len(s.Ports) == 0 || s.exposes(port)) {
 		return port
 	}
-	return s.clientPort(usual)
+	return s.clientPort(defaultPort)
 }
 
 // groups returns one node group for each service.
@@ -219,7 +219,7 @@ func (p *project) groups() (groups []plan.Group) {
 		}
 		for _, other := range p.services {
 			if d, ok := s.DependsOn[other.Name]; ok {
-				g.After = append(g.After, plan.After{Group: other.group, Until: until[d.Condition]})
+				g.After = append(g.After, plan.After{Group: other.group, Until: untilByCondition[d.Condition]})
 			}
 		}
 		groups = append(groups, g)
@@ -240,7 +240,7 @@ func (p *project) groupNames(list string) string {
 }
 
 // untilByCondition maps each depends_on condition to the corresponding plan.Until value.
-var until = map[string]string{
+var untilByCondition = map[string]string{
 	types.ServiceConditionStarted:               plan.UntilStarted,
 	types.ServiceConditionHealthy:               plan.UntilReady,
 	types.ServiceConditionCompletedSuccessfully: plan.UntilCompleted,

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/target/compose/image/imagetest"
 )
 
-var images = imagetest.Save(
+var testArchive = imagetest.Save(
 	imagetest.Image{Name: "db:1", Config: v1.Config{
 		Entrypoint: []string{"entry.sh"}, Cmd: []string{"db"}, Env: []string{"PATH=/bin", "A=image", "B=image"},
 		User: "db", WorkingDir: "/srv", StopSignal: "SIGINT", Volumes: map[string]struct{}{"/data": {}, "/log": {}},
@@ -31,7 +31,7 @@ var images = imagetest.Save(
 
 // resolveProject writes a compose file to a new directory named app, changes to that directory, and resolves the
 // project. more holds additional files, as pairs of name and content.
-func resolved(t *testing.T, text string, services map[string]Override, more ...string) Resolved {
+func resolveProject(t *testing.T, text string, services map[string]Override, more ...string) Resolved {
 	t.Helper()
 	dir := filepath.Join(t.TempDir(), "app")
 	t.Setenv(image.DirEnv, t.TempDir())
@@ -39,7 +39,7 @@ func resolved(t *testing.T, text string, services map[string]Override, more ...s
 		t.Fatal(err)
 	}
 	t.Chdir(dir)
-	more = append(more, "compose.yaml", text, "images.tar", string(images))
+	more = append(more, "compose.yaml", text, "images.tar", string(testArchive))
 	for i := 0; i < len(more); i += 2 {
 		if err := os.WriteFile(more[i], []byte(more[i+1]), 0o644); err != nil {
 			t.Fatal(err)
@@ -50,7 +50,7 @@ func resolved(t *testing.T, text string, services map[string]Override, more ...s
 }
 
 func TestServiceIsMergedWithItsImage(t *testing.T) {
-	r := resolved(t, `
+	r := resolveProject(t, `
 services:
   db:
     extends: {file: base.yaml, service: base}
@@ -116,7 +116,7 @@ secrets: {pw: {file: ./.env}}
 	}
 }
 
-func TestRoles(t *testing.T) {
+func TestResolveInfersReplicasAndJobs(t *testing.T) {
 	const members = `a: {image: "db:1"}, b: {image: "db:1"}, `
 	for _, c := range []struct {
 		services  string
@@ -143,7 +143,7 @@ func TestRoles(t *testing.T) {
 			"a! b c*",
 		},
 	} {
-		r := resolved(t, "services: {"+c.services+"}", c.overrides)
+		r := resolveProject(t, "services: {"+c.services+"}", c.overrides)
 		var got []string
 		for _, g := range r.Groups {
 			got = append(got, g.Name+map[bool]string{true: "*"}[g.Serves]+map[bool]string{true: "!"}[g.Job])
@@ -158,7 +158,7 @@ func TestRoles(t *testing.T) {
 	}
 }
 
-func TestErrorsHaveLines(t *testing.T) {
+func TestResolveErrorsIncludeFileAndLine(t *testing.T) {
 	for body, want := range map[string]string{
 		"image: db:1\n    comand: x":                "compose.yaml:4: services.db.comand is not a key",
 		"image: db:1\n    depends_on: [gone]":       "compose.yaml:4: service \"db\" depends on undefined",
@@ -179,7 +179,7 @@ func TestErrorsHaveLines(t *testing.T) {
 		"build: .\n  t: {image: tool}": "run: docker compose -p app -f compose.yaml build db && " +
 			"docker save -o images.tar app-db tool",
 	} {
-		r := resolved(t, "services:\n  db:\n    "+body+"\n", nil)
+		r := resolveProject(t, "services:\n  db:\n    "+body+"\n", nil)
 		if len(r.Errors) != 1 || !strings.Contains(r.Errors[0].String(), want) {
 			t.Errorf("%q: %v, want %s", body, r.Errors, want)
 		}
@@ -187,7 +187,7 @@ func TestErrorsHaveLines(t *testing.T) {
 }
 
 func TestOneWarningForEachIgnoredKey(t *testing.T) {
-	r := resolved(t, `version: "3"
+	r := resolveProject(t, `version: "3"
 x-all: &all
   image: db:1
   cap_add: [NET_ADMIN]

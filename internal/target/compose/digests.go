@@ -14,9 +14,9 @@ import (
 // findPinned returns the image that a reference with a digest refers to, and reports whether the match is unique. It
 // first considers the images of the same repository, then the images without a name (which is how docker save writes a
 // pinned image), and then all images.
-func pinned(images []image.Image, ref string) (image.Image, bool) {
+func findPinned(images []image.Image, ref string) (image.Image, bool) {
 	for _, fits := range []func(image.Image) bool{
-		func(i image.Image) bool { return ofRepository(i, ref) },
+		func(i image.Image) bool { return inSameRepository(i, ref) },
 		func(i image.Image) bool { return len(i.Names) == 0 },
 		func(image.Image) bool { return true },
 	} {
@@ -30,7 +30,7 @@ func pinned(images []image.Image, ref string) (image.Image, bool) {
 	return image.Image{}, false
 }
 
-func ofRepository(i image.Image, ref string) bool {
+func inSameRepository(i image.Image, ref string) bool {
 	return slices.ContainsFunc(i.Names, func(name string) bool { return image.SameRepository(name, ref) })
 }
 
@@ -40,7 +40,7 @@ func (p *project) withPinned(images []image.Image, ref, path string) []image.Ima
 	if _, _, err := image.Find(images, ref); err == nil {
 		return images
 	}
-	i, ok := pinned(images, ref)
+	i, ok := findPinned(images, ref)
 	switch {
 	case !ok:
 		p.failField("images", "save that image in an archive of its own",
@@ -56,16 +56,16 @@ func (p *project) withPinned(images []image.Image, ref, path string) []image.Ima
 // pinnedEntry guesses which image a service's digest reference refers to. It returns that image and an entry for
 // target.images, or an empty entry if it cannot guess.
 func (p *project) pinnedEntry(all []image.Image, s *service) (image.Image, string) {
-	i, ok := pinned(all, s.Image)
-	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || len(i.Names) > 0 && !ofRepository(i, s.Image) {
+	i, ok := findPinned(all, s.Image)
+	if !ok || !strings.Contains(s.Image, "@") || len(i.Digests) > 0 || len(i.Names) > 0 && !inSameRepository(i, s.Image) {
 		return image.Image{}, ""
 	}
 	alsoPinned := func(o *service) bool {
-		other, _ := pinned(all, o.Image)
+		other, _ := findPinned(all, o.Image)
 		return strings.Contains(o.Image, "@") && o.Image != s.Image && other.ID == i.ID
 	}
 	if slices.ContainsFunc(p.services, alsoPinned) {
 		return image.Image{}, ""
 	}
-	return i, fmt.Sprintf("%s=%s", s.Image, p.portable(i.Source))
+	return i, fmt.Sprintf("%s=%s", s.Image, p.portablePath(i.Source))
 }

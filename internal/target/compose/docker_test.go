@@ -10,18 +10,18 @@ import (
 
 // formatContainers formats the value that field extracts from each service's container. If r has errors, it formats
 // those instead.
-func containers(r Resolved, of func(*plan.Container) any) string {
+func formatContainers(r Resolved, field func(*plan.Container) any) string {
 	if r.Errors != nil {
 		return fmt.Sprint(r.Errors)
 	}
 	var parts []string
 	for _, g := range r.Groups {
-		parts = append(parts, fmt.Sprint(of(g.Program.Container)))
+		parts = append(parts, fmt.Sprint(field(g.Program.Container)))
 	}
 	return strings.Join(parts, " ")
 }
 
-func TestAddressesAndNames(t *testing.T) {
+func TestResolveAssignsAddressesAndContainerNames(t *testing.T) {
 	const networks = `
 networks:
   n: {ipam: {config: [{subnet: 172.28.0.0/16}]}}
@@ -35,15 +35,15 @@ networks:
 		`networks: {n: {ipv4_address: 127.0.0.2}}`:          "no valid ipv4_address",
 		`scale: 2, networks: [tiny]`:                        "has no free address",
 	} {
-		r := resolved(t, `services: {a: {image: tool, networks: {n: {ipv4_address: 172.28.0.2}}}, b: {image: tool, `+
+		r := resolveProject(t, `services: {a: {image: tool, networks: {n: {ipv4_address: 172.28.0.2}}}, b: {image: tool, `+
 			b+"}}"+networks, nil)
-		if got := containers(r, func(c *plan.Container) any { return c.Instances }); !strings.Contains(got, want) {
+		if got := formatContainers(r, func(c *plan.Container) any { return c.Instances }); !strings.Contains(got, want) {
 			t.Errorf("%s: %s, want %s", b, got, want)
 		}
 	}
 }
 
-func TestSharedMounts(t *testing.T) {
+func TestResolveMarksSharedMounts(t *testing.T) {
 	for _, c := range [][3]string{
 		{"./d:/x", "./d:/y:ro", "bind d  true bind d  true"},
 		{"./d/e/f:/x", "./d:/y", "bind d e/f true bind d  true"},
@@ -53,7 +53,7 @@ func TestSharedMounts(t *testing.T) {
 		{"vv:/x", "{type: volume, source: vv, target: /y, volume: {subpath: ../e}}", "leaves its volume"},
 	} {
 		const file = "services: {a: {image: tool, volumes: [%s]}, b: {image: tool, volumes: [%s]}}\nvolumes: {vv: }"
-		got := containers(resolved(t, fmt.Sprintf(file, c[0], c[1]), nil), func(c *plan.Container) any {
+		got := formatContainers(resolveProject(t, fmt.Sprintf(file, c[0], c[1]), nil), func(c *plan.Container) any {
 			m := c.Mounts[0]
 			return fmt.Sprintf("%s %s %s %t", m.Kind, m.Source, m.Subpath, m.Shared)
 		})
@@ -63,9 +63,9 @@ func TestSharedMounts(t *testing.T) {
 	}
 }
 
-func TestIgnoredKeysAndClearedVariables(t *testing.T) {
-	r := resolved(t, `services: {db: {image: "db:1", ports: [7000], sysctls: {a: 1}, environment: [B]}}`, nil)
-	if got := containers(r, func(c *plan.Container) any { return c.Ignored }); got != "[sysctls (compose.yaml:1)]" {
+func TestResolveRecordsIgnoredKeysAndUnsetsValuelessVariables(t *testing.T) {
+	r := resolveProject(t, `services: {db: {image: "db:1", ports: [7000], sysctls: {a: 1}, environment: [B]}}`, nil)
+	if got := formatContainers(r, func(c *plan.Container) any { return c.Ignored }); got != "[sysctls (compose.yaml:1)]" {
 		t.Fatalf("ignored: %s", got)
 	}
 	if value, set := r.Groups[0].Program.Env["B"]; set {
@@ -76,12 +76,12 @@ func TestIgnoredKeysAndClearedVariables(t *testing.T) {
 func TestImagePinnedByDigest(t *testing.T) {
 	ref := "db@sha256:" + strings.Repeat("1", 64)
 	entry := ref + "=images.tar"
-	r := resolved(t, "services: {a: {image: "+ref+"}, b: {image: tool}}", nil)
+	r := resolveProject(t, "services: {a: {image: "+ref+"}, b: {image: tool}}", nil)
 	if !strings.Contains(fmt.Sprint(r.Errors), entry) {
 		t.Errorf("the error does not offer %s: %v", entry, r.Errors)
 	}
 	r = Resolve(Spec{Files: []string{"compose.yaml"}, Images: []string{entry}}, plan.Program{}, ".")
-	users := containers(r, func(c *plan.Container) any { return c.User })
+	users := formatContainers(r, func(c *plan.Container) any { return c.User })
 	if users != "db " || !strings.Contains(fmt.Sprint(r.Warnings), "no digest to verify") {
 		t.Errorf("users %q, warnings %v", users, r.Warnings)
 	}
@@ -97,7 +97,7 @@ func TestRedisPassword(t *testing.T) {
 		`command: redis-server /c/r.conf --requirepass "", volumes: [.:/c]`:               "",
 		`command: redis-server, environment: {REDIS_PASSWORD: unused-pw}`:                 "",
 	} {
-		r := resolved(t, "services: {db: {image: tool, "+service+"}}", nil,
+		r := resolveProject(t, "services: {db: {image: tool, "+service+"}}", nil,
 			"pw", "of-file\n", "r.conf", "requirepass of-conf\n# requirepass other\n")
 		var got string
 		if r.Auth != nil {

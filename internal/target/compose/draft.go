@@ -45,24 +45,24 @@ const maxVictims = 3
 // NewDraft chooses the replicas, the fault targets and the load for a compose project. The project's images may still
 // be missing.
 func NewDraft(spec Spec, dir string) (Draft, error) {
-	p := &project{spec: spec, draft: true}
+	p := &project{spec: spec, isDraft: true}
 	if !p.resolve(dir) {
 		return Draft{}, errors.New(p.errors[0].String())
 	}
 	sets := p.replicaSets()
-	d := Draft{Front: p.front(sets)}
+	d := Draft{Front: p.findFront(sets)}
 	// Without an HTTP entry point, only a built-in client can produce a real load, so prefer a store that has one.
 	if d.Front == nil {
 		i := slices.IndexFunc(sets, func(set []*service) bool {
-			return set[0].store().builtIn() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
+			return set[0].store().hasKVClient() || set[0].store().speaksSQL() || set[0].store().protocol == "amqp"
 		})
 		if i > 0 {
 			sets = slices.Concat(sets[i:i+1], sets[:i], sets[i+1:])
 		}
 	}
 	if sets == nil {
-		replicas := guessReplicas(prefer(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
-		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supply == nil {
+		replicas := guessReplicas(filterOrAll(p.services, func(s *service) bool { return p.draftPort(s) != 0 }), 0)
+		if len(replicas) == 0 || p.draftPort(replicas[0]) == 0 && p.supplyCmds == nil {
 			return Draft{}, fmt.Errorf("no service of %s is a known store or declares a port; "+
 				"add expose: [PORT] to the one that clients use", p.files[0].name)
 		}
@@ -72,16 +72,16 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 	// Prefer HTTP to SQL, because an application's own requests reach all of its stores.
 	d.SQL = first.store().speaksSQL() && d.Front == nil
 	broker := first.store().protocol == "amqp"
-	if first.store().builtIn() || d.SQL || broker && d.Front == nil {
+	if first.store().hasKVClient() || d.SQL || broker && d.Front == nil {
 		d.Client = first.store().protocol
 	}
 	if d.Client != "" || d.Front == nil { // The load reaches only the first store.
 		sets = sets[:1]
 	}
 	for _, set := range sets[:min(len(sets), maxVictims)] {
-		d.Victims = append(d.Victims, p.victim(set[0]))
+		d.Victims = append(d.Victims, p.newVictim(set[0]))
 	}
-	if d.Client == "etcd" || d.SQL && nodes(sets[0]) > 1 {
+	if d.Client == "etcd" || d.SQL && countNodes(sets[0]) > 1 {
 		d.Victims[0].On = "leader"
 	}
 	d.Roles = p.draftRoles(sets, d.Front)
@@ -100,14 +100,14 @@ func NewDraft(spec Spec, dir string) (Draft, error) {
 		p.note("%s accepts only TLS: add target.tls.", first.Name)
 	}
 	d.Spec = p.spec
-	d.Supply = p.supply
+	d.Supply = p.supplyCmds
 	d.Notes = p.notes
 	return d, nil
 }
 
 func (p *project) note(format string, a ...any) { p.notes = append(p.notes, fmt.Sprintf(format, a...)) }
 
-func (st store) builtIn() bool { return st.protocol == "redis" || st.protocol == "etcd" }
+func (st store) hasKVClient() bool { return st.protocol == "redis" || st.protocol == "etcd" }
 
 func (st store) speaksSQL() bool { return plan.ProtocolOf(st.protocol).SQL }
 
@@ -119,12 +119,12 @@ func (p *project) replicaSets() (sets [][]*service) {
 		st := s.store()
 		byStore[st] = append(byStore[st], s)
 	}
-	for _, st := range stores {
+	for _, st := range knownStores {
 		for rest := byStore[st]; len(rest) > 0; {
-			set := []*service{prefer(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
+			set := []*service{filterOrAll(rest, func(s *service) bool { return p.primaryOf(s) == "" })[0]}
 			for i := 0; i < len(set); i++ {
 				for _, s := range rest {
-					if !slices.Contains(set, s) && (p.joins(s, set[i]) || p.joins(set[i], s)) {
+					if !slices.Contains(set, s) && (p.inSameStore(s, set[i]) || p.inSameStore(set[i], s)) {
 						set = append(set, s)
 					}
 				}
@@ -143,7 +143,7 @@ func (p *project) primaryOf(s *service) string {
 }
 
 // inSameStore reports whether s is configured as a member of the same store as o.
-func (p *project) joins(s, o *service) bool {
+func (p *project) inSameStore(s, o *service) bool {
 	if s.store().protocol != "redis" {
 		const number = "-_0123456789"
 		return p.refersTo(s, o) || strings.TrimRight(s.Name, number) == strings.TrimRight(o.Name, number)
@@ -154,7 +154,7 @@ func (p *project) joins(s, o *service) bool {
 
 // refersTo reports whether the settings or variables of s contain a host name or an address of o.
 func (p *project) refersTo(s, o *service) bool {
-	text := p.settings(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
+	text := p.settingsText(s) + " " + strings.Join(slices.Collect(maps.Values(s.env)), " ")
 	names := o.hostNames()
 	return slices.ContainsFunc(regexp.MustCompile(`[\w.-]+`).FindAllString(text, -1), func(word string) bool {
 		return slices.Contains(names, word)
@@ -173,7 +173,7 @@ func (s *service) hostNames() []string {
 	return names
 }
 
-func (p *project) victim(s *service) Victim {
+func (p *project) newVictim(s *service) Victim {
 	v := Victim{On: s.group}
 	if s.count > 1 {
 		v.On += "-1"
@@ -206,7 +206,7 @@ func (p *project) draftRoles(sets [][]*service, front *Front) (roles []Role) {
 			r.Port = p.draftPort(s)
 		case front != nil && front.Group == s.group:
 			// The load uses a built-in client, so it does not use the HTTP entry point.
-			if sets[0][0].store().builtIn() {
+			if sets[0][0].store().hasKVClient() {
 				continue
 			}
 			r.Port = front.Port

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestDraft(t *testing.T) {
+func TestNewDraftChoosesRolesVictimsAndClient(t *testing.T) {
 	// In the expected text, * marks a replica, ! a job, and - a service that is left out.
 	for _, c := range [][2]string{
 		{`cache: {image: redis}, t: {image: python, command: python3 -m unittest}`, "cache*6379 t-0 on cache redis"},
@@ -44,15 +44,15 @@ func TestDraft(t *testing.T) {
 		{`es: {image: elasticsearch}`, "es*9200 on es es:9200/"},
 		{`a: {image: tool}`, "declares a port"},
 	} {
-		resolved(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)
+		resolveProject(t, "services: {"+strings.Join(strings.Fields(c[0]), " ")+"}", nil)
 		d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
-		if got := choices(d); got != c[1] && !strings.Contains(fmt.Sprint(err), c[1]) {
+		if got := formatDraft(d); got != c[1] && !strings.Contains(fmt.Sprint(err), c[1]) {
 			t.Errorf("%s: %s (%v), want %s", c[0], got, err, c[1])
 		}
 	}
 }
 
-func choices(d Draft) (text string) {
+func formatDraft(d Draft) (text string) {
 	mark := func(set bool, sign string) string { return map[bool]string{true: sign}[set] }
 	for _, r := range d.Roles {
 		text += fmt.Sprint(r.Service, mark(r.Replica, "*"), mark(r.Job, "!"), mark(r.LeftOut, "-"), r.Port, " ")
@@ -67,7 +67,7 @@ func choices(d Draft) (text string) {
 }
 
 func TestDraftReplacesMissingEnvFiles(t *testing.T) {
-	resolved(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
+	resolveProject(t, `services: {db: {image: "db:${VERSION_HERE}", env_file: [.env, gone.env]}}`, nil,
 		".env.example", "VERSION_HERE=1")
 	d, err := NewDraft(Spec{Files: []string{"compose.yaml"}, Images: []string{"images.tar"}}, ".")
 	if got := fmt.Sprint(d.Spec.EnvFallback); err != nil || got != "[.env=.env.example gone.env]" || len(d.Notes) != 2 {

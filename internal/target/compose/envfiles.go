@@ -13,48 +13,48 @@ import (
 // envFallback returns the file to read in place of a missing env file, or "" if there is no replacement. ok is false if
 // the env file exists, or if the scenario has no entry for it. For a draft, envFallback adds an entry if the project
 // has an example file or if required is set.
-func (p *project) fallback(path string, required bool) (other string, ok bool) {
-	if !p.absent(path) {
+func (p *project) envFallback(path string, required bool) (other string, ok bool) {
+	if !p.isMissing(path) {
 		return "", false
 	}
 	for _, entry := range p.spec.EnvFallback {
 		missing, other, _ := strings.Cut(entry, "=")
-		if within(p.dir, missing) != path {
+		if resolvePath(p.dir, missing) != path {
 			continue
 		}
 		if other == "" {
 			return "", true
 		}
-		if _, err := readFile(within(p.dir, other), maxFile); err != nil {
+		if _, err := readFile(resolvePath(p.dir, other), maxFileBytes); err != nil {
 			p.failField("env_fallback", "paths are relative to the scenario's directory", "%v", err)
 			return "", true
 		}
-		return within(p.dir, other), true
+		return resolvePath(p.dir, other), true
 	}
-	example := exampleOf(path)
-	if !p.draft || example == "" && !required {
+	example := findEnvExample(path)
+	if !p.isDraft || example == "" && !required {
 		return "", false
 	}
-	entry := p.portable(path)
+	entry := p.portablePath(path)
 	if example == "" {
 		p.note("%s is missing, so services start without its variables until you create it.", entry)
 	} else {
-		p.note("%s is missing, so %s is read until you create it.", entry, p.portable(example))
-		entry += "=" + p.portable(example)
+		p.note("%s is missing, so %s is read until you create it.", entry, p.portablePath(example))
+		entry += "=" + p.portablePath(example)
 	}
 	p.spec.EnvFallback = append(p.spec.EnvFallback, entry)
 	return example, true
 }
 
 // findEnvExample returns the path of an env file's template, such as .env.example, or "" if there is none.
-func exampleOf(path string) string {
+func findEnvExample(path string) string {
 	dir, name := filepath.Split(path)
 	for _, word := range []string{"example", "sample", "template", "dist", "default"} {
 		bare := strings.TrimPrefix(name, ".")
 		for _, form := range []string{
 			name + "." + word, name + "-" + word, name + "_" + word, bare + "." + word, word + "." + bare,
 		} {
-			if _, err := readFile(dir+form, maxFile); err == nil {
+			if _, err := readFile(dir+form, maxFileBytes); err == nil {
 				return dir + form
 			}
 		}
@@ -67,16 +67,16 @@ func (p *project) resolveEnvironment() (err error) {
 	for _, name := range slices.Sorted(maps.Keys(p.Services)) {
 		files := p.Services[name].EnvFiles
 		for i, f := range files {
-			other, ok := p.fallback(f.Path, bool(f.Required))
+			other, ok := p.envFallback(f.Path, bool(f.Required))
 			switch {
 			case other != "":
 				files[i].Path = other
 			case ok:
 				files[i].Required = false
-				p.ignore(name, "env_file", "create it", "the missing env file "+p.portable(f.Path))
-			case bool(f.Required) && p.absent(f.Path):
+				p.ignore(name, "env_file", "create it", "the missing env file "+p.portablePath(f.Path))
+			case bool(f.Required) && p.isMissing(f.Path):
 				p.fail(name, "env_file", "create it, or list it in target.env_fallback",
-					"service %s: env file %s not found", name, p.portable(f.Path))
+					"service %s: env file %s not found", name, p.portablePath(f.Path))
 				return nil
 			}
 		}

@@ -19,30 +19,30 @@ type Front struct {
 // Words in the name of a service or its image that mark it as a reverse proxy, or as a supporting tool that is not the
 // entry point.
 var (
-	proxyWords = strings.Fields("proxy nginx haproxy caddy envoy traefik varnish openresty gateway lb")
-	sideWords  = strings.Fields(`adminer pgadmin phpmyadmin commander redisinsight insight exporter prometheus grafana
+	proxyWords       = strings.Fields("proxy nginx haproxy caddy envoy traefik varnish openresty gateway lb")
+	supportToolWords = strings.Fields(`adminer pgadmin phpmyadmin commander redisinsight insight exporter prometheus grafana
 		jaeger zipkin kibana logstash flower mailhog mailpit mailcatcher maildev smtp portainer pgbouncer pgpool
 		proxysql sentinel fpm`)
 )
 
 var (
-	webPorts   = []int{80, 8080, 8000, 3000, 5000}
-	otherPorts = []int{21, 22, 25, 53, 443, 465, 587, 1025, 1883, 5005, 5678, 6432, 8443, 9229, 23790, 26379, 50051}
+	webPorts     = []int{80, 8080, 8000, 3000, 5000}
+	nonHTTPPorts = []int{21, 22, 25, 53, 443, 465, 587, 1025, 1883, 5005, 5678, 6432, 8443, 9229, 23790, 26379, 50051}
 )
 
 // findFront returns the service that is most likely the project's HTTP entry point, or nil. sets holds the replica sets
 // of the project's stores.
-func (p *project) front(sets [][]*service) *Front {
+func (p *project) findFront(sets [][]*service) *Front {
 	stateful := slices.Concat(sets...)
 	others := slices.DeleteFunc(slices.Clone(p.services), func(s *service) bool {
 		return s.job || s.idles() || slices.Contains(stateful, s) || p.runsTests(s)
 	})
-	hasApplication := slices.ContainsFunc(others, func(s *service) bool { return !s.named(proxyWords) })
+	hasApplication := slices.ContainsFunc(others, func(s *service) bool { return !s.nameHasWord(proxyWords) })
 	var best *service
 	highest := 0
 	for _, s := range others {
 		// Without an application, the proxy forwards the store's own protocol instead of HTTP.
-		if s.named(proxyWords) && sets != nil && !hasApplication {
+		if s.nameHasWord(proxyWords) && sets != nil && !hasApplication {
 			continue
 		}
 		if score := p.frontScore(s, stateful); score > highest {
@@ -60,7 +60,7 @@ func (p *project) front(sets [][]*service) *Front {
 	if port, path := p.healthURL(best); port == f.Port {
 		f.Path = path
 		// The path may be unusable if the health check sends credentials.
-		f.Guessed = find(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != ""
+		f.Guessed = findLast(`(?i) (-u|--user|-H|--header)\b`, strings.Join(best.health, " ")) != ""
 	}
 	return f
 }
@@ -68,11 +68,11 @@ func (p *project) front(sets [][]*service) *Front {
 // frontScore rates how likely a service is to be the HTTP entry point. It returns 0 for a service that cannot be the
 // entry point.
 func (p *project) frontScore(s *service, stateful []*service) int {
-	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") && s.named(proxyWords)
-	if p.httpPort(s) == 0 || s.named(sideWords) || routesByDocker || path.Base(s.repository()) == "mongo-express" {
+	routesByDocker := strings.Contains(strings.Join(s.container.Ignored, " "), "docker.sock") && s.nameHasWord(proxyWords)
+	if p.httpPort(s) == 0 || s.nameHasWord(supportToolWords) || routesByDocker || path.Base(s.repository()) == "mongo-express" {
 		return 0
 	}
-	checked, _ := p.healthURL(s)
+	healthPort, _ := p.healthURL(s)
 	usesStore := slices.ContainsFunc(stateful, func(o *service) bool {
 		_, depends := s.DependsOn[o.Name]
 		return depends || p.refersTo(s, o)
@@ -82,11 +82,11 @@ func (p *project) frontScore(s *service, stateful []*service) int {
 		holds  bool
 		weight int
 	}{
-		{s.named(proxyWords) && len(s.Ports) > 0, 8},
-		{checked != 0 || slices.Contains(webPorts, p.httpPort(s)), 3},
+		{s.nameHasWord(proxyWords) && len(s.Ports) > 0, 8},
+		{healthPort != 0 || slices.Contains(webPorts, p.httpPort(s)), 3},
 		{usesStore, 2},
 		{len(s.Ports) > 0, 2},
-		{checked != 0, 1},
+		{healthPort != 0, 1},
 	} {
 		if sign.holds {
 			score += sign.weight
@@ -96,8 +96,8 @@ func (p *project) frontScore(s *service, stateful []*service) int {
 }
 
 // nameHasWord reports whether the name of the service or of its image contains one of the words.
-func (s *service) named(words []string) bool {
-	return hasWord(words, s.Name) || !s.unnamed && hasWord(words, path.Base(s.repository()))
+func (s *service) nameHasWord(words []string) bool {
+	return hasWord(words, s.Name) || !s.imageUnnamed && hasWord(words, path.Base(s.repository()))
 }
 
 // httpPort returns the port on which a service most likely serves plain HTTP, or 0 if there is none.
@@ -109,18 +109,18 @@ func (p *project) httpPort(s *service) int {
 	}
 	ports = slices.DeleteFunc(ports, func(port int) bool {
 		ofStore := func(st store) bool { return st.port == port && st.protocol != "http" }
-		return slices.Contains(otherPorts, port) || slices.ContainsFunc(stores, ofStore)
+		return slices.Contains(nonHTTPPorts, port) || slices.ContainsFunc(knownStores, ofStore)
 	})
-	checked, _ := p.healthURL(s)
-	if checked != 0 && len(s.Ports) == 0 {
-		return checked
+	healthPort, _ := p.healthURL(s)
+	if healthPort != 0 && len(s.Ports) == 0 {
+		return healthPort
 	}
-	for _, port := range append([]int{checked}, webPorts...) {
+	for _, port := range append([]int{healthPort}, webPorts...) {
 		if slices.Contains(ports, port) {
 			return port
 		}
 	}
-	return cmp.Or(cmp.Or(ports...), checked)
+	return cmp.Or(cmp.Or(ports...), healthPort)
 }
 
 // healthURL returns the port and the path of the HTTP request that a service's health check sends to the service
@@ -137,5 +137,5 @@ func (p *project) healthURL(s *service) (port int, path string) {
 	if m == nil {
 		return 0, ""
 	}
-	return portOf(cmp.Or(m[1], "80")), cmp.Or(m[2], "/")
+	return parsePort(cmp.Or(m[1], "80")), cmp.Or(m[2], "/")
 }

@@ -13,15 +13,15 @@ import (
 
 // Docker's defaults for a health check.
 const (
-	healthTimeout       = 30 * time.Second
-	healthInterval      = 30 * time.Second
-	healthStartInterval = 5 * time.Second
-	healthRetries       = 3
+	defaultHealthTimeout       = 30 * time.Second
+	defaultHealthInterval      = 30 * time.Second
+	defaultHealthStartInterval = 5 * time.Second
+	defaultHealthRetries       = 3
 )
 
 // mergeHealthCheck merges the service's health check with the image's, field by field. As in Docker, a zero field
 // inherits the image's value.
-func (s *service) healthCheck() {
+func (s *service) mergeHealthCheck() {
 	own := cmp.Or(s.HealthCheck, &types.HealthCheckConfig{})
 	inherited := cmp.Or(s.image.Config.Healthcheck, &v1.HealthConfig{})
 	test := own.Test
@@ -39,12 +39,12 @@ func (s *service) healthCheck() {
 		}
 		s.health = slices.Concat(shell, test[1:])
 	}
-	s.healthTimeout = mergeDuration(own.Timeout, inherited.Timeout, healthTimeout)
+	s.healthTimeout = mergeDuration(own.Timeout, inherited.Timeout, defaultHealthTimeout)
 	s.healthSchedule = plan.HealthSchedule{
-		Interval:      mergeDuration(own.Interval, inherited.Interval, healthInterval),
+		Interval:      mergeDuration(own.Interval, inherited.Interval, defaultHealthInterval),
 		StartPeriod:   mergeDuration(own.StartPeriod, inherited.StartPeriod, 0),
-		StartInterval: mergeDuration(own.StartInterval, s.image.HealthStartInterval, healthStartInterval),
-		Retries:       cmp.Or(max(inherited.Retries, 0), healthRetries),
+		StartInterval: mergeDuration(own.StartInterval, s.image.HealthStartInterval, defaultHealthStartInterval),
+		Retries:       cmp.Or(max(inherited.Retries, 0), defaultHealthRetries),
 	}
 	if own.Retries != nil && *own.Retries > 0 {
 		s.healthSchedule.Retries = int(min(*own.Retries, 1<<20))

@@ -38,9 +38,9 @@ func TestHealthSchedulesAreMergedAsInDocker(t *testing.T) {
 		{"disabled", "{disable: true}", "service_started", nil},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			defer func(usual []byte) { images = usual }(images)
-			images = archive
-			r := resolved(t, fmt.Sprintf(`services:
+			defer func(usual []byte) { testArchive = usual }(testArchive)
+			testArchive = archive
+			r := resolveProject(t, fmt.Sprintf(`services:
   db: {image: timed, healthcheck: %s}
   app: {image: timed, expose: [7000], depends_on: {db: {condition: %s}}}
 `, tt.check, tt.condition), nil)

@@ -12,20 +12,20 @@ import (
 )
 
 // supportedKeys lists the service keys that take effect, or that have no effect in Docker either.
-var honoured = strings.Fields(`command configs container_name cpu_period cpu_quota cpus depends_on entrypoint env_file
+var supportedKeys = strings.Fields(`command configs container_name cpu_period cpu_quota cpus depends_on entrypoint env_file
 	environment expose extends extra_hosts group_add healthcheck hostname image init links mem_limit pids_limit profiles
 	read_only restart scale secrets shm_size stop_signal tmpfs ulimits user volumes volumes_from working_dir
 	deploy.replicas deploy.resources.limits deploy.restart_policy.condition deploy.restart_policy.max_attempts
 	networks.*.aliases networks.*.ipv4_address networks.*.ipv6_address`)
 
 // harmlessKeys lists the ignored keys that cannot cause a service to fail to start.
-var harmless = strings.Fields(`annotations attach blkio_config build cap_drop cpu_shares cpuset develop label_file
+var harmlessKeys = strings.Fields(`annotations attach blkio_config build cap_drop cpu_shares cpuset develop label_file
 	labels logging mem_reservation mem_swappiness memswap_limit oom_score_adj platform ports pull_policy
 	stop_grace_period deploy.labels deploy.placement deploy.resources.reservations deploy.restart_policy.delay
 	deploy.restart_policy.window deploy.rollback_config deploy.update_config`)
 
 // ignoredKeyHints explains, for some ignored keys, what brownout does instead.
-var consequences = map[string]string{
+var ignoredKeyHints = map[string]string{
 	"ports":        "nothing is published on this host, and clients reach the nodes directly",
 	"build":        "the image comes from target.images",
 	"network_mode": "each node has its own network, so localhost reaches no other service",
@@ -43,9 +43,9 @@ func (p *project) warnIgnored(services []*service) {
 		if b, err := json.Marshal(s.ServiceConfig); err != nil || json.Unmarshal(b, &tree) != nil {
 			continue
 		}
-		for _, path := range ignoredBelow(tree, "") {
-			key := generic(path)
-			if !slices.Contains(harmless, key) {
+		for _, path := range ignoredPaths(tree, "") {
+			key := wildcardNetwork(path)
+			if !slices.Contains(harmlessKeys, key) {
 				p.recordIgnored(s.Name, path, path)
 			}
 			if users[key] == nil {
@@ -58,7 +58,7 @@ func (p *project) warnIgnored(services []*service) {
 		}
 	}
 	for _, key := range keys {
-		p.warn(users[key][0], first[key], consequences[key], "%s is ignored (%s)",
+		p.warn(users[key][0], first[key], ignoredKeyHints[key], "%s is ignored (%s)",
 			strings.TrimPrefix(key, "networks.*."), strings.Join(users[key], ", "))
 	}
 	networks := map[string]bool{}
@@ -69,11 +69,11 @@ func (p *project) warnIgnored(services []*service) {
 	}
 	if len(networks) > 1 {
 		p.warnings = append(p.warnings,
-			p.at([]string{"networks"}, "all nodes share one", "separate networks are ignored"))
+			p.problemAt([]string{"networks"}, "all nodes share one", "separate networks are ignored"))
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Volumes)) {
 		if v := p.Volumes[name]; bool(v.External) || len(v.DriverOpts) > 0 || v.Driver != "" && v.Driver != "local" {
-			p.warnings = append(p.warnings, p.at([]string{"volumes", name}, "it starts empty in every run",
+			p.warnings = append(p.warnings, p.problemAt([]string{"volumes", name}, "it starts empty in every run",
 				"external, driver and driver_opts of volume "+name+" are ignored"))
 			for _, s := range services {
 				if slices.ContainsFunc(s.Volumes, func(v types.ServiceVolumeConfig) bool { return v.Source == name }) {
@@ -96,20 +96,20 @@ func (p *project) ignore(service, key, hint, what string) {
 // recordIgnored records an ignored setting and its position, so that the verdict can list it if the service fails to
 // start.
 func (p *project) recordIgnored(service, key, what string) {
-	at := p.about(service, key, "", "")
+	at := p.serviceProblem(service, key, "", "")
 	p.ignored[service] = append(p.ignored[service], fmt.Sprintf("%s (%s:%d)", what, filepath.Base(at.File), at.Line))
 }
 
 // ignoredPaths returns the paths of the keys in a service's tree that are not in supportedKeys.
-func ignoredBelow(tree map[string]any, prefix string) (paths []string) {
+func ignoredPaths(tree map[string]any, prefix string) (paths []string) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
 		path := prefix + name
 		below, isMap := tree[name].(map[string]any)
 		switch {
-		case slices.Contains(honoured, generic(path)), tree[name] == nil, isMap && len(below) == 0:
+		case slices.Contains(supportedKeys, wildcardNetwork(path)), tree[name] == nil, isMap && len(below) == 0:
 		case path == "deploy.mode" && tree[name] == "replicated":
-		case slices.ContainsFunc(honoured, func(h string) bool { return strings.HasPrefix(h, generic(path)+".") }):
-			paths = append(paths, ignoredBelow(below, path+".")...)
+		case slices.ContainsFunc(supportedKeys, func(h string) bool { return strings.HasPrefix(h, wildcardNetwork(path)+".") }):
+			paths = append(paths, ignoredPaths(below, path+".")...)
 		default:
 			paths = append(paths, path)
 		}
@@ -118,7 +118,7 @@ func ignoredBelow(tree map[string]any, prefix string) (paths []string) {
 }
 
 // wildcardNetwork replaces the network name in a key path with *.
-func generic(path string) string {
+func wildcardNetwork(path string) string {
 	parts := strings.Split(path, ".")
 	if parts[0] == "networks" && len(parts) > 1 {
 		parts[1] = "*"

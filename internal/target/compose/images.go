@@ -21,14 +21,14 @@ func (p *project) findImages(services []*service) {
 	var first error
 	for _, s := range services {
 		img, exact, err := image.Find(all, s.Image)
-		if err != nil && s.unnamed { // Compose v1 joined the project and service names with an underscore.
+		if err != nil && s.imageUnnamed { // Compose v1 joined the project and service names with an underscore.
 			if old, _, e := image.Find(all, p.Name+"_"+s.Name); e == nil {
 				img = old
 				exact = true
 				err = nil
 			}
 		}
-		if guess, entry := p.pinnedEntry(all, s); err != nil && p.draft && entry != "" {
+		if guess, entry := p.pinnedEntry(all, s); err != nil && p.isDraft && entry != "" {
 			img = guess
 			err = nil
 			if !slices.Contains(p.spec.Images, entry) {
@@ -47,16 +47,16 @@ func (p *project) findImages(services []*service) {
 			p.fail(s.Name, "image", "", "service %s: %v", s.Name, err)
 		} else if !exact && slices.Contains(img.Names, s.Image) {
 			p.warn(s.Name, "image", "the image is matched by its name in target.images",
-				"%s has no digest to verify", p.portable(img.Source))
+				"%s has no digest to verify", p.portablePath(img.Source))
 		} else if !exact {
-			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portable(img.Source))
+			p.warn(s.Name, "image", "the image is matched by its tag", "%s records no digests", p.portablePath(img.Source))
 		}
 	}
 	if missing == nil || p.errors != nil {
 		return
 	}
-	p.supply = p.commands(services, missing)
-	if p.draft {
+	p.supplyCmds = p.supplyCommands(services, missing)
+	if p.isDraft {
 		return
 	}
 	key := "image"
@@ -75,11 +75,11 @@ func (p *project) findImages(services []*service) {
 		msg += " (found: " + strings.Join(names[:min(len(names), 8)], ", ") + ")"
 	}
 	for _, entry := range p.spec.Images {
-		if _, path := SplitEntry(entry); p.absent(path) {
+		if _, path := SplitEntry(entry); p.isMissing(path) {
 			msg += "; " + path + " does not exist"
 		}
 	}
-	hint := "run: " + strings.Join(p.supply, " && ")
+	hint := "run: " + strings.Join(p.supplyCmds, " && ")
 	if len(p.spec.Images) == 0 {
 		hint += "; then write images: [" + DefaultArchive + "]"
 	}
@@ -100,10 +100,10 @@ func (p *project) listImages() (all []image.Image) {
 	}
 	for _, entry := range p.spec.Images {
 		name, path := SplitEntry(entry)
-		if p.absent(path) {
+		if p.isMissing(path) {
 			continue
 		}
-		images, err := cache.List(within(p.dir, path))
+		images, err := cache.List(resolvePath(p.dir, path))
 		if err != nil {
 			p.failField("images", "", "%s: %v", path, err)
 		}
@@ -121,8 +121,8 @@ func (p *project) listImages() (all []image.Image) {
 	return all
 }
 
-func (p *project) absent(path string) bool {
-	_, err := os.Stat(within(p.dir, path))
+func (p *project) isMissing(path string) bool {
+	_, err := os.Stat(resolvePath(p.dir, path))
 	return errors.Is(err, os.ErrNotExist)
 }
 
@@ -136,10 +136,10 @@ func SplitEntry(entry string) (name, path string) {
 
 // supplyCommands returns the shell commands that pull or build the missing images and save them to an archive. Paths in
 // the commands are relative to the working directory.
-func (p *project) commands(services, missing []*service) (commands []string) {
+func (p *project) supplyCommands(services, missing []*service) (commands []string) {
 	var build, names []string
 	for _, s := range missing {
-		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, quote(s.Image))
+		pull := fmt.Sprintf("docker pull --platform %s %s", image.Platform, shellQuote(s.Image))
 		if s.Build != nil {
 			build = append(build, s.Name)
 		} else if !slices.Contains(commands, pull) {
@@ -149,14 +149,14 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 	if build != nil {
 		command := "docker compose -p " + p.Name
 		for _, f := range p.files {
-			command += " -f " + quote(f.name)
+			command += " -f " + shellQuote(f.name)
 		}
 		commands = append(commands, command+" build "+strings.Join(build, " "))
 	}
 	archive := DefaultArchive
 	for _, entry := range slices.Backward(p.spec.Images) {
 		_, path := SplitEntry(entry)
-		if st, err := os.Stat(within(p.dir, path)); err != nil {
+		if st, err := os.Stat(resolvePath(p.dir, path)); err != nil {
 			archive = path
 			break
 		} else if !st.IsDir() {
@@ -165,16 +165,16 @@ func (p *project) commands(services, missing []*service) (commands []string) {
 	}
 	// docker save replaces the archive, so also list the images that the archive already holds.
 	for _, s := range services {
-		keep := slices.Contains(missing, s) || s.image.Source == within(p.dir, archive)
-		if keep && !slices.Contains(names, quote(s.Image)) {
-			names = append(names, quote(s.Image))
+		keep := slices.Contains(missing, s) || s.image.Source == resolvePath(p.dir, archive)
+		if keep && !slices.Contains(names, shellQuote(s.Image)) {
+			names = append(names, shellQuote(s.Image))
 		}
 	}
-	return append(commands, "docker save -o "+quote(within(p.shownDir, archive))+" "+strings.Join(names, " "))
+	return append(commands, "docker save -o "+shellQuote(resolvePath(p.displayDir, archive))+" "+strings.Join(names, " "))
 }
 
 // shellQuote quotes a word for the shell, if necessary.
-func quote(word string) string {
+func shellQuote(word string) string {
 	if strings.ContainsAny(word, " \t\n'\"\\$`&|;<>()*?[]{}!#~") {
 		return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 	}

@@ -24,7 +24,7 @@ func (p *project) mounts(s *service) []plan.Mount {
 		at[m.Target] = m
 	}
 	for target := range s.image.Config.Volumes {
-		add(anonymous(s.Name, target))
+		add(anonymousVolume(s.Name, target))
 	}
 	for _, from := range s.VolumesFrom {
 		name, mode, _ := strings.Cut(from, ":")
@@ -42,7 +42,7 @@ func (p *project) mounts(s *service) []plan.Mount {
 		}
 	}
 	for i, v := range s.Volumes {
-		if m, ok := p.volume(s, fmt.Sprint("volumes.", i), v); ok {
+		if m, ok := p.volumeMount(s, fmt.Sprint("volumes.", i), v); ok {
 			add(m)
 		}
 	}
@@ -60,14 +60,14 @@ func (p *project) mounts(s *service) []plan.Mount {
 	}
 	for _, ref := range s.Secrets {
 		from := types.FileObjectConfig(p.Secrets[ref.Source])
-		add(p.file(s, "secrets", "/run/secrets", types.FileReferenceConfig(ref), from))
+		add(p.fileMount(s, "secrets", "/run/secrets", types.FileReferenceConfig(ref), from))
 	}
 	for _, ref := range s.Configs {
-		add(p.file(s, "configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(p.Configs[ref.Source])))
+		add(p.fileMount(s, "configs", "/", types.FileReferenceConfig(ref), types.FileObjectConfig(p.Configs[ref.Source])))
 	}
 	// A data directory also replaces a shared volume at the same path.
 	for _, target := range p.spec.Services[s.Name].Data {
-		add(anonymous(s.Name, target))
+		add(anonymousVolume(s.Name, target))
 	}
 	if _, ok := at["/"]; ok {
 		p.fail(s.Name, "volumes", "", "service %s: a mount cannot replace /", s.Name)
@@ -76,17 +76,17 @@ func (p *project) mounts(s *service) []plan.Mount {
 }
 
 // anonymousVolume returns the mount of a volume that is named after its service and target path.
-func anonymous(service, target string) plan.Mount {
+func anonymousVolume(service, target string) plan.Mount {
 	name := strings.NewReplacer("_", "__", "/", "_").Replace(path.Clean("/" + target))
 	return plan.Mount{Kind: plan.MountVolume, Target: target, Source: "_" + service + name}
 }
 
 // volumeMount converts an entry of a service's volumes to a mount. ok is false if the entry is ignored.
-func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m plan.Mount, ok bool) {
+func (p *project) volumeMount(s *service, key string, v types.ServiceVolumeConfig) (m plan.Mount, ok bool) {
 	m = plan.Mount{Kind: v.Type, Target: v.Target, Source: v.Source, ReadOnly: v.ReadOnly}
 	switch v.Type {
 	case types.VolumeTypeVolume:
-		m.Source = cmp.Or(v.Source, anonymous(s.Name, v.Target).Source)
+		m.Source = cmp.Or(v.Source, anonymousVolume(s.Name, v.Target).Source)
 		if v.Volume != nil {
 			m.NoCopy = v.Volume.NoCopy
 			if v.Volume.Subpath != "" {
@@ -105,13 +105,13 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 		st, err := os.Stat(v.Source)
 		top, _, _ := strings.Cut(strings.TrimPrefix(path.Clean(v.Source), "/"), "/")
 		special := err == nil && !st.IsDir() && !st.Mode().IsRegular() || strings.HasSuffix(v.Source, ".sock")
-		if special || slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.owns(v.Source) {
+		if special || slices.Contains([]string{"", "proc", "sys", "dev", "run"}, top) && !p.isProjectPath(v.Source) {
 			p.ignore(s.Name, key, "a node gets no socket, device or kernel interface of this host",
 				"the bind mount of "+v.Source)
 			return m, false
 		}
 		m.IsFile = err == nil && !st.IsDir()
-		m.Source = p.portable(v.Source)
+		m.Source = p.portablePath(v.Source)
 		created := os.IsNotExist(err) && v.Bind != nil && bool(v.Bind.CreateHostPath)
 		if created && v.ReadOnly {
 			p.warn(s.Name, key, "as in Docker, it starts as an empty directory", "%s does not exist (%s)",
@@ -127,14 +127,14 @@ func (p *project) volume(s *service, key string, v types.ServiceVolumeConfig) (m
 }
 
 // isProjectPath reports whether a path is within the project's directory.
-func (p *project) owns(file string) bool { return inside(file, p.home) }
+func (p *project) isProjectPath(file string) bool { return isUnder(file, p.projectDir) }
 
 // fileMount converts a secret or a config to a mount. key is "secrets" or "configs". For a source file, the plan stores
 // only the path and not the content.
-func (p *project) file(
+func (p *project) fileMount(
 	s *service, key, dir string, ref types.FileReferenceConfig, f types.FileObjectConfig,
 ) plan.Mount {
-	m := plan.Mount{Kind: plan.MountFile, Target: within(dir, cmp.Or(ref.Target, ref.Source)), Mode: 0o444}
+	m := plan.Mount{Kind: plan.MountFile, Target: resolvePath(dir, cmp.Or(ref.Target, ref.Source)), Mode: 0o444}
 	if ref.Mode != nil {
 		m.Mode = uint32(*ref.Mode) & 0o777
 	}
@@ -142,12 +142,12 @@ func (p *project) file(
 	case bool(f.External):
 		p.fail(s.Name, key, "give it a file", "service %s: %s is external, and there is no daemon", s.Name, ref.Source)
 	case f.File != "":
-		m.Source = p.portable(f.File)
+		m.Source = p.portablePath(f.File)
 		if st, err := os.Stat(f.File); err != nil {
 			p.fail(s.Name, key, "", "service %s: %s: %v", s.Name, ref.Source, err)
-		} else if !st.Mode().IsRegular() || st.Size() > maxFile {
+		} else if !st.Mode().IsRegular() || st.Size() > maxFileBytes {
 			p.fail(s.Name, key, "use a bind mount", "service %s: %s is not a file of at most %s",
-				s.Name, m.Source, quantity.Size(maxFile))
+				s.Name, m.Source, quantity.Size(maxFileBytes))
 		}
 	default:
 		m.Content = cmp.Or(f.Content, p.Environment[f.Environment])
@@ -156,7 +156,7 @@ func (p *project) file(
 }
 
 // markSharedVolumes marks the volumes that more than one node mounts.
-func (p *project) share() {
+func (p *project) markSharedVolumes() {
 	users := map[string][]*service{}
 	for _, s := range p.services {
 		for _, m := range s.container.Mounts {

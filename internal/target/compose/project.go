@@ -22,7 +22,7 @@ import (
 )
 
 // maxFileBytes is the size limit of a compose file and of the files that it refers to.
-const maxFile = 4 << 20
+const maxFileBytes = 4 << 20
 
 // A Problem is an error or a warning. Its position is in a compose file, or else at a field of the scenario's target.
 type Problem struct {
@@ -48,11 +48,11 @@ type project struct {
 	*types.Project
 	spec             Spec
 	shared           plan.Program // program fields that the scenario sets on the target as a whole
-	draft            bool         // set by NewDraft; missing images are then not an error
-	dir, shownDir    string       // the scenario's directory, as an absolute path and as the user wrote it
-	home             string       // absolute path of the first compose file's directory
+	isDraft          bool         // set by NewDraft; missing images are then not an error
+	dir, displayDir  string       // the scenario's directory, as an absolute path and as the user wrote it
+	projectDir       string       // absolute path of the first compose file's directory
 	services         []*service   // the services that have nodes, in start order
-	supply           []string     // commands that produce the missing images
+	supplyCmds       []string     // commands that produce the missing images
 	files            []sourceFile // the parsed compose files, used to find the positions of problems
 	errors, warnings []Problem
 	ignored          map[string][]string // ignored settings by service name; see [plan.Container.Ignored]
@@ -65,9 +65,9 @@ type sourceFile struct {
 }
 
 // load parses the compose files and reports whether it succeeded.
-func (p *project) open(dir string) bool {
+func (p *project) load(dir string) bool {
 	var err error
-	p.shownDir = dir
+	p.displayDir = dir
 	p.ignored = map[string][]string{}
 	if p.dir, err = filepath.Abs(dir); err != nil {
 		p.failField("file", "", "%v", err)
@@ -75,8 +75,8 @@ func (p *project) open(dir string) bool {
 	}
 	var paths []string
 	for _, name := range p.spec.Files {
-		paths = append(paths, within(p.dir, name))
-		p.read(within(dir, name))
+		paths = append(paths, resolvePath(p.dir, name))
+		p.parseSource(resolvePath(dir, name))
 	}
 	if len(paths) == 0 {
 		p.failField("file", "write file: ./compose.yaml", "target compose has no file")
@@ -92,9 +92,9 @@ func (p *project) open(dir string) bool {
 	for name, value := range p.shared.Env {
 		env = append(env, name+"="+value)
 	}
-	p.home = filepath.Dir(paths[0])
+	p.projectDir = filepath.Dir(paths[0])
 	var dotEnv []string
-	if other, _ := p.fallback(filepath.Join(p.home, ".env"), false); other != "" {
+	if other, _ := p.envFallback(filepath.Join(p.projectDir, ".env"), false); other != "" {
 		dotEnv = []string{other}
 	}
 	logged := captureLog(func() {
@@ -117,7 +117,7 @@ func (p *project) open(dir string) bool {
 	var unset []string
 	for _, text := range logged {
 		if strings.Contains(text, "variable is not set") {
-			unset = append(unset, find(`"(\w+)"`, text))
+			unset = append(unset, findLast(`"(\w+)"`, text))
 			p.warnings = append(p.warnings,
 				Problem{Msg: strings.TrimSuffix(text, "."), Hint: "set it in .env or target.env"})
 		}
@@ -150,8 +150,8 @@ func readFile(name string, limit int64) ([]byte, error) {
 }
 
 // parseSource parses a compose file to obtain the positions of its keys, and records any syntax error.
-func (p *project) read(name string) {
-	text, err := readFile(name, maxFile)
+func (p *project) parseSource(name string) {
+	text, err := readFile(name, maxFileBytes)
 	if err != nil {
 		p.failField("file", "paths are relative to the scenario's directory", "%v", err)
 		return
@@ -159,7 +159,7 @@ func (p *project) read(name string) {
 	var doc yaml.Node
 	if err := yaml.Unmarshal(text, &doc); err != nil {
 		problem := syntaxError(name, err.Error())
-		problem.Msg += invisibleCause(string(text), problem.Line)
+		problem.Msg += whitespaceHint(string(text), problem.Line)
 		p.errors = append(p.errors, problem)
 		return
 	}
@@ -189,7 +189,7 @@ func syntaxError(file, msg string) Problem {
 
 // whitespaceHint returns a hint about white space that YAML does not accept, on or next to the line of a syntax error.
 // It returns "" if there is none.
-func invisibleCause(text string, line int) string {
+func whitespaceHint(text string, line int) string {
 	lines := strings.Split(text, "\n")
 	for n := max(line-1, 1); n <= min(line+1, len(lines)); n++ {
 		switch rest := strings.TrimLeft(lines[n-1], " "); {
@@ -231,19 +231,19 @@ func (p *project) failLoad(err error, unset []string) {
 	if unset != nil {
 		hint = "variables without a value: " + strings.Join(unset[:min(len(unset), 8)], ", ") + "; set them in .env"
 	}
-	p.errors = append(p.errors, p.at(path, hint, msg))
+	p.errors = append(p.errors, p.problemAt(path, hint, msg))
 }
 
 // problemAt returns a problem positioned at a key path, or at the longest prefix of the path that a compose file
 // contains. Later files override earlier ones.
-func (p *project) at(path []string, hint, msg string) Problem {
+func (p *project) problemAt(path []string, hint, msg string) Problem {
 	best := Problem{File: p.files[0].name, Line: 1, Col: 1, Msg: msg, Hint: hint}
 	deepest := 0
 	for _, f := range p.files {
 		n := f.root
 		for depth, name := range path {
 			var key *yaml.Node
-			key, n = child(n, name, 0)
+			key, n = lookupChild(n, name, 0)
 			if key == nil {
 				break
 			}
@@ -260,7 +260,7 @@ func (p *project) at(path []string, hint, msg string) Problem {
 
 // lookupChild returns the entry of a mapping with the given name, following aliases and merge keys. For a sequence,
 // name is the index of an item.
-func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
+func lookupChild(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 	if n.Alias != nil {
 		n = n.Alias
 	}
@@ -280,7 +280,7 @@ func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 	}
 	for _, m := range merged[:min(len(merged), 8)] {
 		if depth < 3 { // Limit the depth, because anchors may be cyclic.
-			key, value = child(m, name, depth+1)
+			key, value = lookupChild(m, name, depth+1)
 			if key != nil {
 				break
 			}
@@ -291,16 +291,16 @@ func child(n *yaml.Node, name string, depth int) (key, value *yaml.Node) {
 
 // fail records an error at a key of a service.
 func (p *project) fail(service, key, hint, format string, a ...any) {
-	p.errors = append(p.errors, p.about(service, key, hint, fmt.Sprintf(format, a...)))
+	p.errors = append(p.errors, p.serviceProblem(service, key, hint, fmt.Sprintf(format, a...)))
 }
 
 // warn records a warning at a key of a service.
 func (p *project) warn(service, key, hint, format string, a ...any) {
-	p.warnings = append(p.warnings, p.about(service, key, hint, fmt.Sprintf(format, a...)))
+	p.warnings = append(p.warnings, p.serviceProblem(service, key, hint, fmt.Sprintf(format, a...)))
 }
 
-func (p *project) about(service, key, hint, msg string) Problem {
-	return p.at(append([]string{"services", service}, strings.Split(key, ".")...), hint, msg)
+func (p *project) serviceProblem(service, key, hint, msg string) Problem {
+	return p.problemAt(append([]string{"services", service}, strings.Split(key, ".")...), hint, msg)
 }
 
 // failField records an error at a field of the scenario's target.
@@ -310,11 +310,11 @@ func (p *project) failField(field, hint, format string, a ...any) {
 
 // servicesInStartOrder returns the services with each one after its dependencies, and otherwise in the order of the
 // file.
-func (p *project) ordered() (out []types.ServiceConfig) {
+func (p *project) servicesInStartOrder() (out []types.ServiceConfig) {
 	names := slices.Sorted(maps.Keys(p.Services))
 	lines := map[string]int{}
 	for _, name := range names {
-		lines[name] = p.about(name, "", "", "").Line
+		lines[name] = p.serviceProblem(name, "", "", "").Line
 	}
 	slices.SortStableFunc(names, func(a, b string) int { return lines[a] - lines[b] })
 	seen := map[string]bool{}
@@ -339,8 +339,8 @@ func (p *project) ordered() (out []types.ServiceConfig) {
 
 // portablePath returns a host path for the plan. A path in or near the project's directory becomes relative to the
 // scenario, so that the plan is the same in every checkout.
-func (p *project) portable(path string) string {
-	if rel, err := filepath.Rel(p.home, path); err == nil && !strings.HasPrefix(rel, "../..") {
+func (p *project) portablePath(path string) string {
+	if rel, err := filepath.Rel(p.projectDir, path); err == nil && !strings.HasPrefix(rel, "../..") {
 		if rel, err = filepath.Rel(p.dir, path); err == nil {
 			return rel
 		}
@@ -349,7 +349,7 @@ func (p *project) portable(path string) string {
 }
 
 // resolvePath returns path if it is absolute, and otherwise joins it to dir.
-func within(dir, path string) string {
+func resolvePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}

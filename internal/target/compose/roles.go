@@ -23,11 +23,11 @@ var (
 func findJobs(services []*service) {
 	for _, s := range services {
 		awaited := slices.ContainsFunc(services, func(o *service) bool { return awaitsCompletion(o, s.Name) })
-		stays := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
+		longRunning := s.container.Restart == "always" || len(s.Ports)+len(s.Expose) > 0 ||
 			s.HealthCheck != nil && s.health != nil || s.idles()
 		// A service named seed or init may also be a cluster's first member, which other services depend on.
 		needed := slices.ContainsFunc(services, func(o *service) bool { _, ok := o.DependsOn[s.Name]; return ok })
-		s.job = awaited || !stays && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name)
+		s.job = awaited || !longRunning && !needed && len(s.DependsOn) > 0 && hasWord(jobWords, s.Name)
 	}
 }
 
@@ -38,21 +38,21 @@ func guessReplicas(services []*service, port int) []*service {
 	inFamily := func(test func(*service) bool) func(*service) bool {
 		return func(s *service) bool { return slices.ContainsFunc(s.family(rest), test) }
 	}
-	rest = prefer(rest, inFamily(func(s *service) bool { return s.exposes(port) || s.mentions(port) }))
-	rest = prefer(rest, func(s *service) bool {
+	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposes(port) || s.mentions(port) }))
+	rest = filterOrAll(rest, func(s *service) bool {
 		return !s.idles() && !hasWord(auxiliaryWords, s.Name, path.Base(s.repository()), s.program())
 	})
-	rest = prefer(rest, inFamily(func(s *service) bool { return s.exposes(port) }))
-	rest = prefer(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
+	rest = filterOrAll(rest, inFamily(func(s *service) bool { return s.exposes(port) }))
+	rest = filterOrAll(rest, inFamily(func(s *service) bool { return len(s.container.Mounts) > 0 }))
 	var best []*service
 	// Among families of equal size the last one wins, which picks Kafka over the ZooKeeper that it depends on.
 	for _, s := range rest {
-		if family := s.family(rest); nodes(family) >= nodes(best) {
+		if family := s.family(rest); countNodes(family) >= countNodes(best) {
 			best = family
 		}
 	}
 	// A service that waits for several members and runs a different program is a tool that uses the same image.
-	return prefer(best, func(s *service) bool {
+	return filterOrAll(best, func(s *service) bool {
 		awaited := 0
 		alike := 0
 		for _, o := range best {
@@ -68,14 +68,14 @@ func guessReplicas(services []*service, port int) []*service {
 }
 
 // filterOrAll returns the services that pass a test, or all services if none passes.
-func prefer(all []*service, test func(*service) bool) []*service {
+func filterOrAll(all []*service, test func(*service) bool) []*service {
 	if some := slices.DeleteFunc(slices.Clone(all), func(s *service) bool { return !test(s) }); len(some) > 0 {
 		return some
 	}
 	return all
 }
 
-func nodes(services []*service) (n int) {
+func countNodes(services []*service) (n int) {
 	for _, s := range services {
 		n += s.count
 	}
@@ -144,13 +144,13 @@ func (s *service) ports() (ports []int) {
 
 // clientPort returns defaultPort, the protocol's default port, if the service uses it. Otherwise it returns the first
 // port that the service declares, or 0 if there is none.
-func (s *service) clientPort(usual int) int {
+func (s *service) clientPort(defaultPort int) int {
 	ports := s.ports()
 	if len(s.Ports) > 0 { // Published ports override the image's ports.
 		ports = ports[:min(len(ports), len(s.Ports))]
 	}
-	if slices.Contains(ports, usual) || s.mentions(usual) && len(s.Ports) == 0 {
-		return usual
+	if slices.Contains(ports, defaultPort) || s.mentions(defaultPort) && len(s.Ports) == 0 {
+		return defaultPort
 	}
 	return cmp.Or(ports...)
 }

@@ -8,7 +8,7 @@ import (
 )
 
 // maxSecretFileBytes is the size of the largest secret file whose content is masked.
-const maxSecretFile = 32 << 10
+const maxSecretFileBytes = 32 << 10
 
 // registerVariables registers the secrets among the interpolation variables for masking, because their values can
 // appear anywhere in the project.
@@ -26,7 +26,7 @@ func registerVariables(env map[string]string) {
 func (p *project) registerSecrets() {
 	var s secret.Set
 	read := func(file string) string {
-		text, _ := readFile(file, maxSecretFile) // A read error is reported for the service that mounts the file.
+		text, _ := readFile(file, maxSecretFileBytes) // A read error is reported for the service that mounts the file.
 		return string(text)
 	}
 	for name, f := range p.Secrets {

@@ -21,10 +21,10 @@ import (
 // A service is a service of the project, merged with the configuration of its image.
 type service struct {
 	types.ServiceConfig
-	group   string // name of the service's node group
-	count   int
-	unnamed bool // the compose file names no image, so Image is the name that a build would give it
-	image   image.Image
+	group        string // name of the service's node group
+	count        int
+	imageUnnamed bool // the compose file names no image, so Image is the name that a build would give it
+	image        image.Image
 
 	argv         []string
 	env          map[string]string
@@ -40,8 +40,8 @@ type service struct {
 // newService returns a service with its group name and image name set. The image itself is looked up later.
 func (p *project) newService(config types.ServiceConfig) *service {
 	s := &service{ServiceConfig: config, count: config.GetScale(), group: groupName(config.Name)}
-	s.unnamed = s.Image == ""
-	if s.unnamed {
+	s.imageUnnamed = s.Image == ""
+	if s.imageUnnamed {
 		s.Image = strings.ToLower(p.Name + "-" + s.Name)
 	}
 	if i := slices.IndexFunc(p.services, func(o *service) bool { return o.group == s.group }); i >= 0 {
@@ -64,7 +64,7 @@ func groupName(service string) string {
 }
 
 // mergeWithImage combines a service's settings with the configuration of its image, following Docker's rules.
-func (p *project) merge(s *service) {
+func (p *project) mergeWithImage(s *service) {
 	config := s.image.Config
 	entrypoint := config.Entrypoint
 	command := config.Cmd
@@ -78,7 +78,7 @@ func (p *project) merge(s *service) {
 		command = s.Command
 	}
 	s.argv = slices.Concat(entrypoint, command)
-	if len(s.argv) == 0 && !p.draft {
+	if len(s.argv) == 0 && !p.isDraft {
 		p.fail(s.Name, "command", "set command", "neither service %s nor its image has a command", s.Name)
 	}
 	s.env = map[string]string{"PATH": cluster.SearchPath}
@@ -94,7 +94,7 @@ func (p *project) merge(s *service) {
 		}
 	}
 	s.container = plan.Container{
-		Service: s.Name, Image: s.Image, ImageID: s.image.ID, Archive: p.portable(s.image.Source),
+		Service: s.Name, Image: s.Image, ImageID: s.image.ID, Archive: p.portablePath(s.image.Source),
 		User: cmp.Or(s.User, config.User), GroupAdd: s.GroupAdd,
 		Dir:      path.Clean("/" + cmp.Or(s.WorkingDir, config.WorkingDir)),
 		Hostname: s.Hostname, Aliases: p.aliases(s), Mounts: p.mounts(s),
@@ -113,9 +113,9 @@ func (p *project) merge(s *service) {
 			}
 		}
 	}
-	s.limits()
-	p.restart(s)
-	s.healthCheck()
+	s.setLimits()
+	p.setRestartPolicy(s)
+	s.mergeHealthCheck()
 }
 
 // aliases returns the additional host names of a service. It omits the group name if that is already the name of the
@@ -143,7 +143,7 @@ func (p *project) aliases(s *service) []string {
 	})
 }
 
-func (s *service) limits() {
+func (s *service) setLimits() {
 	c := &s.container
 	cpus := s.CPUS
 	c.MemoryBytes = int64(s.MemLimit)
@@ -173,7 +173,7 @@ func (s *service) limits() {
 	}
 }
 
-func (p *project) restart(s *service) {
+func (p *project) setRestartPolicy(s *service) {
 	policy, attempts, limited := strings.Cut(s.Restart, ":")
 	c := &s.container
 	var err error

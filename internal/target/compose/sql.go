@@ -9,9 +9,9 @@ import (
 
 // envValue returns the value of a service's environment variable. If the variable NAME_FILE is set, it returns the
 // content of that file instead.
-func (p *project) variable(s *service, name string) string {
+func (p *project) envValue(s *service, name string) string {
 	if file := s.env[name+"_FILE"]; file != "" {
-		return strings.TrimRight(p.mounted(s, file), "\r\n")
+		return strings.TrimRight(p.readMounted(s, file), "\r\n")
 	}
 	return s.env[name]
 }
@@ -23,7 +23,7 @@ func (p *project) sqlLogin(protocol string) (login plan.Auth, database string) {
 		for _, s := range p.services {
 			for prefix := range strings.FieldsSeq(prefixes) {
 				if s.replica {
-					value = cmp.Or(value, p.variable(s, prefix+name))
+					value = cmp.Or(value, p.envValue(s, prefix+name))
 				}
 			}
 		}

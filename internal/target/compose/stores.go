@@ -22,7 +22,7 @@ type store struct {
 
 // knownStores lists the well-known stores. Databases come before the caches, queues and coordinators that accompany
 // them.
-var stores = []store{
+var knownStores = []store{
 	{
 		"postgres postgresql postgis pgvector timescaledb citus patroni spilo", 5432, "postgres",
 		"PGPORT POSTGRESQL_PORT_NUMBER",
@@ -64,7 +64,7 @@ func storeNamed(name string) store {
 			words = append(words, w)
 		}
 	}
-	for _, st := range stores {
+	for _, st := range knownStores {
 		if len(words) == 1 && slices.Contains(strings.Fields(st.names), words[0]) {
 			return st
 		}
@@ -76,9 +76,9 @@ func storeNamed(name string) store {
 // image can run the store's client tools too.
 func (s *service) store() store {
 	command := strings.Join(s.argv, " ")
-	server := find(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
-	tool := find(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
-		`kafka-topics)\b`, command) != "" && find(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
+	server := findLast(`\b((?:redis|valkey|keydb)-server|mongod|mysqld|mariadbd)\b`, command)
+	tool := findLast(`\b(\w+-cli|\w+-benchmark|psql|pgbench|pg_dump|mysqldump|etcdctl|mongosh|mongoimport|mongorestore|`+
+		`kafka-topics)\b`, command) != "" && findLast(`(exec postgres|entrypoint\.sh postgres)\b`, command) == ""
 	sentinel := strings.Contains(command, "-sentinel")
 	if s.job || s.idles() || sentinel || tool && server == "" || hasWord(auxiliaryWords, s.program()) {
 		return store{}
@@ -88,20 +88,20 @@ func (s *service) store() store {
 	}
 	program, _, _ := strings.Cut(s.program(), " ")
 	image := path.Base(strings.TrimSuffix(s.repository(), "/server"))
-	if s.unnamed {
+	if s.imageUnnamed {
 		image = ""
 	}
 	if st := cmp.Or(storeNamed(server), storeNamed(program), storeNamed(image), storeNamed(s.Name)); st.port != 0 {
 		// The Redis and PostgreSQL images have no subcommands, so any other command is a different program.
 		direct := st.protocol == "redis" || st.protocol == "postgres"
 		own := strings.Join(slices.Concat(s.Entrypoint, s.Command), " ")
-		starts := hasWord(strings.Fields(st.names), own) || find(`(\.sh|\.conf|entrypoint)`, own) != ""
+		starts := hasWord(strings.Fields(st.names), own) || findLast(`(\.sh|\.conf|entrypoint)`, own) != ""
 		if direct && program != "" && !starts {
 			return store{}
 		}
 		return st
 	}
-	for _, st := range stores { // Recognize any other image by a port that only one store uses.
+	for _, st := range knownStores { // Recognize any other image by a port that only one store uses.
 		if st.protocol != "http" && cmp.Or(s.ports()...) == st.port && !hasWord(auxiliaryWords, s.Name, image) {
 			return st
 		}
@@ -111,7 +111,7 @@ func (s *service) store() store {
 
 // findLast returns the first non-empty group of the last match of expr in text. It uses the last match because a later
 // setting overrides an earlier one.
-func find(expr, text string) string {
+func findLast(expr, text string) string {
 	all := regexp.MustCompile(expr).FindAllStringSubmatch(text, -1)
 	if all == nil {
 		return ""
@@ -120,16 +120,16 @@ func find(expr, text string) string {
 }
 
 // readMounted returns the content of a file that the compose file mounts into the service, or "" if there is none.
-func (p *project) mounted(s *service, file string) string {
-	file = within(s.container.Dir, file)
+func (p *project) readMounted(s *service, file string) string {
+	file = resolvePath(s.container.Dir, file)
 	for _, m := range slices.Backward(s.container.Mounts) {
-		if !inside(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
+		if !isUnder(file, m.Target) || m.Kind != plan.MountBind && m.Kind != plan.MountFile {
 			continue
 		}
 		if m.Source == "" {
 			return m.Content
 		}
-		text, _ := readFile(path.Join(within(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFile)
+		text, _ := readFile(path.Join(resolvePath(p.dir, m.Source), m.Subpath, file[len(m.Target):]), maxFileBytes)
 		return string(text) // Ignore a read error, because a job may create the file later.
 	}
 	return ""
@@ -137,10 +137,10 @@ func (p *project) mounted(s *service, file string) string {
 
 // settingsText returns the content of the configuration files that the service's command names, followed by the command
 // with one flag per line.
-func (p *project) settings(s *service) string {
+func (p *project) settingsText(s *service) string {
 	var files, flags strings.Builder
 	for i, arg := range s.argv {
-		script := i > 0 && find(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
+		script := i > 0 && findLast(`^(-[a-z]*c)$`, s.argv[i-1]) != ""
 		if script {
 			arg = p.expandScript(s, arg)
 		} else if strings.ContainsAny(arg, " ;&|'\"") && !strings.HasPrefix(arg, "--") || arg == "" {
@@ -154,7 +154,7 @@ func (p *project) settings(s *service) string {
 		}
 	}
 	for _, file := range regexp.MustCompile(`[\w./-]+\.(conf|cnf|cfg)\b`).FindAllString(flags.String(), 8) {
-		files.WriteString(p.mounted(s, file) + "\n")
+		files.WriteString(p.readMounted(s, file) + "\n")
 	}
 	return files.String() + strings.NewReplacer(" --", "\n", " -c ", "\n").Replace(flags.String())
 }
@@ -171,14 +171,14 @@ func (p *project) expandScript(s *service, script string) string {
 	})
 	cat := regexp.MustCompile(`\$\(cat "?([\w./-]+)"?\)`)
 	return cat.ReplaceAllStringFunc(script, func(call string) string {
-		return strings.TrimSpace(p.mounted(s, cat.FindStringSubmatch(call)[1]))
+		return strings.TrimSpace(p.readMounted(s, cat.FindStringSubmatch(call)[1]))
 	})
 }
 
 // setting returns the value of a command-line flag or of a line in a configuration file, or "" if it is not set. name
 // is a regular expression.
 func (p *project) setting(s *service, name string) string {
-	value := find(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settings(s))
+	value := findLast(`(?m)^[ \t]*(?:`+name+`)[ \t=:]+(?:("(?:[^"\\]|\\.)*")|'([^']*)'|(\S+))`, p.settingsText(s))
 	if text, err := strconv.Unquote(value); err == nil {
 		return text
 	}
@@ -193,20 +193,20 @@ func (p *project) configuredPort(s *service) int {
 	case st.port == 0:
 		return 0
 	case st.protocol == "etcd":
-		text = find(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
+		text = findLast(`:(\d+)`, cmp.Or(p.setting(s, "listen-client-urls"), s.env["ETCD_LISTEN_CLIENT_URLS"]))
 	case st.protocol == "postgres":
-		text = cmp.Or(text, find(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
+		text = cmp.Or(text, findLast(`(?:postgres|\.sh) -p ?(\d+)`, strings.Join(s.argv, " ")))
 	case text == "0":
 		text = p.setting(s, "tls-port")
 	}
 	for name := range strings.FieldsSeq(st.portVars) {
 		text = cmp.Or(text, s.env[name])
 	}
-	return portOf(text)
+	return parsePort(text)
 }
 
 // parsePort parses a port number. It returns 0 if text is not a valid port.
-func portOf(text string) int {
+func parsePort(text string) int {
 	port, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
 		return 0
@@ -221,5 +221,5 @@ func (p *project) redisPassword(s *service) string {
 		return password
 	}
 	return cmp.Or(password, s.env["REDIS_PASSWORD"], s.env["VALKEY_PASSWORD"],
-		strings.TrimSpace(p.mounted(s, s.env["REDIS_PASSWORD_FILE"])))
+		strings.TrimSpace(p.readMounted(s, s.env["REDIS_PASSWORD_FILE"])))
 }

@@ -43,7 +43,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	root, err := cache.Unpack(within(dir, c.Archive), c.ImageID, cluster.ContainerIDBase)
+	root, err := cache.Unpack(resolvePath(dir, c.Archive), c.ImageID, cluster.ContainerIDBase)
 	if err != nil {
 		return nil, &kind.FieldError{Field: "images", Err: fmt.Errorf("image %s: %w", c.Image, err)}
 	}
@@ -63,7 +63,7 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 			Root: root, UID: user.uid, GID: user.gid, Groups: user.groups, Dir: c.Dir, Mounts: mounts,
 			ReadOnly: c.ReadOnly, Ulimits: c.Ulimits, Instances: c.Instances,
 			// The archive is often inside a project directory that the service mounts.
-			Omit: []string{realPath(within(dir, c.Archive))},
+			Omit: []string{realPath(resolvePath(dir, c.Archive))},
 		},
 		ShmBytes: c.ShmBytes, Hostname: c.Hostname, Aliases: c.Aliases, ExtraHosts: c.ExtraHosts,
 		Limits: cluster.Limits{CPUs: c.CPUs, MemoryBytes: c.MemoryBytes, Pids: c.Pids},
@@ -74,18 +74,18 @@ func Open(spec plan.Target, dir string) (cluster.Target, error) {
 // hostMounts resolves the mounts' host paths, and reads secrets and configs.
 func hostMounts(mounts []plan.Mount, dir string) (out []cluster.Mount, err error) {
 	for _, m := range mounts {
-		made := cluster.Mount{
+		mount := cluster.Mount{
 			Kind: cluster.MountKind(m.Kind), Target: m.Target, Source: m.Source, ReadOnly: m.ReadOnly, NoCopy: m.NoCopy,
 			Bytes: m.Bytes, Content: []byte(m.Content), Mode: fs.FileMode(m.Mode), Subpath: m.Subpath, Shared: m.Shared,
 		}
 		if m.Kind == plan.MountBind {
-			made.Source = within(dir, m.Source)
+			mount.Source = resolvePath(dir, m.Source)
 		} else if m.Kind == plan.MountFile && m.Source != "" {
-			if made.Content, err = os.ReadFile(within(dir, m.Source)); err != nil {
+			if mount.Content, err = os.ReadFile(resolvePath(dir, m.Source)); err != nil {
 				return nil, err
 			}
 		}
-		out = append(out, made)
+		out = append(out, mount)
 	}
 	return out, nil
 }

@@ -33,7 +33,7 @@ func lookupUser(spec string, groupAdd []string, passwd, group string) (account, 
 		a.home = cmp.Or(entry[5], a.home)
 		if primary == "" {
 			primary = entry[3]
-			for _, g := range records(group) {
+			for _, g := range parseRecords(group) {
 				if slices.Contains(strings.Split(g[3], ","), entry[0]) {
 					groupAdd = append(slices.Clip(groupAdd), g[2])
 				}
@@ -57,7 +57,7 @@ func lookupUser(spec string, groupAdd []string, passwd, group string) (account, 
 // the file does not list.
 func lookupID(what, name, file string) (entry []string, id int, err error) {
 	number := name
-	for _, r := range records(file) {
+	for _, r := range parseRecords(file) {
 		if r[0] == name || r[2] == name {
 			entry = r
 			number = r[2]
@@ -73,7 +73,7 @@ func lookupID(what, name, file string) (entry []string, id int, err error) {
 	return entry, id, nil
 }
 
-func records(file string) (all [][]string) {
+func parseRecords(file string) (all [][]string) {
 	for line := range strings.SplitSeq(file, "\n") {
 		if fields := strings.Split(line, ":"); len(fields) >= 4 {
 			all = append(all, fields)
