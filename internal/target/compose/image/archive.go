@@ -20,10 +20,10 @@ import (
 
 // Limits on the structure of an archive.
 const (
-	maxDocument = 4 << 20 // maximum size of a manifest or configuration
-	maxMembers  = 100_000 // maximum number of files in an archive
-	maxLinks    = 40      // maximum number of symbolic links to follow in one path
-	maxName     = 4096    // maximum length of a path
+	maxDocumentBytes = 4 << 20 // maximum size of a manifest or configuration
+	maxMembers       = 100_000 // maximum number of files in an archive
+	maxLinks         = 40      // maximum number of symbolic links to follow in one path
+	maxPathBytes     = 4096    // maximum length of a path
 )
 
 // An archive gives access to the files of a directory or of a tar file.
@@ -65,14 +65,14 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 	defer plain.Close()
 	if compressed {
 		defer f.Close()
-		if a.file, err = os.CreateTemp(tmp, "bo-archive-*"+partial); err != nil {
+		if a.file, err = os.CreateTemp(tmp, "bo-archive-*"+partialSuffix); err != nil {
 			return nil, err
 		}
 		if err = os.Remove(a.file.Name()); err == nil || errors.Is(err, fs.ErrNotExist) {
-			err = a.index(tar.NewReader(&bounded{r: plain, budget: newBudget(limit)}), true, documentsOnly)
+			err = a.indexMembers(tar.NewReader(&budgetReader{r: plain, budget: newBudget(limit)}), true, documentsOnly)
 		}
 	} else {
-		err = a.index(tar.NewReader(f), false, false)
+		err = a.indexMembers(tar.NewReader(f), false, false)
 	}
 	if err != nil {
 		return nil, errors.Join(err, a.Close())
@@ -82,7 +82,7 @@ func openArchive(name, tmp string, limit int64, documentsOnly bool) (*archive, e
 
 // indexMembers records the position of each member in a.file. If spool is set, it first appends the member to that
 // file.
-func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
+func (a *archive) indexMembers(r *tar.Reader, spool, documentsOnly bool) error {
 	for range maxMembers {
 		h, err := r.Next()
 		if err == io.EOF {
@@ -94,8 +94,8 @@ func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
 		if err != nil {
 			return err
 		}
-		if len(h.Name) > maxName || len(h.Linkname) > maxName {
-			return fmt.Errorf("a path has more than %d bytes", maxName)
+		if len(h.Name) > maxPathBytes || len(h.Linkname) > maxPathBytes {
+			return fmt.Errorf("a path has more than %d bytes", maxPathBytes)
 		}
 		name := path.Clean("/" + h.Name)
 		switch {
@@ -103,7 +103,7 @@ func (a *archive) index(r *tar.Reader, spool, documentsOnly bool) error {
 			a.members[name] = member{link: path.Join(path.Dir(name), h.Linkname)}
 		case h.Typeflag == tar.TypeLink:
 			a.members[name] = member{link: path.Clean("/" + h.Linkname)}
-		case h.Typeflag == tar.TypeReg && !(documentsOnly && h.Size > maxDocument):
+		case h.Typeflag == tar.TypeReg && !(documentsOnly && h.Size > maxDocumentBytes):
 			offset, err := a.file.Seek(0, io.SeekCurrent)
 			if err == nil && spool {
 				_, err = io.Copy(a.file, r)
@@ -154,9 +154,9 @@ func (a *archive) document(name string) ([]byte, error) {
 }
 
 func readDocument(r io.Reader, name string) ([]byte, error) {
-	b, err := io.ReadAll(io.LimitReader(r, maxDocument+1))
-	if len(b) > maxDocument {
-		return nil, fmt.Errorf("%s has more than %d bytes", name, maxDocument)
+	b, err := io.ReadAll(io.LimitReader(r, maxDocumentBytes+1))
+	if len(b) > maxDocumentBytes {
+		return nil, fmt.Errorf("%s has more than %d bytes", name, maxDocumentBytes)
 	}
 	return b, err
 }
@@ -192,26 +192,26 @@ func decompress(r io.Reader) (plain io.ReadCloser, compressed bool, err error) {
 }
 
 // A byteBudget tracks how many more bytes may be read or written.
-type budget struct{ left, limit int64 }
+type byteBudget struct{ remaining, limit int64 }
 
-func newBudget(limit int64) *budget { return &budget{limit, limit} }
+func newBudget(limit int64) *byteBudget { return &byteBudget{limit, limit} }
 
-func (b *budget) spend(n int64) error {
-	if n > b.left {
+func (b *byteBudget) spend(n int64) error {
+	if n > b.remaining {
 		return fmt.Errorf("the content exceeds the limit of %s, which is at most half of the free disk space; "+
 			"free some space or raise %s", quantity.Size(b.limit>>10<<10), LimitEnv)
 	}
-	b.left -= n
+	b.remaining -= n
 	return nil
 }
 
 // A budgetReader is a reader that fails once it has exceeded its budget.
-type bounded struct {
+type budgetReader struct {
 	r      io.Reader
-	budget *budget
+	budget *byteBudget
 }
 
-func (b *bounded) Read(p []byte) (int, error) {
+func (b *budgetReader) Read(p []byte) (int, error) {
 	n, err := b.r.Read(p)
 	if over := b.budget.spend(int64(n)); over != nil {
 		return 0, over

@@ -26,8 +26,8 @@ const (
 )
 
 const (
-	defaultLimit = 16 << 30
-	partial      = ".partial" // suffix of the files and directories that are still being written
+	defaultLimit  = 16 << 30
+	partialSuffix = ".partial" // suffix of the files and directories that are still being written
 )
 
 // A Cache is a directory that holds unpacked images, each under its ID, and the lists of images in archives.
@@ -55,7 +55,7 @@ func DefaultCache() (c Cache, err error) {
 // List returns the images in an archive or layout. It reads an unchanged archive only once.
 func (c Cache) List(source string) ([]Image, error) {
 	var images []Image
-	listing := c.listing(source)
+	listing := c.listingPath(source)
 	if b, err := os.ReadFile(listing); err != nil || json.Unmarshal(b, &images) != nil {
 		a, err := openArchive(source, "", c.Limit, true)
 		if err != nil {
@@ -63,7 +63,7 @@ func (c Cache) List(source string) ([]Image, error) {
 		}
 		defer a.Close()
 		base, _, _ := strings.Cut(filepath.Base(source), ".")
-		if images, err = list(a, base); err != nil {
+		if images, err = listImages(a, base); err != nil {
 			return nil, err
 		}
 		// Ignore errors. The cached listing is optional, and a partly written one fails to parse.
@@ -79,7 +79,7 @@ func (c Cache) List(source string) ([]Image, error) {
 
 // listingPath returns the path of the cached listing for the current version of an archive. It returns "" for a
 // directory, which is cheap to list.
-func (c Cache) listing(source string) string {
+func (c Cache) listingPath(source string) string {
 	var st unix.Stat_t
 	if c.Dir == "" || unix.Stat(source, &st) != nil || st.Mode&unix.S_IFMT != unix.S_IFREG {
 		return ""
@@ -127,14 +127,14 @@ func (c Cache) Unpack(source, id string, idBase int) (string, error) {
 	if _, err := c.removePartial(); err != nil {
 		return "", err
 	}
-	if err = c.extract(images[i], dir+partial, idBase); err == nil {
+	if err = c.extract(images[i], dir+partialSuffix, idBase); err == nil {
 		err = errors.Join(flush(lock), os.RemoveAll(dir))
 	}
 	if err == nil {
-		err = os.Rename(dir+partial, dir)
+		err = os.Rename(dir+partialSuffix, dir)
 	}
 	if err != nil {
-		return "", errors.Join(fmt.Errorf("unpack %s: %w", source, err), os.RemoveAll(dir+partial))
+		return "", errors.Join(fmt.Errorf("unpack %s: %w", source, err), os.RemoveAll(dir+partialSuffix))
 	}
 	return root, nil
 }
@@ -173,7 +173,7 @@ func (c Cache) removePartial() (removed []string, err error) {
 	entries, err := os.ReadDir(c.Dir)
 	for _, e := range entries {
 		id, _, _ := strings.Cut(e.Name(), "-")
-		if strings.HasSuffix(e.Name(), partial) && (len(id) == 2*sha256.Size || id == "bo") {
+		if strings.HasSuffix(e.Name(), partialSuffix) && (len(id) == 2*sha256.Size || id == "bo") {
 			removed = append(removed, filepath.Join(c.Dir, e.Name()))
 			err = errors.Join(err, os.RemoveAll(removed[len(removed)-1]))
 		}
@@ -203,7 +203,7 @@ func (c Cache) extract(img Image, dir string, idBase int) error {
 	}
 	defer root.Close()
 	x := newExtractor(root, limit, idBase)
-	if err := x.attributes(".", implied); err != nil {
+	if err := x.setAttributes(".", impliedDirHeader); err != nil {
 		return err
 	}
 	for _, l := range img.Layers {
@@ -211,12 +211,12 @@ func (c Cache) extract(img Image, dir string, idBase int) error {
 		if err != nil {
 			return err
 		}
-		digest, err := x.layer(r)
+		digest, err := x.applyLayer(r)
 		r.Close()
 		if err != nil {
 			return fmt.Errorf("layer %s: %w", l.File, err)
 		}
-		if err := verify("layer "+l.File, digest, l.DiffID); err != nil {
+		if err := verifyDigest("layer "+l.File, digest, l.DiffID); err != nil {
 			return err
 		}
 	}

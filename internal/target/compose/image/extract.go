@@ -15,47 +15,47 @@ import (
 )
 
 const (
-	maxEntries = 2_000_000 // maximum number of files in all layers of an image
-	maxDepth   = 128       // maximum number of directories in a path
-	maxID      = 65535     // largest user and group id that a node maps
-	nobody     = 65534
-	entryCost  = 4096 // bytes charged to the write budget for each file, directory and link
+	maxEntries     = 2_000_000 // maximum number of files in all layers of an image
+	maxDepth       = 128       // maximum number of directories in a path
+	maxID          = 65535     // largest user and group id that a node maps
+	nobodyID       = 65534
+	entryCostBytes = 4096 // bytes charged to the write budget for each file, directory and link
 
-	whiteout = ".wh."         // prefix of an entry that deletes a file of a lower layer
-	opaque   = ".wh..wh..opq" // name of an entry that deletes the lower layers' files in its directory
+	whiteoutPrefix = ".wh."         // prefix of an entry that deletes a file of a lower layer
+	opaqueWhiteout = ".wh..wh..opq" // name of an entry that deletes the lower layers' files in its directory
 )
 
 // impliedDirHeader is the header used for a directory that no layer lists.
-var implied = &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}
+var impliedDirHeader = &tar.Header{Typeflag: tar.TypeDir, Mode: 0o755}
 
 // An extractor applies layers to a directory. Every operation goes through an [os.Root].
 type extractor struct {
-	root          *os.Root
-	idBase        int  // offset added to every user and group ID
-	owners        bool // whether to set the files' owners, which requires root
-	read, written *budget
-	entries       int
-	fresh         map[string]bool // paths that the current layer wrote, and their parent directories
-	skipped       map[string]bool // devices and FIFOs that were not created; hard links may still refer to them
+	root                    *os.Root
+	idBase                  int  // offset added to every user and group ID
+	setOwners               bool // whether to set the files' owners, which requires root
+	readBudget, writeBudget *byteBudget
+	entries                 int
+	inCurrentLayer          map[string]bool // paths that the current layer wrote, and their parent directories
+	skipped                 map[string]bool // devices and FIFOs that were not created; hard links may still refer to them
 }
 
 func newExtractor(root *os.Root, limit int64, idBase int) *extractor {
 	return &extractor{
-		root: root, idBase: idBase, owners: os.Geteuid() == 0, read: newBudget(limit), written: newBudget(limit),
+		root: root, idBase: idBase, setOwners: os.Geteuid() == 0, readBudget: newBudget(limit), writeBudget: newBudget(limit),
 		skipped: map[string]bool{},
 	}
 }
 
 // applyLayer applies one layer and returns the digest of its uncompressed bytes.
-func (x *extractor) layer(r io.Reader) (digest string, err error) {
+func (x *extractor) applyLayer(r io.Reader) (digest string, err error) {
 	plain, _, err := decompress(r)
 	if err != nil {
 		return "", err
 	}
 	defer plain.Close()
 	sum := sha256.New()
-	in := io.TeeReader(&bounded{r: plain, budget: x.read}, sum)
-	x.fresh = map[string]bool{}
+	in := io.TeeReader(&budgetReader{r: plain, budget: x.readBudget}, sum)
+	x.inCurrentLayer = map[string]bool{}
 	for files := tar.NewReader(in); ; {
 		h, err := files.Next()
 		if err == io.EOF {
@@ -68,7 +68,7 @@ func (x *extractor) layer(r io.Reader) (digest string, err error) {
 		if x.entries > maxEntries { // A long name counts as several entries, because it uses more memory.
 			return "", fmt.Errorf("more than %d files", maxEntries)
 		}
-		if err := x.entry(h, files); err != nil {
+		if err := x.applyEntry(h, files); err != nil {
 			return "", fmt.Errorf("%.200q: %w", h.Name, err)
 		}
 	}
@@ -78,11 +78,11 @@ func (x *extractor) layer(r io.Reader) (digest string, err error) {
 	return fmt.Sprintf("sha256:%x", sum.Sum(nil)), nil
 }
 
-func (x *extractor) entry(h *tar.Header, content io.Reader) error {
+func (x *extractor) applyEntry(h *tar.Header, content io.Reader) error {
 	if h.Typeflag == tar.TypeXGlobalHeader {
 		return nil
 	}
-	name, err := x.locate(h.Name)
+	name, err := x.resolveEntryPath(h.Name)
 	if err != nil {
 		return err
 	}
@@ -91,22 +91,22 @@ func (x *extractor) entry(h *tar.Header, content io.Reader) error {
 	if name == "." && h.Typeflag != tar.TypeDir {
 		return errors.New("the root is not a directory")
 	}
-	if gone, ok := strings.CutPrefix(base, whiteout); ok {
-		if base == opaque {
-			return x.hideBelow(dir)
+	if deleted, ok := strings.CutPrefix(base, whiteoutPrefix); ok {
+		if base == opaqueWhiteout {
+			return x.removeLowerChildren(dir)
 		}
-		if gone == "" || gone == "." || gone == ".." {
+		if deleted == "" || deleted == "." || deleted == ".." {
 			return errors.New("invalid whiteout")
 		}
-		return x.hide(path.Join(dir, gone))
+		return x.removeLower(path.Join(dir, deleted))
 	}
-	if err := x.parents(dir); err != nil {
+	if err := x.createParents(dir); err != nil {
 		return err
 	}
-	x.fresh[name] = true
+	x.inCurrentLayer[name] = true
 	old, err := x.root.Lstat(name)
 	if err == nil && old.IsDir() && h.Typeflag == tar.TypeDir {
-		return x.attributes(name, h)
+		return x.setAttributes(name, h)
 	}
 	if err == nil {
 		err = x.root.RemoveAll(name)
@@ -119,7 +119,7 @@ func (x *extractor) entry(h *tar.Header, content io.Reader) error {
 
 // create creates the entry h at a path that does not exist yet.
 func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err error) {
-	if err := x.written.spend(entryCost); err != nil {
+	if err := x.writeBudget.spend(entryCostBytes); err != nil {
 		return err
 	}
 	delete(x.skipped, name)
@@ -127,13 +127,13 @@ func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err e
 	case tar.TypeDir:
 		err = x.root.Mkdir(name, 0o700)
 	case tar.TypeReg, tar.TypeGNUSparse:
-		err = x.file(name, h.Size, content)
+		err = x.writeFile(name, h.Size, content)
 	case tar.TypeSymlink:
 		// The link's target needs no check. It is only resolved within the root, here by resolveLinks and on a node by
 		// the kernel.
 		err = x.root.Symlink(h.Linkname, name)
 	case tar.TypeLink:
-		to, err := x.locate(h.Linkname)
+		to, err := x.resolveEntryPath(h.Linkname)
 		if err != nil || x.skipped[to] {
 			return err
 		}
@@ -145,11 +145,11 @@ func (x *extractor) create(name string, h *tar.Header, content io.Reader) (err e
 	if err != nil {
 		return err
 	}
-	return x.attributes(name, h)
+	return x.setAttributes(name, h)
 }
 
-func (x *extractor) file(name string, size int64, content io.Reader) error {
-	if err := x.written.spend(size); err != nil {
+func (x *extractor) writeFile(name string, size int64, content io.Reader) error {
+	if err := x.writeBudget.spend(size); err != nil {
 		return err
 	}
 	f, err := x.root.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
@@ -161,9 +161,9 @@ func (x *extractor) file(name string, size int64, content io.Reader) error {
 }
 
 // setAttributes sets an entry's owner, mode and modification time. It clears the setuid and setgid bits of files.
-func (x *extractor) attributes(name string, h *tar.Header) error {
-	if x.owners {
-		if err := x.root.Lchown(name, x.idBase+mapped(h.Uid), x.idBase+mapped(h.Gid)); err != nil {
+func (x *extractor) setAttributes(name string, h *tar.Header) error {
+	if x.setOwners {
+		if err := x.root.Lchown(name, x.idBase+mappedID(h.Uid), x.idBase+mappedID(h.Gid)); err != nil {
 			return err
 		}
 	}
@@ -172,7 +172,7 @@ func (x *extractor) attributes(name string, h *tar.Header) error {
 	case tar.TypeSymlink:
 		return nil
 	case tar.TypeDir:
-		if !x.owners {
+		if !x.setOwners {
 			mode |= 0o700 // Only root can write into a read-only directory.
 		}
 		return x.root.Chmod(name, mode&(fs.ModePerm|fs.ModeSticky|fs.ModeSetgid))
@@ -180,33 +180,33 @@ func (x *extractor) attributes(name string, h *tar.Header) error {
 	return errors.Join(x.root.Chtimes(name, h.ModTime, h.ModTime), x.root.Chmod(name, mode.Perm()))
 }
 
-func mapped(id int) int {
+func mappedID(id int) int {
 	if id < 0 || id > maxID {
-		return nobody
+		return nobodyID
 	}
 	return id
 }
 
 // createParents creates the directories that a layer implies without listing them.
-func (x *extractor) parents(dir string) error {
+func (x *extractor) createParents(dir string) error {
 	if st, err := x.root.Lstat(dir); err == nil && st.IsDir() {
-		for ; !x.fresh[dir]; dir = path.Dir(dir) {
-			x.fresh[dir] = true
+		for ; !x.inCurrentLayer[dir]; dir = path.Dir(dir) {
+			x.inCurrentLayer[dir] = true
 		}
 		return nil
 	}
-	if err := x.parents(path.Dir(dir)); err != nil {
+	if err := x.createParents(path.Dir(dir)); err != nil {
 		return err
 	}
-	x.fresh[dir] = true
-	return x.create(dir, implied, nil)
+	x.inCurrentLayer[dir] = true
+	return x.create(dir, impliedDirHeader, nil)
 }
 
 // removeLower removes the files that lower layers have at a path. It keeps the entries of the current layer, regardless
 // of their order in the layer.
-func (x *extractor) hide(name string) error {
-	if x.fresh[name] {
-		return x.hideBelow(name)
+func (x *extractor) removeLower(name string) error {
+	if x.inCurrentLayer[name] {
+		return x.removeLowerChildren(name)
 	}
 	if err := x.root.RemoveAll(name); !absent(err) {
 		return err
@@ -214,7 +214,7 @@ func (x *extractor) hide(name string) error {
 	return nil
 }
 
-func (x *extractor) hideBelow(dir string) error {
+func (x *extractor) removeLowerChildren(dir string) error {
 	if st, err := x.root.Lstat(dir); err != nil || !st.IsDir() {
 		return nil
 	}
@@ -225,32 +225,32 @@ func (x *extractor) hideBelow(dir string) error {
 	children, err := f.Readdirnames(-1)
 	f.Close()
 	for _, c := range children {
-		err = errors.Join(err, x.hide(path.Join(dir, c)))
+		err = errors.Join(err, x.removeLower(path.Join(dir, c)))
 	}
 	return err
 }
 
 // resolveEntryPath returns the path of an entry, with the symbolic links among its parent directories resolved.
-func (x *extractor) locate(name string) (string, error) {
-	if len(name) > maxName {
-		return "", fmt.Errorf("the path has more than %d bytes", maxName)
+func (x *extractor) resolveEntryPath(name string) (string, error) {
+	if len(name) > maxPathBytes {
+		return "", fmt.Errorf("the path has more than %d bytes", maxPathBytes)
 	}
 	name = path.Clean(strings.TrimLeft(name, "/"))
 	if name == ".." || strings.HasPrefix(name, "../") {
 		return "", errors.New("the path leaves the image's root")
 	}
-	dir, err := resolve(x.root, path.Dir(name))
+	dir, err := resolveLinks(x.root, path.Dir(name))
 	return path.Join(dir, path.Base(name)), err
 }
 
 // resolveLinks follows the symbolic links in a path as if root were the root directory. The path need not exist.
-func resolve(root *os.Root, name string) (string, error) {
+func resolveLinks(root *os.Root, name string) (string, error) {
 	done := "/"
 	rest := strings.Split(name, "/")
 	for links := 0; len(rest) > 0; {
 		next := path.Join(done, rest[0]) // Joining ".." cannot go above the root.
 		rest = rest[1:]
-		if len(next) > maxName || strings.Count(next, "/") > maxDepth {
+		if len(next) > maxPathBytes || strings.Count(next, "/") > maxDepth {
 			return "", syscall.ENAMETOOLONG
 		}
 		to, err := root.Readlink("." + next)
@@ -282,7 +282,7 @@ func ReadFile(dir, name string) ([]byte, error) {
 		return nil, err
 	}
 	defer root.Close()
-	at, err := resolve(root, name)
+	at, err := resolveLinks(root, name)
 	if err != nil {
 		return nil, err
 	}

@@ -58,7 +58,7 @@ func Find(images []Image, ref string) (img Image, exact bool, err error) {
 	}
 	tagged := func(tag string) func(Image) bool {
 		return func(i Image) bool {
-			return slices.ContainsFunc(i.Names, func(n string) bool { return canonical(n) == canonical(tag) })
+			return slices.ContainsFunc(i.Names, func(n string) bool { return canonicalTag(n) == canonicalTag(tag) })
 		}
 	}
 	rules := []func(Image) bool{
@@ -98,7 +98,7 @@ func SameRepository(a, b string) bool {
 }
 
 // canonicalTag returns a tag with its registry, namespace and version filled in. It returns an invalid tag unchanged.
-func canonical(tag string) string {
+func canonicalTag(tag string) string {
 	t, err := name.NewTag(tag)
 	if err != nil {
 		return tag

@@ -24,7 +24,7 @@ import (
 )
 
 // buildLayer builds a layer from entries such as "dir/", "file=text", "link->target", "hard=>target" and "device!".
-func layer(lines ...string) []byte {
+func buildLayer(lines ...string) []byte {
 	var entries []imagetest.Entry
 	for _, line := range lines {
 		name, content, _ := strings.Cut(line, "=")
@@ -44,7 +44,7 @@ func layer(lines ...string) []byte {
 }
 
 // listTree lists a directory in the notation of buildLayer.
-func tree(t *testing.T, dir string) string {
+func listTree(t *testing.T, dir string) string {
 	var all []string
 	err := fs.WalkDir(os.DirFS(dir), ".", func(name string, d fs.DirEntry, err error) error {
 		if to, e := os.Readlink(filepath.Join(dir, name)); e == nil {
@@ -81,13 +81,13 @@ func gzipped(b []byte) []byte {
 	return out.Bytes()
 }
 
-func zstded(b []byte) []byte {
+func zstdCompressed(b []byte) []byte {
 	w, _ := zstd.NewWriter(nil)
 	return w.EncodeAll(b, nil)
 }
 
 // applyLayers extracts layers into parent/root, and fails the test if anything else in parent changes.
-func apply(t *testing.T, layers ...[]byte) (dir string, err error) {
+func applyLayers(t *testing.T, layers ...[]byte) (dir string, err error) {
 	parent := t.TempDir()
 	write(t, filepath.Join(parent, "outside/secret"), []byte("s"))
 	dir = filepath.Join(parent, "root")
@@ -101,13 +101,13 @@ func apply(t *testing.T, layers ...[]byte) (dir string, err error) {
 	defer root.Close()
 	x := newExtractor(root, 1<<20, 1000)
 	for _, l := range layers {
-		if _, err = x.layer(bytes.NewReader(l)); err != nil {
+		if _, err = x.applyLayer(bytes.NewReader(l)); err != nil {
 			break
 		}
 	}
 	st, _ := os.Stat(filepath.Join(parent, "outside/secret"))
 	entries, _ := os.ReadDir(parent)
-	if got := tree(t, filepath.Join(parent, "outside")); got != "secret=s" || len(entries) != 2 ||
+	if got := listTree(t, filepath.Join(parent, "outside")); got != "secret=s" || len(entries) != 2 ||
 		st.Sys().(*syscall.Stat_t).Nlink != 1 {
 		t.Fatalf("the layers reached outside of their root: %s, %v", got, entries)
 	}
@@ -137,20 +137,20 @@ var layerCases = []struct{ layers, want string }{
 
 func layersOf(text string) (layers [][]byte) {
 	for part := range strings.SplitSeq(text, "|") {
-		layers = append(layers, layer(strings.Fields(part)...))
+		layers = append(layers, buildLayer(strings.Fields(part)...))
 	}
 	return layers
 }
 
-func TestLayers(t *testing.T) {
+func TestExtractorAppliesLayersWithinRoot(t *testing.T) {
 	for _, c := range layerCases {
-		dir, err := apply(t, layersOf(c.layers)...)
-		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && tree(t, dir) != c.want {
-			t.Errorf("%.60s: got %q, %v; want %s", c.layers, tree(t, dir), err, c.want)
+		dir, err := applyLayers(t, layersOf(c.layers)...)
+		if err != nil && !strings.Contains(err.Error(), c.want) || err == nil && listTree(t, dir) != c.want {
+			t.Errorf("%.60s: got %q, %v; want %s", c.layers, listTree(t, dir), err, c.want)
 		}
 	}
-	bomb := gzipped(layer("zeros=" + strings.Repeat("\x00", 2<<20)))
-	if dir, err := apply(t, bomb); err == nil || !strings.Contains(err.Error(), LimitEnv) || tree(t, dir) != "" {
+	bomb := gzipped(buildLayer("zeros=" + strings.Repeat("\x00", 2<<20)))
+	if dir, err := applyLayers(t, bomb); err == nil || !strings.Contains(err.Error(), LimitEnv) || listTree(t, dir) != "" {
 		t.Errorf("a file above the limit: %v", err)
 	}
 }
@@ -165,13 +165,13 @@ func FuzzLayers(f *testing.F) {
 			defer func() { _ = recover() }() // layersOf panics on a name that tar cannot encode.
 			layers = layersOf(text)
 		}()
-		_, _ = apply(t, layers...) // applyLayers checks that nothing outside the root changes.
+		_, _ = applyLayers(t, layers...) // applyLayers checks that nothing outside the root changes.
 	})
 }
 
-func TestOwnersAndModes(t *testing.T) {
+func TestExtractorShiftsOwnersAndClearsSetuid(t *testing.T) {
 	needs.Host(t, needs.Root)
-	dir, err := apply(t, imagetest.Tar(
+	dir, err := applyLayers(t, imagetest.Tar(
 		imagetest.Entry{Header: tar.Header{Name: "su", Typeflag: tar.TypeReg, Mode: 0o6755}},
 		imagetest.Entry{Header: tar.Header{Name: "tmp", Typeflag: tar.TypeDir, Mode: 0o1777, Uid: 999, Gid: 70000}},
 	))
@@ -188,23 +188,23 @@ func TestOwnersAndModes(t *testing.T) {
 }
 
 // dockerHub is the default registry, as archives and compose files spell it.
-var hub = strings.TrimPrefix(name.DefaultRegistry, "index.")
+var dockerHub = strings.TrimPrefix(name.DefaultRegistry, "index.")
 
-var sample = imagetest.Image{Name: "db:1", Layers: layersOf("a=1 b=2 | .wh.a=")}
+var sampleImage = imagetest.Image{Name: "db:1", Layers: layersOf("a=1 b=2 | .wh.a=")}
 
 // ociLayout returns the files of an OCI layout. The layout holds sampleImage for two platforms, and a third manifest
 // whose blobs are missing.
-func layout(annotations map[string]string) (files []imagetest.Entry) {
+func ociLayout(annotations map[string]string) (files []imagetest.Entry) {
 	add := func(kind types.MediaType, b []byte) v1.Descriptor {
 		files = append(files, imagetest.File("blobs/sha256/"+imagetest.Digest(b).Hex, b))
 		return v1.Descriptor{MediaType: kind, Digest: imagetest.Digest(b), Size: int64(len(b))}
 	}
 	layers := []v1.Descriptor{
-		add(types.OCILayer, gzipped(sample.Layers[0])), add(types.OCILayerZStd, zstded(sample.Layers[1])),
+		add(types.OCILayer, gzipped(sampleImage.Layers[0])), add(types.OCILayerZStd, zstdCompressed(sampleImage.Layers[1])),
 	}
 	index := v1.IndexManifest{Manifests: []v1.Descriptor{{Digest: imagetest.Digest(nil)}}}
 	for _, arch := range []string{"s390x", runtime.GOARCH} {
-		m := v1.Manifest{Config: add(types.OCIConfigJSON, sample.ConfigFile(arch)), Layers: layers}
+		m := v1.Manifest{Config: add(types.OCIConfigJSON, sampleImage.ConfigFile(arch)), Layers: layers}
 		index.Manifests = append(index.Manifests, add(types.OCIManifestSchema1, imagetest.JSON(m)))
 	}
 	top := add(types.OCIImageIndex, imagetest.JSON(index))
@@ -213,13 +213,13 @@ func layout(annotations map[string]string) (files []imagetest.Entry) {
 	return append(files, imagetest.File("index.json", imagetest.JSON(index)))
 }
 
-func TestFormats(t *testing.T) {
+func TestCacheUnpacksEachArchiveFormat(t *testing.T) {
 	dir := t.TempDir()
-	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sample)
+	saved := imagetest.Save(imagetest.Image{Name: "other:1", Layers: layersOf("c=3")}, sampleImage)
 	write(t, dir+"/saved.tar", saved)
 	write(t, dir+"/saved.tar.gz", gzipped(saved))
-	write(t, dir+"/oci.tar.zst", zstded(imagetest.Tar(layout(map[string]string{fullName: hub + "/db:1"})...)))
-	for _, f := range layout(map[string]string{refName: "1"}) {
+	write(t, dir+"/oci.tar.zst", zstdCompressed(imagetest.Tar(ociLayout(map[string]string{fullNameAnnotation: dockerHub + "/db:1"})...)))
+	for _, f := range ociLayout(map[string]string{refNameAnnotation: "1"}) {
 		write(t, filepath.Join(dir, "db", f.Name), f.Content)
 	}
 	for _, name := range []string{"saved.tar", "saved.tar.gz", "oci.tar.zst", "db"} {
@@ -235,7 +235,7 @@ func TestFormats(t *testing.T) {
 				t.Fatal(err)
 			}
 			root, err := cache.Unpack(source, img.ID, 0)
-			if err != nil || tree(t, root) != "b=2" {
+			if err != nil || listTree(t, root) != "b=2" {
 				t.Fatalf("unpacked to %q: %v", root, err)
 			}
 		})
@@ -245,14 +245,14 @@ func TestFormats(t *testing.T) {
 func TestFind(t *testing.T) {
 	digest := imagetest.Digest(nil).String()
 	all := []Image{
-		{ID: "pg", Names: []string{hub + "/library/postgres:15"}, Digests: []string{digest}, Platform: Platform},
+		{ID: "pg", Names: []string{dockerHub + "/library/postgres:15"}, Digests: []string{digest}, Platform: Platform},
 		{ID: "redis", Names: []string{"redis:latest"}, Platform: Platform},
 		{ID: "mine", Names: []string{"localhost/mine:latest"}, Platform: Platform},
 		{ID: "arm", Names: []string{"registry.example/a/b:1"}, Platform: "linux/other"},
 	}
 	for ref, want := range map[string]string{
 		"postgres:15": "pg true", "library/postgres:15": "pg true", "postgres@" + digest: "pg true",
-		"redis": "redis true", hub + "/redis:latest": "redis true", "mine": "mine true",
+		"redis": "redis true", dockerHub + "/redis:latest": "redis true", "mine": "mine true",
 		"redis:latest@" + imagetest.Digest([]byte("x")).String(): "redis false",
 		"postgres:15@" + imagetest.Digest([]byte("x")).String():  "in none",
 		"postgres": "in none", "registry.example/postgres:15": "in none",
@@ -268,13 +268,13 @@ func TestFind(t *testing.T) {
 
 func TestCache(t *testing.T) {
 	cache := Cache{Dir: t.TempDir(), Limit: 1 << 20}
-	saved := imagetest.Save(sample)
-	id := imagetest.Digest(sample.ConfigFile(runtime.GOARCH)).String()
+	saved := imagetest.Save(sampleImage)
+	id := imagetest.Digest(sampleImage.ConfigFile(runtime.GOARCH)).String()
 	damaged := write(t, t.TempDir()+"/i.tar", bytes.Replace(saved, []byte("\x002\x00\x00"), []byte("\x003\x00\x00"), 1))
 	if _, err := cache.Unpack(damaged, id, 0); err == nil || !strings.Contains(err.Error(), "damaged") {
 		t.Fatalf("a layer with other content than its digest: %v", err)
 	}
-	killed := filepath.Join(cache.Dir, imagetest.Digest(nil).Hex+"-0-0"+partial)
+	killed := filepath.Join(cache.Dir, imagetest.Digest(nil).Hex+"-0-0"+partialSuffix)
 	write(t, killed+"/rootfs/half", nil)
 	if removed, err := cache.Clean(); err != nil || len(removed) != 1 || removed[0] != killed {
 		t.Errorf("Clean removed %v: %v", removed, err)
@@ -283,7 +283,7 @@ func TestCache(t *testing.T) {
 	var all sync.WaitGroup
 	for range 4 {
 		all.Go(func() {
-			if root, err := cache.Unpack(source, id, 0); err != nil || tree(t, root) != "b=2" {
+			if root, err := cache.Unpack(source, id, 0); err != nil || listTree(t, root) != "b=2" {
 				t.Errorf("concurrent unpacking: %v", err)
 			}
 		})
@@ -292,11 +292,11 @@ func TestCache(t *testing.T) {
 	if _, err := cache.Unpack("absent.tar", id, 0); err != nil {
 		t.Errorf("a cached image needs its archive: %v", err)
 	}
-	write(t, cache.listing(source), []byte(`[{"ID":"cached"}]`))
+	write(t, cache.listingPath(source), []byte(`[{"ID":"cached"}]`))
 	if images, _ := cache.List(source); len(images) != 1 || images[0].ID != "cached" {
 		t.Errorf("an unchanged archive was read again: %v", images)
 	}
-	write(t, source, imagetest.Save(sample, imagetest.Image{Name: "other"}))
+	write(t, source, imagetest.Save(sampleImage, imagetest.Image{Name: "other"}))
 	if images, _ := cache.List(source); len(images) != 2 {
 		t.Errorf("a changed archive has the images %v", images)
 	}
@@ -304,8 +304,8 @@ func TestCache(t *testing.T) {
 
 // FuzzList checks that every listed image has an ID that is safe as a file name.
 func FuzzList(f *testing.F) {
-	f.Add(imagetest.Save(sample))
-	f.Add(gzipped(imagetest.Tar(layout(nil)...)))
+	f.Add(imagetest.Save(sampleImage))
+	f.Add(gzipped(imagetest.Tar(ociLayout(nil)...)))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		images, _ := Cache{Limit: 1 << 20}.List(write(t, t.TempDir()+"/i.tar", b))
 		for _, i := range images {

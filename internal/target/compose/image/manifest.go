@@ -16,15 +16,15 @@ import (
 
 // Limits on the manifests of one archive.
 const (
-	maxDocuments = 64 << 20 // maximum total size of the manifests and configurations that are read
-	maxManifests = 2000
-	maxLayers    = 256
+	maxTotalDocumentBytes = 64 << 20 // maximum total size of the manifests and configurations that are read
+	maxManifests          = 2000
+	maxLayers             = 256
 )
 
 // Annotations that name an image in an OCI index.
 const (
-	fullName = "io.containerd.image.name"
-	refName  = "org.opencontainers.image.ref.name" // holds either a full name or only a tag
+	fullNameAnnotation = "io.containerd.image.name"
+	refNameAnnotation  = "org.opencontainers.image.ref.name" // holds either a full name or only a tag
 )
 
 // A lister collects the images of one archive.
@@ -38,15 +38,15 @@ type lister struct {
 
 // listImages returns the images of an OCI layout or a docker save archive. Since Docker 25, an archive has both
 // formats.
-func list(a *archive, base string) ([]Image, error) {
+func listImages(a *archive, base string) ([]Image, error) {
 	l := &lister{archive: a, base: base}
 	var index v1.IndexManifest
-	_, noIndex := l.decode("index.json", &index)
-	if noIndex != nil && !errors.Is(noIndex, fs.ErrNotExist) {
-		return nil, noIndex
+	_, indexErr := l.decode("index.json", &index)
+	if indexErr != nil && !errors.Is(indexErr, fs.ErrNotExist) {
+		return nil, indexErr
 	}
 	for _, d := range index.Manifests {
-		if err := l.descend(d, l.names(d), nil); err != nil {
+		if err := l.addFromDescriptor(d, l.names(d), nil); err != nil {
 			return nil, err
 		}
 	}
@@ -55,7 +55,7 @@ func list(a *archive, base string) ([]Image, error) {
 		RepoTags, Layers []string
 	}
 	_, err := l.decode("manifest.json", &saved)
-	if errors.Is(err, fs.ErrNotExist) && noIndex != nil {
+	if errors.Is(err, fs.ErrNotExist) && indexErr != nil {
 		return nil, errors.New("neither manifest.json nor index.json found; create the archive with docker save, " +
 			"not docker export")
 	}
@@ -72,10 +72,10 @@ func list(a *archive, base string) ([]Image, error) {
 
 // names returns the tags of an entry of index.json.
 func (l *lister) names(d v1.Descriptor) []string {
-	ref := d.Annotations[refName]
+	ref := d.Annotations[refNameAnnotation]
 	switch {
-	case d.Annotations[fullName] != "":
-		return []string{d.Annotations[fullName]}
+	case d.Annotations[fullNameAnnotation] != "":
+		return []string{d.Annotations[fullNameAnnotation]}
 	case ref == "":
 		return []string{l.base}
 	case strings.ContainsAny(ref, ":/"):
@@ -86,7 +86,7 @@ func (l *lister) names(d v1.Descriptor) []string {
 
 // addFromDescriptor adds the images below a descriptor. A missing blob is not an error, because an archive holds only
 // the platforms that were pulled.
-func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
+func (l *lister) addFromDescriptor(d v1.Descriptor, names, digests []string) error {
 	l.manifests++
 	if l.manifests > maxManifests {
 		return fmt.Errorf("more than %d manifests", maxManifests)
@@ -98,19 +98,19 @@ func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 		Manifests, Layers []v1.Descriptor
 		Config            v1.Descriptor
 	}
-	digest, err := l.decode(blob(d), &doc)
+	digest, err := l.decode(blobPath(d), &doc)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
 	if err == nil {
-		err = verify(blob(d), digest, d.Digest.String())
+		err = verifyDigest(blobPath(d), digest, d.Digest.String())
 	}
 	if err != nil {
 		return err
 	}
 	digests = append(slices.Clip(digests), digest)
 	for _, child := range doc.Manifests {
-		if err := l.descend(child, names, digests); err != nil {
+		if err := l.addFromDescriptor(child, names, digests); err != nil {
 			return err
 		}
 	}
@@ -119,9 +119,9 @@ func (l *lister) descend(d v1.Descriptor, names, digests []string) error {
 	}
 	var layers []string
 	for _, layer := range doc.Layers {
-		layers = append(layers, blob(layer))
+		layers = append(layers, blobPath(layer))
 	}
-	err = l.add(blob(doc.Config), doc.Config.Digest.String(), layers, names, digests)
+	err = l.add(blobPath(doc.Config), doc.Config.Digest.String(), layers, names, digests)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
 	}
@@ -145,7 +145,7 @@ func (l *lister) add(config, want string, layers, names, digests []string) error
 		_, err = l.decode(config, &extra)
 	}
 	if err == nil && want != "" {
-		err = verify(config, id, want)
+		err = verifyDigest(config, id, want)
 	}
 	if err != nil {
 		return err
@@ -177,8 +177,8 @@ func (l *lister) decode(name string, into any) (digest string, err error) {
 		return "", err
 	}
 	l.bytes += len(b)
-	if l.bytes > maxDocuments {
-		return "", fmt.Errorf("manifests of more than %d bytes", maxDocuments)
+	if l.bytes > maxTotalDocumentBytes {
+		return "", fmt.Errorf("manifests of more than %d bytes", maxTotalDocumentBytes)
 	}
 	if err := json.Unmarshal(b, into); err != nil {
 		return "", fmt.Errorf("%s: %w", name, err)
@@ -186,9 +186,9 @@ func (l *lister) decode(name string, into any) (digest string, err error) {
 	return fmt.Sprintf("sha256:%x", sha256.Sum256(b)), nil
 }
 
-func blob(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
+func blobPath(d v1.Descriptor) string { return path.Join("blobs", d.Digest.Algorithm, d.Digest.Hex) }
 
-func verify(name, got, want string) error {
+func verifyDigest(name, got, want string) error {
 	if got != want {
 		return fmt.Errorf("%s has digest %s, want %s; the archive is damaged, save it again", name, got, want)
 	}
