@@ -15,13 +15,13 @@ import (
 
 // adminGet sends a GET request to an admin socket on a new connection. Frequent requests use a [kvserver.Asker]
 // instead.
-func get(ctx context.Context, socket, path string, into any) error {
-	return request(ctx, socket, http.MethodGet, path, nil, into)
+func adminGet(ctx context.Context, socket, path string, into any) error {
+	return adminRequest(ctx, socket, http.MethodGet, path, nil, into)
 }
 
 // adminPost sends an operator's request to an admin socket. It returns a [cluster.Rejection] if the node rejects the
 // request as invalid or unsupported.
-func post(ctx context.Context, socket, path string, body any) error {
+func adminPost(ctx context.Context, socket, path string, body any) error {
 	b, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -29,10 +29,10 @@ func post(ctx context.Context, socket, path string, body any) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		path += fmt.Sprintf("?timeout=%dms", time.Until(deadline).Milliseconds())
 	}
-	return request(ctx, socket, http.MethodPost, path, b, new(struct{}))
+	return adminRequest(ctx, socket, http.MethodPost, path, b, new(struct{}))
 }
 
-func request(ctx context.Context, socket, method, path string, body []byte, into any) error {
+func adminRequest(ctx context.Context, socket, method, path string, body []byte, into any) error {
 	req, err := http.NewRequestWithContext(ctx, method, "http://kvserver"+path, bytes.NewReader(body))
 	if err != nil {
 		return err

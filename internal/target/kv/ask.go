@@ -31,7 +31,7 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 	var errs []error
 	for _, addr := range addrs {
 		for range 1 + maxRedirects {
-			a, next, err := askAt(ctx, dial, addr, addrs, words)
+			a, next, err := askNode(ctx, dial, addr, addrs, words)
 			if err == nil && next == "" {
 				return a, nil
 			} else if err != nil {
@@ -45,7 +45,7 @@ func Ask(ctx context.Context, dial func(ctx context.Context, addr string) (net.C
 }
 
 // askNode sends a command to one node. If that node does not serve the key, next is the address to try instead.
-func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string) (a Answer, next string, err error) {
+func askNode(ctx context.Context, dial func(ctx context.Context, addr string) (net.Conn, error), addr string, addrs, words []string) (a Answer, next string, err error) {
 	conn, err := dial(ctx, addr)
 	if err != nil {
 		return a, "", err
@@ -54,7 +54,7 @@ func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net
 	stop := context.AfterFunc(ctx, func() { conn.SetDeadline(time.Unix(1, 0)) })
 	defer stop()
 	in := bufio.NewReader(conn)
-	say := func(words ...string) (resp.Reply, error) {
+	send := func(words ...string) (resp.Reply, error) {
 		if _, err := conn.Write(resp.AppendCommand(nil, words...)); err != nil {
 			return resp.Reply{}, fmt.Errorf("%s: %w", addr, err)
 		}
@@ -64,23 +64,23 @@ func askAt(ctx context.Context, dial func(ctx context.Context, addr string) (net
 		}
 		return r, nil
 	}
-	r, err := say("EXISTS", words[1])
+	r, err := send("EXISTS", words[1])
 	if err != nil {
 		return a, "", err
 	}
-	if to, ok := redirect(r, addrs); ok {
+	if to, ok := redirectTarget(r, addrs); ok {
 		return a, to, nil
 	}
 	if r.Kind == '-' {
 		return a, "", fmt.Errorf("%s: %s", addr, r.Text)
 	}
 	a = Answer{Addr: addr, Call: clock.Raw()}
-	r, err = say(words...)
+	r, err = send(words...)
 	a.Return = clock.Raw()
 	if err != nil {
 		return a, "", err
 	}
-	if to, ok := redirect(r, addrs); ok { // The leader has just changed, so the command was not executed.
+	if to, ok := redirectTarget(r, addrs); ok { // The leader has just changed, so the command was not executed.
 		return a, to, nil
 	}
 	a.Text = r.String()
@@ -93,7 +93,7 @@ const maxRedirects = 3
 
 // redirectTarget returns the address in a -MOVED reply. ok is false for any other reply, and for an address that is not
 // in known.
-func redirect(r resp.Reply, known []string) (addr string, ok bool) {
+func redirectTarget(r resp.Reply, known []string) (addr string, ok bool) {
 	f := strings.Fields(r.Text)
 	if r.Kind != '-' || len(f) != 3 || f[0] != "MOVED" || !slices.Contains(known, f[2]) {
 		return "", false

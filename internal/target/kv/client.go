@@ -22,7 +22,7 @@ func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
 			local := to.Options[optionReads] == readsLocal
-			return &caller{Conns: client.Conns{Connect: to.Connect}, to: to, local: local}, nil
+			return &caller{Conns: client.Conns{Connect: to.Connect}, to: to, localReads: local}, nil
 		},
 		Redirects: func(to workload.Cluster) bool { return to.Options[optionReads] != readsLocal },
 	}
@@ -42,7 +42,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	info := resp.AppendCommand(nil, "CLUSTER", "INFO")
 	ask := resp.AppendCommand(nil, "CLUSTER", "SLOTS")
 	answers := []*resp.Reply{&list}
-	if c.local {
+	if c.localReads {
 		ask = slices.Concat(info, ask, info)
 		answers = []*resp.Reply{&before, &list, &after}
 	}
@@ -57,7 +57,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 	case strings.Contains(before.Text+after.Text, "cluster_state:fail"):
 		return nil, errors.New("a shard has no leader")
 	}
-	leaders := leadersOf(list)
+	leaders := parseLeaders(list)
 	for shard, named := range leaders {
 		leaders[shard] = c.to.EndpointAt(named)
 	}
@@ -66,7 +66,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 
 // parseLeaders returns each shard's leader address from a CLUSTER SLOTS reply. The reply has one entry per shard, which
 // holds the first slot, the last slot and the nodes, with the leader first.
-func leadersOf(r resp.Reply) (out []string) {
+func parseLeaders(r resp.Reply) (out []string) {
 	for _, shard := range r.List {
 		if len(shard.List) < 3 || len(shard.List[2].List) < 2 {
 			return nil
@@ -80,9 +80,9 @@ func leadersOf(r resp.Reply) (out []string) {
 // A caller sends operations to kvserver's nodes.
 type caller struct {
 	client.Conns
-	to    workload.Cluster
-	local bool // each node serves reads from its own state
-	out   []byte
+	to         workload.Cluster
+	localReads bool // each node serves reads from its own state
+	out        []byte
 }
 
 // Encode implements [client.Simple].
@@ -107,7 +107,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	if err == nil {
 		return client.Attempt{Reply: rep}
 	}
-	a := client.Attempt{Result: errorOf(r), Err: err}
+	a := client.Attempt{Result: classifyFailure(r), Err: err}
 	// The reply belongs to another request, so all later replies would be mismatched too.
 	if a.Result == client.Maybe && r.Kind != '-' {
 		c.Drop(addr)
@@ -121,7 +121,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 
 // classifyFailure returns the attempt result for a reply that is not a success. Package kvserver defines the error
 // codes.
-func errorOf(r resp.Reply) client.Result {
+func classifyFailure(r resp.Reply) client.Result {
 	if r.Kind != '-' {
 		return client.Maybe
 	}

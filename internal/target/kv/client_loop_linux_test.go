@@ -19,7 +19,7 @@ import (
 
 // The load generator's event loop hands every unusual reply to the client. The client must not resend an operation that
 // may have been applied, or report a wrong outcome.
-func TestEventLoopKeepsOutcomes(t *testing.T) {
+func TestEventLoopReportsCorrectOutcomeForUnusualReplies(t *testing.T) {
 	t.Parallel()
 	answers := map[int64]struct {
 		text  string
@@ -38,7 +38,7 @@ func TestEventLoopKeepsOutcomes(t *testing.T) {
 	const every = 40
 	s, sends := newFake(t), map[int64]int{}
 	s.mu.Lock()
-	s.decide = func(args []string) (string, bool) {
+	s.intercept = func(args []string) (string, bool) {
 		id, _ := strconv.ParseInt(strings.TrimPrefix(args[len(args)-1], "v"), 10, 64)
 		sends[id]++
 		if a, ok := answers[id/10%every]; ok && id%10 == 0 && sends[id] == 1 {

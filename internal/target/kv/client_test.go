@@ -22,14 +22,14 @@ import (
 // A fakeKV is a fake kvserver that stores its values in a map. If intercept is set, it may override the reply to a
 // command. The reply "" closes the connection, and "…" sends nothing.
 type fakeKV struct {
-	ln     net.Listener
-	decide func(args []string) (string, bool)
+	ln        net.Listener
+	intercept func(args []string) (string, bool)
 
-	mu     sync.Mutex
-	values map[string]string
-	asked  []string
-	conns  []net.Conn
-	wg     sync.WaitGroup
+	mu       sync.Mutex
+	values   map[string]string
+	received []string
+	conns    []net.Conn
+	wg       sync.WaitGroup
 }
 
 func serveFake(t *testing.T, ln net.Listener) *fakeKV {
@@ -80,7 +80,7 @@ func (s *fakeKV) hangUp() {
 func (s *fakeKV) commands() []string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return append([]string(nil), s.asked...)
+	return append([]string(nil), s.received...)
 }
 
 func (s *fakeKV) serve(conn net.Conn) {
@@ -108,8 +108,8 @@ func (s *fakeKV) serve(conn net.Conn) {
 	}
 }
 
-func bulk(v string, there bool) string {
-	if !there {
+func bulkReply(v string, exists bool) string {
+	if !exists {
 		return "$-1\r\n"
 	}
 	return fmt.Sprintf("$%d\r\n%s\r\n", len(v), v)
@@ -118,16 +118,16 @@ func bulk(v string, there bool) string {
 func (s *fakeKV) answer(args []string) string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.asked = append(s.asked, strings.Join(args, " "))
-	if s.decide != nil {
-		if out, ok := s.decide(args); ok {
+	s.received = append(s.received, strings.Join(args, " "))
+	if s.intercept != nil {
+		if out, ok := s.intercept(args); ok {
 			return out
 		}
 	}
-	old, there := s.values[args[1]]
+	old, exists := s.values[args[1]]
 	switch args[0] {
 	case "GET":
-		return bulk(old, there)
+		return bulkReply(old, exists)
 	case "SET":
 		s.values[args[1]] = args[2]
 		return "+OK\r\n"
@@ -138,11 +138,11 @@ func (s *fakeKV) answer(args []string) string {
 		delete(s.values, args[1])
 		return ":1\r\n"
 	case "CAS":
-		if there && old == args[2] {
+		if exists && old == args[2] {
 			s.values[args[1]] = args[3]
-			return "*2\r\n:1\r\n" + bulk(old, there)
+			return "*2\r\n:1\r\n" + bulkReply(old, exists)
 		}
-		return "*2\r\n:0\r\n" + bulk(old, there)
+		return "*2\r\n:0\r\n" + bulkReply(old, exists)
 	}
 	return "-ERR unknown command\r\n"
 }
@@ -161,13 +161,13 @@ func dialTo(t *testing.T, prefer string, servers ...*fakeKV) workload.Client {
 	return c
 }
 
-func do(t *testing.T, c workload.Client, within time.Duration, req history.Request) history.Reply {
+func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req history.Request) history.Reply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	began := time.Now()
 	rep := c.Do(ctx, req)
-	if late := time.Since(began) - within; late > 20*time.Second {
+	if late := time.Since(began) - timeout; late > 20*time.Second {
 		t.Errorf("%s returned %v after its deadline", req.Kind, late)
 	}
 	if (rep.Outcome == history.OK) != (rep.Err == nil) {
@@ -176,11 +176,11 @@ func do(t *testing.T, c workload.Client, within time.Duration, req history.Reque
 	return rep
 }
 
-func text(s string) *string { return &s }
+func stringPtr(s string) *string { return &s }
 
-var put = history.Request{Kind: history.Put, Key: "k", Value: "v"}
+var putRequest = history.Request{Kind: history.Put, Key: "k", Value: "v"}
 
-func TestOperationsMeanWhatTheySay(t *testing.T) {
+func TestClientExecutesEachKeyValueOperation(t *testing.T) {
 	s := newFake(t)
 	c := dialTo(t, "leader", s)
 	ok := history.Reply{Outcome: history.OK, Node: "n1"}
@@ -191,23 +191,23 @@ func TestOperationsMeanWhatTheySay(t *testing.T) {
 	}{
 		{"a get of nothing", history.Request{Kind: history.Get, Key: "k"}, ok},
 		{"a put", history.Request{Kind: history.Put, Key: "k", Value: "v1\r\n"}, ok},
-		{"a get finds it", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: text("v1\r\n")}},
-		{"a cas of another value", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, history.Reply{Outcome: "ok", Node: "n1", Found: text("v1\r\n")}},
-		{"a cas of this value", history.Request{Kind: history.CAS, Key: "k", Expect: "v1\r\n", Value: "v2"}, history.Reply{Outcome: "ok", Node: "n1", Found: text("v1\r\n"), Swapped: true}},
+		{"a get finds it", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
+		{"a cas of another value", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n")}},
+		{"a cas of this value", history.Request{Kind: history.CAS, Key: "k", Expect: "v1\r\n", Value: "v2"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v1\r\n"), Swapped: true}},
 		{"an append", history.Request{Kind: history.Append, Key: "k", Value: "+a3"}, ok},
-		{"a get finds both", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: text("v2+a3")}},
+		{"a get finds both", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("v2+a3")}},
 		{"a delete with a tombstone", history.Request{Kind: history.Delete, Key: "k", Value: "x4"}, ok},
-		{"a get finds the tombstone", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: text("x4")}},
+		{"a get finds the tombstone", history.Request{Kind: history.Get, Key: "k"}, history.Reply{Outcome: "ok", Node: "n1", Found: stringPtr("x4")}},
 		{"a delete without", history.Request{Kind: history.Delete, Key: "k"}, ok},
 		{"a cas of nothing", history.Request{Kind: history.CAS, Key: "k", Expect: "x", Value: "y"}, ok},
 	} {
-		if diff := cmp.Diff(step.want, do(t, c, 5*time.Second, step.req)); diff != "" {
+		if diff := cmp.Diff(step.want, doWithTimeout(t, c, 5*time.Second, step.req)); diff != "" {
 			t.Errorf("%s (-want +got):\n%s", step.name, diff)
 		}
 	}
 }
 
-func TestErrorsBecomeTheRightOutcome(t *testing.T) {
+func TestClientMapsErrorRepliesToOutcomes(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		answer string
@@ -233,18 +233,18 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 				answer = "-MOVED 0 " + s.addr() + "\r\n"
 			}
 			asked := 0
-			s.decide = func([]string) (string, bool) {
+			s.intercept = func([]string) (string, bool) {
 				asked++
 				if asked > 7 { // End the retries here, because a deadline could end them in the middle of an attempt.
 					return "-ERR enough\r\n", true
 				}
 				return answer, true
 			}
-			within := time.Minute
+			timeout := time.Minute
 			if answer == "…" {
-				within = time.Second
+				timeout = time.Second
 			}
-			rep := do(t, dialTo(t, "leader", s), within, put)
+			rep := doWithTimeout(t, dialTo(t, "leader", s), timeout, putRequest)
 			n := len(s.commands())
 			if rep.Outcome != tt.want || rep.Node != "n1" || (n == 1) != (tt.asked == "1") {
 				t.Errorf("outcome %s of %s after %d tries (%v), want %s after %s", rep.Outcome, rep.Node, n, rep.Err, tt.want, tt.asked)
@@ -253,20 +253,20 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 	}
 }
 
-func TestNobodyListeningIsAFailure(t *testing.T) {
+func TestRefusedConnectionYieldsFailOutcome(t *testing.T) {
 	s := newFake(t)
 	s.close()
-	if rep := do(t, dialTo(t, "leader", s), 100*time.Millisecond, put); rep.Outcome != history.Fail {
+	if rep := doWithTimeout(t, dialTo(t, "leader", s), 100*time.Millisecond, putRequest); rep.Outcome != history.Fail {
 		t.Errorf("outcome %s (%v), want fail: nothing was sent", rep.Outcome, rep.Err)
 	}
 }
 
 // The client must remember a redirect for the key's shard, and for no other shard.
-func TestEachShardHasItsLeader(t *testing.T) {
+func TestClientTracksLeaderPerShard(t *testing.T) {
 	const shards = 2
 	servers := []*fakeKV{newFake(t), newFake(t)}
 	for i, s := range servers {
-		s.decide = func(args []string) (string, bool) {
+		s.intercept = func(args []string) (string, bool) {
 			if to := slots.ShardOf(args[1], shards); to != i {
 				return fmt.Sprintf("-MOVED %d %s\r\n", slots.Of(args[1]), servers[to].addr()), true
 			}
@@ -285,7 +285,7 @@ func TestEachShardHasItsLeader(t *testing.T) {
 	for i := range 20 {
 		key := "k" + strconv.Itoa(i)
 		want := endpoints[slots.ShardOf(key, shards)].Node
-		if rep := do(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: key, Value: "v"}); rep.Outcome != history.OK || rep.Node != want {
+		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Put, Key: key, Value: "v"}); rep.Outcome != history.OK || rep.Node != want {
 			t.Errorf("put %s: %s by %s (%v), want ok by %s", key, rep.Outcome, rep.Node, rep.Err, want)
 		}
 	}
@@ -299,7 +299,7 @@ func TestEachShardHasItsLeader(t *testing.T) {
 func TestLocalReadsGoToTheLeader(t *testing.T) {
 	behind, leader := newFake(t), newFake(t)
 	host, port, _ := net.SplitHostPort(leader.addr())
-	behind.decide = func(args []string) (string, bool) {
+	behind.intercept = func(args []string) (string, bool) {
 		if args[0] != "CLUSTER" {
 			return "", false
 		}
@@ -312,16 +312,16 @@ func TestLocalReadsGoToTheLeader(t *testing.T) {
 			t.Fatal(err)
 		}
 		defer c.Close()
-		if rep := do(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want || rep.Outcome != history.OK {
+		if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k1"}); rep.Node != want || rep.Outcome != history.OK {
 			t.Errorf("reads %q: %s by %s (%v), want ok by %s", reads, rep.Outcome, rep.Node, rep.Err, want)
 		}
 	}
 }
 
-func TestRedirectsLeadToTheLeaderAndAreRemembered(t *testing.T) {
+func TestClientFollowsRedirectsInEachRoutingMode(t *testing.T) {
 	a, b, leader := newFake(t), newFake(t), newFake(t)
 	point := func([]string) (string, bool) { return "-MOVED 0 " + leader.addr() + "\r\n", true }
-	a.decide, b.decide = point, point
+	a.intercept, b.intercept = point, point
 	for _, tt := range []struct {
 		prefer        string
 		wantA, wantB  int
@@ -332,10 +332,10 @@ func TestRedirectsLeadToTheLeaderAndAreRemembered(t *testing.T) {
 		{"any", 4, 0, 4},
 		{"n3", 0, 0, 4},
 	} {
-		a.asked, b.asked, leader.asked = nil, nil, nil
+		a.received, b.received, leader.received = nil, nil, nil
 		c := dialTo(t, tt.prefer, a, b, leader)
 		for range 4 {
-			if rep := do(t, c, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n3" {
+			if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n3" {
 				t.Fatalf("%s: %+v", tt.prefer, rep)
 			}
 		}
@@ -346,40 +346,40 @@ func TestRedirectsLeadToTheLeaderAndAreRemembered(t *testing.T) {
 	}
 }
 
-func TestLeaderThatDiesIsReplaced(t *testing.T) {
+func TestClientSwitchesNodeWhenLeaderDies(t *testing.T) {
 	a, b := newFake(t), newFake(t)
 	c := dialTo(t, "leader", a, b)
-	if rep := do(t, c, 5*time.Second, put); rep.Node != "n1" {
+	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Node != "n1" {
 		t.Fatalf("first operation: %+v", rep)
 	}
 	a.close()
 	time.Sleep(50 * time.Millisecond) // Let the client notice the closed connection before it sends anything.
-	if rep := do(t, c, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n2" {
+	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 		t.Errorf("after the leader's end: %+v", rep)
 	}
-	if rep := do(t, c, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n2" {
+	if rep := doWithTimeout(t, c, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 		t.Errorf("once more: %+v", rep)
 	}
 }
 
-func TestClientIsUsableAfterUnknown(t *testing.T) {
+func TestClientIsUsableAfterUnknownOutcome(t *testing.T) {
 	s := newFake(t)
 	n := 0
-	s.decide = func([]string) (string, bool) {
+	s.intercept = func([]string) (string, bool) {
 		n++
 		return "…", n == 1
 	}
 	c := dialTo(t, "leader", s)
-	if rep := do(t, c, time.Second, put); rep.Outcome != history.Unknown {
+	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.Unknown {
 		t.Fatalf("silence: %+v", rep)
 	}
 	// A late reply to the first request must not be mistaken for the reply to the second.
-	if rep := do(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
+	if rep := doWithTimeout(t, c, 5*time.Second, history.Request{Kind: history.Get, Key: "k"}); rep.Outcome != history.OK || rep.Found != nil {
 		t.Errorf("after it: %+v", rep)
 	}
 }
 
-func TestDialKnowsItsWords(t *testing.T) {
+func TestDialValidatesRoutingModeAndEndpoints(t *testing.T) {
 	e := []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:1"}}
 	for _, tt := range []struct {
 		prefer string
@@ -415,7 +415,7 @@ func BenchmarkPut(b *testing.B) {
 	defer cancel()
 	b.ReportAllocs()
 	for b.Loop() {
-		if rep := c.Do(ctx, put); rep.Err != nil {
+		if rep := c.Do(ctx, putRequest); rep.Err != nil {
 			b.Fatal(rep.Err)
 		}
 	}

@@ -20,7 +20,7 @@ import (
 )
 
 // telemetrySources returns all telemetry sources of a cluster.
-func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
+func telemetrySources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 	t.Helper()
 	peers := map[netip.Addr]string{}
 	for _, n := range c.Nodes() {
@@ -60,7 +60,7 @@ func sources(t testing.TB, c *cluster.Cluster) []telemetry.Source {
 }
 
 // This test runs a failover on real nodes, and checks that telemetry is sampled during it.
-func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
+func TestRealClusterFailsOverUnderLoadWithTelemetry(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root)
 	target, err := New(map[string]string{"log_level": "error"})
@@ -68,12 +68,12 @@ func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
 		t.Fatal(err)
 	}
 	c := targettest.Up(t, target, cluster.Config{})
-	checkNames(t, t.Context(), c)
+	checkHostsFileAddrs(t, t.Context(), c)
 	var wg sync.WaitGroup
 	sampled, conns := map[string]map[string]float64{}, 0.0
 	watch, stop := context.WithCancel(t.Context())
 	defer stop()
-	all := sources(t, c)
+	all := telemetrySources(t, c)
 	wg.Go(func() {
 		s := telemetry.Sampler{Clock: clock.At(clock.Raw())}
 		if err := s.Run(watch, all, func(sm run.Sample) error {
@@ -101,7 +101,7 @@ func TestLoadOnARealClusterThatLosesItsLeader(t *testing.T) {
 
 // checkHostsFileAddrs connects to each address that the hosts file lists for a node. A program that connects by name
 // tries the addresses in turn, and each refused connection costs it a round trip.
-func checkNames(t *testing.T, ctx context.Context, c *cluster.Cluster) {
+func checkHostsFileAddrs(t *testing.T, ctx context.Context, c *cluster.Cluster) {
 	t.Helper()
 	found := 0
 	for line := range strings.Lines(string(cluster.HostsFile(c.Nodes()))) {

@@ -14,8 +14,8 @@ import (
 // Kind describes kvserver, brownout's own store.
 var Kind = kind.Kind{
 	Name: "kvserver", Client: "redis-cli -h NODE INFO", Doc: "brownout's own replicated store, with Raft and the Redis protocol",
-	Settings: settings, Cache: cacheSettings, Check: check, Admin: adminPaths,
-	Guarantees: guarantees, Failover: failover, Refuses: refuses,
+	Settings: settings, Cache: cacheSettings, Check: checkSettings, Admin: adminPaths,
+	Guarantees: guarantees, Failover: failoverTime, Refuses: refusalReason,
 	Actions: []string{
 		"leader.move", "member.add", "member.remove", "store.snapshot", "store.compact", "store.defragment",
 	},
@@ -29,7 +29,7 @@ var adminPaths = []string{
 	"/fault/gcpause", "/fault/gcstorm", "/fault/lock", "/fault/codec", "/fault/clock",
 }
 
-var onOff = []string{"true", "false"}
+var boolWords = []string{"true", "false"}
 
 // defencesOff maps each defence setting to the value that turns it off.
 var defencesOff = map[string]string{
@@ -130,7 +130,7 @@ var settings = []kind.Setting{
 		"append-lost", "cas-ignores-expected", "delete-resurrects", "reordered-apply", "short-snapshot", "snapshot-names", "hang-after-election",
 		"vote-not-stored", "snapshot-off-by-one", "stale-term-accepted",
 	}, Default: "none", Doc: "a planted bug that the checker should find; needs allow_bugs"},
-	{Name: "allow_bugs", Form: kind.Word, Words: onOff, Default: "false", Doc: "allows planted bugs (see bug)"},
+	{Name: "allow_bugs", Form: kind.Word, Words: boolWords, Default: "false", Doc: "allows planted bugs (see bug)"},
 	{
 		Name: "cache_miss", Form: kind.Time, Least: 0, Most: int64(time.Second), Default: "0s",
 		Doc: "after a restart, the first read of each key takes this long, one read at a time; 0s is off",
@@ -139,9 +139,9 @@ var settings = []kind.Setting{
 		Name: "cache_timeout", Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "200ms",
 		Doc: "a cache miss that takes longer fails and leaves its key uncached",
 	},
-	{Name: "defend", Form: kind.Word, Words: onOff, Default: "false", Doc: "turns all defences on"},
+	{Name: "defend", Form: kind.Word, Words: boolWords, Default: "false", Doc: "turns all defences on"},
 	{
-		Name: "drop_abandoned", Form: kind.Word, Words: onOff, Default: "false",
+		Name: "drop_abandoned", Form: kind.Word, Words: boolWords, Default: "false",
 		Doc: "defence: drop queued writes whose client has closed its connection",
 	},
 	{
@@ -153,7 +153,7 @@ var settings = []kind.Setting{
 		Doc: "defence: a leader steps down if one append to its log takes this long; 0s is off, or 1s with defend",
 	},
 	{
-		Name: "hand_over", Form: kind.Word, Words: onOff, Default: "false",
+		Name: "hand_over", Form: kind.Word, Words: boolWords, Default: "false",
 		Doc: "defence: a leader whose disk, CPU or link is much slower than its followers' hands over",
 	},
 	{
@@ -194,7 +194,7 @@ var cacheSettings = []kind.Setting{
 }
 
 // refusalReason explains why config does not allow an operator action. msg is empty if the action is allowed.
-func refuses(action string, config map[string]string, _ int) (msg, hint string) {
+func refusalReason(action string, config map[string]string, _ int) (msg, hint string) {
 	if action == "store.defragment" && config["log"] != "bolt" {
 		return "kvserver with log: " + config["log"] + " has no free pages to release",
 			"set target.config.log: bolt, or use store.compact"
@@ -203,19 +203,19 @@ func refuses(action string, config map[string]string, _ int) (msg, hint string) 
 }
 
 // checkSettings returns the errors in the combination of settings.
-func check(config map[string]string) (out []kind.Mistake) {
-	bad := func(setting, format string, a ...any) {
+func checkSettings(config map[string]string) (out []kind.Mistake) {
+	addMistake := func(setting, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...)})
 	}
 	if config["lock_shards"] != "" && config["lock"] != "sharded" {
-		bad("lock_shards", "lock_shards requires lock: sharded")
+		addMistake("lock_shards", "lock_shards requires lock: sharded")
 	}
 	if b := config["bug"]; b != "" && b != "none" && config["allow_bugs"] != "true" {
-		bad("bug", "%s is a planted bug and requires allow_bugs: true", b)
+		addMistake("bug", "%s is a planted bug and requires allow_bugs: true", b)
 	}
 	for _, name := range slices.Sorted(maps.Keys(defencesOff)) {
 		if config["defend"] == "true" && config[name] == defencesOff[name] {
-			bad(name, "defend: true turns %s on; remove defend and list the defences that you want", name)
+			addMistake(name, "defend: true turns %s on; remove defend and list the defences that you want", name)
 		}
 	}
 	heartbeat := kind.Duration(config, "heartbeat")
@@ -223,10 +223,10 @@ func check(config map[string]string) (out []kind.Mistake) {
 		heartbeat = time.Second
 	}
 	if v := kind.Duration(config, "election"); v != 0 && v < heartbeat {
-		bad("election", "election %s is less than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))
+		addMistake("election", "election %s is less than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))
 	}
 	if v := kind.Duration(config, "lease"); v > heartbeat {
-		bad("lease", "lease %s is more than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))
+		addMistake("lease", "lease %s is more than heartbeat %s", quantity.Duration(v), quantity.Duration(heartbeat))
 	}
 	return out
 }

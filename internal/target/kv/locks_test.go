@@ -25,11 +25,11 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			net := fmt.Sprintf("127.%d.%d", 32+os.Getpid()%32, 1+i)
 			var peers []kvserver.Peer
-			var ends []workload.Endpoint
+			var endpoints []workload.Endpoint
 			for n := range 3 {
 				ip := fmt.Sprintf("%s.%d", net, n+1)
 				peers = append(peers, kvserver.Peer{ID: fmt.Sprint("n", n+1), Raft: ip + ":7000", Client: ip + ":6379"})
-				ends = append(ends, workload.Endpoint{Node: peers[n].ID, Addr: peers[n].Client})
+				endpoints = append(endpoints, workload.Endpoint{Node: peers[n].ID, Addr: peers[n].Client})
 			}
 			ctx, stop := context.WithCancel(t.Context())
 			dir := t.TempDir()
@@ -47,7 +47,7 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 					}
 				})
 			}
-			ops := work(t, ends)
+			ops := runClients(t, endpoints)
 			res, err := checker.Check(t.Context(), ops, checker.Options{})
 			if err != nil {
 				t.Fatal(err)
@@ -67,7 +67,7 @@ func TestEveryLockModeIsLinearizable(t *testing.T) {
 }
 
 // runClients runs concurrent clients that send random operations on a few keys, and returns their history.
-func work(t *testing.T, ends []workload.Endpoint) (ops []history.Op) {
+func runClients(t *testing.T, endpoints []workload.Endpoint) (ops []history.Op) {
 	const clients, each, keys = 8, 400, 5
 	var mu sync.Mutex
 	var wg sync.WaitGroup
@@ -75,7 +75,7 @@ func work(t *testing.T, ends []workload.Endpoint) (ops []history.Op) {
 	start := time.Now()
 	for n := range clients {
 		wg.Go(func() {
-			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: ends, Prefer: "leader"})
+			c, err := d.Dial(t.Context(), workload.Cluster{Endpoints: endpoints, Prefer: "leader"})
 			if err != nil {
 				t.Error(err)
 				return

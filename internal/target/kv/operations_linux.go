@@ -23,7 +23,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	if to != nil {
 		req["to"] = to.Name()
 	}
-	return post(ctx, leader.Admin(), "/transfer", req)
+	return adminPost(ctx, leader.Admin(), "/transfer", req)
 }
 
 // AddMember implements [cluster.Reconfigurable].
@@ -38,9 +38,9 @@ func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(c
 		Peer: peerOf(n).member(),
 	}
 	for req.Shard = range t.Shards() {
-		leader, err := t.leader(ctx, n, req.Shard)
+		leader, err := t.waitForLeader(ctx, n, req.Shard)
 		if err == nil {
-			err = post(ctx, leader.Admin(), "/members/add", req)
+			err = adminPost(ctx, leader.Admin(), "/members/add", req)
 		}
 		if err != nil {
 			return err
@@ -54,14 +54,14 @@ func (t *Server) AddMember(ctx context.Context, _, n *cluster.Node, start func(c
 func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 	req := kvserver.MemberRequest{Peer: kvserver.Peer{ID: n.Name()}}
 	for req.Shard = range t.Shards() {
-		leader, err := t.leader(ctx, n, req.Shard)
+		leader, err := t.waitForLeader(ctx, n, req.Shard)
 		if leader == n && len(n.Peers()) > 1 {
 			if err = t.TransferLeader(ctx, n, nil, req.Shard); err == nil {
-				leader, err = t.leader(ctx, n, req.Shard)
+				leader, err = t.waitForLeader(ctx, n, req.Shard)
 			}
 		}
 		if err == nil {
-			err = post(ctx, leader.Admin(), "/members/remove", req)
+			err = adminPost(ctx, leader.Admin(), "/members/remove", req)
 		}
 		if err != nil {
 			return err
@@ -71,7 +71,7 @@ func (t *Server) RemoveMember(ctx context.Context, _, n *cluster.Node) error {
 }
 
 // waitForLeader waits until one of n's peers leads a shard and serves reads, and returns that peer.
-func (t *Server) leader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
+func (t *Server) waitForLeader(ctx context.Context, n *cluster.Node, shard int) (leader *cluster.Node, err error) {
 	err = poll(ctx, func() error {
 		var term uint64
 		for _, p := range n.Peers() {
@@ -130,13 +130,13 @@ var maintenancePaths = map[cluster.Maintenance]string{
 
 // Maintain implements [cluster.Maintained].
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
-	return post(ctx, n.Admin(), maintenancePaths[op], struct{}{})
+	return adminPost(ctx, n.Admin(), maintenancePaths[op], struct{}{})
 }
 
 // Marker implements [cluster.Maintained]. With several shards, a marker's value is the sum over all shards.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	var s kvserver.Storage
-	err := get(ctx, n.Admin(), "/storage", &s)
+	err := adminGet(ctx, n.Admin(), "/storage", &s)
 	return map[cluster.Maintenance]cluster.Marker{
 		cluster.Snapshot:   {Name: "snapshot_index", Value: s.SnapshotIndex},
 		cluster.Compact:    {Name: "first_index", Value: s.FirstIndex},

@@ -41,7 +41,7 @@ var testLoad = plan.Load{
 }
 
 // startInNamespace starts a fake server and a load generator in a new network namespace.
-func inNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec) {
+func startInNamespace(t *testing.T) (*fakeKV, *workload.Generator, workload.Spec) {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
@@ -99,7 +99,7 @@ func readHistory(t *testing.T, path string) []history.Op {
 	return ops
 }
 
-func keys(n int) []string {
+func keyNames(n int) []string {
 	out := make([]string, n)
 	for i := range out {
 		out[i] = fmt.Sprintf("k%d", i)
@@ -107,16 +107,16 @@ func keys(n int) []string {
 	return out
 }
 
-func TestGeneratorInItsNamespaceFromCalibrationToHistory(t *testing.T) {
+func TestLoadGeneratorCalibratesRunsAndWritesHistory(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	s, g, spec := inNamespace(t)
-	most, err := g.Calibrate(ctx, spec, 500*time.Millisecond)
-	if err != nil || most <= 0 {
-		t.Fatalf("calibrated %v/s, %v", most, err)
+	s, g, spec := startInNamespace(t)
+	maxRate, err := g.Calibrate(ctx, spec, 500*time.Millisecond)
+	if err != nil || maxRate <= 0 {
+		t.Fatalf("calibrated %v/s, %v", maxRate, err)
 	}
 	spec.Zero = clock.Raw() + int64(50*time.Millisecond)
-	spec.Rate, spec.End = min(max(most/2, 50), 1000), 1200*time.Millisecond
+	spec.Rate, spec.End = min(max(maxRate/2, 50), 1000), 1200*time.Millisecond
 	rep, err := g.Run(ctx, spec)
 	if err != nil {
 		t.Fatal(err)
@@ -127,7 +127,7 @@ func TestGeneratorInItsNamespaceFromCalibrationToHistory(t *testing.T) {
 	if p := g.Progress(); p.OKPerS == 0 || p.P99 == 0 {
 		t.Errorf("progress = %+v, want the last second's", p)
 	}
-	missing, err := g.FinalReads(ctx, spec, keys(100), 10*time.Second)
+	missing, err := g.FinalReads(ctx, spec, keyNames(100), 10*time.Second)
 	if err != nil || len(missing) > 0 {
 		t.Errorf("final reads: missing %v, %v", missing, err)
 	}
@@ -162,7 +162,7 @@ func TestGeneratorInItsNamespaceFromCalibrationToHistory(t *testing.T) {
 }
 
 func TestStoppedRunKeepsItsHistory(t *testing.T) {
-	_, g, spec := inNamespace(t)
+	_, g, spec := startInNamespace(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 400*time.Millisecond)
 	defer cancel()
 	spec.Zero, spec.Rate, spec.End = clock.Raw(), 500, time.Hour
@@ -181,7 +181,7 @@ func TestStoppedRunKeepsItsHistory(t *testing.T) {
 func TestKilledGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 60*time.Second)
 	defer cancel()
-	_, g, spec := inNamespace(t)
+	_, g, spec := startInNamespace(t)
 	spec.Zero, spec.Rate, spec.End = clock.Raw(), 1000, time.Hour
 	failed := make(chan error, 1)
 	go func() {
@@ -209,7 +209,7 @@ func TestKilledGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	case <-ctx.Done():
 		t.Fatal("Done was not closed")
 	}
-	if _, err := g.FinalReads(ctx, spec, keys(3), time.Second); !errors.Is(err, workload.ErrGone) {
+	if _, err := g.FinalReads(ctx, spec, keyNames(3), time.Second); !errors.Is(err, workload.ErrGone) {
 		t.Errorf("final reads of a dead generator = %v", err)
 	}
 	if err := g.Finish(ctx); !errors.Is(err, workload.ErrGone) {
@@ -230,8 +230,8 @@ func TestKilledGeneratorIsReportedAndItsHistoryRecovered(t *testing.T) {
 	}
 }
 
-func TestWrongSpecIsRefused(t *testing.T) {
-	_, g, spec := inNamespace(t)
+func TestLoadGeneratorRejectsInvalidSpec(t *testing.T) {
+	_, g, spec := startInNamespace(t)
 	for _, tt := range []struct {
 		name   string
 		change func(*workload.Spec)

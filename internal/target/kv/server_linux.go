@@ -26,22 +26,22 @@ const (
 
 // Paths inside a node's sandbox.
 const (
-	kvConfigFile = "run/kv.json"
-	kvAdmin      = "/run/admin.sock"
-	kvData       = "/data"
-	kvNotes      = "/notes"
-	kvStages     = kvNotes + "/stages.bin"
+	kvConfigFile  = "run/kv.json"
+	kvAdminSocket = "/run/admin.sock"
+	kvDataDir     = "/data"
+	kvNotesDir    = "/notes"
+	kvStagesFile  = kvNotesDir + "/stages.bin"
 )
 
 // Server is the target that runs kvserver on a cluster's nodes. To avoid waiting for an election timeout, the first
 // node starts an election on its first start. With several shards, each node does so for its own shards.
 type Server struct {
-	config   map[string]any
-	through  map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
-	mu       sync.Mutex
-	askers   map[asked]*kvserver.Asker // persistent connections for requests that are sent many times a second
-	own      map[string]map[string]any // settings that Reset has overridden, by node name
-	founders map[string][]peer         // the peer list of each founding member at its first start, by node name
+	config        map[string]any
+	downstream    map[string]any // the nodes' downstream settings; nil if they do not write through to a cache
+	mu            sync.Mutex
+	askers        map[askerKey]*kvserver.Asker // persistent connections for requests that are sent many times a second
+	nodeOverrides map[string]map[string]any    // settings that Reset has overridden, by node name
+	founderPeers  map[string][]peer            // the peer list of each founding member at its first start, by node name
 }
 
 // Open is the target's [kind.Constructor].
@@ -50,18 +50,18 @@ func Open(p plan.Target, _ string) (cluster.Target, error) { return New(p.Config
 // New returns the target for the given settings, which are fields of kvserver's configuration. It reports all errors at
 // once.
 func New(settings map[string]string) (*Server, error) {
-	t := &Server{config: map[string]any{}, own: map[string]map[string]any{}, askers: map[asked]*kvserver.Asker{}}
-	t.founders = map[string][]peer{}
+	t := &Server{config: map[string]any{}, nodeOverrides: map[string]map[string]any{}, askers: map[askerKey]*kvserver.Asker{}}
+	t.founderPeers = map[string][]peer{}
 	var errs []error
 	for _, name := range slices.Sorted(maps.Keys(settings)) {
 		value := settings[name]
-		if slices.Contains(decided, name) {
+		if slices.Contains(managedFields, name) {
 			errs = append(errs, fmt.Errorf("%s: is set by brownout", name))
 			continue
 		}
-		t.config[name] = typed(value)
+		t.config[name] = jsonValue(value)
 	}
-	errs = append(errs, t.check())
+	errs = append(errs, t.validate())
 	if err := errors.Join(errs...); err != nil {
 		return nil, fmt.Errorf("target.config: %w", err)
 	}
@@ -70,21 +70,21 @@ func New(settings map[string]string) (*Server, error) {
 
 // Through implements [cluster.Caching]. It makes the nodes write through to the cache, which is a single kvserver.
 func (t *Server) Through(settings map[string]string) error {
-	t.through = map[string]any{}
+	t.downstream = map[string]any{}
 	for name, value := range settings {
 		if name == "addr" {
 			return errors.New("target.downstream: addr: is set by brownout")
 		}
-		t.through[name] = typed(value)
+		t.downstream[name] = jsonValue(value)
 	}
-	if err := t.check(); err != nil {
+	if err := t.validate(); err != nil {
 		return fmt.Errorf("target.downstream: %w", err)
 	}
 	return nil
 }
 
 // jsonValue converts a setting to an integer or a boolean if it parses as one, so that it gets the right JSON type.
-func typed(value string) any {
+func jsonValue(value string) any {
 	if n, err := strconv.ParseInt(value, 10, 64); err == nil {
 		return n
 	}
@@ -95,8 +95,8 @@ func typed(value string) any {
 }
 
 // validate checks the settings with kvserver's own configuration parser.
-func (t *Server) check() error {
-	probe, err := t.example()
+func (t *Server) validate() error {
+	probe, err := t.exampleConfig()
 	if err == nil {
 		_, err = kvserver.ParseConfig(probe)
 	}
@@ -104,8 +104,8 @@ func (t *Server) check() error {
 }
 
 // exampleConfig returns the configuration of the node in a single-node cluster with a cache.
-func (t *Server) example() ([]byte, error) {
-	return t.json([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0, cluster.IP4(2))
+func (t *Server) exampleConfig() ([]byte, error) {
+	return t.configJSON([]peer{{name: "n1", host: cluster.IP4(0).String(), addr: cluster.IP4(0)}}, 0, cluster.IP4(2))
 }
 
 // A peer holds the properties of a node that kvserver's configuration needs.
@@ -137,10 +137,10 @@ func (t *Server) peers(n *cluster.Node) (peers []peer) {
 	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.founders[n.Name()] == nil {
-		t.founders[n.Name()] = peers
+	if t.founderPeers[n.Name()] == nil {
+		t.founderPeers[n.Name()] = peers
 	}
-	return t.founders[n.Name()]
+	return t.founderPeers[n.Name()]
 }
 
 // member returns the peer's ID and the addresses at which the other nodes and the clients reach it.
@@ -151,7 +151,7 @@ func (p peer) member() kvserver.Peer {
 
 // listenAddrs returns the comma-separated addresses on which the peer serves clients. They cover all addresses that its
 // name resolves to.
-func (p peer) listens() string {
+func (p peer) listenAddrs() string {
 	if !p.ip6.IsValid() {
 		return hostPort(p.addr, kvClientPort)
 	}
@@ -162,10 +162,10 @@ func hostPort(a netip.Addr, port int) string { return netip.AddrPortFrom(a, uint
 
 // configJSON returns the configuration of peers[self]. cache is the address of the cache that the nodes write through
 // to.
-func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
+func (t *Server) configJSON(peers []peer, self int, cache netip.Addr) ([]byte, error) {
 	c := maps.Clone(t.config)
 	t.mu.Lock()
-	own := t.own[peers[me].name]
+	own := t.nodeOverrides[peers[self].name]
 	if lock, ok := own["lock"]; ok && lock != "sharded" {
 		delete(c, "lock_shards") // lock_shards applied only to the previous lock mode.
 	}
@@ -175,23 +175,23 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 	for i, p := range peers {
 		all[i] = p.member()
 	}
-	c["id"] = peers[me].name
-	c["dir"] = kvData
-	c["admin"] = kvAdmin
+	c["id"] = peers[self].name
+	c["dir"] = kvDataDir
+	c["admin"] = kvAdminSocket
 	c["peers"] = all
-	c["client"] = peers[me].listens()
-	c["raft"] = all[me].Raft
-	c["kick"] = me == 0 || t.Shards() > 1
-	if procs, _ := c["procs"].(int64); procs == 0 && peers[me].cpus > 0 {
-		c["procs"] = peers[me].cpus
+	c["client"] = peers[self].listenAddrs()
+	c["raft"] = all[self].Raft
+	c["kick"] = self == 0 || t.Shards() > 1
+	if procs, _ := c["procs"].(int64); procs == 0 && peers[self].cpus > 0 {
+		c["procs"] = peers[self].cpus
 	}
-	if peers[me].joins {
+	if peers[self].joins {
 		c["join"] = true
 	}
-	c["stages"] = kvStages
-	c["dumps"] = kvNotes
-	if t.through != nil {
-		down := maps.Clone(t.through)
+	c["stages"] = kvStagesFile
+	c["dumps"] = kvNotesDir
+	if t.downstream != nil {
+		down := maps.Clone(t.downstream)
 		down["addr"] = hostPort(cache, kvClientPort)
 		c["downstream"] = down
 	}
@@ -200,12 +200,12 @@ func (t *Server) json(peers []peer, me int, cache netip.Addr) ([]byte, error) {
 
 // cacheJSON returns the configuration of the cache. The cache is a single node that keeps its log in memory and does
 // not trace its requests.
-func cacheJSON(me peer) ([]byte, error) {
-	client := hostPort(me.addr, kvClientPort)
-	raft := hostPort(me.addr, kvRaftPort)
+func cacheJSON(self peer) ([]byte, error) {
+	client := hostPort(self.addr, kvClientPort)
+	raft := hostPort(self.addr, kvRaftPort)
 	return json.MarshalIndent(kvserver.Config{
-		ID: me.name, Dir: kvData, Admin: kvAdmin, Client: me.listens(), Raft: raft, Log: "memory", Kick: true, Dumps: kvNotes,
-		Peers: []kvserver.Peer{{ID: me.name, Raft: raft, Client: client}},
+		ID: self.name, Dir: kvDataDir, Admin: kvAdminSocket, Client: self.listenAddrs(), Raft: raft, Log: "memory", Kick: true, Dumps: kvNotesDir,
+		Peers: []kvserver.Peer{{ID: self.name, Raft: raft, Client: client}},
 	}, "", "  ")
 }
 
@@ -237,10 +237,10 @@ func (t *Server) Shards() int {
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	peers := slices.Clone(t.peers(n))
-	me := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
+	self := slices.IndexFunc(peers, func(p peer) bool { return p.name == n.Name() })
 	now := peerOf(n) // The node must listen on its current addresses, which may have changed since its first start.
-	peers[me].addr = now.addr
-	peers[me].ip6 = now.ip6
+	peers[self].addr = now.addr
+	peers[self].ip6 = now.ip6
 	var config []byte
 	var err error
 	switch c := n.Cache(); c {
@@ -248,9 +248,9 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 		config, err = cacheJSON(peers[0])
 	case nil:
 		// There is no cache. If a downstream is configured, kvserver reports the invalid address.
-		config, err = t.json(peers, me, netip.Addr{})
+		config, err = t.configJSON(peers, self, netip.Addr{})
 	default:
-		config, err = t.json(peers, me, c.IP4())
+		config, err = t.configJSON(peers, self, c.IP4())
 	}
 	if err != nil {
 		// This cannot happen, because the settings were encoded before. If it does, kvserver fails on this text.
@@ -290,7 +290,7 @@ func (t *Server) metrics(ctx context.Context, admin string) (map[string]float64,
 	if err != nil {
 		return nil, err
 	}
-	return numbers(m), nil
+	return flattenMetrics(m), nil
 }
 
 // Syncs implements [cluster.Syncing] with the WAL's fsyncs, which writes wait for.
@@ -301,21 +301,21 @@ func (t *Server) Syncs(metrics map[string]float64) (n, ns float64, ok bool) {
 
 // An askerKey identifies the connection for one kind of request to one admin socket. Each kind has its own connection,
 // so that no request waits for the reply to another kind.
-type asked struct{ socket, what string }
+type askerKey struct{ socket, requestKind string }
 
 func (t *Server) asker(socket, what string) *kvserver.Asker {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	a, ok := t.askers[asked{socket, what}]
+	a, ok := t.askers[askerKey{socket, what}]
 	if !ok {
 		a = kvserver.NewAsker(socket)
-		t.askers[asked{socket, what}] = a
+		t.askers[askerKey{socket, what}] = a
 	}
 	return a
 }
 
 // flattenMetrics converts a node's metrics to a flat map from metric name to value.
-func numbers(m kvserver.Metrics) map[string]float64 {
+func flattenMetrics(m kvserver.Metrics) map[string]float64 {
 	v := map[string]float64{
 		run.KVClients: float64(m.Clients), run.KVCommands: float64(m.Commands), run.KVFailures: float64(m.Failures),
 		run.KVEntries: float64(m.Entries), run.KVEntryCommands: float64(m.EntryCommands), run.KVQueued: float64(m.Queued),
@@ -364,19 +364,19 @@ func numbers(m kvserver.Metrics) map[string]float64 {
 		set(run.KVCodecCommands, codec, float64(c.Commands))
 		set(run.KVCodecBytes, codec, float64(c.Bytes))
 	}
-	raftNumbers(v, "raft", m.Raft)
+	addRaftMetrics(v, "raft", m.Raft)
 	for i, one := range m.Shards {
 		shard := fmt.Sprint("shard", i)
 		set(run.KVShardEntries, shard, float64(one.Entries))
 		set(run.KVShardQueued, shard, float64(one.Queued))
-		raftNumbers(v, shard+"_raft", one.Raft)
+		addRaftMetrics(v, shard+"_raft", one.Raft)
 	}
 	return v
 }
 
 // addRaftMetrics adds the statistics of one Raft group to v. With several shards, the metrics with the plain raft_
 // prefix are those of shard 0.
-func raftNumbers(v map[string]float64, group string, stats map[string]string) {
+func addRaftMetrics(v map[string]float64, group string, stats map[string]string) {
 	for name, stat := range map[string]string{
 		run.KVRaftCommitIndex: "commit_index", run.KVRaftAppliedIndex: "applied_index", run.KVRaftLastLogIndex: "last_log_index",
 		run.KVRaftTerm: "term", run.KVRaftPending: "fsm_pending", run.KVRaftLastContact: "last_contact",
@@ -395,7 +395,7 @@ func (t *Server) Digests(ctx context.Context, n *cluster.Node) ([]cluster.Digest
 	ctx, cancel := context.WithTimeout(ctx, 10*inside.Within)
 	defer cancel()
 	var st kvserver.StateHash
-	if err := get(ctx, n.Admin(), "/statehash", &st); err != nil {
+	if err := adminGet(ctx, n.Admin(), "/statehash", &st); err != nil {
 		return nil, err
 	}
 	if st.Shards == nil {

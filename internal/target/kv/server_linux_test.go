@@ -34,7 +34,7 @@ var (
 	_ workload.Dialer = (*client.Dialer)(nil)
 )
 
-func TestCommandIsAValidConfigurationOfEveryNode(t *testing.T) {
+func TestCommandGeneratesValidConfigForEveryNode(t *testing.T) {
 	target, err := New(map[string]string{"log": "bolt", "heartbeat": "500ms", "max_batch": "64"})
 	if err != nil {
 		t.Fatal(err)
@@ -56,7 +56,7 @@ func TestCommandIsAValidConfigurationOfEveryNode(t *testing.T) {
 	}
 }
 
-func TestDownstreamIsTheClustersCache(t *testing.T) {
+func TestDownstreamConfigPointsToCacheNode(t *testing.T) {
 	kv, err := New(map[string]string{"lock": "global"})
 	if err != nil {
 		t.Fatal(err)
@@ -94,7 +94,7 @@ func TestDownstreamIsTheClustersCache(t *testing.T) {
 	}
 }
 
-func TestWrongSettingsAreNamedAllAtOnce(t *testing.T) {
+func TestNewReportsAllInvalidSettings(t *testing.T) {
 	_, err := New(map[string]string{"log": "wall", "peers": "none", "speed": "high", "heartbeat": "1"})
 	if err == nil {
 		t.Fatal("no error")
@@ -134,7 +134,7 @@ func startKV(t testing.TB) (addr, admin string) {
 }
 
 // This test runs the real client against the real server, and then checks the server's metrics.
-func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
+func TestClientAndMetricsAgainstRealServer(t *testing.T) {
 	addr, admin := startKV(t)
 	c, err := NewDialer().Dial(t.Context(), workload.Cluster{Endpoints: []workload.Endpoint{{Node: "n1", Addr: addr}}, Prefer: "leader"})
 	if err != nil {
@@ -143,17 +143,17 @@ func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 	defer c.Close()
 	want := func(req history.Request, found *string, swapped bool) {
 		t.Helper()
-		rep := do(t, c, 20*time.Second, req)
+		rep := doWithTimeout(t, c, 20*time.Second, req)
 		if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	want(put, nil, false)
-	want(history.Request{Kind: history.Get, Key: "k"}, text("v"), false)
-	want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, text("v"), false)
-	want(history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}, text("v"), true)
+	want(putRequest, nil, false)
+	want(history.Request{Kind: history.Get, Key: "k"}, stringPtr("v"), false)
+	want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, stringPtr("v"), false)
+	want(history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}, stringPtr("v"), true)
 	want(history.Request{Kind: history.Append, Key: "k", Value: "+a1"}, nil, false)
-	want(history.Request{Kind: history.Get, Key: "k"}, text("w+a1"), false)
+	want(history.Request{Kind: history.Get, Key: "k"}, stringPtr("w+a1"), false)
 	want(history.Request{Kind: history.Delete, Key: "k"}, nil, false)
 	want(history.Request{Kind: history.Get, Key: "k"}, nil, false)
 	want(history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}, nil, false)
@@ -163,23 +163,23 @@ func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 		t.Fatal(err)
 	}
 	var st kvserver.Status
-	if err := get(t.Context(), admin, "/status", &st); err != nil || st.Role != "leader" || !st.Readable {
+	if err := adminGet(t.Context(), admin, "/status", &st); err != nil || st.Role != "leader" || !st.Readable {
 		t.Errorf("status = %+v, %v", st, err)
 	}
 	m, err := target.metrics(t.Context(), admin)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var inBuckets, least, most float64
+	var inBuckets, minNS, maxNS float64
 	for name, n := range m {
 		if lo, hi, ok := run.FsyncBucket(name); ok {
 			inBuckets += n
-			least += n * float64(lo)
-			most += n * float64(hi)
+			minNS += n * float64(lo)
+			maxNS += n * float64(hi)
 		}
 	}
-	if n, ns, _ := target.Syncs(m); n == 0 || n != inBuckets || ns < least || ns > most {
-		t.Errorf("%v fsyncs took %v ns, but the buckets have %v that took %v to %v", n, ns, inBuckets, least, most)
+	if n, ns, _ := target.Syncs(m); n == 0 || n != inBuckets || ns < minNS || ns > maxNS {
+		t.Errorf("%v fsyncs took %v ns, but the buckets have %v that took %v to %v", n, ns, inBuckets, minNS, maxNS)
 	}
 	for _, name := range []string{"commands", "heap_bytes", "goroutines", "raft_applied_index", "raft_term", "raft_role", "gc_pause_count", "store_bytes"} {
 		if v, ok := m[name]; !ok || v <= 0 && name != "gc_pause_count" {
@@ -192,11 +192,11 @@ func TestRealServerAndClientUnderstandEachOther(t *testing.T) {
 	}
 }
 
-func TestSamplesHoldWhatTheTableNames(t *testing.T) {
+func TestFlattenedMetricsMatchDeclaredMetricNames(t *testing.T) {
 	stats := map[string]string{
 		"state": "Leader", "term": "2", "commit_index": "7", "applied_index": "7", "last_log_index": "8", "fsm_pending": "0", "last_contact": "0",
 	}
-	runtest.Names(t, run.RuntimeSource, numbers(kvserver.Metrics{
+	runtest.Names(t, run.RuntimeSource, flattenMetrics(kvserver.Metrics{
 		Downstream: &kvserver.DownstreamMetrics{}, Raft: stats, Shards: []kvserver.ShardMetrics{{Raft: stats}, {Raft: stats}},
 	}))
 }

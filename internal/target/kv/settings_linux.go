@@ -13,11 +13,11 @@ import (
 )
 
 // managedFields lists the fields of kvserver's configuration that brownout sets, and that a scenario must not set.
-var decided = []string{"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps", "downstream"}
+var managedFields = []string{"id", "dir", "client", "raft", "admin", "peers", "join", "kick", "stages", "dumps", "downstream"}
 
 // Settings implements [cluster.Configured]. Per-node fields that the cluster sets, such as addresses, are omitted.
 func (t *Server) Settings() (config, downstream map[string]string, err error) {
-	b, err := t.example()
+	b, err := t.exampleConfig()
 	if err != nil {
 		return nil, nil, err
 	}
@@ -26,29 +26,29 @@ func (t *Server) Settings() (config, downstream map[string]string, err error) {
 		return nil, nil, err
 	}
 	if full.Downstream != nil {
-		if downstream, err = words(full.Downstream, []string{"addr"}); err != nil {
+		if downstream, err = fieldsAsSettings(full.Downstream, []string{"addr"}); err != nil {
 			return nil, nil, err
 		}
 	}
-	config, err = words(full, decided)
+	config, err = fieldsAsSettings(full, managedFields)
 	return config, downstream, err
 }
 
 // Reset implements [cluster.Resettable].
 func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
 	t.mu.Lock()
-	before := t.own[n.Name()]
+	before := t.nodeOverrides[n.Name()]
 	now := map[string]any{}
 	maps.Copy(now, before)
 	for name, value := range settings {
-		now[name] = typed(value)
+		now[name] = jsonValue(value)
 	}
-	t.own[n.Name()] = now
+	t.nodeOverrides[n.Name()] = now
 	t.mu.Unlock()
-	wanted, err := t.wanted(n)
+	wanted, err := t.nextStartSettings(n)
 	if err != nil { // Restore the previous settings, so that the invalid ones do not break the next start.
 		t.mu.Lock()
-		t.own[n.Name()] = before
+		t.nodeOverrides[n.Name()] = before
 		t.mu.Unlock()
 		return nil, fmt.Errorf("settings of %s: %w", n.Name(), err)
 	}
@@ -57,7 +57,7 @@ func (t *Server) Reset(n *cluster.Node, settings map[string]string) (map[string]
 }
 
 // nextStartSettings returns the settings with which a node's program would start now.
-func (t *Server) wanted(n *cluster.Node) (map[string]string, error) {
+func (t *Server) nextStartSettings(n *cluster.Node) (map[string]string, error) {
 	full, err := kvserver.ParseConfig(t.Command(n).Files[kvConfigFile])
 	if err != nil {
 		return nil, err
@@ -70,7 +70,7 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	var c kvserver.Config
-	if err := get(ctx, n.Admin(), "/settings", &c); err != nil {
+	if err := adminGet(ctx, n.Admin(), "/settings", &c); err != nil {
 		return nil, err
 	}
 	return withDefences(c)
@@ -78,7 +78,7 @@ func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 
 // withDefences returns c's settings, including the defences that are off.
 func withDefences(c kvserver.Config) (map[string]string, error) {
-	set, err := words(c, decided)
+	set, err := fieldsAsSettings(c, managedFields)
 	all := maps.Clone(defencesOff)
 	maps.Copy(all, set)
 	return all, err
@@ -86,7 +86,7 @@ func withDefences(c kvserver.Config) (map[string]string, error) {
 
 // fieldsAsSettings returns the JSON fields of v in the form in which a scenario writes them. It omits the fields listed
 // in without.
-func words(v any, without []string) (map[string]string, error) {
+func fieldsAsSettings(v any, without []string) (map[string]string, error) {
 	b, err := json.Marshal(v)
 	if err != nil {
 		return nil, err

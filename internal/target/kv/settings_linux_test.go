@@ -2,7 +2,7 @@ package kv
 
 import "testing"
 
-func TestSettingsInForce(t *testing.T) {
+func TestSettingsIncludesDefaultsAndOmitsManagedFields(t *testing.T) {
 	kv, err := New(map[string]string{"log": "bolt", "heartbeat": "300ms"})
 	if err != nil {
 		t.Fatal(err)
@@ -28,15 +28,15 @@ func TestSettingsInForce(t *testing.T) {
 	}
 }
 
-func TestADefenceCannotBeTurnedOffBesideDefend(t *testing.T) {
+func TestCheckRejectsDisablingADefenceWhenDefendIsSet(t *testing.T) {
 	for name, off := range defencesOff {
 		if name == "defend" {
 			continue
 		}
-		if got := check(map[string]string{"defend": "true", name: off}); len(got) != 1 || got[0].Setting != name {
+		if got := checkSettings(map[string]string{"defend": "true", name: off}); len(got) != 1 || got[0].Setting != name {
 			t.Errorf("%s: %s with defend: mistakes %v, want one", name, off, got)
 		}
-		if got := check(map[string]string{name: off}); len(got) != 0 {
+		if got := checkSettings(map[string]string{name: off}); len(got) != 0 {
 			t.Errorf("%s: %s alone: mistakes %v", name, off, got)
 		}
 	}
