@@ -44,7 +44,7 @@ func parseData(s, what, example string) (dataAmount, error) {
 	return dataAmount{num, prefixes[strings.ToLower(m[1])], m[2], name, m[3] != ""}, nil
 }
 
-// spellsOut reports whether the base unit is spelled out as word, which is "bit" or "byte".
+// spells reports whether the base unit is spelled out as word, which is "bit" or "byte".
 func (d dataAmount) spells(word string) bool { return strings.HasPrefix(strings.ToLower(d.base), word) }
 
 // withBase formats the amount with its number and prefix, followed by the given base unit.
