@@ -180,6 +180,7 @@ func (x *extractor) setAttributes(name string, h *tar.Header) error {
 	return errors.Join(x.root.Chtimes(name, h.ModTime, h.ModTime), x.root.Chmod(name, mode.Perm()))
 }
 
+// mappedID returns id if a node can map it, and otherwise the ID of the user nobody.
 func mappedID(id int) int {
 	if id < 0 || id > maxID {
 		return nobodyID
@@ -273,6 +274,7 @@ func resolveLinks(root *os.Root, name string) (string, error) {
 	return path.Clean("." + done), nil
 }
 
+// absent reports whether err means that a path does not exist, including when one of its parents is not a directory.
 func absent(err error) bool { return errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) }
 
 // ReadFile returns a small file of the unpacked image in dir. Links are resolved within the image.
