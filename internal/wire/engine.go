@@ -33,18 +33,18 @@ type Frame struct {
 	Data     []byte
 	Held     bool // whether the frame was delayed
 
-	stage uint8         // the stage whose impairment delays the frame
-	ahead uint8         // bit mask of the matched filters whose stages the frame has yet to pass
-	left  time.Duration // when the frame leaves the rate limit's queue
-	seq   uint64
+	stage          uint8         // the stage whose impairment delays the frame
+	pendingFilters uint8         // bit mask of the matched filters whose stages the frame has yet to pass
+	dequeueTime    time.Duration // when the frame leaves the rate limit's queue
+	seq            uint64
 }
 
 // An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
 // is not safe for concurrent use.
 type Engine struct {
 	seed  uint64
-	pairs [MaxPorts * MaxPorts]*pair
-	all   []*pair // all stages of all pairs
+	pairs [MaxPorts * MaxPorts]*linkStage
+	all   []*linkStage // all stages of all pairs
 	held  queue
 	seq   uint64
 	bytes int64 // total capacity of the buffers of the frames in flight
@@ -57,21 +57,21 @@ type Engine struct {
 
 // A linkStage is one stage of a directed link. Every frame passes stage 0, and then stage i+1 for each filter i that it
 // matched. All frames that a rate limit applies to therefore share its queue.
-type pair struct {
+type linkStage struct {
 	src, dst int
 	stage    uint8
-	filters  [MaxFilters]*pair // the stages of the link's filters; set only in stage 0
+	filters  [MaxFilters]*linkStage // the stages of the link's filters; set only in stage 0
 
-	imp      Impairment
-	rng      *rand.Rand
-	trace    []time.Duration
-	at       int     // index of the next delay in trace, modulo its length
-	every    int64   // packets since LossEvery last dropped one
-	first    int64   // packets that LossFirst has dropped
-	bad      bool    // whether the Gilbert-Elliott model is in its bad state
-	ar       float64 // the jitter's previous normal deviate, for autocorrelation
-	nextFree time.Duration
-	lastDue  time.Duration
+	imp           Impairment
+	rng           *rand.Rand
+	trace         []time.Duration
+	traceIndex    int     // index of the next delay in trace, modulo its length
+	sinceLastLoss int64   // packets since LossEvery last dropped one
+	firstLosses   int64   // packets that LossFirst has dropped
+	inBadState    bool    // whether the Gilbert-Elliott model is in its bad state
+	lastDeviate   float64 // the jitter's previous normal deviate, for autocorrelation
+	nextFree      time.Duration
+	lastDue       time.Duration
 	Counters
 }
 
@@ -81,30 +81,30 @@ func New(seed uint64, limit int64) *Engine {
 	return &Engine{seed: seed, limit: limit, tmp: make([]byte, maxFrame)}
 }
 
-func (e *Engine) pair(src, dst int) *pair {
+func (e *Engine) pair(src, dst int) *linkStage {
 	p := &e.pairs[src*MaxPorts+dst]
 	if *p == nil {
-		*p = &pair{src: src, dst: dst, rng: seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d", src, dst))}
+		*p = &linkStage{src: src, dst: dst, rng: seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d", src, dst))}
 		e.all = append(e.all, *p)
 	}
 	return *p
 }
 
-func (e *Engine) stage(src, dst, stage int) *pair {
+func (e *Engine) stage(src, dst, stage int) *linkStage {
 	if stage == 0 {
 		return e.pair(src, dst)
 	}
 	p := &e.pair(src, dst).filters[stage-1]
 	if *p == nil {
 		rng := seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d/%d", src, dst, stage))
-		*p = &pair{src: src, dst: dst, stage: uint8(stage), rng: rng}
+		*p = &linkStage{src: src, dst: dst, stage: uint8(stage), rng: rng}
 		e.all = append(e.all, *p)
 	}
 	return *p
 }
 
-// holds reports whether f is waiting in this stage.
-func (p *pair) holds(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
+// has reports whether f is waiting in this stage.
+func (p *linkStage) has(f *Frame) bool { return f.Src == p.src && f.Dst == p.dst && f.stage == p.stage }
 
 // Set changes the impairment of a pair for frames that arrive from now on. Frames in flight keep their order and their
 // random outcome, except that:
@@ -120,14 +120,14 @@ func (e *Engine) Set(src, dst int, imp Impairment, now time.Duration) {
 func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration) {
 	p := e.stage(src, dst, stage)
 	if imp.LossEvery != p.imp.LossEvery {
-		p.every = 0
+		p.sinceLastLoss = 0
 	}
 	if imp.LossFirst != p.imp.LossFirst {
-		p.first = 0
+		p.firstLosses = 0
 	}
 	if imp.Trace != p.imp.Trace {
 		p.trace, _ = imp.trace() // Validate has already checked the trace
-		p.at = 0
+		p.traceIndex = 0
 	}
 	was := p.imp.RateBitsPerSec
 	p.imp = imp
@@ -162,9 +162,9 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 	p.nextFree = leaves(p.nextFree)
 	p.lastDue = 0
 	e.held.change(p, func(f *Frame) {
-		left := leaves(f.left)
-		f.Due += left - f.left
-		f.left = left
+		left := leaves(f.dequeueTime)
+		f.Due += left - f.dequeueTime
+		f.dequeueTime = left
 		if steady {
 			f.Due = min(f.Due, max(left, now)+imp.Delay)
 		}
@@ -173,10 +173,10 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 }
 
 // dropHeld discards the frames that wait in stage p and returns their number.
-func (e *Engine) remove(p *pair) (n int) {
+func (e *Engine) remove(p *linkStage) (n int) {
 	kept := e.held[:0]
 	for _, f := range e.held {
-		if p.holds(&f) {
+		if p.has(&f) {
 			e.bytes -= int64(cap(f.Data))
 			e.pool.put(f.Data)
 			n++
@@ -211,7 +211,7 @@ func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time
 
 // rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
 // frame instead.
-func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
+func (e *Engine) reject(p *linkStage, b []byte, arrival time.Duration) bool {
 	reply := tooBig(e.tmp, b, p.imp.TooBig)
 	if reply == nil {
 		return false
@@ -223,7 +223,7 @@ func (e *Engine) reject(p *pair, b []byte, arrival time.Duration) bool {
 
 // enterStage passes a frame to stage p, and splits a super-packet if the impairment requires it. pendingFilters is the
 // mask of the filters whose stages follow.
-func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
+func (e *Engine) enter(p *linkStage, ahead uint8, b []byte, arrival time.Duration) {
 	if p.imp.Partition && (p.imp.TooBig == 0 || e.reject(p, b, arrival)) {
 		p.Seen++
 		p.Bytes += uint64(onWire(b))
@@ -254,11 +254,11 @@ func (e *Engine) enter(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 }
 
 // impairPacket applies loss and duplication to one packet or unsplit super-packet, and forwards the remaining copies.
-func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
+func (e *Engine) packet(p *linkStage, ahead uint8, b []byte, arrival time.Duration) {
 	size := onWire(b)
 	p.Seen++
 	p.Bytes += uint64(size)
-	if p.lost() {
+	if p.drawLoss() {
 		p.Dropped++
 		e.pool.put(b)
 		return
@@ -273,7 +273,7 @@ func (e *Engine) packet(p *pair, ahead uint8, b []byte, arrival time.Duration) {
 }
 
 // forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
-func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival time.Duration) {
+func (e *Engine) forward(p *linkStage, ahead uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.imp
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
@@ -288,7 +288,7 @@ func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival tim
 		due = p.nextFree
 	}
 	left := due
-	due += p.delay()
+	due += p.drawDelay()
 	if p.happens(imp.Reorder) {
 		p.Reordered++
 		due = max(left, due-imp.ahead())
@@ -299,7 +299,7 @@ func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival tim
 	if p.happens(imp.Corrupt) {
 		p.Corrupted++
 		finishCsum(b)
-		bit := p.below((len(b) - vnetLen - etherLen) * 8)
+		bit := p.intN((len(b) - vnetLen - etherLen) * 8)
 		b[vnetLen+etherLen+bit/8] ^= 1 << (bit % 8)
 	}
 	if e.bytes+int64(cap(b)) > e.limit {
@@ -315,7 +315,7 @@ func (e *Engine) forward(p *pair, ahead uint8, b []byte, size int64, arrival tim
 	e.seq++
 	e.held.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Held: held,
-		stage: p.stage, ahead: ahead, left: left, seq: e.seq,
+		stage: p.stage, pendingFilters: ahead, dequeueTime: left, seq: e.seq,
 	})
 }
 
@@ -325,26 +325,26 @@ func serialise(size, bitsPerSec int64) time.Duration {
 }
 
 // drawLoss advances all loss models by one packet, and reports whether any of them drops it.
-func (p *pair) lost() bool {
+func (p *linkStage) drawLoss() bool {
 	lost := false
-	if p.first < p.imp.LossFirst {
-		p.first++
+	if p.firstLosses < p.imp.LossFirst {
+		p.firstLosses++
 		lost = true
 	}
 	if p.imp.LossEvery > 0 {
-		p.every++
-		if p.every >= p.imp.LossEvery {
-			p.every = 0
+		p.sinceLastLoss++
+		if p.sinceLastLoss >= p.imp.LossEvery {
+			p.sinceLastLoss = 0
 			lost = true
 		}
 	}
 	if g := p.imp.GE; g != (GE{}) {
-		if p.bad {
-			p.bad = !p.happens(g.ToGood)
+		if p.inBadState {
+			p.inBadState = !p.happens(g.ToGood)
 		} else {
-			p.bad = p.happens(g.ToBad)
+			p.inBadState = p.happens(g.ToBad)
 		}
-		if p.bad {
+		if p.inBadState {
 			lost = p.happens(g.LossBad) || lost
 		} else {
 			lost = p.happens(g.LossGood) || lost
@@ -354,20 +354,20 @@ func (p *pair) lost() bool {
 }
 
 // drawDelay returns the delay of the next packet, including its jitter and trace delay.
-func (p *pair) delay() time.Duration {
+func (p *linkStage) drawDelay() time.Duration {
 	imp := &p.imp
 	recorded := time.Duration(0)
 	if len(p.trace) > 0 {
-		recorded = p.trace[p.at%len(p.trace)]
-		p.at++
+		recorded = p.trace[p.traceIndex%len(p.trace)]
+		p.traceIndex++
 	}
 	if imp.Jitter == 0 {
 		return imp.Delay + recorded
 	}
 	z := math.Sqrt2 * math.Erfinv(2*p.uniform()-1)
 	if imp.Corr > 0 {
-		z = imp.Corr*p.ar + math.Sqrt(1-imp.Corr*imp.Corr)*z
-		p.ar = z
+		z = imp.Corr*p.lastDeviate + math.Sqrt(1-imp.Corr*imp.Corr)*z
+		p.lastDeviate = z
 	}
 	var spread float64
 	switch imp.Dist {
@@ -385,15 +385,15 @@ func (p *pair) delay() time.Duration {
 
 // uniform returns a random number in the open interval (0, 1). It does not use the helpers of math/rand/v2, because Go
 // does not guarantee that their values stay the same across releases.
-func (p *pair) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
+func (p *linkStage) uniform() float64 { return (float64(p.rng.Uint64()>>11) + 0.5) / (1 << 53) }
 
 // happens returns true with the given probability. It consumes no random number if the probability is 0, so that a
 // disabled impairment does not change the random sequence of an enabled one.
-func (p *pair) happens(probability float64) bool {
+func (p *linkStage) happens(probability float64) bool {
 	return probability > 0 && p.uniform() < probability
 }
 
-func (p *pair) below(n int) int { return min(int(p.uniform()*float64(n)), n-1) }
+func (p *linkStage) intN(n int) int { return min(int(p.uniform()*float64(n)), n-1) }
 
 // Next returns when the next frame is due.
 func (e *Engine) Next() (due time.Duration, ok bool) {
@@ -408,10 +408,10 @@ func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 	for len(e.held) > 0 && e.held[0].Due <= now {
 		f := e.held.pop()
 		e.bytes -= int64(cap(f.Data))
-		if f.ahead == 0 {
+		if f.pendingFilters == 0 {
 			return f, true
 		}
-		e.enter(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.ahead)+1), f.ahead&(f.ahead-1), f.Data, f.Due)
+		e.enter(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1), f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
 	}
 	return Frame{}, false
 }
@@ -518,10 +518,10 @@ func (q queue) init() {
 
 // updateStage calls f for each frame that waits in stage p, and then restores the heap order. Frames that become due at
 // the same time keep their arrival order.
-func (q queue) change(p *pair, f func(*Frame)) {
+func (q queue) change(p *linkStage, f func(*Frame)) {
 	any := false
 	for i := range q {
-		if p.holds(&q[i]) {
+		if p.has(&q[i]) {
 			f(&q[i])
 			any = true
 		}

@@ -30,7 +30,7 @@ func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
 	for bytes := len(first); len(run) < most && len(f.Data) == len(first) && len(e.held) > 0; run = append(run, f) {
 		next := &e.held[0]
 		bytes += len(next.Data)
-		if next.Due > now || next.ahead != 0 || bytes > maxTrainBytes || !couples(first, next.Data) {
+		if next.Due > now || next.pendingFilters != 0 || bytes > maxTrainBytes || !couples(first, next.Data) {
 			break
 		}
 		f, _ = e.Pop(now)
