@@ -20,7 +20,7 @@ import (
 
 var nativeEndian = binary.NativeEndian
 
-// helpers are the first arguments of our own helper processes.
+// helperSubcommands are the first arguments with which brownout starts its helper processes.
 var helpers = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
 
 // Find returns the leftovers of dead runs in revert order, without a journal: orphaned helper processes, and cgroups,
@@ -43,7 +43,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		if ok && wanted(o) && p.Name != strconv.Itoa(self) {
 			found = append(found, p)
 			if all && o.Alive() && o.PID != self {
-				// The owner goes first, or it would report its helpers' end as a failure.
+				// Kill the owner first, or it would report the exit of its helpers as a failure.
 				own := Record{Kind: Process, Name: strconv.Itoa(o.PID), Born: o.Born, Run: o.String()}
 				if !slices.Contains(found, own) {
 					found = slices.Insert(found, 0, own)
@@ -65,7 +65,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 			continue
 		}
 		if g, err := host.Open(name); err == nil && foreign(g) {
-			live = true // seen through a mount that is shared with another PID namespace
+			live = true // the run belongs to another PID namespace that shares this cgroup mount
 			continue
 		}
 		found = append(found, Record{Kind: Cgroup, Name: name, Run: name})
@@ -90,10 +90,10 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	if live && !all {
 		return found, nil
 	}
-	if slices.Contains(names, cgroup.Leaf) { // after the runs' groups
+	if slices.Contains(names, cgroup.Leaf) { // must be reverted after the runs' cgroups
 		found = append(found, Record{Kind: Cgroup, Name: cgroup.Leaf})
 	}
-	for _, m := range slices.Backward(mounts()) { // the innermost first
+	for _, m := range slices.Backward(mounts()) { // unmount the innermost mounts first
 		if m.ours() {
 			found = append(found, Record{Kind: Mount, Name: m.point})
 		}
@@ -136,8 +136,8 @@ func Sweep(ctx context.Context, all bool) ([]Record, error) {
 	return found, errors.Join(errs...)
 }
 
-// helperProcesses returns the processes that were started as helpers of a run:
-// by their arguments and by the run in their environment, not by a name alone.
+// helperProcesses returns the helper processes of all runs. A helper is recognized by both its first argument and the
+// RunEnv variable in its environment, not by its name alone.
 func helperProcesses() []Record {
 	dirs, err := os.ReadDir("/proc")
 	if err != nil {
@@ -201,8 +201,8 @@ func mounts() []mountLine {
 	return ms
 }
 
-// parseMount reads one line as proc_pid_mountinfo(5) describes it: a varying
-// number of optional fields ends with a lone hyphen.
+// parseMount parses one line in the format of proc_pid_mountinfo(5), where a single hyphen ends a variable number of
+// optional fields.
 func parseMount(line string) (mountLine, bool) {
 	f := strings.Fields(line)
 	i := slices.Index(f, "-")

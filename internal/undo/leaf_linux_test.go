@@ -15,8 +15,8 @@ import (
 	"brownout/internal/sys/cgroup/cgrouptest"
 )
 
-// TestContainersProcessesGoBack: a run that was killed before it made its own group left
-// the container's processes in the leaf.
+// TestRevertMovesContainerProcessesOutOfLeafCgroup simulates a run in a container that was killed before it created its
+// own cgroup, and so left the container's processes in the leaf cgroup.
 func TestContainersProcessesGoBack(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"

@@ -13,8 +13,8 @@ const RunEnv = "BROWNOUT_RUN"
 // Prefix begins the name of every brownout resource in a namespace shared with other programs.
 const Prefix = "bo-"
 
-// An Owner is the process that holds a run. Its string names the run's cgroups, so the name alone shows whether the run
-// is alive, and no state is kept outside the run directory.
+// An Owner is the process that executes a run. Its string form names the run's cgroups, so the name alone shows whether
+// the run is alive, and no state is kept outside the run directory.
 type Owner struct {
 	ID   string // run id, [a-z0-9]+
 	PID  int
@@ -23,7 +23,7 @@ type Owner struct {
 
 var ownerName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^bo-([a-z0-9]{1,32})-([0-9]{1,10})-([0-9]{1,20})$`) })
 
-// String is bo-ID-PID-BORN.
+// String returns the owner's name, in the form bo-ID-PID-BORN.
 func (o Owner) String() string { return fmt.Sprintf("%s%s-%d-%d", Prefix, o.ID, o.PID, o.Born) }
 
 // ParseOwner is the inverse of [Owner.String].

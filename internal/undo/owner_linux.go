@@ -12,13 +12,13 @@ func Self(id string) (Owner, error) {
 	return Owner{ID: id, PID: os.Getpid(), Born: born}, err
 }
 
-// Alive reports whether the owning process still runs. A zombie does not.
+// Alive reports whether the owning process still runs. A zombie counts as dead.
 func (o Owner) Alive() bool {
 	born, ok := lives(o.PID)
 	return ok && born == o.Born
 }
 
-// lives returns the start time of a process, if there is one that has not ended.
+// liveStartTime returns the start time of a process. ok is false if the process does not exist or has exited.
 func lives(pid int) (born uint64, ok bool) {
 	st, err := proc.ReadStat(pid)
 	return st.Start, err == nil && st.State != 'Z' && st.State != 'X'

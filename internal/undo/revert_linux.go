@@ -47,11 +47,10 @@ func Revert(r Record) error {
 	return fmt.Errorf("unknown kind %q", r.Kind)
 }
 
-// goneWithin bounds the wait for what was killed to be gone.
+// killTimeout limits the wait for killed processes to exit.
 const goneWithin = time.Second
 
-// revertCgroup removes the cgroups called name in all hierarchies, and kills
-// what is in them.
+// revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
 	if _, ok := ParseOwner(name); !ok && name != cgroup.Leaf {
 		return fmt.Errorf("cgroup %q is not named after a run", name)
@@ -60,12 +59,12 @@ func revertCgroup(name string) error {
 	if err != nil {
 		return err
 	}
-	if name == cgroup.Leaf { // its processes are not ours
+	if name == cgroup.Leaf { // the leaf holds the container's own processes, which must not be killed
 		return host.Restore()
 	}
 	g, err := host.Open(name)
 	if errors.Is(err, errors.ErrUnsupported) {
-		return os.ErrNotExist // where no group can be made, none was
+		return os.ErrNotExist // the host does not support cgroups, so none was created
 	}
 	if err != nil {
 		return err
@@ -79,14 +78,14 @@ func revertCgroup(name string) error {
 func (o Owner) InUse() bool {
 	host, err := cgroup.Discover()
 	if err != nil {
-		return false // making some will say so
+		return false // the error is reported later, when the cgroups are created
 	}
 	_, err = host.Open(o.String())
 	return err == nil
 }
 
-// foreign says whether a group holds processes that this PID namespace cannot
-// see, which are 0 in the list: then its owner's pid means nothing here.
+// hasForeignProcesses reports whether g holds processes of another PID namespace, which cgroup.procs lists as 0. The
+// pid of such a group's owner is meaningless in this namespace.
 func foreign(g *cgroup.Group) bool {
 	found := false
 	for _, top := range g.Paths() {
@@ -95,19 +94,19 @@ func foreign(g *cgroup.Group) bool {
 				b, _ := os.ReadFile(filepath.Join(path, "cgroup.procs"))
 				found = found || slices.Contains(strings.Fields(string(b)), "0")
 			}
-			return nil // what vanishes meanwhile holds nobody
+			return nil // ignore errors: a cgroup that disappears during the walk has no processes
 		})
 	}
 	return found
 }
 
-// revertProcess kills a process if it is still the one that was recorded.
+// revertProcess kills a process if its start time still matches the recorded one.
 func revertProcess(name string, want uint64) error {
 	pid, err := strconv.Atoi(name)
 	if err != nil || pid <= 1 {
 		return fmt.Errorf("%q is not the pid of a brownout process", name)
 	}
-	p, err := proc.Open(pid) // keeps the pid from meaning another process between look and kill
+	p, err := proc.Open(pid) // the handle guards against pid reuse between the check and the kill
 	if err != nil {
 		return err
 	}
@@ -127,7 +126,7 @@ func revertProcess(name string, want uint64) error {
 	return nil
 }
 
-// ours says whether a mount is one of brownout's.
+// createdByBrownout reports whether brownout created the mount.
 func (m mountLine) ours() bool {
 	return strings.HasPrefix(m.source, Prefix) || m.fstype == "fuse.slowfs"
 }
@@ -164,8 +163,8 @@ func revertLoop(dev string) error {
 	return nil
 }
 
-// revertMapped removes a device of the device mapper that bears a run's name.
-// What still uses it is dying; it goes with its last user.
+// revertMapped removes a device-mapper device that is named after a run. If an exiting process still uses the device,
+// it is removed when its last user closes it.
 func revertMapped(name string) error {
 	if _, ok := mappedOwner(name); !ok {
 		return fmt.Errorf("dm device %q is not named after a run", name)
@@ -180,8 +179,8 @@ func revertMapped(name string) error {
 	return dm.Device{Name: name}.Remove()
 }
 
-// mappedOwner reads whose a device is: its name is the owner's and, after a
-// dash, what it is to the owner.
+// mappedOwner returns the owner of a device-mapper device. The device's name is the owner's name, a dash, and a suffix
+// for its purpose.
 func mappedOwner(name string) (Owner, bool) {
 	i := strings.LastIndex(name, "-")
 	if i < 0 {
@@ -207,7 +206,7 @@ func revertLink(name string) error {
 	return deleteLink(i.Index)
 }
 
-// deleteLink asks rtnetlink(7) to delete an interface: one request, one answer.
+// deleteLink deletes a network interface with a single rtnetlink(7) request.
 func deleteLink(index int) error {
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_RAW|unix.SOCK_CLOEXEC, unix.NETLINK_ROUTE)
 	if err != nil {

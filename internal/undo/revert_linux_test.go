@@ -35,7 +35,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// sleeper starts a process of no importance.
+// startSleepProcess starts a process that sleeps, and kills it when the test ends.
 func sleeper(t *testing.T) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("sleep", "60")
@@ -153,16 +153,17 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 
 func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
-	// A process that lived a moment ago, and whose pid may be anybody's now.
+	// An owner that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
 	self, err := Self("here")
 	if err != nil {
 		t.Fatal(err)
 	}
 	env := func(o fmt.Stringer) []string { return []string{RunEnv + "=" + o.String()} }
-	// A shell stands in, waiting for input, whose first argument is a script's name.
+	// The fake helpers are shells that wait for input. Their first argument is the name of a script.
 	dir := t.TempDir()
-	for _, script := range []string{"_init", "_target"} { // once: a shell may be about to read it
+	// write the scripts only once, because a shell may be about to read them
+	for _, script := range []string{"_init", "_target"} {
 		if err := os.WriteFile(filepath.Join(dir, script), []byte("read x\n"), 0o644); err != nil {
 			t.Fatal(err)
 		}
@@ -170,8 +171,8 @@ func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
 	helper := func(arg string, env []string) int {
 		cmd := exec.Command("/bin/sh", arg)
 		cmd.Env, cmd.Dir = env, dir
-		// It ends with us, as its input does. (A signal at the parent's death would come
-		// when the thread that started it ends, which in Go may be any time.)
+		// The shell exits with the test, when its stdin closes. A parent death signal would fire when the starting
+		// thread exits, which in Go can happen at any time.
 		if _, err := cmd.StdinPipe(); err != nil {
 			t.Fatal(err)
 		}
@@ -236,7 +237,8 @@ func TestRevertDeletesLinksOfOurs(t *testing.T) {
 	}
 }
 
-// mountAndRevert runs in a mount namespace of its own.
+// mountAndRevert creates one brownout mount and one unrelated mount, tries to revert both, and prints the results. It
+// must run in its own mount namespace.
 func mountAndRevert(dir string) error {
 	if err := mount.Private(); err != nil {
 		return err

@@ -7,11 +7,11 @@ import (
 	"errors"
 )
 
-// Revert undoes one record; on this system there is nothing that it could undo.
+// Revert returns [errors.ErrUnsupported] on this platform.
 func Revert(Record) error { return errors.ErrUnsupported }
 
-// Find finds nothing on this system.
+// Find returns [errors.ErrUnsupported] on this platform.
 func Find(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }
 
-// Sweep finds nothing on this system.
+// Sweep returns [errors.ErrUnsupported] on this platform.
 func Sweep(context.Context, bool) ([]Record, error) { return nil, errors.ErrUnsupported }
