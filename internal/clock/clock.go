@@ -10,8 +10,8 @@ import "time"
 
 // A Clock measures the time since a run's zero. The zero value is not usable.
 type Clock struct {
-	anchor time.Time     // carries a monotonic reading
-	offset time.Duration // run time at anchor
+	anchor time.Time     // reference time, with a monotonic reading
+	offset time.Duration // time since the run's zero at anchor
 	zero   int64
 }
 
@@ -24,7 +24,7 @@ func At(zero int64) Clock {
 // Raw reads CLOCK_MONOTONIC in ns.
 func Raw() int64 { _, raw := pair(); return raw }
 
-// Zero returns the raw reading that is the run's zero, to hand to another process.
+// Zero returns the raw CLOCK_MONOTONIC reading of the run's zero, which another process can pass to [At].
 func (c Clock) Zero() int64 { return c.zero }
 
 // Now returns the time since the run's zero; it is negative before it.

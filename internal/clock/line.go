@@ -7,27 +7,27 @@ import (
 	"time"
 )
 
-// Never stands for a time that is not known yet, as while a phase is held.
+// Never is the due time of an event that cannot be scheduled yet, for example while a phase is held.
 const Never time.Duration = 1 << 61
 
-// A Line maps plan times to clock times. They are equal until a user holds a phase: its end and everything after it are
-// then postponed until the release.
+// A Line is a timeline that maps the times of a plan to clock times. The two are equal until a user holds a phase. The
+// phase's end and everything after it are then postponed until the release.
 type Line struct {
 	clock Clock
 
 	mu     sync.Mutex
-	late   []delay       // in order
-	held   time.Duration // of the plan: nothing from then on is due yet; [Never] if nothing is held
-	change chan struct{} // closed and replaced when any of that changes
+	late   []delay       // the delays that earlier holds added, in order
+	held   time.Duration // the plan time from which on events are postponed, or [Never] if the plan is not held
+	change chan struct{} // closed and replaced whenever delays or heldFrom changes
 }
 
-// A delay is by how much a plan is late from one of its times on.
+// A delay postpones all plan times at or after from by the duration by.
 type delay struct{ from, by time.Duration }
 
-// NewLine returns the line of a plan that begins with the zero of a clock.
+// NewLine returns the timeline of a plan that starts at the zero of c.
 func NewLine(c Clock) *Line { return &Line{clock: c, held: Never, change: make(chan struct{})} }
 
-// At returns when a time of the plan is due on the clock, or [Never] while that is held.
+// At returns the clock time at which plan time t is due, or [Never] if a hold postpones t.
 func (l *Line) At(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -64,7 +64,7 @@ func (l *Line) now() time.Duration {
 		if now >= after {
 			return min(now-after+d.from, l.held)
 		}
-		if now >= after-d.by { // it stood still
+		if now >= after-d.by { // the plan was held at this clock time
 			return d.from
 		}
 	}
@@ -82,7 +82,7 @@ func (l *Line) Hold(from time.Duration) {
 // Release resumes a held plan and returns the added delay.
 func (l *Line) Release() time.Duration { return l.ReleaseAt(l.clock.Now()) }
 
-// ReleaseAt is [Line.Release] as of a past time of the clock.
+// ReleaseAt is like [Line.Release], but releases the plan as of the past clock time t.
 func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -139,7 +139,7 @@ func (l *Line) Until(ctx context.Context, due func() time.Duration) (context.Con
 	return &term{ctx, l, due}, func() { cancel(nil) }
 }
 
-// A term is a context that ends when something is due.
+// A dueContext is a context whose deadline follows a due time on a Line.
 type term struct {
 	context.Context
 	line *Line

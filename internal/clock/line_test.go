@@ -8,7 +8,8 @@ import (
 	"time"
 )
 
-// TestAHeldPlanIsPutOff from the end of a phase on: what comes before it is due as ever.
+// TestHoldPostponesOnlyLaterPlanTimes checks that holding a phase postpones its end and everything after it, and leaves
+// earlier times unchanged.
 func TestAHeldPlanIsPutOff(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const s = time.Second
@@ -47,7 +48,7 @@ func TestAHeldPlanIsPutOff(t *testing.T) {
 		}
 		is("when that came", time.Since(began), 6*s)
 
-		// Held and let go before its end, a phase ends as planned.
+		// A phase that is held and then released before its end ends as planned.
 		l.Hold(8 * s)
 		time.Sleep(s)
 		is("the delay of a phase that was let go in time", l.Release(), 0)

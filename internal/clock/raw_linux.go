@@ -6,8 +6,9 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// pair reads both clocks between two reads of one and keeps the tightest of a
-// few tries: a preemption between the reads would skew the whole run.
+// readClocks returns simultaneous readings of Go's clock and the raw CLOCK_MONOTONIC. It brackets the raw reading with
+// two readings of Go's clock, and keeps the tightest of five attempts, because a preemption between the readings would
+// skew the whole run.
 func pair() (time.Time, int64) {
 	var best time.Time
 	var bestRaw int64

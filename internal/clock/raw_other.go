@@ -6,8 +6,8 @@ import "time"
 
 var start = time.Now()
 
-// pair has no shared clock to read here: only the judging half runs on other
-// systems, and it never reads the time of a run.
+// readClocks returns the current time and the nanoseconds since this process started. No clock is shared between
+// processes here, because other platforms only judge finished runs and never read a run's clock.
 func pair() (time.Time, int64) {
 	now := time.Now()
 	return now, int64(now.Sub(start))
