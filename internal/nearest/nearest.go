@@ -7,11 +7,11 @@ import (
 	"strings"
 )
 
-// longest is the length beyond which a word is not compared: it is no typo.
+// maxWordLen is the length above which a word is not checked for misspellings.
 const longest = 64
 
-// synonyms maps words that other tools use to ours. They take precedence over spelling: set is closer to get than to
-// put, but means put.
+// synonyms maps the words of other tools to brownout's. Synonyms take precedence over spelling: "set" is closer to
+// "get" than to "put", but means "put".
 var synonyms = map[string]string{
 	"set": "put", "write": "put", "writes": "put", "update": "put", "insert": "put", "read": "get", "reads": "get",
 	"del": "delete", "remove": "delete", "compare_and_set": "cas", "compare_and_swap": "cas",
@@ -19,14 +19,15 @@ var synonyms = map[string]string{
 	"latency": "delay", "slow": "delay", "drop": "loss", "bandwidth": "rate", "crash": "kill", "freeze": "pause",
 }
 
-// families maps other tools' names of a resource to the first part of a fault's name.
+// familySynonyms maps other tools' names for a resource to the first part of a brownout fault name.
 var families = map[string]string{
 	"io": "disk", "fs": "disk", "file": "disk", "storage": "disk", "network": "net", "link": "net", "packet": "net",
 	"tcp": "net", "mem": "memory", "ram": "memory", "time": "clock",
 	"proc": "process", "node": "process", "pod": "process", "container": "process",
 }
 
-// effects maps the second part of other tools' faults to ours. Each family has at most one of them.
+// effectSynonyms maps the second part of other tools' fault names to brownout's. Each fault family has at most one of
+// the listed alternatives.
 var effects = map[string][]string{
 	"stress": {"contend", "pressure"}, "hog": {"contend", "pressure"}, "load": {"contend", "pressure"},
 	"burn": {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
@@ -41,7 +42,8 @@ func parts(word string) []string {
 	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
 }
 
-// meant returns the candidates that word or its synonym names, in whole or after the dot: kill names process.kill.
+// synonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part after
+// the dot. For example, "kill" matches "process.kill".
 func meant(word string, candidates []string) (out []string) {
 	names := []string{word, synonyms[word]}
 	if p := parts(word); len(p) == 2 {
@@ -58,8 +60,8 @@ func meant(word string, candidates []string) (out []string) {
 	return out
 }
 
-// sameSense reports whether each half of a dotted name is a misspelling of the candidate's. Without this, a long
-// common half would make cpu.delay a misspelling of net.delay.
+// bothHalvesClose reports whether each half of a dotted word is close to the same half of the candidate. Without this
+// check, a long common half would make cpu.delay a misspelling of net.delay. It returns true if either name has no dot.
 func sameSense(word, candidate string) bool {
 	family, name, dotted := strings.Cut(word, ".")
 	theirFamily, theirName, both := strings.Cut(candidate, ".")
@@ -67,7 +69,8 @@ func sameSense(word, candidate string) bool {
 	return !dotted || !both || near(family, theirFamily) && near(name, theirName)
 }
 
-// Words returns all candidates that word stands for, or else the one of [Word], if any.
+// Words returns all candidates that match word or its synonyms. If there are none, it returns the result of [Word], if
+// any.
 func Words(word string, candidates []string) []string {
 	if all := slices.Compact(meant(word, candidates)); all != nil {
 		return all
@@ -78,8 +81,8 @@ func Words(word string, candidates []string) []string {
 	return nil
 }
 
-// Names is [Words] for names of several words. It prefers up to three names that have all words of name, such as
-// slow-leader-disk for slow-disk.
+// Names is like [Words] for names that consist of several words. It prefers up to three candidates that contain all
+// words of name, such as slow-leader-disk for slow-disk.
 func Names(name string, candidates []string) (out []string) {
 	words := parts(name)
 	for _, c := range candidates {
@@ -97,9 +100,9 @@ func Names(name string, candidates []string) (out []string) {
 	return out[:min(len(out), 3)]
 }
 
-// Word returns the candidate that word stands for, or else the one that differs least from it, or "" if none is
-// near: at most a third of its letters may be inserted, dropped, replaced or swapped with their neighbour (Damerau
-// 1964, restricted), and never all.
+// Word returns the first candidate that matches word or its synonyms, or else the candidate with the closest spelling.
+// It returns "" if none is close. Close means that about a third of the letters at most, and never all of them, are
+// inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance, Damerau 1964).
 func Word(word string, candidates []string) string {
 	if all := meant(word, candidates); all != nil {
 		return all[0]
@@ -119,10 +122,10 @@ func Word(word string, candidates []string) string {
 	return best
 }
 
-// Hint returns `did you mean "WORD"?`, or "" if no candidate is near. It names all candidates that word stands for.
+// Hint returns `did you mean "WORD"?` for the candidates that [Words] returns, or "" if there are none.
 func Hint(word string, candidates []string) string { return Question(Words(word, candidates)) }
 
-// Question returns `did you mean "A" or "B"?`, or "" without words.
+// Question returns `did you mean "A" or "B"?`, or "" if words is empty.
 func Question(words []string) string {
 	if len(words) == 0 {
 		return ""
