@@ -12,12 +12,12 @@ import (
 	hdr "github.com/HdrHistogram/hdrhistogram-go"
 )
 
-// exact is how many values a Hist keeps as they are; beyond, it becomes a
-// histogram with three significant digits (error below 0.1 %).
+// maxExactValues is how many values a Hist stores exactly. With more, it becomes a histogram with three significant
+// digits (an error below 0.1 %).
 const exact = 4096
 
-// longest is the largest value of a histogram, in ns; larger ones count as it,
-// but Max stays exact.
+// maxHistValue is the largest value that a histogram can record, in nanoseconds. Larger values are clamped to it, but
+// Max stays exact.
 const longest = int64(24 * 3600 * 1e9)
 
 // A Hist is a distribution of times in ns. The zero value is empty.
@@ -39,9 +39,10 @@ func (h *Hist) Record(v int64) {
 		return
 	}
 	h.spill()
-	_ = h.hdr.RecordValue(min(v, longest)) // cannot be out of range
+	_ = h.hdr.RecordValue(min(v, longest)) // cannot fail, because the value is clamped to the histogram's range
 }
 
+// convertToHDR moves the exact values into an HDR histogram, unless h already has one.
 func (h *Hist) spill() {
 	if h.hdr != nil {
 		return
@@ -73,8 +74,8 @@ func (h *Hist) N() int64 { return h.n }
 // Max returns the exact largest value, or 0 if there is none.
 func (h *Hist) Max() int64 { return h.max }
 
-// Quantile returns the smallest value that at least the share q of all values
-// do not exceed (nearest rank); 0 if there is none. q beyond 0..1 is clamped.
+// Quantile returns the q-quantile by nearest rank: the smallest value that is at least as large as the fraction q of
+// all values. It returns 0 if h is empty. q is clamped to the range 0 to 1.
 func (h *Hist) Quantile(q float64) int64 {
 	if h.n == 0 {
 		return 0
@@ -90,13 +91,14 @@ func (h *Hist) Quantile(q float64) int64 {
 	if q == 1 {
 		return h.max
 	}
-	// The library rounds ranks to the nearest; by asking for an exact rank ours are kept.
+	// The library rounds to the nearest rank. Pass the percentile of an exact rank, so that the result agrees with
+	// Rank.
 	k := float64(Rank(q, int(h.n)) + 1)
 	return min(h.hdr.ValueAtPercentile(k/float64(h.n)*100), h.max)
 }
 
-// Rank returns the index of quantile q among n sorted values, by nearest rank. The
-// small subtraction keeps 0.99 × 100 from becoming 100.
+// Rank returns the index of quantile q among n sorted values, by nearest rank. It subtracts a small epsilon so that a
+// floating-point error does not round a product such as 0.99 × 100 up to the next rank.
 func Rank(q float64, n int) int {
 	return min(max(int(math.Ceil(q*float64(n)-1e-9))-1, 0), n-1)
 }

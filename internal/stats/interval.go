@@ -81,5 +81,5 @@ func StudentT(freedom int, p float64) float64 {
 	return t.(float64)
 }
 
-// studentTs caches [StudentT], whose bisection is slow.
+// studentTCache caches the results of [StudentT], whose bisection is slow.
 var studentTs sync.Map

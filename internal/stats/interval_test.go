@@ -31,7 +31,8 @@ func TestIntervalOfFewValues(t *testing.T) {
 	}
 }
 
-// TestIntervalMissesAsOftenAsStated is what a bootstrap of few values does not pass.
+// TestIntervalCoverageMatchesConfidenceLevel checks that about 5 % of the 95 % intervals miss the true mean. A
+// bootstrap interval of so few values would fail this test.
 func TestIntervalMissesAsOftenAsStated(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	const tries = 4000

@@ -6,29 +6,30 @@ import (
 	"time"
 )
 
-// Windows of [Band.Recovery].
+// Parameters of the sliding windows of [Band.Recovery].
 const (
 	window = int64(500 * time.Millisecond)
 	step   = int64(100 * time.Millisecond)
-	hold   = int64(time.Second) // the band must be kept for this long
-	slack  = 1.25               // latencies may exceed the baseline's worst window by this
+	hold   = int64(time.Second) // how long the windows must stay within the band
+	slack  = 1.25               // factor by which latencies may exceed those of the baseline's worst window
 
 	perWindow = int(window / step)
-	perPass   = 80 // steps that are read at a time, at most
+	perPass   = 80 // most steps whose samples are read in one pass
 )
 
-// RecoveryShown is the time that must follow a recovery for [Band.Recovery] to find it.
+// RecoveryShown is how long the samples must continue after a recovery for [Band.Recovery] to detect it.
 const RecoveryShown = hold + step
 
-// never is what Recovery returns if the band was not reached and kept.
+// notRecovered is the result of Band.Recovery if the windows never stay within the band.
 const never = -1
 
-// A Band is the range of the baseline's windows: the largest p50 and p99 latency and the fewest completions, each with
-// its slack. Windows are compared with windows of the same length, so a low rate widens the band.
+// A Band holds the limits of normal performance, taken from the baseline's windows: the largest p50 and p99 latency and
+// the fewest completions, each with a tolerance. Windows are compared with windows of the same length, so a low request
+// rate widens the band.
 type Band struct {
 	p50, p99 int64
 	fewest   float64
-	empty    bool // the baseline had no operations
+	empty    bool // whether the baseline had no operations
 }
 
 // NewBand measures the baseline [start, end).
@@ -68,7 +69,7 @@ func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
 			}
 		}
 	}
-	// good: windows in a row
+	// good counts the consecutive windows that are within the band.
 	took = never
 	good := int64(0)
 	slide(samples, heal, end, count, func(t int64, steps []below, done float64) bool {
@@ -83,7 +84,8 @@ func (b Band) Recovery(samples Samples, heal, end int64) (took int64) {
 	return took
 }
 
-// below counts latencies, and those within the band's p50 and p99: exact, and as a histogram rounds them.
+// latencyCounts counts all latencies (n), and those at or below each of four limits: the band's p50 and p99, and then
+// the same two adjusted for a histogram's rounding.
 type below struct {
 	n     int
 	limit [4]int
@@ -95,7 +97,8 @@ func roundDown(v int64) int64 {
 	return (v+1)&^(unit-1) - 1
 }
 
-// holds compares a window's quantiles, as a [Hist] gives them, with the band. Counting spares the sort.
+// containsWindow reports whether a window's completions and quantiles, as a [Hist] would compute them, are within the
+// band. It counts latencies to avoid sorting them.
 func (b Band) holds(steps []below, done float64) bool {
 	var c below
 	for _, s := range steps {
@@ -105,7 +108,7 @@ func (b Band) holds(steps []below, done float64) bool {
 		}
 	}
 	if c.n == 0 {
-		return b.fewest <= 0 // nothing was due here: quiet, but not broken
+		return b.fewest <= 0 // an empty window passes only if the band requires no completions
 	}
 	within := func(q float64, i int) bool {
 		if c.n > exact && c.limit[i] < c.n {
@@ -116,12 +119,13 @@ func (b Band) holds(steps []below, done float64) bool {
 	return done >= b.fewest && within(0.5, 0) && within(0.99, 1)
 }
 
-// slide visits the windows of [start, end) in order, until visit returns false. It passes the window's start, what add
-// made of the latencies that were due in each of its steps, and its completions.
+// visitWindows calls visit for each sliding window of [start, end) in order, until visit returns false. The arguments
+// are the window's start, one accumulator for each of its steps, and its number of completions. add records in a step's
+// accumulator the latency of each operation that was due in that step.
 func slide[T any](samples Samples, start, end int64, add func(*T, int64), visit func(int64, []T, float64) bool) {
-	var steps []T // from t on
+	var steps []T // one accumulator per step, starting at t
 	var done []float64
-	n := int(hold / step) // most recoveries are found in the first pass
+	n := int(hold / step) // steps in the first pass, which finds most recoveries
 	for t := start; t+window <= end; t, steps, done = t+step, steps[1:], done[1:] {
 		if len(steps) < perWindow {
 			from := t + int64(len(steps))*step

@@ -85,7 +85,7 @@ func TestAValueBeyondTheHistogramKeepsTheMaximum(t *testing.T) {
 	}
 }
 
-// load makes a Poisson stream over [0, end) whose response time is a function of time.
+// poissonSamples returns the samples of a Poisson stream over [0, end) whose latency is a function of the due time.
 func load(rng *rand.Rand, rate float64, end int64, latency func(t int64) int64) []Sample {
 	var out []Sample
 	for t := 0.0; ; {
@@ -109,7 +109,7 @@ func TestSteady(t *testing.T) {
 		name    string
 		samples []Sample
 		end     int64
-		want    string // "" for steady
+		want    string // expected part of the reason, or "" if the load is steady
 	}{
 		{"an even Poisson stream", load(rng, 500, 8*s, constant(2*ms)), 8 * s, ""},
 		{"a slow even stream, whose counts scatter by chance", load(rng, 20, 8*s, constant(2*ms)), 8 * s, ""},
@@ -203,7 +203,8 @@ func listed(all []Sample) Samples {
 	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
 }
 
-// A window of more samples than a Hist keeps exactly is judged by the histogram's rounded quantiles.
+// TestRoundDownMatchesTheHistogram checks roundDown against a real Hist. Windows with more than maxExactValues samples
+// are judged by the histogram's rounded quantiles.
 func TestRoundDownMatchesTheHistogram(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist

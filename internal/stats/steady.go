@@ -10,7 +10,7 @@ import (
 
 // A Sample holds the times of one operation, in ns.
 type Sample struct {
-	Due     int64 // when it should have been sent
+	Due     int64 // when the request should have been sent
 	Done    int64 // when the reply arrived
 	Latency int64 // measured from Due
 	OK      bool
@@ -21,17 +21,19 @@ type Samples func(from, to int64) iter.Seq[Sample]
 
 // Thresholds of [Steady].
 const (
-	maxRateCV   = 0.25 // coefficient of variation of completions per bucket, beyond counting noise
-	maxMedianCV = 0.60 // of the medians of response time; loose, as a disk's mood swings
-	maxDrift    = 0.50 // of a straight line through the buckets, end against start, relative to the mean
+	maxRateCV = 0.25 // coefficient of variation of completions per bucket, beyond counting noise
+	// coefficient of variation of the buckets' median latencies; loose, because disk latency fluctuates
+	maxMedianCV = 0.60
+	maxDrift    = 0.50 // change of the buckets' trend line from start to end, relative to their mean
 	minBuckets  = 4
 )
 
-// Steady reports whether throughput and median latency of the load due in [start, end) neither vary nor drift. If they
-// do, why gives the deciding number. Too few operations or too short an interval is not steady.
+// Steady reports whether the throughput and median latency of the load due in [start, end) neither vary nor drift. If
+// ok is false, why gives the measurement that exceeded its limit. Too few operations or too short an interval also
+// count as not steady.
 //
 // Variation is the coefficient of variation over windows (Georges, Buytaert and Eeckhout 2007), less the counting noise
-// of random arrivals; a trend test finds drift.
+// of random arrivals. A trend test detects drift.
 func Steady(samples Samples, start, end int64) (ok bool, why string) {
 	width := min(max((end-start)/8, int64(250*time.Millisecond)), int64(time.Second))
 	n := int((end - start) / width)
@@ -94,16 +96,15 @@ func meanCV(xs []float64) (mean, cv float64) {
 	return mean, math.Sqrt(v) / mean
 }
 
-// excessCV is the coefficient of variation of counts beyond what a Poisson
-// stream of the same mean shows.
+// excessCV returns the coefficient of variation of counts in excess of that of a Poisson stream with the same mean.
 func excessCV(counts []float64, mean float64) float64 {
 	_, cv := meanCV(counts)
 	return math.Sqrt(max(cv*cv-1/mean, 0))
 }
 
-// drift is how much a straight line of robust slope (Theil and Sen: the median
-// of the slopes of all pairs) changes from the first to the last value.
-// Of a long series it takes about 1000 evenly spaced values.
+// drift returns how much the trend line of ys changes from the first value to the last. The line's slope is the
+// Theil-Sen estimate, the median of the slopes of all pairs. A long series is sampled at about 1000 evenly spaced
+// values.
 func drift(ys []float64) float64 {
 	var slopes []float64
 	stride := len(ys)/1000 + 1

@@ -5,8 +5,8 @@ import (
 	"slices"
 )
 
-// UpperQuantile returns the lowest value with more than the share q of all values at or below it, or NaN if there are
-// none. Of two middle values, the upper one is the median. It does not reorder values.
+// UpperQuantile returns the lowest value that has more than the fraction q of all values at or below it, or NaN if
+// values is empty. The median of an even number of values is thus the upper middle one. It does not reorder values.
 func UpperQuantile[T ~int64 | ~float64](values []T, q float64) float64 {
 	if len(values) == 0 {
 		return math.NaN()
