@@ -21,7 +21,7 @@ import (
 var nativeEndian = binary.NativeEndian
 
 // helperSubcommands are the first arguments with which brownout starts its helper processes.
-var helpers = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
+var helperSubcommands = []string{"_init", "_wire", "_load", "_spin", "_tenant", "_flood", "_reaper", "_up"}
 
 // Find returns the leftovers of dead runs in revert order, without a journal: orphaned helper processes, and cgroups,
 // AppArmor namespaces, mounts, devices and links with brownout's names. Resources of live runs are included only if all
@@ -64,7 +64,7 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 		if !ok || !wanted(o) {
 			continue
 		}
-		if g, err := host.Open(name); err == nil && foreign(g) {
+		if g, err := host.Open(name); err == nil && hasForeignProcesses(g) {
 			live = true // the run belongs to another PID namespace that shares this cgroup mount
 			continue
 		}
@@ -93,8 +93,8 @@ func Find(ctx context.Context, all bool) ([]Record, error) {
 	if slices.Contains(names, cgroup.Leaf) { // must be reverted after the runs' cgroups
 		found = append(found, Record{Kind: Cgroup, Name: cgroup.Leaf})
 	}
-	for _, m := range slices.Backward(mounts()) { // unmount the innermost mounts first
-		if m.ours() {
+	for _, m := range slices.Backward(readMounts()) { // unmount the innermost mounts first
+		if m.createdByBrownout() {
 			found = append(found, Record{Kind: Mount, Name: m.point})
 		}
 	}
@@ -163,7 +163,7 @@ func helperProcess(pid int) (Record, bool) {
 		return Record{}, false
 	}
 	argv := bytes.Split(args, []byte{0})
-	if len(argv) < 2 || !slices.Contains(helpers, string(argv[1])) {
+	if len(argv) < 2 || !slices.Contains(helperSubcommands, string(argv[1])) {
 		return Record{}, false
 	}
 	env, err := os.ReadFile(dir + "/environ")
@@ -178,7 +178,7 @@ func helperProcess(pid int) (Record, bool) {
 		if _, ok := ParseOwner(run); !ok {
 			return Record{}, false
 		}
-		born, ok := lives(pid)
+		born, ok := liveStartTime(pid)
 		return Record{Kind: Process, Name: strconv.Itoa(pid), Born: born, Run: run}, ok
 	}
 	return Record{}, false
@@ -187,7 +187,7 @@ func helperProcess(pid int) (Record, bool) {
 // A mountLine is a line of /proc/self/mountinfo.
 type mountLine struct{ point, fstype, source string }
 
-func mounts() []mountLine {
+func readMounts() []mountLine {
 	b, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {
 		return nil

@@ -17,7 +17,7 @@ import (
 
 // TestRevertMovesContainerProcessesOutOfLeafCgroup simulates a run in a container that was killed before it created its
 // own cgroup, and so left the container's processes in the leaf cgroup.
-func TestContainersProcessesGoBack(t *testing.T) {
+func TestRevertMovesContainerProcessesOutOfLeafCgroup(t *testing.T) {
 	if os.Getenv("UNDO_TEST_CONTAINER") != "" {
 		const top = "/sys/fs/cgroup"
 		leaf := filepath.Join(top, cgroup.Leaf)

@@ -21,14 +21,14 @@ type Owner struct {
 	Born uint64 // start time in ticks since boot, see proc_pid_stat(5)
 }
 
-var ownerName = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^bo-([a-z0-9]{1,32})-([0-9]{1,10})-([0-9]{1,20})$`) })
+var ownerNamePattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^bo-([a-z0-9]{1,32})-([0-9]{1,10})-([0-9]{1,20})$`) })
 
 // String returns the owner's name, in the form bo-ID-PID-BORN.
 func (o Owner) String() string { return fmt.Sprintf("%s%s-%d-%d", Prefix, o.ID, o.PID, o.Born) }
 
 // ParseOwner is the inverse of [Owner.String].
 func ParseOwner(name string) (Owner, bool) {
-	m := ownerName().FindStringSubmatch(name)
+	m := ownerNamePattern().FindStringSubmatch(name)
 	if m == nil {
 		return Owner{}, false
 	}

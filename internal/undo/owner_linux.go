@@ -14,12 +14,12 @@ func Self(id string) (Owner, error) {
 
 // Alive reports whether the owning process still runs. A zombie counts as dead.
 func (o Owner) Alive() bool {
-	born, ok := lives(o.PID)
+	born, ok := liveStartTime(o.PID)
 	return ok && born == o.Born
 }
 
 // liveStartTime returns the start time of a process. ok is false if the process does not exist or has exited.
-func lives(pid int) (born uint64, ok bool) {
+func liveStartTime(pid int) (born uint64, ok bool) {
 	st, err := proc.ReadStat(pid)
 	return st.Start, err == nil && st.State != 'Z' && st.State != 'X'
 }

@@ -48,7 +48,7 @@ func Revert(r Record) error {
 }
 
 // killTimeout limits the wait for killed processes to exit.
-const goneWithin = time.Second
+const killTimeout = time.Second
 
 // revertCgroup kills the processes of the cgroups with the given name, and removes those cgroups from all hierarchies.
 func revertCgroup(name string) error {
@@ -69,7 +69,7 @@ func revertCgroup(name string) error {
 	if err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), goneWithin)
+	ctx, cancel := context.WithTimeout(context.Background(), killTimeout)
 	defer cancel()
 	return g.Delete(ctx)
 }
@@ -86,7 +86,7 @@ func (o Owner) InUse() bool {
 
 // hasForeignProcesses reports whether g holds processes of another PID namespace, which cgroup.procs lists as 0. The
 // pid of such a group's owner is meaningless in this namespace.
-func foreign(g *cgroup.Group) bool {
+func hasForeignProcesses(g *cgroup.Group) bool {
 	found := false
 	for _, top := range g.Paths() {
 		_ = filepath.WalkDir(top, func(path string, d fs.DirEntry, err error) error {
@@ -111,14 +111,14 @@ func revertProcess(name string, want uint64) error {
 		return err
 	}
 	defer p.Close()
-	if born, ok := lives(pid); !ok || born != want {
+	if born, ok := liveStartTime(pid); !ok || born != want {
 		return os.ErrNotExist
 	}
 	if err := p.Signal(syscall.SIGKILL); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeoutCause(context.Background(), goneWithin,
-		fmt.Errorf("still running %v after SIGKILL", goneWithin))
+	ctx, cancel := context.WithTimeoutCause(context.Background(), killTimeout,
+		fmt.Errorf("still running %v after SIGKILL", killTimeout))
 	defer cancel()
 	if err := p.Wait(ctx); err != nil {
 		return context.Cause(ctx)
@@ -127,16 +127,16 @@ func revertProcess(name string, want uint64) error {
 }
 
 // createdByBrownout reports whether brownout created the mount.
-func (m mountLine) ours() bool {
+func (m mountLine) createdByBrownout() bool {
 	return strings.HasPrefix(m.source, Prefix) || m.fstype == "fuse.slowfs"
 }
 
 func revertMount(point string) error {
-	i := slices.IndexFunc(mounts(), func(m mountLine) bool { return m.point == point })
+	i := slices.IndexFunc(readMounts(), func(m mountLine) bool { return m.point == point })
 	if i < 0 {
 		return os.ErrNotExist
 	}
-	if m := mounts()[i]; !m.ours() {
+	if m := readMounts()[i]; !m.createdByBrownout() {
 		return fmt.Errorf("%s is a mount of %s (%s), which brownout did not create", point, m.source, m.fstype)
 	}
 	return unix.Unmount(point, unix.MNT_DETACH)

@@ -36,7 +36,7 @@ func TestMain(m *testing.M) {
 }
 
 // startSleepProcess starts a process that sleeps, and kills it when the test ends.
-func sleeper(t *testing.T) *exec.Cmd {
+func startSleepProcess(t *testing.T) *exec.Cmd {
 	t.Helper()
 	cmd := exec.Command("sleep", "60")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -48,8 +48,8 @@ func sleeper(t *testing.T) *exec.Cmd {
 }
 
 func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
-	cmd := sleeper(t)
-	born, ok := lives(cmd.Process.Pid)
+	cmd := startSleepProcess(t)
+	born, ok := liveStartTime(cmd.Process.Pid)
 	if !ok {
 		t.Fatal("it does not live")
 	}
@@ -57,7 +57,7 @@ func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
 	if err := Revert(Record{Kind: Process, Name: pid, Born: born + 1}); !errors.Is(err, os.ErrNotExist) {
 		t.Errorf("another life of the pid: %v, want that it is gone", err)
 	}
-	if _, ok := lives(cmd.Process.Pid); !ok {
+	if _, ok := liveStartTime(cmd.Process.Pid); !ok {
 		t.Fatal("a process that was not recorded was killed")
 	}
 	if err := Revert(Record{Kind: Process, Name: pid, Born: born}); err != nil {
@@ -73,7 +73,7 @@ func TestRevertKillsTheRecordedProcessOnly(t *testing.T) {
 	}
 }
 
-func TestRevertRefusesWhatIsNotOurs(t *testing.T) {
+func TestRevertRefusesResourcesThatBrownoutDidNotCreate(t *testing.T) {
 	for _, r := range []Record{
 		{Kind: Cgroup, Name: "system.slice"},
 		{Kind: Cgroup, Name: "bo-x/../system.slice"},
@@ -97,7 +97,7 @@ func TestRevertRefusesWhatIsNotOurs(t *testing.T) {
 	}
 }
 
-func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
+func TestRevertRemovesCgroupsAndKillsTheirProcesses(t *testing.T) {
 	needs.Host(t, needs.Root)
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -117,7 +117,7 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	cmd := sleeper(t)
+	cmd := startSleepProcess(t)
 	if err := child.Add(cmd.Process.Pid); err != nil {
 		t.Fatal(err)
 	}
@@ -151,7 +151,7 @@ func TestRevertRemovesCgroupsWithAllInThem(t *testing.T) {
 	}
 }
 
-func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
+func TestFindIdentifiesOrphansByArgumentsAndEnvironment(t *testing.T) {
 	needs.Host(t, needs.Root)
 	// An owner that has exited, and whose pid now belongs to another process.
 	dead := Owner{ID: "gone", PID: os.Getpid(), Born: 1}
@@ -208,7 +208,7 @@ func TestFindTellsOrphansByArgumentsAndEnvironment(t *testing.T) {
 	}
 }
 
-func TestRevertDeletesLinksOfOurs(t *testing.T) {
+func TestRevertDeletesBrownoutLinks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
 	if err != nil {
@@ -264,7 +264,7 @@ func mountAndRevert(dir string) error {
 	return nil
 }
 
-func TestRevertUnmountsWhatIsOurs(t *testing.T) {
+func TestRevertUnmountsOnlyBrownoutMounts(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
