@@ -17,12 +17,12 @@ type Clock struct {
 
 // At returns the clock whose zero is the raw CLOCK_MONOTONIC reading zero, in ns.
 func At(zero int64) Clock {
-	anchor, raw := pair()
+	anchor, raw := readClocks()
 	return Clock{anchor: anchor, offset: time.Duration(raw - zero), zero: zero}
 }
 
 // Raw reads CLOCK_MONOTONIC in ns.
-func Raw() int64 { _, raw := pair(); return raw }
+func Raw() int64 { _, raw := readClocks(); return raw }
 
 // Zero returns the raw CLOCK_MONOTONIC reading of the run's zero, which another process can pass to [At].
 func (c Clock) Zero() int64 { return c.zero }

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-func TestTwoClocksOfOneZeroAgree(t *testing.T) {
+func TestClocksWithTheSameZeroAgree(t *testing.T) {
 	zero := Raw()
 	a, b := At(zero), At(zero)
 	for range 100 {

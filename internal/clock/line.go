@@ -15,34 +15,34 @@ const Never time.Duration = 1 << 61
 type Line struct {
 	clock Clock
 
-	mu     sync.Mutex
-	late   []delay       // the delays that earlier holds added, in order
-	held   time.Duration // the plan time from which on events are postponed, or [Never] if the plan is not held
-	change chan struct{} // closed and replaced whenever delays or heldFrom changes
+	mu       sync.Mutex
+	delays   []delay       // the delays that earlier holds added, in order
+	heldFrom time.Duration // the plan time from which on events are postponed, or [Never] if the plan is not held
+	change   chan struct{} // closed and replaced whenever delays or heldFrom changes
 }
 
 // A delay postpones all plan times at or after from by the duration by.
 type delay struct{ from, by time.Duration }
 
 // NewLine returns the timeline of a plan that starts at the zero of c.
-func NewLine(c Clock) *Line { return &Line{clock: c, held: Never, change: make(chan struct{})} }
+func NewLine(c Clock) *Line { return &Line{clock: c, heldFrom: Never, change: make(chan struct{})} }
 
 // At returns the clock time at which plan time t is due, or [Never] if a hold postpones t.
 func (l *Line) At(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if t >= l.held {
+	if t >= l.heldFrom {
 		return Never
 	}
-	return l.at(t)
+	return l.atLocked(t)
 }
 
 // Time converts a time of the plan to a [time.Time] usable with timers of this process.
 func (l *Line) Time(t time.Duration) time.Time { return l.clock.Time(l.At(t)) }
 
-func (l *Line) at(t time.Duration) time.Duration {
+func (l *Line) atLocked(t time.Duration) time.Duration {
 	sum := t
-	for _, d := range l.late {
+	for _, d := range l.delays {
 		if t >= d.from {
 			sum += d.by
 		}
@@ -54,29 +54,29 @@ func (l *Line) at(t time.Duration) time.Duration {
 func (l *Line) Now() time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.now()
+	return l.nowLocked()
 }
 
-func (l *Line) now() time.Duration {
+func (l *Line) nowLocked() time.Duration {
 	now := l.clock.Now()
-	for _, d := range slices.Backward(l.late) {
-		after := l.at(d.from)
+	for _, d := range slices.Backward(l.delays) {
+		after := l.atLocked(d.from)
 		if now >= after {
-			return min(now-after+d.from, l.held)
+			return min(now-after+d.from, l.heldFrom)
 		}
 		if now >= after-d.by { // the plan was held at this clock time
 			return d.from
 		}
 	}
-	return min(now, l.held)
+	return min(now, l.heldFrom)
 }
 
 // Hold postpones the plan from a future time on, until [Line.Release].
 func (l *Line) Hold(from time.Duration) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.held = from
-	l.changed()
+	l.heldFrom = from
+	l.notifyChange()
 }
 
 // Release resumes a held plan and returns the added delay.
@@ -86,20 +86,20 @@ func (l *Line) Release() time.Duration { return l.ReleaseAt(l.clock.Now()) }
 func (l *Line) ReleaseAt(t time.Duration) time.Duration {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	from := l.held
+	from := l.heldFrom
 	if from == Never {
 		return 0
 	}
-	l.held = Never
-	by := max(t-l.at(from), 0)
+	l.heldFrom = Never
+	by := max(t-l.atLocked(from), 0)
 	if by > 0 {
-		l.late = append(l.late, delay{from, by})
+		l.delays = append(l.delays, delay{from, by})
 	}
-	l.changed()
+	l.notifyChange()
 	return by
 }
 
-func (l *Line) changed() {
+func (l *Line) notifyChange() {
 	close(l.change)
 	l.change = make(chan struct{})
 }
@@ -136,17 +136,17 @@ func (l *Line) Until(ctx context.Context, due func() time.Duration) (context.Con
 			cancel(context.DeadlineExceeded)
 		}
 	}()
-	return &term{ctx, l, due}, func() { cancel(nil) }
+	return &dueContext{ctx, l, due}, func() { cancel(nil) }
 }
 
 // A dueContext is a context whose deadline follows a due time on a Line.
-type term struct {
+type dueContext struct {
 	context.Context
 	line *Line
 	due  func() time.Duration
 }
 
-func (t *term) Deadline() (time.Time, bool) {
+func (t *dueContext) Deadline() (time.Time, bool) {
 	first, ok := t.Context.Deadline()
 	if due := t.due(); due < Never/2 {
 		if at := t.line.clock.Time(due); !ok || at.Before(first) {

@@ -9,7 +9,7 @@ import (
 // readClocks returns simultaneous readings of Go's clock and the raw CLOCK_MONOTONIC. It brackets the raw reading with
 // two readings of Go's clock, and keeps the tightest of five attempts, because a preemption between the readings would
 // skew the whole run.
-func pair() (time.Time, int64) {
+func readClocks() (time.Time, int64) {
 	var best time.Time
 	var bestRaw int64
 	width := time.Hour

@@ -8,7 +8,7 @@ var start = time.Now()
 
 // readClocks returns the current time and the nanoseconds since this process started. No clock is shared between
 // processes here, because other platforms only judge finished runs and never read a run's clock.
-func pair() (time.Time, int64) {
+func readClocks() (time.Time, int64) {
 	now := time.Now()
 	return now, int64(now.Sub(start))
 }
