@@ -8,7 +8,7 @@ import (
 )
 
 // maxWordLen is the length above which a word is not checked for misspellings.
-const longest = 64
+const maxWordLen = 64
 
 // synonyms maps the words of other tools to brownout's. Synonyms take precedence over spelling: "set" is closer to
 // "get" than to "put", but means "put".
@@ -20,7 +20,7 @@ var synonyms = map[string]string{
 }
 
 // familySynonyms maps other tools' names for a resource to the first part of a brownout fault name.
-var families = map[string]string{
+var familySynonyms = map[string]string{
 	"io": "disk", "fs": "disk", "file": "disk", "storage": "disk", "network": "net", "link": "net", "packet": "net",
 	"tcp": "net", "mem": "memory", "ram": "memory", "time": "clock",
 	"proc": "process", "node": "process", "pod": "process", "container": "process",
@@ -28,7 +28,7 @@ var families = map[string]string{
 
 // effectSynonyms maps the second part of other tools' fault names to brownout's. Each fault family has at most one of
 // the listed alternatives.
-var effects = map[string][]string{
+var effectSynonyms = map[string][]string{
 	"stress": {"contend", "pressure"}, "hog": {"contend", "pressure"}, "load": {"contend", "pressure"},
 	"burn": {"contend"}, "leak": {"pressure"}, "throttle": {"quota", "rate"}, "limit": {"quota", "rate"},
 	"stop": {"pause"}, "suspend": {"pause"}, "hang": {"pause"}, "stall": {"hang", "pause"}, "freeze": {"hang"},
@@ -38,17 +38,17 @@ var effects = map[string][]string{
 	"reboot": {"restart"}, "terminate": {"term"},
 }
 
-func parts(word string) []string {
+func splitName(word string) []string {
 	return strings.FieldsFunc(word, func(r rune) bool { return strings.ContainsRune(".-_", r) })
 }
 
 // synonymMatches returns the candidates that equal word or one of its synonyms, either completely or in the part after
 // the dot. For example, "kill" matches "process.kill".
-func meant(word string, candidates []string) (out []string) {
+func synonymMatches(word string, candidates []string) (out []string) {
 	names := []string{word, synonyms[word]}
-	if p := parts(word); len(p) == 2 {
-		for _, effect := range append([]string{p[1], synonyms[p[1]]}, effects[p[1]]...) {
-			names = append(names, cmp.Or(families[p[0]], p[0])+"."+effect)
+	if p := splitName(word); len(p) == 2 {
+		for _, effect := range append([]string{p[1], synonyms[p[1]]}, effectSynonyms[p[1]]...) {
+			names = append(names, cmp.Or(familySynonyms[p[0]], p[0])+"."+effect)
 		}
 	}
 	for _, c := range candidates {
@@ -62,17 +62,17 @@ func meant(word string, candidates []string) (out []string) {
 
 // bothHalvesClose reports whether each half of a dotted word is close to the same half of the candidate. Without this
 // check, a long common half would make cpu.delay a misspelling of net.delay. It returns true if either name has no dot.
-func sameSense(word, candidate string) bool {
+func bothHalvesClose(word, candidate string) bool {
 	family, name, dotted := strings.Cut(word, ".")
 	theirFamily, theirName, both := strings.Cut(candidate, ".")
-	near := func(a, b string) bool { return strings.HasPrefix(a, b) || distance(a, b) <= max(1, len(b)/3) }
+	near := func(a, b string) bool { return strings.HasPrefix(a, b) || editDistance(a, b) <= max(1, len(b)/3) }
 	return !dotted || !both || near(family, theirFamily) && near(name, theirName)
 }
 
 // Words returns all candidates that match word or its synonyms. If there are none, it returns the result of [Word], if
 // any.
 func Words(word string, candidates []string) []string {
-	if all := slices.Compact(meant(word, candidates)); all != nil {
+	if all := slices.Compact(synonymMatches(word, candidates)); all != nil {
 		return all
 	}
 	if w := Word(word, candidates); w != "" {
@@ -84,9 +84,9 @@ func Words(word string, candidates []string) []string {
 // Names is like [Words] for names that consist of several words. It prefers up to three candidates that contain all
 // words of name, such as slow-leader-disk for slow-disk.
 func Names(name string, candidates []string) (out []string) {
-	words := parts(name)
+	words := splitName(name)
 	for _, c := range candidates {
-		lacks := func(w string) bool { return !slices.Contains(parts(c), w) }
+		lacks := func(w string) bool { return !slices.Contains(splitName(c), w) }
 		if len(words) > 0 && !slices.ContainsFunc(words, lacks) {
 			out = append(out, c)
 		}
@@ -95,7 +95,7 @@ func Names(name string, candidates []string) (out []string) {
 		return Words(name, candidates)
 	}
 	slices.SortStableFunc(out, func(a, b string) int {
-		return cmp.Or(len(parts(a))-len(parts(b)), strings.Index(a, words[0])-strings.Index(b, words[0]))
+		return cmp.Or(len(splitName(a))-len(splitName(b)), strings.Index(a, words[0])-strings.Index(b, words[0]))
 	})
 	return out[:min(len(out), 3)]
 }
@@ -104,19 +104,19 @@ func Names(name string, candidates []string) (out []string) {
 // It returns "" if none is close. Close means that about a third of the letters at most, and never all of them, are
 // inserted, dropped, replaced or swapped with a neighbour (restricted Damerau-Levenshtein distance, Damerau 1964).
 func Word(word string, candidates []string) string {
-	if all := meant(word, candidates); all != nil {
+	if all := synonymMatches(word, candidates); all != nil {
 		return all[0]
 	}
 	best := ""
-	least := len(word)
+	minDistance := len(word)
 	for _, c := range candidates {
-		if len(c) > longest || len(word) > longest {
+		if len(c) > maxWordLen || len(word) > maxWordLen {
 			continue
 		}
-		d := distance(word, c)
-		if d < least && d <= max(1, min(len(word), len(c))/3+len(c)/8) && sameSense(word, c) {
+		d := editDistance(word, c)
+		if d < minDistance && d <= max(1, min(len(word), len(c))/3+len(c)/8) && bothHalvesClose(word, c) {
 			best = c
-			least = d
+			minDistance = d
 		}
 	}
 	return best
@@ -133,8 +133,8 @@ func Question(words []string) string {
 	return `did you mean "` + strings.Join(words, `" or "`) + `"?`
 }
 
-// distance is the restricted Damerau-Levenshtein distance of two byte strings.
-func distance(a, b string) int {
+// editDistance is the restricted Damerau-Levenshtein distance of two byte strings.
+func editDistance(a, b string) int {
 	rows := [3][]int{make([]int, len(b)+1), make([]int, len(b)+1), make([]int, len(b)+1)}
 	for j := range rows[0] {
 		rows[0][j] = j

@@ -2,7 +2,7 @@ package nearest
 
 import "testing"
 
-func TestWord(t *testing.T) {
+func TestWordCorrectsMisspellings(t *testing.T) {
 	fields := []string{"recovery", "baseline", "warmup", "faults", "rate", "add", "on", "net.delay", "disk.delay", "during"}
 	for _, tt := range []struct{ in, want string }{
 		{"recovry", "recovery"},
@@ -24,7 +24,7 @@ func TestWord(t *testing.T) {
 	}
 }
 
-func TestAHintKeepsTheExperiment(t *testing.T) {
+func TestWordSuggestsOnlyFaultsWithTheSameMeaning(t *testing.T) {
 	faults := []string{"net.delay", "disk.delay", "cpu.steal", "cpu.contend", "process.kill", "process.pause"}
 	for word, want := range map[string]string{
 		"io.delay": "disk.delay", "cpu.stress": "cpu.contend", "process.stop": "process.pause",
@@ -36,14 +36,14 @@ func TestAHintKeepsTheExperiment(t *testing.T) {
 	}
 }
 
-func TestDistance(t *testing.T) {
+func TestEditDistance(t *testing.T) {
 	for _, tt := range []struct {
 		a, b string
 		want int
 	}{
 		{"", "", 0}, {"a", "", 1}, {"", "abc", 3}, {"kitten", "sitting", 3}, {"ab", "ba", 1}, {"abcd", "badc", 2},
 	} {
-		if got, back := distance(tt.a, tt.b), distance(tt.b, tt.a); got != tt.want || back != tt.want {
+		if got, back := editDistance(tt.a, tt.b), editDistance(tt.b, tt.a); got != tt.want || back != tt.want {
 			t.Errorf("distance(%q, %q) = %d, backwards %d; want %d", tt.a, tt.b, got, back, tt.want)
 		}
 	}
