@@ -14,11 +14,11 @@ import (
 
 // maxExactValues is how many values a Hist stores exactly. With more, it becomes a histogram with three significant
 // digits (an error below 0.1 %).
-const exact = 4096
+const maxExactValues = 4096
 
 // maxHistValue is the largest value that a histogram can record, in nanoseconds. Larger values are clamped to it, but
 // Max stays exact.
-const longest = int64(24 * 3600 * 1e9)
+const maxHistValue = int64(24 * 3600 * 1e9)
 
 // A Hist is a distribution of times in ns. The zero value is empty.
 type Hist struct {
@@ -33,23 +33,23 @@ func (h *Hist) Record(v int64) {
 	v = max(v, 0)
 	h.n++
 	h.max = max(h.max, v)
-	if h.hdr == nil && len(h.raw) < exact {
+	if h.hdr == nil && len(h.raw) < maxExactValues {
 		h.raw = append(h.raw, v)
 		h.sorted = false
 		return
 	}
-	h.spill()
-	_ = h.hdr.RecordValue(min(v, longest)) // cannot fail, because the value is clamped to the histogram's range
+	h.convertToHDR()
+	_ = h.hdr.RecordValue(min(v, maxHistValue)) // cannot fail, because the value is clamped to the histogram's range
 }
 
 // convertToHDR moves the exact values into an HDR histogram, unless h already has one.
-func (h *Hist) spill() {
+func (h *Hist) convertToHDR() {
 	if h.hdr != nil {
 		return
 	}
-	h.hdr = hdr.New(1, longest, 3)
+	h.hdr = hdr.New(1, maxHistValue, 3)
 	for _, v := range h.raw {
-		_ = h.hdr.RecordValue(min(v, longest))
+		_ = h.hdr.RecordValue(min(v, maxHistValue))
 	}
 	h.raw = nil
 }
@@ -62,7 +62,7 @@ func (h *Hist) Merge(other *Hist) {
 		}
 		return
 	}
-	h.spill()
+	h.convertToHDR()
 	h.hdr.Merge(other.hdr)
 	h.n += other.n
 	h.max = max(h.max, other.max)

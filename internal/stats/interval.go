@@ -64,22 +64,22 @@ func (g Geometric) Interval(confidence float64) (low, high float64) {
 	if g.N < 2 {
 		return 0, math.Inf(1)
 	}
-	factor := math.Exp(g.logs().HalfWidth(g.N, confidence))
+	factor := math.Exp(g.logMean().HalfWidth(g.N, confidence))
 	return g.Mean / factor, g.Mean * factor
 }
 
-func (g Geometric) logs() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
+func (g Geometric) logMean() Mean { return Mean{g.N, math.Log(g.Mean), g.SD} }
 
 // StudentT returns the p-quantile of Student's t distribution.
 func StudentT(freedom int, p float64) float64 {
 	key := [2]float64{float64(freedom), p}
-	t, ok := studentTs.Load(key)
+	t, ok := studentTCache.Load(key)
 	if !ok {
 		t = moremath.InvCDF(moremath.TDist{V: float64(freedom)})(p)
-		studentTs.Store(key, t)
+		studentTCache.Store(key, t)
 	}
 	return t.(float64)
 }
 
 // studentTCache caches the results of [StudentT], whose bisection is slow.
-var studentTs sync.Map
+var studentTCache sync.Map

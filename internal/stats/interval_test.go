@@ -33,7 +33,7 @@ func TestIntervalOfFewValues(t *testing.T) {
 
 // TestIntervalCoverageMatchesConfidenceLevel checks that about 5 % of the 95 % intervals miss the true mean. A
 // bootstrap interval of so few values would fail this test.
-func TestIntervalMissesAsOftenAsStated(t *testing.T) {
+func TestIntervalCoverageMatchesConfidenceLevel(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 1))
 	const tries = 4000
 	for _, n := range []int{3, 10} {

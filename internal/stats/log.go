@@ -35,7 +35,7 @@ func NewLog(w io.Writer, started time.Time, comment string) (*Log, error) {
 // Add writes the histogram of the interval from start to end, relative to the log's start. The tag may have neither
 // spaces nor commas.
 func (l *Log) Add(tag string, start, end time.Duration, h *Hist) error {
-	h.spill()
+	h.convertToHDR()
 	h.hdr.SetTag(tag)
 	h.hdr.SetStartTimeMs(start.Milliseconds())
 	h.hdr.SetEndTimeMs(end.Milliseconds())

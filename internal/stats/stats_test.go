@@ -41,7 +41,7 @@ func TestQuantilesOfSmallSetsAreExact(t *testing.T) {
 	}
 }
 
-func TestMergedIsTheSameAsRecordedTogether(t *testing.T) {
+func TestHistMergeMatchesRecordingAllValues(t *testing.T) {
 	rng := rand.New(rand.NewPCG(1, 2))
 	for range 60 {
 		var all, merged Hist
@@ -74,9 +74,9 @@ func TestMergedIsTheSameAsRecordedTogether(t *testing.T) {
 	}
 }
 
-func TestAValueBeyondTheHistogramKeepsTheMaximum(t *testing.T) {
+func TestHistMaxIsExactBeyondHistogramRange(t *testing.T) {
 	var h Hist
-	for range exact + 10 {
+	for range maxExactValues + 10 {
 		h.Record(5)
 	}
 	h.Record(math.MaxInt64)
@@ -86,7 +86,7 @@ func TestAValueBeyondTheHistogramKeepsTheMaximum(t *testing.T) {
 }
 
 // poissonSamples returns the samples of a Poisson stream over [0, end) whose latency is a function of the due time.
-func load(rng *rand.Rand, rate float64, end int64, latency func(t int64) int64) []Sample {
+func poissonSamples(rng *rand.Rand, rate float64, end int64, latency func(t int64) int64) []Sample {
 	var out []Sample
 	for t := 0.0; ; {
 		if t += rng.ExpFloat64() / rate * 1e9; int64(t) >= end {
@@ -97,12 +97,12 @@ func load(rng *rand.Rand, rate float64, end int64, latency func(t int64) int64) 
 	}
 }
 
-func constant(l int64) func(int64) int64 { return func(int64) int64 { return l } }
+func constantLatency(l int64) func(int64) int64 { return func(int64) int64 { return l } }
 
 func TestSteady(t *testing.T) {
 	rng := rand.New(rand.NewPCG(3, 4))
 	gap := func(from, to int64) []Sample {
-		all := load(rng, 500, 8*s, constant(2*ms))
+		all := poissonSamples(rng, 500, 8*s, constantLatency(2*ms))
 		return slices.DeleteFunc(all, func(x Sample) bool { return x.Due >= from && x.Due < to })
 	}
 	for _, tt := range []struct {
@@ -111,23 +111,23 @@ func TestSteady(t *testing.T) {
 		end     int64
 		want    string // expected part of the reason, or "" if the load is steady
 	}{
-		{"an even Poisson stream", load(rng, 500, 8*s, constant(2*ms)), 8 * s, ""},
-		{"a slow even stream, whose counts scatter by chance", load(rng, 20, 8*s, constant(2*ms)), 8 * s, ""},
-		{"two seconds are enough", load(rng, 500, 2*s, constant(2*ms)), 2 * s, ""},
-		{"half a second is not", load(rng, 500, s/2, constant(2*ms)), s / 2, "too short"},
+		{"an even Poisson stream", poissonSamples(rng, 500, 8*s, constantLatency(2*ms)), 8 * s, ""},
+		{"a slow even stream, whose counts scatter by chance", poissonSamples(rng, 20, 8*s, constantLatency(2*ms)), 8 * s, ""},
+		{"two seconds are enough", poissonSamples(rng, 500, 2*s, constantLatency(2*ms)), 2 * s, ""},
+		{"half a second is not", poissonSamples(rng, 500, s/2, constantLatency(2*ms)), s / 2, "too short"},
 		{"nothing at all", nil, 8 * s, "only 0 completions"},
 		{"a standstill in the middle", gap(3*s, 5*s), 8 * s, "throughput per 1s varies"},
 		{
-			"latency that doubles steadily", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
+			"latency that doubles steadily", poissonSamples(rng, 500, 8*s, func(t int64) int64 { return 2*ms + t/4000 }), 8 * s,
 			"median latency drifts",
 		},
 		{
-			"latency that jumps to and fro", load(rng, 500, 8*s, func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
+			"latency that jumps to and fro", poissonSamples(rng, 500, 8*s, func(t int64) int64 { return 2*ms + 20*ms*(t/s%2) }),
 			8 * s, "median latency per 1s varies",
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			ok, why := Steady(listed(tt.samples), 0, tt.end)
+			ok, why := Steady(samplesFromSlice(tt.samples), 0, tt.end)
 			if ok != (tt.want == "") || !strings.Contains(why, tt.want) {
 				t.Errorf("Steady = %v, %q; want %q", ok, why, tt.want)
 			}
@@ -152,28 +152,28 @@ func TestRecovery(t *testing.T) {
 		end      int64
 		from, to int64
 	}{
-		{"at once", load(rng, 400, 16*s, slowUntil(heal)), 16 * s, 0, 200 * ms},
-		{"two seconds later", load(rng, 400, 16*s, slowUntil(12*s)), 16 * s, 1900 * ms, 2200 * ms},
-		{"never", load(rng, 400, 16*s, slowUntil(16*s)), 16 * s, -1, -1},
-		{"a relapse within the second does not count", load(rng, 400, 16*s, func(t int64) int64 {
+		{"at once", poissonSamples(rng, 400, 16*s, slowUntil(heal)), 16 * s, 0, 200 * ms},
+		{"two seconds later", poissonSamples(rng, 400, 16*s, slowUntil(12*s)), 16 * s, 1900 * ms, 2200 * ms},
+		{"never", poissonSamples(rng, 400, 16*s, slowUntil(16*s)), 16 * s, -1, -1},
+		{"a relapse within the second does not count", poissonSamples(rng, 400, 16*s, func(t int64) int64 {
 			if t > 6*s && t < heal || t > 10700*ms && t < 13*s {
 				return 40 * ms
 			}
 			return 2 * ms
 		}), 16 * s, 2900 * ms, 3200 * ms},
-		{"too little time left to tell", load(rng, 400, 10700*ms, slowUntil(heal)), 10700 * ms, -1, -1},
-		{"no operation in the baseline", slices.DeleteFunc(load(rng, 400, 16*s, constant(2*ms)), func(x Sample) bool { return x.Due < 6*s }), 16 * s, -1, -1},
+		{"too little time left to tell", poissonSamples(rng, 400, 10700*ms, slowUntil(heal)), 10700 * ms, -1, -1},
+		{"no operation in the baseline", slices.DeleteFunc(poissonSamples(rng, 400, 16*s, constantLatency(2*ms)), func(x Sample) bool { return x.Due < 6*s }), 16 * s, -1, -1},
 		{"fast failures are no recovery", func() []Sample {
-			all := load(rng, 400, 16*s, constant(2*ms))
+			all := poissonSamples(rng, 400, 16*s, constantLatency(2*ms))
 			for i := range all {
 				all[i].OK = all[i].Due < 6*s || all[i].Due > 12*s
 			}
 			return all
 		}(), 16 * s, 1700 * ms, 2200 * ms},
-		{"few operations widen the band", load(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
+		{"few operations widen the band", poissonSamples(rng, 8, 16*s, slowUntil(heal)), 16 * s, 0, 1500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			got := NewBand(listed(tt.samples), 0, 6*s).Recovery(listed(tt.samples), heal, tt.end)
+			got := NewBand(samplesFromSlice(tt.samples), 0, 6*s).Recovery(samplesFromSlice(tt.samples), heal, tt.end)
 			if got < tt.from || got > tt.to {
 				t.Errorf("Recovery = %v, want %v to %v", time.Duration(got), time.Duration(tt.from), time.Duration(tt.to))
 			}
@@ -181,25 +181,25 @@ func TestRecovery(t *testing.T) {
 	}
 }
 
-func TestRecoveryDoesNotDependOnTheOrder(t *testing.T) {
+func TestRecoveryDoesNotDependOnSampleOrder(t *testing.T) {
 	rng := rand.New(rand.NewPCG(7, 8))
 	for range 20 {
 		bad := 6*s + rng.Int64N(5*s)
-		all := load(rng, 200, 14*s, func(t int64) int64 {
+		all := poissonSamples(rng, 200, 14*s, func(t int64) int64 {
 			if t > 6*s && t < bad {
 				return 30 * ms
 			}
 			return ms
 		})
-		want := NewBand(listed(all), 0, 6*s).Recovery(listed(all), 8*s, 14*s)
+		want := NewBand(samplesFromSlice(all), 0, 6*s).Recovery(samplesFromSlice(all), 8*s, 14*s)
 		rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if got := NewBand(listed(all), 0, 6*s).Recovery(listed(all), 8*s, 14*s); got != want {
+		if got := NewBand(samplesFromSlice(all), 0, 6*s).Recovery(samplesFromSlice(all), 8*s, 14*s); got != want {
 			t.Fatalf("Recovery of the shuffled samples = %v, want %v", got, want)
 		}
 	}
 }
 
-func listed(all []Sample) Samples {
+func samplesFromSlice(all []Sample) Samples {
 	return func(int64, int64) iter.Seq[Sample] { return slices.Values(all) }
 }
 
@@ -208,10 +208,10 @@ func listed(all []Sample) Samples {
 func TestRoundDownMatchesTheHistogram(t *testing.T) {
 	median := func(v int64) int64 {
 		var h Hist
-		for range exact {
+		for range maxExactValues {
 			h.Record(v)
 		}
-		h.Record(longest)
+		h.Record(maxHistValue)
 		return h.Quantile(0.5)
 	}
 	for _, limit := range []int64{100, 2047, 2048, 4097, 1_234_567, 1 << 30, 1<<30 - 1} {
