@@ -9,7 +9,7 @@ import (
 	"brownout/internal/sys/sched"
 )
 
-// killWithParent makes the kernel kill a client program when the load generator exits.
+// killOnExit makes the kernel kill a client program when the load generator exits.
 func own(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
 // clientNiceness is the nice value of client programs. It is the same as for the load generator's built-in clients.

@@ -51,7 +51,7 @@ func lifeOf(n *cluster.Node) life {
 	return l
 }
 
-// A commandResult is the result of one run of a probe's command.
+// A probeResult is the result of one run of a probe's command.
 type sample struct {
 	out  []byte
 	err  error

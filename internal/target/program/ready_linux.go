@@ -23,7 +23,7 @@ import (
 // Ready implements [cluster.Prober].
 func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.ready(ctx, n, true) }
 
-// checkReady returns an error if a node is not ready. Unless fresh is set, a ready command that has passed does not run
+// ready returns an error if a node is not ready. Unless fresh is set, a ready command that has passed does not run
 // again for the same process, so that it adds no load during the timeline.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 	if err := t.firstHealthy(ctx, n); err != nil {
