@@ -17,19 +17,19 @@ type override struct {
 }
 
 type overrides struct {
-	mu sync.Mutex
-	of map[string]override // keyed by node name
+	mu     sync.Mutex
+	byNode map[string]override // keyed by node name
 }
 
 // swap replaces a node's override with the result of next, and returns the previous override.
 func (o *overrides) swap(node string, next func(override) override) override {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	if o.of == nil {
-		o.of = map[string]override{}
+	if o.byNode == nil {
+		o.byNode = map[string]override{}
 	}
-	before := o.of[node]
-	o.of[node] = next(before)
+	before := o.byNode[node]
+	o.byNode[node] = next(before)
 	return before
 }
 
@@ -49,7 +49,7 @@ func (t *Target) Override(n *cluster.Node, command []string, env map[string]stri
 }
 
 // applyOverride returns c with the changes that actions made to n.
-func (t *Target) overridden(c cluster.Command, n *cluster.Node) cluster.Command {
+func (t *Target) applyOverride(c cluster.Command, n *cluster.Node) cluster.Command {
 	o := t.overrides.swap(n.Name(), func(o override) override { return o })
 	if o.command != nil {
 		c.Argv = ActionArgv(o.command, n, n)
@@ -68,17 +68,17 @@ func (t *Target) Bring(commands ...[]string) error {
 		if len(argv) == 0 || t.p.Container != nil {
 			continue
 		}
-		found, _, err := t.bring(t.dir, argv, false)
+		found, _, err := t.resolveCommand(t.dir, argv, false)
 		if err != nil {
 			return err
 		}
-		t.steps[fmt.Sprintf("%q", argv)] = found
+		t.resolvedCommands[fmt.Sprintf("%q", argv)] = found
 		if t.p.Image == "" {
 			show, _ := Dependencies(found...)
-			t.show = append(t.show, show...)
+			t.mounts = append(t.mounts, show...)
 		}
 	}
-	t.show = slices.Compact(slices.Sorted(slices.Values(t.show)))
+	t.mounts = slices.Compact(slices.Sorted(slices.Values(t.mounts)))
 	return nil
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 const (
-	headBytes       = 256 // how much of a file the kernel reads to recognize its format
+	magicBytes      = 256 // how much of a file the kernel reads to recognize its format
 	maxInterpreters = 5   // the longest chain of script interpreters, as in execve(2)
 )
 
@@ -49,7 +49,7 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 		return nil, nil // the kernel can execute a file that is not readable
 	}
 	defer f.Close()
-	head, err := io.ReadAll(io.LimitReader(f, headBytes))
+	head, err := io.ReadAll(io.LimitReader(f, magicBytes))
 	switch {
 	case err != nil:
 		return nil, err
@@ -61,14 +61,14 @@ func inspect(path string, libraryPath []string, depth int) (needs []string, err 
 		}
 		return inspectScript(path, head, libraryPath, depth)
 	case bytes.HasPrefix(head, []byte(elf.ELFMAG)):
-		needs, err = libraries(path, f, libraryPath)
+		needs, err = sharedLibraries(path, f, libraryPath)
 	default:
 		err = formatError{unknownFormat(path, head)}
 	}
-	if _, doubted := errors.AsType[formatError](err); !doubted {
+	if _, isFormatErr := errors.AsType[formatError](err); !isFormatErr {
 		return needs, err
 	}
-	loaded, executes := kernelLoads(path)
+	loaded, executes := tryExec(path)
 	if !executes {
 		return nil, err
 	}

@@ -44,7 +44,7 @@ func hostShell(t *testing.T) (image []byte, files []string) {
 }
 
 // skipWithoutPtrace skips the test if the host forbids ptrace.
-func needsExecProbe(t *testing.T) {
+func skipWithoutPtrace(t *testing.T) {
 	t.Helper()
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -103,7 +103,7 @@ func TestInspectReadsScriptsAsTheKernelDoes(t *testing.T) {
 	}
 }
 
-func TestInspectRefusesOnlyWhatCannotRun(t *testing.T) {
+func TestInspectRejectsOnlyProgramsThatCannotRun(t *testing.T) {
 	sh, files := hostShell(t)
 	if _, err := Inspect(writeProgram(t, "unreadable", sh, 0o711)); err != nil {
 		t.Errorf("a program that others may only execute: %v", err)
@@ -128,14 +128,14 @@ func TestInspectRefusesOnlyWhatCannotRun(t *testing.T) {
 }
 
 func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
-	needsExecProbe(t)
+	skipWithoutPtrace(t)
 	sh, _ := hostShell(t)
 	sh[elf.EI_VERSION] = 0x7f // debug/elf rejects this version, but the kernel ignores the field
 	if _, err := Inspect(writeProgram(t, "odd", sh, 0o755)); err != nil {
 		t.Errorf("a program with an invalid header that the kernel executes: %v", err)
 	}
 	script := writeProgram(t, "script", []byte("#!/bin/sh\n: >\"$0.ran\"\n"), 0o755)
-	if interpreters, ok := kernelLoads(script); !ok || !slices.Equal(interpreters, []string{"/bin/sh"}) {
+	if interpreters, ok := tryExec(script); !ok || !slices.Equal(interpreters, []string{"/bin/sh"}) {
 		t.Errorf("the kernel loads %v, %v; want /bin/sh", interpreters, ok)
 	}
 	if _, err := os.Stat(script + ".ran"); err == nil {
@@ -143,7 +143,7 @@ func TestInspectAsksTheKernelWithoutRunningTheProgram(t *testing.T) {
 	}
 }
 
-func TestReadObjectOf32Bits(t *testing.T) {
+func TestReadObjectParses32BitELF(t *testing.T) {
 	const base, strtab, dynamic = 0x8000, 52 + 3*32, 52 + 3*32 + 16
 	var image bytes.Buffer
 	for _, part := range []any{

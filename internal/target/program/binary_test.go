@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-func TestInspectSaysWhatIsWrong(t *testing.T) {
+func TestInspectExplainsWhyProgramCannotRun(t *testing.T) {
 	if runtime.GOOS != "linux" {
 		t.Skip("needs programs of Linux")
 	}

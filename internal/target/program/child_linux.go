@@ -10,15 +10,15 @@ import (
 )
 
 // killOnExit makes the kernel kill a client program when the load generator exits.
-func own(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
+func killOnExit(cmd *exec.Cmd) { cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} }
 
 // clientNiceness is the nice value of client programs. It is the same as for the load generator's built-in clients.
-const niceness = -10
+const clientNiceness = -10
 
 // dropRealtimePriority removes the real-time priority that a client program may inherit from the load generator. With
 // that priority, a CPU-bound client would starve the nodes.
-func ordinary(pid int) {
-	if err := sched.Ordinary(pid, niceness); err != nil {
+func dropRealtimePriority(pid int) {
+	if err := sched.Ordinary(pid, clientNiceness); err != nil {
 		fmt.Fprintln(os.Stderr, "load: cannot reset the client's priority:", err)
 	}
 }

@@ -4,6 +4,6 @@ package program
 
 import "os/exec"
 
-func own(*exec.Cmd) {}
+func killOnExit(*exec.Cmd) {}
 
-func ordinary(int) {}
+func dropRealtimePriority(int) {}

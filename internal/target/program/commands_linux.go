@@ -15,92 +15,92 @@ import (
 )
 
 // selfCommand is the command that runs brownout's own binary, which is available in every sandbox.
-const self = "brownout"
+const selfCommand = "brownout"
 
 // resolveCommands resolves the program's commands and the setup steps on this host. It records the nodes' PATH and the
 // host files to mount into the nodes.
-func (t *Target) bringAll(dir string, setup []plan.Step) (err error) {
+func (t *Target) resolveCommands(dir string, setup []plan.Step) (err error) {
 	var dirs []string
 	for _, d := range filepath.SplitList(Path(t.p.Env)) {
-		if t.p.Image == "" && relative(d) {
-			d = within(dir, d)
+		if t.p.Image == "" && isDotRelative(d) {
+			d = resolvePath(dir, d)
 		}
 		dirs = append(dirs, d)
 	}
 	t.path = strings.Join(dirs, ":")
-	texts := slices.Concat(t.show, []string{t.path}, slices.Sorted(maps.Values(t.p.Env)))
-	bring := func(field string, argv *[]string) {
+	texts := slices.Concat(t.mounts, []string{t.path}, slices.Sorted(maps.Values(t.p.Env)))
+	resolve := func(field string, argv *[]string) {
 		if err != nil || len(*argv) == 0 {
 			return
 		}
-		found, file, e := t.bring(dir, *argv, field == "command")
+		found, file, e := t.resolveCommand(dir, *argv, field == "command")
 		if e != nil {
 			err = &kind.FieldError{Field: field, Err: e}
 		}
-		*argv, t.file, texts = found, cmp.Or(t.file, file), append(texts, found...)
+		*argv, t.programPath, texts = found, cmp.Or(t.programPath, file), append(texts, found...)
 	}
-	bring("command", &t.p.Command)
-	bring("init", &t.p.Init)
-	bring("ready.command", &t.p.Ready.Command)
-	bring("leader.command", &t.p.Leader.Command)
+	resolve("command", &t.p.Command)
+	resolve("init", &t.p.Init)
+	resolve("ready.command", &t.p.Ready.Command)
+	resolve("leader.command", &t.p.Leader.Command)
 	for i, s := range setup {
 		key := fmt.Sprintf("%q", s.Command)
-		bring(fmt.Sprintf("setup[%d]", i), &s.Command)
-		t.steps[key] = s.Command
+		resolve(fmt.Sprintf("setup[%d]", i), &s.Command)
+		t.resolvedCommands[key] = s.Command
 	}
 	if t.p.Image == "" {
 		show, path := Dependencies(texts...)
-		t.show = append(t.show, show...)
+		t.mounts = append(t.mounts, show...)
 		t.path = strings.Join(append(dirs, path...), ":")
 	}
-	slices.Sort(t.show)
-	t.show = slices.Compact(t.show)
+	slices.Sort(t.mounts)
+	t.mounts = slices.Compact(t.mounts)
 	return err
 }
 
 // step returns a setup or action command with its host paths resolved, or argv itself if it was never resolved.
 func (t *Target) step(argv []string) []string {
-	if found, ok := t.steps[fmt.Sprintf("%q", argv)]; ok {
+	if found, ok := t.resolvedCommands[fmt.Sprintf("%q", argv)]; ok {
 		return found
 	}
 	return argv
 }
 
-func relative(path string) bool {
+func isDotRelative(path string) bool {
 	return strings.HasPrefix(path, "./") || strings.HasPrefix(path, "../")
 }
 
 // resolveCommand adds the host files that a command names to the nodes' mounts. It returns the command with absolute
 // paths, and the host path of its program. main is true for the node's main command. Any other command may have an
 // absolute program path that exists only inside the running node.
-func (t *Target) bring(dir string, command []string, main bool) (argv []string, file string, err error) {
+func (t *Target) resolveCommand(dir string, command []string, main bool) (argv []string, file string, err error) {
 	argv = slices.Clone(command)
 	for i, a := range argv[1:] {
 		// otherwise the argument may be a path in the sandbox
-		if _, err := os.Stat(within(dir, a)); err == nil && relative(a) {
-			argv[i+1] = within(dir, a)
-			t.show = append(t.show, argv[i+1])
+		if _, err := os.Stat(resolvePath(dir, a)); err == nil && isDotRelative(a) {
+			argv[i+1] = resolvePath(dir, a)
+			t.mounts = append(t.mounts, argv[i+1])
 		}
 	}
 	if !main && isScript(argv) {
 		argv[2] = ReplacePaths(argv[2], dir, func(path string) string {
-			t.show = append(t.show, within(dir, path))
-			return within(dir, path)
+			t.mounts = append(t.mounts, resolvePath(dir, path))
+			return resolvePath(dir, path)
 		})
 	}
 	name := argv[0]
 	_, missing := os.Stat(name)
 	switch {
-	case name == self:
+	case name == selfCommand:
 		file, _ = os.Executable() // the path is only recorded in the manifest, so an error does not matter
 		return argv, file, nil
 	case !main && (strings.Contains(name, "{") || filepath.IsAbs(name) && (missing != nil || t.p.Image != "")):
 		return argv, "", nil
 	case t.p.Image != "" && (filepath.IsAbs(name) || !strings.Contains(name, "/")):
-		argv[0], file, err = inImage(t.p.Image, name, t.path)
+		argv[0], file, err = findInImage(t.p.Image, name, t.path)
 		return argv, file, err
 	case strings.Contains(name, "/"):
-		argv[0] = within(dir, name)
+		argv[0] = resolvePath(dir, name)
 		if _, err := os.Stat(argv[0]); err != nil {
 			return nil, "", fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s",
 				name, dir)
@@ -111,12 +111,12 @@ func (t *Target) bring(dir string, command []string, main bool) (argv []string, 
 				"the scenario", err, name)
 		}
 	}
-	t.show = append(t.show, argv[0])
+	t.mounts = append(t.mounts, argv[0])
 	if t.p.Image != "" {
 		return argv, argv[0], nil
 	}
 	needs, err := Inspect(argv[0], filepath.SplitList(t.p.Env["LD_LIBRARY_PATH"])...)
-	t.show = append(t.show, needs...)
+	t.mounts = append(t.mounts, needs...)
 	return argv, argv[0], err
 }
 

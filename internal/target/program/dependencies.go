@@ -19,7 +19,7 @@ import (
 //
 // The search reads scripts and never runs them, so it misses a path that a script computes.
 func Dependencies(texts ...string) (show, path []string) {
-	d := dependencies{seen: map[string]bool{}}
+	d := dependencyScanner{seen: map[string]bool{}}
 	for _, text := range texts {
 		d.scan(text, "")
 	}
@@ -28,17 +28,17 @@ func Dependencies(texts ...string) (show, path []string) {
 }
 
 // A dependencyScanner collects the results of [Dependencies].
-type dependencies struct {
+type dependencyScanner struct {
 	show, path []string
 	seen       map[string]bool // the words and files already examined
 }
 
 // maxScriptBytes is how much of a script is searched.
-const maxScript = 256 << 10
+const maxScriptBytes = 256 << 10
 
 // scan adds the programs that the words of text name. If text is a script file, dir is its directory; otherwise dir is
 // "".
-func (d *dependencies) scan(text, dir string) {
+func (d *dependencyScanner) scan(text, dir string) {
 	separator := func(r rune) bool { return strings.ContainsRune(" \t\r\n\"'`;:=|&<>(){},", r) }
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
@@ -51,7 +51,7 @@ func (d *dependencies) scan(text, dir string) {
 			case variable == "-": // the default in a shell expansion such as ${VAR:-/default}
 				d.add(word[1:])
 			case !hasSlash:
-				d.lookUp(word)
+				d.addFromCallerPath(word)
 			case variable == "":
 				d.add(word)
 			}
@@ -64,7 +64,7 @@ func (d *dependencies) scan(text, dir string) {
 }
 
 // addFromCallerPath adds the program name if it is in the caller's PATH but not in the nodes' default PATH.
-func (d *dependencies) lookUp(name string) {
+func (d *dependencyScanner) addFromCallerPath(name string) {
 	if d.seen[name] {
 		return
 	}
@@ -86,7 +86,7 @@ func (d *dependencies) lookUp(name string) {
 
 // add adds path if it is a program, a library, a directory of either, or an installation prefix. Other files may be the
 // user's data, and are mounted only if the scenario lists them under "show".
-func (d *dependencies) add(path string) {
+func (d *dependencyScanner) add(path string) {
 	path = filepath.Clean(strings.TrimSuffix(path, "/*")) // a Java class path may end in /*
 	top, _, _ := strings.Cut(strings.TrimPrefix(path, "/"), "/")
 	// each node has its own copy of these directories
@@ -97,9 +97,9 @@ func (d *dependencies) add(path string) {
 	st, err := os.Stat(path)
 	switch {
 	case err != nil:
-	case st.IsDir() && isPrefix(path):
+	case st.IsDir() && isInstallPrefix(path):
 		d.show = append(d.show, path)
-	case st.IsDir() && isBin(path):
+	case st.IsDir() && isBinDir(path):
 		d.show = append(d.show, path)
 		d.add(filepath.Dir(path))
 	case st.IsDir() && strings.HasPrefix(filepath.Base(path), "lib") && hasLibraries(path),
@@ -110,13 +110,13 @@ func (d *dependencies) add(path string) {
 	}
 }
 
-func (d *dependencies) addProgram(path string) {
+func (d *dependencyScanner) addProgram(path string) {
 	needs, err := Inspect(path)
 	if err != nil && len(needs) == 0 {
 		return
 	}
 	d.show = append(append(d.show, path), needs...)
-	if dir := filepath.Dir(path); isBin(dir) {
+	if dir := filepath.Dir(path); isBinDir(dir) {
 		d.add(filepath.Dir(dir))
 	}
 	if real, err := filepath.EvalSymlinks(path); err == nil {
@@ -127,7 +127,7 @@ func (d *dependencies) addProgram(path string) {
 		return
 	}
 	defer f.Close()
-	if text, _ := io.ReadAll(io.LimitReader(f, maxScript)); bytes.HasPrefix(text, []byte("#!")) {
+	if text, _ := io.ReadAll(io.LimitReader(f, maxScriptBytes)); bytes.HasPrefix(text, []byte("#!")) {
 		d.scan(string(text[2:]), filepath.Dir(path))
 	}
 }
@@ -141,12 +141,12 @@ func hasLibraries(dir string) bool {
 	return slices.ContainsFunc(entries, func(e os.DirEntry) bool { return isLibrary(e.Name()) })
 }
 
-func isBin(dir string) bool { return filepath.Base(dir) == "bin" || filepath.Base(dir) == "sbin" }
+func isBinDir(dir string) bool { return filepath.Base(dir) == "bin" || filepath.Base(dir) == "sbin" }
 
 // isInstallPrefix reports whether dir is the installation directory of one product or environment. Such a directory
 // holds programs and their libraries, as a conda environment, a virtualenv, a JDK and most release archives do. A home
 // directory is not a prefix.
-func isPrefix(dir string) bool {
+func isInstallPrefix(dir string) bool {
 	has := func(names ...string) bool {
 		return slices.ContainsFunc(names, func(name string) bool {
 			_, err := os.Stat(filepath.Join(dir, name))

@@ -15,19 +15,19 @@ const (
 
 // An elfObject holds the parts of an ELF file that the kernel and the dynamic loader read. Neither reads section
 // headers, which packers and tools such as patchelf remove or damage.
-type object struct {
+type elfObject struct {
 	machine elf.Machine
 	class   elf.Class
 	loader  string                  // PT_INTERP; "" for a static program
 	dynamic map[elf.DynTag][]string // DT_NEEDED, DT_RPATH and DT_RUNPATH, as far as they can be read
 }
 
-func readObject(r io.ReaderAt) (*object, error) {
+func readObject(r io.ReaderAt) (*elfObject, error) {
 	f, err := elf.NewFile(withoutSections{r})
 	if err != nil {
 		return nil, err
 	}
-	o := &object{machine: f.Machine, class: f.Class}
+	o := &elfObject{machine: f.Machine, class: f.Class}
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_INTERP && o.loader == "" {
 			o.loader = stringAt(p, 0)

@@ -68,7 +68,7 @@ func NewDialer() *client.Dialer {
 			}
 			l := &execClient{argv: argv, endpoints: to.Endpoints, nodes: to.Nodes, launch: to.Start}
 			l.isolation = to.Settings[catalog.Isolation]
-			l.current = to.CurrentAddr
+			l.currentAddr = to.CurrentAddr
 			if l.launch == nil {
 				l.launch = (*exec.Cmd).Start
 			}
@@ -77,28 +77,28 @@ func NewDialer() *client.Dialer {
 			}
 			return l, l.start() // start the process early, because an interpreter is slow to start
 		},
-		Most: mostPrograms,
+		Most: maxFinalReadClients,
 	}
 }
 
 // maxFinalReadClients limits the number of client programs that do the reads at the end of a run.
-const mostPrograms = 8
+const maxFinalReadClients = 8
 
 // An execClient sends operations through one process of the user's client program.
 type execClient struct {
-	argv      []string
-	isolation string
-	endpoints []workload.Endpoint
-	nodes     func() []workload.Node
-	current   func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
-	launch    func(*exec.Cmd) error
-	cmd       *exec.Cmd // nil while the program is not running
-	in        io.WriteCloser
-	out       chan []byte // the lines of standard output; closed at EOF
-	last      *lastLines  // keeps the end of the program's standard error
-	greeted   bool        // whether the warm-up request has been sent
-	pending   int         // the number of requests that have no reply yet
-	lastReply time.Time   // the time of the last reply, or of the warm-up request
+	argv        []string
+	isolation   string
+	endpoints   []workload.Endpoint
+	nodes       func() []workload.Node
+	currentAddr func(addr string) string // returns a node's current address; see [workload.Cluster.CurrentAddr]
+	launch      func(*exec.Cmd) error
+	cmd         *exec.Cmd // nil while the program is not running
+	stdin       io.WriteCloser
+	replies     chan []byte // the lines of standard output; closed at EOF
+	stderr      *stderrTail // keeps the end of the program's standard error
+	warmupSent  bool        // whether the warm-up request has been sent
+	pending     int         // the number of requests that have no reply yet
+	lastReply   time.Time   // the time of the last reply, or of the warm-up request
 }
 
 // start starts the client program. Its standard error goes to the load generator's log.
@@ -113,9 +113,9 @@ func (l *execClient) start() error {
 	nodes, _ := json.Marshal(l.nodes()) // these values cannot fail to encode
 	cmd.Env = append(os.Environ(), "PYTHONUNBUFFERED=1", "BROWNOUT_NODES="+string(nodes),
 		"BROWNOUT_ADDRS="+strings.Join(addrs, ","))
-	l.last = &lastLines{log: secret.NewWriter(os.Stderr)}
-	cmd.Stderr = l.last
-	own(cmd)
+	l.stderr = &stderrTail{log: secret.NewWriter(os.Stderr)}
+	cmd.Stderr = l.stderr
+	killOnExit(cmd)
 	in, err := cmd.StdinPipe()
 	if err != nil {
 		return err
@@ -127,40 +127,40 @@ func (l *execClient) start() error {
 	if err := l.launch(cmd); err != nil {
 		return fmt.Errorf("%s: %w", history.ClientUnstarted, err)
 	}
-	ordinary(cmd.Process.Pid)
+	dropRealtimePriority(cmd.Process.Pid)
 	answers := make(chan []byte, 16)
 	go func() {
 		defer close(answers)
 		scan := bufio.NewScanner(out)
-		scan.Buffer(nil, longestLine)
+		scan.Buffer(nil, maxReplyBytes)
 		for scan.Scan() {
 			answers <- append([]byte(nil), scan.Bytes()...)
 		}
 	}()
 	l.cmd = cmd
-	l.in = in
-	l.out = answers
+	l.stdin = in
+	l.replies = answers
 	l.pending = 0
-	l.greeted = false
+	l.warmupSent = false
 	return nil
 }
 
 // sendWarmup sends the warm-up request, unless this process has already received it.
-func (l *execClient) hello(addr string) {
-	if l.greeted {
+func (l *execClient) sendWarmup(addr string) {
+	if l.warmupSent {
 		return
 	}
-	l.greeted = true
+	l.warmupSent = true
 	l.pending = 1
 	l.lastReply = time.Now()
 	// If the program has already exited, reading its reply reports that.
 	_ = l.send(request{
-		Op: history.Get, Key: helloKey, Node: l.node(addr), Addr: addr, TimeoutMS: warmWithin.Milliseconds(),
+		Op: history.Get, Key: warmupKey, Node: l.nodeName(addr), Addr: addr, TimeoutMS: warmupTimeout.Milliseconds(),
 	})
 }
 
 // nodeName returns the name of the node at addr, or "".
-func (l *execClient) node(addr string) string {
+func (l *execClient) nodeName(addr string) string {
 	for _, e := range l.endpoints {
 		if e.Addr == addr {
 			return e.Node
@@ -171,33 +171,33 @@ func (l *execClient) node(addr string) string {
 
 // warmupKey is the key that each client program reads once when it starts. This keeps an interpreter's startup time out
 // of the target's measured latency.
-const helloKey = "brownout-hello"
+const warmupKey = "brownout-hello"
 
 // warmupTimeout is how long a client program may take for its first reply.
-const warmWithin = 20 * time.Second
+const warmupTimeout = 20 * time.Second
 
 // Start implements [client.Starter]. It waits for the program's reply to the warm-up request.
 func (l *execClient) Start(ctx context.Context, addr string) error {
-	l.hello(addr)
-	ctx, cancel := context.WithTimeout(ctx, warmWithin)
+	l.sendWarmup(addr)
+	ctx, cancel := context.WithTimeout(ctx, warmupTimeout)
 	defer cancel()
 	select {
-	case line, ok := <-l.out:
+	case line, ok := <-l.replies:
 		if !ok {
-			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", l.exited(), helloKey)
+			return fmt.Errorf("%w; its first request, in every workload, is a get of %s", l.exitError(), warmupKey)
 		}
 		l.pending--
 		l.lastReply = time.Now()
-		_, err := l.attempt(line, history.Request{Kind: history.Get})
+		_, err := l.parseReply(line, history.Request{Kind: history.Get})
 		return err
 	case <-ctx.Done():
 		return fmt.Errorf("the client program did not reply within %v: "+
-			"it must write and flush one line for each line that it reads", warmWithin)
+			"it must write and flush one line for each line that it reads", warmupTimeout)
 	}
 }
 
 func (l *execClient) send(q request) error {
-	q.Addr = l.current(q.Addr)
+	q.Addr = l.currentAddr(q.Addr)
 	q.Nodes = l.nodes()
 	q.Isolation = l.isolation
 	for _, n := range q.Nodes {
@@ -207,17 +207,17 @@ func (l *execClient) send(q request) error {
 	}
 	b, err := json.Marshal(q)
 	if err == nil {
-		_, err = l.in.Write(append(b, '\n'))
+		_, err = l.stdin.Write(append(b, '\n'))
 	}
 	return err
 }
 
 // maxReplyBytes is the longest reply line. It fits an escaped value of the maximum size.
-const longestLine = 8 << 20
+const maxReplyBytes = 8 << 20
 
 // Close implements [client.Caller].
 func (l *execClient) Close() error {
-	l.end(0)
+	l.stop(0)
 	return nil
 }
 
@@ -226,31 +226,31 @@ const exitGrace = time.Second
 
 // stop closes the program's input and kills the program if it does not exit within grace. It returns the exit status
 // and the end of the program's standard error.
-func (l *execClient) end(within time.Duration) string {
+func (l *execClient) stop(grace time.Duration) string {
 	if l.cmd == nil {
 		return ""
 	}
-	l.in.Close()
+	l.stdin.Close()
 	program := l.cmd.Process
 	// Kill fails harmlessly if the program has already exited.
-	late := time.AfterFunc(within, func() { _ = program.Kill() })
-	for range l.out {
+	killTimer := time.AfterFunc(grace, func() { _ = program.Kill() })
+	for range l.replies {
 	}
 	err := l.cmd.Wait()
-	late.Stop()
+	killTimer.Stop()
 	l.cmd = nil
 	text := "exit code 0"
 	if err != nil {
 		text = err.Error()
 	}
-	if last := l.last.String(); last != "" {
+	if last := l.stderr.String(); last != "" {
 		text += ": " + last
 	}
 	return text
 }
 
-func (l *execClient) exited() error {
-	return fmt.Errorf("%s: %s", history.ClientExited, l.end(exitGrace))
+func (l *execClient) exitError() error {
+	return fmt.Errorf("%s: %s", history.ClientExited, l.stop(exitGrace))
 }
 
 // Supports implements [client.Extender]: the program receives every operation.
@@ -263,53 +263,53 @@ func (l *execClient) Call(ctx context.Context, addr string, deadline time.Time, 
 			return client.Attempt{Result: client.Refused, Err: err}
 		}
 	}
-	l.hello(addr)
+	l.sendWarmup(addr)
 	q := request{
-		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.node(addr),
+		Op: req.Kind, Key: req.Key, Value: req.Value, Expect: req.Expect, Data: req.Data, Node: l.nodeName(addr),
 		Addr:      addr,
 		TimeoutMS: max(1, time.Until(deadline).Milliseconds()),
 	}
-	if l.pending > 0 && time.Since(l.lastReply) > hungAfter {
-		l.end(0)
+	if l.pending > 0 && time.Since(l.lastReply) > hangTimeout {
+		l.stop(0)
 		return client.Attempt{
 			Result: client.Never,
-			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientSilent, hungAfter), Broken: true,
+			Err:    fmt.Errorf("%s for %v and is restarted", history.ClientSilent, hangTimeout), Broken: true,
 		}
 	}
 	// An unsolicited line would be taken for the next reply, and make the store look incorrect.
-	if l.pending == 0 && len(l.out) > 0 {
-		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.out), 100))
-		l.end(0)
+	if l.pending == 0 && len(l.replies) > 0 {
+		err := fmt.Errorf("%s %q without a request", history.ClientGarbled, secret.Cut(string(<-l.replies), 100))
+		l.stop(0)
 		return client.Attempt{Result: client.Refused, Err: err}
 	}
 	if err := l.send(q); err != nil {
-		return client.Attempt{Result: client.Maybe, Err: l.exited()}
+		return client.Attempt{Result: client.Maybe, Err: l.exitError()}
 	}
-	return l.read(ctx, deadline, req)
+	return l.awaitReply(ctx, deadline, req)
 }
 
 // hangTimeout is how long a client program may stay silent with a request pending before it is restarted.
-const hungAfter = 15 * time.Second
+const hangTimeout = 15 * time.Second
 
 // awaitReply waits for the reply to the latest request. It discards late replies to earlier requests.
-func (l *execClient) read(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
+func (l *execClient) awaitReply(ctx context.Context, deadline time.Time, req history.Request) client.Attempt {
 	timer := time.NewTimer(time.Until(deadline))
 	defer timer.Stop()
 	l.pending++
 	for {
 		select {
-		case line, ok := <-l.out:
+		case line, ok := <-l.replies:
 			if !ok {
 				return client.Attempt{
 					Result: client.Maybe,
-					Err:    l.exited(),
+					Err:    l.exitError(),
 				}
 			}
 			l.pending--
 			l.lastReply = time.Now()
-			a, err := l.attempt(line, req)
+			a, err := l.parseReply(line, req)
 			if err != nil { // after a garbled line, replies can no longer be matched to requests
-				l.end(0)
+				l.stop(0)
 				return client.Attempt{Result: client.Maybe, Err: err}
 			}
 			if l.pending > 0 {
@@ -324,15 +324,15 @@ func (l *execClient) read(ctx context.Context, deadline time.Time, req history.R
 }
 
 // parseReply converts a reply line to the result of an attempt.
-func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, error) {
+func (l *execClient) parseReply(line []byte, req history.Request) (client.Attempt, error) {
 	var a response
 	if err := json.Unmarshal(line, &a); err != nil {
 		return client.Attempt{}, fmt.Errorf("%s %q, which is not a JSON object of the protocol",
 			history.ClientGarbled, secret.Cut(string(line), 100))
 	}
-	why := errors.New(a.Error)
+	reason := errors.New(a.Error)
 	if a.Error == "" {
-		why = fmt.Errorf("the client program reported %s without an error message", a.Outcome)
+		reason = fmt.Errorf("the client program reported %s without an error message", a.Outcome)
 	}
 	var rep history.Reply
 	for _, n := range l.nodes() {
@@ -350,29 +350,29 @@ func (l *execClient) attempt(line []byte, req history.Request) (client.Attempt, 
 		}
 		return client.Attempt{Reply: rep}, nil
 	case Abort:
-		why = fmt.Errorf("%w: %w", history.ErrAborted, why)
-		return client.Attempt{Result: client.Refused, Reply: rep, Err: why}, nil
+		reason = fmt.Errorf("%w: %w", history.ErrAborted, reason)
+		return client.Attempt{Result: client.Refused, Reply: rep, Err: reason}, nil
 	case history.Unknown:
-		return client.Attempt{Result: client.Maybe, Reply: rep, Err: why}, nil
+		return client.Attempt{Result: client.Maybe, Reply: rep, Err: reason}, nil
 	case history.Fail:
 		for _, e := range l.endpoints {
-			if e.Node == a.Leader || l.current(e.Addr) == a.Leader {
-				return client.Attempt{Result: client.Moved, To: e.Addr, Reply: rep, Err: why}, nil
+			if e.Node == a.Leader || l.currentAddr(e.Addr) == a.Leader {
+				return client.Attempt{Result: client.Moved, To: e.Addr, Reply: rep, Err: reason}, nil
 			}
 		}
-		return client.Attempt{Result: client.Never, Reply: rep, Err: why}, nil
+		return client.Attempt{Result: client.Never, Reply: rep, Err: reason}, nil
 	}
 	return client.Attempt{}, fmt.Errorf("%s with outcome %q; want ok, fail or unknown", history.ClientGarbled, a.Outcome)
 }
 
 // A stderrTail forwards a program's standard error to the log and keeps the last 4 KiB.
-type lastLines struct {
+type stderrTail struct {
 	mu   sync.Mutex
 	tail []byte
 	log  *secret.Writer
 }
 
-func (l *lastLines) Write(b []byte) (int, error) {
+func (l *stderrTail) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.tail = append(l.tail, b...)
@@ -382,17 +382,17 @@ func (l *lastLines) Write(b []byte) (int, error) {
 
 // String returns the last line, and as many earlier lines as fit into an operation's error message. It omits earlier
 // lines that are indented, because those are the frames of a stack trace.
-func (l *lastLines) String() string {
+func (l *stderrTail) String() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	const room = 150
+	const maxLen = 150
 	lines := strings.Split(strings.TrimSpace(string(l.tail)), "\n")
 	text := strings.TrimSpace(lines[len(lines)-1])
 	for _, line := range slices.Backward(lines[:len(lines)-1]) {
 		if line == "" || line[0] == ' ' || line[0] == '\t' {
 			continue
 		}
-		if len(line)+len(text) > room {
+		if len(line)+len(text) > maxLen {
 			break
 		}
 		text = line + " " + text

@@ -33,7 +33,7 @@ func dialShell(t *testing.T, script string) workload.Client {
 	return c
 }
 
-func TestWhatAClientProgramSays(t *testing.T) {
+func TestClientProgramOutputDeterminesOutcome(t *testing.T) {
 	const hello = `read x; echo '{"outcome":"ok"}'; `
 	v7 := "v7"
 	for _, tt := range []struct {
@@ -80,7 +80,7 @@ func TestWhatAClientProgramSays(t *testing.T) {
 	}
 }
 
-func TestDataPassesThrough(t *testing.T) {
+func TestClientProgramReceivesAndReturnsData(t *testing.T) {
 	c := dialShell(t, `while read x; do echo '{"outcome":"ok","data": '"$x"'}'; done`)
 	got := c.Do(t.Context(), history.Request{Kind: "add", Key: "k", Data: `{"element":7}`})
 	if want := `{"op":"add","key":"k","data":{"element":7},`; !strings.HasPrefix(string(got.Data), want) {
@@ -89,7 +89,7 @@ func TestDataPassesThrough(t *testing.T) {
 }
 
 // After a request times out, the client must discard its late reply and not return it for the next request.
-func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
+func TestLateReplyIsNotReturnedForNextRequest(t *testing.T) {
 	release := filepath.Join(t.TempDir(), "release")
 	c := dialShell(t, `n=0; while read x; do n=$((n+1))
 		while [ $n = 2 ] && [ ! -e `+release+` ]; do sleep 0.01; done
@@ -97,8 +97,8 @@ func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	if err := c.(workload.Warmer).Warm(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	get := func(within time.Duration) history.Reply {
-		ctx, cancel := context.WithTimeout(t.Context(), within)
+	get := func(timeout time.Duration) history.Reply {
+		ctx, cancel := context.WithTimeout(t.Context(), timeout)
 		defer cancel()
 		return c.Do(ctx, history.Request{Kind: history.Get, Key: "k"})
 	}
@@ -113,7 +113,7 @@ func TestAnAnswerThatComesLateIsNotTakenForTheNext(t *testing.T) {
 	}
 }
 
-func TestAProgramThatSaysNothingFailsTheStart(t *testing.T) {
+func TestWarmupFailsIfClientProgramExitsWithoutReply(t *testing.T) {
 	c := dialShell(t, `exec 1>&-; echo 'I need a terminal' >&2; exit 1`)
 	err := c.(workload.Warmer).Warm(t.Context())
 	if err == nil || !strings.Contains(err.Error(), "I need a terminal; its first request") {
@@ -121,7 +121,7 @@ func TestAProgramThatSaysNothingFailsTheStart(t *testing.T) {
 	}
 }
 
-func TestTheClientProgramChoosesTheNode(t *testing.T) {
+func TestClientProgramCanChooseTheNode(t *testing.T) {
 	needs.Host(t, needs.Program("sh"))
 	argv, _ := json.Marshal([]string{"sh", "-c", `while read x; do case "$BROWNOUT_ADDRS $x" in
 		*'"put"'*) echo '{"outcome":"fail","leader":"n2","node":"n1"}';;

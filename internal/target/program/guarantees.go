@@ -26,10 +26,10 @@ var Declarable = []kind.Setting{
 		Words: []string{"read_uncommitted", "read_committed", "snapshot_isolation", "serializable", "strict_serializable"},
 		Doc:   "isolation level of transactions; the workload txn is judged by it unless expect names one",
 	},
-	declarable("watch"), declarable("lease"), declarable("stream"), declarable("queue"),
+	workloadGuaranteeSetting("watch"), workloadGuaranteeSetting("lease"), workloadGuaranteeSetting("stream"), workloadGuaranteeSetting("queue"),
 }
 
-func declarable(workload string) kind.Setting {
+func workloadGuaranteeSetting(workload string) kind.Setting {
 	return kind.Setting{
 		Name: workload, Form: kind.Word, Words: []string{"always", "unless_power_loss", "none"},
 		Doc: "when the guarantees that the workload " + workload + " checks hold",

@@ -16,7 +16,7 @@ import (
 //
 // Once a node has been healthy, its check is polled like any other probe, so that the schedule does not inflate
 // recovery times.
-func (t *Target) firstHealthy(ctx context.Context, n *cluster.Node) error {
+func (t *Target) checkInitialHealth(ctx context.Context, n *cluster.Node) error {
 	q := t.p.Ready
 	if q.Health == nil || !q.Health.Awaited {
 		return nil
@@ -24,15 +24,15 @@ func (t *Target) firstHealthy(ctx context.Context, n *cluster.Node) error {
 	if _, passed := t.wasHealthy.Load(n.Name()); passed {
 		return nil
 	}
-	t.polls.mu.Lock()
+	t.prober.mu.Lock()
 	// This is about the node's start time, because the cluster polls such a node from its start.
-	started := t.polls.of(n, readyProbe).created
-	t.polls.mu.Unlock()
+	started := t.prober.stateOf(n, readyProbe).created
+	t.prober.mu.Unlock()
 	if first := q.Health.Pause(0); time.Since(started) < first {
 		return fmt.Errorf("as in Docker, its first health check runs %v after its start", first)
 	}
-	failed := func(s sample) bool { return s.err != nil }
-	s := t.polls.run(ctx, n, readyProbe, q, func(s sample) time.Duration {
+	failed := func(s probeResult) bool { return s.err != nil }
+	s := t.prober.run(ctx, n, readyProbe, q, func(s probeResult) time.Duration {
 		if failed(s) {
 			return q.Health.Pause(s.at.Sub(started))
 		}
@@ -42,7 +42,7 @@ func (t *Target) firstHealthy(ctx context.Context, n *cluster.Node) error {
 		t.wasHealthy.Store(n.Name(), true)
 	} else if ctx.Err() == nil {
 		asked := strings.Join(ExpandAll(q.Command, n), " ")
-		t.polls.record(n, Answer{Probe: readyProbe, Asked: asked, Raw: string(s.out), Err: s.err})
+		t.prober.record(n, Answer{Probe: readyProbe, Asked: asked, Raw: string(s.out), Err: s.err})
 	}
 	return s.err
 }

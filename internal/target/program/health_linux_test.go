@@ -12,12 +12,12 @@ import (
 	"brownout/internal/plan"
 )
 
-func TestAnAwaitedHealthCheckKeepsItsScheduleUntilItPasses(t *testing.T) {
+func TestAwaitedHealthCheckFollowsDockerScheduleUntilItPasses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		health := &plan.HealthSchedule{Interval: 5 * time.Second, Awaited: true}
 		target := &Target{p: plan.Program{Ready: plan.Question{Command: []string{}, Health: health}}}
 		n := new(cluster.Node) // this node cannot run a command, so the test supplies the results
-		result := func(err error) { target.polls.of(n, readyProbe).last = sample{at: time.Now(), err: err} }
+		result := func(err error) { target.prober.stateOf(n, readyProbe).last = probeResult{at: time.Now(), err: err} }
 
 		result(nil) // a check that passed against a temporary server
 		if err := target.Ready(t.Context(), n); !strings.Contains(fmt.Sprint(err), "first health check runs 5s after") {
@@ -28,18 +28,18 @@ func TestAnAwaitedHealthCheckKeepsItsScheduleUntilItPasses(t *testing.T) {
 		failure := errors.New("no socket")
 		result(failure)
 		time.Sleep(4 * time.Second)
-		if err := target.firstHealthy(t.Context(), n); err != failure {
+		if err := target.checkInitialHealth(t.Context(), n); err != failure {
 			t.Fatalf("between two checks: %v, want the last result", err)
 		}
 
 		time.Sleep(time.Second)
 		result(nil)
-		if err := target.firstHealthy(t.Context(), n); err != nil {
+		if err := target.checkInitialHealth(t.Context(), n); err != nil {
 			t.Fatalf("after a check has passed: %v", err)
 		}
 
-		clear(target.polls.all) // simulate a restart
-		if err := target.firstHealthy(t.Context(), n); err != nil {
+		clear(target.prober.states) // simulate a restart
+		if err := target.checkInitialHealth(t.Context(), n); err != nil {
 			t.Errorf("after a restart, the schedule applies again: %v", err)
 		}
 	})

@@ -14,23 +14,23 @@ import (
 
 // findInImage finds a program in an image as a node would: it searches PATH for a bare name, and resolves symlinks with
 // the image as the root. It returns the program's path inside the node and its path on this host.
-func inImage(image, name, path string) (inside, file string, err error) {
+func findInImage(image, name, path string) (inside, file string, err error) {
 	root, err := os.Open(image)
 	if err != nil {
 		return "", "", err
 	}
 	defer root.Close()
-	places := []string{name}
+	candidates := []string{name}
 	where := ""
 	if !strings.Contains(name, "/") {
 		path = cmp.Or(path, cluster.SearchPath)
-		places = nil
+		candidates = nil
 		where = " in " + path
 		for _, dir := range filepath.SplitList(path) {
-			places = append(places, filepath.Join(dir, name))
+			candidates = append(candidates, filepath.Join(dir, name))
 		}
 	}
-	for _, inside := range places {
+	for _, inside := range candidates {
 		fd, err := unix.Openat2(int(root.Fd()), inside, &unix.OpenHow{Flags: unix.O_PATH | unix.O_CLOEXEC, Resolve: unix.RESOLVE_IN_ROOT})
 		if err != nil {
 			continue

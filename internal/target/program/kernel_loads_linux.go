@@ -14,7 +14,7 @@ import (
 // some invalid ELF headers.
 //
 // No instruction of the program runs. The traced child stops at the end of execve(2), and is killed there.
-func kernelLoads(path string) (interpreters []string, executes bool) {
+func tryExec(path string) (interpreters []string, executes bool) {
 	runtime.LockOSThread() // this thread is the tracer, and the child dies with it
 	defer runtime.UnlockOSThread()
 	child, err := os.StartProcess(path, []string{path}, &os.ProcAttr{

@@ -2,4 +2,4 @@
 
 package program
 
-func kernelLoads(string) (interpreters []string, executes bool) { return nil, false }
+func tryExec(string) (interpreters []string, executes bool) { return nil, false }

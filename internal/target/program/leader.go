@@ -14,13 +14,13 @@ import (
 )
 
 // leaderWords are the responses with which a node reports that it is the leader.
-var leads = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
+var leaderWords = []string{"leader", "master", "primary", "leading", "active", "true", "t", "yes"}
 
 // parseRole interprets the response of nodes[me] to the leader probe. The response is a role, or the leader's name,
 // number or address.
-func roleOf(answer string, me int, nodes []Place) (role, leader string) {
+func parseRole(answer string, me int, nodes []Place) (role, leader string) {
 	text := strings.Trim(strings.ToLower(strings.TrimSpace(answer)), `"`)
-	named := func(name string) bool { return mentions(text, strings.ToLower(name)) }
+	named := func(name string) bool { return containsWord(text, strings.ToLower(name)) }
 	at := slices.IndexFunc(nodes, func(n Place) bool {
 		return !n.Auxiliary && (text == fmt.Sprint(n.Number) || named(n.IP.String()) || named(n.Name))
 	})
@@ -30,7 +30,7 @@ func roleOf(answer string, me int, nodes []Place) (role, leader string) {
 		})
 	}
 	switch {
-	case at == me || slices.Contains(leads, text):
+	case at == me || slices.Contains(leaderWords, text):
 		return cluster.RoleLeader, nodes[me].Name
 	case at >= 0:
 		return cluster.RoleFollower, nodes[at].Name
@@ -41,7 +41,7 @@ func roleOf(answer string, me int, nodes []Place) (role, leader string) {
 // fixedRole returns the role of nodes[me] if the scenario names the primaries.
 func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
 	for _, w := range selector.Parse(primaries).Words {
-		for _, n := range scope(w.Text, nodes) {
+		for _, n := range nodesInScope(w.Text, nodes) {
 			if n.Name == nodes[me].Name {
 				return cluster.RoleLeader, n.Name
 			}
@@ -56,8 +56,8 @@ func fixedRole(primaries string, me int, nodes []Place) (role, leader string) {
 
 // extractAnswer returns the part of a response that the probe's field and match select. If the regular expression has
 // no capture group, a match yields "true". ok is false if the expression does not match.
-func extract(response []byte, q plan.Question) (text string, ok bool, err error) {
-	if text, err = fieldOf(response, q.Field); err != nil || q.Match == "" {
+func extractAnswer(response []byte, q plan.Question) (text string, ok bool, err error) {
+	if text, err = jsonField(response, q.Field); err != nil || q.Match == "" {
 		return text, true, err
 	}
 	re, err := regexp.Compile("(?m)" + q.Match)
@@ -75,27 +75,27 @@ func extract(response []byte, q plan.Question) (text string, ok bool, err error)
 }
 
 // containsWord reports whether text contains word as a whole word. For example, 10.77.0.12 does not contain 10.77.0.1.
-func mentions(text, word string) bool {
+func containsWord(text, word string) bool {
 	for from := 0; ; {
 		i := strings.Index(text[from:], word)
 		if i < 0 {
 			return false
 		}
 		begin, end := from+i, from+i+len(word)
-		if (begin == 0 || !wordByte(text[begin-1])) && (end == len(text) || !wordByte(text[end])) {
+		if (begin == 0 || !isWordByte(text[begin-1])) && (end == len(text) || !isWordByte(text[end])) {
 			return true
 		}
 		from = end
 	}
 }
 
-func wordByte(b byte) bool {
+func isWordByte(b byte) bool {
 	return b >= 'a' && b <= 'z' || b >= '0' && b <= '9' || b == '.' || b == '_' || b == '-'
 }
 
 // jsonField returns the value at a dotted path, such as status.leader, in a JSON document. It returns the whole text if
 // field is "".
-func fieldOf(text []byte, field string) (string, error) {
+func jsonField(text []byte, field string) (string, error) {
 	if field == "" {
 		return string(text), nil
 	}

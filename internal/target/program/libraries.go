@@ -13,19 +13,19 @@ import (
 )
 
 // nativeMachines maps a host's GOARCH to the ELF architectures that it runs without an emulator.
-var machines = map[string][]elf.Machine{
+var nativeMachines = map[string][]elf.Machine{
 	"amd64": {elf.EM_X86_64, elf.EM_386}, "arm64": {elf.EM_AARCH64}, "riscv64": {elf.EM_RISCV},
 	"ppc64le": {elf.EM_PPC64}, "s390x": {elf.EM_S390}, "loong64": {elf.EM_LOONGARCH}, "386": {elf.EM_386},
 	"arm": {elf.EM_ARM},
 }
 
 // sharedLibraries returns the loader and the shared libraries of an ELF program.
-func libraries(path string, f *os.File, libraryPath []string) ([]string, error) {
+func sharedLibraries(path string, f *os.File, libraryPath []string) ([]string, error) {
 	program, err := readObject(f)
 	if err != nil {
 		return nil, formatError{fmt.Errorf("%s is a damaged ELF file (%w); download or build it again", path, err)}
 	}
-	if here := machines[runtime.GOARCH]; here != nil && !slices.Contains(here, program.machine) {
+	if here := nativeMachines[runtime.GOARCH]; here != nil && !slices.Contains(here, program.machine) {
 		return nil, formatError{fmt.Errorf("%s is for %s, and this host is %s",
 			path, strings.TrimPrefix(program.machine.String(), "EM_"), runtime.GOARCH)}
 	}
@@ -45,7 +45,7 @@ func libraries(path string, f *os.File, libraryPath []string) ([]string, error) 
 		libraryPath: libraryPath, systemDirs: systemDirs(program.loader), seen: map[string]bool{},
 		found: []string{program.loader}, inexact: len(libraryPath) > 0 || !isSystemLoader(program.loader),
 	}
-	s.follow(real, program, nil)
+	s.addNeeded(real, program, nil)
 	if s.missing != "" && !s.inexact {
 		err = fmt.Errorf("%s needs the library %s, which this host does not have; ldd %[1]s shows all", path, s.missing)
 	}
@@ -64,9 +64,9 @@ type librarySearch struct {
 
 // addNeeded finds the libraries that the file at path needs, recursively. rpath holds the DT_RPATH directories of the
 // files that load this file.
-func (s *librarySearch) follow(path string, file *object, rpath []string) {
-	rpath = append(s.dirs(path, file.dynamic[elf.DT_RPATH]), rpath...)
-	dirs := slices.Concat(s.dirs(path, file.dynamic[elf.DT_RUNPATH]), rpath, s.libraryPath, s.systemDirs)
+func (s *librarySearch) addNeeded(path string, file *elfObject, rpath []string) {
+	rpath = append(s.expandDirs(path, file.dynamic[elf.DT_RPATH]), rpath...)
+	dirs := slices.Concat(s.expandDirs(path, file.dynamic[elf.DT_RUNPATH]), rpath, s.libraryPath, s.systemDirs)
 	for _, name := range file.dynamic[elf.DT_NEEDED] {
 		if s.seen[name] {
 			continue
@@ -74,11 +74,11 @@ func (s *librarySearch) follow(path string, file *object, rpath []string) {
 		s.seen[name] = true
 		places := dirs
 		if strings.Contains(name, "/") {
-			places = s.dirs(path, []string{filepath.Dir(name)})
+			places = s.expandDirs(path, []string{filepath.Dir(name)})
 		}
 		if found, library := openLibrary(filepath.Base(name), places, file); library != nil {
 			s.found = append(s.found, found)
-			s.follow(found, library, rpath)
+			s.addNeeded(found, library, rpath)
 		} else if !inLoaderCache(name) {
 			s.missing = cmp.Or(s.missing, name)
 		}
@@ -86,7 +86,7 @@ func (s *librarySearch) follow(path string, file *object, rpath []string) {
 }
 
 // expandDirs splits colon-separated search paths into directories, and replaces $ORIGIN with the directory of path.
-func (s *librarySearch) dirs(path string, lists []string) (dirs []string) {
+func (s *librarySearch) expandDirs(path string, lists []string) (dirs []string) {
 	origin := strings.NewReplacer("${ORIGIN}", filepath.Dir(path), "$ORIGIN", filepath.Dir(path))
 	for _, list := range lists {
 		for dir := range strings.SplitSeq(origin.Replace(list), ":") {
@@ -103,7 +103,7 @@ func (s *librarySearch) dirs(path string, lists []string) (dirs []string) {
 
 // openLibrary returns the first library called name in dirs that has the same architecture as importer. library is nil
 // if there is none.
-func openLibrary(name string, dirs []string, user *object) (path string, library *object) {
+func openLibrary(name string, dirs []string, importer *elfObject) (path string, library *elfObject) {
 	for _, dir := range dirs {
 		path := filepath.Join(dir, name)
 		f, err := os.Open(path)
@@ -112,7 +112,7 @@ func openLibrary(name string, dirs []string, user *object) (path string, library
 		}
 		library, err := readObject(f)
 		f.Close()
-		if err == nil && library.machine == user.machine && library.class == user.class {
+		if err == nil && library.machine == importer.machine && library.class == importer.class {
 			return path, library
 		}
 	}

@@ -13,14 +13,14 @@ import (
 const readyProbe, leaderProbe = "ready", "leader"
 
 // followerWords are the responses with which a node reports that it is not the leader, or knows no leader.
-var follows = []string{
+var followerWords = []string{
 	"", "follower", "slave", "replica", "standby", "secondary", "candidate", "learner", "observer", "following",
 	"looking", "passive", "backup", "false", "f", "no", "none", "null", "0",
 }
 
 // describeMismatch returns the error message for a response that does not match the probe's regular expression.
-func unmatched(probe string, q plan.Question, response []byte) string {
-	text, _ := fieldOf(response, q.Field) // a missing field is reported separately
+func describeMismatch(probe string, q plan.Question, response []byte) string {
+	text, _ := jsonField(response, q.Field) // a missing field is reported separately
 	head := fmt.Sprintf("target.%s.match `%s` does not match", probe, q.Match)
 	text = strings.TrimSpace(secret.Mask(text)) // mask secrets before truncation can split them
 	switch {
@@ -34,13 +34,13 @@ func unmatched(probe string, q plan.Question, response []byte) string {
 
 // describeUnrecognizedRole returns a message about a response to the leader probe that names no leader. It returns ""
 // if the response is one of followerWords.
-func unreadRole(q plan.Question, response []byte) string {
-	answer, matched, _ := extract(response, q)
+func describeUnrecognizedRole(q plan.Question, response []byte) string {
+	answer, matched, _ := extractAnswer(response, q)
 	answer = strings.TrimSpace(answer)
 	switch {
 	case !matched:
-		return unmatched(leaderProbe, q, response)
-	case slices.Contains(follows, strings.Trim(strings.ToLower(answer), `"`)):
+		return describeMismatch(leaderProbe, q, response)
+	case slices.Contains(followerWords, strings.Trim(strings.ToLower(answer), `"`)):
 		return ""
 	}
 	return fmt.Sprintf("target.leader got the answer %.200q, which is neither a role nor a node", secret.Mask(answer))
@@ -50,7 +50,7 @@ func unreadRole(q plan.Question, response []byte) string {
 // substrings of expr. The shorter line wins a tie.
 func nearestLine(text, expr string) (nearest string) {
 	expr = strings.ToLower(expr)
-	most := -1
+	maxShared := -1
 	for line := range strings.Lines(text) {
 		line = strings.TrimSpace(line)
 		lower := strings.ToLower(line)
@@ -60,8 +60,8 @@ func nearestLine(text, expr string) (nearest string) {
 				shared++
 			}
 		}
-		if line != "" && (shared > most || shared == most && len(line) < len(nearest)) {
-			most = shared
+		if line != "" && (shared > maxShared || shared == maxShared && len(line) < len(nearest)) {
+			maxShared = shared
 			nearest = line
 		}
 	}

@@ -35,18 +35,18 @@ type Place struct {
 // The names of the placeholders. A scalar placeholder expands to one value of a node. A list placeholder takes a
 // format, and applies it to several nodes.
 var (
-	words   = []string{"name", "number", "ip", "port", "addr", "group", "data"}
-	formats = []string{"peers", "others", "lines"}
+	scalarPlaceholders = []string{"name", "number", "ip", "port", "addr", "group", "data"}
+	listPlaceholders   = []string{"peers", "others", "lines"}
 )
 
 // placeholderPattern matches a placeholder such as {name}, {primary.ip} or {peers <ip>:7000}. It also matches a leading
 // $, which marks a shell variable, and doubled braces, which escape a placeholder.
-var placeholder = sync.OnceValue(func() *regexp.Regexp {
+var placeholderPattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`\$?\{?\{(?:[a-z][a-z0-9_-]*\.)?[a-z_]+( [^{}]*)?\}\}?`)
 })
 
 // formatFieldPattern matches a field such as <ip> in the format of a list placeholder.
-var inFormat = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
+var formatFieldPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`<([a-z]+)>`) })
 
 // Expand replaces the placeholders in text for nodes[me], or for a command that runs outside the nodes if me is -1.
 //
@@ -60,12 +60,12 @@ var inFormat = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(
 // JSON or scripts.
 func Expand(text string, me int, nodes []Place) (string, error) {
 	var failed error
-	out := placeholder().ReplaceAllStringFunc(text, func(m string) string {
+	out := placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
 			return m
 		}
 		if strings.HasPrefix(m, "{{") && strings.HasSuffix(m, "}}") {
-			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); foreign(word, nodes) {
+			if word, _, _ := strings.Cut(m[2:len(m)-2], " "); isOtherSyntax(word, nodes) {
 				return m
 			}
 			return m[1 : len(m)-1]
@@ -80,7 +80,7 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 			m = m[:len(m)-1]
 		}
 		word, format, _ := strings.Cut(m[1:len(m)-1], " ")
-		v, err := value(word, format, me, nodes)
+		v, err := placeholderValue(word, format, me, nodes)
 		if err != nil {
 			failed = err
 		}
@@ -91,7 +91,7 @@ func Expand(text string, me int, nodes []Place) (string, error) {
 
 // nodesInScope returns the nodes that a placeholder's prefix names. The prefix is a node, a group, a replica set or
 // "all".
-func scope(name string, nodes []Place) []Place {
+func nodesInScope(name string, nodes []Place) []Place {
 	isGroup := slices.ContainsFunc(nodes, func(n Place) bool { return n.Group == name })
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Place) bool {
 		if !isGroup && name != "" && n.Set == name {
@@ -103,23 +103,23 @@ func scope(name string, nodes []Place) []Place {
 
 // isOtherSyntax reports whether a dotted word in braces belongs to another language, like {log.dir}, and is not a
 // placeholder.
-func foreign(word string, nodes []Place) bool {
+func isOtherSyntax(word string, nodes []Place) bool {
 	prefix, word, dotted := strings.Cut(word, ".")
 	switch {
 	case !dotted:
 		return false
-	case !slices.Contains(words, word) && !slices.Contains(formats, word):
-		return !grouped(nodes) || len(scope(prefix, nodes)) == 0
+	case !slices.Contains(scalarPlaceholders, word) && !slices.Contains(listPlaceholders, word):
+		return !hasCustomGroups(nodes) || len(nodesInScope(prefix, nodes)) == 0
 	}
-	return !grouped(nodes) && len(scope(prefix, nodes)) == 0
+	return !hasCustomGroups(nodes) && len(nodesInScope(prefix, nodes)) == 0
 }
 
-func grouped(nodes []Place) bool {
+func hasCustomGroups(nodes []Place) bool {
 	return slices.ContainsFunc(nodes, func(n Place) bool { return n.Group != "" && n.Group != plan.StoreGroup })
 }
 
 // placeholderValue returns the text that one placeholder expands to.
-func value(whole, format string, me int, nodes []Place) (string, error) {
+func placeholderValue(whole, format string, me int, nodes []Place) (string, error) {
 	literal := "{" + strings.TrimSpace(whole+" "+format) + "}"
 	prefix, word, dotted := strings.Cut(whole, ".")
 	if !dotted {
@@ -129,50 +129,50 @@ func value(whole, format string, me int, nodes []Place) (string, error) {
 			prefix = nodes[me].Group
 		}
 	}
-	among := scope(prefix, nodes)
+	candidates := nodesInScope(prefix, nodes)
 	if !dotted && me >= 0 {
-		among = slices.DeleteFunc(among, func(n Place) bool { return n.Set != nodes[me].Set })
+		candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Set != nodes[me].Set })
 	}
-	listed := slices.Contains(formats, word)
+	isList := slices.Contains(listPlaceholders, word)
 	unknown := func(name string, known []string) error {
 		hint := cmp.Or(nearest.Hint(name, known), "want one of "+strings.Join(known, ", "))
 		return fmt.Errorf("unknown placeholder %s: %s; write {%[1]s} for the literal text", literal, hint)
 	}
 	switch {
-	case foreign(whole, nodes), format != "" && !listed:
+	case isOtherSyntax(whole, nodes), format != "" && !isList:
 		return literal, nil
-	case len(among) == 0:
+	case len(candidates) == 0:
 		var groups []string
 		for _, n := range nodes {
 			groups = append(groups, n.Group)
 		}
 		return "", unknown(prefix, slices.Compact(groups))
-	case listed && format == "":
+	case isList && format == "":
 		return "", fmt.Errorf("{%s} needs a format for each node, as in {%[1]s <ip>:7000}", whole)
-	case listed:
+	case isList:
 		if word == "others" && me >= 0 {
-			among = slices.DeleteFunc(among, func(n Place) bool { return n.Name == nodes[me].Name })
+			candidates = slices.DeleteFunc(candidates, func(n Place) bool { return n.Name == nodes[me].Name })
 		}
-		return list(word, format, among)
-	case !slices.Contains(words, word):
-		return "", unknown(word, slices.Concat(words, formats))
+		return formatNodes(word, format, candidates)
+	case !slices.Contains(scalarPlaceholders, word):
+		return "", unknown(word, slices.Concat(scalarPlaceholders, listPlaceholders))
 	case dotted:
-		return fact(word, among[0]), nil
+		return scalarValue(word, candidates[0]), nil
 	case me < 0:
-		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal, among[0].Name, word)
+		return "", fmt.Errorf("%s has no value outside a node; name one, as in {%s.%s}", literal, candidates[0].Name, word)
 	}
-	return fact(word, nodes[me]), nil
+	return scalarValue(word, nodes[me]), nil
 }
 
 // formatNodes expands a list placeholder: it applies format to each node and joins the results.
-func list(word, format string, nodes []Place) (text string, err error) {
+func formatNodes(word, format string, nodes []Place) (text string, err error) {
 	var parts []string
 	for _, n := range nodes {
-		parts = append(parts, inFormat().ReplaceAllStringFunc(format, func(m string) string {
-			if !slices.Contains(words, m[1:len(m)-1]) {
-				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m, strings.Join(words, ">, <"))
+		parts = append(parts, formatFieldPattern().ReplaceAllStringFunc(format, func(m string) string {
+			if !slices.Contains(scalarPlaceholders, m[1:len(m)-1]) {
+				err = fmt.Errorf("{%s %s}: %s is not one of <%s>", word, format, m, strings.Join(scalarPlaceholders, ">, <"))
 			}
-			return fact(m[1:len(m)-1], n)
+			return scalarValue(m[1:len(m)-1], n)
 		}))
 	}
 	if word == "lines" {
@@ -182,7 +182,7 @@ func list(word, format string, nodes []Place) (text string, err error) {
 }
 
 // scalarValue returns the value of a scalar placeholder for the node n.
-func fact(word string, n Place) string {
+func scalarValue(word string, n Place) string {
 	switch word {
 	case "name":
 		return n.Name
@@ -337,11 +337,11 @@ func expandConfig(argv []string, n *cluster.Node) []string {
 	return ExpandFor(argv, slices.Index(n.All(), n), places)
 }
 
-func expand(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
+func expandText(text string, n *cluster.Node) string { return expandConfig([]string{text}, n)[0] }
 
 // About makes the placeholders {node.name}, {node.ip}, ... in an action's command refer to the node called name.
 func About(text, name string) string {
-	for _, word := range words {
+	for _, word := range scalarPlaceholders {
 		text = strings.ReplaceAll(text, "{node."+word+"}", "{"+name+"."+word+"}")
 	}
 	return text

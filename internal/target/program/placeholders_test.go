@@ -8,7 +8,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-var three = []Place{
+var threeNodes = []Place{
 	{Name: "n1", Number: 1, IP: netip.MustParseAddr("10.77.0.1")},
 	{Name: "n2", Number: 2, IP: netip.MustParseAddr("10.77.0.2")},
 	{Name: "n3", Number: 3, IP: netip.MustParseAddr("10.77.0.3")},
@@ -30,7 +30,7 @@ func TestExpand(t *testing.T) {
 		{"{peers}", "", "as in {peers <ip>:7000}"},
 		{"{peers <host>:1}", "", "<host> is not one of"},
 	} {
-		got, err := Expand(tt.in, 1, three)
+		got, err := Expand(tt.in, 1, threeNodes)
 		switch {
 		case tt.err == "" && (err != nil || got != tt.want):
 			t.Errorf("Expand(%q) = %q, %v; want %q", tt.in, got, err, tt.want)
@@ -68,7 +68,7 @@ func FuzzExpand(f *testing.F) {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, in string) {
-		got, err := Expand(in, 0, three)
+		got, err := Expand(in, 0, threeNodes)
 		if err == nil && !strings.Contains(in, "{") && got != in {
 			t.Errorf("Expand(%q) = %q", in, got)
 		}

@@ -14,17 +14,17 @@ import (
 
 // A portDiagnoser explains why a node refuses connections. Nodes are polled hundreds of times per second, so it caches
 // the kernel's list of listening sockets.
-type ports struct {
+type portDiagnoser struct {
 	mu        sync.Mutex
-	listeners map[string]listeners // the cached listening sockets, keyed by node name
-	accepted  map[nodePort]bool    // ports that have accepted a connection, and so are configured correctly
+	listeners map[string]listenerSnapshot // the cached listening sockets, keyed by node name
+	accepted  map[nodePort]bool           // ports that have accepted a connection, and so are configured correctly
 }
 
 const listenersMaxAge = 500 * time.Millisecond
 
-type listeners struct {
-	addrs []netip.AddrPort
-	at    time.Time
+type listenerSnapshot struct {
+	addrs   []netip.AddrPort
+	takenAt time.Time
 }
 
 type nodePort struct {
@@ -33,7 +33,7 @@ type nodePort struct {
 }
 
 // recordAccepted records that a node has accepted a connection on port.
-func (p *ports) connected(node string, port int) {
+func (p *portDiagnoser) recordAccepted(node string, port int) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.accepted == nil {
@@ -44,29 +44,29 @@ func (p *ports) connected(node string, port int) {
 
 // explain adds the addresses on which the node listens to the error of a failed connection. It returns err unchanged if
 // the port has ever accepted a connection.
-func (p *ports) explain(err error, n *cluster.Node, port int) error {
+func (p *portDiagnoser) explain(err error, n *cluster.Node, port int) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.accepted[nodePort{n.Name(), port}] {
 		return err
 	}
 	l := p.listeners[n.Name()]
-	if time.Since(l.at) >= listenersMaxAge {
-		l = listeners{at: time.Now()}
+	if time.Since(l.takenAt) >= listenersMaxAge {
+		l = listenerSnapshot{takenAt: time.Now()}
 		if s, err := tcpdiag.Open(n.NetNS()); err == nil { // the explanation is optional
 			l.addrs, _ = s.Listening()
 			_ = s.Close()
 		}
 		if p.listeners == nil {
-			p.listeners = map[string]listeners{}
+			p.listeners = map[string]listenerSnapshot{}
 		}
 		p.listeners[n.Name()] = l
 	}
-	return elsewhere(err, l.addrs, port)
+	return withListenHint(err, l.addrs, port)
 }
 
 // withListenHint adds the addresses on which a program listens to err, with a hint on how to correct the scenario.
-func elsewhere(err error, addrs []netip.AddrPort, port int) error {
+func withListenHint(err error, addrs []netip.AddrPort, port int) error {
 	if len(addrs) == 0 {
 		return err
 	}

@@ -9,7 +9,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestWhereItListensInstead(t *testing.T) {
+func TestWithListenHint(t *testing.T) {
 	refused := errors.New("refused")
 	for listens, want := range map[string]string{
 		"": "refused",
@@ -21,16 +21,16 @@ func TestWhereItListensInstead(t *testing.T) {
 		for a := range strings.FieldsSeq(listens) {
 			addrs = append(addrs, netip.MustParseAddrPort(a))
 		}
-		if got := elsewhere(refused, addrs, 7000); got.Error() != want || !errors.Is(got, refused) {
+		if got := withListenHint(refused, addrs, 7000); got.Error() != want || !errors.Is(got, refused) {
 			t.Errorf("%s: %q, want %q", listens, got, want)
 		}
 	}
 }
 
-func TestAPortThatHasWorkedGetsNoHint(t *testing.T) {
-	var p ports
+func TestNoHintForPortThatHasAcceptedAConnection(t *testing.T) {
+	var p portDiagnoser
 	n := new(cluster.Node)
-	p.connected(n.Name(), 7000)
+	p.recordAccepted(n.Name(), 7000)
 	refused := errors.New("refused")
 	if got := p.explain(refused, n, 7000); got != refused {
 		t.Errorf("after a restart: %v", got)

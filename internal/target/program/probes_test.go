@@ -11,13 +11,13 @@ import (
 )
 
 // pooledCluster has a primary, two standbys and a connection pool.
-var pooled = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
+var pooledCluster = Planned(plan.Target{Kind: "exec", Program: &plan.Program{Port: 5432}, Groups: []plan.Group{
 	{Name: "primary", Count: 1, Serves: true},
 	{Name: "standby", Count: 2, Serves: true},
 	{Name: "pool", Count: 1, Program: &plan.Program{Port: 6432}},
 }})
 
-func TestPlaceholdersOfGroups(t *testing.T) {
+func TestExpandWithNodeGroups(t *testing.T) {
 	for _, tt := range []struct {
 		me       int
 		in, want string
@@ -31,12 +31,12 @@ func TestPlaceholdersOfGroups(t *testing.T) {
 		{0, "{primray.ip}", `"primary"`},
 		{0, "{primary.host}", "unknown placeholder {primary.host}"},
 	} {
-		got, err := Expand(tt.in, tt.me, pooled)
+		got, err := Expand(tt.in, tt.me, pooledCluster)
 		if err == nil && got != tt.want || err != nil && !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("Expand(%q, %d) = %q, %v; want %q", tt.in, tt.me, got, err, tt.want)
 		}
 	}
-	if got, err := Expand("{db.name} {db.port}", 0, three); got != "{db.name} {db.port}" || err != nil {
+	if got, err := Expand("{db.name} {db.port}", 0, threeNodes); got != "{db.name} {db.port}" || err != nil {
 		t.Errorf("without groups: %q, %v", got, err)
 	}
 }
@@ -80,8 +80,8 @@ func FuzzScript(f *testing.F) {
 	})
 }
 
-func TestLeaderAnswers(t *testing.T) {
-	nodes := append([]Place(nil), pooled...)
+func TestParseRoleFromProbeResponse(t *testing.T) {
+	nodes := append([]Place(nil), pooledCluster...)
 	nodes[2].Aliases = []string{"db3"}
 	for _, tt := range []struct {
 		q              plan.Question
@@ -97,8 +97,8 @@ func TestLeaderAnswers(t *testing.T) {
 		{plan.Question{Match: `^0$`}, "0\n", "leader n2"},
 		{plan.Question{Match: `^0$`}, "1\n", "follower "},
 	} {
-		text, _, err := extract([]byte(tt.response), tt.q)
-		if role, leader := roleOf(text, 1, nodes); err != nil || role+" "+leader != tt.want {
+		text, _, err := extractAnswer([]byte(tt.response), tt.q)
+		if role, leader := parseRole(text, 1, nodes); err != nil || role+" "+leader != tt.want {
 			t.Errorf("%+v, %q: %s %s, %v; want %s", tt.q, tt.response, role, leader, err, tt.want)
 		}
 	}

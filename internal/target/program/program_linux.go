@@ -26,22 +26,22 @@ import (
 
 // A Target runs the program that a scenario describes.
 type Target struct {
-	p      plan.Program // the scenario's program, with paths resolved on the host
-	file   string       // the program's path on this host
-	show   []string
-	client string       // the name of the client protocol
-	etcd   *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
-	redis  redis.Probe
-	sql    *sqlProbe // nil unless the client protocol is an SQL protocol
-	http   inside.HTTP
-	ports  ports
+	p           plan.Program // the scenario's program, with paths resolved on the host
+	programPath string       // the program's path on this host
+	mounts      []string
+	client      string       // the name of the client protocol
+	etcd        *etcd.Server // queries the nodes' status; nil unless the client protocol is etcd
+	redis       redis.Probe
+	sql         *sqlProbe // nil unless the client protocol is an SQL protocol
+	http        inside.HTTP
+	ports       portDiagnoser
 
-	steps     map[string][]string // setup and action commands with host paths, keyed by their text in the plan
-	path      string              // the nodes' PATH; "" for the default
-	dir       string              // the scenario's directory
-	overrides overrides
-	hasRoles  atomic.Bool
-	polls     polls
+	resolvedCommands map[string][]string // setup and action commands with host paths, keyed by their text in the plan
+	path             string              // the nodes' PATH; "" for the default
+	dir              string              // the scenario's directory
+	overrides        overrides
+	hasRoles         atomic.Bool
+	prober           prober
 
 	wasHealthy sync.Map // the names of the nodes whose scheduled health check has passed
 }
@@ -65,9 +65,9 @@ func New(spec plan.Target, dir string) (*Target, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Target{p: *p, dir: dir, steps: map[string][]string{}}
+	t := &Target{p: *p, dir: dir, resolvedCommands: map[string][]string{}}
 	if t.p.Image != "" {
-		t.p.Image = within(dir, t.p.Image)
+		t.p.Image = resolvePath(dir, t.p.Image)
 		if st, err := os.Stat(t.p.Image); err != nil || !st.IsDir() {
 			return nil, &kind.FieldError{
 				Field: "image",
@@ -77,24 +77,24 @@ func New(spec plan.Target, dir string) (*Target, error) {
 		}
 	}
 	for _, path := range p.Show {
-		path = within(dir, path)
+		path = resolvePath(dir, path)
 		if _, err := os.Stat(path); err != nil {
 			return nil, &kind.FieldError{Field: "show", Err: err}
 		}
-		t.show = append(t.show, path)
+		t.mounts = append(t.mounts, path)
 	}
 	if p.Container == nil {
-		if err := t.bringAll(dir, spec.Setup); err != nil {
+		if err := t.resolveCommands(dir, spec.Setup); err != nil {
 			return nil, err
 		}
 	}
-	if err := t.clients(dir); err != nil {
+	if err := t.resolveClient(dir); err != nil {
 		return nil, &kind.FieldError{Field: "client", Err: err}
 	}
 	return t, nil
 }
 
-func within(dir, path string) string {
+func resolvePath(dir, path string) string {
 	if filepath.IsAbs(path) {
 		return path
 	}
@@ -103,7 +103,7 @@ func within(dir, path string) string {
 
 // resolveClient selects the built-in client protocol that the scenario names, or resolves the path of its client
 // program.
-func (t *Target) clients(dir string) error {
+func (t *Target) resolveClient(dir string) error {
 	if len(t.p.Client) == 0 {
 		return nil
 	}
@@ -118,7 +118,7 @@ func (t *Target) clients(dir string) error {
 	t.client = Lines
 	argv := slices.Clone(t.p.Client)
 	for i, a := range argv {
-		if p := within(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../") {
+		if p := resolvePath(dir, a); (i == 0 && strings.Contains(a, "/")) || strings.HasPrefix(a, "./") || strings.HasPrefix(a, "../") {
 			if _, err := os.Stat(p); err != nil {
 				return fmt.Errorf("%s: no such file; paths are relative to the scenario's directory, %s", a, dir)
 			}
@@ -159,11 +159,11 @@ func (t *Target) Protocol() (string, map[string]string) {
 
 // Furniture implements [cluster.Furnished]. It returns what is mounted into each node.
 func (t *Target) Furniture() cluster.Furniture {
-	return cluster.Furniture{Show: t.show, Image: t.p.Image, TmpBytes: t.p.TmpBytes, ShmBytes: t.p.ShmBytes}
+	return cluster.Furniture{Show: t.mounts, Image: t.p.Image, TmpBytes: t.p.TmpBytes, ShmBytes: t.p.ShmBytes}
 }
 
 // Program implements [cluster.Installed].
-func (t *Target) Program() (path, version string) { return t.file, "" }
+func (t *Target) Program() (path, version string) { return t.programPath, "" }
 
 // ClientPort implements [cluster.Server].
 func (t *Target) ClientPort() int { return t.p.Port }
@@ -176,7 +176,7 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 		for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
 			c.Env = append(c.Env, name+"="+t.p.Env[name])
 		}
-		return t.overridden(c, n)
+		return t.applyOverride(c, n)
 	}
 	var peers []string
 	for _, p := range n.Peers() {
@@ -189,15 +189,15 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 		"BROWNOUT_DATA=/data", "BROWNOUT_PEERS=" + strings.Join(peers, " "), "BROWNOUT_GROUP=" + n.GroupName(),
 	}
 	if t.path != "" {
-		c.Env = append(c.Env, "PATH="+expand(t.path, n))
+		c.Env = append(c.Env, "PATH="+expandText(t.path, n))
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.p.Env)) {
 		if name != "PATH" {
-			c.Env = append(c.Env, name+"="+expand(t.p.Env[name], n))
+			c.Env = append(c.Env, name+"="+expandText(t.p.Env[name], n))
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.p.Files)) {
-		c.Files[name] = []byte(expand(t.p.Files[name], n))
+		c.Files[name] = []byte(expandText(t.p.Files[name], n))
 	}
-	return t.overridden(c, n)
+	return t.applyOverride(c, n)
 }

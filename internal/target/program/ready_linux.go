@@ -26,7 +26,7 @@ func (t *Target) Ready(ctx context.Context, n *cluster.Node) error { return t.re
 // ready returns an error if a node is not ready. Unless fresh is set, a ready command that has passed does not run
 // again for the same process, so that it adds no load during the timeline.
 func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
-	if err := t.firstHealthy(ctx, n); err != nil {
+	if err := t.checkInitialHealth(ctx, n); err != nil {
 		return err
 	}
 	q := t.p.Ready
@@ -36,7 +36,7 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 		if conn, err := inside.Dial(ctx, n, n.Addr(port)); err != nil {
 			a.Err = t.ports.explain(fmt.Errorf("%s %d: %w", what, port, err), n, port)
 		} else {
-			t.ports.connected(n.Name(), port)
+			t.ports.recordAccepted(n.Name(), port)
 			conn.Close()
 		}
 	}
@@ -53,62 +53,62 @@ func (t *Target) ready(ctx context.Context, n *cluster.Node, fresh bool) error {
 		connect("ready.tcp port", q.TCP)
 	case q.Log != "":
 		a.Asked = "search the log for " + q.Log
-		response, a.Err = t.logged(n, q.Log)
+		response, a.Err = t.searchLog(n, q.Log)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.get(ctx, n, q, q.Match == "")
+		a.Asked, response, a.Err = t.httpProbe(ctx, n, q, q.Match == "")
 		if e, ok := errors.AsType[*inside.StatusError](a.Err); ok && e.Code < 500 && q.Match == "" {
 			a.Reading = fmt.Sprintf("ready (status %d is below 500)", e.Code)
 			a.Err = nil
 		} else if a.Err == nil {
-			a.Err = matches(response, q)
+			a.Err = checkResponse(response, q)
 		}
 	case q.Command != nil:
-		passed := func(s sample) bool { return s.err == nil && (q.Match == "" || matches(s.out, q) == nil) }
-		s := t.polls.run(ctx, n, readyProbe, q, func(s sample) time.Duration {
+		passed := func(s probeResult) bool { return s.err == nil && (q.Match == "" || checkResponse(s.out, q) == nil) }
+		s := t.prober.run(ctx, n, readyProbe, q, func(s probeResult) time.Duration {
 			switch {
 			case passed(s) && !fresh:
 				return math.MaxInt64
 			case passed(s):
-				return time.Second + s.took
+				return time.Second + s.duration
 			case q.Interval > 0:
 				return q.Interval
-			case s.runs <= eagerRuns:
-				return eager.after(s.took)
+			case s.runs <= maxEagerRuns:
+				return eagerPace.pauseAfter(s.duration)
 			}
-			return waiting.after(s.took)
-		}, func(s sample) bool { return !passed(s) })
+			return waitingPace.pauseAfter(s.duration)
+		}, func(s probeResult) bool { return !passed(s) })
 		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
 		response = s.out
 		a.Err = s.err
 		if a.Err == nil && !passed(s) {
-			a.Err = matches(response, q)
+			a.Err = checkResponse(response, q)
 		}
 	}
 	a.Raw = string(response)
 	if a.Err == nil || ctx.Err() == nil {
-		t.polls.record(n, a)
+		t.prober.record(n, a)
 	}
 	return a.Err
 }
 
-// matches returns an error if a response lacks q's field or does not match its expression.
-func matches(response []byte, q plan.Question) error {
-	_, ok, err := extract(response, q)
+// checkResponse returns an error if a response lacks q's field or does not match its expression.
+func checkResponse(response []byte, q plan.Question) error {
+	_, ok, err := extractAnswer(response, q)
 	switch {
 	case err != nil:
 		return &cluster.MismatchError{Text: "target.ready.field: " + err.Error()}
 	case !ok:
-		return &cluster.MismatchError{Text: unmatched(readyProbe, q, response)}
+		return &cluster.MismatchError{Text: describeMismatch(readyProbe, q, response)}
 	}
 	return nil
 }
 
 // httpProbe sends q's HTTP request, and returns a description of the request and the response body. For lenient, see
 // [httpRefusal].
-func (t *Target) get(
+func (t *Target) httpProbe(
 	ctx context.Context, n *cluster.Node, q plan.Question, lenient bool,
 ) (asked string, body []byte, err error) {
-	port, path, err := address(q.HTTP)
+	port, path, err := parsePortPath(q.HTTP)
 	if err != nil {
 		return "", nil, err
 	}
@@ -121,10 +121,10 @@ func (t *Target) get(
 }
 
 // searchLog returns the first line of the running process's output that matches expr.
-func (t *Target) logged(n *cluster.Node, expr string) ([]byte, error) {
-	t.polls.mu.Lock()
-	defer t.polls.mu.Unlock()
-	return t.polls.of(n, readyProbe).scanned.search(n.Dir(), expr)
+func (t *Target) searchLog(n *cluster.Node, expr string) ([]byte, error) {
+	t.prober.mu.Lock()
+	defer t.prober.mu.Unlock()
+	return t.prober.stateOf(n, readyProbe).logScan.search(n.Dir(), expr)
 }
 
 // A logScan searches stderr.log and stdout.log, and reads each line once.
@@ -135,7 +135,7 @@ type logScan struct {
 }
 
 // maxScanBytes limits one read of a log, and therefore also the length of a line.
-const scanBytes = 1 << 20
+const maxScanBytes = 1 << 20
 
 func (s *logScan) search(dir, expr string) ([]byte, error) {
 	if s.found != nil {
@@ -150,7 +150,7 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		text, err := io.ReadAll(io.NewSectionReader(f, s.offsets[i], scanBytes))
+		text, err := io.ReadAll(io.NewSectionReader(f, s.offsets[i], maxScanBytes))
 		if err := errors.Join(err, f.Close()); err != nil {
 			return nil, err
 		}
@@ -159,7 +159,7 @@ func (s *logScan) search(dir, expr string) ([]byte, error) {
 				s.found = bytes.Clone(line)
 				return s.found, nil
 			}
-			if line[len(line)-1] == '\n' || len(line) == scanBytes {
+			if line[len(line)-1] == '\n' || len(line) == maxScanBytes {
 				s.offsets[i] += int64(len(line))
 			}
 		}

@@ -27,7 +27,7 @@ func (t *Target) redisStatus(ctx context.Context, n *cluster.Node, a *Answer) (s
 		a.Asked = "CLUSTER NODES"
 		st, text, a.Err = t.redis.ClusterStatus(ctx, n, t.p.Port)
 	case text != "":
-		st.Role, st.Leader = roleOf(text, slices.Index(n.All(), n), Places(n))
+		st.Role, st.Leader = parseRole(text, slices.Index(n.All(), n), Places(n))
 	case access.Refused(err), n.Access().HasTLS() && !errors.Is(err, io.EOF):
 		// EOF is ignored, because a proxy may close the connection on ROLE.
 		a.Err = err

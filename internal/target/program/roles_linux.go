@@ -18,7 +18,7 @@ var standbyCodes = []int{http.StatusTooManyRequests, http.StatusServiceUnavailab
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status, err error) {
-	defer func() { t.polls.setLeads(n, st.Role == cluster.RoleLeader) }()
+	defer func() { t.prober.setIsLeader(n, st.Role == cluster.RoleLeader) }()
 	if err := t.ready(ctx, n, false); err != nil {
 		return cluster.Status{Node: n.Name()}, err
 	}
@@ -36,10 +36,10 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		response = []byte(q.Node)
 		st.Role, st.Leader = fixedRole(q.Node, me, places)
 	case q.HTTP != "":
-		a.Asked, response, a.Err = t.get(ctx, n, q, false)
+		a.Asked, response, a.Err = t.httpProbe(ctx, n, q, false)
 	case q.Command != nil:
-		s := t.polls.run(ctx, n, leaderProbe, q, func(s sample) time.Duration { return t.leaderInterval(n, s) },
-			func(sample) bool { return true })
+		s := t.prober.run(ctx, n, leaderProbe, q, func(s probeResult) time.Duration { return t.leaderInterval(n, s) },
+			func(probeResult) bool { return true })
 		a.Asked = strings.Join(ExpandAll(q.Command, n), " ")
 		response = s.out
 		a.Err = s.err
@@ -61,19 +61,19 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 		a.Err = nil
 	} else if a.Err == nil && (q.HTTP != "" || q.Command != nil) {
 		var text string
-		text, _, a.Err = extract(response, q)
-		st.Role, st.Leader = roleOf(text, me, places)
+		text, _, a.Err = extractAnswer(response, q)
+		st.Role, st.Leader = parseRole(text, me, places)
 		st.RoleOnly = st.Leader == ""
 		if a.Err != nil {
 			a.Err = &cluster.MismatchError{Text: "target.leader.field: " + a.Err.Error()}
 		} else if st.RoleOnly {
-			st.Unmatched = unreadRole(q, response)
+			st.Unmatched = describeUnrecognizedRole(q, response)
 		}
 	}
 	a.Raw = string(response)
-	a.Reading = reading(st)
+	a.Reading = describeStatus(st)
 	if a.Err == nil || ctx.Err() == nil {
-		t.polls.record(n, a)
+		t.prober.record(n, a)
 	}
 	if a.Err != nil {
 		return cluster.Status{}, a.Err
@@ -84,10 +84,10 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (st cluster.Status
 	return st, nil
 }
 
-func reading(st cluster.Status) string {
+func describeStatus(st cluster.Status) string {
 	for i, s := range st.Shards {
 		if !s.Absent {
-			return fmt.Sprintf("%s in shard %d", reading(st.Shard(i)), i)
+			return fmt.Sprintf("%s in shard %d", describeStatus(st.Shard(i)), i)
 		}
 	}
 	switch {
@@ -100,7 +100,7 @@ func reading(st cluster.Status) string {
 }
 
 // leaderInterval returns the pause after a run of the leader command. The pause is short only while there is no leader.
-func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
+func (t *Target) leaderInterval(n *cluster.Node, s probeResult) time.Duration {
 	if t.p.Leader.Interval > 0 {
 		return t.p.Leader.Interval
 	}
@@ -109,12 +109,12 @@ func (t *Target) leaderInterval(n *cluster.Node, s sample) time.Duration {
 		switch {
 		case !ok || !o.leads(peer) || s.err != nil:
 		case t.leads(n):
-			return leading.after(s.took)
+			return leaderPace.pauseAfter(s.duration)
 		default:
-			return following.after(s.took)
+			return followerPace.pauseAfter(s.duration)
 		}
 	}
-	return waiting.after(s.took)
+	return waitingPace.pauseAfter(s.duration)
 }
 
 // HasRoles reports whether any node has ever reported a role. It is false for a Redis Cluster, whose clients query the

@@ -11,7 +11,7 @@ import (
 )
 
 // shellArgv is the command prefix that runs a script and stops at the first command that fails.
-var shell = []string{"/bin/sh", "-ec"}
+var shellArgv = []string{"/bin/sh", "-ec"}
 
 // shellWords are the keywords and built-ins that need a shell if a command starts with them.
 var shellWords = strings.Fields("! . : { case cd eval exec exit export for if set ulimit umask unset until while")
@@ -21,13 +21,13 @@ var shellWords = strings.Fields("! . : { case cd eval exec exit export for if se
 func Script(text string) ([]string, error) {
 	text = strings.TrimSpace(text)
 	if needsShell(text) {
-		return append(slices.Clone(shell), text), nil
+		return append(slices.Clone(shellArgv), text), nil
 	}
 	return Split(text)
 }
 
 func needsShell(text string) bool {
-	text = placeholder().ReplaceAllStringFunc(text, func(m string) string {
+	text = placeholderPattern().ReplaceAllStringFunc(text, func(m string) string {
 		if m[0] == '$' {
 			return m
 		}
@@ -55,7 +55,7 @@ func needsShell(text string) bool {
 	return false
 }
 
-func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shell) }
+func isScript(argv []string) bool { return len(argv) == 3 && slices.Equal(argv[:2], shellArgv) }
 
 // scriptPath matches a relative path in a script, with the character before it.
 var scriptPath = regexp.MustCompile(`(^|[\s<=(;&|@"'])\.\.?/[^\s;&|<>()'"]+`)

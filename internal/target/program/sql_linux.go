@@ -23,8 +23,8 @@ const loginGrace = 2 * time.Second
 // An sqlProbe asks the nodes of an SQL database for their readiness and roles.
 type sqlProbe struct {
 	sqldb.Probe
-	answered sync.Map // by node name: whether the latest role query succeeded
-	refused  sync.Map // by node name: when the current streak of refused logins began
+	lastQueryOK  sync.Map // by node name: whether the latest role query succeeded
+	refusedSince sync.Map // by node name: when the current streak of refused logins began
 }
 
 // newSQLProbe returns nil if the program has no SQL client.
@@ -46,7 +46,7 @@ func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, erro
 	if errors.Is(err, syscall.ECONNREFUSED) {
 		err = t.ports.explain(fmt.Errorf("client port %d: %w", t.p.Port, err), n, t.p.Port)
 	} else if err == nil {
-		t.ports.connected(n.Name(), t.p.Port)
+		t.ports.recordAccepted(n.Name(), t.p.Port)
 	}
 	return role, err
 }
@@ -54,7 +54,7 @@ func (t *Target) sqlRole(ctx context.Context, n *cluster.Node) (sqldb.Role, erro
 // sqlReady replaces the TCP probe: PostgreSQL listens during its recovery, and MySQL blocks a host that connects
 // without logging in. A refused login counts as ready, since a setup step may create the user.
 func (t *Target) sqlReady(ctx context.Context, n *cluster.Node, fresh bool) error {
-	if answered, _ := t.sql.answered.Load(n.Name()); answered == true && !fresh {
+	if answered, _ := t.sql.lastQueryOK.Load(n.Name()); answered == true && !fresh {
 		return nil // the caller runs sqlStatus next, which connects anyway
 	}
 	if _, err := t.sqlRole(ctx, n); !access.Refused(err) {
@@ -68,10 +68,10 @@ func (t *Target) sqlStatus(ctx context.Context, n *cluster.Node, a *Answer) (st 
 	role, err := t.sqlRole(ctx, n)
 	a.Asked = "SQL: is the node writable?"
 	a.Err = err
-	t.sql.answered.Store(n.Name(), err == nil)
+	t.sql.lastQueryOK.Store(n.Name(), err == nil)
 	if !access.Refused(err) {
-		t.sql.refused.Delete(n.Name())
-	} else if first, _ := t.sql.refused.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
+		t.sql.refusedSince.Delete(n.Name())
+	} else if first, _ := t.sql.refusedSince.LoadOrStore(n.Name(), time.Now()); time.Since(first.(time.Time)) < loginGrace {
 		a.Err = errors.New(err.Error()) // during the grace period, hide the refusal, which would end the run
 	}
 	st = cluster.Status{Node: n.Name(), Ready: true, Role: cluster.RoleFollower, RoleOnly: true}

@@ -31,7 +31,7 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	bad := func(field, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: field, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
-	words := func(field string, texts ...string) {
+	checkPlaceholders := func(field string, texts ...string) {
 		for _, text := range texts {
 			if _, err := Expand(text, me, nodes); err != nil {
 				bad(field, "", "%v", err)
@@ -44,24 +44,24 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 	if hint := clientHints[strings.Join(p.Client, " ")]; hint != "" {
 		bad("client", hint, "%s is not a built-in client (%s)", p.Client[0], strings.Join(Protocols, ", "))
 	}
-	words("command", p.Command...)
-	words("init", p.Init...)
+	checkPlaceholders("command", p.Command...)
+	checkPlaceholders("init", p.Init...)
 	for _, name := range slices.Sorted(maps.Keys(p.Env)) {
-		words("env."+name, p.Env[name])
+		checkPlaceholders("env."+name, p.Env[name])
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.Files)) {
 		if strings.HasPrefix(strings.TrimPrefix(name, "/"), "data/") {
 			bad("files."+name, "put it under run/, as in run/store.conf",
 				"/data is reserved for the program's own data, where disk faults apply")
 		}
-		words("files."+name, p.Files[name])
+		checkPlaceholders("files."+name, p.Files[name])
 	}
 	if p.Port == 0 && !nodes[me].Auxiliary {
 		bad("port", "write port: 7000", "target exec has no client port")
 	}
 	for field, q := range map[string]plan.Question{"ready": p.Ready, "leader": p.Leader} {
 		if q.HTTP != "" {
-			if _, _, err := address(q.HTTP); err != nil {
+			if _, _, err := parsePortPath(q.HTTP); err != nil {
 				bad(field+".http", "write http: :8080/status", "%v", err)
 			}
 		}
@@ -88,14 +88,14 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 				bad(field+"."+name, "", "%v", err)
 			}
 		}
-		words(field+".command", q.Command...)
+		checkPlaceholders(field+".command", q.Command...)
 	}
 	for _, w := range selector.Parse(p.Leader.Node).Words {
 		name := w.Text
-		switch named := scope(name, nodes); {
+		switch named := nodesInScope(name, nodes); {
 		case p.Leader.Node == "":
 		case len(named) == 0:
-			first := append(scope(selector.All, nodes), nodes[0])[0]
+			first := append(nodesInScope(selector.All, nodes), nodes[0])[0]
 			hint := "name a node, as in leader: " + first.Name + ", or query the nodes: leader: {command: ...}"
 			bad("leader", hint, "%q is neither a node nor a group", name)
 		case named[0].Auxiliary:
@@ -107,7 +107,7 @@ func Check(p *plan.Program, me int, nodes []Place) (out []kind.Mistake) {
 }
 
 // parsePortPath splits a text such as ":8080/status" into its port and path.
-func address(text string) (port int, path string, err error) {
+func parsePortPath(text string) (port int, path string, err error) {
 	rest, ok := strings.CutPrefix(text, ":")
 	digits, path, _ := strings.Cut(rest, "/")
 	port, err = strconv.Atoi(digits)
