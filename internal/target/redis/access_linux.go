@@ -15,12 +15,14 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// definesLogins matches the lines of conf by which a scenario sets the server's passwords itself.
+// loginDirectivePattern matches the lines of the "conf" setting with which a scenario configures the server's passwords
+// itself.
 var definesLogins = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(requirepass|user|aclfile)\s`)
 })
 
-// listenLines configure the port of a server or a Sentinel. With TLS, the links between the nodes use it too.
+// listenLines returns the configuration lines for the port of a server or a Sentinel. If TLS is enabled, the
+// connections between nodes use TLS too.
 func listenLines(a *access.Access, port int) string {
 	if !a.HasTLS() {
 		return fmt.Sprint("port ", port)
@@ -29,7 +31,8 @@ func listenLines(a *access.Access, port int) string {
 		"tls-replication yes\ntls-cluster yes", port, kind.CAFile, kind.CertFile, kind.KeyFile)
 }
 
-// loginLines make replicas use the login. The server requires it, unless conf defines logins of its own.
+// loginLines returns the configuration lines that make replicas use the login. They also make the server require the
+// login, unless conf defines its own logins.
 func loginLines(l access.Login, conf string) string {
 	password := cmp.Or(l.Password, l.Token)
 	lines := []string{"masterauth " + quote(password)}
@@ -41,18 +44,20 @@ func loginLines(l access.Login, conf string) string {
 	case l.User == "" || l.User == "default":
 		lines = append(lines, "requirepass "+quote(password))
 	default:
-		lines = append(lines, "user default off ~* &* +@all", // it replays the append-only file
+		// the default user keeps its permissions, to replay the append-only file
+		lines = append(lines, "user default off ~* &* +@all",
 			fmt.Sprintf("user %s on #%x ~* &* +@all", quote(l.User), sha256.Sum256([]byte(password))))
 	}
 	return strings.Join(lines, "\n")
 }
 
-// quote makes any text one argument in a configuration file.
+// quote escapes text so that it is a single argument in a configuration file.
 func quote(text string) string {
 	return `"` + strings.NewReplacer(`\`, `\\`, `"`, `\"`, "\n", `\n`, "\r", `\r`).Replace(text) + `"`
 }
 
-// Admit implements [cluster.Guarded]. A ping needs no login, since NOAUTH is an answer.
+// Admit implements [cluster.Guarded]. It does not log in, because a NOAUTH reply to a ping also shows that the server
+// is alive.
 func (*Server) Admit(ctx context.Context, n *cluster.Node, conn net.Conn) (net.Conn, error) {
 	return n.Access().Secure(ctx, conn)
 }

@@ -14,10 +14,11 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// handOverWithin bounds the pause of writes in which the new primary catches up.
+// handoverTimeout bounds how long FAILOVER pauses writes while the new primary catches up.
 const handOverWithin = 1500 * time.Millisecond
 
-// tell sends commands to a node. An error reply is a [*cluster.Rejection], unless the server is only busy.
+// adminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
+// server is only busy.
 func (t *Server) tell(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
 	replies, err := t.asked.ask(ctx, n, port, commands...)
 	for _, r := range replies {
@@ -43,9 +44,9 @@ func (t *Server) info(ctx context.Context, n *cluster.Node, section string) (map
 	return fields, err
 }
 
-// TransferLeader implements [cluster.Transferring] with FAILOVER, which pauses writes until the replica has them all.
-// Sentinel knows nothing of that command, so each one is then sent the new primary in a higher epoch, as Sentinels
-// announce their own failovers.
+// TransferLeader implements [cluster.Transferring] with FAILOVER, which pauses writes until the replica has caught up.
+// Sentinel is not aware of that command. Each Sentinel is therefore sent a hello message with the new primary and a
+// higher epoch, which is how Sentinels announce their own failovers.
 func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, shard int) (err error) {
 	if to == nil {
 		if to, err = leader.Successor(ctx, shard); err != nil {
@@ -63,7 +64,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 	if err != nil {
 		return err
 	}
-	// The servers have begun to swap roles, and the Sentinels must learn of it whatever happens to ctx.
+	// The servers have started to swap roles, so the Sentinels must be updated even if ctx is cancelled.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*handOverWithin)
 	defer cancel()
 	if err := t.awaitDemotion(ctx, leader); err != nil {
@@ -76,7 +77,7 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 		}
 		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
 			t.host(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
-		// A node that does not answer learns of it from the other Sentinels.
+		// Errors are ignored: a node that does not respond gets the update from the other Sentinels.
 		_, _ = t.tell(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
 		if p != to {
 			_, _ = t.tell(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
@@ -112,8 +113,8 @@ func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	return t.tellSentinels(ctx, n.Peers(), false)
 }
 
-// RemoveMember implements [cluster.Reconfigurable] as Sentinel's documentation does: the node is stopped, since its
-// Sentinel would make it a replica again, and the other Sentinels are reset.
+// RemoveMember implements [cluster.Reconfigurable] by following Sentinel's documentation. It stops the node, because
+// the node's Sentinel would make it a replica again, and then resets the other Sentinels.
 func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if via == n {
 		return cmp.Or(t.TransferLeader(ctx, n, nil, 0), errors.New("the node was still the primary"))
@@ -124,8 +125,8 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	return t.tellSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
 }
 
-// tellSentinels sets the quorum to a majority of members. With reset, the Sentinels also forget all other nodes, and
-// discover the running ones again.
+// updateSentinels sets each Sentinel's quorum to a majority of members. If reset is true, the Sentinels also forget all
+// other nodes and rediscover the running ones.
 func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
 	commands := [][]string{{"SENTINEL", "SET", groupName, "quorum", strconv.Itoa(len(members)/2 + 1)}}
 	if reset {
@@ -139,14 +140,15 @@ func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, res
 	return nil
 }
 
-// MemberNames implements [cluster.Reconfigurable] with n itself and the other Sentinels that its Sentinel knows.
+// MemberNames implements [cluster.Reconfigurable]. It returns n and the nodes whose Sentinels are known to n's
+// Sentinel.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
 	r, err := t.tell(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
 	names := []string{n.Name()}
 	for _, one := range r[0].List {
 		names = append(names, nodeAt(n.Replicas(), pairs(one)["ip"]))
 	}
-	for _, p := range n.Peers() { // after a reset, it lists nobody for up to 2 s
+	for _, p := range n.Peers() { // after a reset, a Sentinel lists no peers for up to 2 s
 		if err == nil && p.Membership() == cluster.Member && p.Running() && !slices.Contains(names, p.Name()) {
 			err = fmt.Errorf("the Sentinel of %s has not discovered %s", n.Name(), p.Name())
 		}
@@ -154,7 +156,7 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 	return names, err
 }
 
-// background describes the maintenance operations by their commands and their fields of INFO persistence.
+// maintenanceOps maps each maintenance operation to its command, and to the fields of INFO persistence that track it.
 var background = map[cluster.Maintenance]struct {
 	command               []string
 	count, active, status string
@@ -169,8 +171,8 @@ func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maint
 	return err
 }
 
-// Marker implements [cluster.Maintained]. Redis counts an operation when it begins, so a running or failed one is an
-// error.
+// Marker implements [cluster.Maintained]. Redis counts an operation when it begins, so Marker returns an error if the
+// operation is still running or has failed.
 func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Maintenance) (cluster.Marker, error) {
 	f, err := t.info(ctx, n, "persistence")
 	if err != nil {
@@ -184,7 +186,8 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 	return cluster.Marker{Name: b.count, Value: count}, err
 }
 
-// InForce implements [cluster.Resettable]. It reads the server's settings back, unless conf overrides them.
+// InForce implements [cluster.Resettable]. It returns the node's active settings, and reads them back from the server
+// unless the "conf" setting may override them.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	config := t.Nodes.Started(n.Name(), t.Config)
 	r, err := t.asked.ask(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})

@@ -22,16 +22,16 @@ import (
 // Protocol is the name of the Redis protocol's dialer.
 const Protocol = "redis"
 
-// What a target tells its clients, see cluster.Speaker. Without any of it they need no more
-// of a server than GET, SET, APPEND and DEL, and EVAL for compare-and-set.
+// Options that a target passes to its clients; see cluster.Speaker. Without any options, a client needs only the
+// commands GET, SET, APPEND and DEL, and EVAL for compare-and-set.
 const (
-	optSentinel = "sentinel" // port of the sentinel on each node, which is asked who leads
+	optSentinel = "sentinel" // the port of each node's Sentinel, which clients ask for the primary
 	optWait     = setWait
 	optWaitTime = setWaitTime
 	optReads    = setReads
 )
 
-// BehindProxy returns any target's client options for an endpoint that forwards only operations.
+// BehindProxy adapts any target's client options to a proxy endpoint, which forwards only data operations.
 func BehindProxy(options map[string]string) map[string]string {
 	out := map[string]string{client.OptionForeign: "true"}
 	maps.Copy(out, options)
@@ -40,7 +40,7 @@ func BehindProxy(options map[string]string) map[string]string {
 	return out
 }
 
-// groupName is what sentinels call the servers that they watch.
+// groupName is the name under which Sentinel monitors the primary and its replicas.
 const groupName = "brownout"
 
 // NewDialer returns the dialer for servers that speak the Redis protocol.
@@ -52,19 +52,19 @@ type caller struct {
 	conns     client.Conns
 	sentinels client.Conns
 	out       []byte
-	consumer  string // its name in a consumer group
+	consumer  string // this client's name in a consumer group
 
-	port     string // of the sentinels; "" if there are none
-	wait     string // for how many replicas a write waits; "" for none
+	port     string // "" if there are no Sentinels
+	wait     string // the number of replicas that a write waits for; "" to send no WAIT
 	waitTime time.Duration
-	nodes    []string // addresses of all; with spread, the one to read from next first
-	spread   bool     // reads go to replicas
+	nodes    []string // all nodes' addresses; with replicaReads, the first is read from next
+	spread   bool     // whether reads go to replicas
 
-	anywhere bool   // the client does not look for the primary: endpoints is not leader
-	primary  string // as a node said last, until it is used or found wrong
+	anywhere bool   // true if the workload's "endpoints" is not "leader"
+	primary  string // the primary's address from the last redirect; "" if unknown or if it has failed since
 
-	layout plan.Slots     // of a Redis Cluster; see [OptionSlots]
-	moved  map[int]string // addresses by slot
+	layout plan.Slots     // nil unless the servers are a Redis Cluster; see [OptionSlots]
+	moved  map[int]string // the address of each slot that a MOVED reply has redirected
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
@@ -141,7 +141,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return a
 }
 
-// read has a replica answer, or the primary if none can.
+// readFromReplica sends a read to a replica, or to the primary if no replica can serve it.
 func (c *caller) read(ctx context.Context, primary string, deadline time.Time, req history.Request) client.Attempt {
 	for range c.nodes {
 		addr := c.nodes[0]
@@ -163,7 +163,7 @@ func (c *caller) send(ctx context.Context, addr string, deadline time.Time, req 
 	return c.exchange(ctx, addr, deadline, req, false)
 }
 
-// exchange is send, with asking for the target of an ASK.
+// exchange is like send. If asking is true, it first sends ASKING, as the target of an ASK redirect requires.
 func (c *caller) exchange(
 	ctx context.Context, addr string, deadline time.Time, req history.Request, asking bool,
 ) client.Attempt {
@@ -238,7 +238,7 @@ func decodePayload(req history.Request, r resp.Reply) (history.Reply, error) {
 	return history.Reply{Outcome: history.OK, Data: catalog.Encode(payload)}, err
 }
 
-// replicated says what is missing if too few replicas have a write.
+// checkReplicated returns an error unless the reply to WAIT shows that enough replicas have the write.
 func (c *caller) replicated(acks resp.Reply) error {
 	want, _ := strconv.ParseInt(c.wait, 10, 64)
 	switch {
@@ -251,10 +251,10 @@ func (c *caller) replicated(acks resp.Reply) error {
 	return nil
 }
 
-// failed says what an answer that is none means for its operation.
+// failedAttempt returns the result of an operation that got an error reply or an unexpected reply.
 func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error) client.Attempt {
 	a := client.Attempt{Err: err}
-	if r.Kind != '-' { // an answer to another question: those that follow would be, too
+	if r.Kind != '-' { // the connection is out of sync, so later replies would be mismatched too
 		c.conns.Drop(addr)
 		a.Result = client.Maybe
 		return a
@@ -270,8 +270,8 @@ func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, re
 	return a
 }
 
-// whoLeads asks a replica, or the sentinel beside it, for the address of the primary; "" if
-// it does not know.
+// findPrimary asks a replica, or the Sentinel on its node, for the primary's address. It returns "" if the primary is
+// unknown.
 func (c *caller) whoLeads(ctx context.Context, addr string, deadline time.Time) string {
 	ask := c.askRole
 	if c.port != "" {
@@ -281,8 +281,8 @@ func (c *caller) whoLeads(ctx context.Context, addr string, deadline time.Time) 
 	return to
 }
 
-// Leaders implements [client.Asker]. A server leads if both it and the sentinel beside it say
-// so: a former primary takes writes until it is told that it was replaced.
+// Leaders implements [client.Asker]. A server counts as the primary only if the Sentinel on its node agrees, because a
+// former primary accepts writes until it learns that it was replaced.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	if c.layout != nil {
 		return c.clusterLeaders(ctx, addr, deadline)
@@ -311,7 +311,7 @@ func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (
 	return "", client.ErrNoRoles
 }
 
-// askSentinel asks the sentinel beside a server for the primary's address.
+// askSentinel asks the Sentinel on addr's node for the primary's address.
 func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Time) (string, error) {
 	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
@@ -321,7 +321,7 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	var r resp.Reply
 	_, err = c.sentinels.Ask(ctx, at, deadline,
 		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
-	c.sentinels.Drop(at) // it is seldom asked
+	c.sentinels.Drop(at) // Sentinels are rarely queried, so the connection is not kept
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("query Sentinel for the primary: %w", err)
@@ -331,8 +331,8 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	return c.to.EndpointAt(net.JoinHostPort(r.List[0].Text, r.List[1].Text)), nil
 }
 
-// swap is a compare-and-set. PERSIST changes nothing here, but a replica refuses it: a value
-// that is not swapped would else be compared with an old one.
+// casScript is the Lua script for compare-and-set. PERSIST changes nothing here, but a replica rejects it. Without it,
+// a replica could compare against a stale value and report that the swap failed.
 const swap = `redis.call('PERSIST', KEYS[1])
 local found = redis.call('GET', KEYS[1])
 if found ~= ARGV[1] then return {0, found} end

@@ -16,13 +16,14 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// OptionSlots tells clients the [plan.Slots] of a Redis Cluster. Their slot map has two levels: package client knows
-// the primary of each shard, and the caller the single slots that a MOVED has placed elsewhere.
+// OptionSlots is the client option that holds the [plan.Slots] of a Redis Cluster. Clients route on two levels: package
+// client tracks the primary of each shard, and the caller tracks individual slots that a MOVED reply has redirected.
 const OptionSlots = "slots"
 
-// slotsOf returns nil for servers that are no cluster.
+// slotsOf returns the slot ranges in the client options, or nil if the servers are not a Redis Cluster.
 func slotsOf(to workload.Cluster) (s plan.Slots) {
-	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s) // it is absent, or from Slots.String
+	// the option is either absent or valid JSON from Slots.String
+	_ = json.Unmarshal([]byte(to.Options[OptionSlots]), &s)
 	return s
 }
 
@@ -52,11 +53,11 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 		delete(c.moved, slot)
 	case a.Result == client.Moved:
 		c.moved[slot] = a.To
-	default: // ASK: only this key has migrated so far
+	default: // an ASK redirect: the slot is migrating, and it applies only to this key
 		to := a.To
 		a = c.exchange(ctx, to, deadline, req, true)
 		a.From = to
-		a.Broken = false // the slot's owner has answered
+		a.Broken = false // addr did respond, so it must not be marked as broken
 		if a.Result == client.Moved {
 			a.Result = client.Never
 		}
@@ -64,7 +65,8 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 	return a
 }
 
-// endpoint returns the endpoint that a redirect from a node names, or "". It may have a host name, or no host.
+// redirectEndpoint returns the endpoint that a redirect names, or "" if there is none. The redirect may use a host
+// name. If its host is empty, it refers to the node that sent it, which is from.
 func (c *caller) endpoint(named, from string) string {
 	host, _, err := net.SplitHostPort(named)
 	if err == nil && host == "" {

@@ -15,14 +15,14 @@ import (
 	"brownout/internal/workload"
 )
 
-// A fake answers each command by its name, in the protocol's own form; "" hangs up.
+// A fakeServer replies to each command with the raw protocol text in answers. An empty text closes the connection.
 type fake struct {
 	ln      net.Listener
 	answers map[string]string
 
 	mu          sync.Mutex
 	asked       map[string]int
-	refuseAfter int // requests of one command; 0 for never
+	refuseAfter int // a command is rejected after this many requests; 0 means never
 }
 
 func newFake(t *testing.T, answers map[string]string) *fake {
@@ -52,7 +52,7 @@ func (f *fake) serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for {
-		r, err := resp.Read(in) // a command is an array of strings, as replies may be
+		r, err := resp.Read(in) // a command is an array of strings, so the reply parser can read it
 		if err != nil || len(r.List) == 0 {
 			return
 		}
@@ -127,7 +127,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
 		want   history.Outcome
-		again  bool // tried again
+		again  bool // whether the client should retry
 	}{
 		{"+OK", history.OK, false},
 		{"-LOADING Redis is loading the dataset in memory", history.Fail, true},
@@ -141,7 +141,8 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		{"-WRONGTYPE Operation against a key holding the wrong kind of value", history.Fail, false},
 		{"-NOAUTH Authentication required.", history.Fail, false},
 		{"-ERR unknown command 'SET'", history.Fail, false},
-		{"-ERR the commit timed out", history.Unknown, false}, // of some other program
+		// an error that another server with this protocol might return
+		{"-ERR the commit timed out", history.Unknown, false},
 		{"-OOPS", history.Unknown, false},
 		{":7", history.Unknown, false},
 		{"HTTP/1.1 400 Bad Request", history.Unknown, false},
@@ -149,7 +150,7 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 	} {
 		f := newFake(t, map[string]string{"SET": tt.answer})
 		f.mu.Lock()
-		f.refuseAfter = 2 // a deadline could end the retries in the middle of an attempt
+		f.refuseAfter = 2 // end the retries, because a deadline could end them in the middle of an attempt
 		f.mu.Unlock()
 		rep := do(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, put)
 		if n := f.count("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
@@ -183,8 +184,8 @@ func TestWriteThatTooFewReplicasHaveIsUnknown(t *testing.T) {
 		{put, map[string]string{"SET": "+OK", "WAIT": ":1"}, history.Unknown},
 		{put, map[string]string{"SET": "+OK", "WAIT": "-UNBLOCKED force unblock from blocking operation"}, history.Unknown},
 		{put, map[string]string{"SET": "-WRONGTYPE no", "WAIT": ":0"}, history.Fail},
-		{get, map[string]string{"GET": "$1\r\nv"}, history.OK},            // which waits for nobody
-		{cas, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // it wrote nothing
+		{get, map[string]string{"GET": "$1\r\nv"}, history.OK},            // a read sends no WAIT
+		{cas, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // the cas wrote nothing
 		{cas, map[string]string{"EVAL": "*2\r\n:1\r\n$1\r\nv", "WAIT": ":0"}, history.Unknown},
 	} {
 		f := newFake(t, tt.answers)
@@ -195,7 +196,7 @@ func TestWriteThatTooFewReplicasHaveIsUnknown(t *testing.T) {
 	}
 }
 
-// TestReplicaSendsWritersToItsPrimary: without a sentinel, the replica is asked for its role.
+// Without a Sentinel, the client finds the primary by asking the replica for its role.
 func TestReplicaSendsWritersToItsPrimary(t *testing.T) {
 	primary := newFake(t, map[string]string{"SET": "+OK"})
 	replica := newFake(t, map[string]string{
@@ -215,8 +216,7 @@ func TestReplicaSendsWritersToItsPrimary(t *testing.T) {
 	}
 }
 
-// TestNewConnectionsAreMadeToWhomTheSentinelNames: a server that was the primary before takes
-// writes until it hears that it is no longer.
+// Clients must follow the Sentinel, because a former primary accepts writes until it learns that it was replaced.
 func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
 	old, leads := newFake(t, map[string]string{"SET": "+OK", "GET": "$3\r\nold"}), newFake(t, map[string]string{"SET": "+OK", "GET": "$3\r\nnew"})
 	sentinel := newFake(t, map[string]string{"SENTINEL": leads.list()})
@@ -230,7 +230,8 @@ func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
 	if n, asked := old.count("SET"), sentinel.count("SENTINEL"); n != 0 || asked > 2 {
 		t.Errorf("the old primary got %d writes, the sentinel %d questions; want 0, and one for each node", n, asked)
 	}
-	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"} // the first client still reads its own
+	// use a new map, because the first client still reads the old one
+	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}
 	c = dial(t, workload.Cluster{Options: options}, old.addr(), leads.addr())
 	do(t, c, time.Second, put)
 	if rep := do(t, c, time.Second, get); rep.Node != "n1" || rep.Found == nil || *rep.Found != "old" {

@@ -15,11 +15,11 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// busPort is the port of the cluster's gossip.
+// busPort is the port of the cluster bus, over which the nodes gossip.
 const busPort = serverPort + 10000
 
-// firstNodes is the cluster configuration that a node finds at its very first start, so that no command has to form
-// the cluster. The first nodes are the primaries, and the others replicate them in turn.
+// initialNodesConf returns the nodes.conf for a node's first start, so that no command is needed to form the cluster.
+// The first nodes are the primaries, and the others are assigned to them as replicas, round robin.
 func firstNodes(n *cluster.Node, layout plan.Slots) []byte {
 	var b bytes.Buffer
 	all := n.Replicas()
@@ -42,7 +42,8 @@ func firstNodes(n *cluster.Node, layout plan.Slots) []byte {
 // Shards implements [cluster.Sharded].
 func (t *Server) Shards() int { return max(len(t.asked.Slots()), 1) }
 
-// failOver moves a shard with CLUSTER FAILOVER, which pauses the primary's clients until the replica has all writes.
+// clusterFailover makes the replica to the primary of a shard. It uses CLUSTER FAILOVER, which pauses the old primary's
+// clients until the replica has all writes.
 func (t *Server) failOver(ctx context.Context, to *cluster.Node, shard int) error {
 	if to.Status(ctx).Shard(shard).Absent {
 		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
@@ -52,7 +53,8 @@ func (t *Server) failOver(ctx context.Context, to *cluster.Node, shard int) erro
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
-	for ctx.Err() == nil && to.Status(ctx).Shard(shard).Role != cluster.RoleLeader { // a second request would reset it
+	// Wait here, because a retried request would restart the failover.
+	for ctx.Err() == nil && to.Status(ctx).Shard(shard).Role != cluster.RoleLeader {
 		<-tick.C
 	}
 	return context.Cause(ctx)
@@ -94,7 +96,7 @@ func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (c
 	return st, nodes, nil
 }
 
-// status returns n's part in each shard. role is its reply to ROLE.
+// status returns n's role and progress in each shard. role is n's reply to ROLE.
 func (t topology) status(n *cluster.Node, layout plan.Slots, role resp.Reply) cluster.Status {
 	st := cluster.Status{Node: n.Name(), Ready: true}
 	var offset int64

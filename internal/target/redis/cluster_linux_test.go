@@ -14,8 +14,8 @@ import (
 	"brownout/internal/target/targettest"
 )
 
-// TestExternalClientsFollowAFailover kills the primary, goes on writing, and has the old one come back
-// as a replica that has it all.
+// TestExternalClientsFollowAFailover kills the primary and keeps writing. The old primary must then restart as a
+// replica and receive the new write.
 func TestExternalClientsFollowAFailover(t *testing.T) {
 	for _, k := range []kind.Kind{Kind, ValkeyKind} {
 		t.Run(k.Name, func(t *testing.T) {
@@ -37,10 +37,10 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 				t.Fatal(err)
 			}
 			until(t, ctx, "nothing is left of the node", func() bool {
-				pids, err := first.Pids() // its sentinel is one of them
+				pids, err := first.Pids() // this includes the node's Sentinel
 				return err == nil && len(pids) == 0
 			})
-			until(t, ctx, "another node takes a write", func() bool { // the first try may have been on its way
+			until(t, ctx, "another node takes a write", func() bool { // the first attempt may still go to the dead node
 				return do(t, client, 30*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
 			})
 			if err := first.Start(ctx); err != nil {
@@ -58,7 +58,7 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 	}
 }
 
-// until waits for something to become true.
+// waitUntil polls cond until it is true, and fails the test if ctx ends first.
 func until(t *testing.T, ctx context.Context, what string, is func() bool) {
 	t.Helper()
 	for !is() {

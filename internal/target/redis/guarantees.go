@@ -11,17 +11,19 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// changesDurability matches the lines of conf that override what the settings say of persistence, or evict keys.
+// durabilityOverridePattern matches the lines of the "conf" setting that override the persistence settings or enable
+// key eviction.
 var changesDurability = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(appendonly|appendfsync|no-appendfsync-on-rewrite)\b` +
 		`|^\s*maxmemory-policy\s+allkeys`)
 })
 
-// guarantees follows the documentation of Sentinel, WAIT and persistence, which is the same for both stores.
+// guarantees returns a function that computes the guarantees of Redis or Valkey. It follows the documentation of
+// Sentinel, WAIT and persistence, which is the same for both stores.
 func guarantees(store string) func(map[string]string, int) run.Guarantees {
 	return func(config map[string]string, nodes int) run.Guarantees {
 		g := keyValueGuarantees(store, config, nodes)
-		// these need only durable writes
+		// Queues, streams and leases need only durable writes.
 		g.Queue = new(g.Durability)
 		g.Stream = new(g.Durability)
 		g.Lease = new(g.Durability)
@@ -32,7 +34,7 @@ func guarantees(store string) func(map[string]string, int) run.Guarantees {
 }
 
 func keyValueGuarantees(store string, config map[string]string, nodes int) run.Guarantees {
-	if nodes > (plan.Target{Config: config}).Shards() { // some are replicas
+	if nodes > (plan.Target{Config: config}).Shards() { // more nodes than shards means that some are replicas
 		return run.Guarantees{
 			Consistency: kind.NotPromised(store + " with replicas does not guarantee linearizable reads, " +
 				"even from the primary or with WAIT"),
@@ -47,7 +49,7 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 		g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
 	case config[setFsync] == "always":
 		g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
-	case config[setFsync] == "everysec": // it also delays the write to the file while an fsync is slow
+	case config[setFsync] == "everysec": // Redis also delays writing to the file while an fsync is slow
 		g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
 	default:
 		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
@@ -55,7 +57,8 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 	return g
 }
 
-// failover allows for one attempt that fails: the next begins after twice failover_timeout.
+// failover returns the time allowed for a failover. It covers one failed attempt, after which Sentinel retries in twice
+// failover_timeout.
 func failover(config map[string]string) time.Duration {
 	return kind.Duration(config, setDownAfter) + 2*kind.Duration(config, setFailover)
 }

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Kind is Redis: one primary with asynchronous replicas.
+// Kind describes the Redis target: a primary with asynchronous replicas, or a Redis Cluster.
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
@@ -33,10 +33,11 @@ var logins = []string{kind.Password, kind.UserPassword, kind.Token}
 
 var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.StoreSnapshot, plan.StoreCompact}
 
-// fixed are the settings of the clients, and those that Sentinel and the cluster store.
+// fixedSettings lists the settings that a restart cannot change: those of the clients, and those that Sentinel or the
+// cluster persists.
 var fixed = []string{setWait, setWaitTime, setReads, setFailover, setShards, setAnnounce}
 
-// Durable are the settings that make writes wait for fsync.
+// Durable holds the settings that make writes wait for fsync.
 var Durable = map[string]string{setFsync: "always"}
 
 // Names of settings that are used in several places.
@@ -56,16 +57,16 @@ const (
 
 const (
 	defaultFailover = "5s"
-	byHostname      = "hostname" // a value of announce
+	byHostname      = "hostname" // a value of the "announce" setting
 )
 
-// Where reads go to.
+// Values of the "reads" setting.
 const (
 	fromPrimary = "primary"
 	fromReplica = "replica"
 )
 
-// settings are those of both kinds.
+// settings lists the settings of both Redis and Valkey.
 var settings = []kind.Setting{
 	{
 		Name: setFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec",
@@ -115,7 +116,7 @@ var settings = []kind.Setting{
 	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
 
-// check says what is wrong with settings together.
+// checkSettings returns the mistakes in config that validating each setting by itself does not find.
 func check(config map[string]string) (out []kind.Mistake) {
 	for _, s := range []struct{ name, of string }{{setWaitTime, setWait}, {setReplicaLag, setReplicas}} {
 		if config[s.name] != "" && (config[s.of] == "" || config[s.of] == "0") {
@@ -151,7 +152,7 @@ func checkCluster(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// refuses implements [kind.Kind.Refuses].
+// whyActionUnsupported implements [kind.Kind.Refuses]. Membership changes are not supported in a Redis Cluster.
 func refuses(action string, config map[string]string, _ int) (msg, hint string) {
 	if clustered(config) && (action == plan.MemberAdd || action == plan.MemberRemove) {
 		return "brownout does not change the members of a Redis Cluster", "run redis-cli --cluster in an exec action"

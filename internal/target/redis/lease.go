@@ -20,11 +20,11 @@ return redis.call('INCR', KEYS[2])`,
 }
 
 const (
-	onPrimary = "redis.call('PERSIST', KEYS[2])\n" // changes nothing, but a replica refuses it
+	onPrimary = "redis.call('PERSIST', KEYS[2])\n" // this changes nothing, but makes the script fail on a replica
 	ifHolder  = onPrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
 )
 
-// leaseCommand returns the command of an operation of the lease workload.
+// leaseCommand returns the Redis command for an operation of the lease workload.
 func leaseCommand(req history.Request) []string {
 	want := catalog.LeaseOf(req)
 	return []string{
@@ -33,7 +33,7 @@ func leaseCommand(req history.Request) []string {
 	}
 }
 
-// leaseReply returns the payload of its reply.
+// leaseReply converts the reply to a lease operation to its history payload.
 func leaseReply(req history.Request, r resp.Reply) (any, error) {
 	switch {
 	case req.Kind == catalog.Inspect && r.Null:

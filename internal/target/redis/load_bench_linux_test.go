@@ -19,15 +19,15 @@ import (
 	"brownout/internal/workload"
 )
 
-// The load that both generators offer: a closed loop of half writes and half reads.
+// Parameters of the load that both generators run: a closed loop of half writes and half reads.
 const (
 	benchClients = 64
 	benchKeys    = 1000
 	benchValue   = 256
 )
 
-// BenchmarkLoadGenerator compares the CPU time of the load generator's process for each operation, history.jsonl
-// included, with that of redis-benchmark. They take turns on one server.
+// BenchmarkLoadGenerator compares the load generator's CPU time per operation, including the writing of history.jsonl,
+// with that of redis-benchmark. The two run alternately against one server.
 func BenchmarkLoadGenerator(b *testing.B) {
 	needs.Host(b, installed(flavours[Kind.Name]), needs.Program("redis-benchmark"))
 	port := serveOnLoopback(b)
@@ -43,7 +43,7 @@ func BenchmarkLoadGenerator(b *testing.B) {
 	b.ReportMetric(stats.Median(ratios), "cpu-ratio")
 }
 
-// perOperation returns the CPU time in ns that the child process of offer used for each operation.
+// cpuPerOperation calls runLoad, and returns the CPU time per operation of its child process, in nanoseconds.
 func perOperation(b *testing.B, port string, offer func(b *testing.B, port string) (ops int64, err error)) float64 {
 	var before, after syscall.Rusage
 	err1 := syscall.Getrusage(syscall.RUSAGE_CHILDREN, &before)
@@ -97,7 +97,7 @@ func serveOnLoopback(b *testing.B) (port string) {
 	if err := server.Start(); err != nil {
 		b.Fatal(err)
 	}
-	b.Cleanup(func() { _ = server.Wait() }) // the context has killed it
+	b.Cleanup(func() { _ = server.Wait() }) // the end of the context has already killed the server
 	ctx, cancel := context.WithTimeout(b.Context(), 10*time.Second)
 	defer cancel()
 	for ; ctx.Err() == nil; time.Sleep(10 * time.Millisecond) {

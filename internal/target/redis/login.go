@@ -14,7 +14,7 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// newConns returns connections that start TLS and log in as a says.
+// newConns returns a set of connections that use the TLS settings and the login in a.
 func newConns(a *access.Access, base access.DialFunc) client.Conns {
 	if a == nil {
 		return client.Conns{Connect: base}
@@ -39,7 +39,7 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	}
 	addr := conn.RemoteAddr().String()
 	text := strings.ToLower(r.Text)
-	switch { // these two answers are not quoted: they may repeat the password
+	switch { // Do not quote these two replies in the error, because they may contain the password.
 	case unknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text, "no password is"):
 		return &access.RefusedError{What: addr + " has no password", Remedy: "remove target.auth, or add its user"}
 	case strings.HasPrefix(text, "err wrong number"):
@@ -48,7 +48,7 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	return cmp.Or(refusal(a, addr, r), errors.New(r.Text))
 }
 
-// refusal returns an [access.RefusedError] if a reply is one, and otherwise nil.
+// asRefusal returns an [access.RefusedError] if r rejects the login or denies a permission, and nil otherwise.
 func refusal(a *access.Access, addr string, r resp.Reply) error {
 	word, _, _ := strings.Cut(r.Text, " ")
 	switch {
@@ -61,11 +61,12 @@ func refusal(a *access.Access, addr string, r resp.Reply) error {
 	return nil
 }
 
-// plainWithin bounds the PING that finds a server without TLS.
+// plaintextPingTimeout bounds the PING that detects a server without TLS.
 const plainWithin = 150 * time.Millisecond
 
-// explain replaces the error of a request without a reply by a refusal, if only one side uses TLS. A server without
-// TLS waits for the end of a handshake's first line, and a server with TLS drops a request.
+// explainTLSMismatch takes the error of a request that got no reply. It returns an access refusal if only one side uses
+// TLS, and err otherwise. Neither mismatch gets a reply: a server without TLS waits for a line ending in the handshake,
+// and a server with TLS drops a plaintext request.
 func explain(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
 	switch {
 	case access.Refused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
@@ -94,7 +95,7 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	if _, err := c.conns.Ask(ctx, addr, deadline, request, resp.Into(&r)); err != nil {
 		return explain(ctx, c.to.Access, c.to.Connect, addr, err)
 	}
-	if strings.Contains(r.Text, "'ping'") { // a permission that no workload needs
+	if strings.Contains(r.Text, "'ping'") { // no workload needs the permission for PING
 		return nil
 	}
 	return refusal(c.to.Access, addr, r)

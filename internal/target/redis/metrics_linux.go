@@ -10,13 +10,13 @@ import (
 	"brownout/internal/run"
 )
 
-// A figure is a field of INFO, and what it is in samples.
+// An infoMetric maps a field of INFO to a metric in brownout's samples.
 type figure struct {
 	field, name string
-	scale       float64 // from its unit to ours
+	scale       float64 // the factor that converts Redis's unit to brownout's
 }
 
-// figures are what is taken from INFO as it is.
+// infoMetrics lists the metrics that are copied directly from INFO.
 var figures = []figure{
 	{"connected_clients", run.KVClients, 1},
 	{"total_commands_processed", run.KVCommands, 1},
@@ -43,7 +43,7 @@ func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	return numbers(r[0].Text), nil
 }
 
-// numbers makes flat numbers of what INFO says: lines of name:value.
+// parseInfoMetrics returns the metrics in a reply to INFO, which consists of name:value lines.
 func numbers(info string) map[string]float64 {
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
@@ -70,8 +70,8 @@ func numbers(info string) map[string]float64 {
 	return v
 }
 
-// behind is what the slowest replica lacks of a primary's stream: slave0 and the following are
-// lists of their facts, as in ip=10.77.0.2,port=6379,state=online,offset=70,lag=1.
+// maxReplicaLag returns how many bytes of the replication stream the slowest replica is behind the primary's offset.
+// The fields slave0, slave1, ... describe the replicas, as in ip=10.77.0.2,port=6379,state=online,offset=70,lag=1.
 func behind(fields map[string]string, offset float64) (most float64, ok bool) {
 	for i := 0; ; i++ {
 		replica, there := fields["slave"+strconv.Itoa(i)]

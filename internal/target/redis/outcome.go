@@ -7,21 +7,21 @@ import (
 	"brownout/internal/target/client"
 )
 
-// outcomes say what an error means for the operation that it answers, by its first word. All
-// of these are given before a command is carried out; what is not here may have happened.
+// errorResults maps the first word of an error reply to the result of the operation. Redis returns all of these errors
+// before it executes the command. After an unlisted error, the command may have been executed.
 var outcomes = map[string]client.Result{
-	"READONLY": client.Moved, // a replica
-	"MOVED":    client.Moved, // of a cluster, to the node that has the key
+	"READONLY": client.Moved, // the server is a replica
+	"MOVED":    client.Moved, // in a cluster, another node owns the key
 
-	"ASK":         client.Never, // the key is on its way to another node
+	"ASK":         client.Never, // the key is migrating to another node
 	"TRYAGAIN":    client.Never,
 	"CLUSTERDOWN": client.Never,
-	"LOADING":     client.Never, // it reads its data from disk, or from its primary
-	"MASTERDOWN":  client.Never, // a replica that may not answer from old data
-	"NOREPLICAS":  client.Never, // min-replicas-to-write
-	"MISCONF":     client.Never, // its disk does not take writes
-	"OOM":         client.Never, // maxmemory
-	"BUSY":        client.Never, // it runs a long script
+	"LOADING":     client.Never, // the server is loading its data from disk or from its primary
+	"MASTERDOWN":  client.Never, // a disconnected replica is not allowed to serve stale data
+	"NOREPLICAS":  client.Never, // min-replicas-to-write is not met
+	"MISCONF":     client.Never, // the server cannot write to its disk
+	"OOM":         client.Never, // maxmemory is reached
+	"BUSY":        client.Never, // the server is running a long script
 
 	"NOAUTH":    client.Refused,
 	"WRONGPASS": client.Refused,
@@ -29,16 +29,18 @@ var outcomes = map[string]client.Result{
 	"WRONGTYPE": client.Refused,
 }
 
-// refusals begin errors of the general kind ERR that come before anything is done. Others may
-// be a server's word for something that went wrong half-way.
+// refusalPrefixes lists the generic ERR errors that Redis returns before it executes a command. Any other ERR may mean
+// that the command failed partway.
 var refusals = []string{
 	"ERR unknown command", "ERR wrong number of arguments", "ERR syntax error", "ERR max number of clients reached", "ERR Protocol error",
 	"ERR string exceeds maximum allowed size", "ERR operation not permitted",
 }
 
-// outcome says what an error means, and where else to ask if it names an address.
+// classifyError returns the result of an operation that got the error reply text. For a redirect, it also returns the
+// address to try next.
 func outcome(text string) (result client.Result, to string) {
-	// Before Redis 7, ERR wraps the error of a command in a script. These come before a script's first write.
+	// Before Redis 7, a command's error inside a script is wrapped in ERR. The errors below occur before the script's
+	// first write.
 	if strings.HasPrefix(text, "ERR Error running script") {
 		for _, word := range []string{"READONLY", "OOM", "MISCONF", "NOREPLICAS"} {
 			if strings.Contains(text, " -"+word+" ") {
@@ -57,13 +59,13 @@ func outcome(text string) (result client.Result, to string) {
 	if !ok {
 		return client.Maybe, ""
 	}
-	if (f[0] == "MOVED" || f[0] == "ASK") && len(f) == 3 { // MOVED slot host:port
+	if (f[0] == "MOVED" || f[0] == "ASK") && len(f) == 3 { // the reply has the form "MOVED slot host:port"
 		to = f[2]
 	}
 	return result, to
 }
 
-// unknownCommand reports whether the server does not know a command at all.
+// isUnknownCommand reports whether an error reply means that the server does not implement the command.
 func unknownCommand(text string) bool {
 	return strings.HasPrefix(strings.ToLower(text), "err unknown command")
 }

@@ -15,18 +15,18 @@ import (
 	"brownout/internal/target/resp"
 )
 
-// A Probe queries the servers on nodes from within, on connections that it keeps. The zero value is ready for
-// concurrent use.
+// A Probe queries Redis servers from inside their nodes' network namespaces, and reuses its connections. The zero value
+// is ready for concurrent use.
 type Probe struct {
-	sentinels bool // the nodes have brownout's Sentinels, which have no login
+	sentinels bool // whether brownout runs Sentinels on the nodes; they require no login
 
 	mu        sync.Mutex
-	idle      map[string][]*client.Conns // by address; an entry exists once the address has replied
-	clustered map[string]bool            // by node, once it is known
-	layout    plan.Slots                 // set once
+	idle      map[string][]*client.Conns // idle connections by address; an entry exists once the address has replied
+	clustered map[string]bool            // whether each node is part of a Redis Cluster; absent until known
+	layout    plan.Slots                 // the cluster's slot ranges; set once
 }
 
-// ask sends commands to a port of a node at once and returns the replies.
+// query sends pipelined commands to a port of a node and returns the replies.
 func (a *Probe) ask(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
@@ -41,10 +41,10 @@ func (a *Probe) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 	addr := n.Addr(port)
 	conns, replied := a.take(n, port)
 	_, err := conns.Ask(ctx, addr, deadline, question, resp.Into(into...))
-	switch { // an error has closed the connection
+	switch { // After an error the connection is already closed, so it is not kept.
 	case err == nil:
 		a.give(addr, conns)
-	case answers[0].Kind == '-': // the server said why
+	case answers[0].Kind == '-': // the server sent an error reply before the failure
 		err = errors.New(answers[0].Text)
 	case !replied && (a.sentinels || n.Access() != nil):
 		err = explain(ctx, n.Access(), inside.Dialer(n), addr, err)
@@ -55,6 +55,7 @@ func (a *Probe) ask(ctx context.Context, n *cluster.Node, port int, commands ...
 	return answers, err
 }
 
+// takeConn returns an idle or a new connection to a port of n. replied reports whether that address has ever replied.
 func (a *Probe) take(n *cluster.Node, port int) (conns *client.Conns, replied bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -78,7 +79,7 @@ func (a *Probe) give(addr string, c *client.Conns) {
 	a.idle[addr] = append(a.idle[addr], c)
 }
 
-// hangUp closes the idle connections to an address.
+// closeIdle closes the idle connections to an address.
 func (a *Probe) hangUp(addr string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -87,8 +88,9 @@ func (a *Probe) hangUp(addr string) {
 	}
 }
 
-// Role queries any server that speaks the protocol. It returns "master", "replica of HOST", or "" if the server
-// reports no role to this user. For a node of a Redis Cluster it returns clustered; see [Probe.ClusterStatus].
+// Role queries the role of any server that speaks the Redis protocol. role is "master", "replica of HOST", or "" if the
+// server reports no role to this user. If clustered is true, the node is part of a Redis Cluster; use
+// [Probe.ClusterStatus] instead.
 func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role string, clustered bool, err error) {
 	a.mu.Lock()
 	clustered, known := a.clustered[n.Name()]
@@ -96,7 +98,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	if clustered {
 		return "", true, nil
 	}
-	if !n.Access().HasTLS() { // a new connection is cheap, and the server may accept few
+	if !n.Access().HasTLS() { // without TLS, reconnecting is cheap, and the server may allow only a few connections
 		defer a.hangUp(n.Addr(port))
 	}
 	r, err := a.ask(ctx, n, port, []string{"ROLE"})
@@ -108,7 +110,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	case l[0].Text == "master":
 		role = l[0].Text
 	default:
-		role = "replica of " + l[1].Text // the host may be called master or primary
+		role = "replica of " + l[1].Text // the prefix avoids confusion with a host that is named "master" or "primary"
 	}
 	if known {
 		return role, false, nil

@@ -10,12 +10,12 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// A flavour is a server that this package can run.
+// A flavour describes a server implementation that this package can run: Redis or Valkey.
 type flavour struct {
 	kind    kind.Kind
 	program string
-	least   int    // major version
-	install string // what an administrator types to have it
+	least   int    // the oldest supported major version
+	install string // the shell command that installs the server
 }
 
 var flavours = map[string]flavour{

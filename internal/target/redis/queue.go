@@ -12,7 +12,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// consumers counts the clients of this process. Each has its own name in the consumer group.
+// consumerCount counts the clients of this process, to give each a unique name in the consumer group.
 var consumers atomic.Int64
 
 // queueScripts implement a queue as a stream with one consumer group. ARGV begins with the group and the consumer.
@@ -34,12 +34,12 @@ for _, entry in ipairs(entries) do
   end
 end
 return out`,
-	// ARGV continues with ids.
+	// ARGV continues with the IDs of the messages to acknowledge.
 	history.Ack: `redis.call('XACK', KEYS[1], ARGV[1], unpack(ARGV, 3))
 return redis.call('XDEL', KEYS[1], unpack(ARGV, 3))`,
 }
 
-// queueCommand returns the command of an operation of the queue workload.
+// queueCommand returns the Redis command for an operation of the queue workload.
 func queueCommand(req history.Request, consumer string) []string {
 	script := []string{"EVAL", queueScripts[req.Kind], "1", req.Key, groupName, consumer}
 	switch req.Kind {
@@ -56,7 +56,7 @@ func queueCommand(req history.Request, consumer string) []string {
 	}
 }
 
-// queueReply returns its reply.
+// queueReply converts the Redis reply to a queue operation to a history reply.
 func queueReply(req history.Request, r resp.Reply) (history.Reply, error) {
 	rep := history.Reply{Outcome: history.OK}
 	switch {

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Ports on the nodes' addresses.
+// The ports that each node listens on.
 const (
 	serverPort   = 6379
 	sentinelPort = 26379
@@ -68,7 +68,7 @@ func (t *Server) Ping() cluster.Ping {
 	return cluster.Ping{Request: "*1\r\n$4\r\nPING\r\n", Answers: []string{"+", "-"}}
 }
 
-// start is the nodes' program.
+// startScript is the shell script that starts the server and the Sentinel on a node.
 //
 //go:embed start.sh
 var start []byte
@@ -91,8 +91,8 @@ func (t *Server) Command(n *cluster.Node) cluster.Command {
 	return cluster.Command{Argv: []string{"/bin/sh", "/run/start.sh", path}, Files: kind.WithTLSFiles(n, files)}
 }
 
-// settingsFile are the server's settings, which it reads at each start after the file that it
-// writes itself.
+// settingsFile returns the configuration generated from the scenario's settings. The server reads it at each start,
+// after the configuration file that it rewrites itself.
 func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
@@ -102,8 +102,8 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line("dir /data")
 	line("appendonly yes")
 	line("appendfsync", config[setFsync])
-	line(`save ""`)                    // the append-only file has it all
-	line("repl-diskless-sync-delay 0") // a replica need not wait for others to come
+	line(`save ""`)                    // no snapshots, because the append-only file has all data
+	line("repl-diskless-sync-delay 0") // start a replica's sync at once, without waiting for more replicas
 	line("min-replicas-to-write", config[setReplicas])
 	line("min-replicas-max-lag", int(kind.Duration(config, setReplicaLag)/time.Second))
 	if t.Shards() > 1 {
@@ -119,8 +119,8 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 
 func (t *Server) duration(name string) time.Duration { return kind.Duration(t.Config, name) }
 
-// firstServer is the configuration file that a server finds at its very first start. Later
-// it says what the sentinels made of the server.
+// initialServerConf returns the configuration file for a server's first start. Later the server rewrites the file with
+// the role that the Sentinels assign.
 func (t *Server) firstServer(n, primary *cluster.Node) []byte {
 	text := "# Rewritten by the server when Sentinel changes its role.\n"
 	if n != primary {
@@ -132,10 +132,9 @@ func (t *Server) firstServer(n, primary *cluster.Node) []byte {
 	return []byte(text)
 }
 
-// firstSentinel is the configuration file that a sentinel finds at its very first start. It
-// has what sentinels else learn of each other and of replicas in the first ten seconds: until
-// then there would be no failover. They get their limit for servers that are down later, see
-// [Server.setDownAfterOnce].
+// initialSentinelConf returns the configuration file for a Sentinel's first start. It lists the other Sentinels and the
+// replicas. Otherwise discovering them would take ten seconds, during which no failover is possible.
+// down-after-milliseconds is set later; see [Server.setDownAfterOnce].
 func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
@@ -168,7 +167,7 @@ func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	return b.Bytes()
 }
 
-// host is what the other servers and sentinels call a node.
+// host returns the host name or IP address by which other servers and Sentinels refer to n.
 func (t *Server) host(n *cluster.Node) string {
 	if t.Config[setAnnounce] == byHostname {
 		return n.Name()
@@ -176,13 +175,14 @@ func (t *Server) host(n *cluster.Node) string {
 	return n.IP4().String()
 }
 
-// sentinelID is the name of a node's sentinel among the others: 40 hexadecimal digits.
+// sentinelID returns a stable ID of 40 hexadecimal digits for n. It serves as the Sentinel's ID, and as the node ID in
+// a Redis Cluster.
 func sentinelID(n *cluster.Node) string {
 	sum := sha256.Sum256([]byte(n.Name()))
 	return hex.EncodeToString(sum[:20])
 }
 
-// nodeAt returns the name of the node whose server has an address, "" if there is none.
+// nodeAt returns the name of the node whose IP address or name is host, or "" if there is none.
 func nodeAt(peers []*cluster.Node, host string) string {
 	i := slices.IndexFunc(peers, func(p *cluster.Node) bool { return p.IP4().String() == host || p.Name() == host })
 	if i < 0 {

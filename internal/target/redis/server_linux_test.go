@@ -29,7 +29,7 @@ var _ interface {
 	cluster.Metered
 } = (*Server)(nil)
 
-// installed is the program of a kind of target.
+// needFlavour returns the test requirement that f's server is installed.
 func installed(f flavour) needs.Need {
 	return needs.Need{Name: f.kind.Name, External: true, Probe: func() error {
 		_, _, err := f.find()
@@ -107,7 +107,7 @@ func words(s ...string) resp.Reply {
 }
 
 func TestStatusIsWhatServerAndSentinelSay(t *testing.T) {
-	n := cluster.NewNode(t.TempDir(), 1, 3) // 10.77.0.2
+	n := cluster.NewNode(t.TempDir(), 1, 3) // this node has the address 10.77.0.2
 	pong := resp.Reply{Kind: '+', Text: "PONG"}
 	epoch := words("name", "brownout", "ip", "10.77.0.1", "config-epoch", "4")
 	for _, tt := range []struct {
@@ -132,7 +132,7 @@ func TestStatusIsWhatServerAndSentinelSay(t *testing.T) {
 	}
 }
 
-// startServer runs a server of a kind on this host and returns its address.
+// startServer starts a server of the flavour f on this host and returns its address.
 func startServer(t *testing.T, f flavour, args ...string) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -194,7 +194,7 @@ func TestExternalClientAgainstAServer(t *testing.T) {
 				t.Errorf("a write that no replica has: %+v", rep)
 			}
 
-			// A replica of nobody who answers: it refuses writes, also compare-and-sets that would not swap.
+			// A replica rejects writes, including a compare-and-set that would not swap. Its primary is unreachable.
 			replica := startServer(t, f, "--replicaof", "127.0.0.1 1")
 			c = dial(t, workload.Cluster{}, replica)
 			for _, req := range []history.Request{put, cas} {
@@ -206,8 +206,8 @@ func TestExternalClientAgainstAServer(t *testing.T) {
 	}
 }
 
-// refused fails a test unless a server refuses an operation with a word. A busy host may answer
-// none of the tries that fit into a short time.
+// expectRefused fails the test unless the server rejects req with an error that contains word. It retries, because on a
+// busy host an attempt may time out without a reply.
 func refused(t *testing.T, c workload.Client, req history.Request, word string) {
 	t.Helper()
 	var rep history.Reply

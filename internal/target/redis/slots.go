@@ -11,7 +11,8 @@ import (
 	"brownout/kvserver/slots"
 )
 
-// CreatedSlots returns the ranges that redis-cli --cluster create gives to so many primaries, with its rounding.
+// CreatedSlots returns the slot ranges that redis-cli --cluster create assigns to the given number of primaries. It
+// rounds in the same way.
 func CreatedSlots(primaries int) (s plan.Slots) {
 	var cursor float32
 	for range primaries {
@@ -21,18 +22,18 @@ func CreatedSlots(primaries int) (s plan.Slots) {
 	return s
 }
 
-// SlotsIn predicts the ranges of a cluster of so many nodes from the commands that form it; nil if they do not tell.
-// The run compares them with the real ones.
+// SlotsIn predicts the slot ranges of a cluster from its node count and the shell commands that form it. It returns nil
+// if the commands do not determine them. The run later compares the prediction with the real ranges.
 func SlotsIn(commands string, nodes int) (s plan.Slots) {
 	if strings.Contains(commands, "--cluster create") {
 		replicas := 0
 		if m := regexp.MustCompile(`--cluster-replicas\s+(\d\d?)`).FindStringSubmatch(commands); m != nil {
-			replicas, _ = strconv.Atoi(m[1]) // digits
+			replicas, _ = strconv.Atoi(m[1]) // the pattern matched only digits
 		}
 		return CreatedSlots(min(nodes/(replicas+1), slots.MaxShards))
 	}
 	for _, m := range regexp.MustCompile(`(?i)addslotsrange\s+(\d{1,5})\b`).FindAllStringSubmatch(commands, -1) {
-		first, _ := strconv.Atoi(m[1]) // digits
+		first, _ := strconv.Atoi(m[1]) // the pattern matched only digits
 		s = append(s, first)
 	}
 	slices.Sort(s)

@@ -32,21 +32,20 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return st, err
 }
 
-// setDownAfterOnce gives a sentinel the limit after which it takes a server for down, as soon as the
-// primary has answered it once, and reports whether it has that limit. A sentinel sends its first
-// question after a second and counts from its own start: with a short limit from the beginning,
-// it would have replaced a healthy primary.
+// setDownAfterOnce sets a Sentinel's down-after-milliseconds as soon as the primary has answered the Sentinel once, and
+// reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
+// a short timeout from the beginning, it would replace a healthy primary.
 func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
 	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), setDownAfter).Milliseconds(), 10)
 	if said["down-after-milliseconds"] == limit {
 		return true, nil
 	}
-	// A single server has no failover, so its start need not wait a second for the sentinel's next connection.
+	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
 	unset := said["down-after-milliseconds"] == "30000" // Sentinel's default
 	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.duration(setDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
-	if said["last-ping-sent"] != "0" { // not answered yet
+	if said["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
 		return false, nil
 	}
 	r, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
@@ -59,12 +58,11 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map
 	return true, nil
 }
 
-// status puts together what a node's server and its sentinel say. The sentinel knows who leads
-// and since which epoch; a server that was the primary, and has not heard that it is no longer,
-// knows neither. Its details name a new primary only when the failover is over, and its epoch
-// before that.
+// statusFromReplies combines the replies of a node's server and its Sentinel. The leader and the epoch come from the
+// Sentinel, because a replaced primary may know neither. details (SENTINEL MASTER) supplies only the epoch: it shows
+// the new epoch during a failover, but the new primary only after the failover has ended.
 func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
-	if ping.Kind == '-' { // it loads its data
+	if ping.Kind == '-' { // the server is still loading its data
 		return cluster.Status{}, errors.New(ping.Text)
 	}
 	epoch, err := strconv.ParseUint(pairs(details)["config-epoch"], 10, 64)
@@ -75,7 +73,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	switch l := role.List; {
 	case len(l) >= 2 && l[0].Text == "master":
 		st.Applied = uint64(max(0, l[1].N))
-		st.Role = cluster.RoleCandidate // by its own word alone
+		st.Role = cluster.RoleCandidate // the server claims to be the primary, but the Sentinel must confirm it
 		if st.Leader == n.Name() {
 			st.Role = cluster.RoleLeader
 			st.Ready = true
@@ -90,7 +88,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 	return st, nil
 }
 
-// pairs are the fields of a list of names and values.
+// fieldMap converts a reply that lists alternating names and values to a map.
 func pairs(r resp.Reply) map[string]string {
 	m := map[string]string{}
 	for i := 0; i+1 < len(r.List); i += 2 {

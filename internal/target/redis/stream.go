@@ -10,8 +10,8 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// perMillisecond turns an entry's id, MILLISECONDS-SEQUENCE, into an offset. While Redis's clock is behind the newest
-// id, all new ids keep its time and only the sequence grows.
+// offsetsPerMillisecond is the factor that converts an entry ID, MILLISECONDS-SEQUENCE, to an offset. It is large
+// because, while Redis's clock is behind the newest ID, new IDs keep that ID's time and only the sequence grows.
 const perMillisecond = 1_000_000
 
 // streamCommand returns the command of a publish or consume.

@@ -13,13 +13,13 @@ import (
 // A topology is one node's view of a Redis Cluster.
 type topology struct {
 	self   *member
-	ranges []slotRange // ascending
+	ranges []slotRange // sorted by first slot
 }
 
-// A member is a line of CLUSTER NODES.
+// A member is one node as listed by CLUSTER NODES.
 type member struct {
 	id, host string
-	primary  string // the id of its primary, if it is a replica
+	primary  string // the ID of this node's primary; "" unless it is a replica
 	failed   bool
 	epoch    uint64
 }
@@ -29,8 +29,8 @@ type slotRange struct {
 	owner       *member
 }
 
-// parseTopology reads the reply to CLUSTER NODES, which all versions have. Its lines are
-// ID HOST:PORT@BUS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS.
+// parseTopology parses the reply to CLUSTER NODES, a command that all versions support. Each line has the form ID
+// HOST:PORT@BUS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS.
 func parseTopology(text string) (t topology, err error) {
 	for line := range strings.Lines(text) {
 		if !t.add(strings.Fields(line)) {
@@ -59,7 +59,7 @@ func (t *topology) add(f []string) (ok bool) {
 		t.self = m
 	}
 	for _, word := range f[8:] {
-		if word[0] == '[' { // a migration
+		if word[0] == '[' { // brackets mark a slot that is being migrated
 			continue
 		}
 		from, to, _ := strings.Cut(word, "-")
@@ -89,7 +89,8 @@ func (t topology) layout() (s plan.Slots) {
 	return s
 }
 
-// owner returns the primary of a shard, or nil. After a resharding, that is the one with most of the shard's slots.
+// owner returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of the
+// shard.
 func (t topology) owner(s plan.Slots, shard int) (most *member) {
 	first, last := s.Range(shard)
 	owned := map[*member]int{}
