@@ -20,9 +20,10 @@ const (
 	optionDatabase    = "database"
 	optionManyLeaders = "many_leaders"
 
-	// finalClients stays far below the default max_connections of both servers.
+	// maxFinalReadClients limits the clients that do the reads at the end of a run. It is far below the default
+	// max_connections of both servers.
 	finalClients = 8
-	// startWithin bounds a client's login and the creation of the table.
+	// startTimeout bounds a client's login and the creation of the table.
 	startWithin = 10 * time.Second
 )
 
@@ -39,14 +40,15 @@ func NewDialer(protocol string) *client.Dialer {
 	}
 }
 
-// A caller has at most one session with each node. Between two calls, no session has an open transaction.
+// A caller sends operations to SQL servers, with at most one session per node. No session has an open transaction
+// between calls.
 type caller struct {
 	config   Config
 	to       workload.Cluster
 	level    string
-	toLeader bool                // reads need a writable node, too
-	sessions map[string]*session // by address
-	primary  int                 // the endpoint that gets the writes which a standby refuses
+	toLeader bool                // whether reads must also go to a writable node
+	sessions map[string]*session // keyed by address
+	primary  int                 // the index of the endpoint that gets the writes that a standby rejects
 }
 
 func newCaller(protocol string, to workload.Cluster) *caller {
@@ -57,7 +59,7 @@ func newCaller(protocol string, to workload.Cluster) *caller {
 		toLeader: cmp.Or(to.Prefer, "leader") == "leader",
 		sessions: map[string]*session{},
 	}
-	if to.Final { // at this level, a read waits for no lock and returns only commits
+	if to.Final { // at repeatable read, a read waits for no lock and returns only committed data
 		c.level = catalog.RepeatableRead
 	}
 	return c
@@ -104,7 +106,8 @@ func (c *caller) Admit(ctx context.Context, addr, _ string) error {
 	return a.Err
 }
 
-// Start implements [client.Starter]. Its read creates the table. Errors of the store are left to the operations.
+// Start implements [client.Starter]. It does a read, which creates the table if necessary. It returns only access
+// refusals and "too many connections"; later operations report any other error.
 func (c *caller) Start(ctx context.Context, addr string) error {
 	if c.to.Final {
 		return nil
@@ -136,10 +139,11 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	}
 	class := s.classify(err)
 	if class == lost && !time.Now().Before(deadline) {
-		err = os.ErrDeadlineExceeded // pgconn may report "conn closed"
+		err = os.ErrDeadlineExceeded // pgconn may report a timeout as "conn closed"
 	}
 	inTransaction := req.Kind == history.CAS || !req.Kind.KeyValue()
-	ended := at == committing && c.config.Protocol == Postgres // it would log a warning about the ROLLBACK
+	// A failed COMMIT ends a PostgreSQL transaction, and the server would log a warning for a ROLLBACK.
+	ended := at == committing && c.config.Protocol == Postgres
 	if class == lost || class == unavailable || inTransaction && !ended && s.exec("ROLLBACK") != nil {
 		c.drop(addr)
 	}
@@ -154,7 +158,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return outcome(class, at, err)
 }
 
-// outcome classifies a failed operation. Only one that has sent no read or write may be tried again.
+// failedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only if
+// it has sent no read or write.
 func outcome(class class, at stage, err error) client.Attempt {
 	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == lost || class == unavailable}
 	if class == lost {
@@ -171,12 +176,12 @@ func outcome(class class, at stage, err error) client.Attempt {
 	return a
 }
 
-// serves reports whether a node's role allows an operation.
+// canServe reports whether a node's role allows an operation.
 func (c *caller) serves(s *session, req history.Request) (bool, error) {
 	// A hot standby refuses serializable transactions.
 	needsPrimary := c.toLeader || c.config.Protocol == Postgres && c.level == catalog.Serializable
 	switch writes := !req.Kind.IsRead(); {
-	case s.standby && (writes || needsPrimary): // it may have been promoted
+	case s.standby && (writes || needsPrimary): // ask again, because the standby may have been promoted
 		role, err := s.role()
 		s.standby = !role.Writable
 		return role.Writable, err
@@ -188,8 +193,8 @@ func (c *caller) serves(s *session, req history.Request) (bool, error) {
 	return true, nil
 }
 
-// redirect passes on an operation that a standby cannot serve. A standby does not name its primary, so the caller
-// tries the other nodes in turn.
+// redirect returns the result of an operation that a standby cannot serve. A standby does not report its primary, so
+// the caller tries the other nodes in turn.
 func (c *caller) redirect(addr string, err error) client.Attempt {
 	all := c.to.Endpoints
 	if c.toLeader || len(all) == 1 {
@@ -205,10 +210,11 @@ func (c *caller) redirect(addr string, err error) client.Attempt {
 	return client.Attempt{Result: client.Moved, To: all[c.primary].Addr, Err: err}
 }
 
-// createTable runs whenever the table is missing. If a crash has lost it, the reads that follow show the lost writes.
+// createTable creates the table after an operation found it missing, and lets the operation be retried. If a crash lost
+// the table, later reads reveal the lost writes.
 func (c *caller) createTable(addr string, missing error) client.Attempt {
 	s := c.sessions[addr]
-	err := s.createTable() // it may fail because another client is faster
+	err := s.createTable() // this may fail because another client created the table first
 	switch {
 	case err == nil:
 	case s.classify(err) == denied:

@@ -22,7 +22,8 @@ import (
 	"brownout/internal/workload"
 )
 
-// A fakePostgres answers the first statement that begins with on with a mishap: an SQLSTATE, or a word of answer.
+// A fakePostgres is a PostgreSQL server that injects one failure, at the first statement that starts with failOn.
+// failure is an SQLSTATE, "hang up", "warn" or "roll back".
 type fakePostgres struct {
 	on, mishap string
 	standby    bool
@@ -40,7 +41,7 @@ func (f *fakePostgres) serve(conn net.Conn) {
 	b.Send(&pgproto3.AuthenticationOk{})
 	for {
 		b.Send(&pgproto3.ReadyForQuery{TxStatus: 'I'})
-		_ = b.Flush() // Receive fails, too
+		_ = b.Flush() // if Flush fails, so does Receive
 		m, _ := b.Receive()
 		if q, ok := m.(*pgproto3.Query); !ok || !f.answer(b, q.String) {
 			return
@@ -86,7 +87,7 @@ func (f *fakePostgres) statements() string {
 	return strings.Join(f.seen, " ")
 }
 
-// send does one operation on the servers n1, n2 and so on.
+// runOperation runs one operation against the servers, which are named n1, n2 and so on.
 func send(t *testing.T, req history.Request, prefer, level string, servers ...*fakePostgres) history.Reply {
 	t.Helper()
 	to := workload.Cluster{Prefer: prefer, Settings: map[string]string{"isolation": level}}
@@ -214,7 +215,7 @@ func TestDocumented(t *testing.T) {
 	}
 }
 
-// FuzzParseList: whatever a row holds, an append adds exactly its value.
+// FuzzParseList checks that an append adds exactly its value to the parsed list, whatever the row held before.
 func FuzzParseList(f *testing.F) {
 	f.Add(" 1 x\x00 2", int64(3))
 	f.Fuzz(func(t *testing.T, text string, value int64) {

@@ -11,10 +11,11 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Documented returns the isolation that a database documents for the SQL level that a load asks for.
+// Documented returns the isolation guarantee that a database documents for the SQL isolation level that the load
+// requests.
 func Documented(protocol string, l plan.Load, replicas plan.Layout) (history.Isolation, run.Claim) {
 	asked := l.Settings[catalog.Isolation]
-	// Neither a standby nor a second writable node shares the locks and the snapshots of the first.
+	// A standby or a second writable node does not share the first node's locks and snapshots.
 	spread := len(replicas) > 1 && (l.Endpoints != "leader" || replicas[0].Leaders != selector.OneLeader)
 	level := history.ReadCommitted
 	switch {

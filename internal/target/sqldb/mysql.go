@@ -15,13 +15,13 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A mySQL is a connection to MySQL, MariaDB or a node of Galera.
+// A mySQL is a connection to MySQL, MariaDB or a Galera node.
 type mySQL struct {
 	conn            mysqlConn
-	database, table string // quoted
+	database, table string // names that are ready for use in a statement
 	manyLeaders     bool
-	level           string // of the session; "" for the server's default
-	logged          error  // the network error that the driver reports as "invalid connection"
+	level           string // the session's isolation level; "" for the server's default
+	logged          error  // the network error behind the driver's "invalid connection"
 }
 
 type mysqlConn interface {
@@ -54,7 +54,7 @@ func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
 	return m, nil
 }
 
-// mysqlRefusal adds the remedy to the error of a login.
+// mysqlRefusal converts a login error to an error that includes a remedy, if one is known.
 func mysqlRefusal(a *access.Access, addr string, err error) error {
 	if errors.Is(err, mysql.ErrNoTLS) {
 		return access.TLSUnsupported(addr)
@@ -90,6 +90,7 @@ func (m *mySQL) Print(parts ...any) {
 	}
 }
 
+// rootCause replaces the driver's generic connection errors with the network error that it logged.
 func (m *mySQL) cause(err error) error {
 	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrBadConn) {
 		return cmp.Or(m.logged, err)
@@ -125,7 +126,7 @@ func (m *mySQL) query(statement string) (all []map[string]string, err error) {
 	}
 }
 
-// quote returns a literal that means the same in every sql_mode.
+// quote returns a string literal for text that has the same meaning in every sql_mode.
 func (*mySQL) quote(text string) string {
 	if strings.ContainsAny(text, `'\`) {
 		return fmt.Sprintf("x'%x'", text)
@@ -169,7 +170,8 @@ func (m *mySQL) createTable() error {
 	return cmp.Or(optional(m, "CREATE DATABASE IF NOT EXISTS "+m.database), m.exec(create))
 }
 
-// prepare also bounds, on MariaDB, the life of a transaction whose client has gone unnoticed.
+// prepare enables autocommit. On MariaDB it also limits how long a transaction stays open after its client has
+// disappeared. If fresh is true, Galera reads wait for all earlier commits.
 func (m *mySQL) prepare(fresh bool) error {
 	err := cmp.Or(m.exec("SET autocommit = 1"), optional(m, "SET idle_transaction_timeout = 5"))
 	if err == nil && fresh {
@@ -178,7 +180,8 @@ func (m *mySQL) prepare(fresh bool) error {
 	return err
 }
 
-// show returns global VARIABLES or STATUS. Unlike SELECT, it works on a Galera node without a quorum.
+// showGlobal runs SHOW GLOBAL VARIABLES or SHOW GLOBAL STATUS for the given names. Unlike SELECT, SHOW works on a
+// Galera node without a quorum.
 func (m *mySQL) show(what, names string) (map[string]string, error) {
 	rows, err := m.query("SHOW GLOBAL " + what + " WHERE Variable_name IN (" + names + ")")
 	values := map[string]string{}
@@ -205,7 +208,7 @@ func (m *mySQL) role() (Role, error) {
 	return Role{Leads: true, Writable: true, Text: "writable"}, nil
 }
 
-// galeraRole makes the first member the leader, unless all are.
+// galeraRole returns the role of a Galera node. Member 0 is the leader, unless the scenario declares many leaders.
 func (m *mySQL) galeraRole() (Role, error) {
 	status, err := m.show("STATUS", "'wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_index'")
 	if err != nil {
@@ -219,10 +222,11 @@ func (m *mySQL) galeraRole() (Role, error) {
 	return Role{Leads: m.manyLeaders || index == "0", Writable: true, Text: "writable, Galera member " + index}, nil
 }
 
-// replicates reports whether the server applies another's binary log; false if the user may not ask.
+// isReplicating reports whether the server applies another server's binary log. It returns false if the user lacks the
+// permission to check.
 func (m *mySQL) replicates() (bool, error) {
 	rows, err := m.query("SHOW REPLICA STATUS")
-	if err != nil && m.classify(err) == other { // an older server
+	if err != nil && m.classify(err) == other { // older servers know only the older syntax
 		rows, err = m.query("SHOW SLAVE STATUS")
 	}
 	if err != nil && m.classify(err) == lost {
@@ -231,7 +235,7 @@ func (m *mySQL) replicates() (bool, error) {
 	return len(rows) > 0 && cmp.Or(rows[0]["Replica_SQL_Running"], rows[0]["Slave_SQL_Running"]) == "Yes", nil
 }
 
-// demoted asks, because read_only does not stop the writes of an administrator.
+// demoted queries read_only explicitly, because that variable does not stop an administrator's writes.
 func (m *mySQL) demoted() (bool, error) {
 	rows, err := m.query("SELECT CONCAT(@@global.read_only) AS v")
 	return len(rows) > 0 && isOn(rows[0]["v"]), err
@@ -254,7 +258,7 @@ var mysqlClasses = map[uint16]class{
 	1142: denied,
 	1227: denied,
 	1047: unavailable, // Galera has no quorum
-	1053: unavailable, // shutdown
+	1053: unavailable, // the server is shutting down
 	1927: unavailable, // the connection was killed
 }
 
@@ -272,4 +276,4 @@ func (*mySQL) classify(err error) class {
 	return lost
 }
 
-func (m *mySQL) release() { _ = m.conn.Close() } // it fails on a closed socket
+func (m *mySQL) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket

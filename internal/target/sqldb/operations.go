@@ -11,13 +11,13 @@ import (
 
 const commit = "COMMIT"
 
-// A stage is how far an operation got.
+// A stage records how far an operation got before it ended.
 type stage int
 
 const (
 	unsent     stage = iota // no read or write was sent
-	open                    // inside a transaction, which cannot commit by itself
-	committing              // COMMIT was sent, or a statement outside a transaction
+	open                    // a transaction is open, and cannot commit without a COMMIT
+	committing              // COMMIT or an autocommit statement was sent
 )
 
 // execute runs an operation once. After an error, the caller must roll back or disconnect.
@@ -72,7 +72,8 @@ func runSteps(d driver, steps []payload.Step) (history.Data, error) {
 	return payload.Encode(payload.Committed{Reads: reads}), nil
 }
 
-// damaged stands for an element that is no number. No transaction appends it, so the checker reports the read.
+// malformedElement replaces a list element that is not a number. No transaction appends this value, so the checker
+// reports the read.
 const damaged = -1
 
 func parseList(text *string) []int64 {

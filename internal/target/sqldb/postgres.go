@@ -14,13 +14,14 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// A postgres uses only the simple query protocol, which every connection pooler passes on.
+// A postgres is a connection to PostgreSQL. It uses only the simple query protocol, which every connection pooler
+// supports.
 type postgres struct {
 	conn    *pgconn.PgConn
-	warning error // of the running statement, if it voids the acknowledgement
+	warning error // a warning from the current statement that invalidates its acknowledgement
 }
 
-// postgresDefaults override the PG* variables and the password file of the user who runs brownout.
+// postgresDefaults overrides the PG* environment variables and the password file of the user who runs brownout.
 const postgresDefaults = "host=node port=5432 user=none password=none sslmode=disable sslrootcert='' sslcert='' " +
 	"sslkey='' sslnegotiation=postgres target_session_attrs=any connect_timeout=0 channel_binding=prefer"
 
@@ -47,7 +48,7 @@ func loginPostgres(c Config, a *access.Access, socket net.Conn) (driver, error) 
 	return p, nil
 }
 
-// postgresRefusal adds the remedy to the error of a login.
+// postgresRefusal converts a login error to an error that includes a remedy, if one is known.
 func postgresRefusal(a *access.Access, addr string, err error) error {
 	e, answered := errors.AsType[*pgconn.PgError](err)
 	switch {
@@ -76,14 +77,15 @@ func postgresRefusal(a *access.Access, addr string, err error) error {
 	return e
 }
 
-// notice catches the warning with which a server ends the wait for a synchronous standby, in any language.
+// onNotice records the warning that a server sends when it stops waiting for a synchronous standby. It matches the
+// routine's name, because the message may be translated.
 func (p *postgres) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" {
 		p.warning = (*pgconn.PgError)(n)
 	}
 }
 
-// value runs a statement and returns the first column of its first row, or nil.
+// queryValue runs a statement and returns the first column of its first row, or nil.
 func (p *postgres) value(statement string) (*string, error) {
 	p.warning = nil
 	results, err := p.conn.Exec(context.Background(), statement).ReadAll()
@@ -137,7 +139,8 @@ func (p *postgres) createTable() error {
 	return p.exec("CREATE TABLE IF NOT EXISTS " + table + " (k text PRIMARY KEY, v text NOT NULL)")
 }
 
-// prepare bounds the life of a transaction whose client has gone unnoticed, since it keeps its locks.
+// prepare limits how long a transaction stays open after its client has disappeared, because it keeps its locks until
+// then.
 func (p *postgres) prepare(bool) error {
 	return optional(p, "SET idle_in_transaction_session_timeout = '5s'")
 }
@@ -171,4 +174,4 @@ func (*postgres) classify(err error) class {
 	return lost
 }
 
-func (p *postgres) release() { _ = p.conn.Close(context.Background()) } // it fails on a closed socket
+func (p *postgres) release() { _ = p.conn.Close(context.Background()) } // Close fails harmlessly on a closed socket

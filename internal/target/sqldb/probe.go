@@ -10,26 +10,27 @@ import (
 )
 
 const (
-	probeWithin = 3 * time.Second // without a deadline from the caller
-	probeIdle   = 2 * time.Second // after which a connection is closed, so that none outlives its cluster
+	probeWithin = 3 * time.Second // applies if the caller's context has no deadline
+	probeIdle   = 2 * time.Second // idle connections close after this, so that none outlives its cluster
 )
 
-// A Probe asks nodes for their roles. It keeps its connections, since each costs PostgreSQL a process. It is safe for
-// concurrent use.
+// A Probe queries nodes for their roles. It reuses its connections, because PostgreSQL starts a process for each. It is
+// safe for concurrent use.
 type Probe struct {
 	Config
 
 	mu   sync.Mutex
-	idle map[string]idleSession // by address
+	idle map[string]idleSession // keyed by address
 }
 
-// An idleSession belongs to its timer, or to the caller that stops the timer in time.
+// An idleSession is a session with a timer that closes it. A caller may use the session only if it stops the timer
+// before it fires.
 type idleSession struct {
 	*session
 	closer *time.Timer
 }
 
-// Role asks the node at addr.
+// Role returns the replication role of the node at addr.
 func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access, addr string) (role Role, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
@@ -59,7 +60,7 @@ func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access
 	return role, nil
 }
 
-// take returns the idle session with a node, or nil.
+// takeIdle removes and returns the idle session for addr, or nil if there is no usable one.
 func (p *Probe) take(addr string) *session {
 	p.mu.Lock()
 	defer p.mu.Unlock()

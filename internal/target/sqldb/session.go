@@ -1,5 +1,5 @@
-// Package sqldb has the clients and the role probe for PostgreSQL and MySQL. They use single connections of the
-// maintained drivers, because the pool of database/sql resends statements.
+// Package sqldb implements the clients and the role probe for PostgreSQL and MySQL. They use the drivers' connections
+// directly, because the pool in database/sql resends statements.
 package sqldb
 
 import (
@@ -19,69 +19,72 @@ const (
 	MySQL    = "mysql"
 )
 
-// table has the registers of the kv workload and the lists of the txn workload.
+// table is the name of the table that holds the registers of the kv workload and the lists of the txn workload.
 const table = "brownout"
 
-// A Config says how to use a database.
+// A Config describes how to connect to a database.
 type Config struct {
 	Protocol    string
 	Database    string // "" for the protocol's default
 	ManyLeaders bool   // the scenario declares several writable nodes
 }
 
-// A driver is one connection in a dialect of SQL. The socket's deadline bounds each method.
+// A driver is one connection that speaks one SQL dialect. The socket's deadline bounds each method.
 type driver interface {
 	// exec runs a statement without a result.
 	exec(statement string) error
-	// read returns a key's value, or nil. suffix ends the statement.
+	// read returns a key's value, or nil if the key is absent. suffix is appended to the SELECT statement.
 	read(key, suffix string) (*string, error)
-	// write sets a key's value, or adds to its end.
+	// write sets a key's value, or appends to the value if appends is true.
 	write(key, value string, appends bool) error
 	remove(key string) error
 	// begin starts a transaction; level is "" for the server's default.
 	begin(level string) error
 	createTable() error
-	// prepare sets up a client's session. fresh asks for reads that see every earlier commit.
+	// prepare sets up a client's session. If fresh is true, reads should see every earlier commit.
 	prepare(fresh bool) error
 	role() (Role, error)
-	// demoted reports whether the node has become read-only, if a write would not fail for that reason.
+	// demoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
+	// and returns false.
 	demoted() (bool, error)
 	classify(err error) class
-	// release says goodbye, if the socket is open, and frees the driver's resources.
+	// release sends the protocol's quit message if the socket is open, and frees the driver's resources.
 	release()
 }
 
-// A Role is a node's part in replication.
+// A Role is a node's replication role.
 type Role struct {
 	Leads, Writable bool
-	Text            string // the server's answers
+	Text            string // a description of what the server reported
 }
 
-// A class says what an error means for a transaction.
+// An errorClass describes what an error means for a transaction.
 type class int
 
 const (
-	lost        class = iota // no answer from the server
-	other                    // an answer that proves nothing about a commit
-	unavailable              // like other, and the node serves no one
-	lockTimeout              // like other; before the commit it is a conflict
-	conflict                 // rolled back in favour of another transaction
-	readOnly                 // refused by a standby
+	lost        class = iota // the server did not respond
+	other                    // the server's error does not show whether a commit happened
+	unavailable              // like classOther, and the node is not serving any client
+	lockTimeout              // like classOther, but counts as a conflict before the commit
+	conflict                 // the transaction was rolled back because of another transaction
+	readOnly                 // a standby rejected the write
 	noTable
 	denied
 )
 
-// errCrowded marks a server that has reached its limit of connections.
+// errTooManyConnections is added to the error of a server that has reached its connection limit. Its text is the
+// remedy.
 var errCrowded = errors.New("lower workload.load.clients, or raise the server's max_connections")
 
 // A session is a driver with its socket.
 type session struct {
 	driver
 	socket  net.Conn
-	standby bool // as of the last question
+	standby bool // whether the node was read-only at the last role query
 }
 
-// connect logs in. It gives the TCP handshake half of the time, to leave some for other nodes.
+// connect dials addr and logs in. The TCP handshake gets half of the remaining time, so that other nodes can still be
+// tried.
 func (c Config) connect(
 	ctx context.Context, dial access.DialFunc, a *access.Access, addr string, deadline time.Time,
 ) (*session, error) {
@@ -102,16 +105,17 @@ func (c Config) connect(
 		s.driver, err = loginMySQL(c, a, socket)
 	}
 	if err != nil {
-		_ = socket.Close() // the driver may have closed it
+		_ = socket.Close() // the driver may have closed the socket already
 		if refusal, ok := errors.AsType[*access.RefusedError](err); ok {
-			return nil, refusal // without the driver's account of its steps
+			return nil, refusal // drop the driver's wrapping of the error
 		}
 		return nil, err
 	}
 	return s, nil
 }
 
-// bound makes the session's calls end by the deadline, or with ctx, until the result is called.
+// applyDeadline makes the session's calls fail at the deadline, or when ctx is cancelled. Calling stop detaches the
+// session from ctx.
 func (s *session) bound(ctx context.Context, deadline time.Time) (stop func() bool) {
 	_ = s.socket.SetDeadline(deadline) // on a closed socket, the next call fails
 	if !workload.Cancellable(ctx) {
@@ -120,21 +124,23 @@ func (s *session) bound(ctx context.Context, deadline time.Time) (stop func() bo
 	return context.AfterFunc(ctx, func() { _ = s.socket.Close() })
 }
 
-// close never waits for the server, which rolls back an open transaction when it notices.
+// close drops the connection without waiting for the server. The server rolls back an open transaction when it notices.
 func (s *session) close() {
-	_ = s.socket.Close() // the driver may have closed it
+	_ = s.socket.Close() // the driver may have closed the socket already
 	s.release()
 }
 
-// quit closes an idle session with a goodbye, without which the server logs a warning.
+// quit closes an idle session cleanly with the protocol's quit message. Without that message, the server logs a
+// warning.
 func (s *session) quit() {
 	_ = s.socket.SetDeadline(time.Now().Add(100 * time.Millisecond)) // on a closed socket, release returns at once
 	s.release()
-	_ = s.socket.Close() // the driver may have closed it
+	_ = s.socket.Close() // the driver may have closed the socket already
 }
 
-// only returns a dial function that yields socket once. After a timeout, pgconn would otherwise connect again to cancel
-// the statement, which ends the wait for a synchronous standby and exposes a commit that is not replicated.
+// dialOnce returns a dial function that returns socket once and then fails. Otherwise pgconn would reconnect after a
+// timeout to cancel the statement. That would end the wait for a synchronous standby, and expose a commit that is not
+// replicated.
 func only(socket net.Conn) access.DialFunc {
 	var used atomic.Bool
 	return func(context.Context, string, string) (net.Conn, error) {
@@ -145,7 +151,8 @@ func only(socket net.Conn) access.DialFunc {
 	}
 }
 
-// optional runs a statement that not every server knows.
+// execOptional runs a statement that some servers do not support. It returns an error only if the server does not
+// respond.
 func optional(d driver, statement string) error {
 	if err := d.exec(statement); err != nil && d.classify(err) == lost {
 		return err
