@@ -9,7 +9,8 @@ import (
 	"brownout/internal/target/client"
 )
 
-// The request that adds credentials to a connection, and the errors of a client without valid ones.
+// The type and xid of the request that adds credentials to a connection, and the error codes for missing or invalid
+// credentials.
 const (
 	typeAuth = 100
 	authXID  = -4
@@ -19,7 +20,7 @@ const (
 	codeAuthRequired code = -124
 )
 
-// logIn sends the login in the digest scheme. Each connection needs it, also one of a session that has moved.
+// logIn authenticates with the digest scheme. Every connection must log in, even if it resumes an existing session.
 func logIn(a *access.Access, conn *client.Conn) error {
 	if !a.HasLogin() {
 		return nil
@@ -45,7 +46,8 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	return m.err
 }
 
-// refusal turns an error that refuses the login or a permission into an [access.RefusedError].
+// asRefusal converts an authentication or permission error to an [access.RefusedError]. It returns other errors
+// unchanged.
 func refusal(a *access.Access, addr string, err error) error {
 	switch answer, _ := errors.AsType[codeError](err); code(answer) {
 	case codeAuthFailed, codeAuthRequired:
@@ -67,5 +69,6 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	return refusal(c.to.Access, addr, err)
 }
 
-// optionCustom is set if the scenario's own settings may make the nodes require a login.
+// optionCustom is the client option that is set if the scenario has its own zoo_cfg or jvm settings, which may make the
+// nodes require a login.
 const optionCustom = "custom"

@@ -12,8 +12,8 @@ import (
 
 const keyStoreFile = "run/tls/keystore.pem"
 
-// accessLines are the lines of zoo.cfg for a login and for TLS. The client port also stays open without TLS, for the
-// four-letter words: each needs a new connection, and so many handshakes would load the node.
+// accessLines returns the zoo.cfg lines for a login and for TLS. The client port still accepts plaintext for the
+// four-letter commands: each needs a new connection, and that many TLS handshakes would load the node.
 func accessLines(a *access.Access) (lines string) {
 	if a.HasLogin() {
 		lines = "enforce.auth.enabled=true\nenforce.auth.schemes=digest\n"
@@ -30,8 +30,8 @@ func accessLines(a *access.Access) (lines string) {
 // withKeyStore adds the files for TLS. ZooKeeper reads a key only as PKCS #8, in one file with its certificate.
 func withKeyStore(n *cluster.Node, files map[string][]byte) map[string][]byte {
 	if a := n.Access(); a.HasTLS() {
-		pair, _ := tls.X509KeyPair(a.TLS.Cert, a.TLS.Key)      // checked when the files were read
-		key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // it takes all keys that package tls does
+		pair, _ := tls.X509KeyPair(a.TLS.Cert, a.TLS.Key)      // the pair was validated when its files were read
+		key, _ := x509.MarshalPKCS8PrivateKey(pair.PrivateKey) // this accepts every key type that package tls does
 		files[keyStoreFile] = append(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}), a.TLS.Cert...)
 	}
 	return kind.WithTLSFiles(n, files)

@@ -22,15 +22,16 @@ const (
 	reconfigWithin = 3 * time.Second
 )
 
-// Errors of a reconfiguration.
+// Error codes of a reconfiguration.
 const (
 	codeBadArguments code = -8
 	codeNoQuorum     code = -13
 	codeDisabled     code = -123
 )
 
-// keepConfig precedes [start] in a cluster whose members change. ZooKeeper rewrites its configuration file to name the
-// file with the members, so it gets a copy on the data disk that keeps this name across restarts.
+// persistConfigScript runs before [startScript] in a cluster whose membership changes. ZooKeeper rewrites its
+// configuration file to point to the dynamic file that lists the members. The script therefore copies the configuration
+// to the data disk, and preserves that pointer across restarts.
 const keepConfig = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
 	`{ if [ -n "$members" ]; then grep -v '^server\.' /` + configFile + `; echo "$members"; else cat /` + configFile +
 	`; fi; } >/data/zoo.new && sync /data/zoo.new && mv /data/zoo.new /data/zoo.cfg; `
@@ -38,12 +39,12 @@ const keepConfig = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
 // AllowMemberChanges enables dynamic reconfiguration.
 func (t *Target) AllowMemberChanges() { t.reconfigurable = true }
 
-// serverLine describes a node in zoo.cfg and in a reconfiguration.
+// serverLine returns a node's "server.N=" entry, for zoo.cfg or for a reconfiguration.
 func serverLine(n *cluster.Node) string {
 	return fmt.Sprintf("server.%d=%s:%d:%d", n.Index()+1, n.Host(), quorumPort, electionPort)
 }
 
-// operate sends one request to n in a session of its own, and returns the buffer that the answer begins with.
+// adminRequest sends one request to n in a new session. It returns the first buffer of the reply, and the reply's code.
 func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, code, error) {
 	ctx, cancel := context.WithTimeout(ctx, reconfigWithin)
 	defer cancel()
@@ -66,13 +67,13 @@ func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)
 	return "", answer, err
 }
 
-// reconfigure adds or removes servers; either may be nil.
+// reconfigure adds the joining servers and removes the leaving ones. Either argument may be nil.
 func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *string) error {
 	_, answer, err := operate(ctx, via, typeReconfig, func(f *frame) {
 		f.data(joining)
 		f.data(leaving)
 		f.data(nil)
-		f.long(-1) // whatever the current version is
+		f.long(-1) // accept any current configuration version
 	})
 	switch {
 	case err != nil:
@@ -87,7 +88,7 @@ func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *strin
 	return asError(answer)
 }
 
-// AddMember implements [cluster.Reconfigurable]. The node first follows without a vote.
+// AddMember implements [cluster.Reconfigurable]. The node first joins as a non-voting follower.
 func (t *Target) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
 	if err := start(ctx); err != nil {
 		return err
@@ -98,7 +99,7 @@ func (t *Target) AddMember(ctx context.Context, via, n *cluster.Node, start func
 	return reconfigure(ctx, via, new(fmt.Sprintf("%s;%d", serverLine(n), clientPort)), nil)
 }
 
-// RemoveMember implements [cluster.Reconfigurable]. The node goes on as a follower without a vote.
+// RemoveMember implements [cluster.Reconfigurable]. The node keeps running as a non-voting follower.
 func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	return reconfigure(ctx, via, nil, new(strconv.Itoa(n.Index()+1)))
 }
@@ -107,7 +108,7 @@ func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
 	config, answer, err := operate(ctx, n, typeGetData, func(f *frame) {
 		f.string(configNode)
-		f.bool(false) // no watch
+		f.bool(false) // do not set a watch
 	})
 	for _, p := range n.Replicas() {
 		if strings.Contains(config, serverLine(p)+":participant") {
@@ -117,7 +118,7 @@ func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []stri
 	return names, errors.Join(err, asError(answer))
 }
 
-// Prepare implements [cluster.Upgradable]: another home is another version.
+// Prepare implements [cluster.Upgradable]. The "home" setting selects another installation, and so another version.
 func (t *Target) Prepare(settings map[string]string) (err error) {
 	if home, ok := settings["home"]; ok {
 		t.homes[home], err = find(home)
@@ -131,7 +132,8 @@ func (t *Target) Reset(n *cluster.Node, settings map[string]string) (map[string]
 	return settings, nil
 }
 
-// InForce implements [cluster.Resettable]. ZooKeeper reports its ticks, and the kernel the options of its JVM.
+// InForce implements [cluster.Resettable]. It returns the node's active settings. ZooKeeper reports tickTime and
+// syncLimit, and the JVM options are checked against the command line of the process.
 func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	config := t.own.Started(n.Name(), t.config)
 	text, err := ask(ctx, n, "conf")
@@ -141,7 +143,7 @@ func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 	for line := range strings.Lines(text) {
 		switch name, v, _ := strings.Cut(strings.TrimSpace(line), "="); name {
 		case "tickTime":
-			ms, _ := strconv.Atoi(v) // 0 differs from every setting
+			ms, _ := strconv.Atoi(v) // a parse error yields 0, which matches no valid setting
 			config["tick_time"] = quantity.Duration(time.Duration(ms) * time.Millisecond)
 		case "syncLimit":
 			config["sync_limit"] = v

@@ -13,10 +13,10 @@ import (
 	"brownout/internal/workload"
 )
 
-// parent is the znode that has one below it for each key.
+// parentPath is the znode that has one child for each key.
 const parent = "/brownout"
 
-// optionReads tells clients how to read.
+// optionReads is the client option that selects whether a read is preceded by a sync.
 const optionReads = "reads"
 
 // NewDialer returns the dialer for ZooKeeper. Its nodes forward writes instead of redirecting clients, so a client that
@@ -29,38 +29,37 @@ func NewDialer() *client.Dialer {
 	}
 }
 
-// withSession returns a caller that requests sessions with a timeout.
+// newSessionCaller returns a caller that requests sessions with the given timeout.
 func withSession(to workload.Cluster, timeout time.Duration) *caller {
 	c := &caller{to: to, local: to.Options[optionReads] == readsLocal, timeout: timeout}
 	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.greet}
 	return c
 }
 
-// A caller is a client with one session, which is attached to one node at a time. It speaks
-// ZooKeeper's protocol itself: what matters here is what is known of a request whose answer
-// does not come, and a library that connects and sends again by itself does not tell.
+// A caller is a client with one session, which is attached to one node at a time. It implements ZooKeeper's protocol
+// directly, because a library that reconnects and resends by itself would hide the outcome of an unanswered request.
 type caller struct {
 	to      workload.Cluster
 	conns   client.Conns
-	local   bool   // reads may be stale
-	at      string // address of the node that the session is attached to
+	local   bool   // reads skip the sync, and may be stale
+	at      string // the address of the node that the session is attached to
 	session session
 	xid     int32
 	out     []byte
-	timeout time.Duration // that it requests for a session
-	holder  *caller       // has the session of the latest lease, or is nil
+	timeout time.Duration // the session timeout to request
+	holder  *caller       // the caller whose session holds the latest lease; nil before the first
 }
 
-// A session is what a node needs to know a client again that comes from another one.
+// A session holds the state that a client needs to resume its ZooKeeper session on another node.
 type session struct {
 	id       int64
 	password string
-	seen     int64         // the last transaction that it saw: a node that has not got so far does not take it
-	timeout  time.Duration // as negotiated
+	seen     int64         // the latest transaction seen; a node that is further behind rejects the session
+	timeout  time.Duration // the timeout that the server granted
 }
 
-// sessionFor is how long an idle session is asked to live. ZooKeeper gives at most what
-// maxSessionTimeout says, and a client whose session expired gets another one.
+// sessionTimeout is the timeout that clients request for their sessions. ZooKeeper grants at most maxSessionTimeout,
+// and a client whose session has expired gets a new one.
 const sessionFor = 10 * time.Minute
 
 // Close implements [client.Caller].
@@ -71,18 +70,18 @@ func (c *caller) Close() error {
 	return c.conns.Close()
 }
 
-// errExpired says that the session is no more; the next connection gets a new one.
+// errExpired means that the session has expired. The next connection creates a new one.
 var errExpired = errors.New("the session expired")
 
-// greet attaches the session to a node, or asks for one.
+// greet does the handshake on a new connection: it resumes the session or creates a new one, and then logs in.
 func (c *caller) greet(conn *client.Conn) error {
 	f := newFrame(nil)
-	f.int(0) // version of the protocol
+	f.int(0) // the protocol version
 	f.long(c.session.seen)
 	f.int(int32(c.timeout / time.Millisecond))
 	f.long(c.session.id)
 	f.string(c.session.password)
-	f.bool(false) // not a node that serves only reads
+	f.bool(false) // do not accept a read-only server
 	if _, err := conn.Write(f.end()); err != nil {
 		return err
 	}
@@ -107,7 +106,8 @@ func (c *caller) greet(conn *client.Conn) error {
 	return logIn(c.to.Access, conn)
 }
 
-// Leaders implements [client.Asker]. A follower does not name its leader.
+// Leaders implements [client.Asker]. It returns addr if that node is the leader. A follower does not report which node
+// is.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
 	text, err := askWord(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
 	if err != nil {
@@ -127,13 +127,13 @@ func (c *caller) IsOpen(addr string) bool { return c.conns.IsOpen(addr) }
 func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) error {
 	c.moveTo(addr)
 	err := c.conns.Open(ctx, addr, deadline)
-	if errors.Is(err, errExpired) { // the node is up, and gives a new session
+	if errors.Is(err, errExpired) { // the node is up, so a second attempt gets a new session
 		return c.conns.Open(ctx, addr, deadline)
 	}
 	return err
 }
 
-// moveTo detaches the session from another node than the one at addr.
+// moveTo makes addr the session's node, and closes the connection to the previous node.
 func (c *caller) moveTo(addr string) {
 	if c.at != addr {
 		c.conns.Drop(c.at)
@@ -153,10 +153,11 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	return client.Attempt{Result: o.result, Err: err, Broken: o.broken}
 }
 
-// pathOf is a key's znode.
+// znodePath returns the path of a key's znode.
 func pathOf(key string) string { return parent + "/=" + url.PathEscape(key) }
 
-// An op is one operation on its way. After an error, result says what became of it.
+// An operation is a client operation in progress, which may take several requests. After an error, result holds its
+// outcome, and broken reports whether the node failed to respond.
 type op struct {
 	c        *caller
 	ctx      context.Context
@@ -167,8 +168,8 @@ type op struct {
 	broken   bool
 }
 
-// do sends the requests that make an operation. Those that read come first: while only they
-// were sent, it has certainly not happened.
+// do sends the requests of an operation. Reads are sent first, so a failure before the first write means that the
+// operation certainly had no effect.
 func (o *op) do(req history.Request) (rep history.Reply, err error) {
 	if !req.Kind.KeyValue() {
 		return o.lease(req)
@@ -177,11 +178,11 @@ func (o *op) do(req history.Request) (rep history.Reply, err error) {
 	case history.Put:
 		return rep, o.put(&req.Value)
 	case history.Delete:
-		if req.Value != "" { // a tombstone is a value like others, so that reads can name the delete they saw
+		if req.Value != "" { // a tombstone is an ordinary value, so that a read shows which delete it observed
 			return rep, o.put(&req.Value)
 		}
-		// The znode stays, without data: one that is made again would begin with version 0, and
-		// a change that expects an old version could mistake it for the old one.
+		// Keep the znode and clear its data. A recreated znode would restart at version 0, and a conditional write
+		// could mistake it for the old one.
 		if code, err := o.set(nil, anyVersion); err != nil || code == codeNoNode {
 			return rep, err
 		}
@@ -196,8 +197,8 @@ func (o *op) do(req history.Request) (rep history.Reply, err error) {
 	return rep, err
 }
 
-// put writes whatever there is. Each request is sent only after the one before it has
-// certainly changed nothing.
+// put writes the value unconditionally, and creates the znode if necessary. It sends each request only after the
+// previous one has certainly changed nothing.
 func (o *op) put(value *string) error {
 	for {
 		code, err := o.set(value, anyVersion)
@@ -210,7 +211,7 @@ func (o *op) put(value *string) error {
 	}
 }
 
-// cas swaps by the version of the value that it found.
+// cas reads the key. If the value matches, it writes on condition that the version is unchanged.
 func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 	for synced := false; ; {
 		found, version, err := o.get(synced)
@@ -218,7 +219,7 @@ func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 			return rep, err
 		}
 		if found == nil || *found != req.Expect {
-			// The answer is a read, and has to be as fresh as one.
+			// A failed comparison acts as a read, so it must be as fresh as a read.
 			if synced || o.c.local {
 				rep.Found = found
 				return rep, nil
@@ -235,11 +236,11 @@ func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 			rep.Swapped = true
 			return rep, nil
 		}
-		synced = true // somebody else was faster: the node may be behind
+		synced = true // another client wrote first, so this node may be behind
 	}
 }
 
-// append writes what there is with more behind it, unless somebody else was faster.
+// append reads the value and writes it back with suffix added. It retries if another client wrote in between.
 func (o *op) append(more string) error {
 	for synced := false; ; synced = true {
 		found, version, err := o.get(synced)
@@ -262,10 +263,10 @@ func (o *op) append(more string) error {
 	}
 }
 
-// Versions of a znode that none has.
+// Special version numbers, which no znode has.
 const (
 	anyVersion int32 = -1
-	noVersion  int32 = -2 // there is no znode
+	noVersion  int32 = -2 // the znode does not exist
 )
 
 // Types of requests.
@@ -276,8 +277,8 @@ const (
 	typeSync    = 9
 )
 
-// get reads the value and its version, after a sync if the node shall be as far as its leader.
-// A node answers requests of one client in their order, so that both are sent at once.
+// get reads the value and its version. If sync is true, the node first catches up with its leader. A node handles a
+// client's requests in order, so the sync and the read are sent together.
 func (o *op) get(sync bool) (value *string, version int32, err error) {
 	c := o.c
 	c.out = c.out[:0]
@@ -288,7 +289,7 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 	}
 	f := c.begin(typeGetData)
 	f.string(o.path)
-	f.bool(false) // no watch
+	f.bool(false) // do not set a watch
 	c.out = f.end()
 	var m message
 	code, err := o.ask(client.Never, func(in *bufio.Reader) (code code, err error) {
@@ -307,7 +308,7 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 		return nil, 0, o.fail(code)
 	}
 	value = m.data()
-	m.take(4 * 8) // when it was created and changed: transactions, and times
+	m.take(4 * 8) // skip the zxids and the times of creation and last modification
 	version = m.int()
 	if m.err != nil {
 		o.result = client.Never
@@ -317,7 +318,7 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 	return value, version, nil
 }
 
-// asError is nil for no error.
+// asError converts a reply code to an error, or to nil for codeOK.
 func asError(c code) error {
 	if c == codeOK {
 		return nil
@@ -325,8 +326,8 @@ func asError(c code) error {
 	return codeError(c)
 }
 
-// set writes a znode that has the version. The code is OK, or one of those that say why it
-// did nothing: there is no znode, or it has another version.
+// set writes the znode if it has the given version. Without an error, the code is codeOK, or else codeNoNode or
+// codeBadVersion, which mean that nothing was written.
 func (o *op) set(value *string, version int32) (code, error) {
 	c := o.c
 	c.out = c.out[:0]
@@ -338,8 +339,7 @@ func (o *op) set(value *string, version int32) (code, error) {
 	return o.change(codeNoNode, codeBadVersion)
 }
 
-// create makes the znode, and its parent if it is the first one. The code is OK, or says that
-// it exists.
+// create creates the znode, and its parent if that is missing. Without an error, the code is codeOK or codeNodeExists.
 func (o *op) create(value *string) (code, error) {
 	for {
 		code, err := o.createAt(o.path, value)
@@ -347,7 +347,7 @@ func (o *op) create(value *string) (code, error) {
 			return code, err
 		}
 		if _, err := o.createAt(parent, nil); err != nil {
-			if o.result == client.Maybe { // the parent may be there; the operation has not begun
+			if o.result == client.Maybe { // only the parent may have been created, so the key is unchanged
 				o.result = client.Never
 			}
 			return code, err
@@ -365,7 +365,7 @@ func (c *caller) appendCreate(kind int32, path string, value *string, flags int3
 	f := c.begin(kind)
 	f.string(path)
 	f.data(value)
-	const all = 31 // permissions
+	const all = 31 // the bit mask of all ACL permissions
 	f.int(1)
 	f.int(all)
 	f.string("world")
@@ -374,7 +374,8 @@ func (c *caller) appendCreate(kind int32, path string, value *string, flags int3
 	c.out = f.end()
 }
 
-// change sends a request that changes something, unless the answer is one of some errors.
+// sendWrite sends the buffered write request and returns the reply's code. Any code other than codeOK or an expected
+// one is also returned as an error.
 func (o *op) change(known ...code) (code, error) {
 	code, err := o.ask(client.Maybe, func(in *bufio.Reader) (code, error) {
 		_, code, err := o.c.answer(in, o.c.xid)
@@ -391,8 +392,8 @@ func (o *op) change(known ...code) (code, error) {
 	return code, o.fail(code)
 }
 
-// ask sends what the caller has written. sent is what it means for the operation if it was
-// sent and no answer came.
+// roundTrip sends the caller's buffered requests and reads the reply. ifUnanswered becomes the operation's result if
+// the requests were sent but no reply arrived.
 func (o *op) ask(sent client.Result, read func(in *bufio.Reader) (code, error)) (code code, err error) {
 	was, err := o.c.conns.Ask(o.ctx, o.addr, o.deadline, o.c.out, func(in *bufio.Reader) (err error) {
 		code, err = read(in)
@@ -408,7 +409,8 @@ func (o *op) ask(sent client.Result, read func(in *bufio.Reader) (code, error)) 
 	return code, err
 }
 
-// fail is for an error that says no more than whether the operation happened.
+// fail sets the operation's result from an error code, and returns the code as an error. It discards an expired
+// session.
 func (o *op) fail(code code) error {
 	o.result = resultOf(code)
 	if code == codeSessionExpired {
@@ -418,16 +420,16 @@ func (o *op) fail(code code) error {
 	return codeError(code)
 }
 
-// begin writes the head of a request behind what there is.
+// beginRequest appends a request header to the send buffer, and returns the frame for the request's body.
 func (c *caller) begin(kind int32) frame {
-	c.xid = max(1, c.xid+1) // what is below has a meaning of its own
+	c.xid = max(1, c.xid+1) // xids below 1 are reserved
 	f := newFrame(c.out)
 	f.int(c.xid)
 	f.int(kind)
 	return f
 }
 
-// answer reads the answer to the request with a number, past those that came too late.
+// readReply returns the reply to the request xid. It skips late replies to earlier requests.
 func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
 	for {
 		if err := client.Await(in); err != nil {

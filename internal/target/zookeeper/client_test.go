@@ -74,14 +74,13 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// TestWhatSilenceMeans: an operation whose answer does not come is unknown only from the
-// request on that changes something.
+// If a request gets no reply, the outcome is unknown only if that request could have changed the key.
 func TestWhatSilenceMeans(t *testing.T) {
 	path := pathOf(key)
 	for _, tt := range []struct {
 		kind   history.Kind
-		there  bool   // a value of the key, "old"
-		silent string // the request after which the node hangs up
+		there  bool   // whether the key starts with the value "old"
+		silent string // the request at which the node closes the connection without a reply
 		want   client.Result
 		asked  string
 	}{
@@ -126,10 +125,10 @@ func TestWhatErrorsMean(t *testing.T) {
 		{-1, client.Maybe},   // system error
 		{-2, client.Maybe},   // runtime inconsistency
 		{-4, client.Maybe},   // connection loss
-		{-5, client.Maybe},   // marshalling: also after the change was made
-		{-7, client.Maybe},   // timeout of the operation
-		{-122, client.Maybe}, // timeout of the request
-		{-999, client.Maybe}, // whatever comes
+		{-5, client.Maybe},   // marshalling error, which can also occur after the write
+		{-7, client.Maybe},   // operation timeout
+		{-122, client.Maybe}, // request timeout
+		{-999, client.Maybe}, // an unknown code
 		{-8, client.Refused},
 		{-102, client.Refused},
 		{-125, client.Refused},
@@ -155,7 +154,8 @@ func TestSomebodyElseIsFaster(t *testing.T) {
 		e.decide = func(request string) (code, bool, bool) {
 			if strings.HasPrefix(request, "set ") {
 				if sets++; sets == 1 {
-					e.znodes[pathOf(key)] = znode{data: text("old"), version: 5} // and the same value again
+					// another client rewrote the same value
+					e.znodes[pathOf(key)] = znode{data: text("old"), version: 5}
 				}
 			}
 			return 0, false, false
@@ -168,7 +168,8 @@ func TestSomebodyElseIsFaster(t *testing.T) {
 	}
 }
 
-// TestSessionOutlivesItsNode: the next node knows the client again, unless the session expired.
+// After a node dies, the client resumes its session on the next node. It gets a new session only if the old one has
+// expired.
 func TestSessionOutlivesItsNode(t *testing.T) {
 	e := newEnsemble()
 	n1, n2 := e.node(t, "follower"), e.node(t, "follower")
@@ -216,7 +217,7 @@ func TestClientsFindTheLeader(t *testing.T) {
 	nodes[1].mu.Lock()
 	nodes[1].mode = "leader"
 	nodes[1].mu.Unlock()
-	for range 3 { // the first may be lost with the node
+	for range 3 { // the first put may be lost with the old leader
 		if put() == "n2" {
 			return
 		}

@@ -13,8 +13,8 @@ import (
 
 func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
-// A real ensemble loses its leader under load. What its clients saw must be linearizable, and
-// the collector's log of every life must have been read.
+// The leader of a real ensemble is killed under load. The clients' history must be linearizable, and every node must
+// report metrics from its GC log.
 func TestExternalEnsembleLosesItsLeader(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Root, installed)
@@ -36,7 +36,7 @@ func TestExternalEnsembleLosesItsLeader(t *testing.T) {
 	var holders [2]workload.Client
 	for i := range holders {
 		to := targettest.Clients(c)
-		to.Prefer = c.Nodes()[i].Name() // at least one is a follower
+		to.Prefer = c.Nodes()[i].Name() // at least one of the two nodes is a follower
 		if holders[i], err = NewDialer().Dial(t.Context(), to); err != nil {
 			t.Fatal(err)
 		}

@@ -10,7 +10,7 @@ import (
 	"time"
 )
 
-// A fakeNode speaks ZooKeeper's protocol out of a map. Several may share an ensemble.
+// A fakeNode is a ZooKeeper server that stores its znodes in a map. Several nodes may share an ensemble.
 type fakeNode struct {
 	ln net.Listener
 	e  *ensemble
@@ -21,14 +21,15 @@ type fakeNode struct {
 	conns []net.Conn
 }
 
-// An ensemble is what fake nodes have in common.
+// An ensemble is the state that fake nodes share.
 type ensemble struct {
 	mu       sync.Mutex
 	znodes   map[string]znode
 	sessions map[int64]bool
 	zxid     int64
-	asked    []string // requests, as "set /path"
-	// decide may answer first: with a code, or with silence, after which the node hangs up.
+	asked    []string // the requests received, such as "set /path"
+	// intercept, if set, may override the handling of a request. If silent is true, the node closes the connection
+	// without a reply. Otherwise, if ok is true, it replies with the code c.
 	decide func(request string) (c code, silent, ok bool)
 }
 
@@ -104,7 +105,7 @@ func (n *fakeNode) serve(conn net.Conn) {
 	f.int(0)
 	n.e.mu.Lock()
 	switch {
-	case seen > n.e.zxid: // it is ahead of this node
+	case seen > n.e.zxid: // the client has seen a later transaction than this node
 		n.e.mu.Unlock()
 		return
 	case id == 0:

@@ -11,13 +11,14 @@ import (
 	"time"
 )
 
-// ZooKeeper answers some words of four letters on its clients' port with plain text, and
-// closes the connection.
+// ZooKeeper's "four-letter words" are commands such as srvr and mntr. A node answers one on its client port in plain
+// text, and then closes the connection.
 
-// longestWords is more than what any word is answered with.
+// maxFourLetterReply limits the size of the reply to a four-letter command. Real replies are far smaller.
 const longestWords = 1 << 20
 
-// askWord asks a node for the answer to a word. connect is nil for the usual way.
+// sendFourLetter sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
+// dialer.
 func askWord(ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, within time.Duration) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, within)
 	defer cancel()
@@ -40,23 +41,23 @@ func askWord(ctx context.Context, connect func(ctx context.Context, network, add
 	return string(b), nil
 }
 
-// A server is what a node says of itself: the answer to srvr.
+// A serverStats holds a node's reply to the srvr command.
 type server struct {
-	mode              string // leader, follower, observer, standalone
-	zxid              uint64 // the last transaction that it applied; its upper half counts elections
+	mode              string // "leader", "follower", "observer" or "standalone"
+	zxid              uint64 // the last applied transaction; its upper 32 bits are the epoch
 	latencyAvg        float64
-	latencyMax        float64 // of requests since the start, in ms
-	received, sent    float64 // packets of clients
-	clients, requests float64 // connected, this question included; being worked on
+	latencyMax        float64 // the maximum request latency since the start, in ms
+	received, sent    float64 // the numbers of packets exchanged with clients
+	clients, requests float64 // open connections, including this query's, and outstanding requests
 	znodes            float64
 }
 
 func (s server) leads() bool { return s.mode == "leader" || s.mode == "standalone" }
 
-// errNotServing is a node that looks for a leader, or catches up with it.
+// errNotServing means that a node is looking for a leader, or is catching up with it.
 var errNotServing = errors.New("not currently serving requests")
 
-// parseServer reads the answer to srvr.
+// parseSrvr parses the reply to the srvr command.
 func parseServer(text string) (s server, err error) {
 	if strings.HasPrefix(text, "This ZooKeeper instance is not currently serving requests") {
 		return s, errNotServing
@@ -106,7 +107,8 @@ func parseServer(text string) (s server, err error) {
 	return s, nil
 }
 
-// parseMonitor reads the answer to mntr: a name and a number on each line, and some words.
+// parseMntr parses the reply to the mntr command, which has a name and a value on each line. It skips values that are
+// not numbers.
 func parseMonitor(text string) map[string]float64 {
 	v := map[string]float64{}
 	for line := range strings.Lines(text) {

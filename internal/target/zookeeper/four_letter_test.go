@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// The answer of ZooKeeper 3.8.0.
+// srvrReply is a reply of ZooKeeper 3.8.0 to the srvr command.
 const srvr = `Zookeeper version: 3.8.0-${mvngit.commit.id}, built on 2024-12-29 17:54 UTC
 Latency min/avg/max: 0/1.25/31
 Received: 905

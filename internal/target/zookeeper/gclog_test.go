@@ -8,7 +8,7 @@ import (
 	"testing"
 )
 
-// sum is all that a log says, in words.
+// summary formats all statistics of the log as one line.
 func (l *gcLog) sum() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d collections, heap %dM->%dM, %dM allocated; collector %v, longest %d; others %v; stalls %v",
@@ -21,7 +21,7 @@ func (l *gcLog) sum() string {
 	return b.String()
 }
 
-// Logs of Java 17, cut down to some collections.
+// The test data are logs of Java 17, shortened to a few collections.
 func TestLogsOfAllCollectors(t *testing.T) {
 	for _, tt := range []struct{ file, want string }{
 		{"gc-serial.log", "2 collections, heap 45M->44M, 55M allocated; collector {2 844065969}, longest 578818346; others {0 0}; stalls {0 0}; gc_young {1 265164000}; gc_full {1 573114000}"},
@@ -60,7 +60,8 @@ func TestLinesOfTheLog(t *testing.T) {
 	}
 }
 
-// FuzzLogInParts: it does not matter in which parts a log comes, and nothing ever runs backwards.
+// FuzzLogInParts checks that the result does not depend on how the log is split into writes, and that no total ever
+// decreases.
 func FuzzLogInParts(f *testing.F) {
 	for _, name := range []string{"gc-serial.log", "gc-g1.log", "gc-zgc.log"} {
 		b, err := os.ReadFile(filepath.Join("testdata", name))

@@ -11,7 +11,7 @@ import (
 
 var noSync = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync\s*=\s*no\b`) })
 
-// guarantees follows "Consistency Guarantees" in ZooKeeper Internals.
+// guarantees returns what the section "Consistency Guarantees" of ZooKeeper Internals promises for these settings.
 func guarantees(config map[string]string, nodes int) run.Guarantees {
 	g := run.Guarantees{Durability: kind.Promised("ZooKeeper guarantees linearizable, durable writes")}
 	switch {
@@ -33,7 +33,8 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 	return g
 }
 
-// failover is the time for a follower and its leader to give each other up, twice.
+// failover returns the time allowed for electing a new leader: twice the timeout after which a follower and its leader
+// disconnect.
 func failover(config map[string]string) time.Duration {
 	return 2 * time.Duration(number(config, "sync_limit")) * kind.Duration(config, "tick_time")
 }

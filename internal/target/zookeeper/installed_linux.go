@@ -12,23 +12,23 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// A program is a ZooKeeper of this host with the Java that runs it.
+// An installation is a ZooKeeper on this host, together with the Java that runs it.
 type program struct {
-	java    string // path
-	classes string // class path
-	jar     string // of ZooKeeper itself
+	java    string // the path of the java binary
+	classes string // the Java class path
+	jar     string // the path of ZooKeeper's own jar
 	version string
 }
 
-// leastJava is the oldest Java that has all that jvm/Garbage.java uses.
+// minJavaVersion is the oldest Java that has every feature that jvm/Garbage.java uses.
 const leastJava = 17
 
-// packageJars is where Debian's packages have what is written in Java.
+// debianJarDir is where Debian's packages install their jars.
 const packageJars = "/usr/share/java"
 
 func missing(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
 
-// find looks for a ZooKeeper in a directory, or for the host's package if that is "".
+// findInstallation finds ZooKeeper in the directory home, or the host's package if home is "".
 func find(home string) (program, error) {
 	var p program
 	var err error
@@ -37,7 +37,8 @@ func find(home string) (program, error) {
 	}
 	dir := packageJars
 	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar:" +
-		packageJars + "/netty-codec.jar:" + packageJars + "/netty-transport-native-unix-common.jar" // for TLS
+		// Netty is needed for TLS
+		packageJars + "/netty-codec.jar:" + packageJars + "/netty-transport-native-unix-common.jar"
 	if home != "" {
 		if !shown(home) {
 			return p, missing("nodes cannot access "+home, "move it under /opt")
@@ -45,7 +46,7 @@ func find(home string) (program, error) {
 		dir = filepath.Join(home, "lib")
 		classes = filepath.Join(home, "lib", "*")
 	}
-	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // the pattern is good
+	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // Glob fails only for a malformed pattern
 	switch {
 	case len(jars) != 1 && home != "":
 		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
@@ -87,14 +88,14 @@ func findJava() (string, error) {
 	return path, nil
 }
 
-// shown says whether nodes see a path of the host.
+// visibleToNodes reports whether a host path is accessible from inside the nodes.
 func shown(path string) bool {
 	return strings.HasPrefix(path, "/usr/") || strings.HasPrefix(path, "/opt/") || strings.HasPrefix(path, "/nix/")
 }
 
 var javaRelease = regexp.MustCompile(`(?m)^JAVA_VERSION="([^"]+)"`)
 
-// javaVersion reads it from the file release of a Java; "" if it is not there.
+// javaVersion returns the version in the text of a Java installation's "release" file, or "" if it has none.
 func javaVersion(release string) string {
 	if m := javaRelease.FindStringSubmatch(release); m != nil {
 		return m[1]
@@ -102,12 +103,12 @@ func javaVersion(release string) string {
 	return ""
 }
 
-// versionOf is 3.8.0 of /usr/share/java/zookeeper-3.8.0.jar.
+// versionOf returns the version in a jar's name, such as 3.8.0 for /usr/share/java/zookeeper-3.8.0.jar.
 func versionOf(jar string) string {
 	return strings.TrimSuffix(strings.TrimPrefix(filepath.Base(jar), "zookeeper-"), ".jar")
 }
 
-// numbers are the first two of a version; 0 for what is none.
+// majorMinor returns the first two numbers of a version. A missing or invalid number is 0.
 func numbers(version string) (major, minor int) {
 	parts := strings.SplitN(version, ".", 3)
 	major, _ = strconv.Atoi(parts[0])

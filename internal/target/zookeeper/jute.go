@@ -8,16 +8,16 @@ import (
 	"io"
 )
 
-// ZooKeeper's messages are frames: their length in four bytes, then numbers in big endian, and
-// strings and buffers that begin with their length, which is -1 for none.
+// ZooKeeper's messages use the Jute encoding. A message starts with its length in four bytes. Numbers are big-endian.
+// Strings and buffers start with their length, which is -1 for null.
 
-// A frame is a message that is being written.
+// A frame is an outgoing message that is being encoded.
 type frame struct {
 	b     []byte
-	start int // of this message in b, which may hold others before it
+	start int // the offset of this message in b, which may hold earlier messages
 }
 
-// newFrame begins a message behind what b holds.
+// newFrame starts a message at the end of b.
 func newFrame(b []byte) frame { return frame{b: append(b, 0, 0, 0, 0), start: len(b)} }
 
 func (f *frame) int(v int32)  { f.b = binary.BigEndian.AppendUint32(f.b, uint32(v)) }
@@ -35,7 +35,7 @@ func (f *frame) string(s string) {
 	f.b = append(f.b, s...)
 }
 
-// data writes a buffer; nil is none.
+// writeBuffer appends a buffer, or a null buffer if s is nil.
 func (f *frame) data(s *string) {
 	if s == nil {
 		f.int(-1)
@@ -44,19 +44,19 @@ func (f *frame) data(s *string) {
 	f.string(*s)
 }
 
-// end fills in the length and returns all that b holds.
+// finish fills in the message's length, and returns the whole buffer, including earlier messages.
 func (f *frame) end() []byte {
 	binary.BigEndian.PutUint32(f.b[f.start:], uint32(len(f.b)-f.start-4))
 	return f.b
 }
 
-// longestFrame is more than any answer that a client of ours asks for.
+// maxFrameBytes limits the size of an incoming message. It exceeds any reply that brownout's clients request.
 const longestFrame = 16 << 20
 
-// errShort is an answer that ends too early.
+// errTruncated means that a message ended too early.
 var errShort = errors.New("truncated message")
 
-// A message is one that is being read. After an error, all that is read is 0.
+// A message is an incoming message that is being decoded. After an error, every read returns a zero value.
 type message struct {
 	b   []byte
 	err error
@@ -100,7 +100,7 @@ func (m *message) long() int64 {
 	return 0
 }
 
-// data reads a buffer; nil if there is none.
+// readBuffer reads a buffer. It returns nil for a null buffer.
 func (m *message) data() *string {
 	n := m.int()
 	if n == -1 || m.err != nil {

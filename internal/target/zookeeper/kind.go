@@ -14,7 +14,7 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// Kind is Apache ZooKeeper.
+// Kind describes the Apache ZooKeeper target.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
 	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
@@ -22,10 +22,10 @@ var Kind = kind.Kind{
 	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
 
-// adminPaths are what jvm/Garbage.java serves on each node's admin socket.
+// adminPaths lists the paths that jvm/Garbage.java serves on each node's admin socket.
 var adminPaths = []string{"/metrics", "/debug/pprof/heap", "/fault/gcstorm"}
 
-// Words of settings.
+// Values of the "reads" setting.
 const (
 	readsLocal = "local"
 	readsSync  = "sync"
@@ -70,10 +70,11 @@ var settings = []kind.Setting{
 	},
 }
 
-// decided are the fields of zoo.cfg that the cluster decides, or that other settings are for.
+// reservedFields lists the zoo.cfg fields that "zoo_cfg" must not contain, because brownout sets them or they have
+// their own setting.
 var decided = []string{"dataDir", "dataLogDir", "clientPort", "clientPortAddress", "tickTime", "syncLimit", "dynamicConfigFile", "4lw.commands.whitelist"}
 
-// check says what is wrong with settings together.
+// checkSettings returns the mistakes in the garbage settings and in the extra zoo.cfg lines.
 func check(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
@@ -106,19 +107,19 @@ func check(config map[string]string) (out []kind.Mistake) {
 	return out
 }
 
-// value returns a setting in its canonical form, or its default; "" if it has neither.
+// settingValue returns a setting in its canonical form. It falls back to the default, or to "" if there is none.
 func value(config map[string]string, name string) string {
 	return kind.Kind{Settings: settings}.WithDefaults(config)[name]
 }
 
-// number is a setting that is a count or a size.
+// settingInt returns a setting that is a count or a size in bytes.
 func number(config map[string]string, name string) int64 {
-	v, _ := strconv.ParseInt(value(config, name), 10, 64) // canonical
+	v, _ := strconv.ParseInt(value(config, name), 10, 64) // the canonical form is a plain integer
 	return v
 }
 
-// garbage is how much of it each node makes, in bytes a second.
+// garbageRate returns each node's extra allocation rate, in bytes per second.
 func garbage(config map[string]string) int64 {
-	v, _ := quantity.ParseByteRate(value(config, "garbage")) // check has seen it
+	v, _ := quantity.ParseByteRate(value(config, "garbage")) // checkSettings reports an invalid rate
 	return v
 }

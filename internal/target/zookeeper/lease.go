@@ -11,9 +11,10 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-// In the lease workload a lease is a session of its own, and a lock is an ephemeral znode with the holder's name.
+// In the lease workload, each lease is a separate session, and a lock is an ephemeral znode that holds the holder's
+// name.
 
-// optionTick gives clients the tick, to which ZooKeeper rounds up the expiry of a session.
+// optionTick is the client option that holds the tick time. ZooKeeper rounds a session's expiry up to the next tick.
 const optionTick = "tick_time"
 
 const (
@@ -45,7 +46,8 @@ func (o *op) lease(req history.Request) (rep history.Reply, err error) {
 	return rep, err
 }
 
-// inspect reads the lock after a write to its parent. Unlike sync, a write needs a quorum.
+// inspect returns the lock's holder. It first writes to the parent znode to make the read current, because a write
+// needs a quorum and a sync does not.
 func (o *op) inspect() (lock catalog.Inspection, err error) {
 	path := o.path
 	o.path = parent
@@ -54,11 +56,11 @@ func (o *op) inspect() (lock catalog.Inspection, err error) {
 	if err == nil {
 		lock.Holder, _, err = o.get(false)
 	}
-	o.result = client.Never // of any error: the lock is unchanged
+	o.result = client.Never // whatever the error, the lock is unchanged
 	return lock, err
 }
 
-// acquire creates the znode in a new session. The transaction that created it is the fencing token.
+// acquire creates the lock's ephemeral znode in a new session. The zxid of the creation is the fencing token.
 func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err error) {
 	if holder, _, err := o.get(true); err != nil || holder != nil {
 		return got, err
@@ -68,7 +70,7 @@ func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err er
 		return got, err
 	}
 	if o.c.holder != nil {
-		_ = o.c.holder.Close() // its session expires
+		_ = o.c.holder.Close() // the previous lease's session is left to expire
 	}
 	o.c.holder = withSession(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
 	err = o.asHolder(func() error {
@@ -86,7 +88,7 @@ func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err er
 		case code != codeOK:
 			return o.fail(code)
 		}
-		m.data() // the path
+		m.data() // skip the path in the reply
 		got = catalog.Acquisition{
 			Acquired: true, Token: m.long(), TTLMS: c.session.timeout.Milliseconds(),
 			SlackMS: kind.Duration(c.to.Options, optionTick).Milliseconds(),
@@ -97,9 +99,9 @@ func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err er
 	return got, err
 }
 
-// renew attaches the session again. A ping would prove nothing: a follower answers it, and tells the leader later or
-// never. The leader itself restarts the timeout of a session that attaches, and the write in inspect shows that it
-// still leads.
+// renew extends the lease by reattaching its session. A ping would not be enough: a follower answers it, and may inform
+// the leader later or never. When a session attaches, the leader itself restarts its timeout, and the write in inspect
+// shows that this leader is still current.
 func (o *op) renew(holder string) (catalog.Renewal, error) {
 	var lock catalog.Inspection
 	o.c.holder.conns.Drop(o.c.holder.at)
@@ -115,11 +117,11 @@ func (o *op) renew(holder string) (catalog.Renewal, error) {
 	if err == nil && expired && held {
 		err = errors.New("the session expired, but its znode exists")
 	}
-	o.result = client.Maybe // of any error: the timeout may have been restarted
+	o.result = client.Maybe // whatever the error, the timeout may have been restarted
 	return catalog.Renewal{Held: held}, err
 }
 
-// release closes the session. If that has expired, the lease has ended once its znode is gone.
+// release closes the lease's session. If the session has already expired, release succeeds only if its znode is gone.
 func (o *op) release(holder string) error {
 	err := o.asHolder(o.closeSession)
 	if !sessionExpired(err) {
@@ -145,7 +147,7 @@ func (o *op) closeSession() error {
 	return err
 }
 
-// asHolder runs do in the session of the latest acquire. That session is not replaced when it expires.
+// asHolder runs do in the session of the latest acquire. If that session has expired, it is not replaced by a new one.
 func (o *op) asHolder(do func() error) error {
 	own := o.c
 	holder := o.c.holder

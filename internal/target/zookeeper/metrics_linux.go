@@ -17,27 +17,27 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A watched node is what is known of its program from before.
+// A nodeMetrics holds the state that Metrics keeps for one node between calls.
 type watched struct {
 	mu sync.Mutex
 	life
 }
 
-// A life holds the counters of one process; they restart with the next.
+// A processMetrics holds the counters of one process. They are reset when the node restarts.
 type life struct {
 	number int
 	log    gcLog
-	offset int64 // how far the log was read
+	offset int64 // how many bytes of the GC log have been read
 
-	monitor   map[string]float64 // of mntr, which is asked less often
+	monitor   map[string]float64 // the values of the latest mntr reply, refreshed every slowPollInterval
 	monitored time.Time
 
 	pid       int
-	collector []int // threads of its collector
+	collector []int // the IDs of the garbage collector's threads
 	listed    time.Time
 }
 
-// seldom is how often what takes a node some time is asked for.
+// slowPollInterval is the time between the more expensive queries: mntr, and listing the JVM's threads.
 const seldom = time.Second
 
 // Metrics implements [cluster.Metered].
@@ -80,10 +80,10 @@ func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float
 	return v, nil
 }
 
-// readLog takes in what came since the last time.
+// readLog parses what was appended to the GC log since the last call.
 func (w *life) readLog(path string) error {
 	f, err := os.Open(path)
-	if errors.Is(err, fs.ErrNotExist) { // it has not begun
+	if errors.Is(err, fs.ErrNotExist) { // the JVM has not created the log yet
 		return nil
 	}
 	if err != nil {
@@ -95,10 +95,10 @@ func (w *life) readLog(path string) error {
 	return err
 }
 
-// serverNumbers are of what a node says of itself.
+// addServerMetrics adds the metrics from a node's srvr and mntr replies to v.
 func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
 	if s.mode != "" {
-		v[run.KVClients] = max(0, s.clients-1) // without the one that asked
+		v[run.KVClients] = max(0, s.clients-1) // exclude the connection of this query
 		v[run.ZKRequests] = s.requests
 		v[run.ZKReceived] = s.received
 		v[run.ZKSent] = s.sent
@@ -124,7 +124,7 @@ func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
 	}
 }
 
-// collectorNumbers are of the collector's log.
+// addGCMetrics adds the metrics from the GC log to v.
 func collectorNumbers(v map[string]float64, l *gcLog) {
 	for pause, s := range map[string]*stops{"gc_pause": &l.collector, "other_pause": &l.others} {
 		v[run.MetricName(run.KVPauseCount, pause)] = float64(s.count)
@@ -148,11 +148,11 @@ func collectorNumbers(v map[string]float64, l *gcLog) {
 	}
 }
 
-// collectorThread are names of threads that do the collector's work, as the kernel knows
-// them. The serial collector works in the machine's own.
+// gcThreadPattern matches the kernel's names of the threads that do garbage collection. The serial collector runs in
+// the JVM's "VM Thread".
 var collectorThread = regexp.MustCompile(`^(GC Thread|G1 |Z[A-Z]|VM Thread)`)
 
-// collectorCPU is the CPU time of the collector's threads, in ns.
+// gcCPUTime returns the CPU time of the garbage collector's threads, in nanoseconds.
 func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
 	if time.Since(w.listed) >= seldom {
 		w.collector = w.collector[:0]

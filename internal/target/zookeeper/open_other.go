@@ -4,5 +4,5 @@ package zookeeper
 
 import "brownout/internal/target/kind"
 
-// Open is nil: nodes run on Linux only.
+// Open is nil on this platform, because nodes run only on Linux.
 var Open kind.Constructor

@@ -6,10 +6,10 @@ import (
 	"brownout/internal/target/client"
 )
 
-// A code is what ZooKeeper answers to a request: 0, or an error.
+// A replyCode is the status in a ZooKeeper reply: 0 for success, or a negative error code.
 type code int32
 
-// Codes that a client of ours meets.
+// Reply codes that the client handles specially.
 const (
 	codeOK             code = 0
 	codeNoNode         code = -101
@@ -18,9 +18,9 @@ const (
 	codeSessionExpired code = -112
 )
 
-// errorCodes say what each error means for a request that changes something. Only those are
-// here that ZooKeeper gives before the request gets a transaction, or in place of one: the
-// request certainly changed nothing, and never will. All others may hide that it did.
+// errorCodes maps error codes to their text and to the result of a write. It lists only errors that ZooKeeper returns
+// before or instead of a transaction, so the write certainly had no effect and never will. After any other error, the
+// write may have been applied.
 var errorCodes = map[code]struct {
 	text   string
 	result client.Result
@@ -40,7 +40,7 @@ var errorCodes = map[code]struct {
 	-127:               {"the node is overloaded and dropped the request", client.Never},
 }
 
-// A codeError is an error that a node answered.
+// A codeError is an error code that a node returned.
 type codeError code
 
 func (e codeError) Error() string {
@@ -50,7 +50,7 @@ func (e codeError) Error() string {
 	return fmt.Sprintf("ZooKeeper error %d", int32(e))
 }
 
-// resultOf says what an error means for a request that changes something.
+// resultOf returns the result of a write that failed with the code c.
 func resultOf(c code) client.Result {
 	if known, ok := errorCodes[c]; ok {
 		return known.result

@@ -20,10 +20,10 @@ import (
 	"brownout/internal/target/kind"
 )
 
-// Ports of ZooKeeper on its node's addresses.
+// The ports that ZooKeeper listens on.
 const (
 	clientPort   = 2181
-	quorumPort   = 2888 // of the leader, for its followers
+	quorumPort   = 2888 // followers connect to the leader on this port
 	electionPort = 3888
 )
 
@@ -31,25 +31,25 @@ const (
 type Target struct {
 	config  map[string]string
 	program program
-	homes   map[string]program // that restarts need
+	homes   map[string]program // other installations that restarts switch to, keyed by the "home" setting
 	own     kind.NodeSettings
 
-	reconfigurable bool // see AllowMemberChanges
+	reconfigurable bool // set by AllowMemberChanges
 
 	mu    sync.Mutex
-	nodes map[string]*watched // by name, see Metrics
-	terms map[string]terms    // by name, see Status
+	nodes map[string]*watched // the state of Metrics, keyed by node name
+	terms map[string]terms    // the state of Status, keyed by node name
 }
 
-// terms are what a node is known to have been.
+// A termHistory records the terms (ZooKeeper's epochs) in which a node has been observed.
 type terms struct {
-	life     int       // of its program
-	last     uint64    // in this life
-	followed uint64    // the last term in which it did not lead, or lived before
-	leads    time.Time // since when it says that it leads; zero if it does not
+	life     int       // the node's start count at the last observation
+	last     uint64    // the term at the last observation
+	followed uint64    // the last term seen as a non-leader, or by an earlier process
+	leads    time.Time // when the node first reported being the leader; zero if it is not
 }
 
-// garbageClass is jvm/Garbage.java.
+// garbageClass is the compiled class file of jvm/Garbage.java.
 //
 //go:generate javac --release 17 -g:none jvm/Garbage.java
 //go:embed jvm/Garbage.class
@@ -82,7 +82,7 @@ func (t *Target) Protocol() (name string, options map[string]string) {
 // Program implements [cluster.Installed].
 func (t *Target) Program() (path, version string) { return t.program.jar, t.program.version }
 
-// Ping implements [cluster.Pinger]. The node closes the connection after its answer.
+// Ping implements [cluster.Pinger]. The node closes the connection after its reply.
 func (t *Target) Ping() cluster.Ping {
 	return cluster.Ping{Request: "ruok", Answers: []string{"imok"}}
 }
@@ -99,12 +99,12 @@ func (t *Target) Settings() (config, downstream map[string]string, err error) {
 const (
 	configFile = "run/zoo.cfg"
 	classFile  = "run/java/Garbage.class"
-	logFile    = "run/java/logback.xml" // for Apache's archive; Debian's package has another logger
+	logFile    = "run/java/logback.xml" // used by Apache's archive; Debian's package uses another logger
 	adminFile  = "/run/admin.sock"
 )
 
-// logConfig has warnings, and the snapshots and elections that the diagnosis reads. At level INFO, other classes log
-// each status request.
+// logConfig is the logback configuration. It logs warnings, and the snapshots and elections that the diagnosis reads.
+// Other classes stay at WARN, because at INFO they would log every status request.
 const logConfig = `<configuration>
 <appender name="OUT" class="ch.qos.logback.core.ConsoleAppender">
 <encoder><pattern>%d{HH:mm:ss.SSS} [%thread] %level %logger - %msg%n</pattern></encoder>
@@ -117,11 +117,12 @@ const logConfig = `<configuration>
 </configuration>
 `
 
-// logName is the collector's log of one of the node's lives, below its notes.
+// gcLogName returns the file name, in the node's notes directory, of the GC log of the node's process with the given
+// number.
 func logName(life int) string { return fmt.Sprintf("gc-%d.log", life) }
 
-// start is what a node's shell does. ZooKeeper wants the node's number in a file beside its
-// data, where a command's files cannot be. The file is synced, so that it survives a power loss.
+// startScript is the shell script that starts a node. ZooKeeper needs the node's number in /data/myid, and a command's
+// files cannot be placed in /data. The script syncs the file, so that it survives a power loss.
 const start = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /data; }; rm -f ` +
 	adminFile + `; exec "$@"`
 
@@ -143,41 +144,43 @@ func (t *Target) Command(n *cluster.Node) cluster.Command {
 	})}
 }
 
-// options are those of the Java virtual machine.
+// jvmOptions returns the command-line options of the JVM.
 func (t *Target) options(config map[string]string, life int) []string {
 	heap := number(config, "heap")
 	out := []string{
-		// The heap shrinks again when a storm is over, which can be seen from outside.
+		// With a small minimum, the heap shrinks after a GC storm, which is visible from outside the JVM.
 		fmt.Sprint("-Xms", heap/4), fmt.Sprint("-Xmx", heap),
 		"-Xlog:gc*,safepoint:file=/notes/" + logName(life) + ":uptime,tags:filecount=0",
 		"-XX:+ExitOnOutOfMemoryError", "-XX:ErrorFile=/notes/crash.log",
-		"-XX:-UsePerfData", // a file that is written at each collection
+		"-XX:-UsePerfData", // otherwise the JVM writes to a file at each collection
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
-		// Runs are short: what is compiled soon serves them better than what is compiled well.
+		// Runs are short, so fast compilation matters more than highly optimized code.
 		"-XX:TieredStopAtLevel=1",
 		"-Dsun.net.inetaddr.ttl=1", // by default, a peer's old address would be cached for 30 s
 		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classes,
 	}
 	for _, class := range []string{"ZooKeeperServer", "ZKDatabase", "persistence.FileTxnSnapLog", "quorum.Leader"} {
-		out = append(out, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server."+class+"=info") // as in logConfig
+		// the same classes as in logConfig
+		out = append(out, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server."+class+"=info")
 	}
 	switch value(config, "gc") {
 	case "serial":
 		out = append(out, "-XX:+UseSerialGC", "-XX:-ShrinkHeapInSteps")
 	case "g1":
-		out = append(out, "-XX:+UseG1GC", "-XX:+ExplicitGCInvokesConcurrent") // as it collects by itself
+		// makes an explicit GC concurrent, like G1's own collections
+		out = append(out, "-XX:+UseG1GC", "-XX:+ExplicitGCInvokesConcurrent")
 	case "zgc":
 		out = append(out, "-XX:+UseZGC", "-XX:ZUncommitDelay=1")
 	}
 	return append(out, strings.Fields(config["jvm"])...)
 }
 
-// joinWithin bounds how long a node that starts may take to follow a leader and to catch up.
+// joinTimeout bounds how long a starting node may take to connect to the leader and catch up.
 const joinWithin = 10 * time.Second
 
-// zooConfig is zoo.cfg. The last of several lines with one name is active.
+// zooConfig returns the contents of zoo.cfg. If a field appears more than once, ZooKeeper uses the last line.
 func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []byte {
-	tick, _ := quantity.ParseDuration(value(config, "tick_time")) // canonical
+	tick, _ := quantity.ParseDuration(value(config, "tick_time")) // the canonical form always parses
 	var b strings.Builder
 	for _, l := range []struct {
 		name  string
@@ -189,7 +192,7 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 		{"snapCount", value(config, "snap_count")},
 		{"dataDir", "/data"},
 		{"clientPort", clientPort},
-		{"maxClientCnxns", 0}, // all clients come from one address
+		{"maxClientCnxns", 0}, // no limit, because all clients connect from one address
 		{"maxSessionTimeout", sessionFor.Milliseconds()},
 		{"admin.enableServer", false},
 		{"4lw.commands.whitelist", "srvr,mntr,ruok,conf"},
@@ -210,7 +213,7 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 	return []byte(b.String())
 }
 
-// ask asks a node for the answer to srvr or mntr.
+// queryNode sends a four-letter command to n from inside its network namespace, and returns the reply.
 func ask(ctx context.Context, n *cluster.Node, word string) (string, error) {
 	return askWord(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
 }
@@ -250,8 +253,8 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	return st, nil
 }
 
-// begun says whether what a node says of itself belongs together. One that was elected just now
-// says for a moment that it leads, and still has the term before.
+// roleMatchesTerm records the node's term, and reports whether its role and term are consistent. A newly elected leader
+// briefly reports the role "leader" together with the previous term.
 func (t *Target) begun(n *cluster.Node, s server) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -270,12 +273,12 @@ func (t *Target) begun(n *cluster.Node, s server) bool {
 		seen.leads = time.Now()
 	}
 	t.terms[n.Name()] = seen
-	// An ensemble that has lost all its data counts its terms from 1 again.
+	// Accept an old term after a second, because an ensemble that lost all its data restarts its terms at 1.
 	return s.mode != "leader" || term > seen.followed || time.Since(seen.leads) > time.Second
 }
 
-// followed is whom a follower follows: ZooKeeper does not say, but the follower has a
-// connection to that node's quorum port.
+// followedLeader returns the name of the node that n follows, or "". ZooKeeper does not report this, so it looks for
+// n's connection to another node's quorum port.
 func followed(n *cluster.Node) (string, error) {
 	s, err := tcpdiag.Open(n.NetNS())
 	if err != nil {

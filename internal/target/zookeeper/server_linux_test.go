@@ -25,7 +25,7 @@ var _ interface {
 	cluster.Installed
 } = (*Target)(nil)
 
-// installed is the host's ZooKeeper with a Java that can run it.
+// zookeeperInstalled is the test requirement that the host has ZooKeeper and a Java that can run it.
 var installed = needs.Need{Name: "zookeeper", External: true, Probe: func() error {
 	_, err := find("")
 	return err
@@ -112,7 +112,7 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	}
 }
 
-// TestExternalGarbageIsCompiledFromItsSource: with the same compiler it has the same bytes.
+// The embedded class file must be identical to what javac 17 compiles from jvm/Garbage.java.
 func TestExternalGarbageIsCompiledFromItsSource(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Need{Name: "javac", External: true, Check: func() string {
