@@ -17,7 +17,7 @@ import (
 
 // loginDirectivePattern matches the lines of the "conf" setting with which a scenario configures the server's passwords
 // itself.
-var definesLogins = sync.OnceValue(func() *regexp.Regexp {
+var loginDirectivePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(requirepass|user|aclfile)\s`)
 })
 
@@ -40,7 +40,7 @@ func loginLines(l access.Login, conf string) string {
 		lines = append(lines, "masteruser "+quote(l.User))
 	}
 	switch {
-	case definesLogins().MatchString(conf):
+	case loginDirectivePattern().MatchString(conf):
 	case l.User == "" || l.User == "default":
 		lines = append(lines, "requirepass "+quote(password))
 	default:

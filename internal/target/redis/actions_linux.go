@@ -15,12 +15,12 @@ import (
 )
 
 // handoverTimeout bounds how long FAILOVER pauses writes while the new primary catches up.
-const handOverWithin = 1500 * time.Millisecond
+const handoverTimeout = 1500 * time.Millisecond
 
 // adminCommands sends administrative commands to a node. An error reply becomes a [*cluster.Rejection], unless the
 // server is only busy.
-func (t *Server) tell(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
-	replies, err := t.asked.ask(ctx, n, port, commands...)
+func (t *Server) adminCommands(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
+	replies, err := t.probe.query(ctx, n, port, commands...)
 	for _, r := range replies {
 		switch {
 		case err != nil || r.Kind != '-':
@@ -35,7 +35,7 @@ func (t *Server) tell(ctx context.Context, n *cluster.Node, port int, commands .
 
 // info returns the fields of a section of INFO.
 func (t *Server) info(ctx context.Context, n *cluster.Node, section string) (map[string]string, error) {
-	r, err := t.asked.ask(ctx, n, serverPort, []string{"INFO", section})
+	r, err := t.probe.query(ctx, n, serverPort, []string{"INFO", section})
 	fields := map[string]string{}
 	for line := range strings.Lines(r[0].Text) {
 		name, value, _ := strings.Cut(strings.TrimSpace(line), ":")
@@ -54,18 +54,18 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 		}
 	}
 	if t.Shards() > 1 {
-		return t.failOver(ctx, to, shard)
+		return t.clusterFailover(ctx, to, shard)
 	}
 	ip := t.host(to)
 	port := strconv.Itoa(serverPort)
 	epoch := leader.Status(ctx).Term + 1
-	_, err = t.tell(ctx, leader, serverPort,
-		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handOverWithin.Milliseconds(), 10)})
+	_, err = t.adminCommands(ctx, leader, serverPort,
+		[]string{"FAILOVER", "TO", ip, port, "TIMEOUT", strconv.FormatInt(handoverTimeout.Milliseconds(), 10)})
 	if err != nil {
 		return err
 	}
 	// The servers have started to swap roles, so the Sentinels must be updated even if ctx is cancelled.
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*handOverWithin)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 3*handoverTimeout)
 	defer cancel()
 	if err := t.awaitDemotion(ctx, leader); err != nil {
 		return err
@@ -78,11 +78,11 @@ func (t *Server) TransferLeader(ctx context.Context, leader, to *cluster.Node, s
 		hello := fmt.Sprintf("%s,%d,%s,%d,%s,%s,%s,%[4]d",
 			t.host(from), sentinelPort, sentinelID(from), epoch, groupName, ip, port)
 		// Errors are ignored: a node that does not respond gets the update from the other Sentinels.
-		_, _ = t.tell(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
+		_, _ = t.adminCommands(ctx, p, sentinelPort, []string{"PUBLISH", "__sentinel__:hello", hello})
 		if p != to {
-			_, _ = t.tell(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
+			_, _ = t.adminCommands(ctx, p, serverPort, []string{"REPLICAOF", ip, port})
 		}
-		_, _ = t.tell(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
+		_, _ = t.adminCommands(ctx, p, serverPort, []string{"CONFIG", "REWRITE"})
 	}
 	return nil
 }
@@ -106,11 +106,11 @@ func (t *Server) awaitDemotion(ctx context.Context, n *cluster.Node) error {
 // AddMember implements [cluster.Reconfigurable]. The node starts as a replica of via, and its Sentinel introduces
 // itself to the others.
 func (t *Server) AddMember(ctx context.Context, via, n *cluster.Node, start func(context.Context) error) error {
-	t.joinAt.Store(via)
+	t.joinPrimary.Store(via)
 	if err := start(ctx); err != nil {
 		return err
 	}
-	return t.tellSentinels(ctx, n.Peers(), false)
+	return t.updateSentinels(ctx, n.Peers(), false)
 }
 
 // RemoveMember implements [cluster.Reconfigurable] by following Sentinel's documentation. It stops the node, because
@@ -122,18 +122,18 @@ func (t *Server) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 	if err := n.Stop(ctx); err != nil {
 		return err
 	}
-	return t.tellSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
+	return t.updateSentinels(ctx, slices.DeleteFunc(n.Peers(), func(p *cluster.Node) bool { return p == n }), true)
 }
 
 // updateSentinels sets each Sentinel's quorum to a majority of members. If reset is true, the Sentinels also forget all
 // other nodes and rediscover the running ones.
-func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
+func (t *Server) updateSentinels(ctx context.Context, members []*cluster.Node, reset bool) error {
 	commands := [][]string{{"SENTINEL", "SET", groupName, "quorum", strconv.Itoa(len(members)/2 + 1)}}
 	if reset {
 		commands = append(commands, []string{"SENTINEL", "RESET", groupName})
 	}
 	for _, p := range members {
-		if _, failed := t.tell(ctx, p, sentinelPort, commands...); failed != nil && p.Membership() != cluster.Down {
+		if _, failed := t.adminCommands(ctx, p, sentinelPort, commands...); failed != nil && p.Membership() != cluster.Down {
 			return failed
 		}
 	}
@@ -143,10 +143,10 @@ func (t *Server) tellSentinels(ctx context.Context, members []*cluster.Node, res
 // MemberNames implements [cluster.Reconfigurable]. It returns n and the nodes whose Sentinels are known to n's
 // Sentinel.
 func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, error) {
-	r, err := t.tell(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
+	r, err := t.adminCommands(ctx, n, sentinelPort, []string{"SENTINEL", "SENTINELS", groupName})
 	names := []string{n.Name()}
 	for _, one := range r[0].List {
-		names = append(names, nodeAt(n.Replicas(), pairs(one)["ip"]))
+		names = append(names, nodeAt(n.Replicas(), fieldMap(one)["ip"]))
 	}
 	for _, p := range n.Peers() { // after a reset, a Sentinel lists no peers for up to 2 s
 		if err == nil && p.Membership() == cluster.Member && p.Running() && !slices.Contains(names, p.Name()) {
@@ -157,7 +157,7 @@ func (t *Server) MemberNames(ctx context.Context, n *cluster.Node) ([]string, er
 }
 
 // maintenanceOps maps each maintenance operation to its command, and to the fields of INFO persistence that track it.
-var background = map[cluster.Maintenance]struct {
+var maintenanceOps = map[cluster.Maintenance]struct {
 	command               []string
 	count, active, status string
 }{
@@ -167,7 +167,7 @@ var background = map[cluster.Maintenance]struct {
 
 // Maintain implements [cluster.Maintained].
 func (t *Server) Maintain(ctx context.Context, n *cluster.Node, op cluster.Maintenance) error {
-	_, err := t.tell(ctx, n, serverPort, background[op].command)
+	_, err := t.adminCommands(ctx, n, serverPort, maintenanceOps[op].command)
 	return err
 }
 
@@ -178,7 +178,7 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 	if err != nil {
 		return cluster.Marker{}, err
 	}
-	b := background[op]
+	b := maintenanceOps[op]
 	if f[b.active] != "0" || f[b.status] != "ok" {
 		return cluster.Marker{}, fmt.Errorf("%s is %s, %s is %s", b.active, f[b.active], b.status, f[b.status])
 	}
@@ -190,11 +190,11 @@ func (t *Server) Marker(ctx context.Context, n *cluster.Node, op cluster.Mainten
 // unless the "conf" setting may override them.
 func (t *Server) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
 	config := t.Nodes.Started(n.Name(), t.Config)
-	r, err := t.asked.ask(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
-	if have := pairs(r[0]); config[setConf] == "" {
-		config[setFsync] = have["appendfsync"]
-		config[setReplicas] = have["min-replicas-to-write"]
-		config[setReplicaLag] = have["min-replicas-max-lag"] + "s"
+	r, err := t.probe.query(ctx, n, serverPort, []string{"CONFIG", "GET", "appendfsync", "min-replicas-*"})
+	if have := fieldMap(r[0]); config[settingConf] == "" {
+		config[settingFsync] = have["appendfsync"]
+		config[settingMinReplicas] = have["min-replicas-to-write"]
+		config[settingReplicaLag] = have["min-replicas-max-lag"] + "s"
 	}
 	if err == nil && r[0].Kind == '-' {
 		err = errors.New(r[0].Text)

@@ -26,9 +26,9 @@ const Protocol = "redis"
 // commands GET, SET, APPEND and DEL, and EVAL for compare-and-set.
 const (
 	optSentinel = "sentinel" // the port of each node's Sentinel, which clients ask for the primary
-	optWait     = setWait
-	optWaitTime = setWaitTime
-	optReads    = setReads
+	optWait     = settingWait
+	optWaitTime = settingWaitTimeout
+	optReads    = settingReads
 )
 
 // BehindProxy adapts any target's client options to a proxy endpoint, which forwards only data operations.
@@ -51,39 +51,39 @@ type caller struct {
 	to        workload.Cluster
 	conns     client.Conns
 	sentinels client.Conns
-	out       []byte
+	sendBuf   []byte
 	consumer  string // this client's name in a consumer group
 
-	port     string // "" if there are no Sentinels
-	wait     string // the number of replicas that a write waits for; "" to send no WAIT
-	waitTime time.Duration
-	nodes    []string // all nodes' addresses; with replicaReads, the first is read from next
-	spread   bool     // whether reads go to replicas
+	sentinelPort string // "" if there are no Sentinels
+	waitReplicas string // the number of replicas that a write waits for; "" to send no WAIT
+	waitTimeout  time.Duration
+	nodes        []string // all nodes' addresses; with replicaReads, the first is read from next
+	replicaReads bool     // whether reads go to replicas
 
-	anywhere bool   // true if the workload's "endpoints" is not "leader"
-	primary  string // the primary's address from the last redirect; "" if unknown or if it has failed since
+	anyEndpoint bool   // true if the workload's "endpoints" is not "leader"
+	primary     string // the primary's address from the last redirect; "" if unknown or if it has failed since
 
-	layout plan.Slots     // nil unless the servers are a Redis Cluster; see [OptionSlots]
-	moved  map[int]string // the address of each slot that a MOVED reply has redirected
+	layout     plan.Slots     // nil unless the servers are a Redis Cluster; see [OptionSlots]
+	movedSlots map[int]string // the address of each slot that a MOVED reply has redirected
 }
 
 func newCaller(to workload.Cluster) (client.Caller, error) {
-	c := &caller{to: to, port: to.Options[optSentinel], layout: slotsOf(to), moved: map[int]string{}}
-	c.consumer = "c" + strconv.FormatInt(consumers.Add(1), 10)
+	c := &caller{to: to, sentinelPort: to.Options[optSentinel], layout: slotsOf(to), movedSlots: map[int]string{}}
+	c.consumer = "c" + strconv.FormatInt(consumerCount.Add(1), 10)
 	c.conns = newConns(to.Access, to.Connect)
 	c.sentinels.Connect = to.Access.Dial(to.Connect)
 	leader := to.Prefer == "" || to.Prefer == "leader"
-	c.anywhere = !leader
+	c.anyEndpoint = !leader
 	for _, e := range to.Endpoints {
 		c.nodes = append(c.nodes, e.Addr)
 	}
-	c.spread = leader && to.Options[optReads] == fromReplica && !to.Final
+	c.replicaReads = leader && to.Options[optReads] == readsFromReplica && !to.Final
 	if n := to.Options[optWait]; n != "" && n != "0" {
 		var err error
-		if c.waitTime, err = time.ParseDuration(to.Options[optWaitTime]); err != nil {
+		if c.waitTimeout, err = time.ParseDuration(to.Options[optWaitTime]); err != nil {
 			return nil, fmt.Errorf("%s: %w", optWaitTime, err)
 		}
-		c.wait = n
+		c.waitReplicas = n
 	}
 	return c, nil
 }
@@ -101,20 +101,20 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 
 // Spreads implements [client.Spreader].
 func (c *caller) Spreads(req history.Request) bool {
-	return c.spread && req.Kind == history.Get || c.movedTo(req.Key) != ""
+	return c.replicaReads && req.Kind == history.Get || c.movedTo(req.Key) != ""
 }
 
 // Encode implements [client.Simple].
 func (c *caller) Encode(b []byte, addr string, req history.Request) (*client.Conn, []byte) {
-	if c.Spreads(req) || c.atReplica(addr, req) || c.wait != "" && req.Kind != history.Get {
+	if c.Spreads(req) || c.isWriteToReplica(addr, req) || c.waitReplicas != "" && req.Kind != history.Get {
 		return nil, nil
 	}
-	return c.conns.To(addr), resp.AppendRequest(b, req, "EVAL", swap, "1")
+	return c.conns.To(addr), resp.AppendRequest(b, req, "EVAL", casScript, "1")
 }
 
-// atReplica reports whether a write is addressed to a node that is known not to be the primary.
-func (c *caller) atReplica(addr string, req history.Request) bool {
-	return req.Kind != history.Get && c.anywhere && c.primary != "" && c.primary != addr
+// isWriteToReplica reports whether a write is addressed to a node that is known not to be the primary.
+func (c *caller) isWriteToReplica(addr string, req history.Request) bool {
+	return req.Kind != history.Get && c.anyEndpoint && c.primary != "" && c.primary != addr
 }
 
 // Decode implements [client.Simple].
@@ -128,8 +128,8 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 	case c.layout != nil:
 		return c.callCluster(ctx, addr, deadline, req)
 	case c.Spreads(req):
-		return c.read(ctx, addr, deadline, req)
-	case c.atReplica(addr, req):
+		return c.readFromReplica(ctx, addr, deadline, req)
+	case c.isWriteToReplica(addr, req):
 		return client.Attempt{Result: client.Moved, To: c.primary, Err: errors.New("a replica")}
 	}
 	a := c.send(ctx, addr, deadline, req)
@@ -142,7 +142,7 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 }
 
 // readFromReplica sends a read to a replica, or to the primary if no replica can serve it.
-func (c *caller) read(ctx context.Context, primary string, deadline time.Time, req history.Request) client.Attempt {
+func (c *caller) readFromReplica(ctx context.Context, primary string, deadline time.Time, req history.Request) client.Attempt {
 	for range c.nodes {
 		addr := c.nodes[0]
 		if addr != primary {
@@ -169,27 +169,27 @@ func (c *caller) exchange(
 ) client.Attempt {
 	var r, acks resp.Reply
 	replies := []*resp.Reply{&r}
-	c.out = c.out[:0]
+	c.sendBuf = c.sendBuf[:0]
 	if asking {
 		replies = []*resp.Reply{new(resp.Reply), &r}
-		c.out = resp.AppendCommand(c.out, "ASKING")
+		c.sendBuf = resp.AppendCommand(c.sendBuf, "ASKING")
 	}
-	c.out = c.encode(c.out, req)
-	waits := c.wait != "" && !req.Kind.IsRead() && req.Kind != history.Dequeue
+	c.sendBuf = c.encode(c.sendBuf, req)
+	waits := c.waitReplicas != "" && !req.Kind.IsRead() && req.Kind != history.Dequeue
 	if waits {
 		replies = append(replies, &acks)
-		c.out = resp.AppendCommand(c.out, "WAIT", c.wait, strconv.FormatInt(max(1, c.waitTime.Milliseconds()), 10))
+		c.sendBuf = resp.AppendCommand(c.sendBuf, "WAIT", c.waitReplicas, strconv.FormatInt(max(1, c.waitTimeout.Milliseconds()), 10))
 	}
-	sent, err := c.conns.Ask(ctx, addr, deadline, c.out, resp.Into(replies...))
+	sent, err := c.conns.Ask(ctx, addr, deadline, c.sendBuf, resp.Into(replies...))
 	if err != nil {
 		return client.NoReply(sent, err)
 	}
 	rep, err := decode(req, r)
 	if err != nil {
-		return c.failed(ctx, addr, deadline, req, r, err)
+		return c.failedAttempt(ctx, addr, deadline, req, r, err)
 	}
 	if waits && (req.Kind != history.CAS || rep.Swapped) {
-		if err := c.replicated(acks); err != nil {
+		if err := c.checkReplicated(acks); err != nil {
 			return client.Attempt{Result: client.Maybe, Err: err}
 		}
 	}
@@ -205,7 +205,7 @@ func (*caller) Supports(kind history.Kind) bool {
 func (c *caller) encode(b []byte, req history.Request) []byte {
 	switch {
 	case req.Kind.KeyValue():
-		return resp.AppendRequest(b, req, "EVAL", swap, "1")
+		return resp.AppendRequest(b, req, "EVAL", casScript, "1")
 	case req.Kind.In(catalog.Queue):
 		return resp.AppendCommand(b, queueCommand(req, c.consumer)...)
 	case catalog.IsLease(req.Kind):
@@ -239,42 +239,42 @@ func decodePayload(req history.Request, r resp.Reply) (history.Reply, error) {
 }
 
 // checkReplicated returns an error unless the reply to WAIT shows that enough replicas have the write.
-func (c *caller) replicated(acks resp.Reply) error {
-	want, _ := strconv.ParseInt(c.wait, 10, 64)
+func (c *caller) checkReplicated(acks resp.Reply) error {
+	want, _ := strconv.ParseInt(c.waitReplicas, 10, 64)
 	switch {
 	case acks.Kind != ':':
 		return fmt.Errorf("applied on the primary only: WAIT: %s", acks.Text)
 	case acks.N < want:
 		return fmt.Errorf("applied on the primary, but only %d of %d replicas had it within %v", acks.N, want,
-			c.waitTime)
+			c.waitTimeout)
 	}
 	return nil
 }
 
 // failedAttempt returns the result of an operation that got an error reply or an unexpected reply.
-func (c *caller) failed(ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error) client.Attempt {
+func (c *caller) failedAttempt(ctx context.Context, addr string, deadline time.Time, req history.Request, r resp.Reply, err error) client.Attempt {
 	a := client.Attempt{Err: err}
 	if r.Kind != '-' { // the connection is out of sync, so later replies would be mismatched too
 		c.conns.Drop(addr)
 		a.Result = client.Maybe
 		return a
 	}
-	a.Result, a.To = outcome(r.Text)
-	if req.Kind == history.CAS && unknownCommand(r.Text) {
+	a.Result, a.To = classifyError(r.Text)
+	if req.Kind == history.CAS && isUnknownCommand(r.Text) {
 		a.Err = errors.New("compare-and-set is not possible: the server does not support EVAL; remove cas " +
 			"from workload.mix")
 	}
 	if a.Result == client.Moved && a.To == "" {
-		a.To = c.whoLeads(ctx, addr, deadline)
+		a.To = c.findPrimary(ctx, addr, deadline)
 	}
 	return a
 }
 
 // findPrimary asks a replica, or the Sentinel on its node, for the primary's address. It returns "" if the primary is
 // unknown.
-func (c *caller) whoLeads(ctx context.Context, addr string, deadline time.Time) string {
+func (c *caller) findPrimary(ctx context.Context, addr string, deadline time.Time) string {
 	ask := c.askRole
-	if c.port != "" {
+	if c.sentinelPort != "" {
 		ask = c.askSentinel
 	}
 	to, _ := ask(ctx, addr, deadline)
@@ -288,7 +288,7 @@ func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) (
 		return c.clusterLeaders(ctx, addr, deadline)
 	}
 	primary, err := c.askRole(ctx, addr, deadline)
-	if c.port != "" && (primary == addr || errors.Is(err, client.ErrNoRoles)) {
+	if c.sentinelPort != "" && (primary == addr || errors.Is(err, client.ErrNoRoles)) {
 		primary, err = c.askSentinel(ctx, addr, deadline)
 	}
 	return []string{primary}, err
@@ -305,7 +305,7 @@ func (c *caller) askRole(ctx context.Context, addr string, deadline time.Time) (
 		return addr, nil
 	case len(r.List) >= 3 && r.List[0].Text == "slave":
 		return c.to.EndpointAt(net.JoinHostPort(r.List[1].Text, strconv.FormatInt(r.List[2].N, 10))), nil
-	case r.Kind == '-' && !unknownCommand(r.Text):
+	case r.Kind == '-' && !isUnknownCommand(r.Text):
 		return "", errors.New(r.Text)
 	}
 	return "", client.ErrNoRoles
@@ -317,7 +317,7 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 	if err != nil {
 		return "", err
 	}
-	at := net.JoinHostPort(host, c.port)
+	at := net.JoinHostPort(host, c.sentinelPort)
 	var r resp.Reply
 	_, err = c.sentinels.Ask(ctx, at, deadline,
 		resp.AppendCommand(nil, "SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName), resp.Into(&r))
@@ -333,7 +333,7 @@ func (c *caller) askSentinel(ctx context.Context, addr string, deadline time.Tim
 
 // casScript is the Lua script for compare-and-set. PERSIST changes nothing here, but a replica rejects it. Without it,
 // a replica could compare against a stale value and report that the swap failed.
-const swap = `redis.call('PERSIST', KEYS[1])
+const casScript = `redis.call('PERSIST', KEYS[1])
 local found = redis.call('GET', KEYS[1])
 if found ~= ARGV[1] then return {0, found} end
 redis.call('SET', KEYS[1], ARGV[2])

@@ -32,27 +32,27 @@ func (c *caller) ShardOf(key string, _ int) int { return c.layout.Shard(slots.Of
 
 // movedTo returns the node to which a key's slot has moved, or "".
 func (c *caller) movedTo(key string) string {
-	if len(c.moved) == 0 {
+	if len(c.movedSlots) == 0 {
 		return ""
 	}
-	return c.moved[slots.Of(key)]
+	return c.movedSlots[slots.Of(key)]
 }
 
 // callCluster sends an operation to the owner of its slot, and follows ASK.
 func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	slot := slots.Of(req.Key)
-	if to := c.moved[slot]; to != "" {
+	if to := c.movedSlots[slot]; to != "" {
 		addr = to
 	}
 	a := c.send(ctx, addr, deadline, req)
 	a.From = addr
-	a.To = c.endpoint(a.To, addr)
+	a.To = c.redirectEndpoint(a.To, addr)
 	switch {
 	case a.Result == client.Answered:
 	case a.To == "":
-		delete(c.moved, slot)
+		delete(c.movedSlots, slot)
 	case a.Result == client.Moved:
-		c.moved[slot] = a.To
+		c.movedSlots[slot] = a.To
 	default: // an ASK redirect: the slot is migrating, and it applies only to this key
 		to := a.To
 		a = c.exchange(ctx, to, deadline, req, true)
@@ -67,7 +67,7 @@ func (c *caller) callCluster(ctx context.Context, addr string, deadline time.Tim
 
 // redirectEndpoint returns the endpoint that a redirect names, or "" if there is none. The redirect may use a host
 // name. If its host is empty, it refers to the node that sent it, which is from.
-func (c *caller) endpoint(named, from string) string {
+func (c *caller) redirectEndpoint(named, from string) string {
 	host, _, err := net.SplitHostPort(named)
 	if err == nil && host == "" {
 		return from

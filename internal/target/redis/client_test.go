@@ -16,22 +16,22 @@ import (
 )
 
 // A fakeServer replies to each command with the raw protocol text in answers. An empty text closes the connection.
-type fake struct {
+type fakeServer struct {
 	ln      net.Listener
 	answers map[string]string
 
-	mu          sync.Mutex
-	asked       map[string]int
-	refuseAfter int // a command is rejected after this many requests; 0 means never
+	mu            sync.Mutex
+	requestCounts map[string]int
+	refuseAfter   int // a command is rejected after this many requests; 0 means never
 }
 
-func newFake(t *testing.T, answers map[string]string) *fake {
+func newFakeServer(t *testing.T, answers map[string]string) *fakeServer {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := &fake{ln: ln, answers: answers, asked: map[string]int{}}
+	f := &fakeServer{ln: ln, answers: answers, requestCounts: map[string]int{}}
 	var wg sync.WaitGroup
 	ctx, cancel := context.WithCancel(context.Background())
 	wg.Go(func() {
@@ -48,7 +48,7 @@ func newFake(t *testing.T, answers map[string]string) *fake {
 	return f
 }
 
-func (f *fake) serve(conn net.Conn) {
+func (f *fakeServer) serve(conn net.Conn) {
 	defer conn.Close()
 	in := bufio.NewReader(conn)
 	for {
@@ -58,9 +58,9 @@ func (f *fake) serve(conn net.Conn) {
 		}
 		name := r.List[0].Text
 		f.mu.Lock()
-		f.asked[name]++
+		f.requestCounts[name]++
 		answer, ok := f.answers[name]
-		ok = ok && (f.refuseAfter == 0 || f.asked[name] <= f.refuseAfter)
+		ok = ok && (f.refuseAfter == 0 || f.requestCounts[name] <= f.refuseAfter)
 		f.mu.Unlock()
 		if !ok {
 			answer = "-ERR unknown command '" + name + "'"
@@ -74,20 +74,20 @@ func (f *fake) serve(conn net.Conn) {
 	}
 }
 
-func (f *fake) count(name string) int {
+func (f *fakeServer) count(name string) int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.asked[name]
+	return f.requestCounts[name]
 }
 
-func (f *fake) addr() string { return f.ln.Addr().String() }
+func (f *fakeServer) addr() string { return f.ln.Addr().String() }
 
-func (f *fake) port() string {
+func (f *fakeServer) port() string {
 	_, port, _ := net.SplitHostPort(f.addr())
 	return port
 }
 
-func (f *fake) list() string {
+func (f *fakeServer) sentinelAddrReply() string {
 	return "*2\r\n$9\r\n127.0.0.1\r\n$" + strconv.Itoa(len(f.port())) + "\r\n" + f.port()
 }
 
@@ -104,9 +104,9 @@ func dial(t *testing.T, to workload.Cluster, addrs ...string) workload.Client {
 	return c
 }
 
-func do(t *testing.T, c workload.Client, within time.Duration, req history.Request) history.Reply {
+func doWithTimeout(t *testing.T, c workload.Client, timeout time.Duration, req history.Request) history.Reply {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), within)
+	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	rep := c.Do(ctx, req)
 	if (rep.Outcome == history.OK) != (rep.Err == nil) {
@@ -115,15 +115,15 @@ func do(t *testing.T, c workload.Client, within time.Duration, req history.Reque
 	return rep
 }
 
-func text(s string) *string { return &s }
+func stringPtr(s string) *string { return &s }
 
 var (
-	put = history.Request{Kind: history.Put, Key: "k", Value: "v"}
-	get = history.Request{Kind: history.Get, Key: "k"}
-	cas = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
+	putRequest = history.Request{Kind: history.Put, Key: "k", Value: "v"}
+	getRequest = history.Request{Kind: history.Get, Key: "k"}
+	casRequest = history.Request{Kind: history.CAS, Key: "k", Expect: "v", Value: "w"}
 )
 
-func TestErrorsBecomeTheRightOutcome(t *testing.T) {
+func TestServerRepliesDetermineOutcomeAndRetry(t *testing.T) {
 	for _, tt := range []struct {
 		answer string
 		want   history.Outcome
@@ -148,65 +148,65 @@ func TestErrorsBecomeTheRightOutcome(t *testing.T) {
 		{"HTTP/1.1 400 Bad Request", history.Unknown, false},
 		{"", history.Unknown, false},
 	} {
-		f := newFake(t, map[string]string{"SET": tt.answer})
+		f := newFakeServer(t, map[string]string{"SET": tt.answer})
 		f.mu.Lock()
 		f.refuseAfter = 2 // end the retries, because a deadline could end them in the middle of an attempt
 		f.mu.Unlock()
-		rep := do(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, put)
+		rep := doWithTimeout(t, dial(t, workload.Cluster{}, f.addr()), time.Minute, putRequest)
 		if n := f.count("SET"); rep.Outcome != tt.want || n > 1 != tt.again {
 			t.Errorf("%q: outcome %s after %d tries (%v), want %s", tt.answer, rep.Outcome, n, rep.Err, tt.want)
 		}
 	}
 }
 
-func TestServerWithoutScriptsSaysThatCASIsNotPossible(t *testing.T) {
-	f := newFake(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
+func TestOnlyCASFailsOnServerWithoutEval(t *testing.T) {
+	f := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$1\r\nv", "APPEND": ":2", "DEL": ":1"})
 	c := dial(t, workload.Cluster{}, f.addr())
-	for _, req := range []history.Request{put, get, {Kind: history.Append, Key: "k", Value: "+a"}, {Kind: history.Delete, Key: "k"}, {Kind: history.Delete, Key: "k", Value: "x"}} {
-		if rep := do(t, c, time.Second, req); rep.Outcome != history.OK {
+	for _, req := range []history.Request{putRequest, getRequest, {Kind: history.Append, Key: "k", Value: "+a"}, {Kind: history.Delete, Key: "k"}, {Kind: history.Delete, Key: "k", Value: "x"}} {
+		if rep := doWithTimeout(t, c, time.Second, req); rep.Outcome != history.OK {
 			t.Errorf("%s: %+v", req.Kind, rep)
 		}
 	}
-	if rep := do(t, c, time.Second, cas); rep.Outcome != history.Fail ||
+	if rep := doWithTimeout(t, c, time.Second, casRequest); rep.Outcome != history.Fail ||
 		!strings.Contains(rep.Err.Error(), "remove cas") {
 		t.Errorf("cas: %+v", rep)
 	}
 }
 
-func TestWriteThatTooFewReplicasHaveIsUnknown(t *testing.T) {
+func TestWriteAckedByTooFewReplicasHasUnknownOutcome(t *testing.T) {
 	const found = "*2\r\n:0\r\n$1\r\nx"
 	for _, tt := range []struct {
 		req     history.Request
 		answers map[string]string
 		want    history.Outcome
 	}{
-		{put, map[string]string{"SET": "+OK", "WAIT": ":2"}, history.OK},
-		{put, map[string]string{"SET": "+OK", "WAIT": ":1"}, history.Unknown},
-		{put, map[string]string{"SET": "+OK", "WAIT": "-UNBLOCKED force unblock from blocking operation"}, history.Unknown},
-		{put, map[string]string{"SET": "-WRONGTYPE no", "WAIT": ":0"}, history.Fail},
-		{get, map[string]string{"GET": "$1\r\nv"}, history.OK},            // a read sends no WAIT
-		{cas, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // the cas wrote nothing
-		{cas, map[string]string{"EVAL": "*2\r\n:1\r\n$1\r\nv", "WAIT": ":0"}, history.Unknown},
+		{putRequest, map[string]string{"SET": "+OK", "WAIT": ":2"}, history.OK},
+		{putRequest, map[string]string{"SET": "+OK", "WAIT": ":1"}, history.Unknown},
+		{putRequest, map[string]string{"SET": "+OK", "WAIT": "-UNBLOCKED force unblock from blocking operation"}, history.Unknown},
+		{putRequest, map[string]string{"SET": "-WRONGTYPE no", "WAIT": ":0"}, history.Fail},
+		{getRequest, map[string]string{"GET": "$1\r\nv"}, history.OK},            // a read sends no WAIT
+		{casRequest, map[string]string{"EVAL": found, "WAIT": ":0"}, history.OK}, // the cas wrote nothing
+		{casRequest, map[string]string{"EVAL": "*2\r\n:1\r\n$1\r\nv", "WAIT": ":0"}, history.Unknown},
 	} {
-		f := newFake(t, tt.answers)
+		f := newFakeServer(t, tt.answers)
 		c := dial(t, workload.Cluster{Options: map[string]string{"wait": "2", "wait_timeout": "10ms"}}, f.addr())
-		if rep := do(t, c, time.Second, tt.req); rep.Outcome != tt.want {
+		if rep := doWithTimeout(t, c, time.Second, tt.req); rep.Outcome != tt.want {
 			t.Errorf("%s with %v: outcome %s (%v), want %s", tt.req.Kind, tt.answers, rep.Outcome, rep.Err, tt.want)
 		}
 	}
 }
 
 // Without a Sentinel, the client finds the primary by asking the replica for its role.
-func TestReplicaSendsWritersToItsPrimary(t *testing.T) {
-	primary := newFake(t, map[string]string{"SET": "+OK"})
-	replica := newFake(t, map[string]string{
+func TestWriteToReplicaIsRedirectedToPrimary(t *testing.T) {
+	primary := newFakeServer(t, map[string]string{"SET": "+OK"})
+	replica := newFakeServer(t, map[string]string{
 		"SET":  "-READONLY You can't write against a read only replica.",
 		"ROLE": "*5\r\n$5\r\nslave\r\n$9\r\n127.0.0.1\r\n:" + primary.port() + "\r\n$9\r\nconnected\r\n:7",
 	})
 	for _, prefer := range []string{"leader", "n1"} {
 		c := dial(t, workload.Cluster{Prefer: prefer}, replica.addr(), primary.addr())
 		for range 3 {
-			if rep := do(t, c, time.Second, put); rep.Outcome != history.OK || rep.Node != "n2" {
+			if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 				t.Errorf("%s: %+v", prefer, rep)
 			}
 		}
@@ -217,13 +217,13 @@ func TestReplicaSendsWritersToItsPrimary(t *testing.T) {
 }
 
 // Clients must follow the Sentinel, because a former primary accepts writes until it learns that it was replaced.
-func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
-	old, leads := newFake(t, map[string]string{"SET": "+OK", "GET": "$3\r\nold"}), newFake(t, map[string]string{"SET": "+OK", "GET": "$3\r\nnew"})
-	sentinel := newFake(t, map[string]string{"SENTINEL": leads.list()})
+func TestClientUsesPrimaryThatSentinelReports(t *testing.T) {
+	old, primary := newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$3\r\nold"}), newFakeServer(t, map[string]string{"SET": "+OK", "GET": "$3\r\nnew"})
+	sentinel := newFakeServer(t, map[string]string{"SENTINEL": primary.sentinelAddrReply()})
 	options := map[string]string{"sentinel": sentinel.port()}
-	c := dial(t, workload.Cluster{Options: options}, old.addr(), leads.addr())
+	c := dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
 	for range 3 {
-		if rep := do(t, c, time.Second, put); rep.Outcome != history.OK || rep.Node != "n2" {
+		if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n2" {
 			t.Errorf("put: %+v", rep)
 		}
 	}
@@ -232,12 +232,12 @@ func TestNewConnectionsAreMadeToWhomTheSentinelNames(t *testing.T) {
 	}
 	// use a new map, because the first client still reads the old one
 	options = map[string]string{"sentinel": sentinel.port(), "reads": "replica"}
-	c = dial(t, workload.Cluster{Options: options}, old.addr(), leads.addr())
-	do(t, c, time.Second, put)
-	if rep := do(t, c, time.Second, get); rep.Node != "n1" || rep.Found == nil || *rep.Found != "old" {
+	c = dial(t, workload.Cluster{Options: options}, old.addr(), primary.addr())
+	doWithTimeout(t, c, time.Second, putRequest)
+	if rep := doWithTimeout(t, c, time.Second, getRequest); rep.Node != "n1" || rep.Found == nil || *rep.Found != "old" {
 		t.Errorf("a read from a replica: %+v", rep)
 	}
-	if rep := do(t, c, time.Second, put); rep.Node != "n2" {
+	if rep := doWithTimeout(t, c, time.Second, putRequest); rep.Node != "n2" {
 		t.Errorf("a write after it: %+v", rep)
 	}
 }

@@ -20,7 +20,7 @@ const busPort = serverPort + 10000
 
 // initialNodesConf returns the nodes.conf for a node's first start, so that no command is needed to form the cluster.
 // The first nodes are the primaries, and the others are assigned to them as replicas, round robin.
-func firstNodes(n *cluster.Node, layout plan.Slots) []byte {
+func initialNodesConf(n *cluster.Node, layout plan.Slots) []byte {
 	var b bytes.Buffer
 	all := n.Replicas()
 	for i, p := range all {
@@ -40,15 +40,15 @@ func firstNodes(n *cluster.Node, layout plan.Slots) []byte {
 }
 
 // Shards implements [cluster.Sharded].
-func (t *Server) Shards() int { return max(len(t.asked.Slots()), 1) }
+func (t *Server) Shards() int { return max(len(t.probe.Slots()), 1) }
 
 // clusterFailover makes the replica to the primary of a shard. It uses CLUSTER FAILOVER, which pauses the old primary's
 // clients until the replica has all writes.
-func (t *Server) failOver(ctx context.Context, to *cluster.Node, shard int) error {
+func (t *Server) clusterFailover(ctx context.Context, to *cluster.Node, shard int) error {
 	if to.Status(ctx).Shard(shard).Absent {
 		return &cluster.Rejection{Message: fmt.Sprintf("%s is no replica of shard %d", to.Name(), shard)}
 	}
-	if _, err := t.tell(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
+	if _, err := t.adminCommands(ctx, to, serverPort, []string{"CLUSTER", "FAILOVER"}); err != nil {
 		return err
 	}
 	tick := time.NewTicker(20 * time.Millisecond)
@@ -69,7 +69,7 @@ func (a *Probe) Slots() plan.Slots {
 
 // ClusterStatus queries a node of a Redis Cluster. It also returns the reply to CLUSTER NODES.
 func (a *Probe) ClusterStatus(ctx context.Context, n *cluster.Node, port int) (cluster.Status, string, error) {
-	r, err := a.ask(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
+	r, err := a.query(ctx, n, port, []string{"CLUSTER", "NODES"}, []string{"CLUSTER", "INFO"}, []string{"ROLE"})
 	nodes := r[0].Text
 	if i := slices.IndexFunc(r, func(r resp.Reply) bool { return r.Kind == '-' }); i >= 0 {
 		err = cmp.Or(err, errors.New(r[i].Text))
@@ -107,23 +107,23 @@ func (t topology) status(n *cluster.Node, layout plan.Slots, role resp.Reply) cl
 		offset = l[1].N
 	}
 	for shard := range layout {
-		one := cluster.ShardStatus{Applied: uint64(max(offset, 0))}
+		shardStatus := cluster.ShardStatus{Applied: uint64(max(offset, 0))}
 		owner := cmp.Or(t.owner(layout, shard), &member{id: "none", failed: true})
-		one.Term = owner.epoch
+		shardStatus.Term = owner.epoch
 		if !owner.failed {
-			one.Leader = nodeAt(n.Replicas(), owner.host)
+			shardStatus.Leader = nodeAt(n.Replicas(), owner.host)
 		}
 		switch {
 		case owner == t.self:
-			one.Role = cluster.RoleLeader
-			one.Leader = n.Name()
+			shardStatus.Role = cluster.RoleLeader
+			shardStatus.Leader = n.Name()
 		case owner.id == t.self.primary:
-			one.Role = cluster.RoleFollower
+			shardStatus.Role = cluster.RoleFollower
 		default:
-			one.Absent = true
-			one.Applied = 0
+			shardStatus.Absent = true
+			shardStatus.Applied = 0
 		}
-		st.Shards = append(st.Shards, one)
+		st.Shards = append(st.Shards, shardStatus)
 	}
 	first := st.Shard(0)
 	if len(layout) > 1 {

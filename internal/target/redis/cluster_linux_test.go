@@ -19,7 +19,7 @@ import (
 func TestExternalClientsFollowAFailover(t *testing.T) {
 	for _, k := range []kind.Kind{Kind, ValkeyKind} {
 		t.Run(k.Name, func(t *testing.T) {
-			needs.Host(t, needs.Root, installed(flavours[k.Name]))
+			needs.Host(t, needs.Root, needFlavour(flavours[k.Name]))
 			ctx, cancel := context.WithTimeout(t.Context(), 90*time.Second)
 			defer cancel()
 			target, err := Open(plan.Target{Kind: k.Name, Config: map[string]string{"down_after": "500ms"}}, "")
@@ -29,29 +29,29 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 			c := targettest.Up(t, target, cluster.Config{})
 			to := targettest.Clients(c)
 			client := dial(t, to)
-			if rep := do(t, client, 5*time.Second, put); rep.Outcome != history.OK || rep.Node != "n1" {
+			if rep := doWithTimeout(t, client, 5*time.Second, putRequest); rep.Outcome != history.OK || rep.Node != "n1" {
 				t.Fatalf("first write: %+v", rep)
 			}
 			first := c.Nodes()[0]
 			if err := first.Kill(ctx, syscall.SIGKILL); err != nil {
 				t.Fatal(err)
 			}
-			until(t, ctx, "nothing is left of the node", func() bool {
+			waitUntil(t, ctx, "nothing is left of the node", func() bool {
 				pids, err := first.Pids() // this includes the node's Sentinel
 				return err == nil && len(pids) == 0
 			})
-			until(t, ctx, "another node takes a write", func() bool { // the first attempt may still go to the dead node
-				return do(t, client, 30*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
+			waitUntil(t, ctx, "another node takes a write", func() bool { // the first attempt may still go to the dead node
+				return doWithTimeout(t, client, 30*time.Second, history.Request{Kind: history.Put, Key: "k", Value: "w"}).Node != "n1"
 			})
 			if err := first.Start(ctx); err != nil {
 				t.Fatal(err)
 			}
-			until(t, ctx, "the old primary follows", func() bool {
+			waitUntil(t, ctx, "the old primary follows", func() bool {
 				st := c.Statuses(ctx)[0]
 				return st.Role == cluster.RoleFollower && st.Ready
 			})
 			to.Prefer = "n1"
-			if rep := do(t, dial(t, to), 5*time.Second, get); rep.Node != "n1" || rep.Found == nil || *rep.Found != "w" {
+			if rep := doWithTimeout(t, dial(t, to), 5*time.Second, getRequest); rep.Node != "n1" || rep.Found == nil || *rep.Found != "w" {
 				t.Errorf("a read from it: %+v", rep)
 			}
 		})
@@ -59,9 +59,9 @@ func TestExternalClientsFollowAFailover(t *testing.T) {
 }
 
 // waitUntil polls cond until it is true, and fails the test if ctx ends first.
-func until(t *testing.T, ctx context.Context, what string, is func() bool) {
+func waitUntil(t *testing.T, ctx context.Context, what string, cond func() bool) {
 	t.Helper()
-	for !is() {
+	for !cond() {
 		select {
 		case <-ctx.Done():
 			t.Fatalf("waited in vain until %s", what)

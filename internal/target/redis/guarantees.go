@@ -13,7 +13,7 @@ import (
 
 // durabilityOverridePattern matches the lines of the "conf" setting that override the persistence settings or enable
 // key eviction.
-var changesDurability = sync.OnceValue(func() *regexp.Regexp {
+var durabilityOverridePattern = sync.OnceValue(func() *regexp.Regexp {
 	return regexp.MustCompile(`(?im)^\s*(appendonly|appendfsync|no-appendfsync-on-rewrite)\b` +
 		`|^\s*maxmemory-policy\s+allkeys`)
 })
@@ -43,13 +43,13 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 		}
 	}
 	g := run.Guarantees{Consistency: kind.Promised("one " + store + " server runs commands one at a time")}
-	with := "one " + store + " server with appendfsync: " + config[setFsync]
+	with := "one " + store + " server with appendfsync: " + config[settingFsync]
 	switch {
-	case changesDurability().MatchString(config[setConf]):
+	case durabilityOverridePattern().MatchString(config[settingConf]):
 		g.Durability = kind.Undeclared("conf changes how " + store + " persists or evicts keys")
-	case config[setFsync] == "always":
+	case config[settingFsync] == "always":
 		g.Durability = kind.Promised(with + " syncs each write before it acknowledges it")
-	case config[setFsync] == "everysec": // Redis also delays writing to the file while an fsync is slow
+	case config[settingFsync] == "everysec": // Redis also delays writing to the file while an fsync is slow
 		g.Durability = kind.Promised(with+" may lose the last seconds of writes when it stops", run.AnyExit)
 	default:
 		g.Durability = kind.Promised(with+" may lose writes when it loses power", kind.PowerCuts...)
@@ -60,5 +60,5 @@ func keyValueGuarantees(store string, config map[string]string, nodes int) run.G
 // failover returns the time allowed for a failover. It covers one failed attempt, after which Sentinel retries in twice
 // failover_timeout.
 func failover(config map[string]string) time.Duration {
-	return kind.Duration(config, setDownAfter) + 2*kind.Duration(config, setFailover)
+	return kind.Duration(config, settingDownAfter) + 2*kind.Duration(config, settingFailoverTimeout)
 }

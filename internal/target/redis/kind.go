@@ -15,16 +15,16 @@ import (
 var Kind = kind.Kind{
 	Name: "redis", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Redis 7 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: check, Guarantees: guarantees("Redis"), Failover: failover,
-	Actions: actions, Fixed: fixed, Workloads: workloads, Logins: logins, Refuses: refuses,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees("Redis"), Failover: failover,
+	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: logins, Refuses: whyActionUnsupported,
 }
 
 // ValkeyKind is Valkey, a fork of Redis that is run and queried in the same way.
 var ValkeyKind = kind.Kind{
 	Name: "valkey", Client: "redis-cli -h NODE INFO replication",
 	Doc:      "Valkey 8 or later: a primary with replicas and Sentinel, or with shards a cluster",
-	Settings: settings, Check: check, Guarantees: guarantees("Valkey"), Failover: failover,
-	Actions: actions, Fixed: fixed, Workloads: workloads, Logins: logins, Refuses: refuses,
+	Settings: settings, Check: checkSettings, Guarantees: guarantees("Valkey"), Failover: failover,
+	Actions: actions, Fixed: fixedSettings, Workloads: workloads, Logins: logins, Refuses: whyActionUnsupported,
 }
 
 var workloads = []string{catalog.Lease, catalog.Stream, catalog.Queue}
@@ -35,126 +35,126 @@ var actions = []string{plan.LeaderMove, plan.MemberAdd, plan.MemberRemove, plan.
 
 // fixedSettings lists the settings that a restart cannot change: those of the clients, and those that Sentinel or the
 // cluster persists.
-var fixed = []string{setWait, setWaitTime, setReads, setFailover, setShards, setAnnounce}
+var fixedSettings = []string{settingWait, settingWaitTimeout, settingReads, settingFailoverTimeout, settingShards, settingAnnounce}
 
 // Durable holds the settings that make writes wait for fsync.
-var Durable = map[string]string{setFsync: "always"}
+var Durable = map[string]string{settingFsync: "always"}
 
 // Names of settings that are used in several places.
 const (
-	setFsync      = "appendfsync"
-	setWait       = "wait"
-	setWaitTime   = "wait_timeout"
-	setReplicas   = "min_replicas_to_write"
-	setReplicaLag = "min_replicas_max_lag"
-	setDownAfter  = "down_after"
-	setFailover   = "failover_timeout"
-	setReads      = "reads"
-	setConf       = "conf"
-	setShards     = "shards"
-	setAnnounce   = "announce"
+	settingFsync           = "appendfsync"
+	settingWait            = "wait"
+	settingWaitTimeout     = "wait_timeout"
+	settingMinReplicas     = "min_replicas_to_write"
+	settingReplicaLag      = "min_replicas_max_lag"
+	settingDownAfter       = "down_after"
+	settingFailoverTimeout = "failover_timeout"
+	settingReads           = "reads"
+	settingConf            = "conf"
+	settingShards          = "shards"
+	settingAnnounce        = "announce"
 )
 
 const (
-	defaultFailover = "5s"
-	byHostname      = "hostname" // a value of the "announce" setting
+	defaultFailoverTimeout = "5s"
+	announceHostname       = "hostname" // a value of the "announce" setting
 )
 
 // Values of the "reads" setting.
 const (
-	fromPrimary = "primary"
-	fromReplica = "replica"
+	readsFromPrimary = "primary"
+	readsFromReplica = "replica"
 )
 
 // settings lists the settings of both Redis and Valkey.
 var settings = []kind.Setting{
 	{
-		Name: setFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec",
+		Name: settingFsync, Form: kind.Word, Words: []string{"always", "everysec", "no"}, Default: "everysec",
 		Doc: "fsync policy of the append-only file. always: before each acknowledgement; everysec: once a second; " +
 			"no: left to the kernel",
 	},
-	{Name: setWait, Least: 0, Most: 24, Default: "0", Doc: "replicas that must acknowledge a write (the client sends " +
+	{Name: settingWait, Least: 0, Most: 24, Default: "0", Doc: "replicas that must acknowledge a write (the client sends " +
 		"WAIT after each). If fewer do so in time, the outcome is unknown"},
 	{
-		Name: setWaitTime, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms",
+		Name: settingWaitTimeout, Form: kind.Time, Least: int64(time.Millisecond), Most: int64(time.Minute), Default: "500ms",
 		Doc: "timeout of WAIT; requires wait",
 	},
 	{
-		Name: setReplicas, Least: 0, Most: 24, Default: "0",
+		Name: settingMinReplicas, Least: 0, Most: 24, Default: "0",
 		Doc: "a primary with fewer reachable replicas rejects writes (min-replicas-to-write)",
 	},
 	{
-		Name: setReplicaLag, Form: kind.Time, Least: int64(time.Second), Most: int64(time.Hour), Default: "10s",
+		Name: settingReplicaLag, Form: kind.Time, Least: int64(time.Second), Most: int64(time.Hour), Default: "10s",
 		Doc: "maximum lag of a reachable replica, in whole seconds (min-replicas-max-lag); requires " +
 			"min_replicas_to_write",
 	},
 	{
-		Name: setDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s",
+		Name: settingDownAfter, Form: kind.Time, Least: int64(10 * time.Millisecond), Most: int64(time.Hour), Default: "1s",
 		Doc: "time without a reply after which Sentinel marks a server down (down-after-milliseconds; Redis's own " +
 			"default is 30s); with shards, cluster-node-timeout",
 	},
 	{
-		Name: setFailover, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour),
-		Default: defaultFailover,
+		Name: settingFailoverTimeout, Form: kind.Time, Least: int64(100 * time.Millisecond), Most: int64(time.Hour),
+		Default: defaultFailoverTimeout,
 		Doc: "failover timeout; a failed failover is retried after twice this time (failover-timeout; Redis's own " +
 			"default is 3m)",
 	},
 	{
-		Name: setReads, Form: kind.Word, Words: []string{fromPrimary, fromReplica}, Default: fromPrimary,
+		Name: settingReads, Form: kind.Word, Words: []string{readsFromPrimary, readsFromReplica}, Default: readsFromPrimary,
 		Doc: "where clients with endpoints: leader send reads; replica reads may be stale",
 	},
 	{
-		Name: setShards, Least: 1, Most: 25,
+		Name: settingShards, Least: 1, Most: 25,
 		Doc: "primaries of a Redis Cluster, which replaces Sentinel if this is above 1. The other nodes are their " +
 			"replicas; a failover needs at least 3 primaries",
 	},
 	{
-		Name: setAnnounce, Form: kind.Word, Words: []string{"ip", byHostname},
+		Name: settingAnnounce, Form: kind.Word, Words: []string{"ip", announceHostname},
 		Doc: "how servers and Sentinels know each other; hostname sets resolve-hostnames, announce-hostnames and " +
 			"the announced names. Default: ip",
 	},
-	{Name: setConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
+	{Name: settingConf, Form: kind.Text, Doc: "extra lines for the server configuration file; they override the rest"},
 }
 
 // checkSettings returns the mistakes in config that validating each setting by itself does not find.
-func check(config map[string]string) (out []kind.Mistake) {
-	for _, s := range []struct{ name, of string }{{setWaitTime, setWait}, {setReplicaLag, setReplicas}} {
+func checkSettings(config map[string]string) (out []kind.Mistake) {
+	for _, s := range []struct{ name, of string }{{settingWaitTimeout, settingWait}, {settingReplicaLag, settingMinReplicas}} {
 		if config[s.name] != "" && (config[s.of] == "" || config[s.of] == "0") {
 			out = append(out, kind.Mistake{Setting: s.name, Msg: fmt.Sprintf("%s has no effect without %s", s.name, s.of)})
 		}
 	}
-	if d := kind.Duration(config, setReplicaLag); d%time.Second != 0 {
+	if d := kind.Duration(config, settingReplicaLag); d%time.Second != 0 {
 		out = append(out,
-			kind.Mistake{Setting: setReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[setReplicaLag])})
+			kind.Mistake{Setting: settingReplicaLag, Msg: fmt.Sprintf("%s: must be whole seconds", config[settingReplicaLag])})
 	}
 	return append(out, checkCluster(config)...)
 }
 
-func clustered(config map[string]string) bool { return plan.Target{Config: config}.Shards() > 1 }
+func isClustered(config map[string]string) bool { return plan.Target{Config: config}.Shards() > 1 }
 
 func checkCluster(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, msg, hint string) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: msg, Hint: hint})
 	}
 	switch {
-	case !clustered(config):
-		if regexp.MustCompile(`(?im)^\s*cluster-enabled\s+"?yes`).MatchString(config[setConf]) {
-			bad(setConf, "cluster-enabled needs the setting shards",
+	case !isClustered(config):
+		if regexp.MustCompile(`(?im)^\s*cluster-enabled\s+"?yes`).MatchString(config[settingConf]) {
+			bad(settingConf, "cluster-enabled needs the setting shards",
 				"add shards: 3 to config; brownout show redis-cluster-failover prints an example")
 		}
-	case config[setAnnounce] == byHostname:
-		bad(setAnnounce, "the nodes of a Redis Cluster know each other by IP address", "remove announce")
-	case config[setReads] == fromReplica:
-		bad(setReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
-	case config[setFailover] != "" && config[setFailover] != defaultFailover:
-		bad(setFailover, "a Redis Cluster has no Sentinel", "remove it; down_after sets cluster-node-timeout")
+	case config[settingAnnounce] == announceHostname:
+		bad(settingAnnounce, "the nodes of a Redis Cluster know each other by IP address", "remove announce")
+	case config[settingReads] == readsFromReplica:
+		bad(settingReads, "the clients of a Redis Cluster read from its primaries", "remove reads")
+	case config[settingFailoverTimeout] != "" && config[settingFailoverTimeout] != defaultFailoverTimeout:
+		bad(settingFailoverTimeout, "a Redis Cluster has no Sentinel", "remove it; down_after sets cluster-node-timeout")
 	}
 	return out
 }
 
 // whyActionUnsupported implements [kind.Kind.Refuses]. Membership changes are not supported in a Redis Cluster.
-func refuses(action string, config map[string]string, _ int) (msg, hint string) {
-	if clustered(config) && (action == plan.MemberAdd || action == plan.MemberRemove) {
+func whyActionUnsupported(action string, config map[string]string, _ int) (msg, hint string) {
+	if isClustered(config) && (action == plan.MemberAdd || action == plan.MemberRemove) {
 		return "brownout does not change the members of a Redis Cluster", "run redis-cli --cluster in an exec action"
 	}
 	return "", ""

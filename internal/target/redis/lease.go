@@ -14,14 +14,14 @@ import (
 var leaseScripts = map[history.Kind]string{
 	catalog.Acquire: `if not redis.call('SET', KEYS[1], ARGV[1], 'NX', 'PX', ARGV[2]) then return 0 end
 return redis.call('INCR', KEYS[2])`,
-	catalog.Renew:   ifHolder + `return redis.call('PEXPIRE', KEYS[1], ARGV[2])`,
-	catalog.Release: ifHolder + `return redis.call('DEL', KEYS[1])`,
-	catalog.Inspect: onPrimary + `return redis.call('GET', KEYS[1])`,
+	catalog.Renew:   luaRequireHolder + `return redis.call('PEXPIRE', KEYS[1], ARGV[2])`,
+	catalog.Release: luaRequireHolder + `return redis.call('DEL', KEYS[1])`,
+	catalog.Inspect: luaRequirePrimary + `return redis.call('GET', KEYS[1])`,
 }
 
 const (
-	onPrimary = "redis.call('PERSIST', KEYS[2])\n" // this changes nothing, but makes the script fail on a replica
-	ifHolder  = onPrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
+	luaRequirePrimary = "redis.call('PERSIST', KEYS[2])\n" // this changes nothing, but makes the script fail on a replica
+	luaRequireHolder  = luaRequirePrimary + "if redis.call('GET', KEYS[1]) ~= ARGV[1] then return 0 end\n"
 )
 
 // leaseCommand returns the Redis command for an operation of the lease workload.

@@ -21,20 +21,20 @@ import (
 
 // Parameters of the load that both generators run: a closed loop of half writes and half reads.
 const (
-	benchClients = 64
-	benchKeys    = 1000
-	benchValue   = 256
+	benchClients   = 64
+	benchKeys      = 1000
+	benchValueSize = 256
 )
 
 // BenchmarkLoadGenerator compares the load generator's CPU time per operation, including the writing of history.jsonl,
 // with that of redis-benchmark. The two run alternately against one server.
 func BenchmarkLoadGenerator(b *testing.B) {
-	needs.Host(b, installed(flavours[Kind.Name]), needs.Program("redis-benchmark"))
+	needs.Host(b, needFlavour(flavours[Kind.Name]), needs.Program("redis-benchmark"))
 	port := serveOnLoopback(b)
 	var ours, theirs, ratios []float64
 	for b.Loop() {
 		for range 5 {
-			own, other := perOperation(b, port, generate), perOperation(b, port, redisBenchmark)
+			own, other := cpuPerOperation(b, port, runLoadGenerator), cpuPerOperation(b, port, runRedisBenchmark)
 			ours, theirs, ratios = append(ours, own), append(theirs, other), append(ratios, own/other)
 		}
 	}
@@ -44,17 +44,17 @@ func BenchmarkLoadGenerator(b *testing.B) {
 }
 
 // cpuPerOperation calls runLoad, and returns the CPU time per operation of its child process, in nanoseconds.
-func perOperation(b *testing.B, port string, offer func(b *testing.B, port string) (ops int64, err error)) float64 {
+func cpuPerOperation(b *testing.B, port string, runLoad func(b *testing.B, port string) (ops int64, err error)) float64 {
 	var before, after syscall.Rusage
 	err1 := syscall.Getrusage(syscall.RUSAGE_CHILDREN, &before)
-	ops, err2 := offer(b, port)
+	ops, err2 := runLoad(b, port)
 	if err := errors.Join(err1, err2, syscall.Getrusage(syscall.RUSAGE_CHILDREN, &after)); err != nil || ops == 0 {
 		b.Fatalf("%d operations: %v", ops, err)
 	}
 	return float64(after.Utime.Nano()+after.Stime.Nano()-before.Utime.Nano()-before.Stime.Nano()) / float64(ops)
 }
 
-func generate(b *testing.B, port string) (int64, error) {
+func runLoadGenerator(b *testing.B, port string) (int64, error) {
 	ctx, dir := b.Context(), b.TempDir()
 	g, err := workload.Start(ctx, "/proc/self/exe", nil, filepath.Join(dir, run.LoadLogFile), "bench")
 	if err != nil {
@@ -62,7 +62,7 @@ func generate(b *testing.B, port string) (int64, error) {
 	}
 	spec := workload.Spec{
 		Load: plan.Load{
-			Keys: benchKeys, Dist: "uniform", ValueSize: benchValue, Compression: 1, Timeout: time.Second,
+			Keys: benchKeys, Dist: "uniform", ValueSize: benchValueSize, Compression: 1, Timeout: time.Second,
 			Mix: []plan.Share{{Kind: "get", P: 0.5}, {Kind: "put", P: 0.5}}, Closed: true, Clients: benchClients,
 		},
 		Target: Protocol, Endpoints: []workload.Endpoint{{Node: "n1", Addr: "127.0.0.1:" + port}}, End: time.Second,
@@ -76,10 +76,10 @@ func generate(b *testing.B, port string) (int64, error) {
 	return rep.OK, errors.Join(err, g.Finish(ctx))
 }
 
-func redisBenchmark(b *testing.B, port string) (int64, error) {
+func runRedisBenchmark(b *testing.B, port string) (int64, error) {
 	const each = 50_000
 	return 2 * each, exec.CommandContext(b.Context(), "redis-benchmark", "-h", "127.0.0.1", "-p", port, "-q",
-		"-t", "set,get", "-n", strconv.Itoa(each), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValue),
+		"-t", "set,get", "-n", strconv.Itoa(each), "-c", strconv.Itoa(benchClients), "-d", strconv.Itoa(benchValueSize),
 		"-r", strconv.Itoa(benchKeys)).Run()
 }
 

@@ -40,16 +40,16 @@ func logIn(a *access.Access, conn *client.Conn) error {
 	addr := conn.RemoteAddr().String()
 	text := strings.ToLower(r.Text)
 	switch { // Do not quote these two replies in the error, because they may contain the password.
-	case unknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text, "no password is"):
+	case isUnknownCommand(text), strings.Contains(text, "without any password"), strings.Contains(text, "no password is"):
 		return &access.RefusedError{What: addr + " has no password", Remedy: "remove target.auth, or add its user"}
 	case strings.HasPrefix(text, "err wrong number"):
 		return &access.RefusedError{What: addr + " has no users", Remedy: "remove target.auth.user"}
 	}
-	return cmp.Or(refusal(a, addr, r), errors.New(r.Text))
+	return cmp.Or(asRefusal(a, addr, r), errors.New(r.Text))
 }
 
 // asRefusal returns an [access.RefusedError] if r rejects the login or denies a permission, and nil otherwise.
-func refusal(a *access.Access, addr string, r resp.Reply) error {
+func asRefusal(a *access.Access, addr string, r resp.Reply) error {
 	word, _, _ := strings.Cut(r.Text, " ")
 	switch {
 	case r.Kind != '-':
@@ -62,12 +62,12 @@ func refusal(a *access.Access, addr string, r resp.Reply) error {
 }
 
 // plaintextPingTimeout bounds the PING that detects a server without TLS.
-const plainWithin = 150 * time.Millisecond
+const plaintextPingTimeout = 150 * time.Millisecond
 
 // explainTLSMismatch takes the error of a request that got no reply. It returns an access refusal if only one side uses
 // TLS, and err otherwise. Neither mismatch gets a reply: a server without TLS waits for a line ending in the handshake,
 // and a server with TLS drops a plaintext request.
-func explain(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
+func explainTLSMismatch(ctx context.Context, a *access.Access, base access.DialFunc, addr string, err error) error {
 	switch {
 	case access.Refused(err), errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, os.ErrDeadlineExceeded):
 		return err
@@ -77,8 +77,8 @@ func explain(ctx context.Context, a *access.Access, base access.DialFunc, addr s
 	plain := client.Conns{Connect: base}
 	defer plain.Close()
 	var r resp.Reply
-	_, failed := plain.Ask(ctx, addr, time.Now().Add(plainWithin), resp.AppendCommand(nil, "PING"), resp.Into(&r))
-	if failed == nil && (r.Text == "PONG" || refusal(a, addr, r) != nil) {
+	_, failed := plain.Ask(ctx, addr, time.Now().Add(plaintextPingTimeout), resp.AppendCommand(nil, "PING"), resp.Into(&r))
+	if failed == nil && (r.Text == "PONG" || asRefusal(a, addr, r) != nil) {
 		return access.TLSUnsupported(addr)
 	}
 	return err
@@ -93,10 +93,10 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 	deadline, _ := ctx.Deadline()
 	var r resp.Reply
 	if _, err := c.conns.Ask(ctx, addr, deadline, request, resp.Into(&r)); err != nil {
-		return explain(ctx, c.to.Access, c.to.Connect, addr, err)
+		return explainTLSMismatch(ctx, c.to.Access, c.to.Connect, addr, err)
 	}
 	if strings.Contains(r.Text, "'ping'") { // no workload needs the permission for PING
 		return nil
 	}
-	return refusal(c.to.Access, addr, r)
+	return asRefusal(c.to.Access, addr, r)
 }

@@ -11,13 +11,13 @@ import (
 )
 
 // An infoMetric maps a field of INFO to a metric in brownout's samples.
-type figure struct {
+type infoMetric struct {
 	field, name string
 	scale       float64 // the factor that converts Redis's unit to brownout's
 }
 
 // infoMetrics lists the metrics that are copied directly from INFO.
-var figures = []figure{
+var infoMetrics = []infoMetric{
 	{"connected_clients", run.KVClients, 1},
 	{"total_commands_processed", run.KVCommands, 1},
 	{"total_error_replies", run.KVFailures, 1},
@@ -33,18 +33,18 @@ var figures = []figure{
 
 // Metrics implements [cluster.Metered].
 func (t *Server) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
-	r, err := t.asked.ask(ctx, n, serverPort, []string{"INFO"})
+	r, err := t.probe.query(ctx, n, serverPort, []string{"INFO"})
 	if err != nil {
 		return nil, err
 	}
 	if r[0].Kind == '-' {
 		return nil, errors.New(r[0].Text)
 	}
-	return numbers(r[0].Text), nil
+	return parseInfoMetrics(r[0].Text), nil
 }
 
 // parseInfoMetrics returns the metrics in a reply to INFO, which consists of name:value lines.
-func numbers(info string) map[string]float64 {
+func parseInfoMetrics(info string) map[string]float64 {
 	fields := map[string]string{}
 	for line := range strings.Lines(info) {
 		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
@@ -52,7 +52,7 @@ func numbers(info string) map[string]float64 {
 		}
 	}
 	v := map[string]float64{}
-	for _, f := range figures {
+	for _, f := range infoMetrics {
 		if x, err := strconv.ParseFloat(fields[f.field], 64); err == nil {
 			v[f.name] = x * f.scale
 		}
@@ -64,7 +64,7 @@ func numbers(info string) map[string]float64 {
 	if x, err := strconv.ParseFloat(fields[offset], 64); err == nil {
 		v[run.RedisOffset] = x
 	}
-	if behind, ok := behind(fields, v[run.RedisOffset]); ok {
+	if behind, ok := maxReplicaLag(fields, v[run.RedisOffset]); ok {
 		v[run.RedisBehind] = behind
 	}
 	return v
@@ -72,16 +72,16 @@ func numbers(info string) map[string]float64 {
 
 // maxReplicaLag returns how many bytes of the replication stream the slowest replica is behind the primary's offset.
 // The fields slave0, slave1, ... describe the replicas, as in ip=10.77.0.2,port=6379,state=online,offset=70,lag=1.
-func behind(fields map[string]string, offset float64) (most float64, ok bool) {
+func maxReplicaLag(fields map[string]string, offset float64) (maxLag float64, ok bool) {
 	for i := 0; ; i++ {
-		replica, there := fields["slave"+strconv.Itoa(i)]
-		if !there {
-			return most, ok
+		replica, found := fields["slave"+strconv.Itoa(i)]
+		if !found {
+			return maxLag, ok
 		}
 		_, rest, _ := strings.Cut(replica, "offset=")
-		has, _, _ := strings.Cut(rest, ",")
-		if x, err := strconv.ParseFloat(has, 64); err == nil {
-			most = max(most, offset-x)
+		replicaOffset, _, _ := strings.Cut(rest, ",")
+		if x, err := strconv.ParseFloat(replicaOffset, 64); err == nil {
+			maxLag = max(maxLag, offset-x)
 			ok = true
 		}
 	}

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-const info = `# Clients
+const infoReply = `# Clients
 connected_clients:3
 blocked_clients:1
 # Persistence
@@ -30,12 +30,12 @@ slave1:ip=10.77.0.3,port=6379,state=online,offset=500,lag=0
 master_repl_offset:500
 `
 
-func TestMetricsAreThoseOfINFO(t *testing.T) {
+func TestParseInfoMetrics(t *testing.T) {
 	want := map[string]float64{
 		run.KVClients: 3, run.KVCommands: 70, run.KVFailures: 4, run.RedisMemory: 1000, run.RedisBlocked: 1, run.RedisReplicas: 2, run.RedisSyncs: 2,
 		run.RedisFsyncWait: 0, run.RedisFsyncLate: 2, run.RedisFile: 900, run.RedisFork: 250_000, run.RedisOffset: 500, run.RedisBehind: 20,
 	}
-	got := numbers(info)
+	got := parseInfoMetrics(infoReply)
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Errorf("(-want +got)\n%s", diff)
 	}
@@ -44,7 +44,7 @@ func TestMetricsAreThoseOfINFO(t *testing.T) {
 			t.Errorf("%s is not in run.Metrics", name)
 		}
 	}
-	if v := numbers("role:slave\nslave_repl_offset:480\nmaster_repl_offset:470\n"); v[run.RedisOffset] != 480 || len(v) != 1 {
+	if v := parseInfoMetrics("role:slave\nslave_repl_offset:480\nmaster_repl_offset:470\n"); v[run.RedisOffset] != 480 || len(v) != 1 {
 		t.Errorf("a replica: %v", v)
 	}
 }

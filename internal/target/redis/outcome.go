@@ -9,7 +9,7 @@ import (
 
 // errorResults maps the first word of an error reply to the result of the operation. Redis returns all of these errors
 // before it executes the command. After an unlisted error, the command may have been executed.
-var outcomes = map[string]client.Result{
+var errorResults = map[string]client.Result{
 	"READONLY": client.Moved, // the server is a replica
 	"MOVED":    client.Moved, // in a cluster, another node owns the key
 
@@ -31,20 +31,20 @@ var outcomes = map[string]client.Result{
 
 // refusalPrefixes lists the generic ERR errors that Redis returns before it executes a command. Any other ERR may mean
 // that the command failed partway.
-var refusals = []string{
+var refusalPrefixes = []string{
 	"ERR unknown command", "ERR wrong number of arguments", "ERR syntax error", "ERR max number of clients reached", "ERR Protocol error",
 	"ERR string exceeds maximum allowed size", "ERR operation not permitted",
 }
 
 // classifyError returns the result of an operation that got the error reply text. For a redirect, it also returns the
 // address to try next.
-func outcome(text string) (result client.Result, to string) {
+func classifyError(text string) (result client.Result, to string) {
 	// Before Redis 7, a command's error inside a script is wrapped in ERR. The errors below occur before the script's
 	// first write.
 	if strings.HasPrefix(text, "ERR Error running script") {
 		for _, word := range []string{"READONLY", "OOM", "MISCONF", "NOREPLICAS"} {
 			if strings.Contains(text, " -"+word+" ") {
-				return outcomes[word], ""
+				return errorResults[word], ""
 			}
 		}
 	}
@@ -52,8 +52,8 @@ func outcome(text string) (result client.Result, to string) {
 	if len(f) == 0 {
 		return client.Maybe, ""
 	}
-	result, ok := outcomes[f[0]]
-	if !ok && slices.ContainsFunc(refusals, func(r string) bool { return strings.HasPrefix(text, r) }) {
+	result, ok := errorResults[f[0]]
+	if !ok && slices.ContainsFunc(refusalPrefixes, func(r string) bool { return strings.HasPrefix(text, r) }) {
 		return client.Refused, ""
 	}
 	if !ok {
@@ -66,6 +66,6 @@ func outcome(text string) (result client.Result, to string) {
 }
 
 // isUnknownCommand reports whether an error reply means that the server does not implement the command.
-func unknownCommand(text string) bool {
+func isUnknownCommand(text string) bool {
 	return strings.HasPrefix(strings.ToLower(text), "err unknown command")
 }

@@ -18,7 +18,7 @@ import (
 // A Probe queries Redis servers from inside their nodes' network namespaces, and reuses its connections. The zero value
 // is ready for concurrent use.
 type Probe struct {
-	sentinels bool // whether brownout runs Sentinels on the nodes; they require no login
+	hasSentinels bool // whether brownout runs Sentinels on the nodes; they require no login
 
 	mu        sync.Mutex
 	idle      map[string][]*client.Conns // idle connections by address; an entry exists once the address has replied
@@ -27,36 +27,36 @@ type Probe struct {
 }
 
 // query sends pipelined commands to a port of a node and returns the replies.
-func (a *Probe) ask(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
+func (a *Probe) query(ctx context.Context, n *cluster.Node, port int, commands ...[]string) ([]resp.Reply, error) {
 	ctx, cancel := context.WithTimeout(ctx, inside.Within)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	var question []byte
+	var request []byte
 	answers := make([]resp.Reply, len(commands))
 	into := []*resp.Reply{}
 	for i, c := range commands {
-		question = resp.AppendCommand(question, c...)
+		request = resp.AppendCommand(request, c...)
 		into = append(into, &answers[i])
 	}
 	addr := n.Addr(port)
-	conns, replied := a.take(n, port)
-	_, err := conns.Ask(ctx, addr, deadline, question, resp.Into(into...))
+	conns, replied := a.takeConn(n, port)
+	_, err := conns.Ask(ctx, addr, deadline, request, resp.Into(into...))
 	switch { // After an error the connection is already closed, so it is not kept.
 	case err == nil:
-		a.give(addr, conns)
+		a.putIdle(addr, conns)
 	case answers[0].Kind == '-': // the server sent an error reply before the failure
 		err = errors.New(answers[0].Text)
-	case !replied && (a.sentinels || n.Access() != nil):
-		err = explain(ctx, n.Access(), inside.Dialer(n), addr, err)
+	case !replied && (a.hasSentinels || n.Access() != nil):
+		err = explainTLSMismatch(ctx, n.Access(), inside.Dialer(n), addr, err)
 	}
 	for _, r := range answers {
-		err = cmp.Or(refusal(n.Access(), addr, r), err)
+		err = cmp.Or(asRefusal(n.Access(), addr, r), err)
 	}
 	return answers, err
 }
 
 // takeConn returns an idle or a new connection to a port of n. replied reports whether that address has ever replied.
-func (a *Probe) take(n *cluster.Node, port int) (conns *client.Conns, replied bool) {
+func (a *Probe) takeConn(n *cluster.Node, port int) (conns *client.Conns, replied bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	free, replied := a.idle[n.Addr(port)]
@@ -64,13 +64,13 @@ func (a *Probe) take(n *cluster.Node, port int) (conns *client.Conns, replied bo
 	case len(free) > 0:
 		a.idle[n.Addr(port)] = free[:len(free)-1]
 		return free[len(free)-1], true
-	case a.sentinels && port == sentinelPort:
+	case a.hasSentinels && port == sentinelPort:
 		return &client.Conns{Connect: n.Access().Dial(inside.Dialer(n))}, replied
 	}
 	return new(newConns(n.Access(), inside.Dialer(n))), replied
 }
 
-func (a *Probe) give(addr string, c *client.Conns) {
+func (a *Probe) putIdle(addr string, c *client.Conns) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.idle == nil {
@@ -80,7 +80,7 @@ func (a *Probe) give(addr string, c *client.Conns) {
 }
 
 // closeIdle closes the idle connections to an address.
-func (a *Probe) hangUp(addr string) {
+func (a *Probe) closeIdle(addr string) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	for _, c := range a.idle[addr] {
@@ -99,9 +99,9 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 		return "", true, nil
 	}
 	if !n.Access().HasTLS() { // without TLS, reconnecting is cheap, and the server may allow only a few connections
-		defer a.hangUp(n.Addr(port))
+		defer a.closeIdle(n.Addr(port))
 	}
-	r, err := a.ask(ctx, n, port, []string{"ROLE"})
+	r, err := a.query(ctx, n, port, []string{"ROLE"})
 	switch l := r[0].List; {
 	case r[0].Kind == '-':
 		return "", false, nil
@@ -115,7 +115,7 @@ func (a *Probe) Role(ctx context.Context, n *cluster.Node, port int) (role strin
 	if known {
 		return role, false, nil
 	}
-	r, err = a.ask(ctx, n, port, []string{"INFO", "cluster"})
+	r, err = a.query(ctx, n, port, []string{"INFO", "cluster"})
 	if errors.Is(err, os.ErrDeadlineExceeded) {
 		return "", false, err
 	}

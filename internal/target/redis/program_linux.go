@@ -12,10 +12,10 @@ import (
 
 // A flavour describes a server implementation that this package can run: Redis or Valkey.
 type flavour struct {
-	kind    kind.Kind
-	program string
-	least   int    // the oldest supported major version
-	install string // the shell command that installs the server
+	kind            kind.Kind
+	program         string
+	minMajorVersion int    // the oldest supported major version
+	installCommand  string // the shell command that installs the server
 }
 
 var flavours = map[string]flavour{
@@ -23,13 +23,13 @@ var flavours = map[string]flavour{
 	ValkeyKind.Name: {ValkeyKind, "valkey-server", 8, "apt-get install valkey-server"},
 }
 
-var versionForm = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
+var versionPattern = regexp.MustCompile(`\bv=((\d+)\.\S+)`)
 
 // find returns the program's path and version.
 func (f flavour) find() (path, version string, err error) {
 	path, err = exec.LookPath(f.program)
 	if err != nil {
-		return "", "", kind.Missing("%s is not installed: %s", f.program, f.install)
+		return "", "", kind.Missing("%s is not installed: %s", f.program, f.installCommand)
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
 	defer cancel()
@@ -37,12 +37,12 @@ func (f flavour) find() (path, version string, err error) {
 	if err != nil {
 		return "", "", kind.Missing("%s does not run on this host: %v", path, err)
 	}
-	m := versionForm.FindSubmatch(out)
+	m := versionPattern.FindSubmatch(out)
 	if m == nil {
 		return "", "", kind.Missing("%s --version printed no version: %.80q", path, out)
 	}
-	if major, _ := strconv.Atoi(string(m[2])); major < f.least {
-		return "", "", kind.Missing("%s is version %s; brownout needs %d or later", path, m[1], f.least)
+	if major, _ := strconv.Atoi(string(m[2])); major < f.minMajorVersion {
+		return "", "", kind.Missing("%s is version %s; brownout needs %d or later", path, m[1], f.minMajorVersion)
 	}
 	return path, string(m[1]), nil
 }

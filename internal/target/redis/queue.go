@@ -13,7 +13,7 @@ import (
 )
 
 // consumerCount counts the clients of this process, to give each a unique name in the consumer group.
-var consumers atomic.Int64
+var consumerCount atomic.Int64
 
 // queueScripts implement a queue as a stream with one consumer group. ARGV begins with the group and the consumer.
 var queueScripts = map[history.Kind]string{

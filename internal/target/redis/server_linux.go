@@ -28,8 +28,8 @@ const (
 // With shards, the servers form a Redis Cluster, and there are no Sentinels.
 type Server struct {
 	kind.Installed
-	asked  Probe
-	joinAt atomic.Pointer[cluster.Node] // the primary that a new member replicates
+	probe       Probe
+	joinPrimary atomic.Pointer[cluster.Node] // the primary that a new member replicates
 }
 
 // Open is the target's [kind.Constructor].
@@ -40,9 +40,9 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	}
 	path, version, err := f.find()
 	t := &Server{Installed: kind.Installed{Path: path, Version: version, Config: f.kind.WithDefaults(p.Config)}}
-	t.asked.sentinels = true
+	t.probe.hasSentinels = true
 	if p.Shards() > 1 {
-		t.asked.layout = p.ShardSlots()
+		t.probe.layout = p.ShardSlots()
 	}
 	return t, err
 }
@@ -53,10 +53,10 @@ func (t *Server) ClientPort() int { return serverPort }
 // Protocol implements [cluster.Speaker].
 func (t *Server) Protocol() (name string, options map[string]string) {
 	options = map[string]string{
-		optWait: t.Config[setWait], optWaitTime: t.Config[setWaitTime], optReads: t.Config[setReads],
+		optWait: t.Config[settingWait], optWaitTime: t.Config[settingWaitTimeout], optReads: t.Config[settingReads],
 	}
 	if t.Shards() > 1 {
-		options[OptionSlots] = t.asked.Slots().String()
+		options[OptionSlots] = t.probe.Slots().String()
 	} else {
 		options[optSentinel] = strconv.Itoa(sentinelPort)
 	}
@@ -71,23 +71,23 @@ func (t *Server) Ping() cluster.Ping {
 // startScript is the shell script that starts the server and the Sentinel on a node.
 //
 //go:embed start.sh
-var start []byte
+var startScript []byte
 
 // Command implements [cluster.Target].
 func (t *Server) Command(n *cluster.Node) cluster.Command {
 	path, config := t.Start(n)
 	primary := n.Peers()[0]
 	if !n.Founder() {
-		primary = cmp.Or(t.joinAt.Load(), primary)
+		primary = cmp.Or(t.joinPrimary.Load(), primary)
 	}
-	files := map[string][]byte{"run/start.sh": start, "run/settings.conf": t.settingsFile(n.Access(), config)}
+	files := map[string][]byte{"run/start.sh": startScript, "run/settings.conf": t.settingsFile(n.Access(), config)}
 	if t.Shards() > 1 {
 		primary = n
-		files["run/first/nodes.conf"] = firstNodes(n, t.asked.Slots())
+		files["run/first/nodes.conf"] = initialNodesConf(n, t.probe.Slots())
 	} else {
-		files["run/first/sentinel.conf"] = t.firstSentinel(n, primary)
+		files["run/first/sentinel.conf"] = t.initialSentinelConf(n, primary)
 	}
-	files["run/first/server.conf"] = t.firstServer(n, primary)
+	files["run/first/server.conf"] = t.initialServerConf(n, primary)
 	return cluster.Command{Argv: []string{"/bin/sh", "/run/start.sh", path}, Files: kind.WithTLSFiles(n, files)}
 }
 
@@ -101,32 +101,32 @@ func (t *Server) settingsFile(a *access.Access, config map[string]string) []byte
 	line("protected-mode no")
 	line("dir /data")
 	line("appendonly yes")
-	line("appendfsync", config[setFsync])
+	line("appendfsync", config[settingFsync])
 	line(`save ""`)                    // no snapshots, because the append-only file has all data
 	line("repl-diskless-sync-delay 0") // start a replica's sync at once, without waiting for more replicas
-	line("min-replicas-to-write", config[setReplicas])
-	line("min-replicas-max-lag", int(kind.Duration(config, setReplicaLag)/time.Second))
+	line("min-replicas-to-write", config[settingMinReplicas])
+	line("min-replicas-max-lag", int(kind.Duration(config, settingReplicaLag)/time.Second))
 	if t.Shards() > 1 {
 		line("cluster-enabled yes")
-		line("cluster-node-timeout", kind.Duration(config, setDownAfter).Milliseconds())
+		line("cluster-node-timeout", kind.Duration(config, settingDownAfter).Milliseconds())
 	}
 	if a.HasLogin() {
-		line(loginLines(a.Auth, config[setConf]))
+		line(loginLines(a.Auth, config[settingConf]))
 	}
-	line(config[setConf])
+	line(config[settingConf])
 	return b.Bytes()
 }
 
-func (t *Server) duration(name string) time.Duration { return kind.Duration(t.Config, name) }
+func (t *Server) durationSetting(name string) time.Duration { return kind.Duration(t.Config, name) }
 
 // initialServerConf returns the configuration file for a server's first start. Later the server rewrites the file with
 // the role that the Sentinels assign.
-func (t *Server) firstServer(n, primary *cluster.Node) []byte {
+func (t *Server) initialServerConf(n, primary *cluster.Node) []byte {
 	text := "# Rewritten by the server when Sentinel changes its role.\n"
 	if n != primary {
 		text += fmt.Sprintf("replicaof %s %d\n", t.host(primary), serverPort)
 	}
-	if t.Config[setAnnounce] == byHostname {
+	if t.Config[settingAnnounce] == announceHostname {
 		text += "replica-announce-ip " + n.Name() + "\n"
 	}
 	return []byte(text)
@@ -135,7 +135,7 @@ func (t *Server) firstServer(n, primary *cluster.Node) []byte {
 // initialSentinelConf returns the configuration file for a Sentinel's first start. It lists the other Sentinels and the
 // replicas. Otherwise discovering them would take ten seconds, during which no failover is possible.
 // down-after-milliseconds is set later; see [Server.setDownAfterOnce].
-func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
+func (t *Server) initialSentinelConf(n, primary *cluster.Node) []byte {
 	var b bytes.Buffer
 	line := func(words ...any) { fmt.Fprintln(&b, words...) }
 	peers := n.Peers()
@@ -144,13 +144,13 @@ func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 	line("protected-mode no")
 	line("dir /tmp")
 	line("sentinel myid", sentinelID(n))
-	if t.Config[setAnnounce] == byHostname {
+	if t.Config[settingAnnounce] == announceHostname {
 		line("sentinel resolve-hostnames yes")
 		line("sentinel announce-hostnames yes")
 		line("sentinel announce-ip", n.Name())
 	}
 	line("sentinel monitor", groupName, t.host(primary), serverPort, len(peers)/2+1)
-	line("sentinel failover-timeout", groupName, t.duration(setFailover).Milliseconds())
+	line("sentinel failover-timeout", groupName, t.durationSetting(settingFailoverTimeout).Milliseconds())
 	line("sentinel parallel-syncs", groupName, len(peers))
 	if l := n.Access().Login(); n.Access().HasLogin() {
 		line("sentinel auth-user", groupName, quote(cmp.Or(l.User, "default")))
@@ -169,7 +169,7 @@ func (t *Server) firstSentinel(n, primary *cluster.Node) []byte {
 
 // host returns the host name or IP address by which other servers and Sentinels refer to n.
 func (t *Server) host(n *cluster.Node) string {
-	if t.Config[setAnnounce] == byHostname {
+	if t.Config[settingAnnounce] == announceHostname {
 		return n.Name()
 	}
 	return n.IP4().String()

@@ -30,19 +30,19 @@ var _ interface {
 } = (*Server)(nil)
 
 // needFlavour returns the test requirement that f's server is installed.
-func installed(f flavour) needs.Need {
+func needFlavour(f flavour) needs.Need {
 	return needs.Need{Name: f.kind.Name, External: true, Probe: func() error {
 		_, _, err := f.find()
 		return err
 	}}
 }
 
-func TestProgramThatCannotRunIsNamed(t *testing.T) {
+func TestFindExplainsWhyServerBinaryIsUnusable(t *testing.T) {
 	for _, tt := range []struct {
 		f    flavour
 		want string
 	}{
-		{flavour{program: "redis-server-of-nobody", install: "apt-get install it"}, "redis-server-of-nobody is not installed: apt-get install it"},
+		{flavour{program: "redis-server-of-nobody", installCommand: "apt-get install it"}, "redis-server-of-nobody is not installed: apt-get install it"},
 		{flavour{program: "false"}, "does not run on this host"},
 		{flavour{program: "true"}, "printed no version"},
 	} {
@@ -52,9 +52,9 @@ func TestProgramThatCannotRunIsNamed(t *testing.T) {
 	}
 }
 
-func TestSettingsReachTheServer(t *testing.T) {
+func TestSettingsAppearInConfigFiles(t *testing.T) {
 	s := &Server{Installed: kind.Installed{Config: map[string]string{
-		setFsync: "always", setReplicas: "1", setReplicaLag: "2s", setDownAfter: "300ms", setFailover: "3s", setConf: "hz 50\nmaxmemory 10mb",
+		settingFsync: "always", settingMinReplicas: "1", settingReplicaLag: "2s", settingDownAfter: "300ms", settingFailoverTimeout: "3s", settingConf: "hz 50\nmaxmemory 10mb",
 	}}}
 	n := cluster.NewNode(t.TempDir(), 1, 3)
 	files := s.Command(n).Files
@@ -77,7 +77,7 @@ func TestSettingsReachTheServer(t *testing.T) {
 	}
 }
 
-func TestWrongSettingsAreRefused(t *testing.T) {
+func TestOpenRejectsInvalidSettings(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		want   string
@@ -94,7 +94,7 @@ func TestWrongSettingsAreRefused(t *testing.T) {
 	}
 }
 
-func words(s ...string) resp.Reply {
+func arrayReply(s ...string) resp.Reply {
 	r := resp.Reply{Kind: '*'}
 	for _, w := range s {
 		e := resp.Reply{Kind: '$', Text: w}
@@ -106,28 +106,28 @@ func words(s ...string) resp.Reply {
 	return r
 }
 
-func TestStatusIsWhatServerAndSentinelSay(t *testing.T) {
+func TestStatusCombinesServerAndSentinelReplies(t *testing.T) {
 	n := cluster.NewNode(t.TempDir(), 1, 3) // this node has the address 10.77.0.2
 	pong := resp.Reply{Kind: '+', Text: "PONG"}
-	epoch := words("name", "brownout", "ip", "10.77.0.1", "config-epoch", "4")
+	epoch := arrayReply("name", "brownout", "ip", "10.77.0.1", "config-epoch", "4")
 	for _, tt := range []struct {
 		name         string
 		role, leader resp.Reply
 		want         cluster.Status
 	}{
-		{"a primary", words("master", "70"), words("10.77.0.2", "6379"), cluster.Status{Role: "leader", Leader: "n2", Ready: true, Applied: 70}},
-		{"a primary by its own word alone", words("master", "70"), words("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1", Applied: 70}},
-		{"a replica", words("slave", "10.77.0.1", "6379", "connected", "60"), words("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1", Ready: true, Applied: 60}},
-		{"a replica that copies", words("slave", "10.77.0.1", "6379", "sync", "-1"), words("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1"}},
-		{"a replica of an old primary", words("slave", "10.77.0.1", "6379", "connected", "60"), words("10.77.0.3", "6379"), cluster.Status{Role: "follower", Leader: "n3", Applied: 60}},
+		{"a primary", arrayReply("master", "70"), arrayReply("10.77.0.2", "6379"), cluster.Status{Role: "leader", Leader: "n2", Ready: true, Applied: 70}},
+		{"a primary by its own word alone", arrayReply("master", "70"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "candidate", Leader: "n1", Applied: 70}},
+		{"a replica", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1", Ready: true, Applied: 60}},
+		{"a replica that copies", arrayReply("slave", "10.77.0.1", "6379", "sync", "-1"), arrayReply("10.77.0.1", "6379"), cluster.Status{Role: "follower", Leader: "n1"}},
+		{"a replica of an old primary", arrayReply("slave", "10.77.0.1", "6379", "connected", "60"), arrayReply("10.77.0.3", "6379"), cluster.Status{Role: "follower", Leader: "n3", Applied: 60}},
 	} {
 		tt.want.Node, tt.want.Term = "n2", 4
-		st, err := status(n, pong, tt.role, tt.leader, epoch)
+		st, err := statusFromReplies(n, pong, tt.role, tt.leader, epoch)
 		if err != nil || st.Node != tt.want.Node || st.Role != tt.want.Role || st.Leader != tt.want.Leader || st.Ready != tt.want.Ready || st.Applied != tt.want.Applied || st.Term != 4 {
 			t.Errorf("%s: %+v, %v, want %+v", tt.name, st, err, tt.want)
 		}
 	}
-	if _, err := status(n, resp.Reply{Kind: '-', Text: "LOADING"}, words("master", "7"), words("10.77.0.2", "6379"), epoch); err == nil {
+	if _, err := statusFromReplies(n, resp.Reply{Kind: '-', Text: "LOADING"}, arrayReply("master", "7"), arrayReply("10.77.0.2", "6379"), epoch); err == nil {
 		t.Error("a server that loads its data is ready")
 	}
 }
@@ -163,56 +163,56 @@ func startServer(t *testing.T, f flavour, args ...string) string {
 	}
 }
 
-func TestExternalClientAgainstAServer(t *testing.T) {
+func TestExternalKeyValueOperations(t *testing.T) {
 	for _, f := range flavours {
 		t.Run(f.kind.Name, func(t *testing.T) {
-			needs.Host(t, installed(f))
+			needs.Host(t, needFlavour(f))
 			addr := startServer(t, f)
 			c := dial(t, workload.Cluster{}, addr)
 			want := func(req history.Request, found *string, swapped bool) {
 				t.Helper()
-				rep := do(t, c, 10*time.Second, req)
+				rep := doWithTimeout(t, c, 10*time.Second, req)
 				if rep.Outcome != history.OK || rep.Swapped != swapped || (rep.Found == nil) != (found == nil) || found != nil && *found != *rep.Found {
 					t.Errorf("%s: %+v", req.Kind, rep)
 				}
 			}
-			want(get, nil, false)
-			want(cas, nil, false)
-			want(put, nil, false)
-			want(get, text("v"), false)
-			want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, text("v"), false)
-			want(cas, text("v"), true)
+			want(getRequest, nil, false)
+			want(casRequest, nil, false)
+			want(putRequest, nil, false)
+			want(getRequest, stringPtr("v"), false)
+			want(history.Request{Kind: history.CAS, Key: "k", Expect: "other", Value: "w"}, stringPtr("v"), false)
+			want(casRequest, stringPtr("v"), true)
 			want(history.Request{Kind: history.Append, Key: "k", Value: "+a1"}, nil, false)
-			want(get, text("w+a1"), false)
+			want(getRequest, stringPtr("w+a1"), false)
 			want(history.Request{Kind: history.Delete, Key: "k", Value: "x"}, nil, false)
-			want(get, text("x"), false)
+			want(getRequest, stringPtr("x"), false)
 			want(history.Request{Kind: history.Delete, Key: "k"}, nil, false)
-			want(get, nil, false)
+			want(getRequest, nil, false)
 
 			alone := dial(t, workload.Cluster{Options: map[string]string{optWait: "1", optWaitTime: "10ms"}}, addr)
-			if rep := do(t, alone, 10*time.Second, put); rep.Outcome != history.Unknown || !strings.Contains(rep.Err.Error(), "0 of 1 replicas") {
+			if rep := doWithTimeout(t, alone, 10*time.Second, putRequest); rep.Outcome != history.Unknown || !strings.Contains(rep.Err.Error(), "0 of 1 replicas") {
 				t.Errorf("a write that no replica has: %+v", rep)
 			}
 
 			// A replica rejects writes, including a compare-and-set that would not swap. Its primary is unreachable.
 			replica := startServer(t, f, "--replicaof", "127.0.0.1 1")
 			c = dial(t, workload.Cluster{}, replica)
-			for _, req := range []history.Request{put, cas} {
-				refused(t, c, req, "READONLY")
+			for _, req := range []history.Request{putRequest, casRequest} {
+				expectRefused(t, c, req, "READONLY")
 			}
 			strict := dial(t, workload.Cluster{}, startServer(t, f, "--min-replicas-to-write", "1"))
-			refused(t, strict, put, "NOREPLICAS")
+			expectRefused(t, strict, putRequest, "NOREPLICAS")
 		})
 	}
 }
 
 // expectRefused fails the test unless the server rejects req with an error that contains word. It retries, because on a
 // busy host an attempt may time out without a reply.
-func refused(t *testing.T, c workload.Client, req history.Request, word string) {
+func expectRefused(t *testing.T, c workload.Client, req history.Request, word string) {
 	t.Helper()
 	var rep history.Reply
 	for range 20 {
-		if rep = do(t, c, 200*time.Millisecond, req); rep.Err == nil || strings.Contains(rep.Err.Error(), word) {
+		if rep = doWithTimeout(t, c, 200*time.Millisecond, req); rep.Err == nil || strings.Contains(rep.Err.Error(), word) {
 			break
 		}
 	}
@@ -222,7 +222,7 @@ func refused(t *testing.T, c workload.Client, req history.Request, word string) 
 }
 
 func TestExternalSettingsHaveDefaults(t *testing.T) {
-	needs.Host(t, installed(flavours[Kind.Name]))
+	needs.Host(t, needFlavour(flavours[Kind.Name]))
 	target, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{"wait": "1"}}, "")
 	if err != nil {
 		t.Fatal(err)

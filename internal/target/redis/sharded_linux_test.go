@@ -19,7 +19,7 @@ import (
 func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
 	needs.Host(t, needs.Root, needs.ProgramVersion("redis-server", "7"))
 	t.Parallel()
-	server, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{setShards: "3", setDownAfter: "1m"}}, "")
+	server, err := Open(plan.Target{Kind: Kind.Name, Config: map[string]string{settingShards: "3", settingDownAfter: "1m"}}, "")
 	needs.Supported(t, err)
 	c := targettest.Up(t, server, cluster.Config{Disk: cluster.DiskPlain, Ready: time.Minute})
 	if got := c.Leaders(); !slices.Equal(got, []string{"n1", "n2", "n3"}) {
@@ -35,7 +35,7 @@ func TestExternalClientsFollowAMigratingSlot(t *testing.T) {
 	from := c.Nodes()[slots.ShardOf("a", 3)]
 	next := c.Nodes()[(from.Index()+1)%3]
 	write := func(step string, kind history.Kind, value string, want *cluster.Node) {
-		rep := do(t, writer, time.Minute, history.Request{Kind: kind, Key: "a", Value: value})
+		rep := doWithTimeout(t, writer, time.Minute, history.Request{Kind: kind, Key: "a", Value: value})
 		if rep.Outcome != history.OK || rep.Node != want.Name() {
 			t.Fatalf("%s: %+v, want a success on %s", step, rep, want.Name())
 		}

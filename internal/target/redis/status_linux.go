@@ -14,20 +14,20 @@ import (
 // Status implements [cluster.Target].
 func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	if t.Shards() > 1 {
-		st, _, err := t.asked.ClusterStatus(ctx, n, serverPort)
+		st, _, err := t.probe.ClusterStatus(ctx, n, serverPort)
 		return st, err
 	}
-	server, err := t.asked.ask(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
+	server, err := t.probe.query(ctx, n, serverPort, []string{"PING"}, []string{"ROLE"})
 	if err != nil {
 		return cluster.Status{}, err
 	}
-	sentinel, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
+	sentinel, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "GET-MASTER-ADDR-BY-NAME", groupName}, []string{"SENTINEL", "MASTER", groupName})
 	if err != nil {
 		return cluster.Status{}, fmt.Errorf("query Sentinel: %w", err)
 	}
-	st, err := status(n, server[0], server[1], sentinel[0], sentinel[1])
+	st, err := statusFromReplies(n, server[0], server[1], sentinel[0], sentinel[1])
 	if err == nil && st.Ready {
-		st.Ready, err = t.setDownAfterOnce(ctx, n, pairs(sentinel[1]))
+		st.Ready, err = t.setDownAfterOnce(ctx, n, fieldMap(sentinel[1]))
 	}
 	return st, err
 }
@@ -35,20 +35,20 @@ func (t *Server) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 // setDownAfterOnce sets a Sentinel's down-after-milliseconds as soon as the primary has answered the Sentinel once, and
 // reports whether the value is set. A Sentinel sends its first ping after a second, but counts from its own start. With
 // a short timeout from the beginning, it would replace a healthy primary.
-func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map[string]string) (bool, error) {
-	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), setDownAfter).Milliseconds(), 10)
-	if said["down-after-milliseconds"] == limit {
+func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, details map[string]string) (bool, error) {
+	limit := strconv.FormatInt(kind.Duration(t.Nodes.Started(n.Name(), t.Config), settingDownAfter).Milliseconds(), 10)
+	if details["down-after-milliseconds"] == limit {
 		return true, nil
 	}
 	// A single server has no failover, so its start need not wait a second for the Sentinel to reconnect.
-	unset := said["down-after-milliseconds"] == "30000" // Sentinel's default
-	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.duration(setDownAfter).Milliseconds(), 10) {
+	unset := details["down-after-milliseconds"] == "30000" // Sentinel's default
+	if unset && len(n.Replicas()) == 1 && limit == strconv.FormatInt(t.durationSetting(settingDownAfter).Milliseconds(), 10) {
 		return true, nil
 	}
-	if said["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
+	if details["last-ping-sent"] != "0" { // the primary has not answered the Sentinel's ping yet
 		return false, nil
 	}
-	r, err := t.asked.ask(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
+	r, err := t.probe.query(ctx, n, sentinelPort, []string{"SENTINEL", "SET", groupName, "down-after-milliseconds", limit})
 	if err == nil && r[0].Kind == '-' {
 		err = errors.New(r[0].Text)
 	}
@@ -61,11 +61,11 @@ func (t *Server) setDownAfterOnce(ctx context.Context, n *cluster.Node, said map
 // statusFromReplies combines the replies of a node's server and its Sentinel. The leader and the epoch come from the
 // Sentinel, because a replaced primary may know neither. details (SENTINEL MASTER) supplies only the epoch: it shows
 // the new epoch during a failover, but the new primary only after the failover has ended.
-func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
+func statusFromReplies(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.Status, error) {
 	if ping.Kind == '-' { // the server is still loading its data
 		return cluster.Status{}, errors.New(ping.Text)
 	}
-	epoch, err := strconv.ParseUint(pairs(details)["config-epoch"], 10, 64)
+	epoch, err := strconv.ParseUint(fieldMap(details)["config-epoch"], 10, 64)
 	if err != nil || len(leader.List) != 2 {
 		return cluster.Status{}, fmt.Errorf("unexpected Sentinel replies %.100s, %.100s", leader, details)
 	}
@@ -89,7 +89,7 @@ func status(n *cluster.Node, ping, role, leader, details resp.Reply) (cluster.St
 }
 
 // fieldMap converts a reply that lists alternating names and values to a map.
-func pairs(r resp.Reply) map[string]string {
+func fieldMap(r resp.Reply) map[string]string {
 	m := map[string]string{}
 	for i := 0; i+1 < len(r.List); i += 2 {
 		m[r.List[i].Text] = r.List[i+1].Text

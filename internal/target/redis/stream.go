@@ -12,7 +12,7 @@ import (
 
 // offsetsPerMillisecond is the factor that converts an entry ID, MILLISECONDS-SEQUENCE, to an offset. It is large
 // because, while Redis's clock is behind the newest ID, new IDs keep that ID's time and only the sequence grows.
-const perMillisecond = 1_000_000
+const offsetsPerMillisecond = 1_000_000
 
 // streamCommand returns the command of a publish or consume.
 func streamCommand(req history.Request) []string {
@@ -23,7 +23,7 @@ func streamCommand(req history.Request) []string {
 	after := max(f.From-1, 0)
 	return []string{
 		"XREAD", "COUNT", strconv.Itoa(f.Max), "BLOCK", strconv.FormatInt(max(f.WaitMS, 1), 10),
-		"STREAMS", req.Key, fmt.Sprintf("%d-%d", after/perMillisecond, after%perMillisecond),
+		"STREAMS", req.Key, fmt.Sprintf("%d-%d", after/offsetsPerMillisecond, after%offsetsPerMillisecond),
 	}
 }
 
@@ -57,8 +57,8 @@ func offsetOf(id string) (int64, error) {
 	first, second, _ := strings.Cut(id, "-")
 	ms, msErr := strconv.ParseUint(first, 10, 43)
 	sequence, err := strconv.ParseUint(second, 10, 64)
-	if msErr != nil || err != nil || sequence >= perMillisecond {
-		return 0, fmt.Errorf("entry id %.40q is not MILLISECONDS-SEQUENCE with a sequence below %d", id, perMillisecond)
+	if msErr != nil || err != nil || sequence >= offsetsPerMillisecond {
+		return 0, fmt.Errorf("entry id %.40q is not MILLISECONDS-SEQUENCE with a sequence below %d", id, offsetsPerMillisecond)
 	}
-	return int64(ms*perMillisecond + sequence), nil
+	return int64(ms*offsetsPerMillisecond + sequence), nil
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // While the clock is behind the newest id, Redis keeps that time and counts up the sequence.
-func TestAnEntryIDBeyondTheLimitIsAnUnreadableReply(t *testing.T) {
+func TestDecodeRejectsEntryIDWithTooLargeSequence(t *testing.T) {
 	for id, want := range map[string]error{
 		"1767000000000-999999":  nil,
 		"1767000000000-1000000": history.ErrUnreadable,

@@ -33,7 +33,7 @@ type slotRange struct {
 // HOST:PORT@BUS FLAGS PRIMARY PING PONG EPOCH LINK SLOTS.
 func parseTopology(text string) (t topology, err error) {
 	for line := range strings.Lines(text) {
-		if !t.add(strings.Fields(line)) {
+		if !t.addLine(strings.Fields(line)) {
 			return t, fmt.Errorf("unexpected line of CLUSTER NODES: %.200q", line)
 		}
 	}
@@ -44,7 +44,7 @@ func parseTopology(text string) (t topology, err error) {
 	return t, nil
 }
 
-func (t *topology) add(f []string) (ok bool) {
+func (t *topology) addLine(f []string) (ok bool) {
 	if len(f) < 8 {
 		return len(f) == 0
 	}
@@ -91,14 +91,14 @@ func (t topology) layout() (s plan.Slots) {
 
 // owner returns the primary of a shard, or nil. After a resharding, this is the node that has the most slots of the
 // shard.
-func (t topology) owner(s plan.Slots, shard int) (most *member) {
+func (t topology) owner(s plan.Slots, shard int) (best *member) {
 	first, last := s.Range(shard)
 	owned := map[*member]int{}
 	for _, r := range t.ranges {
 		owned[r.owner] += max(min(r.last, last)-max(r.first, first)+1, 0)
-		if owned[r.owner] > owned[most] {
-			most = r.owner
+		if owned[r.owner] > owned[best] {
+			best = r.owner
 		}
 	}
-	return most
+	return best
 }

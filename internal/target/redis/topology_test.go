@@ -8,14 +8,14 @@ import (
 	"brownout/kvserver/slots"
 )
 
-const resharded = `a 10.77.0.1:6379@16379 master,fail - 0 0 1 disconnected 100-5460
+const reshardedNodesReply = `a 10.77.0.1:6379@16379 master,fail - 0 0 1 disconnected 100-5460
 b 10.77.0.2:6379@16379,db-2,shard-id=7 master - 0 0 7 connected 0-99 5461-16382 [100-<-a]
 c :6379@16379 myself,slave b 0 0 7 connected
 d 10.77.0.4:6379@16379 master - 0 0 3 connected 16383
 `
 
-func TestTopology(t *testing.T) {
-	view, err := parseTopology(resharded)
+func TestParseTopologyAfterResharding(t *testing.T) {
+	view, err := parseTopology(reshardedNodesReply)
 	if got, want := view.layout(), (plan.Slots{0, 100, 5461, 16383}); err != nil || !slices.Equal(got, want) {
 		t.Fatalf("layout = %v, %v; want %v", got, err, want)
 	}
@@ -27,7 +27,7 @@ func TestTopology(t *testing.T) {
 }
 
 func FuzzTopology(f *testing.F) {
-	f.Add(resharded)
+	f.Add(reshardedNodesReply)
 	f.Add("a :1@2 myself,master - 0 0 0 connected 5-3")
 	f.Fuzz(func(t *testing.T, text string) {
 		view, err := parseTopology(text)
@@ -53,8 +53,8 @@ func TestSlotsIn(t *testing.T) {
 	}
 }
 
-func TestEvenSlotsAreThoseOfTheJudge(t *testing.T) {
-	layout := plan.Target{Config: map[string]string{setShards: "7"}}.ShardSlots()
+func TestPlanShardSlotsMatchSlotsShard(t *testing.T) {
+	layout := plan.Target{Config: map[string]string{settingShards: "7"}}.ShardSlots()
 	for slot := range slots.Count {
 		if got, want := layout.Shard(slot), slots.Shard(slot, 7); got != want {
 			t.Fatalf("slot %d is in shard %d, want %d", slot, got, want)
