@@ -22,9 +22,9 @@ const (
 
 	// maxFinalReadClients limits the clients that do the reads at the end of a run. It is far below the default
 	// max_connections of both servers.
-	finalClients = 8
+	maxFinalReadClients = 8
 	// startTimeout bounds a client's login and the creation of the table.
-	startWithin = 10 * time.Second
+	startTimeout = 10 * time.Second
 )
 
 // Options returns the configuration as [workload.Cluster.Options].
@@ -36,31 +36,31 @@ func (c Config) Options() map[string]string {
 func NewDialer(protocol string) *client.Dialer {
 	return &client.Dialer{
 		New:  func(to workload.Cluster) (client.Caller, error) { return newCaller(protocol, to), nil },
-		Most: finalClients,
+		Most: maxFinalReadClients,
 	}
 }
 
 // A caller sends operations to SQL servers, with at most one session per node. No session has an open transaction
 // between calls.
 type caller struct {
-	config   Config
-	to       workload.Cluster
-	level    string
-	toLeader bool                // whether reads must also go to a writable node
-	sessions map[string]*session // keyed by address
-	primary  int                 // the index of the endpoint that gets the writes that a standby rejects
+	config         Config
+	to             workload.Cluster
+	isolationLevel string
+	leaderOnly     bool                // whether reads must also go to a writable node
+	sessions       map[string]*session // keyed by address
+	primaryIndex   int                 // the index of the endpoint that gets the writes that a standby rejects
 }
 
 func newCaller(protocol string, to workload.Cluster) *caller {
 	c := &caller{
-		config:   Config{protocol, to.Options[optionDatabase], to.Options[optionManyLeaders] == "true"},
-		to:       to,
-		level:    to.Settings[catalog.Isolation],
-		toLeader: cmp.Or(to.Prefer, "leader") == "leader",
-		sessions: map[string]*session{},
+		config:         Config{protocol, to.Options[optionDatabase], to.Options[optionManyLeaders] == "true"},
+		to:             to,
+		isolationLevel: to.Settings[catalog.Isolation],
+		leaderOnly:     cmp.Or(to.Prefer, "leader") == "leader",
+		sessions:       map[string]*session{},
 	}
 	if to.Final { // at repeatable read, a read waits for no lock and returns only committed data
-		c.level = catalog.RepeatableRead
+		c.isolationLevel = catalog.RepeatableRead
 	}
 	return c
 }
@@ -85,7 +85,7 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 	if err != nil {
 		return err
 	}
-	defer s.bound(ctx, deadline)()
+	defer s.applyDeadline(ctx, deadline)()
 	role, err := s.role()
 	if err == nil {
 		err = s.prepare(c.to.Final)
@@ -112,8 +112,8 @@ func (c *caller) Start(ctx context.Context, addr string) error {
 	if c.to.Final {
 		return nil
 	}
-	a := c.Call(ctx, addr, time.Now().Add(startWithin), history.Request{Kind: history.Get})
-	if access.Refused(a.Err) || errors.Is(a.Err, errCrowded) {
+	a := c.Call(ctx, addr, time.Now().Add(startTimeout), history.Request{Kind: history.Get})
+	if access.Refused(a.Err) || errors.Is(a.Err, errTooManyConnections) {
 		return a.Err
 	}
 	return nil
@@ -125,61 +125,61 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 		return client.NoReply(false, err)
 	}
 	s := c.sessions[addr]
-	defer s.bound(ctx, deadline)()
-	switch serves, err := c.serves(s, req); {
+	defer s.applyDeadline(ctx, deadline)()
+	switch serves, err := c.canServe(s, req); {
 	case err != nil:
 		c.drop(addr)
 		return client.NoReply(false, err)
 	case !serves:
 		return c.redirect(addr, errors.New("the node is a standby or read-only"))
 	}
-	rep, at, err := execute(s, req, c.level)
+	rep, at, err := execute(s, req, c.isolationLevel)
 	if err == nil {
 		return client.Attempt{Reply: rep}
 	}
 	class := s.classify(err)
-	if class == lost && !time.Now().Before(deadline) {
+	if class == classNoResponse && !time.Now().Before(deadline) {
 		err = os.ErrDeadlineExceeded // pgconn may report a timeout as "conn closed"
 	}
 	inTransaction := req.Kind == history.CAS || !req.Kind.KeyValue()
 	// A failed COMMIT ends a PostgreSQL transaction, and the server would log a warning for a ROLLBACK.
-	ended := at == committing && c.config.Protocol == Postgres
-	if class == lost || class == unavailable || inTransaction && !ended && s.exec("ROLLBACK") != nil {
+	ended := at == stageCommitting && c.config.Protocol == Postgres
+	if class == classNoResponse || class == classUnavailable || inTransaction && !ended && s.exec("ROLLBACK") != nil {
 		c.drop(addr)
 	}
 	switch {
-	case class == readOnly, class == noTable && s.standby:
+	case class == classReadOnly, class == classNoTable && s.standby:
 		return c.redirect(addr, err)
-	case class == noTable && c.sessions[addr] != nil:
+	case class == classNoTable && c.sessions[addr] != nil:
 		return c.createTable(addr, err)
-	case class == denied:
-		return forbidden(addr, err)
+	case class == classDenied:
+		return forbiddenAttempt(addr, err)
 	}
-	return outcome(class, at, err)
+	return failedAttempt(class, at, err)
 }
 
 // failedAttempt returns the result of an operation that failed at the given stage. An operation may be retried only if
 // it has sent no read or write.
-func outcome(class class, at stage, err error) client.Attempt {
-	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == lost || class == unavailable}
-	if class == lost {
+func failedAttempt(class errorClass, at stage, err error) client.Attempt {
+	a := client.Attempt{Result: client.Refused, Err: err, Broken: class == classNoResponse || class == classUnavailable}
+	if class == classNoResponse {
 		a.Err = &client.NoAnswerError{Err: err}
 	}
 	switch {
-	case at == unsent:
+	case at == stageUnsent:
 		a.Result = client.Never
-	case class == conflict, class == lockTimeout && at == open:
+	case class == classConflict, class == classLockTimeout && at == stageOpen:
 		a.Err = fmt.Errorf("%w: %w", history.ErrAborted, err)
-	case at == committing:
+	case at == stageCommitting:
 		a.Result = client.Maybe
 	}
 	return a
 }
 
 // canServe reports whether a node's role allows an operation.
-func (c *caller) serves(s *session, req history.Request) (bool, error) {
+func (c *caller) canServe(s *session, req history.Request) (bool, error) {
 	// A hot standby refuses serializable transactions.
-	needsPrimary := c.toLeader || c.config.Protocol == Postgres && c.level == catalog.Serializable
+	needsPrimary := c.leaderOnly || c.config.Protocol == Postgres && c.isolationLevel == catalog.Serializable
 	switch writes := !req.Kind.IsRead(); {
 	case s.standby && (writes || needsPrimary): // ask again, because the standby may have been promoted
 		role, err := s.role()
@@ -197,17 +197,17 @@ func (c *caller) serves(s *session, req history.Request) (bool, error) {
 // the caller tries the other nodes in turn.
 func (c *caller) redirect(addr string, err error) client.Attempt {
 	all := c.to.Endpoints
-	if c.toLeader || len(all) == 1 {
+	if c.leaderOnly || len(all) == 1 {
 		c.drop(addr) // through a proxy, the next connection may reach the primary
 		return client.Attempt{Result: client.Never, Err: err}
 	}
-	if s := c.sessions[all[c.primary].Addr]; s == nil || s.standby {
-		c.primary = (c.primary + 1) % len(all)
+	if s := c.sessions[all[c.primaryIndex].Addr]; s == nil || s.standby {
+		c.primaryIndex = (c.primaryIndex + 1) % len(all)
 	}
-	if all[c.primary].Addr == addr {
-		c.primary = (c.primary + 1) % len(all)
+	if all[c.primaryIndex].Addr == addr {
+		c.primaryIndex = (c.primaryIndex + 1) % len(all)
 	}
-	return client.Attempt{Result: client.Moved, To: all[c.primary].Addr, Err: err}
+	return client.Attempt{Result: client.Moved, To: all[c.primaryIndex].Addr, Err: err}
 }
 
 // createTable creates the table after an operation found it missing, and lets the operation be retried. If a crash lost
@@ -217,15 +217,15 @@ func (c *caller) createTable(addr string, missing error) client.Attempt {
 	err := s.createTable() // this may fail because another client created the table first
 	switch {
 	case err == nil:
-	case s.classify(err) == denied:
-		return forbidden(addr, err)
-	case s.classify(err) == lost:
+	case s.classify(err) == classDenied:
+		return forbiddenAttempt(addr, err)
+	case s.classify(err) == classNoResponse:
 		c.drop(addr)
 	}
 	return client.Attempt{Result: client.Never, Err: cmp.Or(err, missing)}
 }
 
-func forbidden(addr string, err error) client.Attempt {
+func forbiddenAttempt(addr string, err error) client.Attempt {
 	return client.Attempt{Result: client.Refused, Err: &access.RefusedError{
 		What:   fmt.Sprintf("%s denied a request (%v)", addr, err),
 		Remedy: "set target.database to a database in which target.auth.user may create and write a table",

@@ -25,8 +25,8 @@ import (
 // A fakePostgres is a PostgreSQL server that injects one failure, at the first statement that starts with failOn.
 // failure is an SQLSTATE, "hang up", "warn" or "roll back".
 type fakePostgres struct {
-	on, mishap string
-	standby    bool
+	failOn, failure string
+	standby         bool
 
 	mu   sync.Mutex
 	seen []string // the first word of each statement of an operation
@@ -49,7 +49,7 @@ func (f *fakePostgres) serve(conn net.Conn) {
 	}
 }
 
-func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (stay bool) {
+func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (keepOpen bool) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	word := strings.Fields(statement)[0]
@@ -59,9 +59,9 @@ func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (stay bool)
 	} else if word != "SET" {
 		f.seen = append(f.seen, word)
 	}
-	if word == f.on {
-		f.on = ""
-		switch f.mishap {
+	if word == f.failOn {
+		f.failOn = ""
+		switch f.failure {
 		case "hang up":
 			return false
 		case "warn":
@@ -69,7 +69,7 @@ func (f *fakePostgres) answer(b *pgproto3.Backend, statement string) (stay bool)
 		case "roll back":
 			word = "ROLLBACK"
 		default:
-			b.Send(&pgproto3.ErrorResponse{Severity: "ERROR", Code: f.mishap})
+			b.Send(&pgproto3.ErrorResponse{Severity: "ERROR", Code: f.failure})
 			return true
 		}
 	}
@@ -88,7 +88,7 @@ func (f *fakePostgres) statements() string {
 }
 
 // runOperation runs one operation against the servers, which are named n1, n2 and so on.
-func send(t *testing.T, req history.Request, prefer, level string, servers ...*fakePostgres) history.Reply {
+func runOperation(t *testing.T, req history.Request, prefer, level string, servers ...*fakePostgres) history.Reply {
 	t.Helper()
 	to := workload.Cluster{Prefer: prefer, Settings: map[string]string{"isolation": level}}
 	for i := range servers {
@@ -110,35 +110,35 @@ func send(t *testing.T, req history.Request, prefer, level string, servers ...*f
 }
 
 var (
-	transact = history.Request{Kind: history.Transact, Data: `{"steps":[{"op":"append","key":"k","value":3}]}`}
-	query    = history.Request{Kind: history.Query, Data: `{"steps":[{"op":"read","key":"k"}]}`}
+	transactRequest = history.Request{Kind: history.Transact, Data: `{"steps":[{"op":"append","key":"k","value":3}]}`}
+	queryRequest    = history.Request{Kind: history.Query, Data: `{"steps":[{"op":"read","key":"k"}]}`}
 )
 
-func TestOutcomesAndNoResend(t *testing.T) {
+func TestPostgresErrorsDetermineOutcomeWithoutResendingWrites(t *testing.T) {
 	put := history.Request{Kind: history.Put, Key: "k", Value: "v"}
 	for _, tt := range []struct {
-		req                    history.Request
-		on, mishap, want, sent string
+		req                         history.Request
+		failOn, failure, want, sent string
 	}{
-		{transact, "", "", "ok", "BEGIN INSERT COMMIT"},
-		{transact, "BEGIN", "hang up", "ok", "BEGIN BEGIN INSERT COMMIT"},
-		{transact, "INSERT", "hang up", "fail", "BEGIN INSERT"},
-		{transact, "INSERT", "53100", "fail", "BEGIN INSERT ROLLBACK"},
-		{transact, "INSERT", "40P01", "abort", "BEGIN INSERT ROLLBACK"},
-		{transact, "INSERT", "42P01", "ok", "BEGIN INSERT ROLLBACK CREATE BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "40001", "abort", "BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "40003", "unknown", "BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "57P01", "unknown", "BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "hang up", "unknown", "BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "warn", "unknown", "BEGIN INSERT COMMIT"},
-		{transact, "COMMIT", "roll back", "unknown", "BEGIN INSERT COMMIT"},
+		{transactRequest, "", "", "ok", "BEGIN INSERT COMMIT"},
+		{transactRequest, "BEGIN", "hang up", "ok", "BEGIN BEGIN INSERT COMMIT"},
+		{transactRequest, "INSERT", "hang up", "fail", "BEGIN INSERT"},
+		{transactRequest, "INSERT", "53100", "fail", "BEGIN INSERT ROLLBACK"},
+		{transactRequest, "INSERT", "40P01", "abort", "BEGIN INSERT ROLLBACK"},
+		{transactRequest, "INSERT", "42P01", "ok", "BEGIN INSERT ROLLBACK CREATE BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "40001", "abort", "BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "40003", "unknown", "BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "57P01", "unknown", "BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "hang up", "unknown", "BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "warn", "unknown", "BEGIN INSERT COMMIT"},
+		{transactRequest, "COMMIT", "roll back", "unknown", "BEGIN INSERT COMMIT"},
 		{put, "INSERT", "hang up", "unknown", "INSERT"},
 		{put, "INSERT", "warn", "unknown", "INSERT"},
 		{history.Request{Kind: history.CAS, Expect: " 1 2"}, "", "", "ok", "BEGIN SELECT INSERT COMMIT"},
 		{history.Request{Kind: history.CAS, Expect: "other"}, "", "", "ok", "BEGIN SELECT COMMIT"},
 	} {
-		server := &fakePostgres{on: tt.on, mishap: tt.mishap}
-		rep := send(t, tt.req, "leader", "serializable", server)
+		server := &fakePostgres{failOn: tt.failOn, failure: tt.failure}
+		rep := runOperation(t, tt.req, "leader", "serializable", server)
 		got := string(rep.Outcome)
 		if op := (history.Op{Outcome: rep.Outcome, Error: fmt.Sprint(rep.Err)}); op.Aborted() {
 			got = "abort"
@@ -154,46 +154,46 @@ func TestStandbysServeOnlyReads(t *testing.T) {
 		req                 history.Request
 		prefer, level, want string
 	}{
-		{query, "n1", "repeatable read", `n1 {"reads":[[1,2]]}`},
-		{query, "n1", "serializable", `n3 {"reads":[[1,2]]}`},
-		{query, "leader", "repeatable read", `n3 {"reads":[[1,2]]}`},
-		{transact, "any", "repeatable read", `n3 {"reads":[]}`},
+		{queryRequest, "n1", "repeatable read", `n1 {"reads":[[1,2]]}`},
+		{queryRequest, "n1", "serializable", `n3 {"reads":[[1,2]]}`},
+		{queryRequest, "leader", "repeatable read", `n3 {"reads":[[1,2]]}`},
+		{transactRequest, "any", "repeatable read", `n3 {"reads":[]}`},
 	} {
 		servers := []*fakePostgres{{standby: true}, {standby: true}, {}}
-		if rep := send(t, tt.req, tt.prefer, tt.level, servers...); rep.Node+" "+string(rep.Data) != tt.want {
+		if rep := runOperation(t, tt.req, tt.prefer, tt.level, servers...); rep.Node+" "+string(rep.Data) != tt.want {
 			t.Errorf("%+v: %+v", tt, rep)
 		}
 	}
 }
 
-func TestMySQLOutcomes(t *testing.T) {
+func TestMySQLErrorsDetermineOutcome(t *testing.T) {
 	for _, tt := range []struct {
 		err     error
 		at      stage
 		want    client.Result
 		aborted bool
 	}{
-		{&mysql.MySQLError{Number: 1213}, committing, client.Refused, true},
-		{&mysql.MySQLError{Number: 3101}, committing, client.Refused, true},
-		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40001"))}, committing, client.Refused, true},
-		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40003"))}, committing, client.Maybe, false},
-		{&mysql.MySQLError{Number: 1020}, open, client.Refused, true},
-		{&mysql.MySQLError{Number: 1205}, open, client.Refused, true},
-		{&mysql.MySQLError{Number: 1205}, unsent, client.Never, false},
-		{&mysql.MySQLError{Number: 1205}, committing, client.Maybe, false},
-		{&mysql.MySQLError{Number: 1180}, committing, client.Maybe, false},
-		{&mysql.MySQLError{Number: 1047}, committing, client.Maybe, false},
-		{io.EOF, open, client.Refused, false},
-		{io.EOF, committing, client.Maybe, false},
+		{&mysql.MySQLError{Number: 1213}, stageCommitting, client.Refused, true},
+		{&mysql.MySQLError{Number: 3101}, stageCommitting, client.Refused, true},
+		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40001"))}, stageCommitting, client.Refused, true},
+		{&mysql.MySQLError{Number: 9999, SQLState: [5]byte([]byte("40003"))}, stageCommitting, client.Maybe, false},
+		{&mysql.MySQLError{Number: 1020}, stageOpen, client.Refused, true},
+		{&mysql.MySQLError{Number: 1205}, stageOpen, client.Refused, true},
+		{&mysql.MySQLError{Number: 1205}, stageUnsent, client.Never, false},
+		{&mysql.MySQLError{Number: 1205}, stageCommitting, client.Maybe, false},
+		{&mysql.MySQLError{Number: 1180}, stageCommitting, client.Maybe, false},
+		{&mysql.MySQLError{Number: 1047}, stageCommitting, client.Maybe, false},
+		{io.EOF, stageOpen, client.Refused, false},
+		{io.EOF, stageCommitting, client.Maybe, false},
 	} {
-		a := outcome(new(mySQL).classify(tt.err), tt.at, tt.err)
+		a := failedAttempt(new(mySQL).classify(tt.err), tt.at, tt.err)
 		if a.Result != tt.want || errors.Is(a.Err, history.ErrAborted) != tt.aborted {
 			t.Errorf("%+v: %+v", tt, a)
 		}
 	}
 }
 
-func TestDocumented(t *testing.T) {
+func TestDocumentedIsolationLevel(t *testing.T) {
 	pair := plan.Layout{{Leaders: selector.OneLeader}, {Leaders: selector.OneLeader}}
 	for _, tt := range []struct {
 		protocol, asked, endpoints string

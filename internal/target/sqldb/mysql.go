@@ -21,7 +21,7 @@ type mySQL struct {
 	database, table string // names that are ready for use in a statement
 	manyLeaders     bool
 	level           string // the session's isolation level; "" for the server's default
-	logged          error  // the network error behind the driver's "invalid connection"
+	loggedErr       error  // the network error behind the driver's "invalid connection"
 }
 
 type mysqlConn interface {
@@ -40,7 +40,7 @@ func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
 	config.Addr = socket.RemoteAddr().String()
 	config.User = cmp.Or(a.Login().User, "root")
 	config.Passwd = a.Login().Password
-	config.DialFunc = only(socket)
+	config.DialFunc = dialOnce(socket)
 	config.Logger = m
 	connector, err := mysql.NewConnector(config)
 	if err != nil {
@@ -48,7 +48,7 @@ func loginMySQL(c Config, a *access.Access, socket net.Conn) (driver, error) {
 	}
 	conn, err := connector.Connect(context.Background())
 	if err != nil {
-		return nil, mysqlRefusal(a, config.Addr, explain(m.cause(err)))
+		return nil, mysqlRefusal(a, config.Addr, explain(m.rootCause(err)))
 	}
 	m.conn = conn.(mysqlConn)
 	return m, nil
@@ -76,7 +76,7 @@ func mysqlRefusal(a *access.Access, addr string, err error) error {
 	case 3159:
 		return access.TLSRequired(addr)
 	case 1040, 1203:
-		return fmt.Errorf("%w; %w", e, errCrowded)
+		return fmt.Errorf("%w; %w", e, errTooManyConnections)
 	}
 	return e
 }
@@ -84,30 +84,30 @@ func mysqlRefusal(a *access.Access, addr string, err error) error {
 // Print implements [mysql.Logger]. The driver calls it on the goroutine that uses the connection.
 func (m *mySQL) Print(parts ...any) {
 	for _, part := range parts {
-		if err, ok := part.(error); ok && m.logged == nil {
-			m.logged = err
+		if err, ok := part.(error); ok && m.loggedErr == nil {
+			m.loggedErr = err
 		}
 	}
 }
 
 // rootCause replaces the driver's generic connection errors with the network error that it logged.
-func (m *mySQL) cause(err error) error {
+func (m *mySQL) rootCause(err error) error {
 	if errors.Is(err, mysql.ErrInvalidConn) || errors.Is(err, sql.ErrBadConn) {
-		return cmp.Or(m.logged, err)
+		return cmp.Or(m.loggedErr, err)
 	}
 	return err
 }
 
 func (m *mySQL) exec(statement string) error {
 	_, err := m.conn.ExecContext(context.Background(), statement, nil)
-	return m.cause(err)
+	return m.rootCause(err)
 }
 
 // query returns the text columns of each row, by name.
 func (m *mySQL) query(statement string) (all []map[string]string, err error) {
 	rows, err := m.conn.QueryContext(context.Background(), statement, nil)
 	if err != nil {
-		return nil, m.cause(err)
+		return nil, m.rootCause(err)
 	}
 	defer rows.Close()
 	values := make([]sql.Value, len(rows.Columns()))
@@ -115,7 +115,7 @@ func (m *mySQL) query(statement string) (all []map[string]string, err error) {
 		if err := rows.Next(values); err == io.EOF {
 			return all, nil
 		} else if err != nil {
-			return nil, m.cause(err)
+			return nil, m.rootCause(err)
 		}
 		row := map[string]string{}
 		for i, name := range rows.Columns() {
@@ -167,22 +167,22 @@ func (m *mySQL) begin(level string) error {
 
 func (m *mySQL) createTable() error {
 	create := "CREATE TABLE IF NOT EXISTS " + m.table + " (k varbinary(255) PRIMARY KEY, v longblob NOT NULL)"
-	return cmp.Or(optional(m, "CREATE DATABASE IF NOT EXISTS "+m.database), m.exec(create))
+	return cmp.Or(execOptional(m, "CREATE DATABASE IF NOT EXISTS "+m.database), m.exec(create))
 }
 
 // prepare enables autocommit. On MariaDB it also limits how long a transaction stays open after its client has
 // disappeared. If fresh is true, Galera reads wait for all earlier commits.
 func (m *mySQL) prepare(fresh bool) error {
-	err := cmp.Or(m.exec("SET autocommit = 1"), optional(m, "SET idle_transaction_timeout = 5"))
+	err := cmp.Or(m.exec("SET autocommit = 1"), execOptional(m, "SET idle_transaction_timeout = 5"))
 	if err == nil && fresh {
-		return optional(m, "SET wsrep_sync_wait = 1")
+		return execOptional(m, "SET wsrep_sync_wait = 1")
 	}
 	return err
 }
 
 // showGlobal runs SHOW GLOBAL VARIABLES or SHOW GLOBAL STATUS for the given names. Unlike SELECT, SHOW works on a
 // Galera node without a quorum.
-func (m *mySQL) show(what, names string) (map[string]string, error) {
+func (m *mySQL) showGlobal(what, names string) (map[string]string, error) {
 	rows, err := m.query("SHOW GLOBAL " + what + " WHERE Variable_name IN (" + names + ")")
 	values := map[string]string{}
 	for _, row := range rows {
@@ -194,14 +194,14 @@ func (m *mySQL) show(what, names string) (map[string]string, error) {
 func isOn(value string) bool { return value != "" && value != "OFF" && value != "0" }
 
 func (m *mySQL) role() (Role, error) {
-	variables, err := m.show("VARIABLES", "'read_only', 'wsrep_provider', 'wsrep_on'")
+	variables, err := m.showGlobal("VARIABLES", "'read_only', 'wsrep_provider', 'wsrep_on'")
 	switch {
 	case err != nil || isOn(variables["read_only"]):
 		return Role{Text: "read_only is on"}, err
 	case strings.Contains(variables["wsrep_provider"], "galera") && variables["wsrep_on"] != "OFF":
 		return m.galeraRole()
 	case !m.manyLeaders:
-		if follows, err := m.replicates(); err != nil || follows {
+		if follows, err := m.isReplicating(); err != nil || follows {
 			return Role{Text: "replicates another server; if it takes writes too, write target.leaders: many"}, err
 		}
 	}
@@ -210,7 +210,7 @@ func (m *mySQL) role() (Role, error) {
 
 // galeraRole returns the role of a Galera node. Member 0 is the leader, unless the scenario declares many leaders.
 func (m *mySQL) galeraRole() (Role, error) {
-	status, err := m.show("STATUS", "'wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_index'")
+	status, err := m.showGlobal("STATUS", "'wsrep_ready', 'wsrep_cluster_status', 'wsrep_local_index'")
 	if err != nil {
 		return Role{}, err
 	}
@@ -224,12 +224,12 @@ func (m *mySQL) galeraRole() (Role, error) {
 
 // isReplicating reports whether the server applies another server's binary log. It returns false if the user lacks the
 // permission to check.
-func (m *mySQL) replicates() (bool, error) {
+func (m *mySQL) isReplicating() (bool, error) {
 	rows, err := m.query("SHOW REPLICA STATUS")
-	if err != nil && m.classify(err) == other { // older servers know only the older syntax
+	if err != nil && m.classify(err) == classOther { // older servers know only the older syntax
 		rows, err = m.query("SHOW SLAVE STATUS")
 	}
-	if err != nil && m.classify(err) == lost {
+	if err != nil && m.classify(err) == classNoResponse {
 		return false, err
 	}
 	return len(rows) > 0 && cmp.Or(rows[0]["Replica_SQL_Running"], rows[0]["Slave_SQL_Running"]) == "Yes", nil
@@ -241,39 +241,39 @@ func (m *mySQL) demoted() (bool, error) {
 	return len(rows) > 0 && isOn(rows[0]["v"]), err
 }
 
-var mysqlClasses = map[uint16]class{
-	1213: conflict, // a deadlock, or a failed certification in Galera
-	1020: conflict, // the row has changed since the snapshot
-	3101: conflict, // a failed certification in Group Replication
-	8002: conflict, // TiDB: a row that was locked for update has changed
-	8022: conflict, // TiDB rolled the transaction back
-	9007: conflict, // TiDB: a write conflict
-	1205: lockTimeout,
-	1290: readOnly,
-	1792: readOnly,
-	1836: readOnly,
-	1049: noTable,
-	1146: noTable,
-	1044: denied,
-	1142: denied,
-	1227: denied,
-	1047: unavailable, // Galera has no quorum
-	1053: unavailable, // the server is shutting down
-	1927: unavailable, // the connection was killed
+var mysqlClasses = map[uint16]errorClass{
+	1213: classConflict, // a deadlock, or a failed certification in Galera
+	1020: classConflict, // the row has changed since the snapshot
+	3101: classConflict, // a failed certification in Group Replication
+	8002: classConflict, // TiDB: a row that was locked for update has changed
+	8022: classConflict, // TiDB rolled the transaction back
+	9007: classConflict, // TiDB: a write conflict
+	1205: classLockTimeout,
+	1290: classReadOnly,
+	1792: classReadOnly,
+	1836: classReadOnly,
+	1049: classNoTable,
+	1146: classNoTable,
+	1044: classDenied,
+	1142: classDenied,
+	1227: classDenied,
+	1047: classUnavailable, // Galera has no quorum
+	1053: classUnavailable, // the server is shutting down
+	1927: classUnavailable, // the connection was killed
 }
 
-func (*mySQL) classify(err error) class {
+func (*mySQL) classify(err error) errorClass {
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {
 		if c, known := mysqlClasses[e.Number]; known {
 			return c
 		}
 		// The SQL standard reserves these states for a transaction that was rolled back.
 		if state := string(e.SQLState[:]); state == "40000" || state == "40001" {
-			return conflict
+			return classConflict
 		}
-		return other
+		return classOther
 	}
-	return lost
+	return classNoResponse
 }
 
 func (m *mySQL) release() { _ = m.conn.Close() } // Close fails harmlessly on a closed socket

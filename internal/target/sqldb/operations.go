@@ -9,15 +9,15 @@ import (
 	"brownout/internal/workload/catalog"
 )
 
-const commit = "COMMIT"
+const commitStatement = "COMMIT"
 
 // A stage records how far an operation got before it ended.
 type stage int
 
 const (
-	unsent     stage = iota // no read or write was sent
-	open                    // a transaction is open, and cannot commit without a COMMIT
-	committing              // COMMIT or an autocommit statement was sent
+	stageUnsent     stage = iota // no read or write was sent
+	stageOpen                    // a transaction is open, and cannot commit without a COMMIT
+	stageCommitting              // COMMIT or an autocommit statement was sent
 )
 
 // execute runs an operation once. After an error, the caller must roll back or disconnect.
@@ -26,27 +26,27 @@ func execute(d driver, req history.Request, level string) (rep history.Reply, at
 	switch {
 	case req.Kind == history.Get:
 		rep.Found, err = d.read(req.Key, "")
-		return rep, committing, err
+		return rep, stageCommitting, err
 	case req.Kind == history.Delete && req.Value == "":
-		return rep, committing, d.remove(req.Key)
+		return rep, stageCommitting, d.remove(req.Key)
 	case req.Kind.KeyValue() && req.Kind != history.CAS:
-		return rep, committing, d.write(req.Key, req.Value, req.Kind == history.Append)
+		return rep, stageCommitting, d.write(req.Key, req.Value, req.Kind == history.Append)
 	}
 	if err := d.begin(level); err != nil {
-		return rep, unsent, err
+		return rep, stageUnsent, err
 	}
 	if req.Kind == history.CAS {
-		rep.Found, rep.Swapped, err = swap(d, req)
+		rep.Found, rep.Swapped, err = compareAndSwap(d, req)
 	} else {
 		rep.Data, err = runSteps(d, catalog.StepsOf(req))
 	}
 	if err != nil {
-		return rep, open, err
+		return rep, stageOpen, err
 	}
-	return rep, committing, d.exec(commit)
+	return rep, stageCommitting, d.exec(commitStatement)
 }
 
-func swap(d driver, req history.Request) (found *string, swapped bool, err error) {
+func compareAndSwap(d driver, req history.Request) (found *string, swapped bool, err error) {
 	found, err = d.read(req.Key, " FOR UPDATE")
 	if found == nil || *found != req.Expect {
 		return found, false, err
@@ -74,7 +74,7 @@ func runSteps(d driver, steps []payload.Step) (history.Data, error) {
 
 // malformedElement replaces a list element that is not a number. No transaction appends this value, so the checker
 // reports the read.
-const damaged = -1
+const malformedElement = -1
 
 func parseList(text *string) []int64 {
 	list := []int64{}
@@ -84,7 +84,7 @@ func parseList(text *string) []int64 {
 	for word := range strings.FieldsSeq(*text) {
 		n, err := strconv.ParseInt(word, 10, 64)
 		if err != nil {
-			n = damaged
+			n = malformedElement
 		}
 		list = append(list, n)
 	}

@@ -38,9 +38,9 @@ func loginPostgres(c Config, a *access.Access, socket net.Conn) (driver, error) 
 	config.Password = a.Login().Password
 	config.Database = cmp.Or(c.Database, "postgres")
 	config.RuntimeParams = map[string]string{"application_name": "brownout"}
-	config.DialFunc = only(socket)
+	config.DialFunc = dialOnce(socket)
 	config.LookupFunc = func(context.Context, string) ([]string, error) { return []string{addr}, nil }
-	config.OnNotice = p.notice
+	config.OnNotice = p.onNotice
 	p.conn, err = pgconn.ConnectConfig(context.Background(), config)
 	if err != nil {
 		return nil, postgresRefusal(a, addr, explain(err))
@@ -72,21 +72,21 @@ func postgresRefusal(a *access.Access, addr string, err error) error {
 	case e.Code == "42501":
 		return access.Forbidden(addr, e.Message)
 	case e.Code == "53300":
-		return fmt.Errorf("%w; %w", e, errCrowded)
+		return fmt.Errorf("%w; %w", e, errTooManyConnections)
 	}
 	return e
 }
 
 // onNotice records the warning that a server sends when it stops waiting for a synchronous standby. It matches the
 // routine's name, because the message may be translated.
-func (p *postgres) notice(_ *pgconn.PgConn, n *pgconn.Notice) {
+func (p *postgres) onNotice(_ *pgconn.PgConn, n *pgconn.Notice) {
 	if n.Routine == "SyncRepWaitForLSN" {
 		p.warning = (*pgconn.PgError)(n)
 	}
 }
 
 // queryValue runs a statement and returns the first column of its first row, or nil.
-func (p *postgres) value(statement string) (*string, error) {
+func (p *postgres) queryValue(statement string) (*string, error) {
 	p.warning = nil
 	results, err := p.conn.Exec(context.Background(), statement).ReadAll()
 	switch {
@@ -94,7 +94,7 @@ func (p *postgres) value(statement string) (*string, error) {
 		return nil, cmp.Or(p.warning, err)
 	case len(results) != 1:
 		return nil, fmt.Errorf("%d results of one statement", len(results))
-	case statement == commit && results[0].CommandTag.String() != commit:
+	case statement == commitStatement && results[0].CommandTag.String() != commitStatement:
 		return nil, fmt.Errorf("the server answered COMMIT with %s", results[0].CommandTag)
 	case len(results[0].Rows) == 0 || len(results[0].Rows[0]) == 0:
 		return nil, nil
@@ -103,7 +103,7 @@ func (p *postgres) value(statement string) (*string, error) {
 }
 
 func (p *postgres) exec(statement string) error {
-	_, err := p.value(statement)
+	_, err := p.queryValue(statement)
 	return err
 }
 
@@ -112,7 +112,7 @@ func (*postgres) quote(text string) string {
 }
 
 func (p *postgres) read(key, suffix string) (*string, error) {
-	return p.value("SELECT v FROM " + table + " WHERE k = " + p.quote(key) + suffix)
+	return p.queryValue("SELECT v FROM " + table + " WHERE k = " + p.quote(key) + suffix)
 }
 
 func (p *postgres) write(key, value string, appends bool) error {
@@ -142,11 +142,11 @@ func (p *postgres) createTable() error {
 // prepare limits how long a transaction stays open after its client has disappeared, because it keeps its locks until
 // then.
 func (p *postgres) prepare(bool) error {
-	return optional(p, "SET idle_in_transaction_session_timeout = '5s'")
+	return execOptional(p, "SET idle_in_transaction_session_timeout = '5s'")
 }
 
 func (p *postgres) role() (Role, error) {
-	answer, err := p.value("SELECT pg_is_in_recovery() OR current_setting('transaction_read_only') = 'on'")
+	answer, err := p.queryValue("SELECT pg_is_in_recovery() OR current_setting('transaction_read_only') = 'on'")
 	if answer != nil && *answer == "f" {
 		return Role{Leads: true, Writable: true, Text: "writable"}, nil
 	}
@@ -155,23 +155,23 @@ func (p *postgres) role() (Role, error) {
 
 func (*postgres) demoted() (bool, error) { return false, nil }
 
-var postgresClasses = map[string]class{
-	"40001": conflict,    // serialization_failure
-	"40P01": conflict,    // deadlock_detected
-	"55P03": lockTimeout, // lock_not_available
-	"25006": readOnly,
-	"42P01": noTable,
-	"42501": denied,
-	"57P01": unavailable, // admin_shutdown
-	"57P02": unavailable, // crash_shutdown
-	"57P03": unavailable, // cannot_connect_now
+var postgresClasses = map[string]errorClass{
+	"40001": classConflict,    // serialization_failure
+	"40P01": classConflict,    // deadlock_detected
+	"55P03": classLockTimeout, // lock_not_available
+	"25006": classReadOnly,
+	"42P01": classNoTable,
+	"42501": classDenied,
+	"57P01": classUnavailable, // admin_shutdown
+	"57P02": classUnavailable, // crash_shutdown
+	"57P03": classUnavailable, // cannot_connect_now
 }
 
-func (*postgres) classify(err error) class {
+func (*postgres) classify(err error) errorClass {
 	if e, ok := errors.AsType[*pgconn.PgError](err); ok {
-		return cmp.Or(postgresClasses[e.Code], other)
+		return cmp.Or(postgresClasses[e.Code], classOther)
 	}
-	return lost
+	return classNoResponse
 }
 
 func (p *postgres) release() { _ = p.conn.Close(context.Background()) } // Close fails harmlessly on a closed socket

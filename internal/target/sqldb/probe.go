@@ -10,8 +10,8 @@ import (
 )
 
 const (
-	probeWithin = 3 * time.Second // applies if the caller's context has no deadline
-	probeIdle   = 2 * time.Second // idle connections close after this, so that none outlives its cluster
+	probeTimeout     = 3 * time.Second // applies if the caller's context has no deadline
+	probeIdleTimeout = 2 * time.Second // idle connections close after this, so that none outlives its cluster
 )
 
 // A Probe queries nodes for their roles. It reuses its connections, because PostgreSQL starts a process for each. It is
@@ -27,22 +27,22 @@ type Probe struct {
 // before it fires.
 type idleSession struct {
 	*session
-	closer *time.Timer
+	closeTimer *time.Timer
 }
 
 // Role returns the replication role of the node at addr.
 func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access, addr string) (role Role, err error) {
 	deadline, ok := ctx.Deadline()
 	if !ok {
-		deadline = time.Now().Add(probeWithin)
+		deadline = time.Now().Add(probeTimeout)
 	}
-	s := p.take(addr)
+	s := p.takeIdle(addr)
 	if s == nil {
 		if s, err = p.connect(ctx, dial, a, addr, deadline); err != nil {
 			return Role{}, err
 		}
 	}
-	stop := s.bound(ctx, deadline)
+	stop := s.applyDeadline(ctx, deadline)
 	role, err = s.role()
 	if !stop() || err != nil {
 		s.close()
@@ -53,20 +53,20 @@ func (p *Probe) Role(ctx context.Context, dial access.DialFunc, a *access.Access
 	if p.idle == nil {
 		p.idle = map[string]idleSession{}
 	}
-	if old, ok := p.idle[addr]; ok && old.closer.Stop() {
+	if old, ok := p.idle[addr]; ok && old.closeTimer.Stop() {
 		old.quit()
 	}
-	p.idle[addr] = idleSession{s, time.AfterFunc(probeIdle, s.quit)}
+	p.idle[addr] = idleSession{s, time.AfterFunc(probeIdleTimeout, s.quit)}
 	return role, nil
 }
 
 // takeIdle removes and returns the idle session for addr, or nil if there is no usable one.
-func (p *Probe) take(addr string) *session {
+func (p *Probe) takeIdle(addr string) *session {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	s, ok := p.idle[addr]
 	delete(p.idle, addr)
-	if !ok || !s.closer.Stop() {
+	if !ok || !s.closeTimer.Stop() {
 		return nil
 	}
 	if client.Stale(s.socket) {

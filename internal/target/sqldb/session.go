@@ -47,7 +47,7 @@ type driver interface {
 	// demoted reports whether the node has become read-only. A driver whose writes fail in that case need not check,
 	// and returns false.
 	demoted() (bool, error)
-	classify(err error) class
+	classify(err error) errorClass
 	// release sends the protocol's quit message if the socket is open, and frees the driver's resources.
 	release()
 }
@@ -59,22 +59,22 @@ type Role struct {
 }
 
 // An errorClass describes what an error means for a transaction.
-type class int
+type errorClass int
 
 const (
-	lost        class = iota // the server did not respond
-	other                    // the server's error does not show whether a commit happened
-	unavailable              // like classOther, and the node is not serving any client
-	lockTimeout              // like classOther, but counts as a conflict before the commit
-	conflict                 // the transaction was rolled back because of another transaction
-	readOnly                 // a standby rejected the write
-	noTable
-	denied
+	classNoResponse  errorClass = iota // the server did not respond
+	classOther                         // the server's error does not show whether a commit happened
+	classUnavailable                   // like classOther, and the node is not serving any client
+	classLockTimeout                   // like classOther, but counts as a conflict before the commit
+	classConflict                      // the transaction was rolled back because of another transaction
+	classReadOnly                      // a standby rejected the write
+	classNoTable
+	classDenied
 )
 
 // errTooManyConnections is added to the error of a server that has reached its connection limit. Its text is the
 // remedy.
-var errCrowded = errors.New("lower workload.load.clients, or raise the server's max_connections")
+var errTooManyConnections = errors.New("lower workload.load.clients, or raise the server's max_connections")
 
 // A session is a driver with its socket.
 type session struct {
@@ -91,14 +91,14 @@ func (c Config) connect(
 	if dial == nil {
 		dial = new(net.Dialer).DialContext
 	}
-	half, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
+	dialCtx, cancel := context.WithTimeout(ctx, time.Until(deadline)/2)
 	defer cancel()
-	socket, err := dial(half, "tcp", addr)
+	socket, err := dial(dialCtx, "tcp", addr)
 	if err != nil {
 		return nil, err
 	}
 	s := &session{socket: socket}
-	defer s.bound(ctx, deadline)()
+	defer s.applyDeadline(ctx, deadline)()
 	if c.Protocol == Postgres {
 		s.driver, err = loginPostgres(c, a, socket)
 	} else {
@@ -116,7 +116,7 @@ func (c Config) connect(
 
 // applyDeadline makes the session's calls fail at the deadline, or when ctx is cancelled. Calling stop detaches the
 // session from ctx.
-func (s *session) bound(ctx context.Context, deadline time.Time) (stop func() bool) {
+func (s *session) applyDeadline(ctx context.Context, deadline time.Time) (stop func() bool) {
 	_ = s.socket.SetDeadline(deadline) // on a closed socket, the next call fails
 	if !workload.Cancellable(ctx) {
 		return func() bool { return true }
@@ -141,7 +141,7 @@ func (s *session) quit() {
 // dialOnce returns a dial function that returns socket once and then fails. Otherwise pgconn would reconnect after a
 // timeout to cancel the statement. That would end the wait for a synchronous standby, and expose a commit that is not
 // replicated.
-func only(socket net.Conn) access.DialFunc {
+func dialOnce(socket net.Conn) access.DialFunc {
 	var used atomic.Bool
 	return func(context.Context, string, string) (net.Conn, error) {
 		if used.Swap(true) {
@@ -153,8 +153,8 @@ func only(socket net.Conn) access.DialFunc {
 
 // execOptional runs a statement that some servers do not support. It returns an error only if the server does not
 // respond.
-func optional(d driver, statement string) error {
-	if err := d.exec(statement); err != nil && d.classify(err) == lost {
+func execOptional(d driver, statement string) error {
+	if err := d.exec(statement); err != nil && d.classify(err) == classNoResponse {
 		return err
 	}
 	return nil
