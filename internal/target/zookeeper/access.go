@@ -15,9 +15,9 @@ const (
 	typeAuth = 100
 	authXID  = -4
 
-	codeNoAuth       code = -102
-	codeAuthFailed   code = -115
-	codeAuthRequired code = -124
+	codeNoAuth       replyCode = -102
+	codeAuthFailed   replyCode = -115
+	codeAuthRequired replyCode = -124
 )
 
 // logIn authenticates with the digest scheme. Every connection must log in, even if it resumes an existing session.
@@ -26,30 +26,30 @@ func logIn(a *access.Access, conn *client.Conn) error {
 		return nil
 	}
 	f := newFrame(nil)
-	f.int(authXID)
-	f.int(typeAuth)
-	f.int(0)
-	f.string("digest")
-	f.string(a.Auth.User + ":" + a.Auth.Password)
-	if _, err := conn.Write(f.end()); err != nil {
+	f.writeInt(authXID)
+	f.writeInt(typeAuth)
+	f.writeInt(0)
+	f.writeString("digest")
+	f.writeString(a.Auth.User + ":" + a.Auth.Password)
+	if _, err := conn.Write(f.finish()); err != nil {
 		return err
 	}
 	m, err := readMessage(conn.In)
 	if err != nil {
 		return fmt.Errorf("log in: %w", err)
 	}
-	m.int()
-	m.long()
-	if answer := code(m.int()); answer != codeOK {
-		return refusal(a, conn.RemoteAddr().String(), codeError(answer))
+	m.readInt()
+	m.readLong()
+	if answer := replyCode(m.readInt()); answer != codeOK {
+		return asRefusal(a, conn.RemoteAddr().String(), codeError(answer))
 	}
 	return m.err
 }
 
 // asRefusal converts an authentication or permission error to an [access.RefusedError]. It returns other errors
 // unchanged.
-func refusal(a *access.Access, addr string, err error) error {
-	switch answer, _ := errors.AsType[codeError](err); code(answer) {
+func asRefusal(a *access.Access, addr string, err error) error {
+	switch answer, _ := errors.AsType[codeError](err); replyCode(answer) {
 	case codeAuthFailed, codeAuthRequired:
 		return a.LoginRefused(addr, err.Error())
 	case codeNoAuth:
@@ -64,9 +64,9 @@ func (c *caller) Admit(ctx context.Context, addr, key string) error {
 		return nil
 	}
 	deadline, _ := ctx.Deadline()
-	o := op{c: c, ctx: ctx, addr: addr, deadline: deadline, path: pathOf(key)}
+	o := operation{c: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(key)}
 	_, _, err := o.get(false)
-	return refusal(c.to.Access, addr, err)
+	return asRefusal(c.to.Access, addr, err)
 }
 
 // optionCustom is the client option that is set if the scenario has its own zoo_cfg or jvm settings, which may make the

@@ -16,23 +16,23 @@ import (
 )
 
 const (
-	typeReconfig   = 16
-	typeClose      = -11
-	configNode     = "/zookeeper/config"
-	reconfigWithin = 3 * time.Second
+	typeReconfig    = 16
+	typeClose       = -11
+	configNode      = "/zookeeper/config"
+	reconfigTimeout = 3 * time.Second
 )
 
 // Error codes of a reconfiguration.
 const (
-	codeBadArguments code = -8
-	codeNoQuorum     code = -13
-	codeDisabled     code = -123
+	codeBadArguments replyCode = -8
+	codeNoQuorum     replyCode = -13
+	codeDisabled     replyCode = -123
 )
 
 // persistConfigScript runs before [startScript] in a cluster whose membership changes. ZooKeeper rewrites its
 // configuration file to point to the dynamic file that lists the members. The script therefore copies the configuration
 // to the data disk, and preserves that pointer across restarts.
-const keepConfig = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
+const persistConfigScript = `members=$(grep -s ^dynamicConfigFile /data/zoo.cfg); ` +
 	`{ if [ -n "$members" ]; then grep -v '^server\.' /` + configFile + `; echo "$members"; else cat /` + configFile +
 	`; fi; } >/data/zoo.new && sync /data/zoo.new && mv /data/zoo.new /data/zoo.cfg; `
 
@@ -45,23 +45,23 @@ func serverLine(n *cluster.Node) string {
 }
 
 // adminRequest sends one request to n in a new session. It returns the first buffer of the reply, and the reply's code.
-func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, code, error) {
-	ctx, cancel := context.WithTimeout(ctx, reconfigWithin)
+func adminRequest(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)) (string, replyCode, error) {
+	ctx, cancel := context.WithTimeout(ctx, reconfigTimeout)
 	defer cancel()
 	deadline, _ := ctx.Deadline()
-	c := withSession(workload.Cluster{Access: n.Access(), Connect: inside.Dialer(n)}, 0)
+	c := newSessionCaller(workload.Cluster{Access: n.Access(), Connect: inside.Dialer(n)}, 0)
 	defer c.Close()
-	f := c.begin(kind)
+	f := c.beginRequest(kind)
 	body(&f)
-	c.out = f.end()
-	f = c.begin(typeClose)
+	c.sendBuf = f.finish()
+	f = c.beginRequest(typeClose)
 	var m message
-	var answer code
-	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.end(), func(in *bufio.Reader) (err error) {
-		m, answer, err = c.answer(in, c.xid-1)
+	var answer replyCode
+	_, err := c.conns.Ask(ctx, n.Addr(clientPort), deadline, f.finish(), func(in *bufio.Reader) (err error) {
+		m, answer, err = c.readReply(in, c.xid-1)
 		return err
 	})
-	if data := m.data(); err == nil && data != nil {
+	if data := m.readBuffer(); err == nil && data != nil {
 		return *data, answer, nil
 	}
 	return "", answer, err
@@ -69,11 +69,11 @@ func operate(ctx context.Context, n *cluster.Node, kind int32, body func(*frame)
 
 // reconfigure adds the joining servers and removes the leaving ones. Either argument may be nil.
 func reconfigure(ctx context.Context, via *cluster.Node, joining, leaving *string) error {
-	_, answer, err := operate(ctx, via, typeReconfig, func(f *frame) {
-		f.data(joining)
-		f.data(leaving)
-		f.data(nil)
-		f.long(-1) // accept any current configuration version
+	_, answer, err := adminRequest(ctx, via, typeReconfig, func(f *frame) {
+		f.writeBuffer(joining)
+		f.writeBuffer(leaving)
+		f.writeBuffer(nil)
+		f.writeLong(-1) // accept any current configuration version
 	})
 	switch {
 	case err != nil:
@@ -106,9 +106,9 @@ func (t *Target) RemoveMember(ctx context.Context, via, n *cluster.Node) error {
 
 // MemberNames implements [cluster.Reconfigurable].
 func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []string, err error) {
-	config, answer, err := operate(ctx, n, typeGetData, func(f *frame) {
-		f.string(configNode)
-		f.bool(false) // do not set a watch
+	config, answer, err := adminRequest(ctx, n, typeGetData, func(f *frame) {
+		f.writeString(configNode)
+		f.writeBool(false) // do not set a watch
 	})
 	for _, p := range n.Replicas() {
 		if strings.Contains(config, serverLine(p)+":participant") {
@@ -121,22 +121,22 @@ func (t *Target) MemberNames(ctx context.Context, n *cluster.Node) (names []stri
 // Prepare implements [cluster.Upgradable]. The "home" setting selects another installation, and so another version.
 func (t *Target) Prepare(settings map[string]string) (err error) {
 	if home, ok := settings["home"]; ok {
-		t.homes[home], err = find(home)
+		t.homes[home], err = findInstallation(home)
 	}
 	return err
 }
 
 // Reset implements [cluster.Resettable].
 func (t *Target) Reset(n *cluster.Node, settings map[string]string) (map[string]string, error) {
-	t.own.Set(n.Name(), settings)
+	t.nodeSettings.Set(n.Name(), settings)
 	return settings, nil
 }
 
 // InForce implements [cluster.Resettable]. It returns the node's active settings. ZooKeeper reports tickTime and
 // syncLimit, and the JVM options are checked against the command line of the process.
 func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]string, error) {
-	config := t.own.Started(n.Name(), t.config)
-	text, err := ask(ctx, n, "conf")
+	config := t.nodeSettings.Started(n.Name(), t.config)
+	text, err := queryNode(ctx, n, "conf")
 	if err != nil {
 		return nil, err
 	}
@@ -149,5 +149,5 @@ func (t *Target) InForce(ctx context.Context, n *cluster.Node) (map[string]strin
 			config["sync_limit"] = v
 		}
 	}
-	return Kind.WithDefaults(config), n.RunsWith(t.options(config, n.Lives())...)
+	return Kind.WithDefaults(config), n.RunsWith(t.jvmOptions(config, n.Lives())...)
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // parentPath is the znode that has one child for each key.
-const parent = "/brownout"
+const parentPath = "/brownout"
 
 // optionReads is the client option that selects whether a read is preceded by a sync.
 const optionReads = "reads"
@@ -24,14 +24,14 @@ const optionReads = "reads"
 func NewDialer() *client.Dialer {
 	return &client.Dialer{
 		New: func(to workload.Cluster) (client.Caller, error) {
-			return withSession(to, sessionFor), nil
+			return newSessionCaller(to, sessionTimeout), nil
 		},
 	}
 }
 
 // newSessionCaller returns a caller that requests sessions with the given timeout.
-func withSession(to workload.Cluster, timeout time.Duration) *caller {
-	c := &caller{to: to, local: to.Options[optionReads] == readsLocal, timeout: timeout}
+func newSessionCaller(to workload.Cluster, timeout time.Duration) *caller {
+	c := &caller{to: to, localReads: to.Options[optionReads] == readsLocal, timeout: timeout}
 	c.conns = client.Conns{Connect: to.Access.Dial(to.Connect), Greet: c.greet}
 	return c
 }
@@ -39,28 +39,28 @@ func withSession(to workload.Cluster, timeout time.Duration) *caller {
 // A caller is a client with one session, which is attached to one node at a time. It implements ZooKeeper's protocol
 // directly, because a library that reconnects and resends by itself would hide the outcome of an unanswered request.
 type caller struct {
-	to      workload.Cluster
-	conns   client.Conns
-	local   bool   // reads skip the sync, and may be stale
-	at      string // the address of the node that the session is attached to
-	session session
-	xid     int32
-	out     []byte
-	timeout time.Duration // the session timeout to request
-	holder  *caller       // the caller whose session holds the latest lease; nil before the first
+	to           workload.Cluster
+	conns        client.Conns
+	localReads   bool   // reads skip the sync, and may be stale
+	attachedAddr string // the address of the node that the session is attached to
+	session      session
+	xid          int32
+	sendBuf      []byte
+	timeout      time.Duration // the session timeout to request
+	holder       *caller       // the caller whose session holds the latest lease; nil before the first
 }
 
 // A session holds the state that a client needs to resume its ZooKeeper session on another node.
 type session struct {
 	id       int64
 	password string
-	seen     int64         // the latest transaction seen; a node that is further behind rejects the session
+	lastZxid int64         // the latest transaction seen; a node that is further behind rejects the session
 	timeout  time.Duration // the timeout that the server granted
 }
 
 // sessionTimeout is the timeout that clients request for their sessions. ZooKeeper grants at most maxSessionTimeout,
 // and a client whose session has expired gets a new one.
-const sessionFor = 10 * time.Minute
+const sessionTimeout = 10 * time.Minute
 
 // Close implements [client.Caller].
 func (c *caller) Close() error {
@@ -76,45 +76,45 @@ var errExpired = errors.New("the session expired")
 // greet does the handshake on a new connection: it resumes the session or creates a new one, and then logs in.
 func (c *caller) greet(conn *client.Conn) error {
 	f := newFrame(nil)
-	f.int(0) // the protocol version
-	f.long(c.session.seen)
-	f.int(int32(c.timeout / time.Millisecond))
-	f.long(c.session.id)
-	f.string(c.session.password)
-	f.bool(false) // do not accept a read-only server
-	if _, err := conn.Write(f.end()); err != nil {
+	f.writeInt(0) // the protocol version
+	f.writeLong(c.session.lastZxid)
+	f.writeInt(int32(c.timeout / time.Millisecond))
+	f.writeLong(c.session.id)
+	f.writeString(c.session.password)
+	f.writeBool(false) // do not accept a read-only server
+	if _, err := conn.Write(f.finish()); err != nil {
 		return err
 	}
 	m, err := readMessage(conn.In)
 	if err != nil {
 		return fmt.Errorf("attach the session: %w", err)
 	}
-	m.int()
-	lives := m.int()
-	id := m.long()
-	password := m.data()
+	m.readInt()
+	timeoutMS := m.readInt()
+	id := m.readLong()
+	password := m.readBuffer()
 	switch {
 	case m.err != nil:
 		return fmt.Errorf("attach the session: %w", m.err)
-	case lives <= 0 || password == nil:
-		c.session = session{seen: c.session.seen}
+	case timeoutMS <= 0 || password == nil:
+		c.session = session{lastZxid: c.session.lastZxid}
 		return errExpired
 	}
 	c.session.id = id
 	c.session.password = *password
-	c.session.timeout = time.Duration(lives) * time.Millisecond
+	c.session.timeout = time.Duration(timeoutMS) * time.Millisecond
 	return logIn(c.to.Access, conn)
 }
 
 // Leaders implements [client.Asker]. It returns addr if that node is the leader. A follower does not report which node
 // is.
 func (c *caller) Leaders(ctx context.Context, addr string, deadline time.Time) ([]string, error) {
-	text, err := askWord(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
+	text, err := sendFourLetter(ctx, c.to.Connect, addr, "srvr", time.Until(deadline))
 	if err != nil {
 		return nil, err
 	}
-	st, err := parseServer(text)
-	if err != nil || !st.leads() {
+	st, err := parseSrvr(text)
+	if err != nil || !st.isLeader() {
 		return nil, err
 	}
 	return []string{addr}, nil
@@ -135,16 +135,16 @@ func (c *caller) Open(ctx context.Context, addr string, deadline time.Time) erro
 
 // moveTo makes addr the session's node, and closes the connection to the previous node.
 func (c *caller) moveTo(addr string) {
-	if c.at != addr {
-		c.conns.Drop(c.at)
-		c.at = addr
+	if c.attachedAddr != addr {
+		c.conns.Drop(c.attachedAddr)
+		c.attachedAddr = addr
 	}
 }
 
 // Call implements [client.Caller].
 func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req history.Request) client.Attempt {
 	c.moveTo(addr)
-	o := op{c: c, ctx: ctx, addr: addr, deadline: deadline, path: pathOf(req.Key)}
+	o := operation{c: c, ctx: ctx, addr: addr, deadline: deadline, path: znodePath(req.Key)}
 	rep, err := o.do(req)
 	if err == nil {
 		rep.Outcome = history.OK
@@ -154,11 +154,11 @@ func (c *caller) Call(ctx context.Context, addr string, deadline time.Time, req 
 }
 
 // znodePath returns the path of a key's znode.
-func pathOf(key string) string { return parent + "/=" + url.PathEscape(key) }
+func znodePath(key string) string { return parentPath + "/=" + url.PathEscape(key) }
 
 // An operation is a client operation in progress, which may take several requests. After an error, result holds its
 // outcome, and broken reports whether the node failed to respond.
-type op struct {
+type operation struct {
 	c        *caller
 	ctx      context.Context
 	addr     string
@@ -170,7 +170,7 @@ type op struct {
 
 // do sends the requests of an operation. Reads are sent first, so a failure before the first write means that the
 // operation certainly had no effect.
-func (o *op) do(req history.Request) (rep history.Reply, err error) {
+func (o *operation) do(req history.Request) (rep history.Reply, err error) {
 	if !req.Kind.KeyValue() {
 		return o.lease(req)
 	}
@@ -193,13 +193,13 @@ func (o *op) do(req history.Request) (rep history.Reply, err error) {
 		return rep, o.append(req.Value)
 	case history.Get:
 	}
-	rep.Found, _, err = o.get(!o.c.local)
+	rep.Found, _, err = o.get(!o.c.localReads)
 	return rep, err
 }
 
 // put writes the value unconditionally, and creates the znode if necessary. It sends each request only after the
 // previous one has certainly changed nothing.
-func (o *op) put(value *string) error {
+func (o *operation) put(value *string) error {
 	for {
 		code, err := o.set(value, anyVersion)
 		if err != nil || code == codeOK {
@@ -212,7 +212,7 @@ func (o *op) put(value *string) error {
 }
 
 // cas reads the key. If the value matches, it writes on condition that the version is unchanged.
-func (o *op) cas(req history.Request) (rep history.Reply, err error) {
+func (o *operation) cas(req history.Request) (rep history.Reply, err error) {
 	for synced := false; ; {
 		found, version, err := o.get(synced)
 		if err != nil {
@@ -220,7 +220,7 @@ func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 		}
 		if found == nil || *found != req.Expect {
 			// A failed comparison acts as a read, so it must be as fresh as a read.
-			if synced || o.c.local {
+			if synced || o.c.localReads {
 				rep.Found = found
 				return rep, nil
 			}
@@ -241,19 +241,19 @@ func (o *op) cas(req history.Request) (rep history.Reply, err error) {
 }
 
 // append reads the value and writes it back with suffix added. It retries if another client wrote in between.
-func (o *op) append(more string) error {
+func (o *operation) append(suffix string) error {
 	for synced := false; ; synced = true {
 		found, version, err := o.get(synced)
 		if err != nil {
 			return err
 		}
-		var code code
+		var code replyCode
 		if version == noVersion {
-			code, err = o.create(&more)
+			code, err = o.create(&suffix)
 		} else {
-			value := more
+			value := suffix
 			if found != nil {
-				value = *found + more
+				value = *found + suffix
 			}
 			code, err = o.set(&value, version)
 		}
@@ -279,26 +279,26 @@ const (
 
 // get reads the value and its version. If sync is true, the node first catches up with its leader. A node handles a
 // client's requests in order, so the sync and the read are sent together.
-func (o *op) get(sync bool) (value *string, version int32, err error) {
+func (o *operation) get(sync bool) (value *string, version int32, err error) {
 	c := o.c
-	c.out = c.out[:0]
+	c.sendBuf = c.sendBuf[:0]
 	if sync {
-		f := c.begin(typeSync)
-		f.string(o.path)
-		c.out = f.end()
+		f := c.beginRequest(typeSync)
+		f.writeString(o.path)
+		c.sendBuf = f.finish()
 	}
-	f := c.begin(typeGetData)
-	f.string(o.path)
-	f.bool(false) // do not set a watch
-	c.out = f.end()
+	f := c.beginRequest(typeGetData)
+	f.writeString(o.path)
+	f.writeBool(false) // do not set a watch
+	c.sendBuf = f.finish()
 	var m message
-	code, err := o.ask(client.Never, func(in *bufio.Reader) (code code, err error) {
+	code, err := o.roundTrip(client.Never, func(in *bufio.Reader) (code replyCode, err error) {
 		if sync {
-			if _, code, err = c.answer(in, c.xid-1); err != nil || code != codeOK {
+			if _, code, err = c.readReply(in, c.xid-1); err != nil || code != codeOK {
 				return code, errors.Join(err, asError(code))
 			}
 		}
-		m, code, err = c.answer(in, c.xid)
+		m, code, err = c.readReply(in, c.xid)
 		return code, err
 	})
 	if err != nil || code == codeNoNode {
@@ -307,9 +307,9 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 	if code != codeOK {
 		return nil, 0, o.fail(code)
 	}
-	value = m.data()
-	m.take(4 * 8) // skip the zxids and the times of creation and last modification
-	version = m.int()
+	value = m.readBuffer()
+	m.readBytes(4 * 8) // skip the zxids and the times of creation and last modification
+	version = m.readInt()
 	if m.err != nil {
 		o.result = client.Never
 		o.broken = true
@@ -319,7 +319,7 @@ func (o *op) get(sync bool) (value *string, version int32, err error) {
 }
 
 // asError converts a reply code to an error, or to nil for codeOK.
-func asError(c code) error {
+func asError(c replyCode) error {
 	if c == codeOK {
 		return nil
 	}
@@ -328,25 +328,25 @@ func asError(c code) error {
 
 // set writes the znode if it has the given version. Without an error, the code is codeOK, or else codeNoNode or
 // codeBadVersion, which mean that nothing was written.
-func (o *op) set(value *string, version int32) (code, error) {
+func (o *operation) set(value *string, version int32) (replyCode, error) {
 	c := o.c
-	c.out = c.out[:0]
-	f := c.begin(typeSetData)
-	f.string(o.path)
-	f.data(value)
-	f.int(version)
-	c.out = f.end()
-	return o.change(codeNoNode, codeBadVersion)
+	c.sendBuf = c.sendBuf[:0]
+	f := c.beginRequest(typeSetData)
+	f.writeString(o.path)
+	f.writeBuffer(value)
+	f.writeInt(version)
+	c.sendBuf = f.finish()
+	return o.sendWrite(codeNoNode, codeBadVersion)
 }
 
 // create creates the znode, and its parent if that is missing. Without an error, the code is codeOK or codeNodeExists.
-func (o *op) create(value *string) (code, error) {
+func (o *operation) create(value *string) (replyCode, error) {
 	for {
 		code, err := o.createAt(o.path, value)
 		if err != nil || code != codeNoNode {
 			return code, err
 		}
-		if _, err := o.createAt(parent, nil); err != nil {
+		if _, err := o.createAt(parentPath, nil); err != nil {
 			if o.result == client.Maybe { // only the parent may have been created, so the key is unchanged
 				o.result = client.Never
 			}
@@ -355,36 +355,36 @@ func (o *op) create(value *string) (code, error) {
 	}
 }
 
-func (o *op) createAt(path string, value *string) (code, error) {
-	o.c.out = o.c.out[:0]
+func (o *operation) createAt(path string, value *string) (replyCode, error) {
+	o.c.sendBuf = o.c.sendBuf[:0]
 	o.c.appendCreate(typeCreate, path, value, 0)
-	return o.change(codeNoNode, codeNodeExists)
+	return o.sendWrite(codeNoNode, codeNodeExists)
 }
 
 func (c *caller) appendCreate(kind int32, path string, value *string, flags int32) {
-	f := c.begin(kind)
-	f.string(path)
-	f.data(value)
+	f := c.beginRequest(kind)
+	f.writeString(path)
+	f.writeBuffer(value)
 	const all = 31 // the bit mask of all ACL permissions
-	f.int(1)
-	f.int(all)
-	f.string("world")
-	f.string("anyone")
-	f.int(flags)
-	c.out = f.end()
+	f.writeInt(1)
+	f.writeInt(all)
+	f.writeString("world")
+	f.writeString("anyone")
+	f.writeInt(flags)
+	c.sendBuf = f.finish()
 }
 
 // sendWrite sends the buffered write request and returns the reply's code. Any code other than codeOK or an expected
 // one is also returned as an error.
-func (o *op) change(known ...code) (code, error) {
-	code, err := o.ask(client.Maybe, func(in *bufio.Reader) (code, error) {
-		_, code, err := o.c.answer(in, o.c.xid)
+func (o *operation) sendWrite(expected ...replyCode) (replyCode, error) {
+	code, err := o.roundTrip(client.Maybe, func(in *bufio.Reader) (replyCode, error) {
+		_, code, err := o.c.readReply(in, o.c.xid)
 		return code, err
 	})
 	if err != nil || code == codeOK {
 		return code, err
 	}
-	for _, k := range known {
+	for _, k := range expected {
 		if code == k {
 			return code, nil
 		}
@@ -394,16 +394,16 @@ func (o *op) change(known ...code) (code, error) {
 
 // roundTrip sends the caller's buffered requests and reads the reply. ifUnanswered becomes the operation's result if
 // the requests were sent but no reply arrived.
-func (o *op) ask(sent client.Result, read func(in *bufio.Reader) (code, error)) (code code, err error) {
-	was, err := o.c.conns.Ask(o.ctx, o.addr, o.deadline, o.c.out, func(in *bufio.Reader) (err error) {
+func (o *operation) roundTrip(ifUnanswered client.Result, read func(in *bufio.Reader) (replyCode, error)) (code replyCode, err error) {
+	wasSent, err := o.c.conns.Ask(o.ctx, o.addr, o.deadline, o.c.sendBuf, func(in *bufio.Reader) (err error) {
 		code, err = read(in)
 		return err
 	})
 	if err != nil {
 		o.result = client.Never
 		o.broken = !errors.Is(err, errExpired)
-		if was {
-			o.result = sent
+		if wasSent {
+			o.result = ifUnanswered
 		}
 	}
 	return code, err
@@ -411,26 +411,26 @@ func (o *op) ask(sent client.Result, read func(in *bufio.Reader) (code, error)) 
 
 // fail sets the operation's result from an error code, and returns the code as an error. It discards an expired
 // session.
-func (o *op) fail(code code) error {
+func (o *operation) fail(code replyCode) error {
 	o.result = resultOf(code)
 	if code == codeSessionExpired {
-		o.c.session = session{seen: o.c.session.seen}
+		o.c.session = session{lastZxid: o.c.session.lastZxid}
 		o.c.conns.Drop(o.addr)
 	}
 	return codeError(code)
 }
 
 // beginRequest appends a request header to the send buffer, and returns the frame for the request's body.
-func (c *caller) begin(kind int32) frame {
+func (c *caller) beginRequest(kind int32) frame {
 	c.xid = max(1, c.xid+1) // xids below 1 are reserved
-	f := newFrame(c.out)
-	f.int(c.xid)
-	f.int(kind)
+	f := newFrame(c.sendBuf)
+	f.writeInt(c.xid)
+	f.writeInt(kind)
 	return f
 }
 
 // readReply returns the reply to the request xid. It skips late replies to earlier requests.
-func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
+func (c *caller) readReply(in *bufio.Reader, xid int32) (message, replyCode, error) {
 	for {
 		if err := client.Await(in); err != nil {
 			return message{}, 0, err
@@ -439,16 +439,16 @@ func (c *caller) answer(in *bufio.Reader, xid int32) (message, code, error) {
 		if err != nil {
 			return m, 0, err
 		}
-		got := m.int()
-		seen := m.long()
-		code := code(m.int())
+		got := m.readInt()
+		zxid := m.readLong()
+		code := replyCode(m.readInt())
 		switch {
 		case m.err != nil:
 			return m, 0, m.err
 		case got < 1 || got > xid:
 			return m, 0, fmt.Errorf("reply to request %d, want %d", got, xid)
 		}
-		c.session.seen = max(c.session.seen, seen)
+		c.session.lastZxid = max(c.session.lastZxid, zxid)
 		if got == xid {
 			return m, code, nil
 		}

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/workload"
 )
 
-const key = "k7"
+const testKey = "k7"
 
 func clusterOf(prefer, reads string, nodes ...*fakeNode) workload.Cluster {
 	to := workload.Cluster{Prefer: prefer, Options: map[string]string{optionReads: reads}}
@@ -35,13 +35,13 @@ func call(t *testing.T, c client.Caller, addr string, req history.Request) clien
 	return c.Call(t.Context(), addr, time.Now().Add(5*time.Second), req)
 }
 
-func text(s string) *string { return &s }
+func stringPtr(s string) *string { return &s }
 
-func same(a, b *string) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }
+func equalPtr(a, b *string) bool { return (a == nil) == (b == nil) && (a == nil || *a == *b) }
 
-func TestOperations(t *testing.T) {
+func TestKeyValueOperations(t *testing.T) {
 	for _, reads := range []string{readsSync, readsLocal} {
-		n := newEnsemble().node(t, "standalone")
+		n := newEnsemble().startNode(t, "standalone")
 		c := newCaller(t, clusterOf("any", reads, n))
 		for i, step := range []struct {
 			req     history.Request
@@ -53,21 +53,21 @@ func TestOperations(t *testing.T) {
 			{req: history.Request{Kind: history.Delete}},
 			{req: history.Request{Kind: history.Append, Value: "a"}},
 			{req: history.Request{Kind: history.Append, Value: "+b"}},
-			{req: history.Request{Kind: history.Get}, found: text("a+b")},
-			{req: history.Request{Kind: history.CAS, Expect: "a", Value: "c"}, found: text("a+b")},
-			{req: history.Request{Kind: history.CAS, Expect: "a+b", Value: "c"}, found: text("a+b"), swapped: true},
+			{req: history.Request{Kind: history.Get}, found: stringPtr("a+b")},
+			{req: history.Request{Kind: history.CAS, Expect: "a", Value: "c"}, found: stringPtr("a+b")},
+			{req: history.Request{Kind: history.CAS, Expect: "a+b", Value: "c"}, found: stringPtr("a+b"), swapped: true},
 			{req: history.Request{Kind: history.Put, Value: ""}},
-			{req: history.Request{Kind: history.Get}, found: text("")},
+			{req: history.Request{Kind: history.Get}, found: stringPtr("")},
 			{req: history.Request{Kind: history.Delete, Value: "gone"}},
-			{req: history.Request{Kind: history.Get}, found: text("gone")},
+			{req: history.Request{Kind: history.Get}, found: stringPtr("gone")},
 			{req: history.Request{Kind: history.Delete}},
 			{req: history.Request{Kind: history.Get}},
 			{req: history.Request{Kind: history.Append, Value: "again"}},
-			{req: history.Request{Kind: history.Get}, found: text("again")},
+			{req: history.Request{Kind: history.Get}, found: stringPtr("again")},
 		} {
-			step.req.Key = key
+			step.req.Key = testKey
 			a := call(t, c, n.addr(), step.req)
-			if a.Result != client.Answered || a.Reply.Outcome != history.OK || a.Reply.Swapped != step.swapped || !same(a.Reply.Found, step.found) {
+			if a.Result != client.Answered || a.Reply.Outcome != history.OK || a.Reply.Swapped != step.swapped || !equalPtr(a.Reply.Found, step.found) {
 				t.Errorf("reads %s, step %d %s: %+v", reads, i, step.req.Kind, a)
 			}
 		}
@@ -75,11 +75,11 @@ func TestOperations(t *testing.T) {
 }
 
 // If a request gets no reply, the outcome is unknown only if that request could have changed the key.
-func TestWhatSilenceMeans(t *testing.T) {
-	path := pathOf(key)
+func TestUnansweredRequestIsUnknownOnlyIfItWrites(t *testing.T) {
+	path := znodePath(testKey)
 	for _, tt := range []struct {
 		kind   history.Kind
-		there  bool   // whether the key starts with the value "old"
+		exists bool   // whether the key starts with the value "old"
 		silent string // the request at which the node closes the connection without a reply
 		want   client.Result
 		asked  string
@@ -88,7 +88,7 @@ func TestWhatSilenceMeans(t *testing.T) {
 		{history.Get, true, "sync " + path, client.Never, "sync"},
 		{history.Put, true, "set " + path, client.Maybe, "set"},
 		{history.Put, false, "create " + path, client.Maybe, "set create"},
-		{history.Put, false, "create " + parent, client.Never, "set create create"},
+		{history.Put, false, "create " + parentPath, client.Never, "set create create"},
 		{history.Delete, true, "set " + path, client.Maybe, "set"},
 		{history.Append, true, "get " + path, client.Never, "get"},
 		{history.Append, true, "set " + path, client.Maybe, "get set"},
@@ -97,15 +97,15 @@ func TestWhatSilenceMeans(t *testing.T) {
 		{history.CAS, true, "set " + path, client.Maybe, "get set"},
 	} {
 		e := newEnsemble()
-		if tt.silent != "create "+parent {
-			e.znodes[parent] = znode{}
+		if tt.silent != "create "+parentPath {
+			e.znodes[parentPath] = znode{}
 		}
-		if tt.there {
-			e.znodes[path] = znode{data: text("old")}
+		if tt.exists {
+			e.znodes[path] = znode{data: stringPtr("old")}
 		}
-		e.decide = func(request string) (code, bool, bool) { return 0, request == tt.silent, false }
-		n := e.node(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: tt.kind, Key: key, Expect: "old", Value: "new"})
+		e.intercept = func(request string) (replyCode, bool, bool) { return 0, request == tt.silent, false }
+		n := e.startNode(t, "standalone")
+		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: tt.kind, Key: testKey, Expect: "old", Value: "new"})
 		var asked []string
 		for _, r := range e.requests() {
 			word, _, _ := strings.Cut(r, " ")
@@ -117,9 +117,9 @@ func TestWhatSilenceMeans(t *testing.T) {
 	}
 }
 
-func TestWhatErrorsMean(t *testing.T) {
+func TestErrorCodeDeterminesWriteResult(t *testing.T) {
 	for _, tt := range []struct {
-		code code
+		code replyCode
 		want client.Result
 	}{
 		{-1, client.Maybe},   // system error
@@ -137,32 +137,32 @@ func TestWhatErrorsMean(t *testing.T) {
 		{-127, client.Never},
 	} {
 		e := newEnsemble()
-		e.decide = func(string) (code, bool, bool) { return tt.code, false, true }
-		n := e.node(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: history.Put, Key: key, Value: "v"})
+		e.intercept = func(string) (replyCode, bool, bool) { return tt.code, false, true }
+		n := e.startNode(t, "standalone")
+		a := call(t, newCaller(t, clusterOf("any", readsSync, n)), n.addr(), history.Request{Kind: history.Put, Key: testKey, Value: "v"})
 		if a.Result != tt.want || a.Err == nil || a.Broken {
 			t.Errorf("error %d: %+v, want %v", tt.code, a, tt.want)
 		}
 	}
 }
 
-func TestSomebodyElseIsFaster(t *testing.T) {
+func TestAppendAndCASRetryAfterConcurrentWrite(t *testing.T) {
 	for _, kind := range []history.Kind{history.Append, history.CAS} {
 		e := newEnsemble()
-		e.znodes[parent], e.znodes[pathOf(key)] = znode{}, znode{data: text("old")}
+		e.znodes[parentPath], e.znodes[znodePath(testKey)] = znode{}, znode{data: stringPtr("old")}
 		sets := 0
-		e.decide = func(request string) (code, bool, bool) {
+		e.intercept = func(request string) (replyCode, bool, bool) {
 			if strings.HasPrefix(request, "set ") {
 				if sets++; sets == 1 {
 					// another client rewrote the same value
-					e.znodes[pathOf(key)] = znode{data: text("old"), version: 5}
+					e.znodes[znodePath(testKey)] = znode{data: stringPtr("old"), version: 5}
 				}
 			}
 			return 0, false, false
 		}
-		n := e.node(t, "standalone")
-		a := call(t, newCaller(t, clusterOf("any", readsLocal, n)), n.addr(), history.Request{Kind: kind, Key: key, Expect: "old", Value: "+new"})
-		if now := e.znodes[pathOf(key)]; a.Result != client.Answered || now.version != 6 || sets != 2 {
+		n := e.startNode(t, "standalone")
+		a := call(t, newCaller(t, clusterOf("any", readsLocal, n)), n.addr(), history.Request{Kind: kind, Key: testKey, Expect: "old", Value: "+new"})
+		if now := e.znodes[znodePath(testKey)]; a.Result != client.Answered || now.version != 6 || sets != 2 {
 			t.Errorf("%s: %+v after %d tries, version %d", kind, a, sets, now.version)
 		}
 	}
@@ -170,9 +170,9 @@ func TestSomebodyElseIsFaster(t *testing.T) {
 
 // After a node dies, the client resumes its session on the next node. It gets a new session only if the old one has
 // expired.
-func TestSessionOutlivesItsNode(t *testing.T) {
+func TestSessionResumesOnAnotherNodeUnlessExpired(t *testing.T) {
 	e := newEnsemble()
-	n1, n2 := e.node(t, "follower"), e.node(t, "follower")
+	n1, n2 := e.startNode(t, "follower"), e.startNode(t, "follower")
 	c, err := NewDialer().Dial(t.Context(), clusterOf("any", readsSync, n1, n2))
 	if err != nil {
 		t.Fatal(err)
@@ -180,7 +180,7 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 	defer c.Close()
 	do := func(kind history.Kind, node string, sessions int) {
 		t.Helper()
-		rep := c.Do(t.Context(), history.Request{Kind: kind, Key: key, Value: "v"})
+		rep := c.Do(t.Context(), history.Request{Kind: kind, Key: testKey, Value: "v"})
 		if rep.Outcome != history.OK || rep.Node != node || len(e.sessions) != sessions {
 			t.Errorf("%+v, %d sessions; want %s and %d", rep, len(e.sessions), node, sessions)
 		}
@@ -201,14 +201,14 @@ func TestSessionOutlivesItsNode(t *testing.T) {
 
 func TestClientsFindTheLeader(t *testing.T) {
 	e := newEnsemble()
-	nodes := []*fakeNode{e.node(t, "follower"), e.node(t, "follower"), e.node(t, "leader")}
+	nodes := []*fakeNode{e.startNode(t, "follower"), e.startNode(t, "follower"), e.startNode(t, "leader")}
 	c, err := NewDialer().Dial(t.Context(), clusterOf("leader", readsSync, nodes...))
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer c.Close()
 	put := func() string {
-		return c.Do(t.Context(), history.Request{Kind: history.Put, Key: key, Value: "v"}).Node
+		return c.Do(t.Context(), history.Request{Kind: history.Put, Key: testKey, Value: "v"}).Node
 	}
 	if node := put(); node != "n3" {
 		t.Errorf("the first put went to %q, the leader is n3", node)

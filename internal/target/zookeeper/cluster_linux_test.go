@@ -15,9 +15,9 @@ func TestMain(m *testing.M) { targettest.Main(m, Kind.Name, NewDialer()) }
 
 // The leader of a real ensemble is killed under load. The clients' history must be linearizable, and every node must
 // report metrics from its GC log.
-func TestExternalEnsembleLosesItsLeader(t *testing.T) {
+func TestExternalEnsembleStaysConsistentWhenLeaderIsKilled(t *testing.T) {
 	t.Parallel()
-	needs.Host(t, needs.Root, installed)
+	needs.Host(t, needs.Root, zookeeperInstalled)
 	opened, err := Open(plan.Target{Config: map[string]string{"heap": "67108864", "gc": "serial"}}, "")
 	if err != nil {
 		t.Fatal(err)

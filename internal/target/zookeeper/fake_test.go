@@ -27,10 +27,10 @@ type ensemble struct {
 	znodes   map[string]znode
 	sessions map[int64]bool
 	zxid     int64
-	asked    []string // the requests received, such as "set /path"
+	received []string // the requests received, such as "set /path"
 	// intercept, if set, may override the handling of a request. If silent is true, the node closes the connection
 	// without a reply. Otherwise, if ok is true, it replies with the code c.
-	decide func(request string) (c code, silent, ok bool)
+	intercept func(request string) (c replyCode, silent, ok bool)
 }
 
 type znode struct {
@@ -45,10 +45,10 @@ func newEnsemble() *ensemble {
 func (e *ensemble) requests() []string {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	return append([]string(nil), e.asked...)
+	return append([]string(nil), e.received...)
 }
 
-func (e *ensemble) node(t *testing.T, mode string) *fakeNode {
+func (e *ensemble) startNode(t *testing.T, mode string) *fakeNode {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -97,12 +97,12 @@ func (n *fakeNode) serve(conn net.Conn) {
 	if err != nil {
 		return
 	}
-	m.int()
-	seen := m.long()
-	m.int()
-	id := m.long()
+	m.readInt()
+	seen := m.readLong()
+	m.readInt()
+	id := m.readLong()
 	f := newFrame(nil)
-	f.int(0)
+	f.writeInt(0)
 	n.e.mu.Lock()
 	switch {
 	case seen > n.e.zxid: // the client has seen a later transaction than this node
@@ -113,16 +113,16 @@ func (n *fakeNode) serve(conn net.Conn) {
 		n.e.sessions[id] = true
 		fallthrough
 	case n.e.sessions[id]:
-		f.int(30000)
+		f.writeInt(30000)
 	default:
-		f.int(0)
+		f.writeInt(0)
 		id = 0
 	}
 	n.e.mu.Unlock()
-	f.long(id)
-	f.string("sixteen byte pass")
-	f.bool(false)
-	if _, err := conn.Write(f.end()); err != nil || id == 0 {
+	f.writeLong(id)
+	f.writeString("sixteen byte pass")
+	f.writeBool(false)
+	if _, err := conn.Write(f.finish()); err != nil || id == 0 {
 		return
 	}
 	for {
@@ -143,36 +143,36 @@ func (n *fakeNode) serve(conn net.Conn) {
 func (e *ensemble) answer(m *message) []byte {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	xid, kind, path := m.int(), m.int(), *m.data()
+	xid, kind, path := m.readInt(), m.readInt(), *m.readBuffer()
 	name := map[int32]string{typeCreate: "create", typeGetData: "get", typeSetData: "set", typeSync: "sync"}[kind]
 	request := name + " " + path
-	e.asked = append(e.asked, request)
-	var c code
+	e.received = append(e.received, request)
+	var c replyCode
 	silent, decided := false, false
-	if e.decide != nil {
-		c, silent, decided = e.decide(request)
+	if e.intercept != nil {
+		c, silent, decided = e.intercept(request)
 	}
-	z, there := e.znodes[path]
+	z, exists := e.znodes[path]
 	switch {
 	case silent:
 		return nil
 	case decided:
 	case kind == typeCreate:
-		_, above := e.znodes[path[:strings.LastIndex(path, "/")]]
+		_, parentExists := e.znodes[path[:strings.LastIndex(path, "/")]]
 		switch {
-		case there:
+		case exists:
 			c = codeNodeExists
-		case path != parent && !above:
+		case path != parentPath && !parentExists:
 			c = codeNoNode
 		default:
-			e.znodes[path] = znode{data: m.data()}
+			e.znodes[path] = znode{data: m.readBuffer()}
 			e.zxid++
 		}
 	case kind == typeSync:
-	case !there:
+	case !exists:
 		c = codeNoNode
 	case kind == typeSetData:
-		data, version := m.data(), m.int()
+		data, version := m.readBuffer(), m.readInt()
 		if version != anyVersion && version != z.version {
 			c = codeBadVersion
 			break
@@ -181,30 +181,30 @@ func (e *ensemble) answer(m *message) []byte {
 		e.zxid++
 	}
 	f := newFrame(nil)
-	f.int(xid)
-	f.long(e.zxid)
-	f.int(int32(c))
+	f.writeInt(xid)
+	f.writeLong(e.zxid)
+	f.writeInt(int32(c))
 	if kind == typeGetData && c == codeOK {
-		f.data(z.data)
+		f.writeBuffer(z.data)
 		for range 4 {
-			f.long(0)
+			f.writeLong(0)
 		}
-		f.int(z.version)
+		f.writeInt(z.version)
 	}
-	return f.end()
+	return f.finish()
 }
 
-func TestFourLetterWords(t *testing.T) {
-	n := newEnsemble().node(t, "leader")
-	text, err := askWord(t.Context(), nil, n.addr(), "srvr", time.Second)
+func TestSendFourLetterCommand(t *testing.T) {
+	n := newEnsemble().startNode(t, "leader")
+	text, err := sendFourLetter(t.Context(), nil, n.addr(), "srvr", time.Second)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if s, err := parseServer(text); err != nil || !s.leads() || s.zxid != 1<<32+7 {
+	if s, err := parseSrvr(text); err != nil || !s.isLeader() || s.zxid != 1<<32+7 {
 		t.Errorf("%+v, %v", s, err)
 	}
 	n.kill()
-	if _, err := askWord(t.Context(), nil, n.addr(), "srvr", time.Second); err == nil {
+	if _, err := sendFourLetter(t.Context(), nil, n.addr(), "srvr", time.Second); err == nil {
 		t.Error("a dead node answered")
 	}
 }

@@ -15,12 +15,12 @@ import (
 // text, and then closes the connection.
 
 // maxFourLetterReply limits the size of the reply to a four-letter command. Real replies are far smaller.
-const longestWords = 1 << 20
+const maxFourLetterReply = 1 << 20
 
 // sendFourLetter sends a four-letter command to a node and returns the reply. If connect is nil, it uses the default
 // dialer.
-func askWord(ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, within time.Duration) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, within)
+func sendFourLetter(ctx context.Context, connect func(ctx context.Context, network, addr string) (net.Conn, error), addr, word string, timeout time.Duration) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	if connect == nil {
 		connect = new(net.Dialer).DialContext
@@ -34,7 +34,7 @@ func askWord(ctx context.Context, connect func(ctx context.Context, network, add
 	if _, err := io.WriteString(conn, word); err != nil {
 		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
-	b, err := io.ReadAll(io.LimitReader(conn, longestWords))
+	b, err := io.ReadAll(io.LimitReader(conn, maxFourLetterReply))
 	if err != nil && len(b) == 0 {
 		return "", fmt.Errorf("query %s with %s: %w", addr, word, err)
 	}
@@ -52,13 +52,13 @@ type server struct {
 	znodes            float64
 }
 
-func (s server) leads() bool { return s.mode == "leader" || s.mode == "standalone" }
+func (s server) isLeader() bool { return s.mode == "leader" || s.mode == "standalone" }
 
 // errNotServing means that a node is looking for a leader, or is catching up with it.
 var errNotServing = errors.New("not currently serving requests")
 
 // parseSrvr parses the reply to the srvr command.
-func parseServer(text string) (s server, err error) {
+func parseSrvr(text string) (s server, err error) {
 	if strings.HasPrefix(text, "This ZooKeeper instance is not currently serving requests") {
 		return s, errNotServing
 	}
@@ -78,11 +78,11 @@ func parseServer(text string) (s server, err error) {
 			s.zxid, err = strconv.ParseUint(strings.TrimPrefix(value, "0x"), 16, 64)
 		case "Latency min/avg/max":
 			_, value, _ = strings.Cut(value, "/")
-			var most string
-			value, most, _ = strings.Cut(value, "/")
+			var maxText string
+			value, maxText, _ = strings.Cut(value, "/")
 			number(&s.latencyAvg)
 			if err == nil {
-				value = most
+				value = maxText
 				number(&s.latencyMax)
 			}
 		case "Received":
@@ -109,7 +109,7 @@ func parseServer(text string) (s server, err error) {
 
 // parseMntr parses the reply to the mntr command, which has a name and a value on each line. It skips values that are
 // not numbers.
-func parseMonitor(text string) map[string]float64 {
+func parseMntr(text string) map[string]float64 {
 	v := map[string]float64{}
 	for line := range strings.Lines(text) {
 		name, value, ok := strings.Cut(strings.TrimSpace(line), "\t")

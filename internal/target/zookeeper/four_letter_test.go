@@ -6,7 +6,7 @@ import (
 )
 
 // srvrReply is a reply of ZooKeeper 3.8.0 to the srvr command.
-const srvr = `Zookeeper version: 3.8.0-${mvngit.commit.id}, built on 2024-12-29 17:54 UTC
+const srvrReply = `Zookeeper version: 3.8.0-${mvngit.commit.id}, built on 2024-12-29 17:54 UTC
 Latency min/avg/max: 0/1.25/31
 Received: 905
 Sent: 1205
@@ -17,32 +17,32 @@ Mode: follower
 Node count: 5
 `
 
-func TestParseServer(t *testing.T) {
+func TestParseSrvr(t *testing.T) {
 	want := server{mode: "follower", zxid: 2<<32 + 16, latencyAvg: 1.25, latencyMax: 31, received: 905, sent: 1205, clients: 3, requests: 2, znodes: 5}
-	if got, err := parseServer(srvr); err != nil || got != want {
+	if got, err := parseSrvr(srvrReply); err != nil || got != want {
 		t.Errorf("%+v, %v", got, err)
 	}
-	if _, err := parseServer("This ZooKeeper instance is not currently serving requests\n"); !errors.Is(err, errNotServing) {
+	if _, err := parseSrvr("This ZooKeeper instance is not currently serving requests\n"); !errors.Is(err, errNotServing) {
 		t.Errorf("of a node without a leader: %v", err)
 	}
 	for _, bad := range []string{"", "srvr is not executed because it is not in the whitelist.\n", "Mode: leader\n", "Zxid: 0x1\n", "Mode: leader\nZxid: 0xg\n", "Mode: leader\nZxid: 0x1\nSent: many\n"} {
-		if s, err := parseServer(bad); err == nil {
+		if s, err := parseSrvr(bad); err == nil {
 			t.Errorf("%q was read as %+v", bad, s)
 		}
 	}
 }
 
 func FuzzServer(f *testing.F) {
-	f.Add(srvr)
+	f.Add(srvrReply)
 	f.Fuzz(func(t *testing.T, text string) {
-		if s, err := parseServer(text); err == nil && s.mode == "" {
+		if s, err := parseSrvr(text); err == nil && s.mode == "" {
 			t.Errorf("%q has no mode: %+v", text, s)
 		}
 	})
 }
 
-func TestParseMonitor(t *testing.T) {
-	v := parseMonitor("zk_version\t3.8.0\nzk_server_state\tleader\nzk_avg_latency\t0.5\nzk_cnt_readlatency\t12\n")
+func TestParseMntr(t *testing.T) {
+	v := parseMntr("zk_version\t3.8.0\nzk_server_state\tleader\nzk_avg_latency\t0.5\nzk_cnt_readlatency\t12\n")
 	if len(v) != 2 || v["zk_avg_latency"] != 0.5 || v["zk_cnt_readlatency"] != 12 {
 		t.Errorf("%v", v)
 	}

@@ -12,32 +12,32 @@ import (
 // A gcLog accumulates statistics from the log that a JVM writes with -Xlog:gc*,safepoint. The log can be fed to it
 // incrementally.
 type gcLog struct {
-	rest []byte // the last line, while it is incomplete
+	partialLine []byte // the last line, while it is incomplete
 
-	collector, others stops            // stop-the-world pauses for GC, and for any other reason
-	kinds             map[string]*stop // GC pauses by kind; see pauseKind
-	stalls            stop             // waits of individual threads for free memory
-	collections       int64
-	before, after     int64 // heap bytes in use before and after the latest collection
-	allocated         int64 // the total bytes allocated between collections
+	gcPauses, otherPauses pauseStats             // stop-the-world pauses for GC, and for any other reason
+	pausesByKind          map[string]*pauseTotal // GC pauses by kind; see pauseKind
+	allocationStalls      pauseTotal             // waits of individual threads for free memory
+	collections           int64
+	heapBefore, heapAfter int64 // heap bytes in use before and after the latest collection
+	allocated             int64 // the total bytes allocated between collections
 }
 
 // A pauseTotal holds the number of pauses and their total duration in nanoseconds.
-type stop struct{ count, ns int64 }
+type pauseTotal struct{ count, ns int64 }
 
-func (s *stop) add(ns int64) {
+func (s *pauseTotal) add(ns int64) {
 	s.count++
 	s.ns += ns
 }
 
 // A pauseStats is a pauseTotal with a histogram of the pauses' lengths.
-type stops struct {
-	stop
+type pauseStats struct {
+	pauseTotal
 	lengths stats.Hist
 }
 
 // maxLogLineBytes limits how much of an incomplete line is buffered. Real lines are far shorter.
-const longestLine = 64 << 10
+const maxLogLineBytes = 64 << 10
 
 // Write parses the next part of the log. b need not end at a line boundary.
 func (l *gcLog) Write(b []byte) (int, error) {
@@ -45,16 +45,16 @@ func (l *gcLog) Write(b []byte) (int, error) {
 	for {
 		line, more, whole := bytes.Cut(b, []byte("\n"))
 		if !whole {
-			if len(l.rest)+len(b) <= longestLine { // a longer line cannot be from a GC log, so drop the excess
-				l.rest = append(l.rest, b...)
+			if len(l.partialLine)+len(b) <= maxLogLineBytes { // a longer line cannot be from a GC log, so drop the excess
+				l.partialLine = append(l.partialLine, b...)
 			}
 			return n, nil
 		}
-		if len(l.rest) > 0 {
-			line = append(l.rest, line...)
+		if len(l.partialLine) > 0 {
+			line = append(l.partialLine, line...)
 		}
-		l.line(string(line))
-		l.rest = l.rest[:0]
+		l.parseLine(string(line))
+		l.partialLine = l.partialLine[:0]
 		b = more
 	}
 }
@@ -66,12 +66,12 @@ var (
 	heapLine      = regexp.MustCompile(`^GC\(\d+\) (Pause Young|Pause Full|Garbage Collection|Major Collection|Minor Collection) .*?(\d+)([KMG])(?:\(\d+%\))?->(\d+)([KMG])\(`)
 	stallLine     = regexp.MustCompile(`^(?:GC\(\d+\) )?Allocation Stall \(.*\) (\d+\.\d+)ms$`)
 	// gcOperationPattern matches the names of the JVM's safepoint operations that belong to the garbage collector.
-	collectorStop = regexp.MustCompile(`^(G1|[XZ][A-Z]|Shenandoah)|Collect|GC`)
+	gcOperationPattern = regexp.MustCompile(`^(G1|[XZ][A-Z]|Shenandoah)|Collect|GC`)
 )
 
 // parseLine adds one line of the log to the statistics.
-func (l *gcLog) line(line string) {
-	head, text, ok := cutHead(line)
+func (l *gcLog) parseLine(line string) {
+	head, text, ok := cutDecorations(line)
 	if !ok {
 		return
 	}
@@ -80,9 +80,9 @@ func (l *gcLog) line(line string) {
 		if err != nil {
 			return
 		}
-		to := &l.others
-		if collectorStop.MatchString(m[1]) {
-			to = &l.collector
+		to := &l.otherPauses
+		if gcOperationPattern.MatchString(m[1]) {
+			to = &l.gcPauses
 		}
 		to.add(ns)
 		to.lengths.Record(ns)
@@ -92,31 +92,31 @@ func (l *gcLog) line(line string) {
 		return
 	}
 	if m := stallLine.FindStringSubmatch(text); m != nil {
-		l.stalls.add(milliseconds(m[1]))
+		l.allocationStalls.add(millisToNanos(m[1]))
 		return
 	}
 	if m := pauseLine.FindStringSubmatch(text); m != nil {
 		kind := pauseKind(m[1])
-		if l.kinds == nil {
-			l.kinds = map[string]*stop{}
+		if l.pausesByKind == nil {
+			l.pausesByKind = map[string]*pauseTotal{}
 		}
-		if l.kinds[kind] == nil {
-			l.kinds[kind] = &stop{}
+		if l.pausesByKind[kind] == nil {
+			l.pausesByKind[kind] = &pauseTotal{}
 		}
-		l.kinds[kind].add(milliseconds(m[2]))
+		l.pausesByKind[kind].add(millisToNanos(m[2]))
 	}
 	if m := heapLine.FindStringSubmatch(text); m != nil {
-		before := memory(m[2], m[3])
-		after := memory(m[4], m[5])
-		l.allocated += max(0, before-l.after)
-		l.before = before
-		l.after = after
+		before := parseHeapSize(m[2], m[3])
+		after := parseHeapSize(m[4], m[5])
+		l.allocated += max(0, before-l.heapAfter)
+		l.heapBefore = before
+		l.heapAfter = after
 		l.collections++
 	}
 }
 
 // cutDecorations splits a line such as "[1.234s][gc,phases ] text" into its bracketed prefix and its text.
-func cutHead(line string) (head, text string, ok bool) {
+func cutDecorations(line string) (head, text string, ok bool) {
 	rest := line
 	for strings.HasPrefix(rest, "[") {
 		_, after, closed := strings.Cut(rest, "]")
@@ -148,7 +148,7 @@ func pauseKind(words string) string {
 
 // millisToNanos parses a decimal number of milliseconds and returns nanoseconds. It returns 0 for an invalid or
 // implausibly large number.
-func milliseconds(text string) int64 {
+func millisToNanos(text string) int64 {
 	ms, err := strconv.ParseFloat(text, 64)
 	if err != nil || ms > 1e9 {
 		return 0
@@ -157,7 +157,7 @@ func milliseconds(text string) int64 {
 }
 
 // parseHeapSize converts a size such as 44M, given as number and unit, to bytes.
-func memory(number, unit string) int64 {
+func parseHeapSize(number, unit string) int64 {
 	n, err := strconv.ParseInt(number, 10, 64)
 	if err != nil || n > 1<<30 {
 		return 0

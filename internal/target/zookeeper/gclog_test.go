@@ -9,12 +9,12 @@ import (
 )
 
 // summary formats all statistics of the log as one line.
-func (l *gcLog) sum() string {
+func (l *gcLog) summary() string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "%d collections, heap %dM->%dM, %dM allocated; collector %v, longest %d; others %v; stalls %v",
-		l.collections, l.before>>20, l.after>>20, l.allocated>>20, l.collector.stop, l.collector.lengths.Max(), l.others.stop, l.stalls)
+		l.collections, l.heapBefore>>20, l.heapAfter>>20, l.allocated>>20, l.gcPauses.pauseTotal, l.gcPauses.lengths.Max(), l.otherPauses.pauseTotal, l.allocationStalls)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {
-		if s := l.kinds[kind]; s != nil {
+		if s := l.pausesByKind[kind]; s != nil {
 			fmt.Fprintf(&b, "; %s %v", kind, *s)
 		}
 	}
@@ -22,7 +22,7 @@ func (l *gcLog) sum() string {
 }
 
 // The test data are logs of Java 17, shortened to a few collections.
-func TestLogsOfAllCollectors(t *testing.T) {
+func TestGCLogParsesSerialG1AndZGC(t *testing.T) {
 	for _, tt := range []struct{ file, want string }{
 		{"gc-serial.log", "2 collections, heap 45M->44M, 55M allocated; collector {2 844065969}, longest 578818346; others {0 0}; stalls {0 0}; gc_young {1 265164000}; gc_full {1 573114000}"},
 		{"gc-g1.log", "2 collections, heap 27M->27M, 27M allocated; collector {4 448445483}, longest 340150109; others {0 0}; stalls {0 0}; gc_young {2 433642000}; gc_mark {2 2731000}"},
@@ -33,13 +33,13 @@ func TestLogsOfAllCollectors(t *testing.T) {
 			t.Fatal(err)
 		}
 		var l gcLog
-		if _, err := l.Write(b); err != nil || l.sum() != tt.want {
-			t.Errorf("%s: %v\n have %s\n want %s", tt.file, err, l.sum(), tt.want)
+		if _, err := l.Write(b); err != nil || l.summary() != tt.want {
+			t.Errorf("%s: %v\n have %s\n want %s", tt.file, err, l.summary(), tt.want)
 		}
 	}
 }
 
-func TestLinesOfTheLog(t *testing.T) {
+func TestGCLogParsesIndividualLines(t *testing.T) {
 	for _, tt := range []struct{ line, want string }{
 		{`[0.1s][safepoint] Safepoint "ICBufferFull", Time since last: 1 ns, Reaching safepoint: 2 ns, Cleanup: 3 ns, At safepoint: 4 ns, Total: 9 ns`, "others {1 9}"},
 		{`[0.1s][safepoint] Safepoint "Cleanup", Time since last: 1 ns, Reaching safepoint: 2 ns, At safepoint: 4 ns, Leaving safepoint: 1 ns, Total: 7 ns, Threads: 0 runnable, 12 total`, "others {1 7}"},
@@ -54,8 +54,8 @@ func TestLinesOfTheLog(t *testing.T) {
 	} {
 		var l gcLog
 		_, _ = l.Write([]byte(tt.line + "\n"))
-		if !strings.Contains(l.sum(), tt.want) {
-			t.Errorf("%s\n gives %s\n  want %s", tt.line, l.sum(), tt.want)
+		if !strings.Contains(l.summary(), tt.want) {
+			t.Errorf("%s\n gives %s\n  want %s", tt.line, l.summary(), tt.want)
 		}
 	}
 }
@@ -72,7 +72,7 @@ func FuzzLogInParts(f *testing.F) {
 	}
 	f.Add([]byte("[1s][gc] Allocation Stall (x) 1.0ms\n"), uint16(20))
 	f.Fuzz(func(t *testing.T, b []byte, at uint16) {
-		if len(b) > longestLine {
+		if len(b) > maxLogLineBytes {
 			return
 		}
 		cut := min(int(at), len(b))
@@ -81,11 +81,11 @@ func FuzzLogInParts(f *testing.F) {
 		_, _ = parts.Write(b[:cut])
 		between := parts
 		_, _ = parts.Write(b[cut:])
-		if whole.sum() != parts.sum() {
-			t.Errorf("whole: %s\nin parts: %s", whole.sum(), parts.sum())
+		if whole.summary() != parts.summary() {
+			t.Errorf("whole: %s\nin parts: %s", whole.summary(), parts.summary())
 		}
-		if parts.collector.ns < between.collector.ns || parts.others.ns < between.others.ns || parts.allocated < between.allocated || parts.stalls.ns < between.stalls.ns || between.allocated < 0 {
-			t.Errorf("a total runs backwards: %s, then %s", between.sum(), parts.sum())
+		if parts.gcPauses.ns < between.gcPauses.ns || parts.otherPauses.ns < between.otherPauses.ns || parts.allocated < between.allocated || parts.allocationStalls.ns < between.allocationStalls.ns || between.allocated < 0 {
+			t.Errorf("a total runs backwards: %s, then %s", between.summary(), parts.summary())
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 	"brownout/internal/target/kind"
 )
 
-var noSync = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync\s*=\s*no\b`) })
+var noForceSyncPattern = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`forceSync\s*=\s*no\b`) })
 
 // guarantees returns what the section "Consistency Guarantees" of ZooKeeper Internals promises for these settings.
 func guarantees(config map[string]string, nodes int) run.Guarantees {
@@ -25,7 +25,7 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 			"even after sync, which does not contact a quorum")
 	}
 	g.Lease = new(kind.Promised("ZooKeeper keeps an ephemeral znode until its session is closed or times out"))
-	if noSync().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
+	if noForceSyncPattern().MatchString(config["zoo_cfg"] + "\n" + config["jvm"]) {
 		g.Durability = kind.Promised("ZooKeeper with forceSync=no may lose writes when a node loses power",
 			kind.PowerCuts...)
 		g.Lease = new(g.Durability)
@@ -36,5 +36,5 @@ func guarantees(config map[string]string, nodes int) run.Guarantees {
 // failover returns the time allowed for electing a new leader: twice the timeout after which a follower and its leader
 // disconnect.
 func failover(config map[string]string) time.Duration {
-	return 2 * time.Duration(number(config, "sync_limit")) * kind.Duration(config, "tick_time")
+	return 2 * time.Duration(settingInt(config, "sync_limit")) * kind.Duration(config, "tick_time")
 }

@@ -13,35 +13,35 @@ import (
 )
 
 // An installation is a ZooKeeper on this host, together with the Java that runs it.
-type program struct {
-	java    string // the path of the java binary
-	classes string // the Java class path
-	jar     string // the path of ZooKeeper's own jar
-	version string
+type installation struct {
+	java      string // the path of the java binary
+	classPath string // the Java class path
+	jar       string // the path of ZooKeeper's own jar
+	version   string
 }
 
 // minJavaVersion is the oldest Java that has every feature that jvm/Garbage.java uses.
-const leastJava = 17
+const minJavaVersion = 17
 
 // debianJarDir is where Debian's packages install their jars.
-const packageJars = "/usr/share/java"
+const debianJarDir = "/usr/share/java"
 
-func missing(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
+func missingError(what, remedy string) error { return kind.Missing("%s: %s", what, remedy) }
 
 // findInstallation finds ZooKeeper in the directory home, or the host's package if home is "".
-func find(home string) (program, error) {
-	var p program
+func findInstallation(home string) (installation, error) {
+	var p installation
 	var err error
 	if p.java, err = findJava(); err != nil {
 		return p, err
 	}
-	dir := packageJars
-	classes := packageJars + "/zookeeper.jar:" + packageJars + "/slf4j-simple.jar:" +
+	dir := debianJarDir
+	classes := debianJarDir + "/zookeeper.jar:" + debianJarDir + "/slf4j-simple.jar:" +
 		// Netty is needed for TLS
-		packageJars + "/netty-codec.jar:" + packageJars + "/netty-transport-native-unix-common.jar"
+		debianJarDir + "/netty-codec.jar:" + debianJarDir + "/netty-transport-native-unix-common.jar"
 	if home != "" {
-		if !shown(home) {
-			return p, missing("nodes cannot access "+home, "move it under /opt")
+		if !visibleToNodes(home) {
+			return p, missingError("nodes cannot access "+home, "move it under /opt")
 		}
 		dir = filepath.Join(home, "lib")
 		classes = filepath.Join(home, "lib", "*")
@@ -49,17 +49,17 @@ func find(home string) (program, error) {
 	jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")) // Glob fails only for a malformed pattern
 	switch {
 	case len(jars) != 1 && home != "":
-		return p, missing(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
+		return p, missingError(fmt.Sprintf("%s has %d files zookeeper-VERSION.jar, not one", dir, len(jars)),
 			"set home to an unpacked apache-zookeeper-VERSION-bin archive")
 	case len(jars) == 0:
-		return p, missing("ZooKeeper is not installed",
+		return p, missingError("ZooKeeper is not installed",
 			"apt-get install zookeeper, or unpack Apache's archive under /opt and set target.config.home")
 	}
 	p.jar = jars[len(jars)-1]
-	p.classes = classes
+	p.classPath = classes
 	p.version = versionOf(p.jar)
-	if major, minor := numbers(p.version); major < 3 || major == 3 && minor < 8 {
-		return p, missing("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
+	if major, minor := majorMinor(p.version); major < 3 || major == 3 && minor < 8 {
+		return p, missingError("ZooKeeper "+p.version+" is too old", "3.8 or later is required")
 	}
 	return p, nil
 }
@@ -69,27 +69,27 @@ func findJava() (string, error) {
 	const install = "apt-get install default-jre-headless"
 	path, err := exec.LookPath("java")
 	if err != nil {
-		return "", missing("ZooKeeper needs Java, which is not installed", install)
+		return "", missingError("ZooKeeper needs Java, which is not installed", install)
 	}
 	if path, err = filepath.EvalSymlinks(path); err != nil {
 		return "", fmt.Errorf("find Java: %w", err)
 	}
-	if !shown(path) {
-		return "", missing("nodes cannot access "+path, "put a java under /usr or /opt first in the PATH")
+	if !visibleToNodes(path) {
+		return "", missingError("nodes cannot access "+path, "put a java under /usr or /opt first in the PATH")
 	}
 	release, err := os.ReadFile(filepath.Join(filepath.Dir(path), "../release"))
 	if err != nil {
-		return "", missing(path+" has no release file with its version", install)
+		return "", missingError(path+" has no release file with its version", install)
 	}
 	version := javaVersion(string(release))
-	if major, _ := numbers(version); major < leastJava {
-		return "", missing(fmt.Sprintf("Java %s is too old, %d is needed", version, leastJava), install)
+	if major, _ := majorMinor(version); major < minJavaVersion {
+		return "", missingError(fmt.Sprintf("Java %s is too old, %d is needed", version, minJavaVersion), install)
 	}
 	return path, nil
 }
 
 // visibleToNodes reports whether a host path is accessible from inside the nodes.
-func shown(path string) bool {
+func visibleToNodes(path string) bool {
 	return strings.HasPrefix(path, "/usr/") || strings.HasPrefix(path, "/opt/") || strings.HasPrefix(path, "/nix/")
 }
 
@@ -109,7 +109,7 @@ func versionOf(jar string) string {
 }
 
 // majorMinor returns the first two numbers of a version. A missing or invalid number is 0.
-func numbers(version string) (major, minor int) {
+func majorMinor(version string) (major, minor int) {
 	parts := strings.SplitN(version, ".", 3)
 	major, _ = strconv.Atoi(parts[0])
 	if len(parts) > 1 {

@@ -20,9 +20,9 @@ type frame struct {
 // newFrame starts a message at the end of b.
 func newFrame(b []byte) frame { return frame{b: append(b, 0, 0, 0, 0), start: len(b)} }
 
-func (f *frame) int(v int32)  { f.b = binary.BigEndian.AppendUint32(f.b, uint32(v)) }
-func (f *frame) long(v int64) { f.b = binary.BigEndian.AppendUint64(f.b, uint64(v)) }
-func (f *frame) bool(v bool) {
+func (f *frame) writeInt(v int32)  { f.b = binary.BigEndian.AppendUint32(f.b, uint32(v)) }
+func (f *frame) writeLong(v int64) { f.b = binary.BigEndian.AppendUint64(f.b, uint64(v)) }
+func (f *frame) writeBool(v bool) {
 	if v {
 		f.b = append(f.b, 1)
 		return
@@ -30,31 +30,31 @@ func (f *frame) bool(v bool) {
 	f.b = append(f.b, 0)
 }
 
-func (f *frame) string(s string) {
-	f.int(int32(len(s)))
+func (f *frame) writeString(s string) {
+	f.writeInt(int32(len(s)))
 	f.b = append(f.b, s...)
 }
 
 // writeBuffer appends a buffer, or a null buffer if s is nil.
-func (f *frame) data(s *string) {
+func (f *frame) writeBuffer(s *string) {
 	if s == nil {
-		f.int(-1)
+		f.writeInt(-1)
 		return
 	}
-	f.string(*s)
+	f.writeString(*s)
 }
 
 // finish fills in the message's length, and returns the whole buffer, including earlier messages.
-func (f *frame) end() []byte {
+func (f *frame) finish() []byte {
 	binary.BigEndian.PutUint32(f.b[f.start:], uint32(len(f.b)-f.start-4))
 	return f.b
 }
 
 // maxFrameBytes limits the size of an incoming message. It exceeds any reply that brownout's clients request.
-const longestFrame = 16 << 20
+const maxFrameBytes = 16 << 20
 
 // errTruncated means that a message ended too early.
-var errShort = errors.New("truncated message")
+var errTruncated = errors.New("truncated message")
 
 // A message is an incoming message that is being decoded. After an error, every read returns a zero value.
 type message struct {
@@ -68,17 +68,17 @@ func readMessage(in *bufio.Reader) (message, error) {
 		return message{}, err
 	}
 	n := binary.BigEndian.Uint32(head[:])
-	if n > longestFrame {
-		return message{}, fmt.Errorf("message of %d bytes exceeds %d: the peer is not ZooKeeper", n, longestFrame)
+	if n > maxFrameBytes {
+		return message{}, fmt.Errorf("message of %d bytes exceeds %d: the peer is not ZooKeeper", n, maxFrameBytes)
 	}
 	b := make([]byte, n)
 	_, err := io.ReadFull(in, b)
 	return message{b: b}, err
 }
 
-func (m *message) take(n int) []byte {
+func (m *message) readBytes(n int) []byte {
 	if m.err != nil || n < 0 || n > len(m.b) {
-		m.err = errShort
+		m.err = errTruncated
 		return nil
 	}
 	b := m.b[:n]
@@ -86,26 +86,26 @@ func (m *message) take(n int) []byte {
 	return b
 }
 
-func (m *message) int() int32 {
-	if b := m.take(4); b != nil {
+func (m *message) readInt() int32 {
+	if b := m.readBytes(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
 	}
 	return 0
 }
 
-func (m *message) long() int64 {
-	if b := m.take(8); b != nil {
+func (m *message) readLong() int64 {
+	if b := m.readBytes(8); b != nil {
 		return int64(binary.BigEndian.Uint64(b))
 	}
 	return 0
 }
 
 // readBuffer reads a buffer. It returns nil for a null buffer.
-func (m *message) data() *string {
-	n := m.int()
+func (m *message) readBuffer() *string {
+	n := m.readInt()
 	if n == -1 || m.err != nil {
 		return nil
 	}
-	s := string(m.take(int(n)))
+	s := string(m.readBytes(int(n)))
 	return &s
 }

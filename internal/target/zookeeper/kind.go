@@ -17,7 +17,7 @@ import (
 // Kind describes the Apache ZooKeeper target.
 var Kind = kind.Kind{
 	Name: "zookeeper", Doc: "Apache ZooKeeper on the JVM, with a choice of garbage collector",
-	Settings: settings, Check: check, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
+	Settings: settings, Check: checkSettings, Admin: adminPaths, Guarantees: guarantees, Failover: failover,
 	Logins:  []string{kind.UserPassword},
 	Actions: []string{plan.MemberAdd, plan.MemberRemove}, Fixed: []string{"reads"}, Workloads: []string{catalog.Lease},
 }
@@ -72,10 +72,10 @@ var settings = []kind.Setting{
 
 // reservedFields lists the zoo.cfg fields that "zoo_cfg" must not contain, because brownout sets them or they have
 // their own setting.
-var decided = []string{"dataDir", "dataLogDir", "clientPort", "clientPortAddress", "tickTime", "syncLimit", "dynamicConfigFile", "4lw.commands.whitelist"}
+var reservedFields = []string{"dataDir", "dataLogDir", "clientPort", "clientPortAddress", "tickTime", "syncLimit", "dynamicConfigFile", "4lw.commands.whitelist"}
 
 // checkSettings returns the mistakes in the garbage settings and in the extra zoo.cfg lines.
-func check(config map[string]string) (out []kind.Mistake) {
+func checkSettings(config map[string]string) (out []kind.Mistake) {
 	bad := func(setting, hint, format string, a ...any) {
 		out = append(out, kind.Mistake{Setting: setting, Msg: fmt.Sprintf(format, a...), Hint: hint})
 	}
@@ -84,13 +84,13 @@ func check(config map[string]string) (out []kind.Mistake) {
 			bad("garbage", "", "%v", err)
 		}
 	}
-	heap := number(config, "heap")
-	kept := number(config, "garbage_kept")
+	heap := settingInt(config, "heap")
+	kept := settingInt(config, "garbage_kept")
 	if kept > heap/2 {
 		bad("garbage_kept", "increase heap", "%s is more than half of the heap of %s", quantity.Size(kept),
 			quantity.Size(heap))
 	}
-	if kept > 0 && garbage(config) == 0 {
+	if kept > 0 && garbageRate(config) == 0 {
 		bad("garbage_kept", "add garbage: 50MiB/s", "garbage_kept has no effect without garbage")
 	}
 	for line := range strings.Lines(config["zoo_cfg"]) {
@@ -100,7 +100,7 @@ func check(config map[string]string) (out []kind.Mistake) {
 		case name == "" || strings.HasPrefix(name, "#"):
 		case !ok:
 			bad("zoo_cfg", "write NAME=VALUE", "%q is not a valid zoo.cfg line", name)
-		case slices.Contains(decided, name) || strings.HasPrefix(name, "server."):
+		case slices.Contains(reservedFields, name) || strings.HasPrefix(name, "server."):
 			bad("zoo_cfg", "", "%s is set by brownout, or has its own setting", name)
 		}
 	}
@@ -108,18 +108,18 @@ func check(config map[string]string) (out []kind.Mistake) {
 }
 
 // settingValue returns a setting in its canonical form. It falls back to the default, or to "" if there is none.
-func value(config map[string]string, name string) string {
+func settingValue(config map[string]string, name string) string {
 	return kind.Kind{Settings: settings}.WithDefaults(config)[name]
 }
 
 // settingInt returns a setting that is a count or a size in bytes.
-func number(config map[string]string, name string) int64 {
-	v, _ := strconv.ParseInt(value(config, name), 10, 64) // the canonical form is a plain integer
+func settingInt(config map[string]string, name string) int64 {
+	v, _ := strconv.ParseInt(settingValue(config, name), 10, 64) // the canonical form is a plain integer
 	return v
 }
 
 // garbageRate returns each node's extra allocation rate, in bytes per second.
-func garbage(config map[string]string) int64 {
-	v, _ := quantity.ParseByteRate(value(config, "garbage")) // checkSettings reports an invalid rate
+func garbageRate(config map[string]string) int64 {
+	v, _ := quantity.ParseByteRate(settingValue(config, "garbage")) // checkSettings reports an invalid rate
 	return v
 }

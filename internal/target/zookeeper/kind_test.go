@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-func TestSettingsThatDoNotGoTogether(t *testing.T) {
+func TestCheckSettings(t *testing.T) {
 	for _, tt := range []struct {
 		config map[string]string
 		want   string // a prefix of the only expected mistake; "" if the settings are valid
@@ -21,7 +21,7 @@ func TestSettingsThatDoNotGoTogether(t *testing.T) {
 		{map[string]string{"zoo_cfg": "fast"}, `zoo_cfg: "fast" is not a valid`},
 	} {
 		var all []string
-		for _, m := range check(tt.config) {
+		for _, m := range checkSettings(tt.config) {
 			all = append(all, m.Setting+": "+m.Msg)
 		}
 		if got := strings.Join(all, "\n"); len(all) > 1 || (got == "") != (tt.want == "") || !strings.HasPrefix(got, tt.want) {

@@ -26,7 +26,7 @@ const (
 // Supports implements [client.Extender].
 func (*caller) Supports(kind history.Kind) bool { return catalog.IsLease(kind) }
 
-func (o *op) lease(req history.Request) (rep history.Reply, err error) {
+func (o *operation) lease(req history.Request) (rep history.Reply, err error) {
 	want := catalog.LeaseOf(req)
 	var reply any
 	switch {
@@ -48,9 +48,9 @@ func (o *op) lease(req history.Request) (rep history.Reply, err error) {
 
 // inspect returns the lock's holder. It first writes to the parent znode to make the read current, because a write
 // needs a quorum and a sync does not.
-func (o *op) inspect() (lock catalog.Inspection, err error) {
+func (o *operation) inspect() (lock catalog.Inspection, err error) {
 	path := o.path
-	o.path = parent
+	o.path = parentPath
 	_, err = o.set(nil, anyVersion)
 	o.path = path
 	if err == nil {
@@ -61,25 +61,25 @@ func (o *op) inspect() (lock catalog.Inspection, err error) {
 }
 
 // acquire creates the lock's ephemeral znode in a new session. The zxid of the creation is the fencing token.
-func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err error) {
+func (o *operation) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err error) {
 	if holder, _, err := o.get(true); err != nil || holder != nil {
 		return got, err
 	}
-	if _, err := o.createAt(parent, nil); err != nil {
+	if _, err := o.createAt(parentPath, nil); err != nil {
 		o.result = client.Never
 		return got, err
 	}
 	if o.c.holder != nil {
 		_ = o.c.holder.Close() // the previous lease's session is left to expire
 	}
-	o.c.holder = withSession(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
+	o.c.holder = newSessionCaller(o.c.to, time.Duration(want.TTLMS)*time.Millisecond)
 	err = o.asHolder(func() error {
 		c := o.c
-		c.out = c.out[:0]
+		c.sendBuf = c.sendBuf[:0]
 		c.appendCreate(typeCreate2, o.path, &want.Holder, flagEphemeral)
 		var m message
-		code, err := o.ask(client.Maybe, func(in *bufio.Reader) (code code, err error) {
-			m, code, err = c.answer(in, c.xid)
+		code, err := o.roundTrip(client.Maybe, func(in *bufio.Reader) (code replyCode, err error) {
+			m, code, err = c.readReply(in, c.xid)
 			return code, err
 		})
 		switch {
@@ -88,9 +88,9 @@ func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err er
 		case code != codeOK:
 			return o.fail(code)
 		}
-		m.data() // skip the path in the reply
+		m.readBuffer() // skip the path in the reply
 		got = catalog.Acquisition{
-			Acquired: true, Token: m.long(), TTLMS: c.session.timeout.Milliseconds(),
+			Acquired: true, Token: m.readLong(), TTLMS: c.session.timeout.Milliseconds(),
 			SlackMS: kind.Duration(c.to.Options, optionTick).Milliseconds(),
 		}
 		o.result = client.Maybe
@@ -102,9 +102,9 @@ func (o *op) acquire(want catalog.LeaseRequest) (got catalog.Acquisition, err er
 // renew extends the lease by reattaching its session. A ping would not be enough: a follower answers it, and may inform
 // the leader later or never. When a session attaches, the leader itself restarts its timeout, and the write in inspect
 // shows that this leader is still current.
-func (o *op) renew(holder string) (catalog.Renewal, error) {
+func (o *operation) renew(holder string) (catalog.Renewal, error) {
 	var lock catalog.Inspection
-	o.c.holder.conns.Drop(o.c.holder.at)
+	o.c.holder.conns.Drop(o.c.holder.attachedAddr)
 	err := o.asHolder(func() (err error) {
 		lock, err = o.inspect()
 		return err
@@ -122,13 +122,13 @@ func (o *op) renew(holder string) (catalog.Renewal, error) {
 }
 
 // release closes the lease's session. If the session has already expired, release succeeds only if its znode is gone.
-func (o *op) release(holder string) error {
+func (o *operation) release(holder string) error {
 	err := o.asHolder(o.closeSession)
 	if !sessionExpired(err) {
 		return err
 	}
-	lock, unread := o.inspect()
-	if unread == nil && (lock.Holder == nil || *lock.Holder != holder) {
+	lock, inspectErr := o.inspect()
+	if inspectErr == nil && (lock.Holder == nil || *lock.Holder != holder) {
 		return nil
 	}
 	o.result = client.Refused
@@ -139,25 +139,25 @@ func sessionExpired(err error) bool {
 	return errors.Is(err, errExpired) || errors.Is(err, codeError(codeSessionExpired))
 }
 
-func (o *op) closeSession() error {
-	o.c.out = o.c.out[:0]
-	f := o.c.begin(typeCloseSession)
-	o.c.out = f.end()
-	_, err := o.change()
+func (o *operation) closeSession() error {
+	o.c.sendBuf = o.c.sendBuf[:0]
+	f := o.c.beginRequest(typeCloseSession)
+	o.c.sendBuf = f.finish()
+	_, err := o.sendWrite()
 	return err
 }
 
 // asHolder runs do in the session of the latest acquire. If that session has expired, it is not replaced by a new one.
-func (o *op) asHolder(do func() error) error {
+func (o *operation) asHolder(do func() error) error {
 	own := o.c
 	holder := o.c.holder
-	was := holder.session
+	saved := holder.session
 	holder.moveTo(o.addr)
 	o.c = holder
 	err := do()
 	o.c = own
 	if holder.session.id == 0 {
-		holder.session = was
+		holder.session = saved
 	}
 	return err
 }

@@ -18,70 +18,70 @@ import (
 )
 
 // A nodeMetrics holds the state that Metrics keeps for one node between calls.
-type watched struct {
+type nodeMetrics struct {
 	mu sync.Mutex
-	life
+	processMetrics
 }
 
 // A processMetrics holds the counters of one process. They are reset when the node restarts.
-type life struct {
-	number int
-	log    gcLog
-	offset int64 // how many bytes of the GC log have been read
+type processMetrics struct {
+	processNumber int
+	log           gcLog
+	offset        int64 // how many bytes of the GC log have been read
 
-	monitor   map[string]float64 // the values of the latest mntr reply, refreshed every slowPollInterval
-	monitored time.Time
+	mntrValues map[string]float64 // the values of the latest mntr reply, refreshed every slowPollInterval
+	mntrTime   time.Time
 
-	pid       int
-	collector []int // the IDs of the garbage collector's threads
-	listed    time.Time
+	pid             int
+	gcThreads       []int // the IDs of the garbage collector's threads
+	threadsListedAt time.Time
 }
 
 // slowPollInterval is the time between the more expensive queries: mntr, and listing the JVM's threads.
-const seldom = time.Second
+const slowPollInterval = time.Second
 
 // Metrics implements [cluster.Metered].
 func (t *Target) Metrics(ctx context.Context, n *cluster.Node) (map[string]float64, error) {
 	t.mu.Lock()
 	w := t.nodes[n.Name()]
 	if w == nil {
-		w = &watched{}
+		w = &nodeMetrics{}
 		t.nodes[n.Name()] = w
 	}
 	t.mu.Unlock()
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if number := n.Lives(); number != w.number {
-		w.life = life{number: number}
+	if number := n.Lives(); number != w.processNumber {
+		w.processMetrics = processMetrics{processNumber: number}
 	}
-	text, err := ask(ctx, n, "srvr")
+	text, err := queryNode(ctx, n, "srvr")
 	if err != nil {
 		return nil, err
 	}
-	s, err := parseServer(text)
+	s, err := parseSrvr(text)
 	if err != nil && !errors.Is(err, errNotServing) {
 		return nil, err
 	}
-	if err == nil && time.Since(w.monitored) >= seldom {
-		if text, err := ask(ctx, n, "mntr"); err == nil {
-			w.monitor = parseMonitor(text)
-			w.monitored = time.Now()
+	if err == nil && time.Since(w.mntrTime) >= slowPollInterval {
+		if text, err := queryNode(ctx, n, "mntr"); err == nil {
+			w.mntrValues = parseMntr(text)
+			w.mntrTime = time.Now()
 		}
 	}
-	if err := w.readLog(filepath.Join(n.Dir(), "notes", logName(w.number))); err != nil {
+	if err := w.readLog(filepath.Join(n.Dir(), "notes", gcLogName(w.processNumber))); err != nil {
 		return nil, err
 	}
 	v := map[string]float64{}
-	serverNumbers(v, s, w.monitor)
-	collectorNumbers(v, &w.log)
-	if cpu, ok := w.collectorCPU(n); ok {
+	addServerMetrics(v, s, w.mntrValues)
+	addGCMetrics(v, &w.log)
+	if cpu, ok := w.gcCPUTime(n); ok {
 		v[run.KVGCCPU] = float64(cpu)
 	}
 	return v, nil
 }
 
 // readLog parses what was appended to the GC log since the last call.
-func (w *life) readLog(path string) error {
+func (w *processMetrics) readLog(path string) error {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) { // the JVM has not created the log yet
 		return nil
@@ -96,7 +96,7 @@ func (w *life) readLog(path string) error {
 }
 
 // addServerMetrics adds the metrics from a node's srvr and mntr replies to v.
-func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
+func addServerMetrics(v map[string]float64, s server, monitor map[string]float64) {
 	if s.mode != "" {
 		v[run.KVClients] = max(0, s.clients-1) // exclude the connection of this query
 		v[run.ZKRequests] = s.requests
@@ -108,7 +108,7 @@ func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
 		v[run.ZKEpoch] = float64(s.zxid >> 32)
 		v[run.ZKTransactions] = float64(s.zxid & (1<<32 - 1))
 		v[run.ZKLeads] = 0
-		if s.leads() {
+		if s.isLeader() {
 			v[run.ZKLeads] = 1
 		}
 	}
@@ -125,23 +125,23 @@ func serverNumbers(v map[string]float64, s server, monitor map[string]float64) {
 }
 
 // addGCMetrics adds the metrics from the GC log to v.
-func collectorNumbers(v map[string]float64, l *gcLog) {
-	for pause, s := range map[string]*stops{"gc_pause": &l.collector, "other_pause": &l.others} {
+func addGCMetrics(v map[string]float64, l *gcLog) {
+	for pause, s := range map[string]*pauseStats{"gc_pause": &l.gcPauses, "other_pause": &l.otherPauses} {
 		v[run.MetricName(run.KVPauseCount, pause)] = float64(s.count)
 		v[run.MetricName(run.KVPauseP99, pause)] = float64(s.lengths.Quantile(0.99))
 		v[run.MetricName(run.KVPauseMax, pause)] = float64(s.lengths.Max())
 	}
-	v[run.KVGCPause] = float64(l.collector.ns)
+	v[run.KVGCPause] = float64(l.gcPauses.ns)
 	v[run.KVGCCycles] = float64(l.collections)
 	v[run.KVAllocated] = float64(l.allocated)
-	v[run.ZKHeapBefore] = float64(l.before)
-	v[run.ZKHeapAfter] = float64(l.after)
-	v[run.ZKStallCount] = float64(l.stalls.count)
-	v[run.ZKStallTime] = float64(l.stalls.ns)
+	v[run.ZKHeapBefore] = float64(l.heapBefore)
+	v[run.ZKHeapAfter] = float64(l.heapAfter)
+	v[run.ZKStallCount] = float64(l.allocationStalls.count)
+	v[run.ZKStallTime] = float64(l.allocationStalls.ns)
 	for _, kind := range []string{pauseYoung, pauseFull, pauseMark} {
-		s := l.kinds[kind]
+		s := l.pausesByKind[kind]
 		if s == nil {
-			s = &stop{}
+			s = &pauseTotal{}
 		}
 		v[run.MetricName(run.ZKKindCount, kind)] = float64(s.count)
 		v[run.MetricName(run.ZKKindTime, kind)] = float64(s.ns)
@@ -150,13 +150,13 @@ func collectorNumbers(v map[string]float64, l *gcLog) {
 
 // gcThreadPattern matches the kernel's names of the threads that do garbage collection. The serial collector runs in
 // the JVM's "VM Thread".
-var collectorThread = regexp.MustCompile(`^(GC Thread|G1 |Z[A-Z]|VM Thread)`)
+var gcThreadPattern = regexp.MustCompile(`^(GC Thread|G1 |Z[A-Z]|VM Thread)`)
 
 // gcCPUTime returns the CPU time of the garbage collector's threads, in nanoseconds.
-func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
-	if time.Since(w.listed) >= seldom {
-		w.collector = w.collector[:0]
-		w.listed = time.Now()
+func (w *processMetrics) gcCPUTime(n *cluster.Node) (sum int64, ok bool) {
+	if time.Since(w.threadsListedAt) >= slowPollInterval {
+		w.gcThreads = w.gcThreads[:0]
+		w.threadsListedAt = time.Now()
 		pids, err := n.Pids()
 		if err != nil {
 			return 0, false
@@ -167,14 +167,14 @@ func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
 				return 0, false
 			}
 			for _, task := range tasks {
-				if collectorThread.MatchString(task.Name) {
+				if gcThreadPattern.MatchString(task.Name) {
 					w.pid = pid
-					w.collector = append(w.collector, task.TID)
+					w.gcThreads = append(w.gcThreads, task.TID)
 				}
 			}
 		}
 	}
-	for _, tid := range w.collector {
+	for _, tid := range w.gcThreads {
 		b, err := os.ReadFile("/proc/" + strconv.Itoa(w.pid) + "/task/" + strconv.Itoa(tid) + "/schedstat")
 		if err != nil {
 			return 0, false
@@ -185,5 +185,5 @@ func (w *life) collectorCPU(n *cluster.Node) (sum int64, ok bool) {
 		}
 		sum += int64(s.Run)
 	}
-	return sum, len(w.collector) > 0
+	return sum, len(w.gcThreads) > 0
 }

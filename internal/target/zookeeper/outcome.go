@@ -7,21 +7,21 @@ import (
 )
 
 // A replyCode is the status in a ZooKeeper reply: 0 for success, or a negative error code.
-type code int32
+type replyCode int32
 
 // Reply codes that the client handles specially.
 const (
-	codeOK             code = 0
-	codeNoNode         code = -101
-	codeBadVersion     code = -103
-	codeNodeExists     code = -110
-	codeSessionExpired code = -112
+	codeOK             replyCode = 0
+	codeNoNode         replyCode = -101
+	codeBadVersion     replyCode = -103
+	codeNodeExists     replyCode = -110
+	codeSessionExpired replyCode = -112
 )
 
 // errorCodes maps error codes to their text and to the result of a write. It lists only errors that ZooKeeper returns
 // before or instead of a transaction, so the write certainly had no effect and never will. After any other error, the
 // write may have been applied.
-var errorCodes = map[code]struct {
+var errorCodes = map[replyCode]struct {
 	text   string
 	result client.Result
 }{
@@ -41,17 +41,17 @@ var errorCodes = map[code]struct {
 }
 
 // A codeError is an error code that a node returned.
-type codeError code
+type codeError replyCode
 
 func (e codeError) Error() string {
-	if known, ok := errorCodes[code(e)]; ok {
+	if known, ok := errorCodes[replyCode(e)]; ok {
 		return fmt.Sprintf("%s (%d)", known.text, int32(e))
 	}
 	return fmt.Sprintf("ZooKeeper error %d", int32(e))
 }
 
 // resultOf returns the result of a write that failed with the code c.
-func resultOf(c code) client.Result {
+func resultOf(c replyCode) client.Result {
 	if known, ok := errorCodes[c]; ok {
 		return known.result
 	}

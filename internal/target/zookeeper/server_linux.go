@@ -29,24 +29,24 @@ const (
 
 // A Target starts ZooKeeper on a cluster's nodes.
 type Target struct {
-	config  map[string]string
-	program program
-	homes   map[string]program // other installations that restarts switch to, keyed by the "home" setting
-	own     kind.NodeSettings
+	config       map[string]string
+	program      installation
+	homes        map[string]installation // other installations that restarts switch to, keyed by the "home" setting
+	nodeSettings kind.NodeSettings
 
 	reconfigurable bool // set by AllowMemberChanges
 
 	mu    sync.Mutex
-	nodes map[string]*watched // the state of Metrics, keyed by node name
-	terms map[string]terms    // the state of Status, keyed by node name
+	nodes map[string]*nodeMetrics // the state of Metrics, keyed by node name
+	terms map[string]termHistory  // the state of Status, keyed by node name
 }
 
 // A termHistory records the terms (ZooKeeper's epochs) in which a node has been observed.
-type terms struct {
-	life     int       // the node's start count at the last observation
-	last     uint64    // the term at the last observation
-	followed uint64    // the last term seen as a non-leader, or by an earlier process
-	leads    time.Time // when the node first reported being the leader; zero if it is not
+type termHistory struct {
+	processNumber int       // the node's start count at the last observation
+	lastTerm      uint64    // the term at the last observation
+	staleTerm     uint64    // the last term seen as a non-leader, or by an earlier process
+	leaderSince   time.Time // when the node first reported being the leader; zero if it is not
 }
 
 // garbageClass is the compiled class file of jvm/Garbage.java.
@@ -60,10 +60,10 @@ func Open(p plan.Target, _ string) (cluster.Target, error) {
 	if err := Kind.Validate(p.Config); err != nil {
 		return nil, err
 	}
-	found, err := find(p.Config["home"])
+	found, err := findInstallation(p.Config["home"])
 	return &Target{
-		config: p.Config, program: found, homes: map[string]program{},
-		nodes: map[string]*watched{}, terms: map[string]terms{},
+		config: p.Config, program: found, homes: map[string]installation{},
+		nodes: map[string]*nodeMetrics{}, terms: map[string]termHistory{},
 	}, err
 }
 
@@ -72,7 +72,7 @@ func (t *Target) ClientPort() int { return clientPort }
 
 // Protocol implements [cluster.Speaker].
 func (t *Target) Protocol() (name string, options map[string]string) {
-	options = map[string]string{optionReads: value(t.config, "reads"), optionTick: value(t.config, optionTick)}
+	options = map[string]string{optionReads: settingValue(t.config, "reads"), optionTick: settingValue(t.config, optionTick)}
 	if t.config["zoo_cfg"]+t.config["jvm"] != "" {
 		options[optionCustom] = "true"
 	}
@@ -97,10 +97,10 @@ func (t *Target) Settings() (config, downstream map[string]string, err error) {
 
 // Files in a node's sandbox.
 const (
-	configFile = "run/zoo.cfg"
-	classFile  = "run/java/Garbage.class"
-	logFile    = "run/java/logback.xml" // used by Apache's archive; Debian's package uses another logger
-	adminFile  = "/run/admin.sock"
+	configFile    = "run/zoo.cfg"
+	classFile     = "run/java/Garbage.class"
+	logConfigFile = "run/java/logback.xml" // used by Apache's archive; Debian's package uses another logger
+	adminSocket   = "/run/admin.sock"
 )
 
 // logConfig is the logback configuration. It logs warnings, and the snapshots and elections that the diagnosis reads.
@@ -119,51 +119,51 @@ const logConfig = `<configuration>
 
 // gcLogName returns the file name, in the node's notes directory, of the GC log of the node's process with the given
 // number.
-func logName(life int) string { return fmt.Sprintf("gc-%d.log", life) }
+func gcLogName(processNumber int) string { return fmt.Sprintf("gc-%d.log", processNumber) }
 
 // startScript is the shell script that starts a node. ZooKeeper needs the node's number in /data/myid, and a command's
 // files cannot be placed in /data. The script syncs the file, so that it survives a power loss.
-const start = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /data; }; rm -f ` +
-	adminFile + `; exec "$@"`
+const startScript = `[ -s /data/myid ] || { echo "$0" >/data/myid; sync /data/myid /data; }; rm -f ` +
+	adminSocket + `; exec "$@"`
 
 // Command implements [cluster.Target].
 func (t *Target) Command(n *cluster.Node) cluster.Command {
-	config := t.own.Start(n.Name(), t.config)
-	script := start
+	config := t.nodeSettings.Start(n.Name(), t.config)
+	script := startScript
 	file := "/" + configFile
 	if t.reconfigurable {
-		script = keepConfig + start
+		script = persistConfigScript + startScript
 		file = "/data/zoo.cfg"
 	}
 	argv := []string{"/bin/sh", "-c", script, strconv.Itoa(n.Index() + 1), t.program.java}
-	argv = append(argv, t.options(config, n.Lives()+1)...)
-	argv = append(argv, "Garbage", adminFile, fmt.Sprint(garbage(config)), value(config, "garbage_kept"),
+	argv = append(argv, t.jvmOptions(config, n.Lives()+1)...)
+	argv = append(argv, "Garbage", adminSocket, fmt.Sprint(garbageRate(config)), settingValue(config, "garbage_kept"),
 		"org.apache.zookeeper.server.quorum.QuorumPeerMain", file)
 	return cluster.Command{Argv: argv, Files: withKeyStore(n, map[string][]byte{
-		configFile: t.zooConfig(config, n.Peers()), classFile: garbageClass, logFile: []byte(logConfig),
+		configFile: t.zooConfig(config, n.Peers()), classFile: garbageClass, logConfigFile: []byte(logConfig),
 	})}
 }
 
 // jvmOptions returns the command-line options of the JVM.
-func (t *Target) options(config map[string]string, life int) []string {
-	heap := number(config, "heap")
+func (t *Target) jvmOptions(config map[string]string, processNumber int) []string {
+	heap := settingInt(config, "heap")
 	out := []string{
 		// With a small minimum, the heap shrinks after a GC storm, which is visible from outside the JVM.
 		fmt.Sprint("-Xms", heap/4), fmt.Sprint("-Xmx", heap),
-		"-Xlog:gc*,safepoint:file=/notes/" + logName(life) + ":uptime,tags:filecount=0",
+		"-Xlog:gc*,safepoint:file=/notes/" + gcLogName(processNumber) + ":uptime,tags:filecount=0",
 		"-XX:+ExitOnOutOfMemoryError", "-XX:ErrorFile=/notes/crash.log",
 		"-XX:-UsePerfData", // otherwise the JVM writes to a file at each collection
 		"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "-Dorg.slf4j.simpleLogger.showDateTime=true", "-Dorg.slf4j.simpleLogger.dateTimeFormat=HH:mm:ss.SSS",
 		// Runs are short, so fast compilation matters more than highly optimized code.
 		"-XX:TieredStopAtLevel=1",
 		"-Dsun.net.inetaddr.ttl=1", // by default, a peer's old address would be cached for 30 s
-		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classes,
+		"-cp", "/run/java:" + cmp.Or(t.homes[config["home"]], t.program).classPath,
 	}
 	for _, class := range []string{"ZooKeeperServer", "ZKDatabase", "persistence.FileTxnSnapLog", "quorum.Leader"} {
 		// the same classes as in logConfig
 		out = append(out, "-Dorg.slf4j.simpleLogger.log.org.apache.zookeeper.server."+class+"=info")
 	}
-	switch value(config, "gc") {
+	switch settingValue(config, "gc") {
 	case "serial":
 		out = append(out, "-XX:+UseSerialGC", "-XX:-ShrinkHeapInSteps")
 	case "g1":
@@ -176,24 +176,24 @@ func (t *Target) options(config map[string]string, life int) []string {
 }
 
 // joinTimeout bounds how long a starting node may take to connect to the leader and catch up.
-const joinWithin = 10 * time.Second
+const joinTimeout = 10 * time.Second
 
 // zooConfig returns the contents of zoo.cfg. If a field appears more than once, ZooKeeper uses the last line.
 func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []byte {
-	tick, _ := quantity.ParseDuration(value(config, "tick_time")) // the canonical form always parses
+	tick, _ := quantity.ParseDuration(settingValue(config, "tick_time")) // the canonical form always parses
 	var b strings.Builder
 	for _, l := range []struct {
 		name  string
 		value any
 	}{
 		{"tickTime", tick.Milliseconds()},
-		{"initLimit", max(2, int64(joinWithin/tick))},
-		{"syncLimit", value(config, "sync_limit")},
-		{"snapCount", value(config, "snap_count")},
+		{"initLimit", max(2, int64(joinTimeout/tick))},
+		{"syncLimit", settingValue(config, "sync_limit")},
+		{"snapCount", settingValue(config, "snap_count")},
 		{"dataDir", "/data"},
 		{"clientPort", clientPort},
 		{"maxClientCnxns", 0}, // no limit, because all clients connect from one address
-		{"maxSessionTimeout", sessionFor.Milliseconds()},
+		{"maxSessionTimeout", sessionTimeout.Milliseconds()},
 		{"admin.enableServer", false},
 		{"4lw.commands.whitelist", "srvr,mntr,ruok,conf"},
 	} {
@@ -214,18 +214,18 @@ func (t *Target) zooConfig(config map[string]string, peers []*cluster.Node) []by
 }
 
 // queryNode sends a four-letter command to n from inside its network namespace, and returns the reply.
-func ask(ctx context.Context, n *cluster.Node, word string) (string, error) {
-	return askWord(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
+func queryNode(ctx context.Context, n *cluster.Node, word string) (string, error) {
+	return sendFourLetter(ctx, inside.Dialer(n), net.JoinHostPort("127.0.0.1", strconv.Itoa(clientPort)), word, inside.Within)
 }
 
 // Status implements [cluster.Target].
 func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, error) {
 	st := cluster.Status{Node: n.Name()}
-	text, err := ask(ctx, n, "srvr")
+	text, err := queryNode(ctx, n, "srvr")
 	if err != nil {
 		return st, err
 	}
-	s, err := parseServer(text)
+	s, err := parseSrvr(text)
 	if errors.Is(err, errNotServing) {
 		st.Role = cluster.RoleCandidate
 		return st, nil
@@ -235,18 +235,18 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 	}
 	st.Term = s.zxid >> 32
 	st.Applied = s.zxid
-	if !t.begun(n, s) {
+	if !t.roleMatchesTerm(n, s) {
 		st.Role = cluster.RoleCandidate
 		return st, nil
 	}
-	if s.leads() {
+	if s.isLeader() {
 		st.Role = cluster.RoleLeader
 		st.Leader = n.Name()
 		st.Ready = true
 		return st, nil
 	}
 	st.Role = cluster.RoleFollower
-	if st.Leader, err = followed(n); err != nil {
+	if st.Leader, err = followedLeader(n); err != nil {
 		return st, err
 	}
 	st.Ready = st.Leader != ""
@@ -255,31 +255,31 @@ func (t *Target) Status(ctx context.Context, n *cluster.Node) (cluster.Status, e
 
 // roleMatchesTerm records the node's term, and reports whether its role and term are consistent. A newly elected leader
 // briefly reports the role "leader" together with the previous term.
-func (t *Target) begun(n *cluster.Node, s server) bool {
+func (t *Target) roleMatchesTerm(n *cluster.Node, s server) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	seen := t.terms[n.Name()]
 	term := s.zxid >> 32
-	if life := n.Lives(); life != seen.life {
-		seen.life = life
-		seen.followed = max(seen.followed, seen.last)
-		seen.leads = time.Time{}
+	if life := n.Lives(); life != seen.processNumber {
+		seen.processNumber = life
+		seen.staleTerm = max(seen.staleTerm, seen.lastTerm)
+		seen.leaderSince = time.Time{}
 	}
-	seen.last = term
+	seen.lastTerm = term
 	if s.mode != "leader" {
-		seen.followed = term
-		seen.leads = time.Time{}
-	} else if seen.leads.IsZero() {
-		seen.leads = time.Now()
+		seen.staleTerm = term
+		seen.leaderSince = time.Time{}
+	} else if seen.leaderSince.IsZero() {
+		seen.leaderSince = time.Now()
 	}
 	t.terms[n.Name()] = seen
 	// Accept an old term after a second, because an ensemble that lost all its data restarts its terms at 1.
-	return s.mode != "leader" || term > seen.followed || time.Since(seen.leads) > time.Second
+	return s.mode != "leader" || term > seen.staleTerm || time.Since(seen.leaderSince) > time.Second
 }
 
 // followedLeader returns the name of the node that n follows, or "". ZooKeeper does not report this, so it looks for
 // n's connection to another node's quorum port.
-func followed(n *cluster.Node) (string, error) {
+func followedLeader(n *cluster.Node) (string, error) {
 	s, err := tcpdiag.Open(n.NetNS())
 	if err != nil {
 		return "", err

@@ -26,14 +26,14 @@ var _ interface {
 } = (*Target)(nil)
 
 // zookeeperInstalled is the test requirement that the host has ZooKeeper and a Java that can run it.
-var installed = needs.Need{Name: "zookeeper", External: true, Probe: func() error {
-	_, err := find("")
+var zookeeperInstalled = needs.Need{Name: "zookeeper", External: true, Probe: func() error {
+	_, err := findInstallation("")
 	return err
 }}
 
-func TestCommand(t *testing.T) {
+func TestCommandAppliesSettingsToJVMAndZooConfig(t *testing.T) {
 	target := &Target{
-		program: program{java: "/usr/bin/java", classes: "/zk.jar"},
+		program: installation{java: "/usr/bin/java", classPath: "/zk.jar"},
 		config:  map[string]string{"gc": "zgc", "heap": "134217728", "garbage": "1MiB/s", "tick_time": "100ms", "jvm": "-Dx=1 -Dy=2", "zoo_cfg": "syncLimit=7"},
 	}
 	c := target.Command(cluster.NewNode(t.TempDir(), 1, 3))
@@ -57,15 +57,15 @@ func TestCommand(t *testing.T) {
 	}
 }
 
-func TestSettingsInForce(t *testing.T) {
+func TestSettingsIncludeDefaults(t *testing.T) {
 	config, _, err := (&Target{config: map[string]string{"gc": "serial"}}).Settings()
 	if err != nil || config["gc"] != "serial" || config["heap"] != "268435456" || config["snap_count"] != "100000" || config["jvm"] != "" {
 		t.Errorf("%v, %v", config, err)
 	}
 }
 
-func TestExternalCustomHome(t *testing.T) {
-	needs.Host(t, installed)
+func TestExternalUnusableHomeIsRejected(t *testing.T) {
+	needs.Host(t, zookeeperInstalled)
 	for _, tt := range []struct{ home, jar, want string }{
 		{"/opt/no such directory", "", "has 0 files"},
 		{t.TempDir(), "zookeeper-3.9.3.jar", "nodes cannot access"},
@@ -75,20 +75,20 @@ func TestExternalCustomHome(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if _, err := find(tt.home); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
+		if _, err := findInstallation(tt.home); !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), tt.want) {
 			t.Errorf("%s: %v, want %q", tt.home, err, tt.want)
 		}
 	}
 	for version, want := range map[string][2]int{"3.8.0": {3, 8}, "17": {17, 0}, "17.0.15": {17, 0}, "": {0, 0}} {
-		if major, minor := numbers(version); major != want[0] || minor != want[1] {
+		if major, minor := majorMinor(version); major != want[0] || minor != want[1] {
 			t.Errorf("%q: %d, %d", version, major, minor)
 		}
 	}
 }
 
-func TestSamplesHoldWhatTheTableNames(t *testing.T) {
+func TestMetricNamesMatchTheMetricsTable(t *testing.T) {
 	v := map[string]float64{}
-	s, err := parseServer(srvr)
+	s, err := parseSrvr(srvrReply)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -96,8 +96,8 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	for _, name := range []string{"readlatency", "updatelatency", "quorum_ack_latency", "fsynctime"} {
 		monitor["zk_cnt_"+name] = 1
 	}
-	serverNumbers(v, s, monitor)
-	collectorNumbers(v, &gcLog{})
+	addServerMetrics(v, s, monitor)
+	addGCMetrics(v, &gcLog{})
 	for name := range v {
 		if _, ok := run.MetricNamed(run.RuntimeSource, name); !ok {
 			t.Errorf("package run has no row for %s", name)
@@ -113,7 +113,7 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 }
 
 // The embedded class file must be identical to what javac 17 compiles from jvm/Garbage.java.
-func TestExternalGarbageIsCompiledFromItsSource(t *testing.T) {
+func TestExternalGarbageClassMatchesItsJavaSource(t *testing.T) {
 	t.Parallel()
 	needs.Host(t, needs.Need{Name: "javac", External: true, Check: func() string {
 		if out, _ := exec.Command("javac", "-version").CombinedOutput(); !strings.HasPrefix(string(out), "javac 17.") {
