@@ -41,7 +41,7 @@ func sendFourLetter(ctx context.Context, connect func(ctx context.Context, netwo
 	return string(b), nil
 }
 
-// A serverStats holds a node's reply to the srvr command.
+// A server holds the mode and statistics that a node reports in its reply to the srvr command.
 type server struct {
 	mode              string // "leader", "follower", "observer" or "standalone"
 	zxid              uint64 // the last applied transaction; its upper 32 bits are the epoch
