@@ -21,23 +21,23 @@ var (
 
 // A Client controls a link emulator process. It is safe for concurrent use.
 type Client struct {
-	turn     chan struct{} // serializes requests; holds a token while no request is in progress
-	conn     net.Conn
-	in       *bufio.Reader
-	patience time.Duration
+	requestToken chan struct{} // serializes requests; holds a token while no request is in progress
+	conn         net.Conn
+	in           *bufio.Reader
+	replyTimeout time.Duration
 
 	pid  int
 	stop func()        // kills the process; idempotent
 	done chan struct{} // closed when the process has exited
 	err  error         // why the process exited; valid once done is closed
 
-	mu   sync.Mutex
-	hung error // set if the client killed the process because it did not reply
+	mu      sync.Mutex
+	hungErr error // set if the client killed the process because it did not reply
 }
 
 // defaultReplyTimeout is how long the link emulator may take to reply. A healthy emulator needs microseconds, and a
 // host that is starved of CPU for this long has invalidated the run anyway.
-const patience = 5 * time.Second
+const defaultReplyTimeout = 5 * time.Second
 
 // Set changes the impairment of a directed pair of ports; the zero Impairment clears it. See [Engine.Set] for frames in
 // flight.
@@ -108,7 +108,7 @@ func (c *Client) do(ctx context.Context, q request) (reply, error) {
 		return reply{}, fmt.Errorf("%s: %w", q.Op, err)
 	}
 	select {
-	case <-c.turn:
+	case <-c.requestToken:
 	case <-c.done:
 	case <-ctx.Done():
 		return reply{}, fmt.Errorf("%s: %w", q.Op, context.Cause(ctx))
@@ -123,7 +123,7 @@ func (c *Client) do(ctx context.Context, q request) (reply, error) {
 	answered := make(chan outcome, 1)
 	go func() {
 		r, err := c.exchange(q)
-		c.turn <- struct{}{}
+		c.requestToken <- struct{}{}
 		answered <- outcome{r, err}
 	}()
 	select {
@@ -144,7 +144,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 	if err != nil {
 		return r, err
 	}
-	err = c.conn.SetDeadline(time.Now().Add(c.patience))
+	err = c.conn.SetDeadline(time.Now().Add(c.replyTimeout))
 	if err == nil {
 		_, err = c.conn.Write(append(b, '\n'))
 	}
@@ -158,7 +158,7 @@ func (c *Client) exchange(q request) (r reply, err error) {
 	if err != nil {
 		if errors.Is(err, os.ErrDeadlineExceeded) && c.Err() == nil {
 			c.mu.Lock()
-			c.hung = fmt.Errorf("%w: no reply to %s in %v", ErrHung, q.Op, c.patience)
+			c.hungErr = fmt.Errorf("%w: no reply to %s in %v", ErrHung, q.Op, c.replyTimeout)
 			c.mu.Unlock()
 		}
 		c.stop()
@@ -172,15 +172,15 @@ func (c *Client) exchange(q request) (r reply, err error) {
 }
 
 // exitError returns the error that explains the process's exit, given its exit state and its stderr output.
-func (c *Client) ended(state, said string) error {
+func (c *Client) exitError(state, stderr string) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	err := c.hung
+	err := c.hungErr
 	if err == nil {
 		err = fmt.Errorf("%w: %s", ErrDead, state)
 	}
-	if said != "" {
-		err = fmt.Errorf("%w: %s", err, said)
+	if stderr != "" {
+		err = fmt.Errorf("%w: %s", err, stderr)
 	}
 	return err
 }

@@ -42,15 +42,15 @@ type Frame struct {
 // An Engine decides whether and when each frame between two ports is forwarded. All times must come from one clock. It
 // is not safe for concurrent use.
 type Engine struct {
-	seed  uint64
-	pairs [MaxPorts * MaxPorts]*linkStage
-	all   []*linkStage // all stages of all pairs
-	held  queue
-	seq   uint64
-	bytes int64 // total capacity of the buffers of the frames in flight
-	limit int64
-	tmp   []byte
-	pool  pool
+	seed         uint64
+	pairs        [MaxPorts * MaxPorts]*linkStage
+	stages       []*linkStage // all stages of all pairs
+	held         frameHeap
+	seq          uint64
+	heldBytes    int64 // total capacity of the buffers of the frames in flight
+	maxHeldBytes int64
+	tmp          []byte
+	pool         bufferPool
 
 	minHold time.Duration // see MinHold
 }
@@ -78,14 +78,14 @@ type linkStage struct {
 // New returns an engine without impairments that buffers at most limit bytes. Each pair has its own random stream, so
 // traffic on one never changes what happens to packets on another.
 func New(seed uint64, limit int64) *Engine {
-	return &Engine{seed: seed, limit: limit, tmp: make([]byte, maxFrame)}
+	return &Engine{seed: seed, maxHeldBytes: limit, tmp: make([]byte, maxFrame)}
 }
 
 func (e *Engine) pair(src, dst int) *linkStage {
 	p := &e.pairs[src*MaxPorts+dst]
 	if *p == nil {
 		*p = &linkStage{src: src, dst: dst, rng: seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d", src, dst))}
-		e.all = append(e.all, *p)
+		e.stages = append(e.stages, *p)
 	}
 	return *p
 }
@@ -98,7 +98,7 @@ func (e *Engine) stage(src, dst, stage int) *linkStage {
 	if *p == nil {
 		rng := seed.Stream(e.seed, fmt.Sprintf("wire/%d>%d/%d", src, dst, stage))
 		*p = &linkStage{src: src, dst: dst, stage: uint8(stage), rng: rng}
-		e.all = append(e.all, *p)
+		e.stages = append(e.stages, *p)
 	}
 	return *p
 }
@@ -126,13 +126,13 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		p.firstLosses = 0
 	}
 	if imp.Trace != p.imp.Trace {
-		p.trace, _ = imp.trace() // Validate has already checked the trace
+		p.trace, _ = imp.parseTrace() // Validate has already checked the trace
 		p.traceIndex = 0
 	}
-	was := p.imp.RateBitsPerSec
+	oldRate := p.imp.RateBitsPerSec
 	p.imp = imp
 	e.minHold = 0
-	for _, q := range e.all {
+	for _, q := range e.stages {
 		if q.imp != (Impairment{}) {
 			if hold := q.imp.minHold(); e.minHold == 0 || hold < e.minHold {
 				e.minHold = hold
@@ -143,41 +143,41 @@ func (e *Engine) SetStage(src, dst, stage int, imp Impairment, now time.Duration
 		}
 	}
 	if imp.Partition {
-		p.Dropped += uint64(e.remove(p))
+		p.Dropped += uint64(e.dropHeld(p))
 		p.nextFree = 0
 		p.lastDue = 0
 		return
 	}
 	// maps a frame's departure time from the rate limit's queue to its time at the new rate
-	leaves := func(t time.Duration) time.Duration { return t }
-	if was > 0 && was != imp.RateBitsPerSec {
-		leaves = func(t time.Duration) time.Duration {
+	rescale := func(t time.Duration) time.Duration { return t }
+	if oldRate > 0 && oldRate != imp.RateBitsPerSec {
+		rescale = func(t time.Duration) time.Duration {
 			if t <= now || imp.RateBitsPerSec == 0 {
 				return min(t, now)
 			}
-			return now + time.Duration(float64(t-now)*float64(was)/float64(imp.RateBitsPerSec))
+			return now + time.Duration(float64(t-now)*float64(oldRate)/float64(imp.RateBitsPerSec))
 		}
 	}
-	steady := imp.Jitter == 0 && imp.Trace == ""
-	p.nextFree = leaves(p.nextFree)
+	constantDelay := imp.Jitter == 0 && imp.Trace == ""
+	p.nextFree = rescale(p.nextFree)
 	p.lastDue = 0
-	e.held.change(p, func(f *Frame) {
-		left := leaves(f.dequeueTime)
-		f.Due += left - f.dequeueTime
-		f.dequeueTime = left
-		if steady {
-			f.Due = min(f.Due, max(left, now)+imp.Delay)
+	e.held.updateStage(p, func(f *Frame) {
+		dequeueTime := rescale(f.dequeueTime)
+		f.Due += dequeueTime - f.dequeueTime
+		f.dequeueTime = dequeueTime
+		if constantDelay {
+			f.Due = min(f.Due, max(dequeueTime, now)+imp.Delay)
 		}
 		p.lastDue = max(p.lastDue, f.Due)
 	})
 }
 
 // dropHeld discards the frames that wait in stage p and returns their number.
-func (e *Engine) remove(p *linkStage) (n int) {
+func (e *Engine) dropHeld(p *linkStage) (n int) {
 	kept := e.held[:0]
 	for _, f := range e.held {
 		if p.has(&f) {
-			e.bytes -= int64(cap(f.Data))
+			e.heldBytes -= int64(cap(f.Data))
 			e.pool.put(f.Data)
 			n++
 			continue
@@ -206,13 +206,13 @@ func (e *Engine) Push(src, dst int, b []byte, arrival time.Duration) {
 
 // PushMatched is [Engine.Push] for a frame that matched the filters in a mask.
 func (e *Engine) PushMatched(src, dst int, matched uint8, b []byte, arrival time.Duration) {
-	e.enter(e.pair(src, dst), matched, b, arrival)
+	e.enterStage(e.pair(src, dst), matched, b, arrival)
 }
 
 // rejectTooBig queues the ICMP reply to a frame that exceeds the MTU. It returns false if a router would fragment the
 // frame instead.
-func (e *Engine) reject(p *linkStage, b []byte, arrival time.Duration) bool {
-	reply := tooBig(e.tmp, b, p.imp.TooBig)
+func (e *Engine) rejectTooBig(p *linkStage, b []byte, arrival time.Duration) bool {
+	reply := icmpTooBig(e.tmp, b, p.imp.TooBig)
 	if reply == nil {
 		return false
 	}
@@ -223,25 +223,25 @@ func (e *Engine) reject(p *linkStage, b []byte, arrival time.Duration) bool {
 
 // enterStage passes a frame to stage p, and splits a super-packet if the impairment requires it. pendingFilters is the
 // mask of the filters whose stages follow.
-func (e *Engine) enter(p *linkStage, ahead uint8, b []byte, arrival time.Duration) {
-	if p.imp.Partition && (p.imp.TooBig == 0 || e.reject(p, b, arrival)) {
+func (e *Engine) enterStage(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
+	if p.imp.Partition && (p.imp.TooBig == 0 || e.rejectTooBig(p, b, arrival)) {
 		p.Seen++
-		p.Bytes += uint64(onWire(b))
+		p.Bytes += uint64(segmentedSize(b))
 		p.Dropped++
 		e.pool.put(b)
 		return
 	}
 	if b[1] != gsoNone {
-		s, known := superOf(b)
-		perPacket := p.imp.perPacket()
+		s, known := parseGSOLayout(b)
+		perPacket := p.imp.actsPerPacket()
 		// A super-packet that takes at most this long at the rate limit stays whole, because a real link's offloads
 		// send such bursts too.
-		const burst = 100 * time.Microsecond
-		if known && (perPacket || p.imp.RateBitsPerSec > 0 && serialise(onWire(b), p.imp.RateBitsPerSec) > burst) {
-			split(b, s, e.tmp, func(seg []byte) {
+		const maxBurst = 100 * time.Microsecond
+		if known && (perPacket || p.imp.RateBitsPerSec > 0 && transmitTime(segmentedSize(b), p.imp.RateBitsPerSec) > maxBurst) {
+			splitSuperPacket(b, s, e.tmp, func(seg []byte) {
 				c := e.Alloc(len(seg))
 				copy(c, seg)
-				e.packet(p, ahead, c, arrival)
+				e.impairPacket(p, pendingFilters, c, arrival)
 			})
 			e.pool.put(b)
 			return
@@ -250,12 +250,12 @@ func (e *Engine) enter(p *linkStage, ahead uint8, b []byte, arrival time.Duratio
 			p.Unsplit++
 		}
 	}
-	e.packet(p, ahead, b, arrival)
+	e.impairPacket(p, pendingFilters, b, arrival)
 }
 
 // impairPacket applies loss and duplication to one packet or unsplit super-packet, and forwards the remaining copies.
-func (e *Engine) packet(p *linkStage, ahead uint8, b []byte, arrival time.Duration) {
-	size := onWire(b)
+func (e *Engine) impairPacket(p *linkStage, pendingFilters uint8, b []byte, arrival time.Duration) {
+	size := segmentedSize(b)
 	p.Seen++
 	p.Bytes += uint64(size)
 	if p.drawLoss() {
@@ -267,42 +267,42 @@ func (e *Engine) packet(p *linkStage, ahead uint8, b []byte, arrival time.Durati
 		p.Duplicated++
 		c := e.Alloc(len(b))
 		copy(c, b)
-		e.forward(p, ahead, c, size, arrival)
+		e.forward(p, pendingFilters, c, size, arrival)
 	}
-	e.forward(p, ahead, b, size, arrival)
+	e.forward(p, pendingFilters, b, size, arrival)
 }
 
 // forward applies the rate limit, delay, reordering and corruption to one copy of a packet, and queues it.
-func (e *Engine) forward(p *linkStage, ahead uint8, b []byte, size int64, arrival time.Duration) {
+func (e *Engine) forward(p *linkStage, pendingFilters uint8, b []byte, size int64, arrival time.Duration) {
 	imp := &p.imp
 	due := arrival
 	if imp.RateBitsPerSec > 0 {
 		start := max(arrival, p.nextFree)
 		backlog := int64(float64(start-arrival) * float64(imp.RateBitsPerSec) / 8e9)
-		if backlog+size > imp.queue() {
+		if backlog+size > imp.queueCapacity() {
 			p.QueueDropped++
 			e.pool.put(b)
 			return
 		}
-		p.nextFree = start + serialise(size, imp.RateBitsPerSec)
+		p.nextFree = start + transmitTime(size, imp.RateBitsPerSec)
 		due = p.nextFree
 	}
-	left := due
+	dequeueTime := due
 	due += p.drawDelay()
 	if p.happens(imp.Reorder) {
 		p.Reordered++
-		due = max(left, due-imp.ahead())
+		due = max(dequeueTime, due-imp.reorderSkip())
 	} else if imp.Jitter == 0 && imp.Trace == "" || imp.Ordered {
 		due = max(due, p.lastDue)
 		p.lastDue = due
 	}
 	if p.happens(imp.Corrupt) {
 		p.Corrupted++
-		finishCsum(b)
+		finishChecksum(b)
 		bit := p.intN((len(b) - vnetLen - etherLen) * 8)
 		b[vnetLen+etherLen+bit/8] ^= 1 << (bit % 8)
 	}
-	if e.bytes+int64(cap(b)) > e.limit {
+	if e.heldBytes+int64(cap(b)) > e.maxHeldBytes {
 		p.Overflowed++
 		e.pool.put(b)
 		return
@@ -311,16 +311,16 @@ func (e *Engine) forward(p *linkStage, ahead uint8, b []byte, size int64, arriva
 	if held {
 		p.Delayed++
 	}
-	e.bytes += int64(cap(b))
+	e.heldBytes += int64(cap(b))
 	e.seq++
 	e.held.push(Frame{
 		Due: due, Arrival: arrival, Src: p.src, Dst: p.dst, Data: b, Held: held,
-		stage: p.stage, pendingFilters: ahead, dequeueTime: left, seq: e.seq,
+		stage: p.stage, pendingFilters: pendingFilters, dequeueTime: dequeueTime, seq: e.seq,
 	})
 }
 
 // transmitTime returns how long it takes to send size bytes at the given rate.
-func serialise(size, bitsPerSec int64) time.Duration {
+func transmitTime(size, bitsPerSec int64) time.Duration {
 	return time.Duration(math.Round(float64(size) * 8e9 / float64(bitsPerSec)))
 }
 
@@ -407,11 +407,11 @@ func (e *Engine) Next() (due time.Duration, ok bool) {
 func (e *Engine) Pop(now time.Duration) (Frame, bool) {
 	for len(e.held) > 0 && e.held[0].Due <= now {
 		f := e.held.pop()
-		e.bytes -= int64(cap(f.Data))
+		e.heldBytes -= int64(cap(f.Data))
 		if f.pendingFilters == 0 {
 			return f, true
 		}
-		e.enter(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1), f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
+		e.enterStage(e.stage(f.Src, f.Dst, bits.TrailingZeros8(f.pendingFilters)+1), f.pendingFilters&(f.pendingFilters-1), f.Data, f.Due)
 	}
 	return Frame{}, false
 }
@@ -430,9 +430,9 @@ const (
 // A bufferPool reuses buffers of three sizes and never releases them, because the link emulator runs without garbage
 // collection. Tiny frames have their own size so that they lie close together in memory. Thousands of them in 2 KiB
 // buffers would compete for a few CPU cache lines.
-type pool struct{ tiny, small, large [][]byte }
+type bufferPool struct{ tiny, small, large [][]byte }
 
-func (p *pool) get(n int) []byte {
+func (p *bufferPool) get(n int) []byte {
 	free := &p.tiny
 	size := tinyFrame
 	switch {
@@ -451,7 +451,7 @@ func (p *pool) get(n int) []byte {
 	return make([]byte, n, size)
 }
 
-func (p *pool) put(b []byte) {
+func (p *bufferPool) put(b []byte) {
 	switch cap(b) {
 	case tinyFrame:
 		p.tiny = append(p.tiny, b)
@@ -463,13 +463,13 @@ func (p *pool) put(b []byte) {
 }
 
 // A frameHeap is a min-heap of frames, ordered by due time and then by arrival order.
-type queue []Frame
+type frameHeap []Frame
 
-func (q queue) less(i, j int) bool {
+func (q frameHeap) less(i, j int) bool {
 	return q[i].Due < q[j].Due || q[i].Due == q[j].Due && q[i].seq < q[j].seq
 }
 
-func (q *queue) push(f Frame) {
+func (q *frameHeap) push(f Frame) {
 	*q = append(*q, f)
 	a := *q
 	for i := len(a) - 1; i > 0; {
@@ -482,7 +482,7 @@ func (q *queue) push(f Frame) {
 	}
 }
 
-func (q *queue) pop() Frame {
+func (q *frameHeap) pop() Frame {
 	a := *q
 	top := a[0]
 	n := len(a) - 1
@@ -493,7 +493,7 @@ func (q *queue) pop() Frame {
 	return top
 }
 
-func (q queue) down(i int) {
+func (q frameHeap) down(i int) {
 	for {
 		c := 2*i + 1
 		if c >= len(q) {
@@ -510,7 +510,7 @@ func (q queue) down(i int) {
 	}
 }
 
-func (q queue) init() {
+func (q frameHeap) init() {
 	for i := len(q)/2 - 1; i >= 0; i-- {
 		q.down(i)
 	}
@@ -518,15 +518,15 @@ func (q queue) init() {
 
 // updateStage calls f for each frame that waits in stage p, and then restores the heap order. Frames that become due at
 // the same time keep their arrival order.
-func (q queue) change(p *linkStage, f func(*Frame)) {
-	any := false
+func (q frameHeap) updateStage(p *linkStage, f func(*Frame)) {
+	changed := false
 	for i := range q {
 		if p.has(&q[i]) {
 			f(&q[i])
-			any = true
+			changed = true
 		}
 	}
-	if any {
+	if changed {
 		q.init()
 	}
 }

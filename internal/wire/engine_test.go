@@ -12,19 +12,19 @@ import (
 const ms = time.Millisecond
 
 // numberedFrame returns an IPv4 frame of size bytes, not counting the virtio-net header, that carries the given number.
-func ipv4(e *Engine, size, number int) []byte {
+func numberedFrame(e *Engine, size, number int) []byte {
 	b := e.Alloc(vnetLen + size)
 	clear(b)
 	b[vnetLen+12] = 0x08
-	native.PutUint32(b[vnetLen+16:], uint32(number))
+	nativeEndian.PutUint32(b[vnetLen+16:], uint32(number))
 	return b
 }
 
-func number(f Frame) int { return int(native.Uint32(f.Data[vnetLen+16:])) }
+func frameNumber(f Frame) int { return int(nativeEndian.Uint32(f.Data[vnetLen+16:])) }
 
 // sendFrames pushes n frames of size bytes, one every gap from time 0, and returns the frames that the engine emits, in
 // order.
-func offer(e *Engine, n, size int, gap time.Duration) (out []Frame) {
+func sendFrames(e *Engine, n, size int, gap time.Duration) (out []Frame) {
 	pop := func(now time.Duration) {
 		for {
 			f, ok := e.Pop(now)
@@ -37,13 +37,13 @@ func offer(e *Engine, n, size int, gap time.Duration) (out []Frame) {
 	for i := range n {
 		at := time.Duration(i) * gap
 		pop(at)
-		e.Push(0, 1, ipv4(e, size, i), at)
+		e.Push(0, 1, numberedFrame(e, size, i), at)
 	}
 	pop(math.MaxInt64)
 	return out
 }
 
-func engine(imp Impairment) *Engine {
+func newTestEngine(imp Impairment) *Engine {
 	e := New(42, 1<<30)
 	e.Set(0, 1, imp, 0)
 	return e
@@ -51,7 +51,7 @@ func engine(imp Impairment) *Engine {
 
 // checkBinomial fails the test if got is more than four standard deviations from the mean of n draws with probability
 // p.
-func near(t *testing.T, what string, got uint64, n, p float64) {
+func checkBinomial(t *testing.T, what string, got uint64, n, p float64) {
 	t.Helper()
 	if sigma := math.Sqrt(n * p * (1 - p)); math.Abs(float64(got)-n*p) > 4*sigma {
 		t.Errorf("%s = %d of %.0f, want %.0f ± %.0f", what, got, n, n*p, sigma)
@@ -59,26 +59,26 @@ func near(t *testing.T, what string, got uint64, n, p float64) {
 }
 
 func TestConstantDelayIsExactAndKeepsOrder(t *testing.T) {
-	out := offer(engine(Impairment{Delay: 7 * ms}), 1000, 100, 10*time.Microsecond)
+	out := sendFrames(newTestEngine(Impairment{Delay: 7 * ms}), 1000, 100, 10*time.Microsecond)
 	if len(out) != 1000 {
 		t.Fatalf("%d of 1000 came out", len(out))
 	}
 	for i, f := range out {
-		if number(f) != i || f.Due-f.Arrival != 7*ms || !f.Held {
-			t.Fatalf("frame %d: number %d, held for %v", i, number(f), f.Due-f.Arrival)
+		if frameNumber(f) != i || f.Due-f.Arrival != 7*ms || !f.Held {
+			t.Fatalf("frame %d: number %d, held for %v", i, frameNumber(f), f.Due-f.Arrival)
 		}
 	}
 }
 
-func TestHealthyPairPassesAtOnce(t *testing.T) {
-	for i, f := range offer(engine(Impairment{}), 10, 100, 1) {
-		if number(f) != i || f.Due != f.Arrival || f.Held {
+func TestUnimpairedPairForwardsWithoutDelay(t *testing.T) {
+	for i, f := range sendFrames(newTestEngine(Impairment{}), 10, 100, 1) {
+		if frameNumber(f) != i || f.Due != f.Arrival || f.Held {
 			t.Errorf("frame %d: %+v", i, f)
 		}
 	}
 }
 
-func TestChanceIsBinomial(t *testing.T) {
+func TestRandomImpairmentsMatchTheirProbability(t *testing.T) {
 	const n = 100_000
 	for _, tt := range []struct {
 		name  string
@@ -93,10 +93,10 @@ func TestChanceIsBinomial(t *testing.T) {
 		{"certain loss", Impairment{Loss: 1}, 1, func(c Counters) uint64 { return c.Dropped }},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(tt.imp)
-			out := offer(e, n, 60, time.Microsecond)
+			e := newTestEngine(tt.imp)
+			out := sendFrames(e, n, 60, time.Microsecond)
 			c := e.Counters(0, 1)
-			near(t, tt.name, tt.count(c), n, tt.p)
+			checkBinomial(t, tt.name, tt.count(c), n, tt.p)
 			if want := n - c.Dropped + c.Duplicated; c.Seen != n || uint64(len(out)) != want {
 				t.Errorf("%d came out, want %d; counters %+v", len(out), want, c)
 			}
@@ -109,13 +109,13 @@ func TestChanceIsBinomial(t *testing.T) {
 func TestGilbertElliottLosesInBursts(t *testing.T) {
 	const n = 200_000
 	g := GE{ToBad: 0.02, ToGood: 0.25, LossBad: 1}
-	out := offer(engine(Impairment{GE: g}), n, 60, time.Microsecond)
+	out := sendFrames(newTestEngine(Impairment{GE: g}), n, 60, time.Microsecond)
 	bursts, next := 0, 0
 	for _, f := range out {
-		if number(f) != next {
+		if frameNumber(f) != next {
 			bursts++
 		}
-		next = number(f) + 1
+		next = frameNumber(f) + 1
 	}
 	lost := n - len(out)
 	// Losses in a Markov chain are correlated, which multiplies the variance by (1+c)/(1-c), where c = 1-ToBad-ToGood.
@@ -128,7 +128,7 @@ func TestGilbertElliottLosesInBursts(t *testing.T) {
 	}
 }
 
-func TestCountedLossesAreExact(t *testing.T) {
+func TestLossEveryAndLossFirstDropTheExactPackets(t *testing.T) {
 	for _, tt := range []struct {
 		imp  Impairment
 		lost []int // the numbers of the lost packets among the first 12
@@ -137,11 +137,11 @@ func TestCountedLossesAreExact(t *testing.T) {
 		{Impairment{LossFirst: 3}, []int{0, 1, 2}},
 		{Impairment{LossFirst: 2, LossEvery: 5}, []int{0, 1, 4, 9}},
 	} {
-		out := offer(engine(tt.imp), 12, 60, time.Microsecond)
+		out := sendFrames(newTestEngine(tt.imp), 12, 60, time.Microsecond)
 		var lost []int
 		next := 0
 		for _, f := range out {
-			for ; next < number(f); next++ {
+			for ; next < frameNumber(f); next++ {
 				lost = append(lost, next)
 			}
 			next++
@@ -154,21 +154,21 @@ func TestCountedLossesAreExact(t *testing.T) {
 		}
 	}
 	// Changing another impairment of the link does not restart the count.
-	e := engine(Impairment{LossFirst: 5})
-	first := len(offer(e, 3, 60, time.Microsecond))
+	e := newTestEngine(Impairment{LossFirst: 5})
+	first := len(sendFrames(e, 3, 60, time.Microsecond))
 	e.Set(0, 1, Impairment{LossFirst: 5, Duplicate: 1e-9}, 0)
-	if then := len(offer(e, 5, 60, time.Microsecond)); first != 0 || then != 3 {
+	if then := len(sendFrames(e, 5, 60, time.Microsecond)); first != 0 || then != 3 {
 		t.Errorf("%d of 3 and %d of 5 came through, want 0 and 3", first, then)
 	}
 }
 
-func TestRecordedDelaysAreTakenInTurn(t *testing.T) {
+func TestTraceDelaysAreReplayedInOrder(t *testing.T) {
 	trace := []time.Duration{5 * ms, 20 * ms, 0, 1 * ms}
 	imp := Impairment{Trace: MakeTrace(trace), Delay: 2 * ms}
 	if err := imp.Validate(); err != nil {
 		t.Fatal(err)
 	}
-	out := offer(engine(imp), 9, 60, 100*ms)
+	out := sendFrames(newTestEngine(imp), 9, 60, 100*ms)
 	for i, f := range out {
 		if got, want := f.Due-f.Arrival, trace[i%4]+2*ms; got != want {
 			t.Errorf("packet %d held for %v, want %v", i, got, want)
@@ -177,14 +177,14 @@ func TestRecordedDelaysAreTakenInTurn(t *testing.T) {
 	if len(out) != 9 {
 		t.Errorf("%d of 9 came through", len(out))
 	}
-	for _, bad := range []string{"x", "5,", "-1", "5,1e3", strings.Repeat("1,", mostTrace) + "1"} {
+	for _, bad := range []string{"x", "5,", "-1", "5,1e3", strings.Repeat("1,", maxTraceLen) + "1"} {
 		if (Impairment{Trace: bad}).Validate() == nil {
 			t.Errorf("trace %.10q is accepted", bad)
 		}
 	}
 }
 
-func TestJitterHasItsDistribution(t *testing.T) {
+func TestJitterFollowsRequestedDistribution(t *testing.T) {
 	const n = 100_000
 	for _, tt := range []struct {
 		dist     Dist
@@ -197,7 +197,7 @@ func TestJitterHasItsDistribution(t *testing.T) {
 		{Pareto, 1, 17100 * time.Microsecond, 10 * time.Second},
 	} {
 		t.Run(string(tt.dist), func(t *testing.T) {
-			out := offer(engine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Dist: tt.dist}), n, 60, time.Microsecond)
+			out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Dist: tt.dist}), n, 60, time.Microsecond)
 			var sum, squares float64
 			for _, f := range out {
 				d := f.Due - f.Arrival
@@ -220,13 +220,13 @@ func TestJitterHasItsDistribution(t *testing.T) {
 	}
 }
 
-func TestJitterIsCorrelatedAsAsked(t *testing.T) {
+func TestJitterHasRequestedAutocorrelation(t *testing.T) {
 	const n, corr = 100_000, 0.3
-	e := engine(Impairment{Delay: 20 * ms, Jitter: ms, Dist: Normal, Corr: corr})
-	out := offer(e, n, 60, time.Microsecond)
+	e := newTestEngine(Impairment{Delay: 20 * ms, Jitter: ms, Dist: Normal, Corr: corr})
+	out := sendFrames(e, n, 60, time.Microsecond)
 	x := make([]float64, n)
 	for _, f := range out {
-		x[number(f)] = float64(f.Due - f.Arrival - 20*ms)
+		x[frameNumber(f)] = float64(f.Due - f.Arrival - 20*ms)
 	}
 	var now, next float64
 	for i := range n - 1 {
@@ -239,18 +239,18 @@ func TestJitterIsCorrelatedAsAsked(t *testing.T) {
 
 func TestJitterReordersUnlessOrdered(t *testing.T) {
 	for _, ordered := range []bool{false, true} {
-		out := offer(engine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Ordered: ordered}), 1000, 60, 100*time.Microsecond)
-		sorted := slices.IsSortedFunc(out, func(a, b Frame) int { return number(a) - number(b) })
+		out := sendFrames(newTestEngine(Impairment{Delay: 20 * ms, Jitter: 5 * ms, Ordered: ordered}), 1000, 60, 100*time.Microsecond)
+		sorted := slices.IsSortedFunc(out, func(a, b Frame) int { return frameNumber(a) - frameNumber(b) })
 		if sorted != ordered {
 			t.Errorf("ordered %v: in order: %v", ordered, sorted)
 		}
 	}
 }
 
-func TestRateIsExact(t *testing.T) {
+func TestRateLimitSpacesFramesExactly(t *testing.T) {
 	const n, size = 1000, 1250 // one frame takes 1 ms at 10 Mbit/s
-	e := engine(Impairment{RateBitsPerSec: 10e6, QueueBytes: 10 * size})
-	out := offer(e, n, size, ms/2) // send at twice the rate limit
+	e := newTestEngine(Impairment{RateBitsPerSec: 10e6, QueueBytes: 10 * size})
+	out := sendFrames(e, n, size, ms/2) // send at twice the rate limit
 	for i := 1; i < len(out); i++ {
 		if gap := out[i].Due - out[i-1].Due; gap != ms {
 			t.Fatalf("frame %d came %v after the one before, want 1ms", i, gap)
@@ -266,14 +266,14 @@ func TestRateIsExact(t *testing.T) {
 	}
 }
 
-func TestPartitionDropsAllAndWhatIsHeld(t *testing.T) {
-	e := engine(Impairment{Delay: time.Second})
+func TestPartitionDropsNewAndInFlightFrames(t *testing.T) {
+	e := newTestEngine(Impairment{Delay: time.Second})
 	for i := range 10 {
-		e.Push(0, 1, ipv4(e, 60, i), 0)
-		e.Push(1, 0, ipv4(e, 60, i), 0)
+		e.Push(0, 1, numberedFrame(e, 60, i), 0)
+		e.Push(1, 0, numberedFrame(e, 60, i), 0)
 	}
 	e.Set(0, 1, Impairment{Partition: true}, ms)
-	e.Push(0, 1, ipv4(e, 60, 11), ms)
+	e.Push(0, 1, numberedFrame(e, 60, 11), ms)
 	n := 0
 	for {
 		f, ok := e.Pop(time.Minute)
@@ -281,7 +281,7 @@ func TestPartitionDropsAllAndWhatIsHeld(t *testing.T) {
 			break
 		}
 		if n++; f.Src != 1 {
-			t.Errorf("frame %d passed the partition", number(f))
+			t.Errorf("frame %d passed the partition", frameNumber(f))
 		}
 	}
 	if c := e.Counters(0, 1); n != 10 || c.Dropped != 11 {
@@ -289,7 +289,7 @@ func TestPartitionDropsAllAndWhatIsHeld(t *testing.T) {
 	}
 }
 
-func TestChangesOfADelayNeverReorder(t *testing.T) {
+func TestChangingTheDelayNeverReordersFrames(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		to   Impairment
@@ -303,18 +303,18 @@ func TestChangesOfADelayNeverReorder(t *testing.T) {
 		{"jitter leaves those held alone", Impairment{Delay: 100 * ms, Jitter: ms, Ordered: true}, 149 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(Impairment{Delay: 100 * ms})
+			e := newTestEngine(Impairment{Delay: 100 * ms})
 			for i := range 50 {
-				e.Push(0, 1, ipv4(e, 60, i), time.Duration(i)*ms)
+				e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i)*ms)
 			}
 			e.Set(0, 1, tt.to, 50*ms)
 			for i := 50; i < 100; i++ {
-				e.Push(0, 1, ipv4(e, 60, i), time.Duration(i)*ms)
+				e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i)*ms)
 			}
 			for i := range 100 {
 				f, ok := e.Pop(math.MaxInt64)
-				if !ok || number(f) != i {
-					t.Fatalf("frame %d came out in place %d", number(f), i)
+				if !ok || frameNumber(f) != i {
+					t.Fatalf("frame %d came out in place %d", frameNumber(f), i)
 				}
 				if i == 49 && f.Due != tt.last {
 					t.Errorf("the last frame from before is due at %v, want %v", f.Due, tt.last)
@@ -325,7 +325,7 @@ func TestChangesOfADelayNeverReorder(t *testing.T) {
 }
 
 // TestRateChangeAppliesToQueuedFrames queues 100 frames that leave 10 ms apart, and changes the rate halfway through.
-func TestChangesOfARateActOnWhatWaits(t *testing.T) {
+func TestRateChangeAppliesToQueuedFrames(t *testing.T) {
 	const size, queue = 1250, 1 << 20
 	at := func(bits int64) Impairment { return Impairment{RateBitsPerSec: bits, QueueBytes: queue, Delay: 5 * ms} }
 	for _, tt := range []struct {
@@ -340,22 +340,22 @@ func TestChangesOfARateActOnWhatWaits(t *testing.T) {
 		{"nothing at all", Impairment{}, 500 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(at(1e6))
+			e := newTestEngine(at(1e6))
 			for i := range 100 {
-				e.Push(0, 1, ipv4(e, size, i), 0)
+				e.Push(0, 1, numberedFrame(e, size, i), 0)
 			}
 			for i := range 49 { // the frames that are due before the change at 500 ms
-				if f, ok := e.Pop(500 * ms); !ok || number(f) != i || f.Due != time.Duration(i+1)*10*ms+5*ms {
-					t.Fatalf("frame %d due at %v in place %d", number(f), f.Due, i)
+				if f, ok := e.Pop(500 * ms); !ok || frameNumber(f) != i || f.Due != time.Duration(i+1)*10*ms+5*ms {
+					t.Fatalf("frame %d due at %v in place %d", frameNumber(f), f.Due, i)
 				}
 			}
 			e.Set(0, 1, tt.to, 500*ms)
-			e.Push(0, 1, ipv4(e, size, 100), 500*ms)
+			e.Push(0, 1, numberedFrame(e, size, 100), 500*ms)
 			var due time.Duration
 			for i := 49; i <= 100; i++ {
 				f, ok := e.Pop(math.MaxInt64)
-				if !ok || number(f) != i {
-					t.Fatalf("frame %d came out in place %d", number(f), i)
+				if !ok || frameNumber(f) != i {
+					t.Fatalf("frame %d came out in place %d", frameNumber(f), i)
 				}
 				due = f.Due
 			}
@@ -366,7 +366,7 @@ func TestChangesOfARateActOnWhatWaits(t *testing.T) {
 	}
 }
 
-func TestOvertakingSkipsItsOwnDelayOnly(t *testing.T) {
+func TestReorderedPacketSkipsOnlyTheDelayOfItsOwnFault(t *testing.T) {
 	for _, tt := range []struct {
 		name   string
 		imp    Impairment
@@ -376,44 +376,44 @@ func TestOvertakingSkipsItsOwnDelayOnly(t *testing.T) {
 		{"on a slow link", Compose(Impairment{Delay: 5 * ms, Reorder: 0.25}, Impairment{Delay: 20 * ms}), 20 * ms},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(tt.imp)
+			e := newTestEngine(tt.imp)
 			passed := 0
-			for _, f := range offer(e, 20_000, 60, time.Millisecond) {
+			for _, f := range sendFrames(e, 20_000, 60, time.Millisecond) {
 				switch f.Due - f.Arrival {
 				case tt.passed:
 					passed++
 				case tt.imp.Delay:
 				default:
-					t.Fatalf("frame %d was held for %v", number(f), f.Due-f.Arrival)
+					t.Fatalf("frame %d was held for %v", frameNumber(f), f.Due-f.Arrival)
 				}
 			}
 			if c := e.Counters(0, 1); uint64(passed) != c.Reordered {
 				t.Errorf("%d passed, counters %+v", passed, c)
 			}
-			near(t, "overtaking", uint64(passed), 20_000, 0.25)
+			checkBinomial(t, "overtaking", uint64(passed), 20_000, 0.25)
 		})
 	}
 }
 
-func TestSeedDecidesEverything(t *testing.T) {
-	run := func(seed uint64, other bool) (fate []string) {
+func TestPacketOutcomesDependOnSeedButNotOnOtherPairs(t *testing.T) {
+	run := func(seed uint64, other bool) (outcomes []string) {
 		e := New(seed, 1<<30)
 		imp := Impairment{Delay: 5 * ms, Jitter: ms, Loss: 0.1, Duplicate: 0.1, Reorder: 0.1, Corrupt: 0.1}
 		e.Set(0, 1, imp, 0)
 		e.Set(1, 0, imp, 0)
 		for i := range 300 {
-			e.Push(0, 1, ipv4(e, 60, i), time.Duration(i))
+			e.Push(0, 1, numberedFrame(e, 60, i), time.Duration(i))
 			if other {
-				e.Push(1, 0, ipv4(e, 60, i), time.Duration(i))
+				e.Push(1, 0, numberedFrame(e, 60, i), time.Duration(i))
 			}
 		}
 		for {
 			f, ok := e.Pop(math.MaxInt64)
 			if !ok {
-				return fate
+				return outcomes
 			}
 			if f.Src == 0 {
-				fate = append(fate, fmt.Sprint(f.Due, f.Data))
+				outcomes = append(outcomes, fmt.Sprint(f.Due, f.Data))
 			}
 		}
 	}
@@ -425,21 +425,21 @@ func TestSeedDecidesEverything(t *testing.T) {
 	}
 }
 
-func TestHeldBytesAreBounded(t *testing.T) {
+func TestEngineDropsFramesBeyondItsBufferLimit(t *testing.T) {
 	for _, tt := range []struct{ room, packet int }{{tinyFrame, 60}, {smallFrame, 1000}} {
 		e := New(1, int64(10*tt.room))
 		e.Set(0, 1, Impairment{Delay: time.Hour}, 0)
 		for i := range 25 {
-			e.Push(0, 1, ipv4(e, tt.packet, i), 0)
+			e.Push(0, 1, numberedFrame(e, tt.packet, i), 0)
 		}
 		if c := e.Counters(0, 1); e.Held() != 10 || c.Overflowed != 15 {
 			t.Errorf("%d held, counters %+v; want 10 held and 15 overflowed", e.Held(), c)
 		}
 		e.Set(0, 1, Impairment{}, 0)
-		if f, ok := e.Pop(0); !ok || number(f) != 0 {
+		if f, ok := e.Pop(0); !ok || frameNumber(f) != 0 {
 			t.Error("the first frame does not come out")
 		}
-		e.Push(0, 1, ipv4(e, tt.packet, 99), 0)
+		e.Push(0, 1, numberedFrame(e, tt.packet, 99), 0)
 		if e.Held() != 10 {
 			t.Errorf("%d held; want room for one again", e.Held())
 		}
@@ -447,11 +447,11 @@ func TestHeldBytesAreBounded(t *testing.T) {
 }
 
 func TestSteadyTrafficDoesNotAllocate(t *testing.T) {
-	e := engine(Impairment{Delay: ms, Jitter: ms / 2, Loss: 0.1, Duplicate: 0.1, Corrupt: 0.1, RateBitsPerSec: 1e9})
+	e := newTestEngine(Impairment{Delay: ms, Jitter: ms / 2, Loss: 0.1, Duplicate: 0.1, Corrupt: 0.1, RateBitsPerSec: 1e9})
 	now := time.Duration(0)
 	step := func() {
 		now += 10 * time.Microsecond
-		e.Push(0, 1, ipv4(e, 1000, 1), now)
+		e.Push(0, 1, numberedFrame(e, 1000, 1), now)
 		for {
 			f, ok := e.Pop(now)
 			if !ok {
@@ -516,7 +516,7 @@ func TestCompose(t *testing.T) {
 	}
 }
 
-func TestValidateNamesAllThatIsWrong(t *testing.T) {
+func TestValidateReportsEveryInvalidField(t *testing.T) {
 	err := Impairment{Delay: -1, Loss: math.NaN(), Dist: "gauss", Reorder: 0.1, Jitter: 2 * time.Hour}.Validate()
 	want := "impairment: loss: NaN is not in 0..1\n" +
 		"delay: -1ns is not in 0..1h0m0s\n" +
@@ -528,11 +528,11 @@ func TestValidateNamesAllThatIsWrong(t *testing.T) {
 }
 
 func BenchmarkEngineDelay(b *testing.B) {
-	e := engine(Impairment{Delay: ms})
+	e := newTestEngine(Impairment{Delay: ms})
 	now := time.Duration(0)
 	for b.Loop() {
 		now += time.Microsecond
-		e.Push(0, 1, ipv4(e, 100, 1), now)
+		e.Push(0, 1, numberedFrame(e, 100, 1), now)
 		if f, ok := e.Pop(now); ok {
 			e.Free(f.Data)
 		}

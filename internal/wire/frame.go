@@ -23,14 +23,14 @@ const (
 	gsoECN                            = 0x80
 )
 
-var native = binary.NativeEndian
+var nativeEndian = binary.NativeEndian
 
 // The switch's eBPF program overwrites both MAC addresses, which only encode port numbers, with a mark. The mark holds
 // the destination port + 1, the source port + 1, the mask of the matched filters, one unused byte, and the frame's
 // arrival time by CLOCK_MONOTONIC. NB: internal/sys/bpf writes the mark.
 
 // markFilterOffset is the offset in a frame of the mark's mask of matched filters.
-const markMatched = vnetLen + 2
+const markFilterOffset = vnetLen + 2
 
 // readMark returns the ports and the arrival time of a frame. ok is false if the frame has no valid mark.
 func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
@@ -40,7 +40,7 @@ func readMark(b []byte) (src, dst int, arrival time.Duration, ok bool) {
 	m := b[vnetLen:]
 	dst = int(m[0]) - 1
 	src = int(m[1]) - 1
-	arrival = time.Duration(native.Uint64(m[4:12]))
+	arrival = time.Duration(nativeEndian.Uint64(m[4:12]))
 	return src, dst, arrival, src >= 0 && src < MaxPorts && dst >= 0 && dst < MaxPorts
 }
 
@@ -63,23 +63,23 @@ func restoreMAC(b []byte, src, dst int) {
 
 // A gsoLayout describes the headers and segments of a super-packet, which is a GSO packet that stands for several TCP
 // or UDP segments.
-type super struct {
-	transport int // offset of the TCP or UDP header from the start of the Ethernet header
-	header    int // total length of the Ethernet, IP and transport headers
-	size      int // payload size of each segment except the last
-	segments  int
-	tcp, v6   bool
+type gsoLayout struct {
+	transportOffset int // offset of the TCP or UDP header from the start of the Ethernet header
+	headerLen       int // total length of the Ethernet, IP and transport headers
+	segmentSize     int // payload size of each segment except the last
+	segments        int
+	tcp, v6         bool
 }
 
 // parseGSOLayout returns the layout of a super-packet. ok is false if b is a plain frame or of a kind that cannot be
 // split.
-func superOf(b []byte) (s super, ok bool) {
+func parseGSOLayout(b []byte) (s gsoLayout, ok bool) {
 	kind := b[1] &^ gsoECN
 	if kind == gsoNone || b[0]&needsCsum == 0 {
 		return s, false
 	}
 	p := b[vnetLen:]
-	s.size, s.transport = int(native.Uint16(b[4:])), int(native.Uint16(b[6:]))
+	s.segmentSize, s.transportOffset = int(nativeEndian.Uint16(b[4:])), int(nativeEndian.Uint16(b[6:]))
 	switch binary.BigEndian.Uint16(p[12:]) {
 	case 0x0800:
 	case 0x86dd:
@@ -87,37 +87,37 @@ func superOf(b []byte) (s super, ok bool) {
 	default:
 		return s, false
 	}
-	if s.size == 0 || s.transport < etherLen+20 || s.transport+8 > len(p) || s.v6 && s.transport < etherLen+40 {
+	if s.segmentSize == 0 || s.transportOffset < etherLen+20 || s.transportOffset+8 > len(p) || s.v6 && s.transportOffset < etherLen+40 {
 		return s, false
 	}
 	switch kind {
 	case gsoTCP4, gsoTCP6:
-		if s.transport+20 > len(p) {
+		if s.transportOffset+20 > len(p) {
 			return s, false
 		}
 		s.tcp = true
-		s.header = s.transport + int(p[s.transport+12]>>4)*4
+		s.headerLen = s.transportOffset + int(p[s.transportOffset+12]>>4)*4
 	case gsoUDP:
-		s.header = s.transport + 8
+		s.headerLen = s.transportOffset + 8
 	default:
 		return s, false
 	}
-	if s.header >= len(p) {
+	if s.headerLen >= len(p) {
 		return s, false
 	}
-	s.segments = (len(p) - s.header + s.size - 1) / s.size
+	s.segments = (len(p) - s.headerLen + s.segmentSize - 1) / s.segmentSize
 	return s, s.segments <= maxSegments
 }
 
 // segmentedSize returns the number of bytes that b takes on a network without offloads, where each segment has its own
 // headers.
-func onWire(b []byte) int64 {
+func segmentedSize(b []byte) int64 {
 	n := len(b) - vnetLen
 	if b[1] == gsoNone {
 		return int64(n)
 	}
-	if s, ok := superOf(b); ok {
-		n += (s.segments - 1) * s.header
+	if s, ok := parseGSOLayout(b); ok {
+		n += (s.segments - 1) * s.headerLen
 	}
 	return int64(n)
 }
@@ -125,40 +125,40 @@ func onWire(b []byte) int64 {
 // splitSuperPacket builds each segment of a super-packet in buf and calls emit with it. It segments as the kernel does
 // (see RFC 9293 for sequence numbers and RFC 3168 section 6.1.2 for CWR). The transport checksum is left partial: it
 // holds only the sum of the segment's pseudo-header.
-func split(b []byte, s super, buf []byte, emit func([]byte)) {
+func splitSuperPacket(b []byte, s gsoLayout, buf []byte, emit func([]byte)) {
 	p := b[vnetLen:]
-	payload := p[s.header:]
-	transportLen := s.header - s.transport
+	payload := p[s.headerLen:]
+	transportLen := s.headerLen - s.transportOffset
 	for i := range s.segments {
-		n := min(s.size, len(payload))
+		n := min(s.segmentSize, len(payload))
 		last := i == s.segments-1
-		o := buf[:vnetLen+s.header+n]
+		o := buf[:vnetLen+s.headerLen+n]
 		clear(o[:vnetLen])
-		copy(o[vnetLen:], p[:s.header])
-		copy(o[vnetLen+s.header:], payload[:n])
+		copy(o[vnetLen:], p[:s.headerLen])
+		copy(o[vnetLen+s.headerLen:], payload[:n])
 		payload = payload[n:]
 
 		q := o[vnetLen:]
 		var pseudo uint64
 		if s.v6 {
-			binary.BigEndian.PutUint16(q[etherLen+4:], uint16(s.header-etherLen-40+n))
-			pseudo = sum(q[etherLen+8:etherLen+40], 0)
+			binary.BigEndian.PutUint16(q[etherLen+4:], uint16(s.headerLen-etherLen-40+n))
+			pseudo = checksumAdd(q[etherLen+8:etherLen+40], 0)
 		} else {
-			ip := q[etherLen:s.transport]
-			binary.BigEndian.PutUint16(ip[2:], uint16(s.header-etherLen+n))
+			ip := q[etherLen:s.transportOffset]
+			binary.BigEndian.PutUint16(ip[2:], uint16(s.headerLen-etherLen+n))
 			binary.BigEndian.PutUint16(ip[4:], binary.BigEndian.Uint16(ip[4:])+uint16(i))
 			ip[10] = 0
 			ip[11] = 0
-			binary.BigEndian.PutUint16(ip[10:], ^fold(sum(ip, 0)))
-			pseudo = sum(ip[12:20], 0)
+			binary.BigEndian.PutUint16(ip[10:], ^checksumFold(checksumAdd(ip, 0)))
+			pseudo = checksumAdd(ip[12:20], 0)
 		}
-		t := q[s.transport:]
+		t := q[s.transportOffset:]
 		pseudo += uint64(transportLen + n)
-		check := 6 // offset of the checksum in a UDP header
+		csumOffset := 6 // offset of the checksum in a UDP header
 		if s.tcp {
-			check = 16
+			csumOffset = 16
 			pseudo += 6
-			binary.BigEndian.PutUint32(t[4:], binary.BigEndian.Uint32(t[4:])+uint32(i*s.size))
+			binary.BigEndian.PutUint32(t[4:], binary.BigEndian.Uint32(t[4:])+uint32(i*s.segmentSize))
 			const fin, psh, cwr = 0x01, 0x08, 0x80
 			if !last {
 				t[13] &^= fin | psh
@@ -170,22 +170,22 @@ func split(b []byte, s super, buf []byte, emit func([]byte)) {
 			pseudo += 17
 			binary.BigEndian.PutUint16(t[4:], uint16(transportLen+n))
 		}
-		binary.BigEndian.PutUint16(t[check:], fold(pseudo))
+		binary.BigEndian.PutUint16(t[csumOffset:], checksumFold(pseudo))
 		o[0] = needsCsum
-		native.PutUint16(o[6:], uint16(s.transport))
-		native.PutUint16(o[8:], uint16(check))
+		nativeEndian.PutUint16(o[6:], uint16(s.transportOffset))
+		nativeEndian.PutUint16(o[8:], uint16(csumOffset))
 		emit(o)
 	}
 }
 
 // finishChecksum completes a partial checksum, so that the receiver detects a later bit flip. Otherwise the checksum
 // would be computed over the corrupted data.
-func finishCsum(b []byte) {
+func finishChecksum(b []byte) {
 	if b[0]&needsCsum != 0 {
-		start, off := int(native.Uint16(b[6:])), int(native.Uint16(b[8:]))
+		start, off := int(nativeEndian.Uint16(b[6:])), int(nativeEndian.Uint16(b[8:]))
 		p := b[vnetLen:]
 		if start+off+2 <= len(p) {
-			c := ^fold(sum(p[start:], 0))
+			c := ^checksumFold(checksumAdd(p[start:], 0))
 			if c == 0 {
 				c = 0xffff // in UDP, 0 means that there is no checksum
 			}
@@ -196,7 +196,7 @@ func finishCsum(b []byte) {
 }
 
 // checksumAdd adds the 16-bit words of b to the running Internet checksum s (RFC 1071).
-func sum(b []byte, s uint64) uint64 {
+func checksumAdd(b []byte, s uint64) uint64 {
 	for len(b) >= 4 {
 		s += uint64(binary.BigEndian.Uint32(b))
 		b = b[4:]
@@ -212,7 +212,7 @@ func sum(b []byte, s uint64) uint64 {
 }
 
 // checksumFold reduces a running Internet checksum to 16 bits.
-func fold(s uint64) uint16 {
+func checksumFold(s uint64) uint16 {
 	for s > 0xffff {
 		s = s>>16 + s&0xffff
 	}

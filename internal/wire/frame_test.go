@@ -20,8 +20,8 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 	b := make([]byte, vnetLen+etherLen+ip+header+payload)
 	p := b[vnetLen:]
 	b[0] = needsCsum
-	native.PutUint16(b[4:], uint16(size))
-	native.PutUint16(b[6:], uint16(etherLen+ip))
+	nativeEndian.PutUint16(b[4:], uint16(size))
+	nativeEndian.PutUint16(b[6:], uint16(etherLen+ip))
 	h, t := p[etherLen:etherLen+ip], p[etherLen+ip:]
 	proto := byte(17)
 	if tcp {
@@ -40,12 +40,12 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 		copy(h[12:], []byte{10, 77, 0, 1, 10, 77, 0, 2})
 	}
 	if tcp {
-		native.PutUint16(b[8:], 16)
+		nativeEndian.PutUint16(b[8:], 16)
 		binary.BigEndian.PutUint32(t[4:], 0xfffffff0) // makes the sequence number wrap around
 		t[12], t[13] = 8<<4, 0x80|0x10|0x08|0x01      // CWR, ACK, PSH, FIN
 	} else {
 		b[1] = gsoUDP
-		native.PutUint16(b[8:], 6)
+		nativeEndian.PutUint16(b[8:], 6)
 	}
 	for i := range t[header:] {
 		t[header+i] = byte(i * 7)
@@ -54,21 +54,21 @@ func superPacket(tcp, v6 bool, payload, size int) []byte {
 }
 
 // verifyFrame checks a frame's lengths and checksums as a receiver would, and returns its payload.
-func verify(t *testing.T, b []byte) (payload []byte) {
+func verifyFrame(t *testing.T, b []byte) (payload []byte) {
 	t.Helper()
 	p := b[vnetLen:]
 	var pseudo uint64
 	ip, proto := 20, byte(0)
 	if binary.BigEndian.Uint16(p[12:]) == 0x86dd {
 		ip, proto = 40, p[etherLen+6]
-		pseudo = sum(p[etherLen+8:etherLen+40], 0)
+		pseudo = checksumAdd(p[etherLen+8:etherLen+40], 0)
 		if got, want := int(binary.BigEndian.Uint16(p[etherLen+4:])), len(p)-etherLen-40; got != want {
 			t.Errorf("IPv6 length = %d, want %d", got, want)
 		}
 	} else {
 		h := p[etherLen : etherLen+20]
-		proto, pseudo = h[9], sum(h[12:20], 0)
-		if fold(sum(h, 0)) != 0xffff {
+		proto, pseudo = h[9], checksumAdd(h[12:20], 0)
+		if checksumFold(checksumAdd(h, 0)) != 0xffff {
 			t.Error("IPv4 checksum is wrong")
 		}
 		if got, want := int(binary.BigEndian.Uint16(h[2:])), len(p)-etherLen; got != want {
@@ -76,7 +76,7 @@ func verify(t *testing.T, b []byte) (payload []byte) {
 		}
 	}
 	l4 := p[etherLen+ip:]
-	if fold(sum(l4, pseudo+uint64(proto)+uint64(len(l4)))) != 0xffff {
+	if checksumFold(checksumAdd(l4, pseudo+uint64(proto)+uint64(len(l4)))) != 0xffff {
 		t.Error("transport checksum is wrong")
 	}
 	if proto == 6 {
@@ -88,26 +88,26 @@ func verify(t *testing.T, b []byte) (payload []byte) {
 	return l4[8:]
 }
 
-func TestSplitMakesWhatAReceiverAccepts(t *testing.T) {
+func TestSplitSuperPacketProducesValidSegments(t *testing.T) {
 	for _, tcp := range []bool{true, false} {
 		for _, v6 := range []bool{true, false} {
 			for _, payload := range []int{1, 1000, 1001, 2000, 65000} {
 				t.Run(fmt.Sprintf("tcp %v v6 %v %d bytes", tcp, v6, payload), func(t *testing.T) {
 					b := superPacket(tcp, v6, payload, 1000)
-					s, ok := superOf(b)
+					s, ok := parseGSOLayout(b)
 					if !ok || s.segments != (payload+999)/1000 {
 						t.Fatalf("superOf = %+v, %v", s, ok)
 					}
-					if got, want := onWire(b), int64(payload+s.segments*s.header); got != want {
+					if got, want := segmentedSize(b), int64(payload+s.segments*s.headerLen); got != want {
 						t.Errorf("onWire = %d, want %d", got, want)
 					}
 					var all []byte
 					i := 0
-					split(b, s, make([]byte, maxFrame), func(seg []byte) {
+					splitSuperPacket(b, s, make([]byte, maxFrame), func(seg []byte) {
 						c := bytes.Clone(seg)
-						finishCsum(c)
-						all = append(all, verify(t, c)...)
-						l4 := c[vnetLen+s.transport:]
+						finishChecksum(c)
+						all = append(all, verifyFrame(t, c)...)
+						l4 := c[vnetLen+s.transportOffset:]
 						last := i == s.segments-1
 						if tcp {
 							if got, want := binary.BigEndian.Uint32(l4[4:]), 0xfffffff0+uint32(i*1000); got != want {
@@ -131,7 +131,7 @@ func TestSplitMakesWhatAReceiverAccepts(t *testing.T) {
 						}
 						i++
 					})
-					if want := b[vnetLen+s.header:]; !bytes.Equal(all, want) {
+					if want := b[vnetLen+s.headerLen:]; !bytes.Equal(all, want) {
 						t.Errorf("payload came out changed: %d bytes of %d", len(all), len(want))
 					}
 				})
@@ -140,7 +140,7 @@ func TestSplitMakesWhatAReceiverAccepts(t *testing.T) {
 	}
 }
 
-func TestSuperPacketsAreSplitOnlyWherePacketsHaveAFate(t *testing.T) {
+func TestSuperPacketsAreSplitOnlyForPerPacketImpairments(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		imp  Impairment
@@ -154,7 +154,7 @@ func TestSuperPacketsAreSplitOnlyWherePacketsHaveAFate(t *testing.T) {
 		{"a rate at which it is no burst", Impairment{RateBitsPerSec: 10e9}, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(tt.imp)
+			e := newTestEngine(tt.imp)
 			b := superPacket(true, false, 10_000, 1000)
 			c := e.Alloc(len(b))
 			copy(c, b)
@@ -178,7 +178,7 @@ func FuzzFrame(f *testing.F) {
 		if len(raw) < vnetLen+etherLen+1 || len(raw) > maxFrame { // a TAP device never delivers frames of these sizes
 			return
 		}
-		e := engine(Impairment{Delay: ms, Corrupt: 1, Duplicate: 0.5})
+		e := newTestEngine(Impairment{Delay: ms, Corrupt: 1, Duplicate: 0.5})
 		b := e.Alloc(len(raw))
 		copy(b, raw)
 		e.Push(0, 1, b, 0)
@@ -191,8 +191,8 @@ func FuzzFrame(f *testing.F) {
 			n++
 			e.Free(g.Data)
 		}
-		if c := e.Counters(0, 1); e.bytes != 0 || uint64(n) != c.Seen+c.Duplicated {
-			t.Errorf("%d bytes are lost; %d frames of %+v came out", e.bytes, n, c)
+		if c := e.Counters(0, 1); e.heldBytes != 0 || uint64(n) != c.Seen+c.Duplicated {
+			t.Errorf("%d bytes are lost; %d frames of %+v came out", e.heldBytes, n, c)
 		}
 	})
 }

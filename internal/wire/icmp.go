@@ -5,7 +5,7 @@ import "encoding/binary"
 // icmpTooBig builds in buf the ICMP reply with which a router rejects the frame b on a link with the given MTU (RFC
 // 1191, RFC 4443 section 3.2). The caller must set the MAC addresses. It returns nil if the router would fragment the
 // packet instead.
-func tooBig(buf, b []byte, mtu int) []byte {
+func icmpTooBig(buf, b []byte, mtu int) []byte {
 	const (
 		link         = vnetLen + etherLen
 		quoted       = 128 // how many bytes of the rejected packet the reply includes
@@ -24,18 +24,18 @@ func tooBig(buf, b []byte, mtu int) []byte {
 	case ip[0]>>4 == 6:
 		o = append(o, 0x60, 0, 0, 0, 0, 8+quoted, icmp6, hops)
 		o = append(append(o, ip[24:40]...), ip[8:24]...)
-		pseudo = sum(ip[8:40], icmp6+8+quoted)
+		pseudo = checksumAdd(ip[8:40], icmp6+8+quoted)
 		o = append(o, 2, 0) // packet too big
 	case ip[6]&dontFragment != 0:
 		o = append(o, 0x45, 0, 0, 20+8+quoted, 0, 0, 0, 0, hops, icmp4, 0, 0)
 		o = append(append(o, ip[16:20]...), ip[12:16]...)
-		binary.BigEndian.PutUint16(o[link+10:], ^fold(sum(o[link:], 0)))
+		binary.BigEndian.PutUint16(o[link+10:], ^checksumFold(checksumAdd(o[link:], 0)))
 		o = append(o, 3, 4) // destination unreachable, fragmentation needed
 	default:
 		return nil
 	}
 	o = append(append(o, 0, 0, 0, 0, byte(mtu>>8), byte(mtu)), ip...)
 	message := o[len(o)-quoted-8:]
-	binary.BigEndian.PutUint16(message[2:], ^fold(sum(message, pseudo)))
+	binary.BigEndian.PutUint16(message[2:], ^checksumFold(checksumAdd(message, pseudo)))
 	return o
 }

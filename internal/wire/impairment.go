@@ -83,7 +83,7 @@ func (g GE) Mean() float64 {
 
 // actsPerPacket reports whether the impairment treats each packet individually, so that a super-packet must be split
 // first.
-func (i Impairment) perPacket() bool {
+func (i Impairment) actsPerPacket() bool {
 	return i.Loss > 0 || i.LossEvery > 0 || i.LossFirst > 0 || i.Trace != "" || i.GE != GE{} || i.Duplicate > 0 || i.Reorder > 0 || i.Corrupt > 0 || i.Jitter > 0
 }
 
@@ -91,7 +91,7 @@ func (i Impairment) perPacket() bool {
 func (i Impairment) minHold() time.Duration {
 	switch {
 	case i.Reorder > 0:
-		return max(0, Impairment{Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist, Trace: i.Trace}.minHold()-i.ahead())
+		return max(0, Impairment{Delay: i.Delay, Jitter: i.Jitter, Dist: i.Dist, Trace: i.Trace}.minHold()-i.reorderSkip())
 	case i.Trace != "", i.Jitter > 0 && i.Dist == Normal:
 		return 0
 	case i.Jitter > 0:
@@ -103,7 +103,7 @@ func (i Impairment) minHold() time.Duration {
 
 // reorderSkip returns how much of its delay a reordered packet skips. If Ahead is not set, the result exceeds any
 // delay.
-func (i Impairment) ahead() time.Duration {
+func (i Impairment) reorderSkip() time.Duration {
 	if i.Ahead > 0 {
 		return i.Ahead
 	}
@@ -111,16 +111,16 @@ func (i Impairment) ahead() time.Duration {
 }
 
 // Skipped returns the largest delay that a reordered packet skips.
-func (i Impairment) Skipped() time.Duration { return i.ahead() }
+func (i Impairment) Skipped() time.Duration { return i.reorderSkip() }
 
 // Recorded returns the delays in Trace, or nil if Trace is empty or invalid.
 func (i Impairment) Recorded() []time.Duration {
-	trace, _ := i.trace()
+	trace, _ := i.parseTrace()
 	return trace
 }
 
 // maxTraceLen limits the number of delays in a trace, because the whole impairment must fit in one control message.
-const mostTrace = 10_000
+const maxTraceLen = 10_000
 
 // MakeTrace encodes delays for [Impairment.Trace].
 func MakeTrace(delays []time.Duration) string {
@@ -135,7 +135,7 @@ func MakeTrace(delays []time.Duration) string {
 }
 
 // parseTrace parses the delays in Trace.
-func (i Impairment) trace() (out []time.Duration, err error) {
+func (i Impairment) parseTrace() (out []time.Duration, err error) {
 	if i.Trace == "" {
 		return nil, nil
 	}
@@ -150,7 +150,7 @@ func (i Impairment) trace() (out []time.Duration, err error) {
 }
 
 // queueCapacity returns the size of the rate limit's queue in bytes.
-func (i Impairment) queue() int64 {
+func (i Impairment) queueCapacity() int64 {
 	if i.QueueBytes > 0 {
 		return i.QueueBytes
 	}
@@ -193,10 +193,10 @@ func (i Impairment) Validate() error {
 	if i.LossEvery < 0 || i.LossFirst < 0 {
 		errs = append(errs, fmt.Errorf("loss: every %d and first %d packets", i.LossEvery, i.LossFirst))
 	}
-	if trace, err := i.trace(); err != nil {
+	if trace, err := i.parseTrace(); err != nil {
 		errs = append(errs, fmt.Errorf("trace: %w", err))
-	} else if len(trace) > mostTrace {
-		errs = append(errs, fmt.Errorf("trace: %d delays are more than %d", len(trace), mostTrace))
+	} else if len(trace) > maxTraceLen {
+		errs = append(errs, fmt.Errorf("trace: %d delays are more than %d", len(trace), maxTraceLen))
 	}
 	if i.Reorder > 0 && i.Delay == 0 {
 		errs = append(errs, errors.New("reorder: needs a delay that a packet can skip"))
@@ -234,14 +234,14 @@ func Compose(faults ...Impairment) Impairment {
 	either := func(a, b float64) float64 { return a + b - a*b }
 	var jitter float64
 	var largest time.Duration
-	free := false // whether any fault's jitter or trace may reorder packets
+	mayReorder := false // whether any fault's jitter or trace may reorder packets
 	for _, f := range faults {
 		if f.Partition && (!all.Partition || f.TooBig < all.TooBig) {
 			all.TooBig = f.TooBig
 		}
 		all.Partition = all.Partition || f.Partition
 		all.Ordered = all.Ordered || f.Ordered
-		free = free || !f.Ordered && (f.Jitter > 0 || f.Trace != "")
+		mayReorder = mayReorder || !f.Ordered && (f.Jitter > 0 || f.Trace != "")
 		all.Delay += f.Delay
 		jitter = math.Hypot(jitter, float64(f.Jitter))
 		if f.Jitter > largest {
@@ -279,7 +279,7 @@ func Compose(faults ...Impairment) Impairment {
 	if all.Ahead == all.Delay {
 		all.Ahead = 0
 	}
-	all.Ordered = all.Ordered && !free
+	all.Ordered = all.Ordered && !mayReorder
 	all.Jitter = time.Duration(math.Round(jitter))
 	return all
 }

@@ -29,37 +29,37 @@ const (
 	holdLimit   = 256 << 20 // most bytes of frames in flight; further frames are dropped and counted
 	memoryLimit = 512 << 20 // heap size at which the garbage collector runs, as a last resort
 
-	priority = 20 // SCHED_FIFO priority of the threads; any real-time priority would do
+	realTimePriority = 20 // SCHED_FIFO priority of the threads; any real-time priority would do
 	// cpuLimit is how long a real-time thread may run without sleeping before the kernel kills it. The loop avoids that
 	// by sleeping for forcedSleep whenever it has been busy for busyLimit.
-	cpuLimit  = time.Second
-	busyLimit = 200 * time.Millisecond
-	rest      = 50 * time.Microsecond
+	cpuLimit    = time.Second
+	busyLimit   = 200 * time.Millisecond
+	forcedSleep = 50 * time.Microsecond
 
 	// Sleeps end late, by an amount that the loop estimates. The loop wakes up early by that amount, at most
 	// maxEarlyWake, and busy-waits for the rest. Busy-waiting takes at most 1/spinShare of the time.
-	maxEarly  = 100 * time.Microsecond
-	spinShare = 20
-	spinSaved = 10 * time.Millisecond // upper limit for the unused busy-wait budget
+	maxEarlyWake  = 100 * time.Microsecond
+	spinShare     = 20
+	maxSpinBudget = 10 * time.Millisecond // upper limit for the unused busy-wait budget
 
 	// The Go scheduler preempts a goroutine every 10 ms, which could happen just when the loop wakes up to send. The
 	// loop therefore yields every yieldInterval, when no frame is due for at least yieldMargin.
-	turn     = 5 * time.Millisecond
-	turnTime = 200 * time.Microsecond
+	yieldInterval = 5 * time.Millisecond
+	yieldMargin   = 200 * time.Microsecond
 
 	// While traffic flows and every impairment delays frames by more than twice readBatchInterval, incoming frames do
 	// not wake the loop. They wait for up to readBatchInterval and are read together.
-	batch = time.Millisecond
+	readBatchInterval = time.Millisecond
 
 	// If a frame is overdue by backlogLateness, the TAP has more frames than the loop can forward one by one. The loop
 	// then keeps reading before it writes, so that frames that are due together are written together.
-	behind = 50 * time.Microsecond
+	backlogLateness = 50 * time.Microsecond
 
 	idleAfter = 50 * time.Millisecond // the loop counts as idle after this long without a frame
 
-	mostStill  = 1000
-	mostAtOnce = 64  // most frames that are read before the loop checks its timer and requests
-	mostBefore = 512 // most frames that are read before an impairment changes; reading them takes about 0.5 ms
+	maxStalls            = 1000
+	maxReadBatch         = 64  // most frames that are read before the loop checks its timer and requests
+	maxReadsBeforeChange = 512 // most frames that are read before an impairment changes; reading them takes about 0.5 ms
 )
 
 // Main runs the link emulator's process and returns its exit code.
@@ -94,14 +94,14 @@ func serve(args []string) error {
 	if err != nil {
 		return err
 	}
-	ended := make(chan error, 1)
-	go func() { ended <- l.run() }()
-	talked := make(chan error, 1)
-	go func() { talked <- l.talk(conn) }()
+	loopErr := make(chan error, 1)
+	go func() { loopErr <- l.run() }()
+	controlErr := make(chan error, 1)
+	go func() { controlErr <- l.serveRequests(conn) }()
 	select {
-	case err := <-ended:
+	case err := <-loopErr:
 		return err
-	case err := <-talked:
+	case err := <-controlErr:
 		return err // returning exits the process, which also ends the loop
 	}
 }
@@ -109,60 +109,60 @@ func serve(args []string) error {
 // A loop forwards frames. Only the goroutine that calls run uses its fields, except for the request and reply channels,
 // wakeFD and sched.
 type loop struct {
-	engine      *Engine
-	clock       clock.Clock
-	epoll       int // epoll set of the timer, wakeFD and the TAP
-	quiet       int // epoll set of only the timer and wakeFD; see readBatchInterval
-	timer, bell int // a timerfd for the next due frame, and an eventfd that signals a request
+	engine          *Engine
+	clock           clock.Clock
+	epoll           int // epoll set of the timer, wakeFD and the TAP
+	epollWithoutTAP int // epoll set of only the timer and wakeFD; see readBatchInterval
+	timerFD, wakeFD int // a timerfd for the next due frame, and an eventfd that signals a request
 
-	asked    chan request
-	answered chan reply
+	requests chan request
+	replies  chan reply
 	sched    Sched // the current scheduling class; used only by serveRequests
 
-	scratch       []byte
-	train         []Frame       // the frames that are being written together
-	coupled       []byte        // buffer in which the train is merged into one super-packet
-	longest       int           // most frames that this kernel accepts in one write
-	armed         time.Duration // when the timer fires, or 0 if it is not armed
-	early         time.Duration // estimate of how late a sleep ends
-	budget        time.Duration // remaining time that may be spent busy-waiting
-	settled       time.Duration // when spinBudget was last refilled
-	slept         time.Duration // when the thread last blocked in the kernel
-	fetched       bool          // whether a frame has been read since the last sleep
-	yielded       time.Duration // when the loop last yielded to the Go scheduler
-	start         time.Duration
-	late, transit *hdrhistogram.Histogram
-	stats         Stats // holds only the counters and the list of stalls; the rest is computed on request
+	scratch           []byte
+	train             []Frame       // the frames that are being written together
+	mergeBuf          []byte        // buffer in which the train is merged into one super-packet
+	maxTrainLen       int           // most frames that this kernel accepts in one write
+	timerDeadline     time.Duration // when the timer fires, or 0 if it is not armed
+	earlyWake         time.Duration // estimate of how late a sleep ends
+	spinBudget        time.Duration // remaining time that may be spent busy-waiting
+	lastRefill        time.Duration // when spinBudget was last refilled
+	lastSleep         time.Duration // when the thread last blocked in the kernel
+	readSinceSleep    bool          // whether a frame has been read since the last sleep
+	lastYield         time.Duration // when the loop last yielded to the Go scheduler
+	start             time.Duration
+	lateness, transit *hdrhistogram.Histogram
+	stats             Stats // holds only the counters and the list of stalls; the rest is computed on request
 }
 
 func newLoop(seed uint64) (*loop, error) {
 	const from, to, digits = 1, int64(10 * time.Second), 2
 	l := &loop{
 		engine: New(seed, holdLimit), clock: clock.At(0),
-		asked: make(chan request, 1), answered: make(chan reply, 1),
+		requests: make(chan request, 1), replies: make(chan reply, 1),
 		scratch: make([]byte, maxFrame),
-		stats:   Stats{Still: make([]Still, 0, mostStill)},
-		train:   make([]Frame, 0, maxTrain), coupled: make([]byte, 0, maxFrame), longest: maxTrain,
-		late: hdrhistogram.New(from, to, digits), transit: hdrhistogram.New(from, to, digits),
+		stats:   Stats{Still: make([]Still, 0, maxStalls)},
+		train:   make([]Frame, 0, maxTrain), mergeBuf: make([]byte, 0, maxFrame), maxTrainLen: maxTrain,
+		lateness: hdrhistogram.New(from, to, digits), transit: hdrhistogram.New(from, to, digits),
 	}
 	l.start = l.clock.Now()
 	var err error
-	for _, ep := range []*int{&l.epoll, &l.quiet} {
+	for _, ep := range []*int{&l.epoll, &l.epollWithoutTAP} {
 		if *ep, err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); err != nil {
 			return nil, fmt.Errorf("epoll_create1: %w", err)
 		}
 	}
-	if l.timer, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC); err != nil {
+	if l.timerFD, err = unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC); err != nil {
 		return nil, fmt.Errorf("timerfd_create: %w", err)
 	}
-	if l.bell, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC); err != nil {
+	if l.wakeFD, err = unix.Eventfd(0, unix.EFD_NONBLOCK|unix.EFD_CLOEXEC); err != nil {
 		return nil, fmt.Errorf("eventfd: %w", err)
 	}
 	if err := unix.SetNonblock(tapFD, true); err != nil {
 		return nil, fmt.Errorf("set TAP non-blocking: %w", err)
 	}
 	for _, w := range []struct{ epoll, fd int }{
-		{l.epoll, tapFD}, {l.epoll, l.timer}, {l.epoll, l.bell}, {l.quiet, l.timer}, {l.quiet, l.bell},
+		{l.epoll, tapFD}, {l.epoll, l.timerFD}, {l.epoll, l.wakeFD}, {l.epollWithoutTAP, l.timerFD}, {l.epollWithoutTAP, l.wakeFD},
 	} {
 		if err := unix.EpollCtl(w.epoll, unix.EPOLL_CTL_ADD, w.fd, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(w.fd)}); err != nil {
 			return nil, fmt.Errorf("epoll_ctl: %w", err)
@@ -173,10 +173,10 @@ func newLoop(seed uint64) (*loop, error) {
 
 // serveRequests serves the supervisor's requests until it disconnects or sends opQuit. It does the JSON encoding and
 // decoding, to keep that work off the forwarding loop.
-func (l *loop) talk(conn net.Conn) error {
-	l.sched = promote()
+func (l *loop) serveRequests(conn net.Conn) error {
+	l.sched = raisePriority()
 	in := bufio.NewReaderSize(conn, 64<<10)
-	one := native.AppendUint64(nil, 1)
+	one := nativeEndian.AppendUint64(nil, 1)
 	for {
 		line, err := in.ReadBytes('\n')
 		if errors.Is(err, io.EOF) || errors.Is(err, unix.ECONNRESET) {
@@ -194,16 +194,16 @@ func (l *loop) talk(conn net.Conn) error {
 		case opQuit:
 			return nil
 		case opSet, opStats, opPing:
-			l.asked <- q
-			if _, err := unix.Write(l.bell, one); err != nil {
+			l.requests <- q
+			if _, err := unix.Write(l.wakeFD, one); err != nil {
 				return fmt.Errorf("wake the forwarding loop: %w", err)
 			}
-			r = <-l.answered
+			r = <-l.replies
 		default:
 			r.Error = fmt.Sprintf("unknown request %q", q.Op)
 		}
 		if r.Stats != nil {
-			l.sched = promote()
+			l.sched = raisePriority()
 			r.Stats.Sched = l.sched
 			r.Stats.CPU = cpuTime()
 		}
@@ -215,13 +215,13 @@ func (l *loop) talk(conn net.Conn) error {
 			return fmt.Errorf("write reply: %w", err)
 		}
 		if q.Op == opSet {
-			l.sched = promote() // cover any threads that the runtime has started since; the reply has already been sent
+			l.sched = raisePriority() // cover any threads that the runtime has started since; the reply has already been sent
 		}
 	}
 }
 
 // handleRequest executes one request on the loop's goroutine.
-func (l *loop) answer(q request) (r reply) {
+func (l *loop) handleRequest(q request) (r reply) {
 	switch q.Op {
 	case opSet:
 		if q.Src < 0 || q.Src >= MaxPorts || q.Dst < 0 || q.Dst >= MaxPorts || q.Stage < 0 || q.Stage > MaxFilters {
@@ -231,9 +231,9 @@ func (l *loop) answer(q request) (r reply) {
 		// Frames that arrived before the change get the previous impairment. Frames that the change releases are
 		// written before the reply, so that no later frame overtakes them if the caller then routes the pair around the
 		// emulator.
-		for first := l.stats.Reads; l.stats.Reads-first < mostBefore; {
+		for first := l.stats.Reads; l.stats.Reads-first < maxReadsBeforeChange; {
 			n := l.stats.Reads
-			if l.receive() != nil || l.stats.Reads-n < mostAtOnce {
+			if l.receive() != nil || l.stats.Reads-n < maxReadBatch {
 				break // a read error recurs in run
 			}
 		}
@@ -242,17 +242,17 @@ func (l *loop) answer(q request) (r reply) {
 		l.send(now)
 	case opStats:
 		s := l.stats
-		s.Lateness = spreadOf(l.late)
+		s.Lateness = spreadOf(l.lateness)
 		s.Transit = spreadOf(l.transit)
 		s.Still = slices.Clone(s.Still) // the loop keeps changing the original while the reply is sent
 		s.Uptime = l.clock.Now() - l.start
 		s.Held = l.engine.Held()
-		for _, p := range l.engine.all {
+		for _, p := range l.engine.stages {
 			s.Pairs = append(s.Pairs, PairStats{p.src, p.dst, int(p.stage), p.imp, p.Counters})
 		}
 		slices.SortFunc(s.Pairs, func(a, b PairStats) int { return cmp.Or(a.Src-b.Src, a.Dst-b.Dst, a.Stage-b.Stage) })
 		if q.Reset {
-			l.late.Reset()
+			l.lateness.Reset()
 			l.transit.Reset()
 		}
 		r.Stats = &s
@@ -266,8 +266,8 @@ func (l *loop) run() error {
 	// locked thread each yield to the Go scheduler would cost two thread switches.
 	events := make([]unix.EpollEvent, 4)
 	now := l.clock.Now()
-	l.settled = now
-	l.slept = now
+	l.lastRefill = now
+	l.lastSleep = now
 	for {
 		now = l.send(l.clock.Now())
 		n, err := l.wait(events, now)
@@ -276,14 +276,14 @@ func (l *loop) run() error {
 		}
 		for _, ev := range events[:n] {
 			switch int(ev.Fd) {
-			case l.timer:
-				rawRead(l.timer, l.scratch[:8])
-				l.armed = 0
-			case l.bell:
-				rawRead(l.bell, l.scratch[:8])
+			case l.timerFD:
+				rawRead(l.timerFD, l.scratch[:8])
+				l.timerDeadline = 0
+			case l.wakeFD:
+				rawRead(l.wakeFD, l.scratch[:8])
 				select {
-				case q := <-l.asked:
-					l.answered <- l.answer(q)
+				case q := <-l.requests:
+					l.replies <- l.handleRequest(q)
 				default:
 				}
 			case tapFD:
@@ -298,73 +298,73 @@ func (l *loop) run() error {
 // wait blocks until a frame or a request arrives, or until the next frame is almost due. From then on it returns
 // immediately, so that the caller busy-waits until the frame is due. It returns the number of events.
 func (l *loop) wait(events []unix.EpollEvent, now time.Duration) (int, error) {
-	l.budget = min(spinSaved, l.budget+(now-l.settled)/spinShare)
-	l.settled = now
-	due, some := l.engine.Next()
+	l.spinBudget = min(maxSpinBudget, l.spinBudget+(now-l.lastRefill)/spinShare)
+	l.lastRefill = now
+	due, hasFrames := l.engine.Next()
 	l.stats.Wakeups++
 
-	early := l.early
-	if early > l.budget {
+	early := l.earlyWake
+	if early > l.spinBudget {
 		early = 0
 	}
-	if some && due-now <= early {
+	if hasFrames && due-now <= early {
 		// Busy-wait, and poll for frames that arrive meanwhile.
 		n := l.poll(events)
 		spent := l.clock.Now() - now
-		l.budget -= spent
+		l.spinBudget -= spent
 		l.stats.Spun += spent
 		return n, nil
 	}
-	if now-l.slept > busyLimit {
+	if now-l.lastSleep > busyLimit {
 		// The loop has not slept for busyLimit. Sleep briefly to let other threads run, and to reset the kernel's
 		// real-time watchdog.
 		l.stats.Yields++
-		ts := unix.NsecToTimespec(int64(rest))
+		ts := unix.NsecToTimespec(int64(forcedSleep))
 		unix.ClockNanosleep(unix.CLOCK_MONOTONIC, 0, &ts, nil)
-		l.slept = l.clock.Now()
+		l.lastSleep = l.clock.Now()
 		return 0, nil
 	}
 	// Skip the sleep if events are already pending.
 	if n := l.poll(events); n > 0 {
 		return n, nil
 	}
-	if some && now-l.yielded > turn && due-now > early+turnTime {
+	if hasFrames && now-l.lastYield > yieldInterval && due-now > early+yieldMargin {
 		runtime.Gosched()
-		l.yielded = l.clock.Now()
+		l.lastYield = l.clock.Now()
 		return 0, nil
 	}
 	epoll := l.epoll
 	wake := time.Duration(0)
-	if some {
+	if hasFrames {
 		wake = due - early
-		if l.fetched && l.engine.MinHold() > 2*batch {
+		if l.readSinceSleep && l.engine.MinHold() > 2*readBatchInterval {
 			// Traffic is flowing. New frames carry their arrival time and are not due soon, so they can be read at the
 			// next wakeup.
-			epoll = l.quiet
-			wake = min(wake, now+batch)
+			epoll = l.epollWithoutTAP
+			wake = min(wake, now+readBatchInterval)
 		}
 	}
-	if wake != l.armed {
+	if wake != l.timerDeadline {
 		its := unix.ItimerSpec{Value: unix.NsecToTimespec(int64(wake))}
-		if err := unix.TimerfdSettime(l.timer, unix.TFD_TIMER_ABSTIME, &its, nil); err != nil {
+		if err := unix.TimerfdSettime(l.timerFD, unix.TFD_TIMER_ABSTIME, &its, nil); err != nil {
 			return 0, fmt.Errorf("timerfd_settime: %w", err)
 		}
-		l.armed = wake
+		l.timerDeadline = wake
 	}
-	n, err := l.sleep(epoll, events, some || l.fetched)
-	l.fetched = false
+	n, err := l.sleep(epoll, events, hasFrames || l.readSinceSleep)
+	l.readSinceSleep = false
 	woke := l.clock.Now()
-	l.slept = woke
-	l.settled = woke
-	l.budget = min(spinSaved, l.budget+(woke-now)/spinShare)
+	l.lastSleep = woke
+	l.lastRefill = woke
+	l.spinBudget = min(maxSpinBudget, l.spinBudget+(woke-now)/spinShare)
 	if errors.Is(err, unix.EINTR) {
 		return 0, nil
 	}
 	if err != nil {
 		return 0, fmt.Errorf("epoll_wait: %w", err)
 	}
-	if some && n == 1 && int(events[0].Fd) == l.timer && wake > now {
-		l.learn(woke - wake)
+	if hasFrames && n == 1 && int(events[0].Fd) == l.timerFD && wake > now {
+		l.updateEarlyWake(woke - wake)
 	}
 	return n, nil
 }
@@ -385,12 +385,12 @@ func (l *loop) sleep(epoll int, events []unix.EpollEvent, short bool) (int, erro
 
 // updateEarlyWake tracks the 80th percentile of how late sleeps end. It raises the estimate by one step if this sleep
 // ended later than estimated, and otherwise lowers it by a quarter of a step.
-func (l *loop) learn(late time.Duration) {
+func (l *loop) updateEarlyWake(late time.Duration) {
 	const step = 2 * time.Microsecond
-	if late > l.early {
-		l.early = min(maxEarly, l.early+step)
+	if late > l.earlyWake {
+		l.earlyWake = min(maxEarlyWake, l.earlyWake+step)
 	} else {
-		l.early = max(0, l.early-step/4)
+		l.earlyWake = max(0, l.earlyWake-step/4)
 	}
 }
 
@@ -405,7 +405,7 @@ func (l *loop) poll(events []unix.EpollEvent) int {
 
 // receive reads up to maxReadBatch frames from the TAP, and sends the frames that become due meanwhile.
 func (l *loop) receive() error {
-	for range mostAtOnce {
+	for range maxReadBatch {
 		n, errno := rawRead(tapFD, l.scratch)
 		switch errno {
 		case 0:
@@ -415,13 +415,13 @@ func (l *loop) receive() error {
 			return fmt.Errorf("read TAP: %w", errno)
 		}
 		l.stats.Reads++
-		l.fetched = true
+		l.readSinceSleep = true
 		src, dst, arrival, ok := readMark(l.scratch[:n])
 		if !ok {
 			l.stats.Strays++
 			continue
 		}
-		matched := l.scratch[markMatched]
+		matched := l.scratch[markFilterOffset]
 		restoreMAC(l.scratch[:n], src, dst)
 		var b []byte
 		if n <= smallFrame {
@@ -433,7 +433,7 @@ func (l *loop) receive() error {
 		}
 		l.engine.PushMatched(src, dst, matched, b, arrival)
 		now := l.clock.Now()
-		if due, some := l.engine.Next(); some && due <= now && now-due < behind {
+		if due, hasFrames := l.engine.Next(); hasFrames && due <= now && now-due < backlogLateness {
 			l.send(now)
 		}
 	}
@@ -443,17 +443,17 @@ func (l *loop) receive() error {
 // send writes all frames that are due, and returns the current time.
 func (l *loop) send(now time.Duration) time.Duration {
 	for {
-		l.train = l.engine.PopTrain(l.train[:0], now, l.longest)
+		l.train = l.engine.PopTrain(l.train[:0], now, l.maxTrainLen)
 		if len(l.train) == 0 {
 			return now
 		}
-		l.write()
+		l.writeTrain()
 		now = l.clock.Now()
 		for _, f := range l.train {
 			// A frame that is more than 10 s late exceeds the histogram's range, and is recorded as 10 s late.
 			h := l.transit
 			if f.Held {
-				h = l.late
+				h = l.lateness
 			}
 			h.RecordValue(min(max(int64(now-f.Due), 1), h.HighestTrackableValue()))
 			if now-f.Due >= StillLeast {
@@ -475,15 +475,15 @@ func (l *loop) stood(from, to time.Duration) {
 }
 
 // writeTrain writes the frames of l.train to the TAP, in a single write if possible.
-func (l *loop) write() {
+func (l *loop) writeTrain() {
 	l.stats.Writes += uint64(len(l.train))
 	if len(l.train) > 1 {
-		switch rawWrite(tapFD, couple(l.coupled, l.train)) {
+		switch rawWrite(tapFD, mergeTrain(l.mergeBuf, l.train)) {
 		case 0:
 			l.stats.Trains++
 			return
 		case unix.EINVAL: // kernels before 6.2 reject UDP super-packets on a TAP
-			l.longest = 1
+			l.maxTrainLen = 1
 		}
 	}
 	for _, f := range l.train {
@@ -510,8 +510,8 @@ func rawWrite(fd int, b []byte) unix.Errno {
 
 // raisePriority gives this process real-time scheduling or, if that is not allowed, the highest nice priority. It
 // returns the resulting class.
-func promote() Sched {
-	if sched.RealTime(priority, cpuLimit, true) == nil {
+func raisePriority() Sched {
+	if sched.RealTime(realTimePriority, cpuLimit, true) == nil {
 		return SchedFIFO
 	}
 	if sched.Favour(-20) == nil {

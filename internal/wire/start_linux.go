@@ -38,29 +38,29 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 	if err != nil {
 		return nil, fmt.Errorf("make control socket: %w", err)
 	}
-	ours := os.NewFile(uintptr(fds[0]), "wire control")
-	theirs := os.NewFile(uintptr(fds[1]), "wire control")
-	conn, err := net.FileConn(ours)
-	ours.Close()
+	parentEnd := os.NewFile(uintptr(fds[0]), "wire control")
+	childEnd := os.NewFile(uintptr(fds[1]), "wire control")
+	conn, err := net.FileConn(parentEnd)
+	parentEnd.Close()
 	if err != nil {
-		theirs.Close()
+		childEnd.Close()
 		return nil, fmt.Errorf("make control socket: %w", err)
 	}
 
 	cmd := exec.Command(p.Exe, append(p.Args, "-seed", strconv.FormatUint(p.Seed, 10))...)
 	cmd.Env = append([]string{"GODEBUG=asyncpreemptoff=1"}, p.Env...) // preemption signals would interrupt sleeps
-	cmd.ExtraFiles = []*os.File{theirs, p.Tap}                        // become controlFD (3) and tapFD (4)
-	var talk tail
-	cmd.Stderr = &talk
+	cmd.ExtraFiles = []*os.File{childEnd, p.Tap}                      // become controlFD (3) and tapFD (4)
+	var stderr tailBuffer
+	cmd.Stderr = &stderr
 	// Use a separate process group: Ctrl-C and timeout(1) signal a whole group, and the links must carry traffic until
 	// the run has ended.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL, Setpgid: true}
 
 	c := &Client{
-		turn: make(chan struct{}, 1), conn: conn, in: bufio.NewReaderSize(conn, 64<<10),
-		patience: cmp.Or(p.Patience, patience), done: make(chan struct{}),
+		requestToken: make(chan struct{}, 1), conn: conn, in: bufio.NewReaderSize(conn, 64<<10),
+		replyTimeout: cmp.Or(p.Patience, defaultReplyTimeout), done: make(chan struct{}),
 	}
-	c.turn <- struct{}{}
+	c.requestToken <- struct{}{}
 	started := make(chan error, 1)
 	go func() {
 		// The kernel sends the parent death signal when the forking thread exits, so keep this thread alive until the
@@ -69,13 +69,13 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 		defer runtime.UnlockOSThread()
 		proc.UsualSlack()
 		err := cmd.Start()
-		theirs.Close()
+		childEnd.Close()
 		started <- err
 		if err != nil {
 			return
 		}
 		_ = cmd.Wait() // cmd.ProcessState reports how the process exited
-		c.err = c.ended(cmd.ProcessState.String(), strings.TrimSpace(talk.String()))
+		c.err = c.exitError(cmd.ProcessState.String(), strings.TrimSpace(stderr.String()))
 		close(c.done)
 	}()
 	if err := <-started; err != nil {
@@ -92,23 +92,23 @@ func Start(ctx context.Context, p Process) (*Client, error) {
 }
 
 // A tailBuffer keeps the last 4 KiB that were written to it.
-type tail struct {
+type tailBuffer struct {
 	mu sync.Mutex
 	b  []byte
 }
 
-func (t *tail) Write(b []byte) (int, error) {
+func (t *tailBuffer) Write(b []byte) (int, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	const most = 4 << 10
+	const maxLen = 4 << 10
 	t.b = append(t.b, b...)
-	if over := len(t.b) - most; over > 0 {
+	if over := len(t.b) - maxLen; over > 0 {
 		t.b = append(t.b[:0], t.b[over:]...)
 	}
 	return len(b), nil
 }
 
-func (t *tail) String() string {
+func (t *tailBuffer) String() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return string(t.b)

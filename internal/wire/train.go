@@ -20,17 +20,17 @@ const (
 
 // PopTrain appends to run the next frame that is due at now, and the following frames that can be written together with
 // it, up to maxFrames in total.
-func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
+func (e *Engine) PopTrain(run []Frame, now time.Duration, maxFrames int) []Frame {
 	f, ok := e.Pop(now)
 	if !ok {
 		return run
 	}
 	run = append(run, f)
 	first := f.Data
-	for bytes := len(first); len(run) < most && len(f.Data) == len(first) && len(e.held) > 0; run = append(run, f) {
+	for bytes := len(first); len(run) < maxFrames && len(f.Data) == len(first) && len(e.held) > 0; run = append(run, f) {
 		next := &e.held[0]
 		bytes += len(next.Data)
-		if next.Due > now || next.pendingFilters != 0 || bytes > maxTrainBytes || !couples(first, next.Data) {
+		if next.Due > now || next.pendingFilters != 0 || bytes > maxTrainBytes || !canJoinTrain(first, next.Data) {
 			break
 		}
 		f, _ = e.Pop(now)
@@ -40,15 +40,15 @@ func (e *Engine) PopTrain(run []Frame, now time.Duration, most int) []Frame {
 
 // canJoinTrain reports whether datagram b can be added to the train that starts with first. All frames already in the
 // train must have the length of first.
-func couples(first, b []byte) bool {
+func canJoinTrain(first, b []byte) bool {
 	const udp4, udp6 = etherLen + 20, etherLen + 40
 	if len(b) > len(first) || first[0] != needsCsum || !bytes.Equal(first[:vnetLen], b[:vnetLen]) ||
-		first[1] != gsoNone || native.Uint16(first[8:]) != 6 {
+		first[1] != gsoNone || nativeEndian.Uint16(first[8:]) != 6 {
 		return false
 	}
 	p := first[vnetLen:]
 	q := b[vnetLen:]
-	switch transport := int(native.Uint16(first[6:])); {
+	switch transport := int(nativeEndian.Uint16(first[6:])); {
 	case transport == udp4 && len(q) > udp4+8:
 		// Compare all header fields except the length, the identification and the checksum. The identification is
 		// meaningless in an unfragmented packet (RFC 6864).
@@ -64,9 +64,9 @@ func couples(first, b []byte) bool {
 
 // mergeTrain merges the datagrams of run into one super-packet in buf. It is the inverse of splitSuperPacket. Each
 // datagram must satisfy canJoinTrain with the first, and all but the last must have the same length.
-func couple(buf []byte, run []Frame) []byte {
+func mergeTrain(buf []byte, run []Frame) []byte {
 	first := run[0].Data
-	transport := int(native.Uint16(first[6:]))
+	transport := int(nativeEndian.Uint16(first[6:]))
 	header := transport + 8
 	size := len(first) - vnetLen - header
 	o := append(buf[:0], first...)
@@ -74,22 +74,22 @@ func couple(buf []byte, run []Frame) []byte {
 		o = append(o, f.Data[vnetLen+header:]...)
 	}
 	o[1] = gsoUDP
-	native.PutUint16(o[2:], uint16(header))
-	native.PutUint16(o[4:], uint16(size))
+	nativeEndian.PutUint16(o[2:], uint16(header))
+	nativeEndian.PutUint16(o[4:], uint16(size))
 	q := o[vnetLen:]
 	var pseudo uint64
 	if ip := q[etherLen:transport]; len(ip) == 40 {
 		binary.BigEndian.PutUint16(ip[4:], uint16(len(q)-transport))
-		pseudo = sum(ip[8:], 0)
+		pseudo = checksumAdd(ip[8:], 0)
 	} else {
 		binary.BigEndian.PutUint16(ip[2:], uint16(len(q)-etherLen))
 		ip[10] = 0
 		ip[11] = 0
-		binary.BigEndian.PutUint16(ip[10:], ^fold(sum(ip, 0)))
-		pseudo = sum(ip[12:], 0)
+		binary.BigEndian.PutUint16(ip[10:], ^checksumFold(checksumAdd(ip, 0)))
+		pseudo = checksumAdd(ip[12:], 0)
 	}
 	t := q[transport:]
 	binary.BigEndian.PutUint16(t[4:], uint16(len(t)))
-	binary.BigEndian.PutUint16(t[6:], fold(pseudo+17+uint64(len(t))))
+	binary.BigEndian.PutUint16(t[6:], checksumFold(pseudo+17+uint64(len(t))))
 	return o
 }

@@ -10,10 +10,10 @@ import (
 
 // pushDatagrams splits a UDP super-packet and pushes each segment as a separate frame, after passing it to change if
 // that is not nil.
-func datagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byte)) (whole []byte, n int) {
+func pushDatagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byte)) (whole []byte, n int) {
 	whole = superPacket(false, v6, payload, size)
-	s, _ := superOf(whole)
-	split(whole, s, make([]byte, maxFrame), func(seg []byte) {
+	s, _ := parseGSOLayout(whole)
+	splitSuperPacket(whole, s, make([]byte, maxFrame), func(seg []byte) {
 		b := e.Alloc(len(seg))
 		copy(b, seg)
 		if change != nil {
@@ -27,25 +27,25 @@ func datagrams(e *Engine, v6 bool, payload, size int, change func(i int, b []byt
 
 // TestMergeTrainIsInverseOfSplit splits a super-packet and merges the segments again. The result must have the original
 // payload, and valid lengths and checksums.
-func TestTrainIsTheSuperPacketThatWasSplit(t *testing.T) {
+func TestMergeTrainIsInverseOfSplit(t *testing.T) {
 	for _, v6 := range []bool{false, true} {
 		for _, payload := range []int{1001, 2000, 20_001} {
 			t.Run(fmt.Sprintf("v6 %v %d bytes", v6, payload), func(t *testing.T) {
-				e := engine(Impairment{Delay: ms})
-				whole, n := datagrams(e, v6, payload, 1000, nil)
+				e := newTestEngine(Impairment{Delay: ms})
+				whole, n := pushDatagrams(e, v6, payload, 1000, nil)
 				run := e.PopTrain(nil, time.Hour, maxTrain)
 				if len(run) != n || e.Held() != 0 {
 					t.Fatalf("%d of %d frames travel together", len(run), n)
 				}
-				got := couple(make([]byte, 0, maxFrame), run)
-				s, ok := superOf(got)
-				if !ok || s.segments != n || s.size != 1000 || s.tcp || s.v6 != v6 {
+				got := mergeTrain(make([]byte, 0, maxFrame), run)
+				s, ok := parseGSOLayout(got)
+				if !ok || s.segments != n || s.segmentSize != 1000 || s.tcp || s.v6 != v6 {
 					t.Fatalf("superOf = %+v, %v", s, ok)
 				}
-				finishCsum(whole)
-				finishCsum(got)
+				finishChecksum(whole)
+				finishChecksum(got)
 				// Compare only the payloads, because superPacket does not fill in the lengths and the IP checksum.
-				if want := verify(t, got); !bytes.Equal(want, whole[vnetLen+s.header:]) {
+				if want := verifyFrame(t, got); !bytes.Equal(want, whole[vnetLen+s.headerLen:]) {
 					t.Error("the payload has changed")
 				}
 			})
@@ -53,7 +53,7 @@ func TestTrainIsTheSuperPacketThatWasSplit(t *testing.T) {
 	}
 }
 
-func TestWhoTravelsTogether(t *testing.T) {
+func TestPopTrainGroupsOnlyDueDatagramsOfOneFlow(t *testing.T) {
 	const ip4 = vnetLen + etherLen
 	at := func(i int, f func([]byte)) func(int, []byte) {
 		return func(j int, b []byte) {
@@ -78,40 +78,40 @@ func TestWhoTravelsTogether(t *testing.T) {
 		{"a fragment", at(4, func(b []byte) { b[ip4+6] = 0x20 }), 4},
 		{"fragments", func(_ int, b []byte) { b[ip4+6] = 0x20 }, 1},
 		{"options", func(_ int, b []byte) { b[ip4] = 0x46 }, 1},
-		{"a finished checksum, as of what was corrupted", at(4, finishCsum), 4},
+		{"a finished checksum, as of what was corrupted", at(4, finishChecksum), 4},
 		{"TCP", func(_ int, b []byte) { b[ip4+9] = 6 }, 1},
 		{"ARP", func(_ int, b []byte) { binary.BigEndian.PutUint16(b[vnetLen+12:], 0x0806) }, 1},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			e := engine(Impairment{Delay: ms})
-			datagrams(e, false, 10_000, 1000, tt.change)
+			e := newTestEngine(Impairment{Delay: ms})
+			pushDatagrams(e, false, 10_000, 1000, tt.change)
 			if got := len(e.PopTrain(nil, time.Hour, maxTrain)); got != tt.want {
 				t.Errorf("%d frames travel together, want %d", got, tt.want)
 			}
 		})
 	}
 	t.Run("only what is due", func(t *testing.T) {
-		e := engine(Impairment{Delay: ms})
-		datagrams(e, false, 10_000, 1000, nil)
+		e := newTestEngine(Impairment{Delay: ms})
+		pushDatagrams(e, false, 10_000, 1000, nil)
 		if got := len(e.PopTrain(nil, ms+2, maxTrain)); got != 3 {
 			t.Errorf("%d frames travel together, want the 3 that are due", got)
 		}
 	})
 	t.Run("nothing behind a shorter one", func(t *testing.T) {
-		e := engine(Impairment{Delay: ms})
-		datagrams(e, false, 2500, 1000, nil)
-		datagrams(e, false, 2500, 1000, nil)
+		e := newTestEngine(Impairment{Delay: ms})
+		pushDatagrams(e, false, 2500, 1000, nil)
+		pushDatagrams(e, false, 2500, 1000, nil)
 		if a, b := len(e.PopTrain(nil, time.Hour, maxTrain)), len(e.PopTrain(nil, time.Hour, maxTrain)); a != 3 || b != 3 {
 			t.Errorf("trains of %d and %d, want 3 and 3", a, b)
 		}
 	})
 	t.Run("no more than an IP packet holds", func(t *testing.T) {
-		e := engine(Impairment{Delay: ms})
+		e := newTestEngine(Impairment{Delay: ms})
 		for range 2 {
-			datagrams(e, false, 50_000, 1000, nil)
+			pushDatagrams(e, false, 50_000, 1000, nil)
 		}
 		run := e.PopTrain(nil, time.Hour, 1000)
-		if got := len(couple(make([]byte, 0, maxFrame), run)) - vnetLen - etherLen; len(run) < 50 || got > 65535 {
+		if got := len(mergeTrain(make([]byte, 0, maxFrame), run)) - vnetLen - etherLen; len(run) < 50 || got > 65535 {
 			t.Errorf("%d frames make an IP packet of %d bytes", len(run), got)
 		}
 	})
