@@ -6,7 +6,8 @@ import "golang.org/x/sys/unix"
 
 const auditArch = unix.AUDIT_ARCH_AARCH64
 
-// System calls that take a path, with the argument positions of the path and of its directory (-1: the current one).
+// System calls that take a path, with the argument positions of the path and of its directory descriptor (-1 if the
+// call has none and uses the working directory).
 var (
 	Opens   = map[int]Path{unix.SYS_OPENAT: {1, 0}, unix.SYS_OPENAT2: {1, 0}}
 	Renames = map[int]Path{unix.SYS_RENAMEAT: {1, 0}, unix.SYS_RENAMEAT2: {1, 0}}

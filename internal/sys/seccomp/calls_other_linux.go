@@ -2,7 +2,7 @@
 
 package seccomp
 
-const auditArch = 0 // not known: nothing is trapped
+const auditArch = 0 // unsupported architecture: no system call is intercepted
 
-// Opens and Renames are not known.
+// Opens and Renames are empty, because the system call numbers of this architecture are unknown.
 var Opens, Renames map[int]Path

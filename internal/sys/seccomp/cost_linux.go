@@ -10,7 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Cost returns the added latency of a trapped call that is continued at once: the median of n calls on a memfd.
+// Cost returns the latency that interception adds to a system call that is continued immediately. It compares the
+// medians of n fdatasync calls on a memfd, with and without a filter.
 func Cost(n int) (cost time.Duration, err error) {
 	onThreadOfItsOwn(func() { cost, err = costHere(max(n, 1)) })
 	return cost, err
@@ -40,22 +41,21 @@ func costHere(n int) (time.Duration, error) {
 	if err != nil {
 		return 0, err
 	}
-	go func() { // ends with this thread
+	go func() { // returns when the filtered thread exits
 		defer l.Close()
 		_ = l.Serve(func(c Call) { l.Continue(c.ID) })
 	}()
 	return median() - plain, nil
 }
 
-// onThreadOfItsOwn runs f on a thread that ends with it, which the main thread
-// cannot.
+// onDisposableThread runs f on a thread that exits afterwards. It never uses the main thread, which cannot exit.
 func onThreadOfItsOwn(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
-		runtime.LockOSThread() // never unlocked: what f does to the thread stays with it
+		runtime.LockOSThread() // never unlocked, so the changes that f makes to the thread end with the thread
 		if unix.Gettid() == os.Getpid() {
-			onThreadOfItsOwn(f) // while this goroutine keeps the main thread busy
+			onThreadOfItsOwn(f) // gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}

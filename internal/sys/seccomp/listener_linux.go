@@ -12,31 +12,32 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Of linux/seccomp.h.
+// Constants from linux/seccomp.h.
 const (
 	setModeFilter      = 1
 	getActionAvail     = 2
 	flagNewListener    = 1 << 3
-	flagWaitKillable   = 1 << 5 // Linux 5.19: other signals do not interrupt a call that waits
+	flagWaitKillable   = 1 << 5 // only fatal signals interrupt a waiting call; requires Linux 5.19
 	retUserNotif       = 0x7fc00000
 	retAllow           = 0x7fff0000
 	notifRecv          = 0xc0502100
 	notifSend          = 0xc0182101
 	notifIDValid       = 0x40082102
 	notifSetFlags      = 0x40082104
-	syncWakeUp         = 1 // Linux 6.6
+	syncWakeUp         = 1 // SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP; requires Linux 6.6
 	flagContinue       = 1
 	archOffset, nrOffs = 4, 0
 )
 
-// A Call is a system call that waits for a verdict.
+// A Call is an intercepted system call, which is blocked until the listener continues or fails it.
 type Call struct {
 	ID   uint64
-	TID  int // of the caller, as this process sees it
+	TID  int // the calling thread's ID, in this process's PID namespace
 	NR   int
 	Args [6]uint64
 }
 
+// notification is the kernel's struct seccomp_notif.
 type notif struct {
 	id         uint64
 	pid, flags uint32
@@ -46,6 +47,7 @@ type notif struct {
 	args       [6]uint64
 }
 
+// response is the kernel's struct seccomp_notif_resp.
 type response struct {
 	id    uint64
 	val   int64
@@ -53,7 +55,7 @@ type response struct {
 	flags uint32
 }
 
-// A Listener gets the calls of all threads that have its filter.
+// A Listener receives the intercepted calls of all threads that have its filter.
 type Listener struct{ fd int }
 
 func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
@@ -84,7 +86,8 @@ func Probe() error {
 	return fmt.Errorf("probe seccomp: %w", err)
 }
 
-// probeListener installs a filter that traps nothing. The kernel allows one listener among all filters of a thread.
+// probeListener checks that this thread can have a listener, by installing a filter that intercepts nothing. The kernel
+// allows only one listener among all filters of a thread.
 func probeListener() error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return fmt.Errorf("set no_new_privs: %w", err)
@@ -103,9 +106,9 @@ func probeListener() error {
 	}
 }
 
-// Install puts a filter for system calls on this OS thread and whatever it
-// starts. The thread has no_new_privs, and should end soon: its own calls wait
-// for a verdict, too.
+// Install installs a filter that intercepts the given system calls on this OS thread and on the threads and processes
+// that it starts. The thread must have no_new_privs set. It should exit soon, because its own calls are intercepted
+// too.
 func Install(calls []int) (*Listener, error) {
 	prog := program(calls)
 	f := unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
@@ -117,12 +120,12 @@ func Install(calls []int) (*Listener, error) {
 		return nil, fmt.Errorf("install seccomp filter: %w", err)
 	}
 	unix.CloseOnExec(int(fd))
-	// An answer then runs the caller on this CPU at once: half the time of a trap.
+	// With this flag, a reply runs the caller immediately on this CPU, which halves the cost of an interception.
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, fd, notifSetFlags, syncWakeUp)
 	return &Listener{int(fd)}, nil
 }
 
-// program asks for a verdict on calls and allows all others.
+// buildFilter returns a BPF program that sends the given system calls to the listener and allows all others.
 func program(calls []int) []unix.SockFilter {
 	const load, jumpEq, ret = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
 	p := []unix.SockFilter{
@@ -142,7 +145,7 @@ func program(calls []int) []unix.SockFilter {
 func (l *Listener) Serve(f func(Call)) error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
-	// A blocking receive would not end with the last caller on all kernels.
+	// Poll first: on some kernels, a blocking receive does not return when the last filtered thread exits.
 	fds := []unix.PollFd{{Fd: int32(l.fd), Events: unix.POLLIN}}
 	for {
 		_, err := unix.Poll(fds, -1)
@@ -159,7 +162,7 @@ func (l *Listener) Serve(f func(Call)) error {
 		switch errno {
 		case 0:
 			f(Call{ID: n.id, TID: int(n.pid), NR: int(n.nr), Args: n.args})
-		case unix.EINTR, unix.ENOENT: // it was killed meanwhile
+		case unix.EINTR, unix.ENOENT: // interrupted, or the caller was killed meanwhile
 		default:
 			return fmt.Errorf("receive a system call: %w", errno)
 		}
@@ -174,7 +177,7 @@ func (l *Listener) Fail(id uint64, errno unix.Errno) {
 	l.send(response{id: id, errno: -int32(errno)})
 }
 
-// send ignores that the caller may be gone.
+// send replies to a call. It ignores errors, because the caller may have exited.
 func (l *Listener) send(r response) {
 	_, _, _ = unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifSend, uintptr(unsafe.Pointer(&r)))
 }

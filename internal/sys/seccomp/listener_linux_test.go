@@ -23,7 +23,7 @@ func TestProbeFindsAnotherListener(t *testing.T) {
 	}
 }
 
-// trapped runs f on a thread that has a filter, and hands its calls to decide.
+// runWithFilter runs f on a thread whose filter intercepts calls, and passes each intercepted call to decide.
 func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
 	t.Helper()
 	needs.Supported(t, Probe())
@@ -50,7 +50,7 @@ func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) 
 	go func() { served <- l.Serve(func(c Call) { decide(l, c) }) }()
 	<-done
 	select {
-	case err := <-served: // nobody is left who has the filter
+	case err := <-served: // Serve returns once the last filtered thread has exited
 		if err != nil {
 			t.Error(err)
 		}
@@ -109,7 +109,7 @@ func keys(m map[int]Path) (nrs []int) {
 	return nrs
 }
 
-// BenchmarkTrap is what a trapped call costs that nothing is done to.
+// BenchmarkTrap measures the cost of intercepting a call that is continued immediately.
 func BenchmarkTrap(b *testing.B) {
 	cost, err := Cost(b.N)
 	needs.Supported(b, err)

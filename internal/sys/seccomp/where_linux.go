@@ -12,14 +12,14 @@ import (
 // A Path gives the argument positions of a path in a system call.
 type Path struct{ arg, dir int }
 
-// Syncs, Writes and Reads begin with a file descriptor.
+// Syncs, Writes and Reads list system calls whose first argument is a file descriptor.
 var (
 	Syncs  = []int{unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE}
 	Writes = []int{unix.SYS_PWRITE64, unix.SYS_WRITE, unix.SYS_WRITEV, unix.SYS_PWRITEV, unix.SYS_PWRITEV2}
 	Reads  = []int{unix.SYS_PREAD64, unix.SYS_READ, unix.SYS_READV, unix.SYS_PREADV, unix.SYS_PREADV2}
 )
 
-// Syncfs are the calls that sync whole file systems. sync(2) has no arguments, so no [Call.Where].
+// Syncfs lists the calls that sync whole file systems. sync(2) has no arguments, so [Call.Where] does not apply to it.
 var Syncfs = []int{unix.SYS_SYNCFS, unix.SYS_SYNC}
 
 // Where returns the path of a call's file as the caller sees it, or a name such as "pipe:[7]". The caller can change
@@ -46,7 +46,7 @@ func (c Call) Where() (string, error) {
 	return filepath.Join(dir, path), nil
 }
 
-// text reads a string of the caller.
+// readString reads a NUL-terminated string from the caller's memory.
 func (c Call) text(at uint64) (string, error) {
 	mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", c.TID))
 	if err != nil {
@@ -55,7 +55,7 @@ func (c Call) text(at uint64) (string, error) {
 	defer mem.Close()
 	var out []byte
 	for len(out) < unix.PathMax {
-		chunk := make([]byte, 256-at%256) // never beyond a page that need not be there
+		chunk := make([]byte, 256-at%256) // stay within one page, since the next may be unmapped
 		n, err := mem.ReadAt(chunk, int64(at))
 		if i := bytes.IndexByte(chunk[:n], 0); i >= 0 {
 			return string(append(out, chunk[:i]...)), nil
