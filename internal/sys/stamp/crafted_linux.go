@@ -22,11 +22,13 @@ type Flow struct {
 	Ports    [2]uint16
 }
 
-// address is the flow's source and destination. It is reserved (RFC 1112), so no namespace accepts its packets.
+// address returns the IPv4 address that is both the source and the destination of the flow. It is reserved (RFC 1112),
+// so no namespace accepts the flow's packets.
 func (f Flow) address() uint32 { return 240<<24 | uint32(f.ID) }
 
-// A Crafted socket exchanges TCP or UDP packets with any ports, by MAC address. The IP stacks at both ends discard
-// them, so they neither need a free port nor reach the program that owns it. It is safe for concurrent use.
+// A Crafted is a packet socket that exchanges hand-built TCP or UDP packets with arbitrary ports, addressed by MAC. The
+// IP stacks at both ends discard the packets, so they neither need a free port nor reach the program that owns the
+// port. It is safe for concurrent use.
 type Crafted struct {
 	Corrupted atomic.Int64 // packets received with a wrong checksum
 	TooBig    atomic.Int64 // ICMP "fragmentation needed" messages received
@@ -39,10 +41,11 @@ type Crafted struct {
 
 const etherLen, ipLen, udpLen, tcpLen = 14, 20, 8, 20
 
-// TCPExtra is the number of bytes that a TCP packet omits from the end of a datagram, to have the size of a UDP packet.
+// TCPExtra is how many bytes longer a TCP header is than a UDP header. A crafted TCP packet omits that many bytes from
+// the end of its datagram, so that it is as large as the UDP packet would be.
 const TCPExtra = tcpLen - udpLen
 
-// OpenCrafted opens a socket on a device inside ns, with buffers of so many bytes.
+// OpenCrafted opens a socket on a device inside ns. buffer is the size of its send and receive buffers in bytes.
 func OpenCrafted(ns *os.File, device string, f Flow, buffer int) (*Crafted, error) {
 	c := &Crafted{socket: newSocket(), flow: f}
 	if err := netns.Do(ns, func() error { return c.open(device, buffer) }); err != nil {
@@ -98,7 +101,7 @@ func (c *Crafted) Send(to *Crafted, datagrams [][]byte) {
 	}
 }
 
-// packet returns an IPv4 packet from the port at index source.
+// buildPacket returns an IPv4 packet that carries datagram from f.Ports[source] to the other port.
 func (f Flow) packet(source uint32, datagram []byte) []byte {
 	const dontFragment, ack = 0x40, 0x10
 	be := binary.BigEndian
@@ -134,7 +137,8 @@ func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 			if p[ipLen] == 3 && p[ipLen+1] == 4 && checksum(p[ipLen:], 0) == 0 {
 				c.TooBig.Add(1)
 			}
-		case len(frame) < most && transportChecksum(p) != 0: // a longer frame was truncated
+		case len(frame) < most && transportChecksum(p) != 0:
+			// a longer frame was truncated on receipt, so its checksum cannot be verified
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_TCP:
 			f(p[ipLen+tcpLen:], at)
@@ -146,7 +150,7 @@ func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 
 func transportChecksum(p []byte) uint16 { return checksum(p[12:], int(p[9])+len(p)-ipLen) }
 
-// checksum is the Internet checksum (RFC 1071) of b and an initial sum.
+// checksum returns the Internet checksum (RFC 1071) of b, starting from an initial sum.
 func checksum(b []byte, sum int) uint16 {
 	for i, v := range b {
 		sum += int(v) << (8 * (1 - i&1))

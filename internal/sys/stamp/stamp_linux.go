@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	batch  = 32   // datagrams in one system call
-	most   = 2048 // bytes of one that is received
-	stamps = 64   // bytes of control messages of one
+	batch  = 32   // datagrams per system call
+	most   = 2048 // bytes; a longer datagram is truncated on receipt
+	stamps = 64   // bytes of control messages per received datagram
 )
 
 // A Socket is one UDP socket over IPv4. Sending and receiving may go on at the
@@ -37,7 +37,7 @@ type Socket struct {
 	oob       []byte
 }
 
-// A vector is what sendmmsg(2) and recvmmsg(2) take.
+// A messageBatch holds the message headers and I/O vectors for sendmmsg(2) or recvmmsg(2).
 type vector struct {
 	msg [batch]mmsghdr
 	iov [batch]unix.Iovec
@@ -49,8 +49,8 @@ type mmsghdr struct {
 	_   [4]byte
 }
 
-// Open opens a socket inside ns at a port of the kernel's choice, with a receive
-// buffer of so many bytes.
+// Open opens a socket inside ns on a port that the kernel chooses. buffer is the size of its send and receive buffers
+// in bytes.
 func Open(ns *os.File, ip netip.Addr, buffer int) (*Socket, error) {
 	s := newSocket()
 	if err := netns.Do(ns, func() error { return s.open(ip, buffer) }); err != nil {
@@ -110,7 +110,7 @@ func (s *Socket) Addr() netip.AddrPort { return s.addr }
 // Close closes the socket. It must not be in use.
 func (s *Socket) Close() error { return unix.Close(s.fd) }
 
-// Send sends datagrams back to back and returns how many the kernel took.
+// Send sends datagrams back to back and returns how many the kernel accepted.
 func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 	s.sending.Lock()
 	defer s.sending.Unlock()
@@ -129,7 +129,8 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 		}
 		sent, errno := s.call(unix.SYS_SENDMMSG, &s.out, len(some))
 		switch {
-		case errno == unix.EINTR, errno == unix.ECONNREFUSED: // of an earlier one, to a place that was closed
+		case errno == unix.EINTR, errno == unix.ECONNREFUSED:
+			// ECONNREFUSED refers to an earlier datagram to a closed port
 			continue
 		case errno != 0 || sent == 0:
 			return n
@@ -143,7 +144,7 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 // supports that. Datagrams that the kernel then rejects are lost.
 func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	const (
-		segments = 44 // of Ethernet's size fill a packet; the kernel takes 64
+		segments = 44 // this many Ethernet-sized segments fill a packet; the kernel accepts up to 64
 		largest  = 65_000
 	)
 	oob := make([]byte, unix.CmsgSpace(2))
@@ -155,7 +156,8 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	most := min(segments, largest/size) * size
 	for sent := 0; len(b) > 0; {
 		some := b[:min(most, len(b))]
-		at := unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()} // the library writes into it
+		// create the address for each call, since Sendmsg modifies it
+		at := unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
 		err := unix.Sendmsg(s.fd, some, oob, &at, unix.MSG_DONTWAIT)
 		if errors.Is(err, unix.EINTR) || errors.Is(err, unix.ECONNREFUSED) {
 			continue
@@ -204,7 +206,7 @@ func (s *Socket) call(number uintptr, v *vector, n int) (int, unix.Errno) {
 	return int(r), errno
 }
 
-// arrival finds the time stamp among control messages.
+// parseTimestamp returns the receive timestamp in the control messages oob, or 0 if there is none.
 func arrival(oob []byte) time.Duration {
 	for len(oob) > 0 {
 		h, data, rest, err := unix.ParseOneSocketControlMessage(oob)

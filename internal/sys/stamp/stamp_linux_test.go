@@ -22,7 +22,7 @@ func TestDatagramsArriveInOrderWithTheKernelsTime(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	const n = 3*batch + 1 // more than one call takes
+	const n = 3*batch + 1 // more datagrams than fit in one system call
 	var all [][]byte
 	for i := range n {
 		all = append(all, binary.BigEndian.AppendUint32(make([]byte, i), uint32(i)))
