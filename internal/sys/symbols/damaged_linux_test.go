@@ -15,7 +15,7 @@ func TestGoFunctionsHaveNamesDespiteADamagedSymbolTable(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	first := image[bin.NativeEndian.Uint64(image[40:]):] // section header 0, which links to no string table
+	first := image[bin.NativeEndian.Uint64(image[40:]):] // make section 0 a symbol table without a string table
 	bin.NativeEndian.PutUint32(first[4:], uint32(elf.SHT_SYMTAB))
 	bin.NativeEndian.PutUint64(first[32:], elf.Sym64Size)
 	b, err := readBinary(bytes.NewReader(image))

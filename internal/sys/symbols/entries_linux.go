@@ -9,9 +9,10 @@ import (
 	"strings"
 )
 
-// Programs finds the files that processes run, and reads each once. The zero value is ready for one goroutine.
+// Programs finds the executables and libraries that processes have mapped, and reads each file once. The zero value is
+// ready for use. It is not safe for concurrent use.
 type Programs struct {
-	byID map[string]*Program // nil for those that cannot be read
+	byID map[string]*Program // by device and inode; nil for a file that cannot be read
 }
 
 // A Program is an executable or a library. It keeps the file open, so it outlasts the processes that ran it.
@@ -20,10 +21,10 @@ type Program struct {
 	file *os.File
 
 	goFunctions []goFunction
-	goErr       error // why its Go functions are unknown
+	goErr       error // the error from reading goFunctions, if any
 }
 
-// An Entry is the place in a file at which each call of a function passes once.
+// An Entry is the file offset of an instruction that each call of a function executes exactly once.
 type Entry struct {
 	Name   string
 	Offset uint64
@@ -81,9 +82,9 @@ func (p *Program) nameOf(e entry) string {
 	return name
 }
 
-// Entries returns the functions whose names end with suffix, from the start of a word on. The parentheses and the
-// star of a Go method's receiver are optional, and type arguments are ignored. It returns an error if the entries would
-// miss some calls.
+// Entries returns the entries of the functions whose names end with suffix. The suffix must be the whole name, or
+// follow a ".", "/" or ":". The parentheses and the star of a Go method's receiver are optional, and type arguments are
+// ignored. It returns an error if the entries would miss some calls.
 func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	suffix = plainName(suffix)
 	word := suffix[strings.LastIndexAny(suffix, ".:")+1:]
@@ -100,7 +101,7 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 	}
 	for _, e := range p.functions.entries {
 		raw := p.functions.names[e.from:e.to]
-		// A compiler moves the rare branches of a function to NAME.cold.
+		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
 		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGo(e.start) {
 			found = append(found, function{start: e.start, name: p.nameOf(e)})
 		}

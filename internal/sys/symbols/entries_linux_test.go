@@ -83,7 +83,7 @@ func countCalls(t *testing.T, file string, inlines bool) {
 	wg.Wait()
 }
 
-// FuzzGoTable: no table puts a probe outside its function.
+// FuzzGoTable checks that no table, however damaged, places a probe outside of its function.
 func FuzzGoTable(f *testing.F) {
 	for _, version := range []byte{0xfb, 0xfa, 0xf0, 0xf1} {
 		f.Add(append([]byte{version, 0xff, 0xff, 0xff, 0, 0, 1, 8, 2}, make([]byte, 120)...))

@@ -8,23 +8,26 @@ import (
 	"sort"
 )
 
-// frames is the .eh_frame section of an amd64 program, which describes each function's stack frame. Distributions
-// build without frame pointers, but keep this section. The format is in the LSB and in DWARF 4, section 6.4.
-type frames []frameEntry // by address
+// A frameTable is the parsed .eh_frame section of an amd64 program, which describes each function's stack frame.
+// Distributions build without frame pointers, but keep this section. The format is in the LSB and in DWARF 4, section
+// 6.4.
+type frames []frameEntry // sorted by start address
 
-// A frameEntry has the instructions that build a function's rules.
+// A frameEntry is a DWARF frame description entry (FDE). It holds a function's address range and the instructions that
+// compute its frame rules: first those of its common information entry (CIE), then its own.
 type frameEntry struct {
 	start, end  uint64
 	common, own memory
 }
 
-// A frameRule says where the caller's stack pointer is at one address. The return address is just below it.
+// A frameRule describes how to find the caller's stack pointer at one code address: it is the value of register plus
+// offset. The return address is stored just below the caller's stack pointer.
 type frameRule struct {
 	register, offset uint64
-	savedBP          uint64 // how far below it the caller's frame pointer is saved; 0 if that is unchanged
+	savedBP          uint64 // offset of the saved frame pointer below the caller's stack pointer; 0 if it is unchanged
 }
 
-// DWARF's numbers of registers.
+// DWARF register numbers on amd64.
 const (
 	registerBP     = 6
 	registerSP     = 7
@@ -66,11 +69,12 @@ func parseFrames(section memory, addr uint64) (all frames) {
 	return all
 }
 
-// parseCommon returns the instructions of a CIE, or nil.
+// parseCIE returns the initial instructions of a common information entry, or nil if its encoding is unsupported.
 func parseCommon(entry memory) memory {
 	const relative32 = 0x1b
 	letters, rest, _ := bytes.Cut(entry.from(1), []byte{0})
-	entry, usual := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn}) // code counts in bytes, data in -8 bytes
+	// code alignment factor 1, data alignment factor -8
+	entry, usual := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn})
 	extra := entry.varint()
 	if !usual || !bytes.HasSuffix(letters, []byte("R")) || entry.uint(extra-1, 1) != relative32 {
 		return nil
@@ -78,7 +82,8 @@ func parseCommon(entry memory) memory {
 	return entry.from(extra)
 }
 
-// rule returns the rule at an address. Its register is 0 in the outermost frame, and if the rule is too complex.
+// rule returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs an
+// unsupported instruction.
 func (f frames) rule(addr uint64) (r frameRule, found bool) {
 	i := sort.Search(len(f), func(i int) bool { return f[i].start > addr }) - 1
 	if i < 0 || addr >= f[i].end {

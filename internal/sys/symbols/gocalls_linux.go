@@ -6,15 +6,15 @@ import (
 	"slices"
 )
 
-// A goFunction is what it takes to count the calls of a Go function.
+// A goFunction is a Go function with the information that is needed to count its calls.
 type goFunction struct {
 	function
-	once    uint64   // the address that each call passes once
+	once    uint64   // address of an instruction that each call executes exactly once
 	wrapper bool     // generated to adapt an ABI, a receiver or type arguments, or for a go or defer statement
-	inlined []string // functions whose code it contains; callers come before their callees
+	inlined []string // names of the functions inlined into this one; callers come before their callees
 }
 
-// readGoFunctions returns a program's Go functions by address; none if it has no Go code.
+// readGoFunctions returns a program's Go functions in order of address, or nil if it has no Go code.
 func readGoFunctions(f *elf.File) ([]goFunction, error) {
 	t, err := readGoTable(f)
 	if t == nil {
@@ -24,7 +24,8 @@ func readGoFunctions(f *elf.File) ([]goFunction, error) {
 	if t.callBytes == 0 {
 		return all, nil
 	}
-	// The place of gofunc in the moduledata differs between versions. Only the right one leads to valid names.
+	// The offset of the gofunc field in the runtime's moduledata differs between Go versions, so try each candidate.
+	// Only the right one leads to valid names.
 	for word := uint64(38); word < 48; word++ {
 		addr := t.module.uint(8*word, 8)
 		i := slices.IndexFunc(f.Sections, func(s *elf.Section) bool { return s.Addr != 0 && addr-s.Addr < s.Size })
@@ -37,7 +38,7 @@ func readGoFunctions(f *elf.File) ([]goFunction, error) {
 
 func (t *goTable) funcID(i uint64) uint64 { return t.description(i).uint(t.funcBytes-4, 1) }
 
-// wrapperID returns the id of wrappers, which is the highest one in every version.
+// wrapperID returns the funcID that marks wrapper functions, which is the highest funcID in every Go version.
 func (t *goTable) wrapperID() (id uint64) {
 	for i := range t.count {
 		id = max(id, t.funcID(i))
@@ -54,10 +55,13 @@ func (t *goTable) functions() []goFunction {
 	return all
 }
 
-// afterStackCheck returns the first address at which the ith function has a frame, or else its entry. A function
-// starts again after its stack has grown or its goroutine was preempted, but never once it has moved the stack pointer.
+// afterStackCheck returns the first address at which the ith function has a stack frame, or else its entry. A function
+// restarts from its entry after its stack has grown or its goroutine was preempted, but never after it has moved the
+// stack pointer.
 func (t *goTable) afterStackCheck(i uint64) uint64 {
-	const frameSizes, longestCheck = 12, 96 // assembly may first move the stack pointer anywhere
+	// pcspOffset is the offset of _func.pcsp. maxCheckBytes bounds the search, because an assembly function may first
+	// move the stack pointer anywhere in its body.
+	const frameSizes, longestCheck = 12, 96
 	for pc, size := range t.steps(t.description(i).uint(frameSizes, 4)) {
 		if pc > longestCheck || t.entry(i)+pc >= t.entry(i+1) {
 			break
@@ -69,7 +73,8 @@ func (t *goTable) afterStackCheck(i uint64) uint64 {
 	return t.entry(i)
 }
 
-// readInlined fills in the inlined calls, and reports whether all of them are valid in funcdata.
+// readInlined fills in the inlined field of each function from funcdata, and reports whether all inlined calls that it
+// found are valid.
 func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
 	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
 	wrapper := t.wrapperID()
@@ -93,7 +98,8 @@ func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
 				parentPC >= fn.end-fn.start {
 				return false
 			}
-			if calls.uint(t.callID, 1) != wrapper { // the call that a wrapper makes is listed, or is a real one
+			// skip a wrapper: its callee is listed too, or is called without inlining
+			if calls.uint(t.callID, 1) != wrapper {
 				fn.inlined = append(fn.inlined, t.name(name))
 			}
 			calls = calls.from(t.callBytes)
@@ -102,25 +108,26 @@ func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
 	return true
 }
 
-// goEntries returns places of which each call of the matching functions passes exactly one, once.
+// goEntries returns probe addresses such that each call of a matching function executes exactly one of them, once. It
+// returns an error if a matching function is inlined where its calls cannot be counted.
 func goEntries(all []goFunction, matches func(string) bool) (out []function, err error) {
 	var wrappers []function
 	for _, fn := range all {
 		at := slices.IndexFunc(fn.inlined, matches)
 		switch {
-		case at == 0 && fn.wrapper: // it makes one call, and holds the callee's code
+		case at == 0 && fn.wrapper: // the wrapper's only call is inlined, so count the wrapper's calls instead
 			out = append(out, function{start: fn.once, name: fn.inlined[0]})
 		case at >= 0:
 			return nil, fmt.Errorf("%s is inlined into %s, where its calls cannot be counted; name that caller, "+
 				"mark the function //go:noinline, or build with -gcflags=all=-l", fn.inlined[at], fn.name)
 		case !matches(fn.name):
-		case fn.wrapper: // its call is counted in the callee
+		case fn.wrapper: // a call through the wrapper is counted in the callee
 			wrappers = append(wrappers, function{start: fn.once, name: fn.name})
 		default:
 			out = append(out, function{start: fn.once, name: fn.name})
 		}
 	}
-	if out == nil { // the callee has another name, as that of an embedded type's method
+	if out == nil { // only wrappers match: the callee has another name, such as an embedded type's method
 		return wrappers, nil
 	}
 	return out, nil

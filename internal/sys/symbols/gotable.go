@@ -9,11 +9,11 @@ import (
 	"slices"
 )
 
-// A goTable is the pclntab from which Go's runtime makes its stack traces; see runtime/symtab.go. Every Go program
-// has one, also a stripped one. debug/gosym does not expose its frame sizes, wrappers and inlined calls.
+// A goTable is the pclntab from which Go's runtime builds its stack traces; see runtime/symtab.go. Every Go program has
+// one, even if it is stripped. debug/gosym does not expose its frame sizes, wrappers and inlined calls.
 type goTable struct {
 	goLayout
-	count, quantum      uint64 // of functions; the unit of instruction lengths
+	count, quantum      uint64 // number of functions; unit of PC deltas in bytes
 	names, values       memory
 	index, descriptions memory
 
@@ -23,21 +23,24 @@ type goTable struct {
 
 // A goLayout is a version of the table's format.
 type goLayout struct {
-	namesAt    uint64 // header field with the first offset of a part; 0 if all offsets count from the header
-	entryBytes uint64 // 4: entries are relative to runtime.text; 8: they are addresses
+	namesAt    uint64 // offset of the header field that locates the function names; 0 if the table has no such field
+	entryBytes uint64 // size of a function's entry: 4 if it is relative to runtime.text, 8 if it is an address
 	funcBytes  uint64 // size of runtime._func after its entry
 
-	callBytes, callID, callName uint64 // size of runtime.inlinedCall, 0 if it is not read; offsets of its fields
+	// The size of runtime.inlinedCall, or 0 if inlined calls are not read for this version, and the offsets of its
+	// funcID and name fields.
+	callBytes, callID, callName uint64
 }
 
 var goLayouts = map[uint64]goLayout{
 	0xfffffffb: {0, 8, 32, 0, 0, 0},    // up to Go 1.15
-	0xfffffffa: {24, 8, 36, 0, 0, 0},   // 1.16
-	0xfffffff0: {32, 4, 36, 20, 2, 12}, // 1.18
-	0xfffffff1: {32, 4, 40, 16, 0, 4},  // 1.20
+	0xfffffffa: {24, 8, 36, 0, 0, 0},   // Go 1.16 and 1.17
+	0xfffffff0: {32, 4, 36, 20, 2, 12}, // Go 1.18 and 1.19
+	0xfffffff1: {32, 4, 40, 16, 0, 4},  // Go 1.20 and later
 }
 
-// memory is a part of a little-endian program. Reads beyond its end give zeros: the file may be damaged.
+// A byteView is a range of bytes from a little-endian program. Reads beyond its end return zeros, because the file may
+// be damaged.
 type memory []byte
 
 func (m memory) from(at uint64) memory { return m[min(at, uint64(len(m))):] }
@@ -48,16 +51,16 @@ func (m memory) uint(at, size uint64) uint64 {
 	return bin.LittleEndian.Uint64(word[:])
 }
 
-// load returns a section as the loader leaves it at the file's own addresses. A linker need not store the pointers of
-// a position-independent program anywhere but in its relocations.
+// loadSection returns a section's contents with relocations applied, as if the file were loaded at its link-time
+// addresses. In a position-independent program, the linker may store pointers only in the relocations.
 func load(f *elf.File, s *elf.Section) memory {
-	data, _ := s.Data() // a section that cannot be read holds no table
+	data, _ := s.Data() // treat an unreadable section as empty
 	for _, r := range f.Sections {
 		if r.Type != elf.SHT_RELA || r.Flags&elf.SHF_ALLOC == 0 || s.Flags&elf.SHF_WRITE == 0 {
 			continue
 		}
 		list, _ := r.Data()
-		for rela := range slices.Chunk(memory(list), 24) { // address, type, symbol, addend
+		for rela := range slices.Chunk(memory(list), 24) { // an Elf64_Rela: address, type, symbol, addend
 			if to := memory(data).from(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
 				copy(to, rela.from(16))
 			}
@@ -66,7 +69,7 @@ func load(f *elf.File, s *elf.Section) memory {
 	return data
 }
 
-// sections loads those of the named sections that exist, each with its address.
+// loadSections loads those of the named sections that exist, and yields the address and contents of each.
 func sections(f *elf.File, names ...string) iter.Seq2[uint64, memory] {
 	return func(yield func(uint64, memory) bool) {
 		for _, name := range names {
@@ -117,8 +120,9 @@ func parseGoTable(data memory) *goTable {
 	return t
 }
 
-// locate finds runtime.text, which is not the start of .text if C code comes first. It is in the moduledata, which
-// begins with the table's address and repeats the bounds of the table's functions.
+// locateText finds the address of runtime.text and reports whether it succeeded. That address is not the start of .text
+// if C code comes first. It is stored in the moduledata, which begins with the table's address and repeats the bounds
+// of the table's functions.
 func (t *goTable) locate(f *elf.File, table uint64) bool {
 	if t.entryBytes == 8 {
 		return true
@@ -136,12 +140,12 @@ func (t *goTable) locate(f *elf.File, table uint64) bool {
 	return false
 }
 
-// entry returns the address of the ith function, or the end of the last one.
+// entry returns the address of the ith function. For i equal to numFuncs, it returns the end of the last function.
 func (t *goTable) entry(i uint64) uint64 {
 	return t.text + t.index.uint(2*i*t.entryBytes, t.entryBytes)
 }
 
-// description returns the runtime._func of the ith function, without its entry.
+// funcInfo returns the runtime._func of the ith function, without its entry field.
 func (t *goTable) description(i uint64) memory {
 	return t.descriptions.from(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
 }
@@ -155,7 +159,8 @@ func (t *goTable) function(i uint64) function {
 	return function{t.entry(i), t.entry(i + 1), t.name(t.description(i).uint(0, 4))}
 }
 
-// steps decodes a list of values, each with the offset in its function from which it applies.
+// pcValues decodes the pc-value table at offset at. It yields each offset in the function at which the value changes,
+// and the new value.
 func (t *goTable) steps(at uint64) iter.Seq2[uint64, int64] {
 	return func(yield func(uint64, int64) bool) {
 		r := bytes.NewReader(t.values.from(at))

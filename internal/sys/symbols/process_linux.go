@@ -16,8 +16,8 @@ const Unknown = "[unknown]"
 // goroutine may use it.
 type Finder struct {
 	kernel   table
-	binaries map[string]*binary // by device and inode; nil for those that cannot be read
-	plain    map[string]string  // demangled names, of the few functions that were asked for
+	binaries map[string]*binary // by device and inode; nil for a file that cannot be read
+	plain    map[string]string  // cache of demangled names, by symbol name
 }
 
 // NewFinder reads the kernel's symbols.
@@ -40,7 +40,7 @@ func (f *Finder) Preload(pid int) {
 	}
 }
 
-// Kernel names the kernel's function at an address.
+// Kernel returns the name of the kernel function at an address.
 func (f *Finder) Kernel(addr uint64) string {
 	if name := f.kernel.find(addr); name != "" {
 		return name
@@ -48,26 +48,26 @@ func (f *Finder) Kernel(addr uint64) string {
 	return "[kernel]"
 }
 
-// A Process is a program in memory.
+// A Process resolves the addresses of one running process.
 type Process struct {
 	f       *Finder
-	dir     string // in /proc
+	dir     string // the process's directory in /proc
 	exe     string
 	maps    []mapping
-	read    time.Time // the maps
+	read    time.Time // when maps was last read
 	jit     table
 	jitSize int64
 	jitRead time.Time
 }
 
-// again is how long to believe that nothing was mapped or compiled since.
+// rereadInterval is the minimum time between two reads of a process's memory maps, or of its JIT symbol map.
 const again = time.Second
 
 // Process returns the process with a pid in this PID namespace.
 func (f *Finder) Process(pid int) *Process {
 	p := &Process{f: f, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
-	p.readMaps() // now: it may end before it is asked for a name
+	p.readMaps() // read now, since the process may exit before the first lookup
 	return p
 }
 
@@ -96,7 +96,7 @@ func (p *Process) Function(addr uint64) string {
 		return Unknown
 	case m.file == "" || strings.HasPrefix(m.file, "//anon") || strings.HasPrefix(m.file, "[anon"):
 		return p.compiled(addr)
-	case strings.HasPrefix(m.file, "["): // [vdso]
+	case strings.HasPrefix(m.file, "["): // a special mapping, such as [vdso]
 		return m.file
 	}
 	if b := p.binary(m); b != nil {
@@ -121,7 +121,7 @@ func (p *Process) mapping(addr uint64) *mapping {
 	return nil
 }
 
-// binary returns the functions of the file behind a mapping; nil if it cannot be read.
+// binary returns the symbols of the file behind a mapping, or nil if the file cannot be read.
 func (p *Process) binary(m *mapping) *binary {
 	b, known := p.f.binaries[m.id]
 	if known {
@@ -135,8 +135,8 @@ func (p *Process) binary(m *mapping) *binary {
 	return b
 }
 
-// paths returns the ways to the file behind a mapping. The kernel's link to it works for files
-// that were deleted or lie in another namespace, but needs more rights than the path.
+// filePaths returns the paths by which the file behind a mapping may be opened. The link in map_files works for files
+// that were deleted or are in another namespace, but needs more privileges than the ordinary path.
 func (p *Process) paths(m *mapping) []string {
 	return []string{
 		p.dir + "/map_files/" + strconv.FormatUint(m.start, 16) + "-" + strconv.FormatUint(m.end, 16),
@@ -159,13 +159,13 @@ func (p *Process) open(m *mapping) *Program {
 	return nil
 }
 
-// compiled names a function that was compiled while the program ran, by the map
-// that JVMs write with -XX:+DumpPerfMapAtExit, jcmd PID Compiler.perfmap or an agent.
+// jitFunction returns the name of a JIT-compiled function, from the perf map that JVMs write with
+// -XX:+DumpPerfMapAtExit, jcmd PID Compiler.perfmap or an agent.
 func (p *Process) compiled(addr uint64) string {
 	name := p.jit.find(addr)
 	if name == "" && time.Since(p.jitRead) > again {
 		p.jitRead = time.Now()
-		// The target owns the place: neither wait for a pipe nor follow a link to elsewhere.
+		// The target controls this path, so do not block on a FIFO or follow a symlink.
 		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map", os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
 			defer file.Close()
 			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitSize {
@@ -181,7 +181,7 @@ func (p *Process) compiled(addr uint64) string {
 	return name
 }
 
-// innerPID is the number that the process has for itself.
+// innerPID returns the process's PID in its own PID namespace.
 func (p *Process) innerPID() string {
 	b, _ := os.ReadFile(p.dir + "/status")
 	for line := range strings.Lines(string(b)) {

@@ -1,7 +1,6 @@
-// Package symbols finds the names of functions by their addresses in running
-// programs: from the symbols of ELF files, the table that every Go program
-// carries, also a stripped one, the map that a JVM writes of the code it
-// compiled, and those of the kernel. Programs may live in namespaces of their own.
+// Package symbols resolves addresses in running programs to function names. It reads ELF symbol tables, the function
+// table that every Go program has even when stripped, the perf map that a JVM writes for JIT-compiled code, and the
+// kernel's symbols. The programs may run in other namespaces.
 package symbols
 
 import (
@@ -18,20 +17,20 @@ import (
 	"github.com/ianlancetaylor/demangle"
 )
 
-// A function is where its code lies: [start, end), or up to the next one if end is 0.
+// A function is a function's name and address range [start, end). If end is 0, it extends to the next function.
 type function struct {
 	start, end uint64
 	name       string
 }
 
-// A table holds functions, sorted by start. It has no pointer for each, because the garbage collector would follow
-// more than 100 000 of them in every cycle.
+// A symbolTable holds functions, sorted by start address. All names share one string, because the garbage collector
+// would otherwise follow more than 100 000 pointers in every cycle.
 type table struct {
 	entries []entry
 	names   string
 }
 
-// An entry is a function whose name is names[from:to].
+// A tableEntry is a function in a symbolTable. Its name is names[nameStart:nameEnd].
 type entry struct {
 	start, end uint64
 	from, to   uint32
@@ -65,14 +64,15 @@ func (t table) find(addr uint64) string {
 	return t.names[t.entries[i].from:t.entries[i].to]
 }
 
-// A binary is an ELF file's functions by the file's own addresses.
+// A binary holds the functions of an ELF file, by their link-time addresses.
 type binary struct {
 	functions table
 	loads     []elf.ProgHeader // executable segments
 	frames    *frames          // nil until a stack is unwound
 }
 
-// address turns a place in the file into an address of the file's own.
+// linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
+// segment.
 func (b *binary) address(offset uint64) (uint64, bool) {
 	for _, p := range b.loads {
 		if offset >= p.Off && offset < p.Off+p.Filesz {
@@ -82,7 +82,7 @@ func (b *binary) address(offset uint64) (uint64, bool) {
 	return 0, false
 }
 
-// readBinary reads an ELF file. Missing or damaged symbol tables are no error.
+// readBinary reads an ELF file. Missing or damaged symbol tables are not an error.
 func readBinary(r io.ReaderAt) (*binary, error) {
 	f, err := elf.NewFile(r)
 	if err != nil {
@@ -95,7 +95,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 			b.loads = append(b.loads, p.ProgHeader)
 		}
 	}
-	stripped := false // or its symbol table is damaged
+	stripped := false // true if the symbol table is missing or damaged
 	for i, read := range []func() ([]elf.Symbol, error){f.Symbols, f.DynamicSymbols} {
 		syms, err := read()
 		if i == 0 {
@@ -104,7 +104,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		for _, s := range syms {
 			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF && s.Value != 0 {
 				fn := function{s.Value, s.Value + s.Size, clean(s.Name)}
-				if s.Size == 0 { // assembly
+				if s.Size == 0 { // an assembly function may have no size
 					fn.end = 0
 				}
 				functions = append(functions, fn)
@@ -115,7 +115,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		}
 	}
 	if stripped {
-		if t, _ := readGoTable(f); t != nil { // no names are better than wrong ones
+		if t, _ := readGoTable(f); t != nil { // skip a table that cannot be verified, to avoid wrong names
 			for i := range t.count {
 				functions = append(functions, t.function(i))
 			}
@@ -125,8 +125,8 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 	return b, nil
 }
 
-// readPerfMap reads what a JVM or another compiler at run time wrote of its code:
-// lines of start, size and name.
+// readPerfMap reads a perf map, in which a JVM or another JIT compiler lists its code. Each line has a start address, a
+// size and a name.
 func readPerfMap(r io.Reader) table {
 	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
@@ -141,7 +141,7 @@ func readPerfMap(r io.Reader) table {
 	return newTable(t)
 }
 
-// readKernel reads /proc/kallsyms; none if the kernel hides the addresses.
+// readKallsyms reads /proc/kallsyms. The table is empty if the kernel hides the addresses.
 func readKernel(r io.Reader) table {
 	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
@@ -149,29 +149,30 @@ func readKernel(r io.Reader) table {
 		if len(rest) < 3 || rest[0]|0x20 != 't' && rest[0]|0x20 != 'w' {
 			continue
 		}
-		name, _, _ := strings.Cut(rest[2:], "\t") // a module's name follows
+		name, _, _ := strings.Cut(rest[2:], "\t") // drop the module name that may follow
 		if a, err := strconv.ParseUint(addr, 16, 64); err == nil && a != 0 {
-			name, _, _ = strings.Cut(name, ".") // .isra.0, .constprop.0
+			name, _, _ = strings.Cut(name, ".") // drop compiler suffixes such as .isra.0 and .constprop.0
 			t = append(t, function{a, 0, name})
 		}
 	}
 	return newTable(t)
 }
 
-// clean makes a name fit between semicolons, and one of Go the same in every table.
+// normalizeName replaces semicolons, so that names can be joined with them. It also removes the ".abi0" suffix, so that
+// a Go function has the same name in every table.
 func clean(name string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(name, ".abi0"), ";", ":")
 }
 
-// demangled is a function of C++ or Rust as its source names it, without the types of its parameters.
-// Other names stay as they are.
+// demangleName returns the source name of a C++ or Rust function, without its parameter types. It does not demangle
+// other names.
 func demangled(name string) string {
-	const longest = 10 // 2^10 bytes: a few bytes of a symbol can stand for gigabytes
+	const longest = 10 // limit the result to 2^10 bytes, since a short symbol can expand to gigabytes
 	return clean(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones, demangle.MaxLength(longest)))
 }
 
-// cleanJava leaves class and method of "void java.util.ArrayList.add(java.lang.Object)"
-// and of "Ljava/util/ArrayList;::add": the two forms in which maps have them.
+// normalizeJavaName reduces a Java method's name to class and method. Perf maps use two forms: "void
+// java.util.ArrayList.add(java.lang.Object)" and "Ljava/util/ArrayList;::add".
 func cleanJava(name string) string {
 	if class, method, ok := strings.Cut(name, ";::"); ok {
 		return clean(strings.ReplaceAll(strings.TrimPrefix(class, "L"), "/", ".") + "." + method)
@@ -185,7 +186,7 @@ func cleanJava(name string) string {
 // A mapping is a part of a program's memory that holds code.
 type mapping struct {
 	start, end, offset uint64
-	file               string // as /proc/PID/maps names it; "" for memory without one
+	file               string // the name in /proc/PID/maps; "" for anonymous memory
 	id                 string // device and inode
 }
 

@@ -12,8 +12,8 @@ import (
 //go:noinline
 func somewhere() int { return 1 }
 
-// TestNamesOfThisProgram: through the maps as for any process, and by Go's own
-// table, which a stripped one has, too.
+// TestFinderResolvesFunctionOfThisProgram looks up a function through /proc/PID/maps, as for any process, and then in
+// Go's own function table, which stripped programs have too.
 func TestNamesOfThisProgram(t *testing.T) {
 	const want = "brownout/internal/sys/symbols.somewhere"
 	addr := uint64(reflect.ValueOf(somewhere).Pointer())

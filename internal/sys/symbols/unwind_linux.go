@@ -7,7 +7,7 @@ import (
 )
 
 // Unwind returns the functions on the stack of a sleeping thread, the innermost first. It reads the stack without
-// stopping the thread, so the result is void if the thread wakes meanwhile.
+// stopping the thread, so the result is invalid if the thread wakes meanwhile.
 func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	mem, err := os.Open(p.dir + "/mem")
 	if err != nil {
@@ -19,14 +19,14 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	word := func(addr uint64) uint64 {
 		if start := addr &^ 4095; start != loaded {
 			loaded = start
-			clear(page) // if it cannot be read, a zero ends the stack
+			clear(page) // an unreadable page then yields zeros, which end the unwinding
 			_, _ = mem.ReadAt(page, int64(start))
 		}
 		return page.uint(addr-loaded, 8)
 	}
-	var bp uint64 // unknown until a function has saved it
+	var bp uint64 // the frame pointer; 0 until it is recovered from a frame that saved it
 	for pc != 0 && len(names) < depth {
-		pc-- // into the call, which may be its function's last instruction
+		pc-- // step back into the call instruction, which may be the last one of its function
 		names = append(names, p.Function(pc))
 		rule, found := p.rule(pc)
 		var caller uint64
@@ -51,8 +51,9 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 	return names
 }
 
-// findFrame returns the frame pointer of the function at sp, which /proc does not show; or 0. It is the first place that
-// begins a chain of saved frame pointers and return addresses. One that an earlier call left there adds a wrong frame.
+// guessFramePointer returns the frame pointer of the function at sp, which /proc does not show, or 0. It picks the
+// first stack slot that begins a chain of saved frame pointers and return addresses. A stale chain left by an earlier
+// call adds a wrong frame.
 func (p *Process) findFrame(sp uint64, word func(uint64) uint64) uint64 {
 	const maxFrame, maxStack = 2 << 10, 1 << 20
 	for at := sp; at < sp+maxFrame; at += 16 {
@@ -64,7 +65,8 @@ func (p *Process) findFrame(sp uint64, word func(uint64) uint64) uint64 {
 	return 0
 }
 
-// rule returns the rule of an address. Code without one, such as a JIT compiler's, is taken to keep frame pointers.
+// rule returns the frame rule at an address. Code without a rule, such as JIT-compiled code, is assumed to keep frame
+// pointers.
 func (p *Process) rule(addr uint64) (_ frameRule, found bool) {
 	m := p.mapping(addr)
 	if m == nil {

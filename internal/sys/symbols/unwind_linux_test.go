@@ -38,7 +38,7 @@ func TestExternalUnwind(t *testing.T) {
 			}
 			t.Cleanup(func() { _ = cmd.Wait() })
 			var call []string
-			for ; len(call) == 0 || call[0] != "34"; time.Sleep(time.Millisecond) { // pause
+			for ; len(call) == 0 || call[0] != "34"; time.Sleep(time.Millisecond) { // 34 is the pause system call
 				b, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", cmd.Process.Pid))
 				if err != nil {
 					t.Fatal(err)
