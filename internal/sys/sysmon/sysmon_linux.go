@@ -1,4 +1,4 @@
-// Package sysmon makes the monitor thread of Go's runtime cheap.
+// Package sysmon reduces the CPU cost of sysmon, the Go runtime's monitor thread, by raising its timer slack.
 package sysmon
 
 import (
@@ -19,18 +19,18 @@ import (
 )
 
 const (
-	// late is by how much the thread may wake up later than it wants. As much longer a
-	// goroutine in a system call may keep others from running.
+	// relaxedSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
+	// running for that much longer.
 	late = 5 * time.Millisecond
-	// Dozing is the same for a process whose users all doze; see [Doze].
+	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze].
 	Dozing = 100 * time.Millisecond
-	// spare is how many more may therefore run at once. Two on two CPUs made a collection
-	// of garbage take three times as long.
+	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
+	// two CPUs, a garbage collection took three times as long.
 	spare = 1
-	// idle is how many threads there are for goroutines that it finds waiting. It starts
-	// one only where there is none, and such a thread would be as late for its timers.
+	// numIdleThreads is how many idle threads are started in advance. sysmon starts a thread for a waiting goroutine
+	// only if none is idle, and such a thread would inherit sysmon's timer slack.
 	idle = 16
-	// mendEvery is how soon a thread that it did start is made punctual.
+	// slackResetInterval is how often the threads that sysmon did start get the default timer slack back.
 	mendEvery = 500 * time.Millisecond
 )
 
@@ -38,8 +38,8 @@ var (
 	mu     sync.Mutex
 	users  int
 	dozers int
-	thread int    // the monitor's id while it is relaxed, else 0
-	settle func() // ends mend
+	thread int    // sysmon's thread ID while it is relaxed, otherwise 0
+	settle func() // stops resetInheritedSlack and restores sysmon's timer slack
 )
 
 // Relax lets the runtime's sysmon thread sleep longer until restore is called. After each long system call, sysmon
@@ -52,8 +52,8 @@ func Relax() (restore func()) {
 	return sync.OnceFunc(func() { change(-1) })
 }
 
-// Doze lets sysmon sleep for [Dozing], until wake is called. It takes effect while every caller of [Relax] dozes. A
-// goroutine in a system call then keeps its P for that long, so the caller must have Ps to spare.
+// Doze lets sysmon sleep for [Dozing], until wake is called. It takes effect only while every caller of [Relax] has
+// called Doze. A goroutine in a system call then keeps its P for that long, so the caller must have Ps to spare.
 func Doze() (wake func()) {
 	doze := func(by int) {
 		mu.Lock()
@@ -65,7 +65,7 @@ func Doze() (wake func()) {
 	return sync.OnceFunc(func() { doze(-1) })
 }
 
-// adjust sets the slack that the users want now. The caller holds mu.
+// updateSlack sets sysmon's timer slack according to the current callers of Relax and Doze. The caller holds mu.
 func adjust() {
 	switch {
 	case thread == 0:
@@ -77,6 +77,8 @@ func adjust() {
 	}
 }
 
+// addRelaxers adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the last
+// one restores it.
 func change(by int) {
 	mu.Lock()
 	defer mu.Unlock()
@@ -99,7 +101,7 @@ func change(by int) {
 			cancel()
 			done.Wait()
 			thread = 0
-			setSlack(tid, 0) // as it was
+			setSlack(tid, 0) // 0 restores the thread's default slack
 		}
 	case users == 0:
 		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - spare)
@@ -110,13 +112,13 @@ func change(by int) {
 	}
 }
 
-// startThreads returns when the runtime has so many threads with nothing to do.
+// startThreads makes the runtime create threads until it has n idle ones.
 func startThreads(n int) {
 	var here, gone sync.WaitGroup
 	here.Add(n)
 	for range n {
 		gone.Go(func() {
-			runtime.LockOSThread() // each waits with a thread of its own
+			runtime.LockOSThread() // locking makes each waiting goroutine occupy its own thread
 			defer runtime.UnlockOSThread()
 			here.Done()
 			here.Wait()
@@ -125,7 +127,8 @@ func startThreads(n int) {
 	gone.Wait()
 }
 
-// mend gives threads that the monitor started the usual timer slack, until ctx ends.
+// resetInheritedSlack periodically restores the default timer slack of the threads that inherited sysmon's, until ctx
+// ends.
 func mend(ctx context.Context, monitor int) {
 	t := beat.New(mendEvery, 0)
 	defer t.Stop()
@@ -134,7 +137,7 @@ func mend(ctx context.Context, monitor int) {
 		select {
 		case <-t.C:
 		case <-ctx.Done():
-			more = false // once more
+			more = false // make one final pass
 		}
 		for _, tid := range threads() {
 			if !known[tid] && slack(tid) >= late {
@@ -157,11 +160,11 @@ func setSlack(tid int, to time.Duration) {
 	_ = os.WriteFile(slackFile(tid), strconv.AppendInt(nil, to.Nanoseconds(), 10), 0)
 }
 
-// monitor returns the thread: the first one that the runtime starts, thus the next after the
-// process' own by number.
+// findSysmon returns sysmon's thread ID. sysmon is the first thread that the runtime starts, so its ID is the next one
+// after the main thread's.
 func monitor() (tid int, ok bool) { return after(os.Getpid(), threads()) }
 
-// threads returns the numbers of this process' threads.
+// listThreads returns the IDs of this process's threads.
 func threads() (tids []int) {
 	tasks, _ := os.ReadDir("/proc/self/task")
 	for _, t := range tasks {
@@ -172,7 +175,8 @@ func threads() (tids []int) {
 	return tids
 }
 
-// after returns the thread after the process' own. Numbers begin anew after the greatest.
+// nextThreadID returns the ID in tids that follows pid. It wraps around after the highest ID, as the kernel does when
+// it assigns IDs.
 func after(pid int, tids []int) (tid int, ok bool) {
 	slices.Sort(tids)
 	i := slices.Index(tids, pid)

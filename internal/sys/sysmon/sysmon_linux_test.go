@@ -58,8 +58,8 @@ func TestRelax(t *testing.T) {
 	}
 }
 
-// A thread that the monitor starts inherits how late it may be. This one is made so by hand:
-// when the runtime would start one is its own affair.
+// A thread that sysmon starts inherits its timer slack. The test sets the slack of a thread directly, because it cannot
+// control when the runtime starts one.
 func TestOnlyTheMonitorStaysLate(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runtime.LockOSThread() // never unlocked: the thread ends with the test
@@ -67,7 +67,7 @@ func TestOnlyTheMonitorStaysLate(t *testing.T) {
 		t.Fatal(err)
 	}
 	restore := Relax()
-	restore() // looks once more
+	restore() // triggers a final pass over all threads
 	if got := slack(unix.Gettid()); got != proc.TimerSlack {
 		t.Errorf("the thread has a timer slack of %v, want %v", got, proc.TimerSlack)
 	}
