@@ -1,7 +1,6 @@
-// Package tcpdiag asks the kernel what its TCP knows of each connection of a
-// network namespace: round-trip time, retransmissions, what is unacknowledged
-// and unsent. It is what ss -ti prints, by sock_diag(7), without a process and
-// without holding a thread in the namespace.
+// Package tcpdiag reads the kernel's state of each TCP connection in a network namespace: round-trip time,
+// retransmissions, and unacknowledged and unsent data. It gets the data that ss -ti prints through sock_diag(7),
+// without starting a process or keeping a thread in the namespace.
 //
-// It is read ten times a second for every node, so it parses only what is used.
+// The state is read ten times a second for every node, so the package parses only the fields that brownout uses.
 package tcpdiag

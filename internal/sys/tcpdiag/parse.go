@@ -13,18 +13,18 @@ import (
 type Conn struct {
 	Local, Remote netip.AddrPort
 	Cookie        uint64 // socket id, unique until reboot
-	Inode         uint32 // of the socket; 0 until it is accepted
+	Inode         uint32 // the socket's inode number; 0 until the connection is accepted
 	RTT           time.Duration
 	RTTVar        time.Duration
 	MinRTT        time.Duration
-	Unacked       uint32 // segments
+	Unacked       uint32 // segments sent but not yet acknowledged
 	Lost          uint32 // segments believed lost and not yet sent again
 	NotSent       uint32 // bytes written but not yet sent
 	Retrans       uint32 // total retransmitted segments
 	Segments      uint32 // data segments sent, retransmissions included
 	Packets       uint32 // segments sent and received, with ACKs and keepalives
 	Mark          uint32 // SO_MARK; 0 without CAP_NET_ADMIN
-	Timeouts      uint8  // retransmission timeouts in a row
+	Timeouts      uint8  // consecutive retransmission timeouts
 	Spurious      uint32 // retransmissions that the peer reported as duplicates
 	BytesSent     uint64 // acknowledged bytes
 	BytesReceived uint64
@@ -33,28 +33,28 @@ type Conn struct {
 	WindowFull    bool   // the peer's receive window allows no further segment
 
 	SegmentsIn uint32 // data segments received
-	// Ages of the latest data and of the latest ACK received, in whole ticks of the kernel (1 to 10 ms).
+	// Time since the last data was sent, the last data was received, and the last ACK was received. The resolution is
+	// one kernel tick (1 to 10 ms).
 	LastSent, LastReceived, LastAck time.Duration
 
-	v6    bool // of the socket
+	v6    bool // the socket's address family is IPv6
 	state byte
-	id    [48]byte // struct inet_diag_sockid, as the kernel knows it
+	id    [48]byte // struct inet_diag_sockid, which identifies the socket to the kernel
 }
 
-// Layout of struct inet_diag_msg and its attributes (linux/inet_diag.h), and of
-// struct tcp_info (linux/tcp.h), whose kernel grows it only at the end. The
-// numbers are in the host's byte order but for addresses and ports.
+// Layout of struct inet_diag_msg and its attributes (linux/inet_diag.h), and of struct tcp_info (linux/tcp.h), which
+// newer kernels extend only at the end. All numbers except addresses and ports are in host byte order.
 const (
 	msgSize  = 72
 	attrInfo = 2  // INET_DIAG_INFO
 	attrMark = 15 // INET_DIAG_MARK
 	familyV4 = 2
 	familyV6 = 10
-	infoSize = 160 // up to and with data_segs_out, Linux 4.6
+	infoSize = 160 // size of struct tcp_info through data_segs_out (Linux 4.6)
 )
 
-// parseConn takes one answer of sock_diag apart. ok is false for a socket
-// without TCP information, which is not connected any more.
+// parseConn parses one sock_diag reply. ok is false for a socket without TCP information, which means that it is no
+// longer connected.
 func parseConn(b []byte) (c Conn, ok bool, err error) {
 	if len(b) < msgSize {
 		return c, false, fmt.Errorf("parse socket: %d bytes", len(b))
@@ -110,7 +110,7 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 			if n.Uint32(body[148:]) == ^uint32(0) {
 				c.MinRTT = 0 // not measured yet
 			}
-			if len(body) >= 232 { // up to and with snd_wnd, Linux 5.4
+			if len(body) >= 232 { // struct tcp_info includes snd_wnd (Linux 5.4)
 				c.Spurious = n.Uint32(body[216:])
 				c.WindowFull = n.Uint32(body[228:]) < c.SendQueue-c.NotSent+n.Uint32(body[16:])
 			}

@@ -23,7 +23,7 @@ type Socket struct {
 	buf []byte
 }
 
-// Open opens a socket in ns (nil: in our own).
+// Open opens a socket in ns, or in this process's namespace if ns is nil.
 func Open(ns *os.File) (*Socket, error) {
 	s := &Socket{fd: -1, buf: make([]byte, 32<<10)}
 	open := func() error {
@@ -31,7 +31,7 @@ func Open(ns *os.File) (*Socket, error) {
 		if err != nil {
 			return fmt.Errorf("open sock_diag: %w", err)
 		}
-		// The kernel answers within the request; the bound is for one that does not.
+		// The kernel replies before the send returns, so this timeout is only a safeguard.
 		if err := unix.SetsockoptTimeval(fd, unix.SOL_SOCKET, unix.SO_RCVTIMEO, &unix.Timeval{Sec: 1}); err != nil {
 			unix.Close(fd)
 			return fmt.Errorf("open sock_diag: %w", err)
@@ -57,8 +57,7 @@ func (s *Socket) Close() error {
 	return err
 }
 
-// Conns returns the established connections, both ends of those that stay
-// within the namespace.
+// Conns returns the established connections. A connection within the namespace appears twice, once for each end.
 func (s *Socket) Conns() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -93,7 +92,7 @@ func (s *Socket) Active() ([]Conn, error) {
 	return s.list(1<<1 | 1<<2)
 }
 
-// list returns the connections in some states.
+// list returns the connections whose state is in the bit mask states.
 func (s *Socket) list(states uint32) (conns []Conn, err error) {
 	err = s.dump(states, func(c Conn, hasInfo bool) {
 		if hasInfo {
@@ -106,10 +105,10 @@ func (s *Socket) list(states uint32) (conns []Conn, err error) {
 	return conns, nil
 }
 
-// dump calls f for each socket in some states.
+// dump calls f for each socket whose state is in the bit mask states.
 func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
-	// The older question is answered for IPv4 and IPv6 at once. The kernel walks the host's whole
-	// table of connections for each, whatever the namespace holds.
+	// Use the legacy request, which covers IPv4 and IPv6 at once. The kernel walks the host's whole connection table
+	// for each request, however few connections the namespace has.
 	req := make([]byte, oldReqSize)
 	req[0] = familyV4
 	req[3] = 1 << (attrInfo - 1)
@@ -129,10 +128,10 @@ func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 
 const (
 	getTCP     = 18 // TCPDIAG_GETSOCK (linux/inet_diag.h)
-	oldReqSize = 60 // of struct inet_diag_req
+	oldReqSize = 60 // size of struct inet_diag_req
 )
 
-// reqSize is that of struct inet_diag_req_v2 (linux/inet_diag.h).
+// reqV2Size is the size of struct inet_diag_req_v2 (linux/inet_diag.h).
 const reqSize = 56
 
 // Destroy aborts a connection, like ss -K: the peer gets a reset, the local program an error. It returns
@@ -161,7 +160,7 @@ func (c *Conn) request(req []byte) {
 	if c.v6 {
 		req[0] = familyV6
 	}
-	binary.NativeEndian.PutUint32(req[4:], ^uint32(0)) // in any state
+	binary.NativeEndian.PutUint32(req[4:], ^uint32(0)) // match any state
 	copy(req[8:], c.id[:])
 }
 
@@ -185,8 +184,7 @@ func ProbeDestroy() error {
 	return nil
 }
 
-// ask sends one request and hands each answer to f, to the end of them or the
-// first error.
+// roundTrip sends one request and calls f with each reply message, until the last one or the first error.
 func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) error {
 	if s.fd < 0 {
 		return os.ErrClosed
@@ -215,7 +213,7 @@ func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) 
 				return fmt.Errorf("a message of %d bytes", length)
 			}
 			body := b[unix.NLMSG_HDRLEN:length]
-			old := n.Uint32(b[8:]) != s.seq // of a question that we gave up
+			old := n.Uint32(b[8:]) != s.seq // a reply to an earlier, abandoned request
 			b = b[min(len(b), (length+3)&^3):]
 			switch {
 			case old:
@@ -228,7 +226,7 @@ func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) 
 				if errno := unix.Errno(-int32(n.Uint32(body))); errno != 0 {
 					return errno
 				}
-				return nil // acknowledged
+				return nil // errno 0 is an acknowledgement
 			case kind == getTCP:
 				if err := f(body); err != nil {
 					return err

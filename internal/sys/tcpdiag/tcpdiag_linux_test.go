@@ -14,7 +14,8 @@ import (
 	"brownout/internal/sys/netns"
 )
 
-// pair makes a connection in a namespace of its own and sends some bytes over it.
+// newConnections opens conns loopback connections in a new namespace, and sends a few bytes over each. It returns the
+// namespace and the server's address.
 func pair(t testing.TB, conns int) (*os.File, netip.AddrPort) {
 	t.Helper()
 	needs.Host(t, needs.Root)
@@ -64,7 +65,7 @@ func TestConnsOfANamespace(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer s.Close()
-	for range 3 { // the same socket can be asked again
+	for range 3 { // the socket can be queried repeatedly
 		conns, err := s.Conns()
 		if err != nil {
 			t.Fatal(err)
@@ -96,7 +97,7 @@ func TestConnsOfANamespace(t *testing.T) {
 }
 
 func TestAWatchSeesWhatAListSees(t *testing.T) {
-	ns, server := pair(t, batch) // both ends: more than one batch
+	ns, server := pair(t, batch) // each connection has two ends, so this exceeds one batch
 	s, err := Open(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -109,7 +110,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 	defer w.Close()
 	same := func(when string, conns int) {
 		t.Helper()
-		for i := range 3 { // the first may list, the next ask for each
+		for i := range 3 { // the first call may list all connections; later calls must only look up the known ones
 			asked := w.asked
 			got, err := w.Conns()
 			if err != nil {
@@ -126,7 +127,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 				t.Fatalf("%s: the watch has %d connections and a list %d, want %d", when, len(got), len(want), conns)
 			}
 			for _, conns := range [][]Conn{got, want} {
-				for i := range conns { // ages grow between the two readings
+				for i := range conns { // these times grow between the two readings
 					conns[i].LastSent = 0
 					conns[i].LastReceived = 0
 					conns[i].LastAck = 0

@@ -21,19 +21,21 @@ import (
 // or one ends, and periodically.
 type Watch struct {
 	s      *Socket
-	counts *os.File // the namespace's /proc/net/sockstat and sockstat6
-	more   *os.File // nil without IPv6
-	links  *os.File // its /proc/net/dev
-	were   []byte   // what the two said before the last list
-	asked  int      // since the last list
-	known  []Conn   // also such as are not established yet
-	one    []byte   // a message for each of a batch
+	counts *os.File // the namespace's /proc/net/sockstat
+	more   *os.File // the namespace's /proc/net/sockstat6; nil without IPv6
+	links  *os.File // the namespace's /proc/net/dev
+	were   []byte   // the socket counts just before the last listing
+	asked  int      // calls of Conns since the last listing
+	known  []Conn   // connections of the last listing, including those that are not established yet
+	one    []byte   // receive buffer, with room for one batch of replies
 	out    [batch]answer
 }
 
 const (
-	listEvery = 25 // questions; for what the counts do not show, as one connection that replaced another
-	batch     = 64 // answers that fit into the smallest buffer of a socket
+	// maxPollsPerListing forces a periodic listing, to catch changes that the socket counts do not show, such as one
+	// connection replacing another.
+	listEvery = 25
+	batch     = 64 // number of replies that fit into the smallest socket buffer
 	answerMax = 1 << 10
 )
 
@@ -43,14 +45,14 @@ const (
 	synSent     = 2
 )
 
-// An answer is one message to be received.
+// An mmsghdr is the kernel's struct mmsghdr, which describes one message for recvmmsg(2).
 type answer struct {
 	hdr unix.Msghdr
 	len uint32
 	_   [4]byte
 }
 
-// NewWatch opens a socket in ns (nil: in our own).
+// NewWatch starts watching ns, or this process's namespace if ns is nil.
 func NewWatch(ns *os.File) (w *Watch, err error) {
 	w = &Watch{one: make([]byte, batch*answerMax)}
 	open := func() error {
@@ -110,7 +112,7 @@ func (w *Watch) Conns() ([]Conn, error) {
 	return slices.DeleteFunc(slices.Clone(w.known), func(c Conn) bool { return c.state != established }), nil
 }
 
-// Listening is [Socket.Listening].
+// Listening returns the addresses of listening sockets; see [Socket.Listening].
 func (w *Watch) Listening() ([]netip.AddrPort, error) { return w.s.Listening() }
 
 // Traffic returns the bytes that have passed the namespace's interfaces, without loopback.
@@ -125,7 +127,7 @@ func (w *Watch) Traffic() (sent, received uint64, err error) {
 	return sent, received, nil
 }
 
-// count returns how many TCP sockets there are, as the kernel writes it.
+// readSocketCounts returns the numbers of IPv4 and IPv6 TCP sockets in use, as text.
 func (w *Watch) count() ([]byte, error) {
 	var all []byte
 	for _, f := range []*os.File{w.counts, w.more} {
@@ -137,7 +139,7 @@ func (w *Watch) count() ([]byte, error) {
 		if err != nil {
 			return nil, fmt.Errorf("count TCP sockets: %w", err)
 		}
-		// "TCP: inuse 5 orphan 0 …": what follows is of the whole host.
+		// In "TCP: inuse 5 orphan 0 …", use only inuse. The fields after it cover the whole host.
 		_, rest, _ := bytes.Cut(buf[:n], []byte("TCP"))
 		_, rest, _ = bytes.Cut(rest, []byte("inuse "))
 		end := bytes.IndexAny(rest, " \n")
@@ -146,7 +148,7 @@ func (w *Watch) count() ([]byte, error) {
 	return all, nil
 }
 
-// refresh asks anew for each known connection, and says whether all are still there.
+// refresh looks up each known connection again, and reports whether all of them still exist.
 func (w *Watch) refresh() bool {
 	for some := range slices.Chunk(w.known, batch) {
 		if !w.ask(some) {
@@ -156,8 +158,8 @@ func (w *Watch) refresh() bool {
 	return true
 }
 
-// ask asks for at most a batch of connections with one message, and takes the answers in
-// their order.
+// refreshBatch looks up at most batchSize connections with one send, and updates conns from the replies, which arrive
+// in the same order. It reports whether all lookups succeeded.
 func (w *Watch) ask(conns []Conn) bool {
 	n := binary.NativeEndian
 	const size = unix.NLMSG_HDRLEN + reqSize
@@ -176,7 +178,7 @@ func (w *Watch) ask(conns []Conn) bool {
 	if err := unix.Sendto(w.s.fd, msg, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return false
 	}
-	// The kernel has answered within the call.
+	// The kernel has queued all replies by the time Sendto returns.
 	iovs := make([]unix.Iovec, len(conns))
 	for i := range conns {
 		iovs[i].Base = &w.one[i*answerMax]
@@ -187,12 +189,12 @@ func (w *Watch) ask(conns []Conn) bool {
 	}
 	got, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(w.s.fd), uintptr(unsafe.Pointer(&w.out[0])), uintptr(len(conns)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 || int(got) != len(conns) {
-		return false // the list skips what is left
+		return false // the listing that follows discards any remaining replies
 	}
 	for i := range conns {
 		b := w.one[i*answerMax : i*answerMax+int(min(w.out[i].len, answerMax))]
 		if len(b) < unix.NLMSG_HDRLEN || n.Uint16(b[4:]) != unix.SOCK_DIAG_BY_FAMILY || n.Uint32(b[8:]) != first+uint32(i) {
-			return false // it has ended
+			return false // the connection has been closed
 		}
 		c, ok, err := parseConn(b[unix.NLMSG_HDRLEN:min(len(b), int(n.Uint32(b)))])
 		if !ok || err != nil {
