@@ -11,17 +11,17 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// A Timer serves one goroutine at a time.
+// A Timer sleeps precisely by means of a timerfd. Only one goroutine may use it at a time.
 type Timer struct {
 	f    *os.File
 	raw  syscall.RawConn
-	poll func(fd uintptr) bool // expired, bound once
+	poll func(fd uintptr) bool // the method value of expired, created only once
 
 	until time.Time
 	errno syscall.Errno
 }
 
-// New returns a timer of CLOCK_MONOTONIC.
+// New returns a timer that uses CLOCK_MONOTONIC.
 func New() (*Timer, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
@@ -39,13 +39,13 @@ func New() (*Timer, error) {
 // Close releases the timer.
 func (t *Timer) Close() error { return t.f.Close() }
 
-// Sleep waits until an instant, or until ctx ends and then returns its error.
+// Sleep waits until the given time. If ctx ends first, it returns the error of ctx.
 func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 	d := time.Until(until)
 	if err := ctx.Err(); err != nil || d <= 0 {
 		return err
 	}
-	// Short waits are not worth the price of watching ctx: its end is seen right after.
+	// Watching ctx is too expensive for a short sleep. A cancellation is then noticed when the sleep ends.
 	if d > 50*time.Millisecond {
 		cut := make(chan struct{})
 		stop := context.AfterFunc(ctx, func() {
@@ -54,7 +54,7 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 		})
 		defer func() {
 			if !stop() {
-				<-cut // else it would cut the next sleep
+				<-cut // wait for the callback, or its deadline would interrupt the next sleep
 				_ = t.f.SetReadDeadline(time.Time{})
 			}
 		}()
