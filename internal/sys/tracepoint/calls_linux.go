@@ -5,13 +5,13 @@ type class uint8
 
 const (
 	syncCall class = iota + 1
-	readCall       // of a file, a socket or a pipe
+	readCall       // reads from a file, a socket or a pipe
 	writeCall
 	fileCall
 	futexCall
 	lockCall
 
-	// [Threads] ignores the rest.
+	// [Threads] ignores the classes from here on.
 	metadataCall
 	fcntlCall // sleeps only for a record lock
 	epollCall
@@ -23,7 +23,7 @@ const (
 	sendmsgCall
 )
 
-// classes returns the class of each system call.
+// syscallClassTable returns the class of each system call, indexed by its number.
 func classes() (table [512]class) {
 	for _, list := range []map[class][]int{calls, oldCalls} {
 		for c, numbers := range list {

@@ -8,10 +8,10 @@ import (
 // An Event is a change of a thread or a socket. Its layout and constants are those of c/events.c.
 type Event struct {
 	Time   int64  // CLOCK_MONOTONIC; events of different CPUs can be slightly out of order
-	Socket uint64 // never reused
+	Socket uint64 // the socket's ID, which is never reused
 	Arg    int64  // depends on Kind
 
-	TID, PID uint32 // in the reader's PID namespace
+	TID, PID uint32 // thread and process ID, in the reader's PID namespace
 	Other    uint32 // depends on Kind
 	NetNS    uint32
 
@@ -29,44 +29,46 @@ type Event struct {
 // A Kind is the type of an event.
 type Kind uint8
 
-// Kinds of events. Of a socket's events, only reads, writes and Connecting have a thread and addresses.
+// Kinds of events. Among socket events, only reads, writes and Connecting have a thread and addresses.
 const (
 	Scheduled Kind = iota + 1 // the thread got a CPU
-	Preempted                 // has its name, as do Slept and Exited
-	Slept                     // in In; Arg is the address of a futex
-	Woken                     // from In, by the group's thread Other, or by the foreign process Arg, which has a name
-	Forked                    // by the thread Other
+	Preempted                 // the thread was preempted; Data holds its name, as for Slept and Exited
+	Slept                     // the thread went to sleep in the wait In; for a futex, Arg is its address
+	// The thread was woken from the wait In. The waker is the thread Other of the same group, or the process Arg
+	// outside of the group, whose name is in Data.
+	Woken
+	Forked // the thread was created by the thread Other
 	Exited
-	ThreadCut // its next events are not reported
-	Paused    // the budget is spent
+	ThreadCut // the thread's next events are not reported
+	Paused    // tracing paused because the event budget is used up
 
-	Arrived         // data, in a socket that had none
-	Received        // Other bytes, which arrived at Arg; 0 if that is unknown
-	ReceivedNothing // from an accepted socket that was read but not answered
+	Arrived         // data arrived on a socket that had no unread data
+	Received        // a thread read Other bytes, which arrived at time Arg; Arg is 0 if that is unknown
+	ReceivedNothing // a read found no data on an accepted socket whose last request is unanswered
 	Wrote
-	Drained // the send queue, at Arg
+	Drained // the socket's send queue became empty at time Arg
 	Connecting
 	Connected
 	Closed
-	SocketCut // its next events are not reported
+	SocketCut // the socket's next events are not reported
 
-	Resumed // the end of a pause
+	Resumed // tracing resumed after a pause
 	Dropped // events are missing, until now or until the next Resumed
 )
 
-// A Wait is what a thread sleeps in, or 0 if that is unknown.
+// A Wait identifies what a sleeping thread waits for. It is 0 if that is unknown.
 type Wait uint8
 
-// Waits.
+// Kinds of waits.
 const (
 	InFutex Wait = iota + 1
-	InLock       // a file lock or a System V semaphore
+	InLock       // waiting for a file lock or a System V semaphore
 	InEpoll
 	InPoll
 	InSleep
 	InChild
 	InPipe
-	InReceive // also accept and connect
+	InReceive // waiting to receive from a socket, or in accept or connect
 	InSend
 	InFile
 	InSync
@@ -79,12 +81,12 @@ type Flags uint16
 
 // Flags of events.
 const (
-	OverQuota Flags = 1 << iota // Preempted, Woken: the cgroup is throttled
-	ByTimer                     // Woken
+	OverQuota Flags = 1 << iota // for Preempted and Woken: the cgroup is throttled
+	ByTimer                     // for Woken: a timer woke the thread
 	Accepted                    // the socket is the server's end
-	Early                       // Received: the data arrived in the accept queue
-	Pending                     // Wrote: the TCP socket has unread data
-	Nagle                       // Wrote: this and the next three say why data remain unsent
+	Early                       // for Received: the data arrived while the connection was in the accept queue
+	Pending                     // for Wrote: the TCP socket has unread data
+	Nagle                       // for Wrote: this flag and the next three give the reason why data remains unsent
 	Cork
 	Window
 	Congestion

@@ -14,18 +14,20 @@ import (
 // The budget of events bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
 	eventsPerSecond = 10_000
-	burst           = 16_000 // the ring buffer has room for this and for the events that follow a pause
-	leastWindow     = 2_400  // a pause lasts until so many are available
+	burst           = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
+	leastWindow     = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
-// Events reports what the threads and sockets of groups of processes do. Only one goroutine may use it.
+// Events reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
 type Events struct {
 	*attached
-	consumer, producer []byte // the ring buffer's positions; the data follow the producer's page, twice
+	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
+	// mapped twice in a row.
+	consumer, producer []byte
 
 	tracing        bool
-	limit, dropped uint64 // as in c/events.c
-	granted        int64  // when limit was raised
+	limit, dropped uint64 // copies of the variables of the same names in c/events.c
+	granted        int64  // when limit was last raised, on CLOCK_MONOTONIC in ns
 }
 
 // OpenEvents attaches the programs, paused until the first [Events.Renew]. The error matches [errors.ErrUnsupported].
@@ -67,7 +69,8 @@ func (e *Events) Close() error { return e.close() }
 // Add is like [Threads.Add].
 func (e *Events) Add(group, pid int) error { return addProcess(e.Maps["bo_tasks"], group, pid) }
 
-// Renew is [Events.Drain], and then adds to the budget and ends a pause if it can. Call it several times a second.
+// Renew calls [Events.Drain], then refills the event budget and ends a pause if the budget is large enough. Call it
+// several times a second.
 func (e *Events) Renew(f func(*Event)) error {
 	e.Drain(f)
 	var spent, dropped uint64
@@ -77,7 +80,7 @@ func (e *Events) Renew(f func(*Event)) error {
 	now := monotonic()
 	if dropped != e.dropped {
 		e.dropped = dropped
-		e.tracing = false // the Paused event may be among them
+		e.tracing = false // the Paused event may be among the dropped events
 		f(&Event{Kind: Dropped, Time: now})
 	}
 	e.limit = min(e.limit+uint64(now-e.granted)*eventsPerSecond/1e9, spent+burst)
@@ -90,7 +93,7 @@ func (e *Events) Renew(f func(*Event)) error {
 		if err := e.link(); err != nil {
 			return err
 		}
-		e.Drain(func(*Event) {}) // from only some of the programs
+		e.Drain(func(*Event) {}) // discard the events from the time when only some programs were attached
 		now = monotonic()
 		f(&Event{Kind: Dropped, Time: now})
 	}
@@ -99,8 +102,8 @@ func (e *Events) Renew(f func(*Event)) error {
 	return e.Variables["tracing"].Set(uint64(1))
 }
 
-// Rest detaches the frequent programs until the current pause ends. Even when they report nothing, they cost a busy
-// server a few percent.
+// Rest detaches the frequently run programs until the current pause ends. Even when they report nothing, they slow down
+// a busy server by a few percent.
 func (e *Events) Rest(f func(*Event)) error {
 	if e.tracing || e.Resting() {
 		return nil
@@ -109,7 +112,7 @@ func (e *Events) Rest(f func(*Event)) error {
 	return e.unlink("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
 }
 
-// Resting reports whether programs are detached.
+// Resting reports whether [Events.Rest] has detached some programs.
 func (e *Events) Resting() bool { return len(e.links) < len(e.Programs) }
 
 // Drain calls f with each new event, which is valid only during the call. It reads the ring buffer in place: the

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-// The product falls back if the verifier rejects a program, and other tests then skip. This one fails instead.
+// brownout falls back if the verifier rejects a program, and other tests then skip. This test fails instead.
 func TestTheVerifierAcceptsEveryProgram(t *testing.T) {
 	needs.Host(t, needs.Root, needs.File("/sys/kernel/btf/vmlinux"))
 	kernel, err := btf.LoadKernelSpec()

@@ -18,16 +18,17 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Parsing the kernel's types takes as long as loading an object, so a process does it once. loading guards them.
+// kernelTypes caches the kernel's BTF types, because parsing them takes as long as loading an object. kernelTypesMu
+// guards it.
 var (
 	loading     sync.Mutex
 	kernelTypes = btf.NewCache()
 )
 
-// attached are loaded maps and the programs that use them.
+// An attachedObject is a loaded BPF object: its maps, and its programs with their links to tracepoints.
 type attached struct {
 	*ebpf.Collection
-	links  map[string]link.Link // by program
+	links  map[string]link.Link // by program name; a detached program has no entry
 	mapped [][]byte
 }
 
@@ -55,7 +56,7 @@ func attach(
 	return a, nil
 }
 
-// link attaches the programs that are not attached, beginning with the named ones.
+// attachPrograms attaches all programs that are detached, beginning with those named in first.
 func (a *attached) link(first ...string) error {
 	for _, name := range slices.AppendSeq(first, maps.Keys(a.Programs)) {
 		if a.links[name] != nil {
@@ -70,7 +71,7 @@ func (a *attached) link(first ...string) error {
 	return nil
 }
 
-// unlink detaches programs that are attached.
+// detachPrograms detaches the named programs, which must be attached.
 func (a *attached) unlink(names ...string) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, a.links[name].Close())
@@ -79,7 +80,7 @@ func (a *attached) unlink(names ...string) (err error) {
 	return err
 }
 
-// adapt fits an object to this kernel's tracepoints and this architecture's system calls.
+// adaptToHost adapts an object to this kernel's tracepoints and this architecture's system calls.
 func adapt(spec *ebpf.CollectionSpec) error {
 	kernel, err := kernelTypes.Kernel()
 	if err != nil {
@@ -125,7 +126,8 @@ func (a *attached) close() (err error) {
 	return err
 }
 
-// addProcess gives a process an entry in a task storage whose values begin with a group.
+// addProcess assigns a process to a group, by adding an entry to a task storage map whose values begin with the group
+// number.
 func addProcess(tasks *ebpf.Map, group, pid int) error {
 	fd, err := unix.PidfdOpen(pid, 0)
 	if err == nil {
@@ -140,16 +142,18 @@ func addProcess(tasks *ebpf.Map, group, pid int) error {
 	return fmt.Errorf("trace process %d: %w", pid, err)
 }
 
-// monotonic reads the programs' clock, which always exists.
+// monotonicNanos returns CLOCK_MONOTONIC in ns, the clock that the BPF programs use. Reading it cannot fail.
 func monotonic() int64 {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
 	return now.Nano()
 }
 
-// refused adds the remedy to an error of loading.
+// asUnsupported converts an error from loading an object to an [unsupported.Error] with a remedy. minLinux is the
+// kernel version that the feature needs.
 func refused(what, linux string, err error) error {
-	// The library reports a feature as missing if it may not probe for it.
+	// The library reports a feature as missing if it lacks the permission to probe for it, so test the permission
+	// separately.
 	probe, denied := ebpf.NewMap(&ebpf.MapSpec{Type: ebpf.Array, KeySize: 4, ValueSize: 4, MaxEntries: 1})
 	if denied == nil {
 		probe.Close()

@@ -8,16 +8,16 @@ import (
 	"github.com/cilium/ebpf"
 )
 
-// An End is what one end of a TCP connection measured since it was last read. A time of 0 is unknown.
+// An End holds the measurements of one end of a TCP connection since it was last read. A duration of 0 means unknown.
 //
 // An RTT sample includes the time for which the other end delayed its ACK, so it is only an upper bound of the path's
 // RTT. Overlap is a lower bound, and so is a sample minus the other end's Hold.
 type End struct {
-	RTT     time.Duration // lowest sample
+	RTT     time.Duration // lowest RTT sample
 	Hold    time.Duration // shortest time from receiving data to the last packet sent before the next arrival
 	Overlap time.Duration // highest age of sent data that an arriving packet did not acknowledge
 
-	// Totals of the socket.
+	// Totals over the socket's lifetime, which reading does not reset.
 	Segments uint64 // data segments sent
 	Retrans  uint64
 	Spurious uint64 // retransmissions that the other end reported as duplicates
@@ -38,17 +38,19 @@ func OpenTCP() (*TCP, error) {
 // Close detaches the program.
 func (t *TCP) Close() error { return t.close() }
 
-// Rest detaches the program until [TCP.Resume]. An end's totals catch up at its next packet after that.
+// Rest detaches the program until [TCP.Resume] is called. After that, the totals of each end are updated at its next
+// packet.
 func (t *TCP) Rest() error { return t.unlink("bo_tcp_probe") }
 
-// Resume ends a rest.
+// Resume attaches the program again after [TCP.Rest].
 func (t *TCP) Resume() error { return t.link() }
 
-// Take reads and resets an end. ok is false if it is not on this host, or has received nothing.
+// Take returns and resets the measurements of one end of a connection. ok is false if that end is not on this host, or
+// has received nothing.
 func (t *TCP) Take(local, remote netip.AddrPort) (e End, ok bool) {
-	var key [12]byte // this and v are as in c/ends.c
+	var key [12]byte // key and v have the layouts of the map's key and value in c/ends.c
 	for i, addr := range []netip.Addr{remote.Addr(), local.Addr()} {
-		ip := [4]byte{127, 0, 0, 6} // what every IPv6 socket has, LOOPBACK4_IPV6
+		ip := [4]byte{127, 0, 0, 6} // LOOPBACK4_IPV6, the placeholder IPv4 address of every IPv6 socket
 		if addr.Is4() {
 			ip = addr.As4()
 		}
@@ -69,7 +71,7 @@ func (t *TCP) Take(local, remote netip.AddrPort) (e End, ok bool) {
 	}
 	e = v.End
 	v.End = End{Segments: e.Segments, Retrans: e.Retrans, Spurious: e.Spurious}
-	v.Data = 0                                    // a packet may have come since the lookup
+	v.Data = 0                                    // reset, since a packet may have arrived after the lookup
 	_ = ends.Update(key[:], &v, ebpf.UpdateExist) // fails if the entry was evicted
 	return e, true
 }

@@ -15,33 +15,35 @@ import (
 // A Counter is a total over the threads of a group: a count, or a time in ns.
 type Counter int
 
-// Counters. The times before [Runs] also grow while a wait is in progress.
+// Counters. Those before [Runs] are times, which also grow while a wait is in progress.
 const (
 	running   Counter = iota // the state of a thread on a CPU; not counted
-	Runnable                 // waiting for a CPU
-	Throttled                // held by a CPU quota
-	asleep                   // for no known reason; the next three are sleeps too
-	Disk                     // asleep in a sync or file call
-	Lock                     // asleep on a contended lock
-	Fault                    // asleep in a page fault or a memory stall
-	Reclaim                  // in memory reclaim
-	Sync                     // in fsync and the like, from entry to return
-	Read                     // in reads of files
-	Write                    // in writes to files
-	File                     // in other file calls
+	Runnable                 // time waiting for a CPU
+	Throttled                // time throttled by a CPU quota
+	asleep                   // time asleep for an unknown reason; the next three counters are sleeps too
+	Disk                     // time asleep in a sync or file system call
+	Lock                     // time asleep on a contended lock
+	Fault                    // time asleep in a page fault or a memory stall
+	Reclaim                  // time in memory reclaim
+	Sync                     // time in fsync and similar calls, from entry to return
+	Read                     // time in reads from files
+	Write                    // time in writes to files
+	File                     // time in other file system calls
 
-	Runs  // times that a thread got a CPU
-	Disks // sleeps in a sync or file call
-	Locks // sleeps on a lock
-	Syncs // completed calls, in the order of their times
+	Runs  // number of times that a thread got a CPU
+	Disks // number of sleeps in a sync or file system call
+	Locks // number of sleeps on a lock
+	Syncs // this and the next three count the completed calls of Sync, Read, Write and File
 	Reads
 	Writes
 	Files
 
-	BehindOwn    // [Runnable] time, when it ends, by who had the CPU: the group itself
-	BehindGroups // another group
-	BehindOthers // a task of no group
-	BehindIdle   // nobody
+	// The Behind counters split the [Runnable] time of completed waits by the task that had the CPU. For BehindOwn,
+	// that task belongs to the same group.
+	BehindOwn
+	BehindGroups // a task of another group had the CPU
+	BehindOthers // a task outside of all groups had the CPU
+	BehindIdle   // the CPU was idle
 
 	counters
 )
@@ -49,37 +51,37 @@ const (
 // Totals holds every counter of a group.
 type Totals [counters]uint64
 
-// Threads counts for groups of processes.
+// Threads measures where the threads of groups of processes spend their time.
 type Threads struct {
 	*attached
-	memory []byte // of the totals map
+	memory []byte // the memory-mapped bo_totals map
 
 	mu      sync.Mutex // guards the fields below
 	groups  []tally
 	opened  int64
-	resumed int64 // start of the latest window, in which the programs are attached
-	paused  int64 // its end; 0 while it lasts
-	rested  int64 // length of the rests that have ended
+	resumed int64 // start of the latest window, a period in which the programs are attached
+	paused  int64 // end of the latest window; 0 while it lasts
+	rested  int64 // total length in ns of the completed rests; see [Threads.Rest]
 	rests   uint32
 }
 
-// A tally is the reader's state of a group.
+// A groupState is the userspace state of one group's counters.
 type tally struct {
 	clocks [Runs]clock
-	before Totals // at the start of the latest window
-	window Totals // in it, once it has ended
+	before Totals // the totals at the start of the latest window
+	window Totals // the counts of the latest window, set when it ends
 }
 
-// A clock is the reader's state of a time that grows while threads wait.
+// A waitClock is the userspace state of a time counter that grows while threads wait.
 //
-// The kernel keeps such a time in one word, so that one load is consistent: the low 16 bits count the waiting threads,
-// and the rest is the sum of the waits' ends minus the sum of their starts.
+// The BPF programs keep such a counter in one word, so that one load is consistent: the low 16 bits count the waiting
+// threads, and the rest is the sum of the waits' end times minus the sum of their start times.
 type clock struct {
-	last  uint64 // time shifted by waiterBits, which wraps around
+	last  uint64 // the previous reading, shifted left by waiterBits; it may wrap around
 	total uint64
 }
 
-// As in c/threads.c.
+// These constants must match c/threads.c.
 const (
 	waiterBits = 16
 	totalsSize = 32 * 8
@@ -88,7 +90,8 @@ const (
 func (c *clock) read(word, now uint64) uint64 {
 	waiters := word & (1<<waiterBits - 1)
 	shifted := word - waiters + waiters*now<<waiterBits
-	if step := int64(shifted - c.last); step > 0 { // else the previous reading was a little ahead
+	// ignore a step back, which means that the previous reading was slightly too high
+	if step := int64(shifted - c.last); step > 0 {
 		c.last = shifted
 		c.total += uint64(step) >> waiterBits
 	}
@@ -129,7 +132,8 @@ func (t *Threads) Close() error { return t.close() }
 // group already is no error.
 func (t *Threads) Add(group, pid int) error { return addProcess(t.Maps["bo_threads"], group+1, pid) }
 
-// Totals returns a group's counters. During a rest, they grow at their rates in the window before it.
+// Totals returns a group's counters. Between [Threads.Rest] and [Threads.Resume], it extrapolates them from their rates
+// in the preceding window.
 func (t *Threads) Totals(group int) Totals {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -140,7 +144,7 @@ func (t *Threads) totals(group int) Totals {
 	g := &t.groups[group]
 	totals := t.read(group)
 	for c := range counters {
-		if c == Reclaim { // its programs never rest
+		if c == Reclaim { // the reclaim programs stay attached during a rest
 			continue
 		}
 		if t.paused != 0 {
@@ -155,7 +159,7 @@ func (t *Threads) word(group int, c Counter) *atomic.Uint64 {
 	return (*atomic.Uint64)(unsafe.Pointer(&t.memory[(group+1)*totalsSize+8*int(c)]))
 }
 
-// read returns the kernel's counters.
+// readCounters returns the current values of a group's counters in the BPF map.
 func (t *Threads) read(group int) (totals Totals) {
 	for c := range counters {
 		totals[c] = t.word(group, c).Load()
@@ -167,7 +171,7 @@ func (t *Threads) read(group int) (totals Totals) {
 	return totals
 }
 
-// Rest detaches the frequent programs. The same goroutine must call [Threads.Resume] before the next rest.
+// Rest detaches the frequently run programs. The same goroutine must call [Threads.Resume] before it calls Rest again.
 func (t *Threads) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -178,7 +182,8 @@ func (t *Threads) Rest() error {
 	return t.unlink("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
 }
 
-// Resume ends a rest. As at the start, a wait that is in progress is not counted.
+// Resume attaches the programs again after [Threads.Rest]. As when counting first starts, a wait that is already in
+// progress is not counted.
 func (t *Threads) Resume() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -199,17 +204,19 @@ func (t *Threads) Resume() error {
 	if err := t.Variables["rests"].Set(t.rests); err != nil {
 		return err
 	}
-	return t.link("bo_sys_exit", "bo_sched_wakeup") // what stops a clock comes before what starts it
+	return t.link("bo_sys_exit", "bo_sched_wakeup") // attach the programs that end a wait before those that start one
 }
 
-// Coverage returns the share of the time that was measured. Call it outside a rest.
+// Coverage returns the fraction of the time during which the programs were attached. Do not call it between
+// [Threads.Rest] and [Threads.Resume].
 func (t *Threads) Coverage() float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return 1 - float64(t.rested)/float64(monotonic()-t.opened)
 }
 
-// Neighbours returns the part of [BehindOthers] that a group waited behind long time slices, by the task's name.
+// Neighbours returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by
+// task name. These times are part of [BehindOthers].
 func (t *Threads) Neighbours(group int) map[string]time.Duration {
 	waits := map[string]time.Duration{}
 	var key struct {

@@ -16,14 +16,14 @@ import (
 )
 
 func TestAClockIncludesWaitsInProgress(t *testing.T) {
-	const boot = 1<<48 - 150 // the shifted time wraps around
+	const boot = 1<<48 - 150 // chosen so that the shifted time wraps around during the test
 	start := func(at uint64) uint64 { return 1 - (boot+at)<<waiterBits }
 	var c clock
 	for _, tt := range []struct{ word, now, want uint64 }{
 		{0, 50, 0},
 		{start(100), 130, 30},
 		{start(100) + start(140), 200, 160},
-		{start(100) + start(140) - start(190), 200, 160}, // one had ended just before the previous reading
+		{start(100) + start(140) - start(190), 200, 160}, // one wait ended just before the previous reading
 		{start(100) + start(140) - start(190), 300, 250},
 	} {
 		if got := c.read(tt.word, boot+tt.now); got != tt.want {
@@ -32,7 +32,7 @@ func TestAClockIncludesWaitsInProgress(t *testing.T) {
 	}
 }
 
-// shell starts a script in a group. The script runs once the returned function is called.
+// startShell starts a shell in a group. The shell runs script once release is called.
 func shell(t *testing.T, threads *Threads, group int, script string) (cmd *exec.Cmd, release func() error) {
 	t.Helper()
 	cmd = exec.CommandContext(t.Context(), "sh", "-c", "read _; "+script)
