@@ -17,15 +17,15 @@ import (
 // A Request makes the tracer follow some processes and their descendants, in addition to those that it follows already.
 type Request struct {
 	Roots []int
-	Skew  *Skew // for all of them; nil keeps the current one
+	Skew  *Skew // the skew for all traced processes; nil keeps the current skew
 	Read  bool
 
 	// Restore lets processes without a skew use the kernel's functions again; see [CanRestore].
 	Restore bool
 }
 
-// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. Otherwise the stub has to
-// stay, because the filter would stop each of those calls.
+// CanRestore reports whether the kernel's vDSO reads this host's clock without a system call. Otherwise the injected
+// stub has to stay in use, because the seccomp filter would stop each of the vDSO's system calls.
 func CanRestore() bool {
 	raw, _ := os.ReadFile("/sys/devices/system/clocksource/clocksource0/current_clocksource")
 	return strings.Contains(string(raw), "tsc")
@@ -43,7 +43,8 @@ type Tracer struct {
 	out *json.Decoder
 }
 
-// Start starts cmd, which must call [Main]. The caller reaps it. It exits when the caller does.
+// Start starts a tracer process with cmd, which must call [Main]. The caller must reap the process. The tracer exits
+// when the calling process does.
 func Start(cmd *exec.Cmd) (*Tracer, error) {
 	in, err := cmd.StdinPipe()
 	if err != nil {
@@ -59,7 +60,8 @@ func Start(cmd *exec.Cmd) (*Tracer, error) {
 	return &Tracer{in: json.NewEncoder(in), out: json.NewDecoder(out)}, nil
 }
 
-// Do returns when the request is in effect.
+// Do sends a request to the tracer and returns when it is in effect. If req.Read is set, it returns a reading of each
+// traced process's clock.
 func (t *Tracer) Do(req Request) ([]Reading, error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()

@@ -11,13 +11,15 @@ import (
 	"brownout/internal/sys/unsupported"
 )
 
-// Probe skews the clock of a scratch process. argv is a command that calls [Main].
+// Probe checks that this host supports clock skew, by skewing the clock of a scratch process. argv is a command that
+// calls [Main].
 func Probe(ctx context.Context, argv ...string) error {
 	var tracer *Tracer
 	var pids []int
-	for range 2 { // the first is the scratch process
+	for range 2 { // the first process is the one to skew, and the second is the tracer
 		cmd := exec.CommandContext(ctx, argv[0], argv[1:]...)
-		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true} // an interrupt must not read as a missing feature
+		// Use a separate process group, so that Ctrl-C does not kill the process and look like a missing feature.
+		cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 		var err error
 		if tracer, err = Start(cmd); err != nil {
 			return err
@@ -38,7 +40,8 @@ func Probe(ctx context.Context, argv ...string) error {
 	}
 }
 
-// try ends when the process has read its clock, or the tracer is killed.
+// verifySkew skews the clock of a process by one hour and checks the result. It retries until the process has read its
+// clock, or the tracer is killed.
 func (t *Tracer) try(pid int) error {
 	for {
 		switch all, err := t.Do(Request{Roots: []int{pid}, Skew: &Skew{Offset: time.Hour}, Read: true}); {

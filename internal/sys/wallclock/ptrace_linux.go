@@ -38,10 +38,10 @@ func (r *registers) arg(i int) *uint64 {
 	return [...]*uint64{&r.rdi, &r.rsi, &r.rdx, &r.r10, &r.r8, &r.r9}[i]
 }
 
-// scratch returns the address of six unused words on the stack.
+// scratchAddr returns the address of six unused words on the stack, below the red zone.
 func (r *registers) scratch() uint64 { return (r.sp - redZone - 6*8) &^ 15 }
 
-// rewound returns the registers with which a thread repeats the system call that it is entering.
+// rewound returns a copy of the registers that makes the thread repeat the system call that it is entering.
 func (r *registers) rewound() *registers {
 	again := *r
 	again.pc -= 2
@@ -50,6 +50,8 @@ func (r *registers) rewound() *registers {
 	return &again
 }
 
+// transfer gets or sets the registers of a stopped thread, depending on the ptrace request, and reports whether it
+// succeeded.
 func (r *registers) transfer(request, tid int) bool {
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(tid), 0, uintptr(unsafe.Pointer(r)), 0, 0)
 	return errno == 0
@@ -63,8 +65,8 @@ func ptrace(request, tid, data int) error {
 	return nil
 }
 
-// inStop reports whether a thread is still in the stop that an event reported. If another thread has called exec since,
-// the id belongs to that thread.
+// stillStopped reports whether the thread is still in the stop that the event reported. If another thread has called
+// exec since then, the thread ID belongs to that other thread.
 func (e event) inStop() bool {
 	var info unix.Siginfo
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GETSIGINFO, uintptr(e.tid), 0,
@@ -79,18 +81,19 @@ func peek(tid int, addr uint64, n int) []int64 {
 		return nil
 	}
 	words := make([]int64, n)
-	_, _ = binary.Decode(raw, le, words) // the sizes match
+	_, _ = binary.Decode(raw, le, words) // cannot fail, since the sizes match
 	return words
 }
 
 // poke writes words to a stopped thread's memory, and reports whether it could.
 func poke(tid int, addr uint64, words ...int64) bool {
-	raw, _ := binary.Append(nil, le, words) // they have a fixed size
+	raw, _ := binary.Append(nil, le, words) // cannot fail for fixed-size values
 	_, err := unix.PtracePokeData(tid, uintptr(addr), raw)
 	return err == nil
 }
 
-// position returns the address at which a blocked or stopped thread continues; 0 for one that has exited.
+// threadPC returns the address at which a blocked or stopped thread will continue, or 0 if it has exited. running
+// reports whether the thread is running instead.
 func position(tid int) (pc uint64, running bool) {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
 	fields := strings.Fields(string(text))
@@ -101,7 +104,8 @@ func position(tid int) (pc uint64, running bool) {
 	return pc, err != nil
 }
 
-// procNumber returns the number that follows the last of some labels in a file of /proc/TID, or -1.
+// readProcInt returns the number that follows the last label in a file of /proc/TID, or -1. It searches for the labels
+// in order, each at the start of a line.
 func procNumber(tid int, file string, labels ...string) int {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", tid, file))
 	text := "\n" + string(raw)

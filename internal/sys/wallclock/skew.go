@@ -14,15 +14,15 @@ import "time"
 
 // A Skew maps the host's time of day to that of the processes. The zero value changes nothing.
 type Skew struct {
-	Offset time.Duration // at Since
-	Rate   float64       // drift, as a share of elapsed time; above -1
-	Since  int64         // the host's time, in Unix nanoseconds
+	Offset time.Duration // the offset from the host's clock at the time Since
+	Rate   float64       // drift, as a fraction of the elapsed time; must be greater than -1
+	Since  int64         // the host's time at which the drift starts, in Unix nanoseconds
 }
 
-// None reports whether the clock is correct.
+// None reports whether s leaves the clock unchanged.
 func (s Skew) None() bool { return s.Offset == 0 && s.Rate == 0 }
 
-// At returns the offset at a time of the host, in Unix nanoseconds.
+// At returns the clock's offset at the given host time, which is in Unix nanoseconds.
 func (s Skew) At(host int64) time.Duration {
 	return s.Offset + time.Duration(s.Rate*float64(host-s.Since))
 }
@@ -30,7 +30,8 @@ func (s Skew) At(host int64) time.Duration {
 // farFuture is a time in the year 2223, in Unix nanoseconds. Later deadlines mean "never".
 const farFuture = 8e18
 
-// hostTime returns the host's time at which the skewed clock shows t. It is positive, since zero disarms a timer.
+// hostTime returns the host's time at which the skewed clock shows t. The result is always positive, since zero would
+// disarm a timer.
 func (s Skew) hostTime(t int64) int64 {
 	elapsed := (float64(t-s.Since) - float64(s.Offset)) / (1 + s.Rate)
 	if elapsed > farFuture-float64(s.Since) {
@@ -44,7 +45,7 @@ type Reading struct {
 	PID     int
 	Name    string
 	Host    int64         // the host's time, in Unix nanoseconds; 0 if the process did not run
-	Offset  time.Duration // from Host
+	Offset  time.Duration // how far the process's clock is ahead of Host
 	Within  time.Duration // uncertainty of Offset
-	Problem string        // why the process cannot have a skew, if so
+	Problem string        // the reason why the process's clock cannot be skewed; "" if it can
 }

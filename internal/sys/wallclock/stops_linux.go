@@ -16,12 +16,12 @@ type event struct {
 // syscallStop is the signal of a stop at the entry or the exit of a system call.
 const syscallStop = unix.SIGTRAP | 0x80
 
-// handle processes an event and lets the thread continue. A ptrace request fails only if the thread was killed, which
-// is its next event.
+// handle processes an event and lets the thread continue. It ignores ptrace errors: a request fails only if the thread
+// was killed, and the thread's next event reports that.
 func (t *tracer) handle(e event) {
 	if !e.status.Stopped() {
 		delete(t.threads, e.tid)
-		delete(t.processes, e.tid) // the first thread is reported last
+		delete(t.processes, e.tid) // a process's main thread is the last to report its exit
 		return
 	}
 	t.reaping.Lock()
@@ -42,14 +42,14 @@ func (t *tracer) handle(e event) {
 		t.atSyscall(th, &r)
 	case kind == unix.PTRACE_EVENT_SECCOMP:
 		t.atFilter(th, &r)
-	case kind == unix.PTRACE_EVENT_EXEC: // the thread has taken the id of its process
+	case kind == unix.PTRACE_EVENT_EXEC: // exec has changed the thread's ID to the process ID
 		former, _ := unix.PtraceGetEventMsg(e.tid)
 		delete(t.threads, int(former))
 		th = t.add(e.tid, e.tid)
 		th.process.problem = ""
 		th.process.installing = false
 		t.patch(th)
-	case kind == unix.PTRACE_EVENT_STOP && sig != unix.SIGTRAP: // it stays stopped until SIGCONT
+	case kind == unix.PTRACE_EVENT_STOP && sig != unix.SIGTRAP: // a group-stop: stay stopped until SIGCONT
 		request = unix.PTRACE_LISTEN
 	case kind == 0:
 		deliver = int(sig)
@@ -70,14 +70,16 @@ func (t *tracer) handle(e event) {
 	_ = ptrace(request, e.tid, deliver)
 }
 
-// prologues are the first instructions of a function that can be undone, and whether they have pushed rbp.
+// prologues holds the function prologues that rewindToEntry can undo. The value reports whether the prologue pushes
+// rbp.
 var prologues = map[string]bool{
 	"\x55":             true,  // push rbp
 	"\x55\x48\x89\xe5": true,  // push rbp; mov rbp,rsp
 	"\xf3\x0f\x1e\xfa": false, // endbr64
 }
 
-// backToEntry keeps a thread from continuing in the middle of a jump that was written while it was stopped.
+// rewindToEntry moves a thread back to the entry of a vDSO function if it stopped within the first bytes. Otherwise it
+// would continue in the middle of the jump that was written there while it was stopped.
 func (t *tracer) backToEntry(th *thread, r *registers) {
 	done := t.vdso.entered(r.pc - th.process.base)
 	pushed, known := prologues[done]
@@ -96,19 +98,21 @@ func (t *tracer) adopt(tid int) *thread {
 	th := t.add(procNumber(tid, "status", "Tgid:"), tid)
 	if p := th.process; p.pid == tid {
 		parent := t.processes[procNumber(tid, "status", "PPid:")]
-		p.filtered = parent != nil && parent.filtered // a second filter does no harm
+		p.filtered = parent != nil && parent.filtered // if this is wrongly false, a second filter is harmless
 		t.patch(th)                                   // the skew may have changed since the fork
 	}
 	return th
 }
 
-// needed reports whether the thread has to do something for the tracer before its next system call.
+// hasTracerWork reports whether the thread must install the filter or read its clock for the tracer before its next
+// system call.
 func (th *thread) needed() bool {
 	p := th.process
 	return th.saved == nil && p.problem == "" && p.base != 0 && (p.asked || !p.filtered)
 }
 
-// atSyscall handles the entry and the exit of a system call. A thread that is needed makes its own call afterwards.
+// onSyscallStop handles the entry and the exit of a system call. If the thread has work to do for the tracer, it does
+// that first and then repeats its own call.
 func (t *tracer) atSyscall(th *thread, r *registers) {
 	atExit := th.atExit
 	th.atExit = nil
@@ -117,7 +121,8 @@ func (t *tracer) atSyscall(th *thread, r *registers) {
 	case side == unix.PTRACE_EVENTMSG_SYSCALL_EXIT && atExit != nil:
 		atExit(r)
 	case side != unix.PTRACE_EVENTMSG_SYSCALL_ENTRY || !th.needed():
-	case !p.filtered && p.installing: // the call must not escape the filter
+	case !p.filtered && p.installing:
+		// another thread is installing the filter; retry the call so that it does not escape the filter
 		again := r.rewound()
 		r.call = unix.SYS_GETPID
 		th.atExit = func(r *registers) { *r = *again }
@@ -155,7 +160,7 @@ func (t *tracer) installFilter(th *thread, r *registers) {
 	}
 }
 
-// atFilter handles a system call that the filter has stopped.
+// onSeccompStop handles a system call that the filter has stopped.
 func (t *tracer) atFilter(th *thread, r *registers) {
 	p := th.process
 	switch {
@@ -165,7 +170,7 @@ func (t *tracer) atFilter(th *thread, r *registers) {
 			half := time.Unix(w[4], w[5]).Sub(before) / 2
 			host := before.Add(half)
 			p.reading = Reading{Host: host.UnixNano(), Offset: time.Unix(w[2], w[3]).Sub(host), Within: half}
-			p.asked = half > readPrecision // it was preempted
+			p.asked = half > readPrecision // an imprecise reading means that the thread was preempted, so read again
 		}
 		th.endRead(r)
 	case !t.skew.None():

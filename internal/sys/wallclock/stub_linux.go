@@ -1,7 +1,8 @@
 package wallclock
 
-// Offsets in the stub. Its code follows three 64-bit words: base, rate, and the address of the vDSO's clock_gettime.
-// The skewed time is t + base + t*rate>>32 in nanoseconds, modulo 2^64.
+// Offsets in the stub, the code that the tracer adds to each process's vDSO. The code follows three 64-bit words: base,
+// rate, and the address of the vDSO's clock_gettime. The skewed time is t + base + t*rate>>32 in nanoseconds, modulo
+// 2^64.
 const (
 	stubGettime      = 0x29
 	stubGettimeofday = 0x85
@@ -10,19 +11,21 @@ const (
 	stubEnd          = 0xfa
 )
 
-// bypass, as the unused sixth argument, marks the stub's own system calls.
+// bypassMarker, passed as the unused sixth argument, marks the stub's own system calls, so that the filter allows them.
 const bypass = 0x626f636b
 
-// stubCode is x86-64 machine code. It uses no vector register, because read runs in place of a system call.
+// stubCode is the stub's x86-64 machine code. Each comment gives an instruction's hexadecimal offset in the stub and
+// its assembly. The code uses no vector register, because the read routine runs in place of a system call.
 var stubCode = []byte{
-	// host: clock_gettime as a system call
+	// Routine "host" gets the host's time with the clock_gettime system call.
 	0xb8, 0xe4, 0x00, 0x00, 0x00, // 18: mov eax,0xe4
-	// sys: a system call that the filter allows
-	0x41, 0xb9, 0x6b, 0x63, 0x6f, 0x62, // 1d: mov r9d,bypass
+	// Routine "sys" makes a system call that the filter allows.
+	0x41, 0xb9, 0x6b, 0x63, 0x6f, 0x62, // 1d: mov r9d,bypassMarker
 	0x0f, 0x05, // 23: syscall
 	0x45, 0x31, 0xc9, // 25: xor r9d,r9d
 	0xc3, // 28: ret
-	// gettime: clock_gettime; 0x921 is the set of wallClocks. The loop repeats a load that an update interrupted.
+	// Routine "gettime" replaces clock_gettime. 0x921 is the bit mask of wallClocks. The loop reloads rate and base if
+	// the tracer updated them between the two loads.
 	0xe8, 0xea, 0xff, 0xff, 0xff, // 29: call host
 	0x85, 0xc0, // 2e: test eax,eax
 	0x75, 0x52, // 30: jne 84
@@ -48,7 +51,7 @@ var stubCode = []byte{
 	0x48, 0x89, 0x56, 0x08, // 7e: mov [rsi+0x8],rdx
 	0x31, 0xc0, // 82: xor eax,eax
 	0xc3, // 84: ret
-	// tod: gettimeofday
+	// This routine replaces gettimeofday.
 	0xb8, 0x60, 0x00, 0x00, 0x00, // 85: mov eax,0x60
 	0xe8, 0x8e, 0xff, 0xff, 0xff, // 8a: call sys
 	0x85, 0xc0, // 8f: test eax,eax
@@ -65,7 +68,7 @@ var stubCode = []byte{
 	0x89, 0x46, 0x08, // ae: mov [rsi+0x8],eax
 	0x31, 0xc0, // b1: xor eax,eax
 	0xc3, // b3: ret
-	// time: time
+	// This routine replaces time(2).
 	0x57,                   // b4: push rdi
 	0x48, 0x83, 0xec, 0x10, // b5: sub rsp,0x10
 	0x48, 0x89, 0xe6, // b9: mov rsi,rsp
@@ -78,7 +81,8 @@ var stubCode = []byte{
 	0x74, 0x03, // cc: je d1
 	0x48, 0x89, 0x07, // ce: mov [rdi],rax
 	0xc3, // d1: ret
-	// read: stores the host's, the process's and again the host's time on the stack, then stops in the filter
+	// Routine "read" stores three times on the stack: the host's, the process's, and the host's again. It then makes a
+	// system call that the filter stops, so that the tracer can collect them.
 	0x31, 0xff, // d2: xor edi,edi
 	0x48, 0x89, 0xe6, // d4: mov rsi,rsp
 	0xe8, 0x3c, 0xff, 0xff, 0xff, // d7: call host

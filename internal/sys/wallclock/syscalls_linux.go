@@ -12,7 +12,7 @@ import (
 var wallClocks = []int{unix.CLOCK_REALTIME, unix.CLOCK_REALTIME_COARSE, unix.CLOCK_REALTIME_ALARM, unix.CLOCK_TAI}
 
 const (
-	futexLockPI   = 6 // its deadline is always a time of day
+	futexLockPI   = 6 // FUTEX_LOCK_PI, whose deadline is always a time of day
 	futexPrivate  = 128
 	futexRealtime = 256
 
@@ -21,9 +21,10 @@ const (
 	restartFromKernel    = -516 // ERESTART_RESTARTBLOCK
 )
 
-// filter stops the system calls that may return or take a time of day.
+// seccompFilter stops, for the tracer, the system calls that may return or take a time of day.
 var filter = func() []unix.SockFilter {
-	const next, allow, stop = 0, 254, 255 // other targets count the instructions to skip
+	// allow and stop are placeholders; other jump targets count instructions to skip
+	const next, allow, stop = 0, 254, 255
 	load := func(offset uint32) unix.SockFilter {
 		return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 	}
@@ -62,8 +63,8 @@ var filter = func() []unix.SockFilter {
 		unix.SockFilter{Code: unix.BPF_RET, K: unix.SECCOMP_RET_TRACE})
 }()
 
-// deadlineOf reports whether a system call has a time of day as its deadline. The argument then points to that many
-// words, of which the deadline is the last two.
+// wallClockDeadline reports whether a system call has a time of day as its deadline. If so, the argument at index arg
+// points to a struct of the returned number of 64-bit words, whose last two are the deadline.
 func deadlineOf(tid int, r *registers) (arg, words int, ok bool) {
 	id := int(int32(r.rdi))
 	absolute := func(clock int) bool { return r.rsi&unix.TIMER_ABSTIME != 0 && slices.Contains(wallClocks, clock) }
@@ -82,7 +83,8 @@ func deadlineOf(tid int, r *registers) (arg, words int, ok bool) {
 	return 0, 0, false
 }
 
-// rearm makes an interrupted wait pass the filter again, so that a step of the clock moves its deadline.
+// restartThroughFilter makes an interrupted wait pass through the filter again, so that a step of the clock moves its
+// deadline.
 func rearm(tid int, r *registers) {
 	if r.result != restartFromKernel {
 		return
@@ -92,7 +94,8 @@ func rearm(tid int, r *registers) {
 	}
 }
 
-// convert applies the skew to a system call that the filter has stopped. It returns the work for its exit, or nil.
+// convert applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
+// exit, or nil.
 func (s Skew) convert(tid int, r *registers) func(*registers) {
 	switch r.call {
 	case unix.SYS_CLOCK_GETTIME:
@@ -104,7 +107,7 @@ func (s Skew) convert(tid int, r *registers) func(*registers) {
 			if r.result > 0 {
 				now := time.Now()
 				r.result = now.Add(s.At(now.UnixNano())).Unix()
-				poke(tid, r.rdi, r.result) // the pointer may be null
+				poke(tid, r.rdi, r.result) // ignore a failure, since the pointer may be null
 			}
 		}
 	}
@@ -121,7 +124,8 @@ func (s Skew) convertResult(tid int, addr uint64, unit time.Duration) func(*regi
 	}
 }
 
-// convertDeadline passes the kernel a converted copy, since other threads may read the original.
+// convertDeadline converts a system call's deadline to host time. It passes the kernel a copy, since other threads may
+// read the original.
 func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 	arg, words, ok := deadlineOf(tid, r)
 	if !ok {
@@ -134,7 +138,8 @@ func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 	}
 	sec := value[words-2]
 	nsec := value[words-1]
-	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 { // disarmed, never, or invalid
+	// the deadline disarms a timer, means "never", or is invalid
+	if sec <= 0 || sec >= farFuture/1e9 || nsec < 0 || nsec >= 1e9 {
 		return nil
 	}
 	t := s.hostTime(sec*1e9 + nsec)

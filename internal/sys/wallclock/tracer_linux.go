@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	stopWithin    = 4 * time.Second // a throttled thread stops only when it gets a CPU
+	stopWithin    = 4 * time.Second // long, because a throttled thread stops only when it gets a CPU
 	stopPoll      = 200 * time.Microsecond
 	readWithin    = 250 * time.Millisecond
 	readPrecision = 100 * time.Microsecond
@@ -23,43 +23,43 @@ const (
 		unix.PTRACE_O_TRACECLONE | unix.PTRACE_O_TRACEFORK | unix.PTRACE_O_TRACEVFORK | unix.PTRACE_O_EXITKILL
 )
 
-// A tracer is the state of the tracer process. One locked OS thread owns it, as ptrace requires; wait uses only the
-// last three fields. A thread that has stopped stays so until its event is handled.
+// A tracer is the state of the tracer process. One locked OS thread owns it, as ptrace requires; collectEvents uses
+// only the last three fields. A thread that has stopped stays stopped until its event is handled.
 type tracer struct {
 	vdso      *vdso
 	skew      Skew
-	redirect  bool // the vDSO's functions lead to the stub
-	reads     int  // so far
+	redirect  bool // whether the vDSO's clock functions jump to the stub
+	reads     int  // number of read requests so far, which identifies the current one
 	threads   map[int]*thread
 	processes map[int]*process
 
 	events chan event
-	seized chan struct{} // wakes wait
-	// reaping is held to collect an event and to handle one. An exec waits until the other threads are reaped, so it
-	// does not take over the id of a thread whose event is being handled.
+	seized chan struct{} // wakes collectEvents when a thread has been attached
+	// reapMu is held while an event is collected or handled. An exec waits until the other threads are reaped, so it
+	// cannot take over the ID of a thread whose event is being handled.
 	reaping sync.Mutex
 }
 
 type process struct {
 	pid        int
-	base       uint64 // of its vDSO; 0 until that has the stub
-	installing bool   // one of its threads is installing the filter
+	base       uint64 // address of the process's vDSO; 0 until the stub is written to it
+	installing bool   // one of the process's threads is installing the seccomp filter
 	filtered   bool
 	problem    string
-	asked      bool // for a reading
+	asked      bool // the tracer is waiting for the process to read its clock
 	reading    Reading
 }
 
 type thread struct {
 	tid     int
 	process *process
-	atExit  func(*registers) // of its current system call
-	saved   *registers       // the program's, while the thread runs the stub's read routine
-	answers int              // the read that this routine belongs to
+	atExit  func(*registers) // runs when the thread's current system call returns; may be nil
+	saved   *registers       // the program's registers while the thread runs the stub's read routine; otherwise nil
+	answers int              // the value of tracer.numReads when the thread entered the read routine
 }
 
-// wait collects events. It needs its own thread: PTRACE_SEIZE waits for an exec in progress, and that exec waits until
-// the other threads of its process have been reaped.
+// collectEvents sends the events of traced threads to t.events. It needs its own thread: PTRACE_SEIZE waits for an exec
+// in progress, and that exec waits until the other threads of its process have been reaped.
 func (t *tracer) wait() {
 	for {
 		err := unix.Waitid(unix.P_ALL, 0, nil, unix.WEXITED|unix.WSTOPPED|unix.WALL|unix.WNOWAIT, nil)
@@ -84,13 +84,13 @@ func (t *tracer) add(pid, tid int) *thread {
 	return t.threads[tid]
 }
 
-// update traces the roots and their descendants, and gives the current skew to the new threads' processes and to those
-// of known. The threads are stopped meanwhile.
+// update traces the roots and their descendants, and applies the current skew to the processes of the new threads and
+// of the threads in known. The threads are stopped meanwhile.
 func (t *tracer) update(roots []int, known []*thread) error {
 	stopped := known
 	interrupt(stopped)
 	for late := time.Now().Add(stopWithin); ; <-time.After(stopPoll) {
-		// Only a search that begins when all threads have stopped can miss no new one.
+		// A search is sure to find every new thread only if all known threads had stopped before it began.
 		running := slices.ContainsFunc(stopped, func(th *thread) bool {
 			_, runs := position(th.tid)
 			return runs
@@ -116,11 +116,12 @@ func (t *tracer) update(roots []int, known []*thread) error {
 
 func interrupt(threads []*thread) {
 	for _, th := range threads {
-		_ = unix.PtraceInterrupt(th.tid) // it may have exited
+		_ = unix.PtraceInterrupt(th.tid) // the thread may have exited
 	}
 }
 
-// leaveEntries lets the threads run for a moment if one is where backToEntry cannot help, and reports whether it did.
+// stepOutOfPrologues lets the threads run for a moment if one has stopped in a prologue that rewindToEntry cannot undo.
+// It reports whether it did.
 func (t *tracer) leaveEntries(threads []*thread) bool {
 	inTheWay := func(th *thread) bool {
 		pc, _ := position(th.tid)
@@ -140,7 +141,7 @@ func (t *tracer) leaveEntries(threads []*thread) bool {
 func (t *tracer) seize(pids []int) (found []*thread, err error) {
 	for queue := slices.Clone(pids); len(queue) > 0; queue = queue[1:] {
 		pid := queue[0]
-		tids, _ := proc.Threads(pid) // it may have exited
+		tids, _ := proc.Threads(pid) // the process may have exited
 		for _, tid := range tids {
 			if t.threads[tid] != nil {
 				continue
@@ -164,7 +165,8 @@ func (t *tracer) seize(pids []int) (found []*thread, err error) {
 	return found, nil
 }
 
-// refusal explains a failed attach. It is nil for a thread that has exited, or whose first event is still to come.
+// explainAttachError explains a failed attach. It returns nil if the thread has exited, or if this tracer already
+// traces it and has not received its first event yet.
 func refusal(tid int, cause error) error {
 	by := procNumber(tid, "status", "TracerPid:")
 	switch st, err := proc.ReadStat(tid); {
@@ -191,7 +193,7 @@ func (t *tracer) patch(th *thread) bool {
 	return true
 }
 
-// read has each process call clock_gettime.
+// readClocks makes each process call clock_gettime, and returns the readings sorted by PID.
 func (t *tracer) read() (all []Reading) {
 	t.reads++
 	asked := slices.Collect(maps.Values(t.processes))

@@ -18,11 +18,11 @@ var le = binary.LittleEndian
 // jumpBytes is the length of the jump that redirects a function.
 const jumpBytes = 5
 
-// A vdso is the kernel's image, which is the same in all 64-bit processes. Positions are offsets in it.
+// A vdso holds the kernel's vDSO image, which is the same in all 64-bit processes. Positions are offsets in the image.
 type vdso struct {
 	image   []byte
-	entries map[uint64]uint64 // the function that each offset in the stub replaces
-	stub    uint64            // in the unused end of the last page
+	entries map[uint64]uint64 // maps the offset of a routine in the stub to that of the function it replaces
+	stub    uint64            // offset of the stub, in the unused end of the last page
 }
 
 // The filter's struct sock_fprog follows the stub, and its instructions follow that.
@@ -93,7 +93,8 @@ func vdsoBase(tid int) uint64 {
 	return 0
 }
 
-// entered returns the start of a function up to an offset, if a jump would overwrite that offset; otherwise "".
+// executedPrologue returns the code from a function's entry up to offset, if offset is inside the bytes that the jump
+// to the stub overwrites. Otherwise it returns "".
 func (v *vdso) entered(offset uint64) string {
 	for _, entry := range v.entries {
 		if offset > entry && offset < entry+jumpBytes {
@@ -103,7 +104,8 @@ func (v *vdso) entered(offset uint64) string {
 	return ""
 }
 
-// render returns the image for a process that maps it at base. Without redirect, the functions are the kernel's.
+// buildImage returns the patched image for a process that maps it at base. If redirect is false, the kernel's clock
+// functions stay unchanged.
 func (v *vdso) render(base uint64, s Skew, redirect bool) []byte {
 	rate := int64(math.Round(s.Rate * (1 << 32)))
 	drift := new(big.Int).Mul(big.NewInt(s.Since), big.NewInt(rate))
@@ -117,7 +119,7 @@ func (v *vdso) render(base uint64, s Skew, redirect bool) []byte {
 	copy(stub[24:], stubCode)
 	le.PutUint64(stub[stubProgram:], uint64(len(filter)))
 	le.PutUint64(stub[stubProgram+8:], base+v.stub+stubFilter)
-	_, _ = binary.Encode(stub[stubFilter:], le, filter) // v.stub leaves room for it
+	_, _ = binary.Encode(stub[stubFilter:], le, filter) // cannot fail, since v.stubOffset leaves room for the filter
 	if redirect {
 		for replacement, entry := range v.entries {
 			image[entry] = 0xe9 // jmp
@@ -142,7 +144,8 @@ func (v *vdso) write(tid int, base uint64, image []byte) error {
 	if !bytes.HasPrefix(v.image, header) {
 		return errors.New("the program has moved its vDSO")
 	}
-	if _, err := mem.WriteAt(image[v.stub:], int64(base+v.stub)); err != nil { // before any jump leads there
+	// write the stub first, before any jump leads to it
+	if _, err := mem.WriteAt(image[v.stub:], int64(base+v.stub)); err != nil {
 		return err
 	}
 	_, err = mem.WriteAt(image[:v.stub], int64(base))

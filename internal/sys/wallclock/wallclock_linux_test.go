@@ -47,7 +47,7 @@ func busyMain() {
 	}
 }
 
-// A subject is a running program and its tracer.
+// A tracedProgram is a running test program and its tracer.
 type subject struct {
 	*testing.T
 	tracer *Tracer
@@ -98,7 +98,7 @@ func (s *subject) wantTime(skew Skew, commands string) {
 	s.Helper()
 	now := func() int64 { return time.Now().Add(skew.At(time.Now().UnixNano())).Unix() }
 	for command := range strings.FieldsSeq(commands) {
-		earliest := now() - 10 // coarse clocks lag
+		earliest := now() - 10 // allow for coarse clocks, which lag behind
 		if got := s.ask(command); got < earliest || got > now()+1 {
 			s.Errorf("%+v: %s = %d, want %d", skew, command, got, now())
 		}
@@ -120,7 +120,8 @@ func skews() []Skew {
 func compile(t *testing.T, compiler string) string {
 	argv := strings.Fields(compiler)
 	needs.Host(t, needs.Root, needs.Program(argv[0]))
-	needs.Supported(t, Probe(t.Context(), os.Args[0], "_tracer")) // the source is for x86-64
+	// skip before compiling, since the source is only for x86-64
+	needs.Supported(t, Probe(t.Context(), os.Args[0], "_tracer"))
 	program := filepath.Join(t.TempDir(), "clocks")
 	out, err := exec.Command(argv[0], append(argv[1:], "-o", program, "testdata/clocks.c")...).CombinedOutput()
 	if err != nil {
@@ -142,7 +143,7 @@ func TestExternalClocksAndDeadlinesOfC(t *testing.T) {
 				if got := s.ask("monotonic"); got < host.Sec || got > host.Sec+600 {
 					t.Errorf("%+v: monotonic = %d, want %d", skew, got, host.Sec)
 				}
-				// A deadline that is not converted has passed already, or is an hour away.
+				// A deadline that was not converted would have passed already, or be an hour away.
 				for wait := range strings.FieldsSeq("semaphore nanosleep timerfd timerfd-monotonic timer") {
 					if got := s.ask(wait); got < 10 && skew.Rate <= 0 {
 						t.Errorf("%+v: %s waited %d of 12 ms", skew, wait, got)
@@ -158,7 +159,7 @@ func TestExternalStepEndsAWaitInProgress(t *testing.T) {
 	for _, step := range []time.Duration{time.Hour, 2 * time.Hour} {
 		s.ask("long")
 		s.do(Request{Skew: &Skew{Offset: step}})
-		s.ask("") // fails if the wait of 30 minutes goes on
+		s.ask("") // fails if the 30-minute wait is still in progress
 	}
 }
 
