@@ -24,14 +24,14 @@ type Site struct {
 	Offset uint64
 }
 
-// A Trap counts the passes of some sites, and stops the process of one pass.
+// A Trap counts how often some sites are executed, and stops the process that makes the nth execution.
 type Trap struct {
 	count, hits *ebpf.Map
 	reader      *ringbuf.Reader
-	open        []io.Closer // programs and their probes
+	open        []io.Closer // the BPF programs and their uprobes
 }
 
-// Keys of [Trap.count].
+// Keys of the [Trap.counters] map.
 const (
 	passes uint32 = iota
 	disarmed
@@ -58,8 +58,9 @@ func Probe() error {
 	return nil
 }
 
-// Stop sends SIGSTOP to the thread that is the nth to pass any of the sites, before it continues, and then calls
-// stopped with the index of the site. Only processes in the PID namespace of init count, except init itself.
+// Stop sends SIGSTOP to the thread that makes the nth execution of any of the sites, before it continues, and then
+// calls stopped with the index of the site. Only processes in the PID namespace of the process init count, except init
+// itself.
 func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err error) {
 	t := &Trap{}
 	defer func() {
@@ -91,7 +92,7 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 		t.open = append(t.open, probe)
 	}
 	go func() {
-		if hit, err := t.reader.Read(); err == nil { // else it was closed
+		if hit, err := t.reader.Read(); err == nil { // an error means that the trap was closed
 			stopped(int(binary.NativeEndian.Uint32(hit.RawSample)))
 		}
 	}()
@@ -109,11 +110,12 @@ func (t *Trap) makeMaps() (err error) {
 	return err
 }
 
-// load returns the program for one site.
+// loadProgram loads the BPF program for one site.
 func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error) {
-	const key, ids, tgid = -4, -16, -12 // on the stack; the last two are a struct bpf_pidns_info
+	const key, ids, tgid = -4, -16, -12 // stack offsets; ids is a struct bpf_pidns_info, and tgid is its second field
 	fetchAdd := asm.FetchAdd.Mem(asm.R0, asm.R1, asm.DWord, 0)
-	fetchAdd.Constant = unix.BPF_ADD | unix.BPF_FETCH // the assembler drops this field, which makes it a plain add
+	// Set the fetch flag explicitly: the assembler would otherwise drop it and emit a plain atomic add.
+	fetchAdd.Constant = unix.BPF_ADD | unix.BPF_FETCH
 	lookup := func(k uint32) asm.Instructions {
 		return asm.Instructions{
 			asm.StoreImm(asm.RFP, key, int64(k), asm.Word),
@@ -149,15 +151,16 @@ func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error)
 	return program, err
 }
 
-// Disarm ends the counting at once, and returns the number of passes. It continues no process.
+// Disarm stops the counting immediately, and returns how often the sites were executed. It does not resume a stopped
+// process.
 func (t *Trap) Disarm() int {
 	var n uint64
-	_, _ = t.count.Put(disarmed, uint64(1)), t.count.Lookup(passes, &n) // an array has both
+	_, _ = t.count.Put(disarmed, uint64(1)), t.count.Lookup(passes, &n) // cannot fail: both keys exist in an array map
 	return int(n)
 }
 
-// Close removes the probes, which takes the kernel about 0.1 s. It returns the final number of passes, which
-// includes one that was under way during [Trap.Disarm].
+// Close removes the probes, which takes the kernel about 0.1 s. It returns the final number of executions, including
+// any that was in progress during [Trap.Disarm].
 func (t *Trap) Close() (passes int) {
 	var wg sync.WaitGroup
 	for _, c := range t.open {
