@@ -5,30 +5,31 @@ import (
 	"strings"
 )
 
-// What a thread that sleeps on a futex waits for, as the last frame of its stack.
+// Frames appended to the stack of a thread that sleeps on a futex, to show what it waits for.
 const (
 	forMutex     = ";[mutex]"
 	forCondition = ";[condition]"
 )
 
-// onFutex says whether a function of the kernel is one in which threads wait on a futex. Its name differs
-// between versions and builds.
+// isFutexWait reports whether fn is a kernel function in which threads wait on a futex. The exact name differs between
+// kernel versions and builds.
 func onFutex(in string) bool { return strings.HasPrefix(strings.TrimLeft(in, "_"), "futex_") }
 
-// futexPurpose tells a wait for a lock from a wait for work, by the arguments of futex(2) as
-// /proc/PID/task/TID/syscall has them: number, address, operation, expected value, timeout, …
-// Stacks do not tell it where the C library has no symbols and no frame pointers, which is usual.
+// futexPurpose distinguishes a wait for a lock from a wait for work, and returns mutexFrame, conditionFrame or "" if it
+// cannot tell. It uses the arguments of futex(2) as listed in /proc/PID/task/TID/syscall: number, address, operation,
+// expected value, timeout, and so on. Stacks do not show the difference if the C library has no symbols and no frame
+// pointers, which is common.
 //
-// A mutex waits while its word says "contended": 2, or in musl the highest bit with an owner. musl's condition
-// variables also wait on 2, but in the waiter's own stack frame. The mutexes of Rust and glibc's
-// read-write locks use the operation of condition variables, but without a timeout.
+// A mutex waits while its futex word has the value for "contended": 2, or in musl the highest bit plus an owner. musl's
+// condition variables also wait on 2, but on a word in the waiter's own stack frame. Rust's mutexes and glibc's
+// read-write locks use the same operation as condition variables, but without a timeout.
 func futexPurpose(call string) string {
 	const (
 		opWait, opLockPI, opWaitBitset, opLockPI2 = 0, 6, 9, 13
-		flags                                     = 128 | 256 // private, real-time clock
+		flags                                     = 128 | 256 // FUTEX_PRIVATE_FLAG and FUTEX_CLOCK_REALTIME
 	)
 	words := strings.Fields(call)
-	if len(words) < 5 { // "running" by now
+	if len(words) < 5 { // the thread has woken up, and the file reads "running"
 		return ""
 	}
 	var args [3]uint64

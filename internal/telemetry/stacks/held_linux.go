@@ -5,10 +5,12 @@ import (
 	"strings"
 )
 
-// maxUnwinds bounds the stacks that one look unwinds. Further threads get the last stack that sleeps in the same place.
+// maxUnwinds bounds the number of stacks unwound in one poll. Further threads reuse the last stack that was unwound for
+// the same kernel function.
 const maxUnwinds = 16
 
-// heldWait returns the wait of a thread that sleeps in the kernel's function in, and holds a request.
+// requestWait returns the wait of a thread that holds a request and sleeps in the kernel function fn. It unwinds the
+// thread's user stack.
 func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
 	same := place{p.node, in}
 	if w, ok := s.unwound[same]; ok && s.unwinds >= maxUnwinds {
@@ -33,7 +35,7 @@ func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
 		return w
 	}
 	w.in = kernel
-	if len(user) > 2 { // else the stacks that the kernel has recorded say more
+	if len(user) > 2 { // with fewer frames, the stacks that the kernel sampled are more informative
 		w.user = join(user)
 	}
 	if onFutex(in) && !p.inGo {
@@ -43,7 +45,7 @@ func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
 	return w
 }
 
-// A place is a function of the kernel in which a node's threads sleep.
+// A sleepSite is a kernel function in which a node's threads sleep.
 type place struct {
 	node int
 	in   string

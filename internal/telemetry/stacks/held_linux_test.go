@@ -17,7 +17,7 @@ func TestASleepIsIdleOnlyWithoutARequest(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()
 	var nodes []Node
-	missing := map[string]int{} // pids, by the outermost frame that they must have
+	missing := map[string]int{} // PIDs not sampled yet, by the outermost frame that their stack must have
 	for _, frame := range []string{run.RequestFrame, "[idle]"} {
 		cmd := exec.CommandContext(t.Context(), "sleep", "60")
 		if err := cmd.Start(); err != nil {

@@ -27,18 +27,20 @@ type Node struct {
 }
 
 const (
-	hz     = 49 // of looks at each CPU; not a round number, so as not to beat with timers
+	hz     = 49 // on-CPU samples per second and CPU; not round, to avoid aliasing with timers
 	look   = int64(time.Second) / hz
 	leaves = 400
 	depth  = 48
 	ring   = 256 << 10
-	census = 200 * time.Millisecond // between looks at what threads wait for
-	after  = census / 2             // other questions, which the nodes' threads answer
-	list   = 2                      // looks between lists of processes
-	tasks  = 3                      // of these lists between those of threads: who does something is found without
-	rest   = 5                      // looks after which an idle thread is polled only once in so many
-	every  = time.Second
-	keep   = 20 // samples that a stack's names are kept for
+	census = 200 * time.Millisecond // time between polls of what the threads wait for
+	// offset of the polls, away from the telemetry queries that the nodes' threads answer
+	after = census / 2
+	list  = 2 // processes are listed once in this many polls
+	// threads are listed in one of this many process listings; perf records reveal active ones
+	tasks = 3
+	rest  = 5 // a thread that was idle for this many polls is polled only once in this many
+	every = time.Second
+	keep  = 20 // emitted samples for which an unused stack and its names stay cached
 )
 
 // A Sampler records the stacks of nodes.
@@ -55,34 +57,34 @@ type Sampler struct {
 	finder *symbols.Finder
 	seed   maphash.Seed
 	procs  map[int]*process
-	plain  map[string]bool // what [plain] says of the kernel's functions
-	files  []*proc.Reader  // by node
+	plain  map[string]bool // cached results of [leafSuffices], by kernel function
+	files  []*proc.Reader  // one reader for each node
 	looks  int
-	looked int64 // the last time
-	last   int64 // end of the last sample
+	looked int64 // time of the last poll
+	last   int64 // end time of the last emitted sample
 	lost   uint64
 
-	unwinds int // in this look
+	unwinds int // number of stacks unwound in the current poll
 	unwound map[place]wait
 }
 
-// A process of a node.
+// A process holds the stacks and threads of one of a node's processes.
 type process struct {
 	node    int
 	gone    bool
-	inGo    bool // its stacks tell what each futex is for
-	listed  int  // times
+	inGo    bool // the process is a Go program, whose stacks show what each futex is for
+	listed  int  // number of listings that included the process
 	symbols *symbols.Process
 	stacks  map[uint64]*stack
 	threads map[int]*watched
 }
 
-// A watched thread has the names of the kernel's files that tell what it waits in; proc(5).
+// A polledThread is a thread with the paths of the /proc files that show what it waits in; see proc(5).
 type watched struct {
 	thread
 	wchan, stack, call string
-	idle               wait // of the latest look
-	quiet              int  // looks that found it so, since the kernel last saw it leave a CPU
+	idle               wait // the wait found by the latest poll
+	quiet              int  // consecutive polls that found the same idle wait; reset when perf samples the thread
 }
 
 // Symbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
@@ -90,7 +92,7 @@ type watched struct {
 func Symbols(nodes []Node) *symbols.Finder {
 	f := symbols.NewFinder()
 	for _, n := range nodes {
-		pids, _ := n.Pids() // a node that is down has none
+		pids, _ := n.Pids() // a node that is down has no processes
 		for _, pid := range pids {
 			f.Preload(pid)
 		}
@@ -98,8 +100,8 @@ func Symbols(nodes []Node) *symbols.Finder {
 	return f
 }
 
-// Open begins to record, with names from [Symbols]. An error that matches [errors.ErrUnsupported] says what
-// the host lacks.
+// Open starts recording, and resolves addresses with names, which comes from [Symbols]. An error that matches
+// [errors.ErrUnsupported] describes what the host lacks.
 func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
 	p, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: ring})
 	if err != nil {
@@ -153,7 +155,7 @@ func (s *Sampler) round(last bool, emit func(run.StackSample) error) (err error)
 	return err
 }
 
-// Lost is the number of records that did not fit into the kernel's buffers.
+// Lost returns the number of records that did not fit into the kernel's buffers.
 func (s *Sampler) Lost() uint64 { return s.lost }
 
 // Close ends the recording.
@@ -164,7 +166,7 @@ func (s *Sampler) Close() error {
 	return s.perf.Close()
 }
 
-// read takes in what the kernel recorded.
+// readRecords adds the kernel's pending perf records to the processes' stacks.
 func (s *Sampler) read() {
 	s.perf.Read(func(r perf.Record) {
 		if r.Kind == perf.Lost {
@@ -173,7 +175,7 @@ func (s *Sampler) read() {
 		}
 		p := s.procs[r.PID]
 		if p == nil {
-			return // of no node, or not listed yet
+			return // the process belongs to no node, or has not been listed yet
 		}
 		h := maphash.Bytes(s.seed, r.Stack)
 		st := p.stacks[h]
@@ -196,13 +198,13 @@ func (s *Sampler) read() {
 	})
 }
 
-// list finds the nodes' processes and threads.
+// listProcesses finds the nodes' processes and threads.
 func (s *Sampler) list() {
 	for _, p := range s.procs {
 		p.gone = true
 	}
 	for i, n := range s.nodes {
-		pids, _ := n.Pids() // a node that is down has none
+		pids, _ := n.Pids() // a node that is down has no processes
 		for _, pid := range pids {
 			p := s.procs[pid]
 			if p == nil {
@@ -222,7 +224,8 @@ func (s *Sampler) list() {
 	}
 }
 
-// watch returns a thread of the process; nil if it has ended.
+// threadFor returns the state of a thread of the process, and creates it if necessary. It returns nil if a new thread
+// has already exited.
 func (p *process) watch(pid, tid int) *watched {
 	t := p.threads[tid]
 	if t == nil {
@@ -237,7 +240,8 @@ func (p *process) watch(pid, tid int) *watched {
 	return t
 }
 
-// look adds up what threads wait in. One that runs or waits for a CPU waits in nothing.
+// pollThreads charges the elapsed nanoseconds to the wait that each thread is in. Threads that are running or runnable
+// are not charged.
 func (s *Sampler) look(since int64) {
 	s.unwinds = 0
 	clear(s.unwound)
@@ -252,7 +256,7 @@ func (s *Sampler) look(since int64) {
 			quiet := t.quiet
 			t.quiet = 0
 			b, err := files.Read(t.wchan)
-			if err != nil { // it ended
+			if err != nil { // the thread has exited
 				delete(p.threads, tid)
 				continue
 			}
@@ -290,7 +294,7 @@ func (s *Sampler) look(since int64) {
 	}
 }
 
-// tell writes a sample of each node.
+// emitSamples emits one sample for each node.
 func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
 	on := make([]map[string]int64, len(s.nodes))
 	off := make([]map[string]int64, len(s.nodes))
@@ -316,7 +320,7 @@ func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
 	return nil
 }
 
-// add sums up a process since the last sample.
+// sumProcess adds a process's on-CPU and off-CPU time since the last sample to on and off, by stack.
 func (s *Sampler) add(p *process, on, off map[string]int64) {
 	frames := func(st *stack) string {
 		if st.frames == "" {
@@ -339,7 +343,7 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 			delete(p.stacks, h)
 		}
 	}
-	others := map[string]string{} // the most frequent stack of any thread, by wait
+	others := map[string]string{} // by kernel function: the most frequent matching stack of any thread
 	for _, t := range p.threads {
 		for w, ns := range t.waits {
 			in := w.in
@@ -350,7 +354,8 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 			t.spread(in, ns, frames, func() string {
 				best := ""
 				most := 0
-				if s.plain[in] && w.purpose != forMutex && !w.held { // has waited since before it was looked at
+				// the thread has been idle since before sampling began
+				if s.plain[in] && w.purpose != forMutex && !w.held {
 					best = "[" + run.StackIdle + "];" + in
 				}
 				other, known := others[in]
@@ -373,8 +378,8 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 	}
 }
 
-// names turns addresses into names. All but the innermost address are those that
-// calls return to, which may be the beginning of the next function.
+// symbolize converts the addresses of a stack to function names. All but the innermost address are return addresses,
+// which may point to the start of the next function, so it subtracts 1 from them.
 func (s *Sampler) names(p *process, addrs perf.Stack) string {
 	var names []string
 	innermost := true

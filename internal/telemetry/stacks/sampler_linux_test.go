@@ -16,7 +16,7 @@ import (
 	"brownout/internal/run"
 )
 
-// threadTime is the CPU time of this thread: on a busy host, another time would say little.
+// threadTime returns the CPU time of this thread. On a busy host, wall time would be a poor measure of the work done.
 func threadTime() time.Duration {
 	var t unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_THREAD_CPUTIME_ID, &t)
@@ -28,14 +28,14 @@ func burn(d time.Duration) (n uint32) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	for until := threadTime() + d; threadTime() < until; {
-		for range 1 << 20 { // to read the clock is a stack of its own
+		for range 1 << 20 { // read the clock rarely, because that has a different stack
 			n = n*1664525 + 1013904223
 		}
 	}
 	return n
 }
 
-// TestWhereThisProcessSpendsItsTime: on the CPU in burn, off it in fsync or a pipe.
+// The sampler must find the test process on the CPU in burn, and off the CPU in fsync.
 func TestWhereThisProcessSpendsItsTime(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}

@@ -12,8 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-// How many stacks of a node and second are written in full. The others are added
-// up by what they are about.
+// Maximum number of stacks per node and second that are written in full. The others are summed by their kind.
 const (
 	mostOn  = 16
 	mostOff = 10
@@ -22,38 +21,39 @@ const (
 // A stack is a chain of addresses in one process.
 type stack struct {
 	addrs  []byte
-	frames string // their names, once they are asked for
-	on     int64  // ns since the last sample
-	leaves int    // how often a thread was seen to leave a CPU there, half as much with each sample
-	stands int64  // for so many times since the last sample
-	unused int    // samples since it was seen
+	frames string // function names of addrs; "" until they are first needed
+	on     int64  // on-CPU nanoseconds since the last sample
+	leaves int    // off-CPU records with this stack; halved at each sample
+	stands int64  // context switches that those records represent, since the last sample
+	unused int    // emitted samples since the stack was last recorded
 }
 
-// recent is how many stacks a thread is remembered by.
+// maxRecentStacks is the number of recent off-CPU stacks that are kept for each thread.
 const recent = 8
 
-// A thread of a node.
+// A thread holds the recent off-CPU stacks and the wait times of one of a node's threads.
 type thread struct {
-	left  [recent]*stack // where it last left a CPU, of the times that were looked at
-	next  int            // of left
-	waits map[wait]int64 // ns since the last sample
+	left  [recent]*stack // ring of the latest sampled stacks at which the thread left a CPU
+	next  int            // position of the next entry in recentStacks, modulo its length
+	waits map[wait]int64 // nanoseconds in each wait since the last sample
 }
 
-// A wait is what a thread was seen to sleep in.
+// A wait describes where a poll found a thread sleeping.
 type wait struct {
-	in      string // the kernel's functions
-	purpose string // of a futex, as the last frame of a stack; "" if it is not known
+	in      string // the innermost kernel function, or the whole kernel stack
+	purpose string // for a futex, the result of futexPurpose; "" if it is not known
 	held    bool   // the thread held a request
-	idle    bool   // it waited for its next one
-	user    string // the program's functions, if they were unwound
+	idle    bool   // the thread was waiting for its next request
+	user    string // the user-space frames, if they were unwound
 }
 
-// awaitsWork reports whether a function of the kernel is where a listener or the parent of workers rests.
+// awaitsWork reports whether fn is a kernel function in which a listener, or the parent of worker processes, waits
+// while it is idle.
 func awaitsWork(in string) bool {
 	return strings.HasPrefix(in, "inet_csk_") || strings.HasPrefix(in, "sigsuspend")
 }
 
-// label adds what is known of a wait to its frames.
+// label returns frames with markers for what else is known about the wait.
 func (w wait) label(frames string) string {
 	switch {
 	case w.held:
@@ -69,9 +69,9 @@ func (t *thread) leave(s *stack) {
 	t.next++
 }
 
-// spread shares out a wait among the stacks that can have led to it. The kernel tells
-// of every waiting thread in which of its functions it is, and only of some how they
-// got there. frames names a stack; any is one of another thread, or "".
+// distributeWait divides ns evenly among the thread's recent stacks that can have led to a wait in fn. The kernel
+// reports the function of every waiting thread, but full stacks only for a sample of the waits. frames returns the
+// names of a stack. If no recent stack matches, fallback may supply one from another thread, or "".
 func (t *thread) spread(in string, ns int64, frames func(*stack) string, anyOther func() string, add func(frames string, ns int64)) {
 	var fit []string
 	for _, s := range t.left {
@@ -87,35 +87,35 @@ func (t *thread) spread(in string, ns int64, frames func(*stack) string, anyOthe
 	}
 }
 
-// fits says whether a wait in functions of the kernel can have begun with a stack.
-// Those of locks within Go's runtime are left out: they are as frequent as waits for
-// work, which end in the same function, and a thousand times shorter.
+// canLeadToWait reports whether a stack can be the start of a wait in the kernel function fn. It excludes the locks
+// inside Go's runtime: their waits end in the same function as waits for work and are as frequent, but are a thousand
+// times shorter.
 func fits(frames, in string) bool {
 	within := strings.HasSuffix(frames, ";"+in) || strings.Contains(frames, ";"+in+";")
 	return within && !strings.Contains(frames, ";runtime.lock2;") && !brief(frames)
 }
 
-// asksAgain is how long a thread of Go sleeps that stops the world and has not stopped all yet:
-// 100 µs, and about as long until it has a CPU again.
+// stopTheWorldSleep is how long a Go thread sleeps while it waits for the other threads to stop the world: 100 µs, and
+// about as long again until it gets a CPU.
 const asksAgain = 200 * time.Microsecond
 
-// brief says whether a stack is of such a sleep. A world that stands still for some ms is over
-// before anybody looks; but the sleeps in it are many, and so they are counted.
+// isStopTheWorld reports whether a stack is that of such a sleep. A stop-the-world pause of a few milliseconds is too
+// short for polling to catch. But it contains many sleeps, so its length is estimated from their number.
 func brief(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
 
-// entry are the kernel's functions that every stack has.
+// commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
 var entry = map[string]bool{
 	"entry_SYSCALL_64_after_hwframe": true, "do_syscall_64": true, "x64_sys_call": true, "schedule": true, "__schedule": true, "preempt_schedule_common": true,
 	"el0t_64_sync": true, "el0t_64_sync_handler": true, "el0_svc": true, "do_el0_svc": true, "el0_svc_common": true, "invoke_syscall": true,
 	"finish_task_switch": true, "pvm_irq_enable": true, "__raw_callee_save_pvm_irq_enable": true, "runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true,
 }
 
-// join makes one text of names, the innermost first.
+// joinFrames joins function names, given innermost first, into a semicolon-separated stack with the outermost first.
 func join(names []string) string {
 	var b strings.Builder
 	last := ""
 	for _, name := range slices.Backward(names) {
-		if entry[name] || name == last { // recursion, or files without symbols
+		if entry[name] || name == last { // repeats come from recursion, or from files without symbols
 			continue
 		}
 		if last != "" {
@@ -127,8 +127,8 @@ func join(names []string) string {
 	return b.String()
 }
 
-// fold keeps the longest stacks in full. Threads without work are one stack for
-// each way to wait, and what is left over one for each kind.
+// foldStacks returns the limit stacks with the most time in full. It merges idle threads into one stack for each
+// innermost function, and the remaining stacks into one for each kind.
 func fold(sums map[string]int64, on bool, most int) []run.Stack {
 	short := map[string]int64{}
 	var full []run.Stack
@@ -152,14 +152,13 @@ func fold(sums map[string]int64, on bool, most int) []run.Stack {
 	return full
 }
 
-// plain says whether the innermost function alone tells what a thread waits for:
-// most have no work, and to ask for more of each would cost more than all the rest.
+// leafSuffices reports whether the innermost kernel function alone shows what a thread waits for. Most threads are
+// idle, and reading the full stack of each would cost more than all other sampling.
 func plain(in string) bool {
 	return onFutex(in) || run.StackKind(in, false) == run.StackIdle
 }
 
-// kernelStack reads /proc/PID/task/TID/stack: lines as "[<0>] do_fsync+0x38/0x70",
-// the innermost first.
+// kernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost first.
 func kernelStack(s string) string {
 	var names []string
 	for line := range strings.Lines(s) {

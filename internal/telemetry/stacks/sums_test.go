@@ -23,7 +23,7 @@ func TestFoldKeepsTheLongestAndTheSum(t *testing.T) {
 	}
 }
 
-// TestAWaitGoesToTheStacksThatLedToIt: and to others only if there is none.
+// A wait goes to another thread's stack only if none of the thread's own stacks matches.
 func TestAWaitGoesToTheStacksThatLedToIt(t *testing.T) {
 	var th thread
 	for _, f := range []string{"lock;futex_do_wait", "read;vfs_read", "cond;futex_do_wait;schedule_timeout"} {
