@@ -7,7 +7,7 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A step is a stretch of a request's time.
+// A step is a part of a request's duration in which the request stays in one state.
 type step = run.RequestStep
 
 const (
@@ -15,7 +15,7 @@ const (
 	// waits while an event loop serves thousands of others.
 	exactSteps   = 32
 	sampledSteps = 32
-	maxChain     = 16 // of wakers
+	maxChain     = 16 // longest chain of wakers that is followed
 )
 
 var waitNames = [tracepoint.InStop + 1]string{
@@ -23,7 +23,7 @@ var waitNames = [tracepoint.InStop + 1]string{
 	tracepoint.InSleep: "sleep", tracepoint.InChild: "child", tracepoint.InPipe: "pipe", tracepoint.InReceive: "socket",
 }
 
-// explain divides a part of a request's time into steps. They are valid until the next call.
+// explain divides the time of a request between from and to into steps. The result is valid until the next call.
 func (k *Tracker) explain(r *request, from, to int64) []step {
 	k.steps = k.steps[:0]
 	for i := 0; from < to; i++ {
@@ -34,7 +34,7 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 			ns = q.until - from
 		} else {
 			ns = max((to-from)/int64(exactSteps+sampledSteps-i), 1)
-			q.at += ns * int64(i*618%1000) / 1000 // by the golden ratio, so as not to beat with a loop
+			q.at += ns * int64(i*618%1000) / 1000 // golden-ratio offsets avoid aliasing with a periodic loop
 			q.request(r)
 		}
 		if n := len(k.steps); n == 0 || k.steps[n-1].RequestWait != q.RequestWait {
@@ -46,15 +46,16 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 	return k.steps
 }
 
-// A query finds the state of a request at one time, and until when that state lasts at least.
+// A query finds the state of a request at the time at. It lowers until to a time up to which that state is certain to
+// last.
 type query struct {
 	at, until int64
-	woke      *socket // ended the sleep at the end of the chain
-	parked    bool    // that sleep is a loop's wait for work, so its waker holds no lock
+	woke      *socket // the socket whose data ended the sleep at the end of the waker chain
+	parked    bool    // that sleep is an event loop's wait for work, so its waker holds no lock
 	run.RequestPart
 }
 
-// before reports whether the query's time is before t. The state may then change at t.
+// before reports whether the query's time is before t. If so, it lowers q.until to t, since the state may change then.
 func (q *query) before(t int64) bool {
 	if q.at < t {
 		q.until = min(q.until, t)
@@ -64,6 +65,7 @@ func (q *query) before(t int64) bool {
 
 func (q *query) within(w window) bool { return !q.before(w.from) && q.before(w.to) }
 
+// findState sets the query's result to the state of r at the query's time.
 func (q *query) request(r *request) {
 	if q.before(r.read) {
 		q.State = run.StateUnread
@@ -105,7 +107,7 @@ func (q *query) request(r *request) {
 	}
 }
 
-// span returns what a thread did.
+// spanOf returns the span of t's timeline at the query's time, or an empty span if the timeline starts later.
 func (q *query) span(t *thread) *span {
 	i := t.index(q.at)
 	q.before(t.end(i))
@@ -115,7 +117,8 @@ func (q *query) span(t *thread) *span {
 	return &t.spans[i]
 }
 
-// call returns the call that r waited for, and its next one. Of parallel calls, that is the one that ended last.
+// findCalls returns the call that r was waiting for at the query's time, and r's next call. Among parallel calls, r
+// waits for the one that ends last.
 func (q *query) call(r *request) (during, following *call) {
 	const parallel = 32
 	next := sort.Search(len(r.calls), func(i int) bool { return r.calls[i].start > q.at })
@@ -128,7 +131,8 @@ func (q *query) call(r *request) (during, following *call) {
 		if end == 0 {
 			end = never
 		}
-		// A request that is answered before its call has not waited for it. One whose client gave up has.
+		// A request that was answered before its call ended did not wait for the call. A request whose client gave up
+		// did.
 		awaited := (r.failed || end-apart <= r.finish()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
 		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
 			during = c
@@ -138,6 +142,7 @@ func (q *query) call(r *request) (during, following *call) {
 	return during, following
 }
 
+// explainCall sets the query's result for a request that waits for the call c.
 func (q *query) calling(c *call) {
 	q.State = run.StatePeer
 	q.Peer = c.socket.peer
@@ -152,7 +157,7 @@ func (q *query) calling(c *call) {
 	}
 }
 
-// held explains a span of the thread that holds r.
+// explainHeld sets the query's result from the span s of the thread t, which holds r.
 func (q *query) held(r *request, t *thread, s *span) {
 	q.State, q.Why = q.state(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
@@ -164,7 +169,8 @@ func (q *query) held(r *request, t *thread, s *span) {
 		return
 	}
 	q.Why = run.WhyChild
-	if q.Behind != "" && q.Behind != run.StateBlocked { // what a child does, it does for the request
+	// a child process works for the request, so its state becomes the request's
+	if q.Behind != "" && q.Behind != run.StateBlocked {
 		q.RequestWait = run.RequestWait{State: q.Behind, Why: q.BehindWhy, Peer: q.Peer, By: q.By}
 		if q.State == run.StateCPU {
 			q.Why = run.WhyChild
@@ -172,7 +178,8 @@ func (q *query) held(r *request, t *thread, s *span) {
 	}
 }
 
-// queued explains a time in which no thread held the request; t continues it at resumed.
+// explainQueued sets the query's result for a time in which no thread held the request. t continues the request at the
+// time resumed.
 func (q *query) queued(t *thread, resumed int64) {
 	q.State = run.StateQueued
 	q.behind(t, resumed)
@@ -181,7 +188,8 @@ func (q *query) queued(t *thread, resumed int64) {
 	}
 }
 
-// behind follows the chain of wakers from t, which did what was waited for at the time done.
+// followWakers follows the chain of wakers from t to find the cause of a wait, and stores it in q.Behind. t ended the
+// wait at the time done.
 func (q *query) behind(t *thread, done int64) {
 	for range maxChain {
 		if t.parent != nil && q.before(t.born) {
@@ -194,7 +202,7 @@ func (q *query) behind(t *thread, done int64) {
 			return
 		}
 		s, done = t.decisive(t.index(q.at), done)
-		if s.in == tracepoint.InSleep && done-s.from < recheck { // it polls, as Go's monitor thread does
+		if s.in == tracepoint.InSleep && done-s.from < recheck { // the thread only polls, as Go's monitor thread does
 			q.Behind = ""
 			q.BehindWhy = ""
 			return
@@ -209,8 +217,9 @@ func (q *query) behind(t *thread, done int64) {
 	}
 }
 
-// decisive returns the span that explains span i to one who waits until done, and its end. An event loop wakes for many
-// requests. Only its last wake-up before done was for this one, and small jobs before that have not delayed it.
+// relevantSpan returns the span of t that explains span i to a request that waits until done, and that span's end. An
+// event loop wakes up for many requests. Only its last wake-up before done was for this request, and small jobs before
+// that did not delay it.
 func (t *thread) decisive(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || s.in == tracepoint.InFutex && t.handsOff }
@@ -229,7 +238,7 @@ func (t *thread) decisive(i int, done int64) (*span, int64) {
 
 func (s *span) waitsForThread() bool { return s.waker != nil && s.in < tracepoint.InReceive }
 
-// state names a span, and notes its details in q.
+// describeSpan returns the request state and reason that a span stands for, and stores the span's details in q.
 func (q *query) state(s *span) (run.RequestState, string) {
 	switch s.state {
 	case unknown:

@@ -9,7 +9,8 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A socket carries requests if it was accepted, and calls otherwise.
+// A socket is the state of a traced socket. An accepted socket carries incoming requests, and any other carries
+// outgoing calls.
 type socket struct {
 	node     *node
 	protocol tracepoint.Protocol
@@ -21,54 +22,56 @@ type socket struct {
 
 	used    int64
 	closed  bool
-	unseen  bool    // a request may have been read since the socket was cut
-	arrived int64   // of unread data, or 0
-	counts  bool    // they arrived while tracing was on
-	reader  *thread // the latest
+	unseen  bool    // events were missed, so a request may have been read unnoticed
+	arrived int64   // arrival time of the unread data; 0 if there is none
+	counts  bool    // the unread data arrived while tracing was on
+	reader  *thread // the thread that read from the socket last
 	turns   int
-	odd     int // rises with each message out of turn, and falls with each turn
+	odd     int // rises with each message that breaks the request-reply order, and falls with each exchange
 
-	request *request // the latest
+	request *request // the latest request on the socket
 	call    *call
 }
 
-// ends identify a connection.
+// A connKey identifies a connection by its addresses.
 type ends struct {
 	local, remote netip.AddrPort
-	netns         uint32 // only for loopback addresses
+	netns         uint32 // set only for loopback addresses
 }
 
-// An exchange is what requests and calls have in common.
+// An exchange is a message and its reply. It holds the fields that requests and calls have in common.
 type exchange struct {
 	socket     *socket
-	start, end int64 // end is 0 before the reply, and grows with each part of it
-	counted    bool  // it began while tracing was on
-	failed     bool  // closed without a reply
+	start, end int64 // end is 0 before the reply, and advances with each part of the reply
+	counted    bool  // the exchange began while tracing was on, so it counts in samples
+	failed     bool  // the connection closed without a reply
 	lost       bool
 	unsent     window
 	unsentWhy  string
 }
 
+// A request is an incoming exchange on an accepted socket.
 type request struct {
 	exchange
 	reader         *thread
 	read, lastRead int64
-	reads          int // that had an arrival of their own
-	sleeps         int // of the reader, at lastRead
+	reads          int // number of small reads whose data arrived separately
+	sleeps         int // the reader's sleep count at lastRead
 	early          bool
 	overlapped     bool
 	handedOff      bool
-	summed         bool // it no longer changes
+	summed         bool // the request has been summed into a sample and no longer changes
 	holds          []hold
-	calls          []*call // by start
+	calls          []*call // calls made for the request, sorted by start time
 }
 
-// A hold is a time in which a thread worked on a request, or slept with it.
+// A hold is an interval in which a thread worked on a request, or slept while responsible for it.
 type hold struct {
 	window
 	thread *thread
 }
 
+// A call is an outgoing exchange, or an attempt to connect.
 type call struct {
 	exchange
 	connect bool
@@ -78,12 +81,12 @@ type call struct {
 	callee  *request
 }
 
-// maxLinks bounds the holds and the calls of a request.
+// maxHoldsOrCalls bounds the number of holds, and of calls, that are recorded for one request.
 const maxLinks = 1 << 13
 
 func (x *exchange) waiting() bool { return x.end == 0 && !x.lost }
 
-// wrote records whether a write left data in the send queue.
+// recordWrite records whether a write left data in the send queue, and why.
 func (x *exchange) wrote(flags tracepoint.Flags, now int64) {
 	var why string
 	switch {
@@ -103,21 +106,23 @@ func (x *exchange) wrote(flags tracepoint.Flags, now int64) {
 		x.unsent.from = now
 	}
 	x.unsent.to = never
-	if x.unsentWhy != run.WhyWindow { // a slow reader's window is open just after it has read
+	if x.unsentWhy != run.WhyWindow { // keep WhyWindow, because a slow reader's window opens briefly after each read
 		x.unsentWhy = why
 	}
 }
 
+// markDrained records that the send queue became empty at the given time.
 func (x *exchange) drained(at int64) {
 	if x.unsent.to == never {
 		x.unsent.to = max(at, x.unsent.from)
 	}
 }
 
-// finish returns when the last byte of the reply was sent, or never.
+// finishTime returns when the last byte of the reply was sent, or never.
 func (r *request) finish() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
 
-// stream reports whether more than about a quarter of the recent messages were out of turn.
+// isStream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of
+// its recent messages broke the request-reply order.
 func (s *socket) stream() bool { return s.odd > 8 || !s.accepted && s.other != nil && s.other.odd > 8 }
 
 func (s *socket) outOfTurn() { s.odd = min(s.odd+4, 64) }
@@ -168,12 +173,12 @@ func (k *Tracker) onSocket(e *tracepoint.Event) {
 
 // onUse handles a thread's system call on a socket.
 func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
-	t.enter(running, k.now) // it may not have left its CPU since tracing began
+	t.enter(running, k.now) // the thread may have been running since before tracing began
 	switch e.Kind {
 	case tracepoint.Connecting:
 		k.startCall(s, t).connect = true
 	case tracepoint.ReceivedNothing:
-		// A thread that keeps looking for more does not work on an answer to what it has read.
+		// A thread that keeps polling for more data is not working on a reply to what it has read.
 		if r := s.request; r != nil && t == r.reader && t.sleeps > r.sleeps && !t.shared {
 			s.outOfTurn()
 		}
@@ -195,7 +200,7 @@ func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
 	case tracepoint.Wrote:
 		t.writes = true
 		if e.Flags&tracepoint.Pending == 0 {
-			s.arrived = 0 // splice reads without an event
+			s.arrived = 0 // the data was consumed by splice, which causes no event
 		}
 		if s.accepted {
 			k.writeReply(s, t, e.Flags)
@@ -205,7 +210,8 @@ func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
 	}
 }
 
-// describe names a socket's ends. A UDP socket that turns to another peer is replaced by a new one.
+// identifySocket fills in a socket's addresses and peer from an event, and returns the socket. A UDP socket that
+// switches to another peer is replaced by a new one.
 func (k *Tracker) describe(s *socket, e *tracepoint.Event) *socket {
 	if s.node != nil && e.LocalPort == s.ends.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
 		return s
@@ -263,7 +269,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	r := s.request
 	overlapped := r != nil && r.end-arrived > apart
 	if r != nil && r.waiting() && known && arrived-r.lastRead > apart {
-		// The previous message needed no reply, or was only the start of this one, or is answered out of order.
+		// The previous message needed no reply, or was only the start of this one, or will be answered out of order.
 		overlapped = true
 		s.outOfTurn()
 		r.counted = false
@@ -286,7 +292,7 @@ func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e
 	const smallMessage = 512
 	if s.arrived != 0 && e.Other < smallMessage {
 		r.reads++
-		if r.reads > 2 { // more than a header and a body
+		if r.reads > 2 { // more reads than a header and a body would need
 			r.overlapped = true
 			s.outOfTurn()
 		}
@@ -304,7 +310,7 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	if s.unseen {
 		r = k.stalled(s, t)
 	}
-	if r == nil { // a greeting, or the reply to a request from before tracing began
+	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
 	if r.summed || !r.waiting() && t.current != r && r.unsentWhy == "" && k.now-r.end > apart {
@@ -320,8 +326,9 @@ func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r.wrote(flags, k.now)
 }
 
-// stalled returns the request that t answers, if it began during a pause and has lasted long since; else nil. A stall
-// that stops all clients of a busy server nearly always begins during a pause.
+// inferStalledRequest returns a request for the reply that t writes, if the real request began while tracing was paused
+// and has lasted long since. Otherwise it returns nil. A stall that stops all clients of a busy server nearly always
+// begins during a pause.
 func (k *Tracker) stalled(s *socket, t *thread) *request {
 	s.unseen = false
 	from := k.window().from
@@ -336,8 +343,8 @@ func (k *Tracker) stalled(s *socket, t *thread) *request {
 	return s.request
 }
 
-// adopt gives r the call whose reply was read just before r was answered. The thread that made the call may have had
-// no request then, or have read several at once.
+// adoptCall assigns to r the call whose reply was read just before r was answered. The thread that made the call may
+// have held no request then, or may have read several at once.
 func (r *request) adopt(c *call) {
 	if c.parent == r || c.start < r.read || c.socket.stream() {
 		return
@@ -345,7 +352,7 @@ func (r *request) adopt(c *call) {
 	if n := len(r.calls); n > 0 && (c.parent != nil || r.calls[n-1].start > c.start) {
 		return
 	}
-	if c.parent != nil && !c.parent.waiting() { // it has been answered with this reply
+	if c.parent != nil && !c.parent.waiting() { // the call's current parent has already been answered with this reply
 		return
 	}
 	c.parent = r
@@ -364,7 +371,7 @@ func (k *Tracker) startCall(s *socket, t *thread) *call {
 	return c
 }
 
-// resume returns a thread to the request that made a call.
+// resumeCaller makes t continue with the request for which the call c was made.
 func (t *thread) resume(c *call, now int64) {
 	switch {
 	case c.parent != nil && !c.parent.summed && !c.parent.lost && (c.caller == t || t.shared):
@@ -404,8 +411,8 @@ func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
 	}
 	t.resume(c, k.now)
 	switch {
-	case c.connect: // a greeting
-	case c.end != 0 && s.arrived == 0: // the rest of what had arrived
+	case c.connect: // the peer sent a greeting, which is not a reply
+	case c.end != 0 && s.arrived == 0: // the thread read more of a reply that had already arrived
 	case c.end != 0 && arrived-c.end > apart && (c.parent == nil || c.parent.summed):
 		s.outOfTurn()
 	default:
@@ -430,11 +437,13 @@ func (k *Tracker) close(s *socket) {
 	}
 }
 
+// resetSocket discards a socket's current exchange, because further events of the socket will be missed.
 func (k *Tracker) cutSocket(s *socket) {
 	if x := s.latest(); x != nil && (x.waiting() || x.unsent.to == never) {
 		x.lost = true
 	}
-	s.unseen = s.turns > 2 && !s.stream() // a subscriber has few turns
+	// a socket with few exchanges may be a subscriber, whose messages are not replies
+	s.unseen = s.turns > 2 && !s.stream()
 	s.request = nil
 	s.call = nil
 	s.arrived = 0

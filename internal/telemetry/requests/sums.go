@@ -12,8 +12,8 @@ import (
 // Bounds of a sample.
 const (
 	lowestBucket = int64(250 * time.Microsecond)
-	maxGroups    = 64 // further callers and peers lose their address
-	maxParts     = 12 // further ones lose their names
+	maxGroups    = 64 // beyond this many groups, callers and peers are recorded without their address
+	maxParts     = 12 // beyond this many parts, the waker's name and the peer's address are dropped
 	maxSteps     = 12
 	maxCallees   = 3
 	maxDepth     = 5
@@ -24,7 +24,7 @@ type node struct {
 	sums
 }
 
-// sums are a node's current interval.
+// intervalSums accumulates a node's statistics for the current interval.
 type sums struct {
 	served, open       groups
 	calls              []run.Calls
@@ -33,7 +33,7 @@ type sums struct {
 	slowest, costliest record
 }
 
-// A record is the request with the highest value so far.
+// A topRequest holds the request with the highest value so far.
 type record struct {
 	request *request
 	value   int64
@@ -47,9 +47,10 @@ func (best *record) offer(r *request, value int64) {
 
 func newSums() sums { return sums{cpu: map[string]int64{}} }
 
+// servedGroups holds requests summed by port, caller and latency bucket.
 type groups []run.Served
 
-// of returns the group for a request on a socket.
+// groupFor returns the group for a request of the given age on a socket, and creates it if necessary.
 func (all *groups) of(s *socket, age int64) *run.Served {
 	below := lowestBucket
 	for below <= age {
@@ -103,7 +104,7 @@ func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 	return append(parts, *p)
 }
 
-// condensed sorts the parts, and drops the details of small ones.
+// condensed sorts each group's parts by time, and drops the details of small parts.
 func (all groups) condensed() []run.Served {
 	longest := func(a, b run.RequestPart) int { return cmp.Compare(b.NS, a.NS) }
 	for i, g := range all {
@@ -154,7 +155,7 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 	return oldest
 }
 
-// continues reports whether the thread that has written a part of the reply is still busy with the request.
+// replyMayContinue reports whether the thread that has written a part of the reply is still busy with the request.
 func (r *request) continues(now int64) bool {
 	t := r.holds[len(r.holds)-1].thread
 	return t.current == r && r.socket.request == r && !r.socket.closed && !t.shared &&
@@ -162,7 +163,7 @@ func (r *request) continues(now int64) bool {
 }
 
 func (k *Tracker) sumOpen(r *request, end int64) {
-	// The close of a Unix socket has no event, so a request there may be gone unless a thread holds it.
+	// Closing a Unix socket causes no event, so a request on one may be gone unless a thread holds it.
 	gone := r.socket.protocol == tracepoint.OverUnix && r.waiting() && r.reader.current != r
 	if r.counted && r.start < end && r.finish() > end && !gone {
 		r.socket.node.open.add(r, end-r.start, k.explain(r, max(r.start, k.flushed), end))
@@ -255,7 +256,7 @@ func (k *Tracker) sample(n *node, end int64) run.RequestSample {
 	return s
 }
 
-// waterfall returns a finished request with the requests behind its longest calls.
+// waterfall returns the steps of a finished request and, recursively, of the requests that its longest calls caused.
 func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	s := r.socket
 	slow := run.SlowRequest{
@@ -277,7 +278,8 @@ func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	return slow
 }
 
-// merged returns a copy of steps, with one for each state if they are many. Short ones lose their details.
+// mergeSteps returns a copy of steps. If there are more than maxSteps, it merges those with the same state. Short steps
+// lose their details.
 func merged(steps []step, total int64) (few []step) {
 	for i, s := range steps {
 		if s.NS < total/100 && s.State != run.StatePeer {

@@ -8,29 +8,29 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A thread has a timeline, and the request that it works on.
+// A thread holds the scheduling timeline of a traced thread, and the request that it works on.
 type thread struct {
-	node   *node // nil for a foreign waker
+	node   *node // nil for a waker that belongs to no node
 	pid    uint32
 	name   string
-	parent *thread // if the fork was seen
+	parent *thread // the thread that forked this one; nil if the fork was not traced
 	born   int64
 	exited bool
-	spans  []span // never empty; each lasts until the next
+	spans  []span // the timeline; never empty, and each span lasts until the next begins
 
-	current *request // from a read until it turns to another socket, or sleeps after the reply
-	served  *socket  // the accepted socket that it used last
-	replied int64    // when it last wrote to one
-	heard   *socket  // the socket that it read last, since its last sleep
-	awaits  *call    // its last call, until it reads or replies
-	lock    uint32   // the futex on which another request woke it last
-	sleeps  int      // so far
-	woken   bool     // while still on the CPU, so its next sleep may be none
+	current *request // held from a read until the thread turns to another socket, or sleeps after the reply
+	served  *socket  // the accepted socket that the thread used last
+	replied int64    // when the thread last wrote to an accepted socket
+	heard   *socket  // the socket that the thread read last; nil if it has slept since
+	awaits  *call    // the thread's last call; nil once it reads or replies
+	lock    uint32   // the futex on which a thread serving another request last woke this one
+	sleeps  int      // number of sleeps so far
+	woken   bool     // the thread was woken while still on the CPU, so its next sleep may not be a real one
 
-	writes   bool // it has written to a socket
-	loops    bool // it has slept in epoll
-	shared   bool // it leaves requests unanswered while it sleeps, as an event loop does
-	handsOff bool // it has had a request in common with another thread
+	writes   bool // the thread has written to a socket
+	loops    bool // the thread has slept in epoll
+	shared   bool // the thread sleeps with requests unanswered, as an event loop does
+	handsOff bool // the thread has worked on the same request as another thread
 }
 
 type state uint8
@@ -43,16 +43,16 @@ const (
 	asleep
 )
 
-// A span is a stretch of a timeline.
+// A span is an interval of a thread's timeline with one scheduler state.
 type span struct {
 	from  int64
-	futex uint32 // the low half of its address
+	futex uint32 // low 32 bits of the address of the futex that the thread sleeps on
 	state state
 	in    tracepoint.Wait
 	ending
 }
 
-// An ending is what ended a sleep.
+// A wakeup describes what ended a sleep.
 type ending struct {
 	cause  cause
 	waker  *thread
@@ -63,30 +63,30 @@ type cause uint8
 
 const (
 	byTimer   cause = iota + 1
-	byThread        // waker
-	byRequest       // waker, which served a request
-	byReply         // on socket, as are the rest
+	byThread        // woken by the thread in wakeup.waker
+	byRequest       // like byThread, but the waker was serving another request
+	byReply         // a reply arrived on wakeup.socket, which the causes below also set
 	byNoReply
 	byConnect
 	byRelay
-	byClient  // the client that it served last
-	byMessage // another client
+	byClient  // data arrived from the client that the thread served last
+	byMessage // data arrived from another client
 )
 
 const (
 	maxSpans = 1 << 16
-	// recheck is the longest CPU time between two sleeps that are one wait with a timeout.
+	// maxRecheckTime is the longest CPU time between two sleeps for them to count as one wait with a timeout.
 	recheck = int64(500 * time.Microsecond)
 )
 
 func (t *thread) last() *span { return &t.spans[len(t.spans)-1] }
 
-// index returns the span at a time, or -1.
+// spanIndexAt returns the index of the span at a time, or -1 if the timeline starts later.
 func (t *thread) index(at int64) int {
 	return sort.Search(len(t.spans), func(i int) bool { return t.spans[i].from > at }) - 1
 }
 
-// end returns the end of span i, which may be -1.
+// spanEnd returns the end time of span i, or never for the last span. i may be -1.
 func (t *thread) end(i int) int64 {
 	if i+1 < len(t.spans) {
 		return t.spans[i+1].from
@@ -94,7 +94,7 @@ func (t *thread) end(i int) int64 {
 	return never
 }
 
-// sleepBefore returns the last sleep before span i, or -1 if none is near.
+// sleepBefore returns the index of the last sleep before span i, or -1 if there is none among the 16 spans before it.
 func (t *thread) sleepBefore(i int) int {
 	for j := i - 1; j >= max(i-16, 0) && t.spans[j].state != unknown; j-- {
 		if t.spans[j].state == asleep {
@@ -110,15 +110,15 @@ func (t *thread) enter(s state, now int64) {
 	}
 }
 
-// trim drops the spans that ended before a time, once they are half of all.
+// trim drops the spans that ended before a time, once they make up half of the timeline.
 func (t *thread) trim(before int64) {
 	if old := max(t.index(before), len(t.spans)-maxSpans); old > 0 && old >= len(t.spans)/2 {
 		t.spans = append(make([]span, 0, 2*(len(t.spans)-old)), t.spans[old:]...)
 	}
 }
 
-// forget drops the references of a thread that ended before a time, and reports whether it did. A chain of wakers would
-// otherwise keep every thread in memory.
+// clearIfEnded drops the references of a thread that ended before a time, and reports whether it did. A chain of wakers
+// would otherwise keep every thread in memory.
 func (t *thread) forget(before int64) bool {
 	if t.last().from > before {
 		return false
@@ -127,12 +127,12 @@ func (t *thread) forget(before int64) bool {
 	return true
 }
 
-// polls reports whether data on a socket can end a sleep.
+// waitsForSocket reports whether the span is a sleep that data on a socket can end.
 func (s *span) polls() bool {
 	return s.in == tracepoint.InEpoll || s.in == tracepoint.InPoll || s.in == tracepoint.InReceive
 }
 
-// parks reports whether t may be out of work in a span.
+// mayBeIdle reports whether t may be waiting for new work in a span.
 func (t *thread) parks(s *span) bool {
 	return s.polls() && s.cause != byNoReply || s.in == tracepoint.InFutex && t.handsOff
 }
@@ -167,7 +167,8 @@ func (k *Tracker) onThread(e *tracepoint.Event) {
 	case tracepoint.Slept:
 		k.sleep(t, e)
 	case tracepoint.Woken:
-		if last := t.last(); last.state == unknown && k.tracing() { // it has slept through the window so far
+		// the thread has slept since the tracing window began
+		if last := t.last(); last.state == unknown && k.tracing() {
 			t.spans = append(t.spans, span{from: max(last.from, k.window().from), state: asleep, in: e.In})
 		}
 		was := t.last().state
@@ -190,7 +191,7 @@ func (k *Tracker) onThread(e *tracepoint.Event) {
 	}
 }
 
-// rename sets the thread's name without a trailing number, so that the threads of a pool have the same.
+// setName sets the thread's name without a trailing number, so that the threads of a pool share a name.
 func (t *thread) rename(name []byte) {
 	if stem := bytes.TrimRight(name, "0123456789"); bytes.HasSuffix(stem, []byte("-")) {
 		name = stem[:len(stem)-1]
@@ -200,6 +201,7 @@ func (t *thread) rename(name []byte) {
 	}
 }
 
+// resetThread marks a thread's state as unknown, because it has exited or its further events will be missed.
 func (k *Tracker) cutThread(t *thread) {
 	t.enter(unknown, k.now)
 	t.release(k.now)
@@ -210,7 +212,8 @@ func (k *Tracker) cutThread(t *thread) {
 func (k *Tracker) sleep(t *thread, e *tracepoint.Event) {
 	s := span{from: k.now, state: asleep, in: e.In, futex: uint32(e.Arg)}
 	if c := t.awaits; c != nil && c.end == 0 && s.polls() && s.in != tracepoint.InEpoll {
-		if !t.shared || t.handsOff || c.socket.protocol == tracepoint.OverUDP { // else it may be a loop around poll
+		// otherwise the thread may be an event loop that uses poll
+		if !t.shared || t.handsOff || c.socket.protocol == tracepoint.OverUDP {
 			s.ending = ending{cause: byNoReply, socket: c.socket}
 		}
 	}
@@ -223,7 +226,7 @@ func (k *Tracker) sleep(t *thread, e *tracepoint.Event) {
 	}
 }
 
-// ending returns what woke t, as far as that is known before t reads a socket.
+// wakeupOf returns what woke t, as far as that is known before t reads a socket.
 func (k *Tracker) ending(t *thread, e *tracepoint.Event) ending {
 	waker := k.threads[e.Other]
 	switch {
@@ -239,7 +242,7 @@ func (k *Tracker) ending(t *thread, e *tracepoint.Event) ending {
 	r := waker.current
 	serves := r != nil && r != t.current && !r.socket.stream() ||
 		r == nil && !waker.shared && waker.served != nil && waker.served.unseen
-	// A thread that only reads, and wakes threads that already hold a request, passes on acknowledgements.
+	// A thread that only reads, and wakes threads that already hold a request, is relaying acknowledgements.
 	acknowledges := !waker.writes && waker.handsOff && t.current != nil && t.current.waiting()
 	if s := waker.heard; s != nil && (acknowledges || !serves && (!s.accepted || !waker.shared)) {
 		return ending{cause: byRelay, socket: s}
@@ -250,7 +253,8 @@ func (k *Tracker) ending(t *thread, e *tracepoint.Event) ending {
 	return ending{cause: byThread, waker: waker}
 }
 
-// wake ends the current sleep. A wait with a timeout is a series of sleeps, and the last waker ends them all.
+// endSleep records what ended the current sleep. A wait with a timeout is a series of sleeps, so the last waker is
+// recorded for all of them.
 func (t *thread) wake(by ending) {
 	last := t.last()
 	last.ending = by
@@ -258,13 +262,13 @@ func (t *thread) wake(by ending) {
 		if by.cause == byRequest {
 			t.lock = last.futex
 		} else if by.cause == byTimer && t.lock != 0 && sameFutex(t.lock, last.futex) {
-			last.cause = byRequest // it may find the lock free, and have no waker
+			last.cause = byRequest // the thread may find the lock free after its timeout, and so never have a waker
 		}
 	}
 	if by.waker == nil && by.cause != byRelay || t.shared && last.polls() {
 		return
 	}
-	since := t.replied // a wait before a reply is not part of one after it
+	since := t.replied // a wait before a reply is not part of a wait after it
 	if t.current != nil {
 		since = t.current.read
 	}
@@ -277,17 +281,20 @@ func (t *thread) wake(by ending) {
 		timedOut := s.cause == byTimer || s.cause == byRequest && s.waker == nil
 		if timedOut && s.in == last.in && sameFutex(s.futex, last.futex) {
 			s.ending = by
-		} else if s.in == last.in || s.in != tracepoint.InFutex { // a check for deadlocks takes locks of its own
+		} else if s.in == last.in || s.in != tracepoint.InFutex {
+			// skip over futex waits, because a deadlock check takes locks of its own
 			return
 		}
 		i = j
 	}
 }
 
-// sameFutex also accepts neighbours: a condition variable of glibc alternates between two words.
+// sameFutex reports whether two futex addresses are equal or adjacent. glibc's condition variables alternate between
+// two adjacent words.
 func sameFutex(a, b uint32) bool { return a-b+4 <= 8 }
 
-// wokenBy records that an event on a socket ended the thread's last sleep, if it came during that sleep.
+// recordSocketWakeup records that an event on a socket ended the thread's last sleep, if the event came during that
+// sleep.
 func (t *thread) wokenBy(c cause, s *socket, at int64) {
 	i := t.sleepBefore(len(t.spans))
 	if i >= 0 && t.spans[i].polls() && t.spans[i].from <= at && at <= t.end(i) {
@@ -295,7 +302,7 @@ func (t *thread) wokenBy(c cause, s *socket, at int64) {
 	}
 }
 
-// take makes r the request that t works on. r may be nil.
+// switchTo makes r the request that t works on. r may be nil.
 func (t *thread) take(r *request, now int64) {
 	if t.current == r {
 		return
@@ -318,7 +325,8 @@ func (t *thread) take(r *request, now int64) {
 	r.holds = append(r.holds, hold{window{now, never}, t})
 }
 
-// leave releases a request that t has turned away from. It has not held the request since it first parked.
+// leaveRequest releases the request that t has turned away from. If the request is unanswered, the hold is taken to
+// have ended when t first waited for new work.
 func (t *thread) leave(now int64) {
 	if r := t.current; r != nil && r.waiting() && !r.summed {
 		for i := max(t.index(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
@@ -332,7 +340,8 @@ func (t *thread) leave(now int64) {
 	t.release(now)
 }
 
-// release ends the thread's hold. A request is current in at most one thread, which has its last hold.
+// release ends the thread's hold on its request. A request is current in at most one thread, and its last hold belongs
+// to that thread.
 func (t *thread) release(at int64) {
 	if r := t.current; r != nil && !r.summed {
 		r.holds[len(r.holds)-1].to = at

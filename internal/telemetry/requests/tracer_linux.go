@@ -21,24 +21,27 @@ type Node struct {
 
 const (
 	interval = int64(250 * time.Millisecond)
-	// A pause of tracing ends at a read. The period is odd, so that windows do not beat with the nodes' timers.
+	// readInterval is the time between reads of the kernel's events. A pause of tracing ends at a read, so the interval
+	// is not a round number, to avoid aliasing between the tracing windows and the nodes' timers.
 	readEvery = 83 * time.Millisecond
-	// After a rest, the next one should begin as soon as it can.
+	// earlyReadDelay is the time until the next read just after the BPF programs were reattached, so that they can be
+	// detached again as soon as possible.
 	readSoon = 15 * time.Millisecond
-	// Without a pause for this long, the load fits the budget of events, and one read for each sample is enough.
+	// steadyAfter is the time without a pause after which the load is taken to fit the event budget. One read for each
+	// sample is then enough.
 	steadyAfter = time.Second
 )
 
 // A Tracer feeds a [Tracker] from the kernel.
 type Tracer struct {
-	mu      sync.Mutex // guards both; never held while samples are emitted
+	mu      sync.Mutex // guards events and tracker; never held while samples are emitted
 	events  *tracepoint.Events
 	tracker *Tracker // nil outside Run
 
 	paused time.Time // when Run last found tracing paused
 }
 
-// Open loads the programs, which is too slow to do while measuring. The error matches [errors.ErrUnsupported].
+// Open loads the BPF programs, which is too slow to do while measuring. The error matches [errors.ErrUnsupported].
 func Open() (*Tracer, error) {
 	events, err := tracepoint.OpenEvents()
 	if err != nil {
@@ -57,7 +60,8 @@ func (t *Tracer) Close() error {
 	return events.Close()
 }
 
-// Run emits a sample for each node and interval until ctx ends. names has the node of each known address. Call it once.
+// Run emits a sample for each node and interval until ctx ends. names maps each known address to its node's name. Call
+// Run only once.
 func (t *Tracer) Run(
 	ctx context.Context, c clock.Clock, nodes []Node, names map[netip.Addr]string, emit func(run.RequestSample) error,
 ) error {
@@ -106,12 +110,12 @@ func (t *Tracer) use(k *Tracker) {
 	t.tracker = k
 }
 
-// add traces the nodes' processes that are not known yet, and returns all that are traced. The kernel follows forks by
-// itself, but not a restart or a command that enters a node.
+// traceNewProcesses starts tracing the nodes' processes that are not in known, and returns all that are traced. The
+// kernel follows forks by itself, but not a restart or a command that enters a node.
 func (t *Tracer) add(nodes []Node, known map[int]bool) map[int]bool {
 	traced := map[int]bool{}
 	for group, n := range nodes {
-		pids, _ := n.Pids() // a node that is down has none
+		pids, _ := n.Pids() // a node that is down has no processes
 		t.mu.Lock()
 		for _, pid := range pids {
 			traced[pid] = known[pid] || t.events.Add(group, pid) == nil
@@ -121,7 +125,7 @@ func (t *Tracer) add(nodes []Node, known map[int]bool) map[int]bool {
 	return traced
 }
 
-// read takes in the kernel's events, and returns the samples that are due.
+// readEvents passes the kernel's events to the tracker, and returns the samples that are due.
 func (t *Tracer) read(last bool) (samples []run.RequestSample, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -142,10 +146,10 @@ func (t *Tracer) read(last bool) (samples []run.RequestSample, err error) {
 	if last {
 		return append(samples, k.Flush(now)...), nil
 	}
-	return samples, t.events.Renew(k.Add) // last, so that a window does not begin with this work
+	return samples, t.events.Renew(k.Add) // renew last, so that a tracing window does not begin with the work above
 }
 
-// soon returns a timer for an early read, or nil.
+// earlyReadTimer returns a timer for an early read, or nil if none is needed.
 func (t *Tracer) soon() <-chan time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -155,7 +159,8 @@ func (t *Tracer) soon() <-chan time.Time {
 	return time.After(readSoon)
 }
 
-// Holds is [Tracker.Holds] at this moment. Any goroutine may call it, also on a nil Tracer.
+// Holds returns the result of [Tracker.Holds] after reading all pending events. Any goroutine may call it, even on a
+// nil Tracer.
 func (t *Tracer) Holds(tid int) (holds, known bool) {
 	if t == nil {
 		return false, false

@@ -21,7 +21,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// work is the least time that testdata/server.py and its peers take.
+// minServiceTime is the minimum time that testdata/server.py and its peers take for a request.
 const work = 20 * time.Millisecond
 
 func must[T any](v T, err error) T {
@@ -40,7 +40,7 @@ func family(pid int) []int {
 	return pids
 }
 
-// server starts testdata/server.py.
+// startServer starts testdata/server.py.
 func server(t *testing.T, name, peer string) (n Node, port string) {
 	model, kind, _ := strings.Cut(name, " ")
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-S", "testdata/server.py", model, kind, peer)
@@ -87,7 +87,7 @@ func unixPeer(t *testing.T) (name string) {
 	return name
 }
 
-// ask sends requests until ctx ends.
+// sendRequests sends requests on c, one at a time, until ctx ends.
 func ask(ctx context.Context, c net.Conn) {
 	context.AfterFunc(ctx, func() { c.Close() })
 	for ctx.Err() == nil {
@@ -96,8 +96,8 @@ func ask(ctx context.Context, c net.Conn) {
 	}
 }
 
-// Each server's known wait must be the longest part of its requests. Time in the run queue depends on the host and is
-// left out. The connections are older than the tracer.
+// Each server waits in a known way, which must be the longest part of its requests. Time in the run queue depends on
+// the host and is ignored. The connections are opened before the tracer starts.
 func TestExternalKnownWaitsAreFound(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"), needs.Program("awk"))
 	upstream, tcp := server(t, "upstream sleep", "")

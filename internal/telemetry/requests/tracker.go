@@ -19,40 +19,43 @@ import (
 const (
 	never = math.MaxInt64
 
-	// Lag is how long after its end an interval can be summed up: by then a reply is taken to have no further part.
+	// Lag is how long after its end an interval can be summed up. By then, a reply is assumed to be complete.
 	Lag = 100 * time.Millisecond
-	// apart is the least time between two messages. Reads or writes that are closer are parts of one.
+	// minMessageGap is the minimum time between two messages. Reads or writes that are closer together count as parts
+	// of one message.
 	apart = int64(time.Millisecond)
 
-	keepTimeline = int64(5 * time.Second) // before the oldest request, for those that are still in an accept queue
-	keepIdle     = int64(time.Minute)     // of a socket: only TCP reports every close
+	// history kept before the oldest request, for requests still in an accept queue
+	keepTimeline = int64(5 * time.Second)
+	// idle sockets and threads are dropped after this; only TCP reports every close
+	keepIdle = int64(time.Minute)
 )
 
 // A Tracker follows the requests of nodes. Only one goroutine may use it.
 type Tracker struct {
-	nodes []*node // by the events' group
+	nodes []*node // indexed by the group number in events
 	names map[netip.Addr]string
 	zero  int64
 
 	threads map[uint32]*thread
-	gone    []*thread // whose timelines may still be needed
+	gone    []*thread // removed threads whose timelines may still be needed
 	sockets map[uint64]*socket
-	ends    map[ends]*socket // of TCP
+	ends    map[ends]*socket // TCP sockets by their addresses
 
-	requests []*request // not summed up yet
-	calls    []*call    // likewise
+	requests []*request // requests that have not been summed yet
+	calls    []*call    // calls that have not been summed yet
 
-	now     int64 // of the latest event; never goes back
-	dropped int64 // events before this may be missing
+	now     int64 // time of the latest event; never decreases
+	dropped int64 // events before this time may be missing
 	flushed int64
-	windows []window // in which tracing was on, since flushed; the latest always stays
+	windows []window // intervals since the last flush in which tracing was on; never empty
 	steps   []step   // reused by explain
 }
 
 type window struct{ from, to int64 }
 
-// NewTracker returns a tracker whose first interval begins at start. names has the node of each known address. Times in
-// samples count from zero.
+// NewTracker returns a tracker whose first interval begins at start. names maps each known address to its node's name.
+// Times in samples are relative to zero.
 func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) *Tracker {
 	k := &Tracker{
 		names: names, zero: zero, now: start, flushed: start, windows: []window{{start, start}},
@@ -64,7 +67,7 @@ func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) 
 	return k
 }
 
-// Add takes in the next event.
+// Add processes the next event.
 func (k *Tracker) Add(e *tracepoint.Event) {
 	k.now = max(k.now, e.Time)
 	switch {
@@ -98,7 +101,7 @@ func (k *Tracker) pause() {
 
 func (k *Tracker) tracing() bool { return k.window().to == never }
 
-// traced returns the time between from and to in which tracing was on.
+// tracedTime returns the time between from and to in which tracing was on.
 func (k *Tracker) traced(from, to int64) (ns int64) {
 	for _, w := range k.windows {
 		ns += max(min(w.to, to)-max(w.from, from), 0)
@@ -106,13 +109,13 @@ func (k *Tracker) traced(from, to int64) (ns int64) {
 	return ns
 }
 
-// brief reports whether the latest window is so short, so far, that the nodes must be very busy.
+// windowIsShort reports whether the latest tracing window is so short, so far, that the nodes must be very busy.
 func (k *Tracker) brief(now int64) bool {
 	w := k.window()
 	return min(w.to, now)-w.from < int64(100*time.Millisecond)
 }
 
-// follows reports whether a request or a call is worth further events.
+// hasPendingExchange reports whether a recent request or call is unfinished, so that further events are needed.
 func (k *Tracker) follows(now int64) bool {
 	open := func(x *exchange) bool {
 		unfinished := !x.lost && (x.end == 0 || x.unsent.to == never)
@@ -127,7 +130,7 @@ func (k *Tracker) follows(now int64) bool {
 	return false
 }
 
-// Holds reports whether a thread holds an unanswered request. known is false if the thread is not followed now, or if
+// Holds reports whether a thread holds an unanswered request. known is false if the thread is not being traced, or if
 // its process serves no requests or passes them between threads.
 func (k *Tracker) Holds(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
@@ -139,7 +142,8 @@ func (k *Tracker) Holds(tid int) (holds, known bool) {
 	return holds, holds || t.served != nil && !t.handsOff
 }
 
-// Flush returns each node's sample of the interval that ends at end. The events until [Lag] later should be added.
+// Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
+// [Lag] after end.
 func (k *Tracker) Flush(end int64) []run.RequestSample {
 	k.sumCalls(end)
 	oldest := k.sumRequests(end)

@@ -19,7 +19,7 @@ func label(w run.RequestWait) string {
 	return strings.Join(strings.Fields(fmt.Sprintln(w.State, w.Why, w.Behind, w.BehindWhy, w.Peer.Addr)), " ")
 }
 
-// totals sums the served requests that are no streams.
+// sumServedParts sums the time of served requests by state, and counts the requests. It skips streams.
 func totals(samples []run.RequestSample) (parts map[string]time.Duration, n int64) {
 	parts = map[string]time.Duration{}
 	for _, s := range samples {
@@ -36,7 +36,8 @@ func totals(samples []run.RequestSample) (parts map[string]time.Duration, n int6
 	return parts, n
 }
 
-// A script plays events. Sockets below 10 are accepted, and the peer of socket N is 10.0.0.N:80.
+// A script feeds synthetic events to a Tracker. Sockets below 10 are accepted sockets, and the peer of socket N is
+// 10.0.0.N:80.
 type script struct {
 	*Tracker
 	time    int64
@@ -77,7 +78,7 @@ func (s *script) read(tid uint32, socket uint64) *script {
 	return s.do(tp.Event{Kind: tp.Received, TID: tid, Socket: socket, Arg: s.arrived[socket]})
 }
 
-// get wakes a thread with data, which it reads.
+// receive makes data arrive on a socket and wakes a thread, which reads the data.
 func (s *script) get(tid uint32, socket uint64) *script {
 	return s.arrive(socket).wake(tid, 0).read(tid, socket)
 }
@@ -195,7 +196,8 @@ func TestAnUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
 	}
 }
 
-// The kernel can drop or reorder any event. Parts must still add up, and nothing may stay in memory.
+// The kernel can drop or reorder any event. The reported times must still be consistent, and the tracker must free all
+// its state.
 func FuzzTracker(f *testing.F) {
 	for i := range 200 {
 		input := make([]byte, 3000)
