@@ -19,7 +19,7 @@ import (
 	"brownout/internal/telemetry/requests"
 )
 
-// pathsEvery is the interval at which an inspection reads sockets and looks for exits.
+// socketPollInterval is the interval at which an inspection reads sockets and checks for exits.
 const pathsEvery = 250 * time.Millisecond
 
 // An inspection observes processes that brownout did not start. It sends nothing and changes nothing.
@@ -28,7 +28,7 @@ type inspection struct {
 	processes []*Process
 	subjects  []Subject
 	clock     clock.Clock
-	tracer    *requests.Tracer // nil if the host lacks it
+	tracer    *requests.Tracer // nil if the host does not support request tracing
 }
 
 // Inspect observes processes until ctx ends or all have exited. What the host does not allow is listed in Missing.
@@ -88,7 +88,7 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	}
 	in.Missing = append(in.Missing, pace.missing()...)
 	age := time.Second
-	if in.tracer != nil { // it has followed the younger ones
+	if in.tracer != nil { // the tracer already covers requests that began during the inspection
 		age = max(age, time.Since(began))
 	}
 	stuck := paths.unanswered(age)
@@ -107,8 +107,8 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	return &in.Inspection, nil
 }
 
-// sampleStacks samples until ctx ends; the result then returns the samples. It does not wait long, because reading the
-// symbols of a process blocks while the process or its file system hangs.
+// sampleStacks samples stacks in the background until ctx ends. The returned function collects the samples. It waits at
+// most a second, because reading a process's symbols blocks while the process or its file system hangs.
 func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSample, error) {
 	var all []run.StackSample
 	done := make(chan error, 1)
@@ -156,11 +156,11 @@ func (in *inspection) resolve(pace *pacer) {
 	}
 }
 
-// running records which processes have exited, and reports whether any is left.
+// anyRunning records which processes have exited, and reports whether any is still running.
 func (in *inspection) running() (some bool) {
 	for i, p := range in.processes {
 		if pids, err := p.pids(); err != nil || len(pids) > 0 {
-			// a cgroup can be populated again
+			// Clear the exit time, because an empty cgroup can get processes again.
 			some = true
 			in.Processes[i].Exited = 0
 		} else if in.Processes[i].Exited == 0 {
@@ -170,7 +170,8 @@ func (in *inspection) running() (some bool) {
 	return some
 }
 
-// miss records an error with what it costs, and reports whether there is one.
+// noteMissing adds a non-nil error to Missing, with its consequence for the diagnosis. It reports whether err is
+// non-nil.
 func (in *inspection) miss(err error, cost string) bool {
 	if err != nil {
 		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+cost)

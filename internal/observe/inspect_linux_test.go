@@ -20,8 +20,8 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// A watchedContext reports its use. Inspect first uses its context when the BPF programs are loaded, which can take
-// seconds.
+// A notifyingContext calls a function whenever Done is called. Inspect first uses its context after it has loaded the
+// BPF programs, which can take seconds.
 type watchedContext struct {
 	context.Context
 	used func()
@@ -32,7 +32,8 @@ func (c watchedContext) Done() <-chan struct{} {
 	return c.Context.Done()
 }
 
-// diagnoseFor samples processes for a time, and runs the halfway functions in the middle of it.
+// diagnoseFor inspects processes for the given time and returns the diagnosis. It calls the halfway functions in the
+// middle of that time.
 func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []string, halfway ...func()) run.Diagnosis {
 	t.Helper()
 	processes, err := FindProcesses(pids, cgroups)
@@ -98,7 +99,7 @@ func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 		if err := cmd.Start(); err != nil {
 			t.Fatal(err)
 		}
-		t.Cleanup(func() { _ = cmd.Wait() }) // a zombie until then
+		t.Cleanup(func() { _ = cmd.Wait() }) // a killed process stays a zombie until this Wait
 		pids = append(pids, cmd.Process.Pid)
 	}
 	d := diagnoseFor(t, 6*time.Second, pids, nil, func() { _ = syscall.Kill(pids[1], syscall.SIGKILL) })

@@ -48,20 +48,21 @@ func Sample(
 	emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	threads, noTracing := tracepoint.OpenThreads(len(subjects))
-	if noTracing == nil { // else the sampled thread states remain
+	if noTracing == nil { // without tracepoints, the sampled thread states are still available
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
 	return sample(ctx, sampler, subjects, threads, host, emit, extra...)
 }
 
-// sample is [Sample] with a group in threads for each subject. threads may be nil.
+// sample is like [Sample], but uses the given tracepoint counters, which have one group for each subject. threads may
+// be nil.
 func sample(
 	ctx context.Context, sampler telemetry.Sampler, subjects []Subject, threads *tracepoint.Threads,
 	host *telemetry.Host, emit func(run.Sample) error, extra ...telemetry.Source,
 ) (err error) {
 	sampler.Ticks = beat.Ticks
 	sources := append([]telemetry.Source{host.Source()}, extra...)
-	sources[0].Skip = 4 // twice a second is enough for what the kernel counts in ticks
+	sources[0].Skip = 4 // sample the host only twice a second, since the kernel counts its CPU time in ticks
 	peers := map[netip.Addr]string{}
 	groups := map[string]string{}
 	var ends []telemetry.Box
@@ -81,7 +82,7 @@ func sample(
 			Traced: telemetry.Traced{Threads: threads, Group: i},
 		}
 		if n.Pids == nil {
-			continue // only an endpoint of link probes
+			continue // the subject has no processes, and is only an endpoint of link probes
 		}
 		if s.Cgroup != nil {
 			n.Group = s.Cgroup

@@ -21,7 +21,7 @@ import (
 	"brownout/internal/telemetry"
 )
 
-// spin starts a busy process that lives until the test ends.
+// startBusyProcess starts a process that spins until the test ends, and returns its PID.
 func spin(t *testing.T) int {
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
@@ -85,7 +85,7 @@ func TestAPlainProcessHasStacks(t *testing.T) {
 	}
 }
 
-// The cgroup stands for one that another program created: its name is not brownout's.
+// The cgroup simulates one that another program created: its name lacks brownout's prefix.
 func TestAForeignCgroupIsSampled(t *testing.T) {
 	needs.Host(t, needs.Root)
 	host, err := cgroup.Discover()
@@ -117,7 +117,8 @@ func TestAForeignCgroupIsSampled(t *testing.T) {
 		t.Fatal(err)
 	}
 	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.CgroupSource, run.CgroupCPU)
-	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun) // of the cgroup's members
+	// checks that the cgroup's member processes are sampled too
+	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
 }
 
 func TestAWatcherReportsWhyItStopped(t *testing.T) {

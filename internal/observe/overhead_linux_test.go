@@ -53,7 +53,8 @@ func BenchmarkTracing(b *testing.B) {
 	}
 }
 
-// throughput measures requests per second in a process's network namespace: each is two packets.
+// throughput measures requests per second in a process's network namespace, counting two loopback packets as one
+// request.
 func throughput(pid int, length time.Duration) float64 {
 	packets := func() (n float64) {
 		_, counters, _ := strings.Cut(string(must(os.ReadFile(fmt.Sprintf("/proc/%d/net/dev", pid)))), "lo:")
@@ -68,7 +69,7 @@ func throughput(pid int, length time.Duration) float64 {
 
 func measureOverhead(b *testing.B, command string, root int) {
 	const cycle = windowLength + restSteps*restStep
-	for throughput(root, cycle/2) < 3000 { // the script ends on an error, and this then panics
+	for throughput(root, cycle/2) < 3000 { // wait for the load; if the script fails and exits, throughput panics
 	}
 	pids := slices.DeleteFunc(must(proc.Children(root)), func(pid int) bool {
 		return must(proc.ReadStat(pid)).Comm != command
@@ -99,7 +100,8 @@ func measureOverhead(b *testing.B, command string, root int) {
 	slices.Sort(losses)
 	n := len(losses)
 	b.ReportMetric(losses[n/2], "%lost")
-	b.ReportMetric(1.58*(losses[3*n/4]-losses[n/4])/math.Sqrt(float64(n)), "%margin") // of the median, at 95 %
+	// 95 % margin of error of the median
+	b.ReportMetric(1.58*(losses[3*n/4]-losses[n/4])/math.Sqrt(float64(n)), "%margin")
 	b.ReportMetric(100*reader.Seconds()/cycle.Seconds()/float64(n), "%reader-cpu")
 	b.ReportMetric(before, "requests/s")
 }

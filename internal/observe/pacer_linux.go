@@ -13,28 +13,30 @@ import (
 )
 
 const (
-	// A cycle of a window and a rest is not a round time, so that it does not beat with the server's timers.
+	// windowLength is how long the meters stay attached between two rests, in which they are detached. A window plus a
+	// rest is not a round duration, to avoid aliasing with the server's timers.
 	windowLength = 60 * time.Millisecond
-	restStep     = 220 * time.Millisecond // a rest ends after a step if the load has dropped
+	restStep     = 220 * time.Millisecond // a rest ends early, after one of these steps, if the load has dropped
 	restSteps    = 5
-	afterStall   = 3 * time.Second // without a rest
+	afterStall   = 3 * time.Second // the meters stay attached for this long after a stall
 
-	manyEvents = 10_000 // a second: time slices, reads, writes and segments
+	manyEvents = 10_000 // events per second: time slices, reads, writes and TCP segments
 )
 
-// A pacer detaches the thread and TCP meters for most of the time while they would cost a server throughput: it is
-// short of CPU time and causes many events. Stalls are not estimated from a window: they keep the meters attached.
+// A pacer detaches the thread and TCP meters most of the time if they would reduce a server's throughput, which happens
+// when the server is short of CPU time and causes many events. The meters stay attached during stalls, so that stalls
+// are measured and not extrapolated from a short window.
 type pacer struct {
-	threads *tracepoint.Threads // either may be nil
+	threads *tracepoint.Threads // threads and tcp are nil if the host does not support them
 	ends    *tracepoint.TCP
 	load    load
 	resting atomic.Bool
 
-	// At the previous call of wait, or at the end of its rest.
-	totals []tracepoint.Totals // by group
+	// The thread counters as last read by readTotals, and the time of that reading.
+	totals []tracepoint.Totals // indexed by group
 	read   time.Time
 
-	segments float64 // at the previous call
+	segments float64 // total TCP segments at the previous call of wait
 	called   time.Time
 	stalled  time.Time
 }
@@ -44,7 +46,8 @@ func newPacer(threads *tracepoint.Threads, ends *tracepoint.TCP, groups int) *pa
 	return &pacer{threads: threads, ends: ends, totals: make([]tracepoint.Totals, groups), read: now, called: now}
 }
 
-// wait returns when the sockets should be read again, with the meters attached. segments is their total so far.
+// wait blocks until the sockets should be read again, and returns with the meters attached. segments is the total
+// number of TCP segments so far.
 func (p *pacer) wait(ctx context.Context, segments float64) error {
 	if p.threads == nil || p.ends == nil {
 		pause(ctx, pathsEvery)
@@ -64,7 +67,8 @@ func (p *pacer) wait(ctx context.Context, segments float64) error {
 		return err
 	}
 	p.resting.Store(true)
-	// Resume resets what the programs write, so the first step also lets those that still run return.
+	// Resume resets the data that the BPF programs write, so the first step also gives programs that are still running
+	// time to return.
 	pause(ctx, restStep)
 	for i := 1; i < restSteps && p.load.saturated(traffic); i++ {
 		pause(ctx, restStep)
@@ -78,7 +82,8 @@ func (p *pacer) wait(ctx context.Context, segments float64) error {
 	return nil
 }
 
-// pids returns a lister of processes that does not walk /proc during a rest. The programs follow forks by themselves.
+// pids returns a function that lists a Process's members, and does not walk /proc while the meters are detached. The
+// BPF programs follow forks by themselves.
 func (p *pacer) pids(of *Process) func() ([]int, error) {
 	return func() ([]int, error) {
 		if p.resting.Load() {
@@ -88,7 +93,7 @@ func (p *pacer) pids(of *Process) func() ([]int, error) {
 	}
 }
 
-// readTotals reports whether a group has stalled since the previous reading.
+// readTotals reads the thread counters, and reports whether a group has stalled since the previous reading.
 func (p *pacer) readTotals() (stalled bool) {
 	for i, was := range p.totals {
 		p.totals[i] = p.threads.Totals(i)
@@ -98,13 +103,14 @@ func (p *pacer) readTotals() (stalled bool) {
 	return stalled
 }
 
-// stalls reports whether threads waited for a quota, memory or a slow disk, at about half of the diagnosis' limits.
+// indicatesStall reports whether threads waited long for a CPU quota, memory or a slow disk between two readings. Its
+// thresholds are about half of those that the diagnosis uses.
 func stalls(was, now tracepoint.Totals, length time.Duration) bool {
 	grown := func(c tracepoint.Counter) uint64 { return now[c] - was[c] }
 	ns := grown(tracepoint.Throttled) + grown(tracepoint.Fault) + grown(tracepoint.Reclaim)
 	calls := grown(tracepoint.Disks)
 	if syncs := grown(tracepoint.Syncs); syncs > 0 {
-		calls = min(calls, syncs) // one sleeps several times
+		calls = min(calls, syncs) // one fsync sleeps several times
 	}
 	if disk := grown(tracepoint.Disk); disk >= calls*uint64(2*time.Millisecond) {
 		ns += disk
@@ -112,7 +118,7 @@ func stalls(was, now tracepoint.Totals, length time.Duration) bool {
 	return time.Duration(ns) > length/50
 }
 
-// missing describes the rests, if there were any.
+// missing returns an entry for the diagnosis' Missing list if the meters were ever detached.
 func (p *pacer) missing() []string {
 	if p.threads == nil || p.threads.Coverage() == 1 {
 		return nil
@@ -128,9 +134,9 @@ func pause(ctx context.Context, d time.Duration) {
 	}
 }
 
-// A load holds the latest counters from /proc, which do not depend on the meters.
+// A serverLoad holds the latest counters from /proc, which do not depend on the meters.
 type load struct {
-	mu        sync.Mutex // the sampler adds while the pacer reads
+	mu        sync.Mutex // needed because the sampler adds samples while the pacer reads them
 	sched, io map[string]samplePair
 	high      bool // the latest result of saturated
 }
@@ -162,8 +168,8 @@ func (l *load) add(s run.Sample) {
 	}
 }
 
-// saturated reports whether a node is short of CPU time and causes many events. traffic is in segments per second.
-// The bounds leave room for a client on the same CPUs, and are halved once exceeded, so that the result does not flap.
+// saturated reports whether a node is short of CPU time and causes many events. traffic is in segments per second. The
+// thresholds allow for a client on the same CPUs. They are halved once exceeded, so that the result does not flap.
 func (l *load) saturated(traffic float64) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()

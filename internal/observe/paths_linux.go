@@ -16,14 +16,14 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// paths measures the network paths of processes from their own traffic.
+// A pathMeter measures the network paths of processes from their own traffic.
 type paths struct {
 	processes  []*Process
-	ends       *tracepoint.TCP           // nil without BPF
+	ends       *tracepoint.TCP           // nil if BPF is not available
 	watches    map[string]*tcpdiag.Watch // by network namespace
 	unreadable map[*Process]error        // why a process's sockets are unknown
-	last       map[flow]tracepoint.End   // totals of the previous round; nil before the first
-	acked      map[flow]uint64           // bytes, likewise
+	last       map[flow]tracepoint.End   // each flow's totals in the previous round; nil before the first round
+	acked      map[flow]uint64           // bytes that each flow had sent by the previous round
 	all        map[pathKey]*diagnose.Path
 }
 
@@ -34,7 +34,7 @@ func (f flow) reverse() flow { return flow{f.remote, f.local} }
 
 type pathKey struct {
 	from *Process
-	peer string // another process, or an address
+	peer string // the name of another observed process, or an IP address
 }
 
 // A socket is a connection of a process.
@@ -58,7 +58,7 @@ func (p *paths) close() (err error) {
 	return err
 }
 
-// of returns the paths of a process, the busiest first.
+// pathsOf returns the paths of a process, the busiest first.
 func (p *paths) of(process *Process) (all []diagnose.Path) {
 	for key, path := range p.all {
 		if key.from == process {
@@ -79,14 +79,14 @@ func (p *paths) segments() (n float64) {
 	return n
 }
 
-// bounds holds what one round measured on a path, at the process's own end and at the far end.
+// A pathRound holds what one round measured on a path, at the process's own end and at the far end.
 type bounds struct {
 	near, far tracepoint.End
 	minRTT    time.Duration
 	unsent    float64
 }
 
-// round reads all sockets once.
+// poll reads all sockets once and updates the paths.
 func (p *paths) round() {
 	sockets := p.sockets()
 	ends := map[flow]tracepoint.End{}
@@ -127,7 +127,8 @@ func (p *paths) round() {
 		}
 		b := round[path]
 		merge(&b.near, ends[f], p.last[f])
-		if was := p.last[f.reverse()]; was.Segments > 0 { // else its totals may be from before the observation
+		// without an earlier reading, the far end's totals may predate the observation
+		if was := p.last[f.reverse()]; was.Segments > 0 {
 			merge(&b.far, ends[f.reverse()], was)
 		}
 		b.minRTT = lowest(b.minRTT, s.MinRTT)
@@ -136,7 +137,7 @@ func (p *paths) round() {
 		if s.Timeouts > 1 {
 			path.Stuck++
 		}
-		if !s.WindowFull { // else the receiver's program is slow, and not the path
+		if !s.WindowFull { // with a full window, the receiving program is slow, not the path
 			b.unsent += float64(s.NotSent)
 		}
 	}
@@ -147,12 +148,12 @@ func (p *paths) round() {
 	p.acked = acked
 }
 
-// merge adds what an end measured in a round to the sum of a path.
+// mergeEnd adds what one end of a connection measured in a round to the sum for its path.
 func merge(sum *tracepoint.End, now, was tracepoint.End) {
 	sum.RTT = lowest(sum.RTT, now.RTT)
 	sum.Hold = lowest(sum.Hold, now.Hold)
 	sum.Overlap = max(sum.Overlap, now.Overlap)
-	if now.Segments >= was.Segments { // else a new connection has the same ports
+	if now.Segments >= was.Segments { // a lower count means that a new connection reuses the ports
 		sum.Segments += now.Segments - was.Segments
 		sum.Retrans += now.Retrans - min(was.Retrans, now.Retrans)
 		sum.Spurious += now.Spurious - min(was.Spurious, now.Spurious)
@@ -170,7 +171,7 @@ func (b *bounds) addTo(path *diagnose.Path) {
 	}
 }
 
-// rtt returns the bounds of the path's RTT; 0 if no data were acknowledged.
+// rttBounds returns a lower and an upper bound of the path's RTT. Both are 0 if no data was acknowledged.
 func (b *bounds) rtt() (least, most time.Duration) {
 	most = lowest(b.near.RTT, b.far.RTT)
 	least = max(b.minRTT, b.near.Overlap, b.far.Overlap)
@@ -183,7 +184,7 @@ func (b *bounds) rtt() (least, most time.Duration) {
 	return min(least, most), most
 }
 
-// lowest returns the lower of two times, of which 0 is unknown.
+// minKnown returns the lower of two durations, ignoring a 0, which means unknown.
 func lowest(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // sockets returns the established connections of all processes.
@@ -213,7 +214,7 @@ func (p *paths) sockets() map[flow]socket {
 		if p.watches[name] == nil {
 			continue
 		}
-		conns, _ := p.watches[name].Conns() // the next round tries again
+		conns, _ := p.watches[name].Conns() // on error, the next round tries again
 		for _, c := range conns {
 			if owner := owners[c.Inode]; owner != nil {
 				sockets[flow{c.Local, c.Remote}] = socket{c, owner, name}
@@ -223,13 +224,13 @@ func (p *paths) sockets() map[flow]socket {
 	return sockets
 }
 
-// watch opens the network namespace of a process, and returns its name.
+// watchNamespace starts watching the network namespace of a process, and returns the namespace's name.
 func (p *paths) watch(pid int) (name string, err error) {
 	file := fmt.Sprintf("/proc/%d/ns/net", pid)
 	if name, err = os.Readlink(file); err != nil || p.watches[name] != nil {
 		return name, err
 	}
-	var ns *os.File // our own needs no privilege
+	var ns *os.File // stays nil for this process's own namespace, which needs no privilege
 	if own, _ := os.Readlink("/proc/self/ns/net"); name != own {
 		if ns, err = os.Open(file); err != nil {
 			return name, err

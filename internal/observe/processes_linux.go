@@ -17,14 +17,14 @@ import (
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
 
-	cgroup *cgroup.Found // nil for a process
-	others []int         // processes that belong to another Process, and our own
+	cgroup *cgroup.Found // nil unless the Process is a cgroup
+	others []int         // PIDs to exclude: the roots of other Processes, and brownout's own
 
 	mu      sync.Mutex
-	members []int // as last listed
+	members []int // PIDs at the last listing
 }
 
-// FindProcesses resolves pids and names of cgroups. A thread's id stands for its process.
+// FindProcesses returns a Process for each PID and each cgroup name. A thread ID selects the thread's process.
 func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 	add := func(p *Process) {
 		if !slices.ContainsFunc(all, func(other *Process) bool { return other.Name == p.Name }) {
@@ -42,7 +42,7 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 		case st.TGID == os.Getpid():
 			return nil, fmt.Errorf("--pid %d is this command: give the pid of a server", pid)
 		}
-		leader, _ := proc.ReadStat(st.TGID) // if it has just exited, the observation reports that
+		leader, _ := proc.ReadStat(st.TGID) // if the process has just exited, the inspection reports that
 		roots = append(roots, st.TGID)
 		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", members: []int{st.TGID}})
 	}
@@ -80,7 +80,7 @@ func findCgroup(name string, others []int) (*Process, error) {
 	return p, err
 }
 
-// disjoint returns an error if a process would count twice.
+// checkDisjoint returns an error if a PID belongs to more than one Process.
 func disjoint(all []*Process) error {
 	owners := map[int]*Process{}
 	for _, p := range all {
@@ -117,7 +117,7 @@ func (p *Process) pids() (pids []int, err error) {
 		seen[pid] = true
 		pids = append(pids, pid)
 		if p.cgroup == nil {
-			children, _ := proc.Children(pid) // none if it has just exited
+			children, _ := proc.Children(pid) // empty if the process has just exited
 			next = append(next, children...)
 		}
 	}
@@ -125,7 +125,7 @@ func (p *Process) pids() (pids []int, err error) {
 	return pids, nil
 }
 
-// listed returns the latest result of [Process.pids].
+// cachedPids returns the latest result of [Process.pids].
 func (p *Process) listed() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()

@@ -10,18 +10,20 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-// A call belongs to a request if it was sent this soon after it. The ages of two sockets can differ by a tick.
+// An outgoing call belongs to a request if it was sent at most maxCallDelay after the request arrived. The ages of two
+// sockets can differ by one kernel tick.
 const (
 	callWithin  = 250 * time.Millisecond
 	longestTick = 10 * time.Millisecond
 )
 
-// unanswered returns the requests of each process that have had no reply for some time, from the state of its sockets.
+// unanswered returns each process's requests that have had no reply for at least age, judging from the state of its
+// sockets.
 func (p *paths) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered {
 	sockets := p.sockets()
 	listening := map[string][]netip.AddrPort{}
 	for name, w := range p.watches {
-		listening[name], _ = w.Listening() // without them, no connection counts as accepted
+		listening[name], _ = w.Listening() // on error, no connection in the namespace counts as accepted
 	}
 	requests := map[*Process][]tcpdiag.Conn{}
 	calls := map[*Process][]tcpdiag.Conn{}
@@ -43,8 +45,9 @@ func (p *paths) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered
 	return all
 }
 
-// owesReply reports whether an accepted connection received data last. Within one tick the order is unknown: then each
-// segment but one must have had its reply, and no later ACK may show that the client received something.
+// owesReply reports whether the last data on an accepted connection was incoming. If data was sent and received in the
+// same kernel tick, the order is unknown. A reply is then owed only if every segment but one has had a reply, and no
+// later ACK shows that the client received something.
 func owesReply(c tcpdiag.Conn) bool {
 	switch {
 	case c.SegmentsIn == 0 || c.SendQueue > 0:
@@ -65,7 +68,7 @@ func awaitsReply(c tcpdiag.Conn) bool {
 	return c.SegmentsIn == 0 || c.LastSent < c.LastReceived || c.LastSent == c.LastReceived && c.Segments > c.SegmentsIn
 }
 
-// withCalls pairs requests with calls of the same age, the oldest first.
+// pairWithCalls pairs requests with outgoing calls of about the same age, and returns the requests, the oldest first.
 func withCalls(requests, calls []tcpdiag.Conn) (all []diagnose.Unanswered) {
 	slices.SortFunc(requests, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastReceived, a.LastReceived) })
 	slices.SortFunc(calls, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastSent, a.LastSent) })

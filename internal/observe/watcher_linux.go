@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	sampleEvery = 200 * time.Millisecond // half the rate of a run, since a watcher is always on
-	// A watcher also diagnoses periodically, so that a slowdown is noticed before it becomes the baseline.
+	sampleEvery = 200 * time.Millisecond // half the sampling rate of a run, since a watcher is always on
+	// diagnoseInterval is the time between a watcher's automatic diagnoses, which notice a slowdown before it becomes
+	// the baseline.
 	diagnoseEvery = 2 * time.Second
 )
 
@@ -29,7 +30,7 @@ type Watcher struct {
 	Subjects []Subject
 	Clock    clock.Clock
 	OwnCPU   func() time.Duration // CPU time used by the subjects and the observer; the rest is host noise
-	Leader   func() string        // returns the subject that leads, "" for none; may be nil
+	Leader   func() string        // returns the name of the leader, or "" if there is none; may be nil
 	// Clients records client operations until ctx ends. If it is nil, client impact is unknown.
 	Clients func(ctx context.Context, record func(history.Op)) error
 
@@ -48,7 +49,7 @@ type Watcher struct {
 func (w *Watcher) Run(ctx context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
 	tracer, lacks := requests.Open()
-	if lacks == nil { // else the meters remain
+	if lacks == nil { // without request tracing, the other measurements still work
 		defer tracer.Close()
 		g.Go(func() error { return Requests(ctx, w.Clock, w.Subjects, tracer, collect(w, &w.requests)) })
 	}
