@@ -4,7 +4,7 @@ package telemetry
 
 import "golang.org/x/sys/unix"
 
-// Calls that newer architectures do not have.
+// Legacy system calls that newer architectures, such as arm64, do not have.
 var (
 	oldFileCalls = []int{
 		unix.SYS_OPEN, unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR, unix.SYS_LINK, unix.SYS_SYMLINK,

@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// calls are the system calls that threads wait in, by what for.
+// calls maps the number of a system call to the metric that counts the threads waiting in it.
 var calls = table(map[string][]int{
 	run.ThreadsInFsync: {unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNC_FILE_RANGE, unix.SYS_SYNCFS, unix.SYS_SYNC, unix.SYS_MSYNC},
 	run.ThreadsInFile: slices.Concat(oldFileCalls, []int{

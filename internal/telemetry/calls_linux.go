@@ -5,16 +5,17 @@ import (
 	"sync"
 )
 
-// onDescriptor marks calls that files and sockets have in common.
+// dependsOnFD marks system calls, such as read, whose metric depends on whether the descriptor is a file or a socket.
 const onDescriptor = "?"
 
-// callsAreTold says whether the kernel tells in what call a thread waits, and we know the calls.
+// canReadThreadSyscalls reports whether the kernel exposes the system call that a thread waits in, and the call numbers
+// of this architecture are known.
 var callsAreTold = sync.OnceValue(func() bool {
 	_, err := os.ReadFile("/proc/self/syscall")
 	return err == nil && len(calls) > 0
 })
 
-// table makes one table of lists of calls.
+// indexBySyscall inverts lists of system call numbers by metric into a map from number to metric.
 func table(lists map[string][]int) map[int]string {
 	all := map[int]string{}
 	for what, nrs := range lists {

@@ -28,7 +28,7 @@ const (
 	costFor   = 10 * time.Second
 )
 
-// calm is a run in which nothing goes wrong.
+// faultFreeScenario is the format string of a scenario without faults.
 const calm = `
 version: 1
 name: calm
@@ -42,10 +42,13 @@ workload:
 timeline: {warmup: 2s, baseline: %v}
 `
 
-// BenchmarkWatchingARun is what it costs to watch the nodes while a run goes on, in per
-// cent of a core for each node: the CPU time of brownout's supervisor, and what the node's
-// program spends on answering it and on watching itself, by a profile of the leader; and the time
-// in the supervisor's BPF programs, for whichever process they ran.
+// BenchmarkWatchingARun measures the cost of observing the nodes during a run, in percent of a core per node. The cost
+// has three parts:
+//   - the CPU time of brownout's supervisor
+//   - the time that a node spends answering the supervisor and watching itself, from a profile of the leader
+//   - the time in the supervisor's BPF programs, whichever process they ran for
+//
+// Run it with:
 //
 //	go test ./internal/telemetry -run '^$' -bench WatchingARun -count 3
 func BenchmarkWatchingARun(b *testing.B) {
@@ -78,7 +81,7 @@ func BenchmarkWatchingARun(b *testing.B) {
 		inBPF += bpfTime(supervisor.Process.Pid)
 		answering, watching := spent(b, dir, `kvserver\.\(\*server\)\.answer`), spent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
 		if err := <-ended; err != nil {
-			b.Logf("the run: %v", err) // a busy host may fail it, and then the numbers are high, too
+			b.Logf("the run: %v", err) // a busy host can fail the run, and also inflates the measurements
 		}
 		if err := os.RemoveAll(out); err != nil {
 			b.Fatal(err)
@@ -109,7 +112,7 @@ func measureBPF(b *testing.B) {
 func bpfTime(pid int) (sum time.Duration) {
 	files, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fdinfo/*", pid))
 	for _, file := range files {
-		text, _ := os.ReadFile(file) // it may have been closed
+		text, _ := os.ReadFile(file) // the descriptor may have been closed
 		_, rest, _ := strings.Cut(string(text), "run_time_ns:")
 		var ns time.Duration
 		if _, err := fmt.Sscan(rest, &ns); err == nil &&
@@ -129,7 +132,7 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 		if slices.Contains(strings.Split(string(words), "\x00"), "kvserver") {
 			node = queue[0]
 		}
-		children, _ := proc.Children(queue[0]) // it may have ended
+		children, _ := proc.Children(queue[0]) // the process may have exited
 		queue = append(queue, children...)
 	}
 	client := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
@@ -149,7 +152,7 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 	}
 }
 
-// spent is how much of a core the profiled node spent in a function and what it called.
+// profiledCPUPercent returns the percentage of a core that the profiled node spent in a function and its callees.
 func spent(b *testing.B, dir, function string) float64 {
 	b.Helper()
 	text, err := exec.CommandContext(b.Context(), "go", "tool", "pprof", "-top", "-cum", "-unit=ms", "-nodefraction=0", "-focus="+function, filepath.Join(dir, "cpu.pprof")).Output()
@@ -157,7 +160,7 @@ func spent(b *testing.B, dir, function string) float64 {
 		b.Fatal(err)
 	}
 	for line := range strings.Lines(string(text)) {
-		// "Showing nodes accounting for 120ms, 5.1% of 2350ms total"
+		// Parse a line such as "Showing nodes accounting for 120ms, 5.1% of 2350ms total".
 		if rest, ok := strings.CutPrefix(line, "Showing nodes accounting for "); ok {
 			number, _, _ := strings.Cut(rest, ",")
 			ms, err := strconv.ParseFloat(strings.TrimSuffix(number, "ms"), 64)
@@ -167,5 +170,5 @@ func spent(b *testing.B, dir, function string) float64 {
 			return ms / float64(costFor.Milliseconds()) * 100
 		}
 	}
-	return 0 // nothing was seen there
+	return 0 // the profile has no samples in the function
 }

@@ -24,7 +24,8 @@ func cpuList(t *testing.T, list string) []int {
 	return cpus
 }
 
-// oneSecond returns two readings a second apart. load maps lists of CPUs to how busy they were, in percent.
+// readingsOneSecondApart returns two host readings. load maps lists of CPUs to how busy they were in between, in
+// percent.
 func oneSecond(t *testing.T, allowed string, load map[string]int) (first, last reading) {
 	t.Helper()
 	read := func(second int) reading {
@@ -57,7 +58,7 @@ func TestUseOfTheTestbedsCPUs(t *testing.T) {
 		allowed, pinned string
 		load            map[string]int
 		testbed, nodes  time.Duration
-		quota           time.Duration // that throttled, per second
+		quota           time.Duration // CPU time per second of an outer quota that throttled; 0 for none
 		all             run.CPUUse
 		confined        *run.CPUUse
 	}{

@@ -15,7 +15,8 @@ type encoder struct {
 	values []float64
 }
 
-// sorted returns the names of s in order, and their values. Most samples have the names of the previous one.
+// sorted returns the metric names of s in order, and their values. It reuses the previous sample's order if the names
+// are the same, as they usually are.
 func (e *encoder) sorted(s run.Sample) ([]string, []float64) {
 	key := [2]string{s.Node, s.Source}
 	names := e.names[key]
@@ -38,7 +39,7 @@ func (e *encoder) sorted(s run.Sample) ([]string, []float64) {
 	}
 }
 
-// append appends a sample whose values are finite.
+// append appends the JSON encoding of s to b. The values of s must be finite.
 func (e *encoder) append(b []byte, s run.Sample) []byte {
 	b = append(b, `{"t_ns":`...)
 	b = strconv.AppendInt(b, s.T, 10)
@@ -62,7 +63,7 @@ func (e *encoder) append(b []byte, s run.Sample) []byte {
 }
 
 func appendNumber(b []byte, x float64) []byte {
-	const whole = 1 << 53 // below it, every whole number is a float64
+	const whole = 1 << 53 // a float64 can represent every integer below this
 	if n := int64(x); x > -whole && x < whole && float64(n) == x && (n != 0 || 1/x > 0) {
 		return strconv.AppendInt(b, n, 10)
 	}
@@ -73,7 +74,7 @@ func appendNumber(b []byte, x float64) []byte {
 	return append(b, text...)
 }
 
-// appendString leaves names that need escapes to [json.Marshal].
+// appendString appends s as a JSON string. It uses [json.Marshal] only if s needs escapes.
 func appendString(b []byte, s string) []byte {
 	for _, c := range []byte(s) {
 		if c < ' ' || c > '~' || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {

@@ -8,8 +8,8 @@ import (
 )
 
 const (
-	mostWaiting = 1024                   // samples that f has not taken yet: some seconds of three nodes
-	lastWithin  = 100 * time.Millisecond // for f to take the last of them
+	mostWaiting = 1024                   // samples queued for the callback: a few seconds' worth for three nodes
+	lastWithin  = 100 * time.Millisecond // how long the callback may take to drain the queue at the end
 )
 
 // Follow returns a function that passes samples to f without blocking. f runs in its own goroutine, one sample at a

@@ -11,8 +11,8 @@ import (
 func TestASlowFollowerHoldsNothingUp(t *testing.T) {
 	for _, tt := range []struct {
 		name        string
-		slow        time.Duration // for each sample
-		least, most int           // that it gets of 2000
+		slow        time.Duration // time that the callback takes for each sample
+		least, most int           // bounds on how many of the 2000 samples the callback receives
 		ends        time.Duration
 	}{
 		{"quick", 0, 2000, 2000, 0},
@@ -49,7 +49,7 @@ func TestASlowFollowerHoldsNothingUp(t *testing.T) {
 						t.Fatalf("sample %d came after %d", got[i], got[i-1])
 					}
 				}
-				time.Sleep(2 * time.Hour) // a call that goes on ends, and no other begins
+				time.Sleep(2 * time.Hour) // lets a call in progress finish; no new call may begin
 				if len(got) > n {
 					t.Errorf("%d more calls after the end", len(got)-n)
 				}

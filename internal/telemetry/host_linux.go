@@ -30,13 +30,14 @@ type Host struct {
 	last   reading
 }
 
+// A hostReading is a snapshot of the host's cumulative CPU counters.
 type reading struct {
 	quotas   []throttling
 	stat     proc.Host
 	allowed  []int // the CPUs that this process could use at its start
 	own      time.Duration
 	testbed  time.Duration
-	pressure time.Duration // some task waited for a CPU
+	pressure time.Duration // total time in which some task waited for a CPU (PSI)
 	at       time.Time
 }
 
@@ -63,7 +64,8 @@ func (h *Host) read() (reading, proc.Host, error) {
 	if h.own != nil {
 		r.own = h.own()
 	}
-	if p, err := proc.ReadPressure("/proc/pressure/cpu"); err == nil { // else a kernel without PSI: no pressure is known
+	// fails on a kernel without PSI, where the pressure stays 0
+	if p, err := proc.ReadPressure("/proc/pressure/cpu"); err == nil {
 		r.pressure = p.Some.Total
 	}
 	return r, st, nil
@@ -114,8 +116,8 @@ func (h *Host) Noise() (run.Noise, error) {
 	return r.since(h.first), nil
 }
 
-// since compares two readings. Host times are in ticks of 10 ms, so that the
-// share is rough below a second.
+// noiseSince returns the host's noise between two readings. The kernel counts CPU time in ticks of 10 ms, so the shares
+// are imprecise for intervals under a second.
 func (r reading) since(first reading) run.Noise {
 	d := r.usableSince(first)
 	var n run.Noise
@@ -131,8 +133,8 @@ func (r reading) since(first reading) run.Noise {
 	return n
 }
 
-// usableSince returns the time of the allowed CPUs. Under taskset or a cpuset, other idle CPUs are of no use to the
-// nodes, and busy ones do not disturb them.
+// allowedCPUTimeSince returns the CPU times of the allowed CPUs between two readings. Under taskset or a cpuset, other
+// idle CPUs are of no use to the nodes, and busy ones do not disturb them.
 func (r reading) usableSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
 
 // useSince breaks down the time of some CPUs between two readings, provided that the testbed ran only on those. It
@@ -172,12 +174,12 @@ func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
 
 func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(part)/float64(whole))) }
 
-// partEvery is how long the parts of a phase are: the kernel counts CPU time in
-// ticks of 10 ms, so that shorter ones would be rough.
+// minPartInterval is the shortest interval that [Host.Parts] samples at. The kernel counts CPU time in ticks of 10 ms,
+// so shorter intervals would be imprecise.
 const partEvery = 500 * time.Millisecond
 
-// Parts returns the activity of other programs per short interval until ctx ends. Intervals grow with the total length,
-// so that there are at most a few hundred.
+// Parts measures the activity of other programs in short intervals until ctx ends. The intervals grow with total, the
+// expected duration, so that there are at most a few hundred.
 func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (parts []run.HostPart, err error) {
 	tick := beat.New(max(partEvery, all/500), 0)
 	defer tick.Stop()

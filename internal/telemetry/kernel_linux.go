@@ -5,7 +5,7 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-// kernelNames are the metrics of [run.KernelSource].
+// kernelMetricNames maps each tracepoint counter to its metric in [run.KernelSource].
 var kernelNames = map[tracepoint.Counter]string{
 	tracepoint.Runs: run.KernelRuns, tracepoint.Runnable: run.KernelRunnable, tracepoint.Throttled: run.KernelThrottled,
 	tracepoint.BehindOwn: run.KernelBehindOwn, tracepoint.BehindGroups: run.KernelBehindNodes,
@@ -18,12 +18,12 @@ var kernelNames = map[tracepoint.Counter]string{
 	tracepoint.Disks: run.KernelDiskSleeps, tracepoint.Fault: run.KernelFault, tracepoint.Reclaim: run.KernelReclaim,
 }
 
-// A Traced is a node's group in the kernel's tracepoints. The zero value has no metrics.
+// A Traced identifies a node's group of processes in the tracepoint counters. The zero value has no metrics.
 type Traced struct {
 	Threads *tracepoint.Threads
 	Group   int
 
-	added map[int]bool // by pid
+	added map[int]bool // PIDs that are already in the group
 }
 
 // add puts the node's new processes into the group.

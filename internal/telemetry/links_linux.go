@@ -15,40 +15,40 @@ import (
 
 const (
 	linkMagic  = 0xb0b0_0002
-	linkSize   = 20      // bytes: magic, sender, receiver, time
-	linkBuffer = 1 << 16 // of a receiver
-	linkBudget = 100     // packets in a round: a thousand a second, about 1 % of a CPU
+	linkSize   = 20      // probe size in bytes: magic, sender, receiver, send time
+	linkBuffer = 1 << 16 // size in bytes of each socket's receive buffer
+	linkBudget = 100     // a thousand probes a second, which costs about 1 % of a CPU
 )
 
-// A Box is an endpoint of link probes.
+// A Box is an endpoint of link probes: an address in a network namespace.
 type Box struct {
 	Name  string
 	NetNS *os.File
 	Addr  netip.Addr // IPv4
 }
 
-// Links measures one-way delay between all endpoints, ten times a second, or in turn if there are more links than
-// the budget allows. A probe carries its send time and the receiving kernel timestamps it, so neither the nodes'
-// programs nor a late reader affect the result.
+// Links measures the one-way delay between all endpoints ten times a second. If there are more links than
+// maxProbesPerRound, it probes them in rotation. A probe carries its send time and the receiving kernel timestamps it,
+// so neither the nodes' programs nor a late reader affect the result.
 type Links struct {
 	boxes   []Box
 	sockets []*stamp.Socket
-	links   []link  // from each box to every other, sender by sender
-	next    int     // to be sent on, if not all are in one round
-	last    []*link // sent on in the latest round
+	links   []link  // links from each endpoint to every other, grouped by sender
+	next    int     // index of the next link to probe
+	last    []*link // links probed in the latest round
 }
 
-// A link is one direction between two boxes.
+// A link is one direction between two endpoints.
 type link struct {
 	from, to      int
 	sent, arrived float64
-	names         *linkNames    // of to
-	took          time.Duration // of the latest packet
-	fresh         bool          // it came since the last sample
-	probed        bool          // in the previous round
+	names         *linkNames    // metric names for the destination
+	took          time.Duration // one-way delay of the latest probe that arrived
+	fresh         bool          // a probe has arrived since the last sample
+	probed        bool          // a probe was sent in the previous round
 }
 
-// linkNames are the names of the metrics of the links to one box.
+// linkNames holds the metric names for the links to one endpoint.
 type linkNames struct{ sent, arrived, took string }
 
 // OpenLinks opens a socket at each endpoint.
@@ -97,6 +97,7 @@ func (l *Links) Sources() []Source {
 	return all
 }
 
+// exchangeProbes receives the probes that have arrived, and sends the next round of probes.
 func (l *Links) round() {
 	for i := range l.links {
 		l.links[i].fresh, l.links[i].probed = false, len(l.links) <= linkBudget
@@ -118,11 +119,11 @@ func (l *Links) round() {
 		binary.BigEndian.PutUint32(b[4:], uint32(k.from))
 		binary.BigEndian.PutUint32(b[8:], uint32(k.to))
 		binary.BigEndian.PutUint64(b[12:], uint64(time.Now().UnixNano()))
-		l.sockets[k.from].Send(l.sockets[k.to].Addr(), [][]byte{b}) // one that cannot be sent does not arrive
+		l.sockets[k.from].Send(l.sockets[k.to].Addr(), [][]byte{b}) // a probe that cannot be sent counts as lost
 	}
 }
 
-// take notes a packet that came to a box. What is not ours is nobody's.
+// recordArrival records a packet that arrived at an endpoint. It ignores packets that are not valid probes.
 func (l *Links) take(to int, b []byte, at time.Duration) {
 	if len(b) != linkSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic || binary.BigEndian.Uint32(b[8:]) != uint32(to) {
 		return
@@ -141,8 +142,8 @@ func (l *Links) take(to int, b []byte, at time.Duration) {
 	k.fresh = true
 }
 
-// numbers returns the metrics of a box's links that have news, or nil. The probe budget thus also bounds the size of a
-// round's samples.
+// metrics returns the metrics of an endpoint's links on which a probe was just sent or received, or nil if there are
+// none. maxProbesPerRound thus also bounds the size of a round's samples.
 func (l *Links) numbers(from int) (v map[string]float64) {
 	others := len(l.boxes) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {

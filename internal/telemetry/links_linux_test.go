@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run/runtest"
 )
 
-// boxesHere are boxes in this very namespace, on addresses of the loopback device.
+// loopbackEndpoints returns endpoints with loopback addresses in the test's own network namespace.
 func boxesHere(t *testing.T, names ...string) []Box {
 	t.Helper()
 	needs.Host(t, needs.Root)
@@ -40,7 +40,7 @@ func openLinks(t *testing.T, boxes []Box) *Links {
 
 func TestPacketsBetweenAllBoxes(t *testing.T) {
 	l := openLinks(t, boxesHere(t, "n1", "client", "cache"))
-	l.round() // loopback delivers before the call returns
+	l.round() // on loopback, probes are delivered before the send returns
 	l.round()
 	all := map[string]float64{}
 	for i, b := range l.boxes {
@@ -67,7 +67,7 @@ func TestPacketsBetweenAllBoxes(t *testing.T) {
 func TestALinkThatCarriesNothingHasNoTime(t *testing.T) {
 	l := openLinks(t, boxesHere(t, "n1", "n2"))
 	l.round()
-	l.sockets[1].Receive(func([]byte, time.Duration) {}) // as lost
+	l.sockets[1].Receive(func([]byte, time.Duration) {}) // discard the probe, as if it were lost
 	l.round()
 	v := l.numbers(0)
 	if _, ok := v["to_n2_ns"]; ok || v["to_n2_sent"] != 2 || v["to_n2_arrived"] != 0 {
@@ -81,7 +81,7 @@ func TestManyLinksShareABudget(t *testing.T) {
 		names[i] = "n" + string(rune('1'+i%9))
 	}
 	l := openLinks(t, boxesHere(t, names...))
-	const rounds = 13 // of 100 packets: each of the 650 links twice
+	const rounds = 13 // 13 rounds of 100 probes cover each of the 650 links twice
 	for range rounds {
 		l.round()
 	}

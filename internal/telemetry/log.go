@@ -21,8 +21,8 @@ type Log struct {
 
 	mu      sync.Mutex
 	f       *os.File
-	buf     []byte // whole lines
-	size    int64  // of the file
+	buf     []byte // complete lines that are not written yet
+	size    int64  // bytes of complete lines in the file
 	flushed time.Time
 	full    bool
 	samples encoder
@@ -33,7 +33,7 @@ const (
 	flushBytes = 256 << 10
 )
 
-// Create makes the file.
+// Create creates or truncates the file at path and returns a Log that writes to it.
 func Create(path string) (*Log, error) {
 	f, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o644)
 	if err != nil {
@@ -61,7 +61,7 @@ func (l *Log) writeJSON(s any) error {
 	defer l.mu.Unlock()
 	buf := bytes.NewBuffer(l.buf)
 	lines := json.NewEncoder(buf)
-	lines.SetEscapeHTML(false) // names have < and >
+	lines.SetEscapeHTML(false) // keep the < and > in names readable
 	if err := lines.Encode(s); err != nil {
 		return err
 	}

@@ -33,25 +33,25 @@ type Node struct {
 	Device func(admin map[string]float64) map[string]float64
 	Traced Traced             // tracepoint counters of the processes
 	Extra  map[string]Numbers // further sources, by name
-	Tick   time.Duration      // of the [Sampler]; default [Every]
+	Tick   time.Duration      // sampling interval of the [Sampler]; default [Every]
 }
 
 // DiskNumbers returns a function that lists slowfs' own metrics, and the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
-// skip returns the ticks to skip for an interval.
+// ticksToSkip returns the [Source.Skip] that samples a source at the given interval.
 func (n Node) skip(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
 
-// nines is 1 for up to nine peers, 2 for up to 18, and so on.
+// clusterSizeFactor returns 1 for up to nine nodes, 2 for up to 18, and so on. It scales the sampling intervals.
 func (n Node) nines() int {
 	return max((len(slices.Compact(slices.Sorted(maps.Values(n.Peers))))+8)/9, 1)
 }
 
 // Sampling intervals. The diagnosis reads counters over windows of half a second.
 const (
-	countersEvery = 200 * time.Millisecond // twice that with more than nine nodes
+	countersEvery = 200 * time.Millisecond // doubled for more than nine nodes
 	tcpEvery      = 500 * time.Millisecond
-	diskEvery     = 5 // samples of the device for one of slowfs' own metrics
+	diskEvery     = 5 // slowfs' own metrics are included in one of this many device samples
 )
 
 // NodeSources returns the sources of a node, and a function that closes their files.
@@ -78,10 +78,10 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			return v, err
 		})
 	}
-	if n.Pids != nil { // read after the group, by the same goroutine
+	if n.Pids != nil { // this source is read after the cgroup's by the same goroutine, so frozen is current
 		p := newProcesses(files, n.Pids, func() bool { return frozen })
 		p.traced = n.Traced
-		if n.Traced.Threads != nil { // the tracepoints measure what thread states estimate
+		if n.Traced.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
 			p.ticks = counters + 1
 		} else {
 			p.skip = counters
@@ -98,7 +98,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		skip := n.skip(tcpEvery * time.Duration(n.nines()))
 		add(run.TCPSource, false, skip, tcpReader(n, s))
 	}
-	var fsyncs fsyncHistogram // of slowfs, or else of the target
+	var fsyncs fsyncHistogram // fed by slowfs, or without slowfs by the target's own metrics
 	if n.Admin != nil {
 		var device map[string]float64
 		add(run.RuntimeSource, true, counters, func(ctx context.Context) (v map[string]float64, err error) {
@@ -149,7 +149,8 @@ type fsyncHistogram struct {
 	total  float64
 }
 
-// since takes the cumulative buckets in from, and sets those of device to the counts since the previous reading.
+// setDeltas reads the cumulative fsync buckets in from, and sets the same buckets in device to the counts since the
+// previous reading.
 func (h *fsyncHistogram) since(from, device map[string]float64) {
 	if device == nil {
 		return
@@ -162,7 +163,7 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 		}
 	}
 	for name, n := range now.counts {
-		if now.total >= h.total { // else the counts have restarted
+		if now.total >= h.total { // a lower total means that the counters were reset
 			n -= h.counts[name]
 		}
 		device[name] = n
@@ -173,7 +174,8 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 	*h = now
 }
 
-// groupNumbers leaves out what the host does not count, so that absence is not taken for zero.
+// cgroupMetrics converts cgroup statistics to metrics. It omits those that the host does not provide, so that a missing
+// value is not mistaken for zero.
 func groupNumbers(st cgroup.Stat) map[string]float64 {
 	v := make(map[string]float64, 20)
 	if st.Has.CPU {

@@ -114,10 +114,10 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 		t.Fatal(err)
 	}
 	h.Probe = StartProbe(t.Context(), t.TempDir())
-	h.quotas = make([]cgroup.OuterQuota, 1) // few hosts have one
+	h.quotas = make([]cgroup.OuterQuota, 1) // few hosts have an outer quota, so fake one
 	h.first.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
-	for v[run.HostTimerLate] == 0 { // until a timer has woken it
+	for v[run.HostTimerLate] == 0 { // wait until the probe's timer has fired
 		time.Sleep(2 * timerEvery)
 		sample, err := h.Source().Read(t.Context())
 		if err != nil {
@@ -125,7 +125,7 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 		}
 		maps.Copy(v, sample)
 	}
-	if len(stalled()) == 0 { // a kernel without PSI
+	if len(stalled()) == 0 { // the kernel has no PSI, so fake its metrics
 		pressure(v, run.IOSome, run.IOFull, proc.Pressure{})
 		pressure(v, run.MemorySome, run.MemoryFull, proc.Pressure{})
 	}
@@ -153,7 +153,7 @@ func (fakeGroup) FrozenTime(*proc.Reader) (time.Duration, bool) { return 0, true
 
 func thisProcess() ([]int, error) { return []int{os.Getpid()}, nil }
 
-// thisNode is this very process as a node, with a connection to itself.
+// selfAsNode returns a Node for the test process, which has a TCP connection to itself.
 func thisNode(t testing.TB, name string) Node {
 	t.Helper()
 	ns, err := os.Open("/proc/self/ns/net")
@@ -250,8 +250,8 @@ func TestNoiseCountsOwnTimeAsOwn(t *testing.T) {
 	}
 }
 
-// BenchmarkSampling is the cost of sampling three nodes as a share of one core:
-// the time of one round of all sources, which comes ten times a second.
+// BenchmarkSampling measures the cost of sampling three nodes as a share of one core. It times one round of all
+// sources, which runs ten times a second.
 func BenchmarkSampling(b *testing.B) {
 	needs.Host(b, needs.Root)
 	var sources []Source
@@ -295,10 +295,10 @@ func TestFsyncBucketsCountSinceThePreviousSample(t *testing.T) {
 	fast, slow := run.FsyncBucketName(0, 1000), run.FsyncBucketName(1000, 2000)
 	var h fsyncHistogram
 	for i, tt := range []struct{ total, want map[string]float64 }{
-		{map[string]float64{fast: 5}, map[string]float64{}}, // from before the run
+		{map[string]float64{fast: 5}, map[string]float64{}}, // the first counts are from before the run
 		{map[string]float64{fast: 5, slow: 2}, map[string]float64{slow: 2}},
 		{map[string]float64{fast: 8, slow: 2}, map[string]float64{fast: 3}},
-		{map[string]float64{slow: 4}, map[string]float64{slow: 4}}, // after a restart
+		{map[string]float64{slow: 4}, map[string]float64{slow: 4}}, // the counters were reset by a restart
 	} {
 		got := map[string]float64{}
 		if h.since(tt.total, got); !maps.Equal(got, tt.want) {

@@ -12,11 +12,12 @@ import (
 
 // Now is the host's current load. Values that the kernel does not provide are nil.
 type Now struct {
-	CPUs           int      `json:"cpus"`
-	Load1          *float64 `json:"load1"`
-	ForeignCPU     float64  `json:"foreign_cpu"`  // share of all CPU time that other programs use, 0..1
-	Steal          float64  `json:"steal"`        // share of all CPU time that the hypervisor steals, 0..1
-	CPUPressure    *float64 `json:"cpu_pressure"` // shares of the time in which some task waited, 0..1
+	CPUs       int      `json:"cpus"`
+	Load1      *float64 `json:"load1"`
+	ForeignCPU float64  `json:"foreign_cpu"` // share of all CPU time that other programs use, 0..1
+	Steal      float64  `json:"steal"`       // share of all CPU time that the hypervisor steals, 0..1
+	// share of the time in which some task waited for a CPU, 0..1; likewise below
+	CPUPressure    *float64 `json:"cpu_pressure"`
 	IOPressure     *float64 `json:"io_pressure"`
 	MemoryPressure *float64 `json:"memory_pressure"`
 	FsyncP50       int64    `json:"fsync_p50_ns"`
@@ -93,8 +94,8 @@ func (n Now) String() string {
 	return strings.Join(append(words, fmt.Sprintf("fsync takes %v (p50)", time.Duration(n.FsyncP50).Round(time.Microsecond))), ", ")
 }
 
-// stalled is how long some task has waited for each resource so far, as far as
-// the kernel counts it.
+// pressureTotals returns the total time in which some task has waited for each resource (PSI). It omits resources that
+// the kernel does not report.
 func stalled() map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, what := range []string{"cpu", "io", "memory"} {

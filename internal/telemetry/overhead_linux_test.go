@@ -32,12 +32,12 @@ timeline: {warmup: 1s, baseline: 15s}`).overhead
 	}
 }
 
-// BenchmarkClusterSize measures the start and the idle overhead of 3, 9 and 25 nodes. Each growth is the cost for a
-// node at 25 nodes ÷ that at 9: 1 is linear, and 2.8 would be quadratic.
+// BenchmarkClusterSize measures the start time and the idle overhead of 3, 9 and 25 nodes. Each growth metric is the
+// cost per node at 25 nodes divided by that at 9: 1 is linear, and 2.8 would be quadratic.
 func BenchmarkClusterSize(b *testing.B) {
 	binary := build(b)
 	for range b.N {
-		var each [3][3]float64 // by size: start, CPU and bytes for each node
+		var each [3][3]float64 // start time, CPU and bytes per node, for each cluster size
 		for i, nodes := range []int{3, 9, 25} {
 			r := runScenario(b, binary, fmt.Sprintf(`
 target: {kind: kvserver, nodes: %d}
@@ -59,7 +59,7 @@ timeline: {warmup: 0s, baseline: 6s}`, nodes))
 	}
 }
 
-// build returns a brownout binary: $BROWNOUT, or else a new one.
+// brownoutBinary returns the path in $BROWNOUT, or else builds brownout and returns its path.
 func build(b *testing.B) string {
 	b.Helper()
 	needs.Host(b, needs.Root)
@@ -77,7 +77,7 @@ func build(b *testing.B) string {
 type measuredRun struct {
 	overhead  run.Overhead
 	start     time.Duration
-	telemetry float64 // bytes
+	telemetry float64 // size of the telemetry file in bytes
 }
 
 func runScenario(b *testing.B, binary, scenario string) (r measuredRun) {
@@ -87,7 +87,7 @@ func runScenario(b *testing.B, binary, scenario string) (r measuredRun) {
 	if err := os.WriteFile(file, []byte("version: 1\nname: overhead"+scenario), 0o644); err != nil {
 		b.Fatal(err)
 	}
-	// A busy host may make the run inconclusive; its result has the overhead all the same.
+	// A busy host may make the run inconclusive, but its result still includes the overhead.
 	text, _ := exec.CommandContext(b.Context(), binary, "run", file, "--out", out).CombinedOutput()
 	var result run.Result
 	stored, _ := os.ReadFile(filepath.Join(out, run.ResultFile))

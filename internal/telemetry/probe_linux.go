@@ -9,19 +9,19 @@ import (
 	"brownout/internal/sys/beat"
 )
 
-// timerEvery is how often a timer wakes this process: when it has to look after the nodes anyway.
+// timerInterval is the period of the probe's timer. It equals stallPollInterval, so the timer causes no extra wake-ups.
 const timerEvery = lookEvery
 
 // A Probe detects host stalls that also affect the nodes: it runs a timer, and syncs a small file on the same device
 // and journal 20 times a second.
 type Probe struct {
 	syncs *syncs
-	err   error // why there are none
+	err   error // why the fsync probe could not start; syncs is nil then
 
 	timer *beat.Ticker
 }
 
-// StartProbe starts a probe that ends with ctx. Its file is in dir, and has no name.
+// StartProbe starts a probe that runs until ctx ends. It syncs an unlinked file in dir.
 func StartProbe(ctx context.Context, dir string) *Probe {
 	p := &Probe{timer: beat.New(timerEvery, 0)}
 	context.AfterFunc(ctx, p.timer.Stop)
@@ -53,7 +53,7 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 	return t.stalls(time.Since(t.from)), nil
 }
 
-// add adds the longest sync and the latest timer since it was last called.
+// addMetrics adds to v the longest fsync and the longest timer delay since the previous call.
 func (p *Probe) add(v map[string]float64) {
 	if late, ok := p.timer.Late(); ok {
 		v[run.HostTimerLate] = float64(late)

@@ -16,59 +16,59 @@ import (
 )
 
 const (
-	lookAtMost = 64 // threads of a node in one round; of more, each in its turn
-	listEvery  = 5  // ticks: listing the processes of a group costs as much as looking at them
-	idleAfter  = 10 // looks without a CPU
-	idleEvery  = 4  // ticks in which an idle thread is looked at once
-	spareAfter = 15 // looks without a CPU: three seconds, longer than the period of a background fsync
+	lookAtMost = 64 // a node with more threads has them polled in rotation
+	listEvery  = 5  // ticks between listings of the processes, which cost as much as polling them
+	idleAfter  = 10 // a thread is idle after this many polls without CPU time
+	idleEvery  = 4  // ticks between polls of an idle thread
+	spareAfter = 15 // polls without CPU time: three seconds, longer than the period of a background fsync
 	spareEvery = 10
 )
 
-// processes reads the counters and thread states of a node's processes, in one pass for all sources.
+// A processPoller reads the counters and thread states of a node's processes, in one pass for all sources.
 type processes struct {
 	list   func() ([]int, error)
-	frozen func() bool // whether they are; nil if nobody knows
+	frozen func() bool // reports whether the processes are frozen; nil if that is unknown
 
 	traced Traced
 
-	ticks int // of the sampler in one round
-	skip  int // rounds between two readings of the counters; thread states are read in each
-	due   int // rounds until the next
+	ticks int // sampler ticks in one polling round
+	skip  int // rounds to skip between readings of the counters; thread states are read in every round
+	due   int // rounds left until the counters are read again
 
-	stopped bool // all processes, at that reading
+	stopped bool // all processes were stopped or frozen when the counters were last read
 
 	pids    []int
 	round   int
 	listAt  int // round in which pids is listed again
 	threads []*thread
-	ended   bool // one of them has
-	next    int  // to be looked at
+	ended   bool // a thread has exited, so the threads must be listed again
+	next    int  // index in threads of the thread that was polled last
 	files   *proc.Reader
 
-	io, sched, census, kernel map[string]float64 // of the last round
-	total                     proc.SchedStat     // of all threads so far, those that ended included
-	busiest                   proc.SchedStat     // of the busiest thread of each round
+	io, sched, census, kernel map[string]float64 // metrics of the last round, one map for each source
+	total                     proc.SchedStat     // sum over all threads so far, including those that have exited
+	busiest                   proc.SchedStat     // sum over all rounds of each round's busiest thread
 	gc                        time.Duration      // CPU time of GC threads
 	hasGC                     bool
 }
 
-// A thread is one while it lives.
+// A thread holds the polling state of one live thread.
 type thread struct {
 	pid, tid           int
-	at                 string // its directory
-	schedstat, syscall string // files in it
+	at                 string // the thread's directory in /proc, with a trailing slash
+	schedstat, syscall string // paths of two files in procDir
 	last               proc.SchedStat
-	does               []string // what it did then, as the census counts it
-	idle               int      // looks since it last had a CPU
-	lookedAt           int      // round of the last look; 0 before the first
-	name               []byte   // nil until it is read
+	does               []string // thread-state metrics that the thread counted toward at the last poll
+	idle               int      // consecutive polls in which the thread had used no CPU time
+	lookedAt           int      // round of the last poll; 0 before the first
+	name               []byte   // the thread's comm; nil until it is read
 }
 
 func newProcesses(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processes {
 	return &processes{list: list, frozen: frozen, files: files, ticks: 1}
 }
 
-// source is one reading for several sources.
+// source returns a Source that emits the metrics of several sources from one poll.
 func (p *processes) source(node string) Source {
 	s := Source{Node: node, Name: run.IOSource, Read: func(context.Context) (map[string]float64, error) {
 		err := p.look()
@@ -84,10 +84,10 @@ func (p *processes) source(node string) Source {
 	return s
 }
 
-// rounds converts a number of ticks, rounding up.
+// ticksToRounds converts a number of sampler ticks to polling rounds, rounding up.
 func (p *processes) rounds(ticks int) int { return (ticks + p.ticks - 1) / p.ticks }
 
-// look takes one round.
+// poll performs one round. It always reads thread states, and reads the counters when they are due.
 func (p *processes) look() error {
 	p.round++
 	p.due--
@@ -102,7 +102,7 @@ func (p *processes) look() error {
 	return p.readCounters()
 }
 
-// readCounters takes a round that also reads the processes.
+// readCounters performs a round that reads the processes' counters as well as the thread states.
 func (p *processes) readCounters() (err error) {
 	if p.round >= p.listAt || len(p.pids) == 0 {
 		if p.pids, err = p.list(); err != nil {
@@ -173,7 +173,7 @@ func (p *processes) readCounters() (err error) {
 	return nil
 }
 
-// listThreads keeps what is known of threads that still are.
+// listThreads refreshes p.threads, keeping the state of the threads that still exist.
 func (p *processes) listThreads() error {
 	known := make(map[int]*thread, len(p.threads))
 	for _, t := range p.threads {
@@ -198,7 +198,7 @@ func (p *processes) listThreads() error {
 	return nil
 }
 
-// lookAtThreads adds up what they had of the CPUs, and says what they do.
+// pollThreads adds up the threads' scheduler times, and counts the threads by state in p.stateCounts.
 func (p *processes) lookAtThreads(stopped bool) {
 	p.census = make(map[string]float64, 10)
 	p.census[run.ThreadsRunning] = 0
@@ -226,7 +226,7 @@ func (p *processes) lookAtThreads(stopped bool) {
 			ended++
 			continue
 		}
-		// A number that another thread had before starts from 0 again.
+		// Clamp at 0, because the counters restart if a new thread reuses the thread ID.
 		ran := max(0, s.Run-t.last.Run)
 		waited := max(0, s.Wait-t.last.Wait)
 		p.total.Run += ran
@@ -244,7 +244,8 @@ func (p *processes) lookAtThreads(stopped bool) {
 		if s.Slices > t.last.Slices {
 			p.total.Slices += s.Slices - t.last.Slices
 		}
-		// A thread that had no CPU since waits for the same. Some kernels do not count, and say 0.
+		// A thread that has not run since the last poll is still in the same wait. Some kernels do not count time
+		// slices and report 0.
 		same := s == t.last && s.Slices > 0 && len(t.does) > 0 && t.does[0] != run.ThreadsRunning
 		t.idle++
 		if !same {
@@ -277,7 +278,7 @@ var gcThreads = []string{
 	"GC Thread", "G1 ", "ZWorker", "ZDriver", "Shenandoah", "ParGC Thread", "CMS ", "GC task thread",
 }
 
-// collects reports whether a thread belongs to a JVM's garbage collector.
+// isGCThread reports whether a thread belongs to a JVM's garbage collector.
 func (p *processes) collects(t *thread) bool {
 	if t.name == nil {
 		t.name, _ = proc.ReadFile(t.at + "comm")
@@ -285,7 +286,8 @@ func (p *processes) collects(t *thread) bool {
 	return slices.ContainsFunc(gcThreads, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
 }
 
-// lookEvery returns the ticks between two looks at the thread: programs keep threads that they seldom need.
+// pollTicks returns the number of ticks between polls of the thread. Idle threads are polled less often, because
+// programs keep threads that they seldom need.
 func (t *thread) lookEvery() int {
 	switch {
 	case t.idle >= spareAfter:
@@ -296,14 +298,14 @@ func (t *thread) lookEvery() int {
 	return 1
 }
 
-// count puts what a thread does into the census.
+// countStates adds a thread's states to p.stateCounts.
 func (p *processes) count(t *thread) {
 	for _, what := range t.does {
 		p.census[what]++
 	}
 }
 
-// doing notes what a thread does.
+// classify determines what a thread is doing or waiting for, and appends that to t.states.
 func (p *processes) doing(t *thread) {
 	if !callsAreTold() {
 		p.state(t)
@@ -316,7 +318,7 @@ func (p *processes) doing(t *thread) {
 	}
 	number, rest, _ := bytes.Cut(text, []byte(" "))
 	nr, err := strconv.Atoi(string(number))
-	if err != nil { // it ended, or belongs to another user
+	if err != nil { // the thread has exited, or belongs to another user
 		if state, _ := p.state(t); state == 'R' {
 			t.does = append(t.does, run.ThreadsRunning)
 		}
@@ -338,12 +340,14 @@ func (p *processes) doing(t *thread) {
 	if what != "" {
 		t.does = append(t.does, what)
 	}
-	if what != run.ThreadsInFutex && what != run.ThreadsInPoll { // these are never in state D
+	// futex and poll waits are never uninterruptible (state D)
+	if what != run.ThreadsInFutex && what != run.ThreadsInPoll {
 		p.state(t)
 	}
 }
 
-// state looks at a thread's state, and whether it is the kernel's worker for io_uring.
+// readState returns a thread's state letter, and whether it is an io_uring worker in uninterruptible sleep. It also
+// adds to t.states what the letter implies.
 func (p *processes) state(t *thread) (state byte, worker bool) {
 	b := p.read(t.at + "stat")
 	name := bytes.IndexByte(b, '(')
@@ -363,13 +367,14 @@ func (p *processes) state(t *thread) (state byte, worker bool) {
 	return state, state == 'D' && bytes.HasPrefix(b[name+1:], []byte("iou-wrk"))
 }
 
-// behind tells what a call on a descriptor is on: a file, a socket, or "" for a pipe and the like.
+// metricForFD returns the metric for a thread that waits on a descriptor: that of files or of sockets, or "" for
+// others, such as pipes.
 func (p *processes) behind(t *thread, descriptor string) string {
 	fd, err := strconv.ParseUint(descriptor, 0, 64)
 	if err != nil {
 		return ""
 	}
-	var st unix.Statx_t // from the cache, because the file system may hang
+	var st unix.Statx_t // use cached attributes, because the file system may hang
 	path := t.at + "fd/" + strconv.FormatUint(fd, 10)
 	if unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &st) != nil {
 		return ""
@@ -383,8 +388,8 @@ func (p *processes) behind(t *thread, descriptor string) string {
 	return ""
 }
 
-// read reads a small file of the kernel's; what it returns holds until the next read,
-// and is empty if there is none.
+// read returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until the next
+// read.
 func (p *processes) read(path string) []byte {
 	b, _ := p.files.Read(path)
 	return b

@@ -18,7 +18,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestWhatThreadsWaitFor has threads of this very process wait in calls of each kind.
+// Threads of the test process block in system calls of different kinds.
 func TestWhatThreadsWaitFor(t *testing.T) {
 	needs.Host(t, needs.Root)
 	if !callsAreTold() {
@@ -112,7 +112,7 @@ func TestThreadsOfAStoppedProgram(t *testing.T) {
 	want(1)
 }
 
-// TestTimeOfThreadsOnlyGrows has threads use a CPU, be looked at, and end.
+// Threads use CPU time, are polled, and exit. The total run time must never decrease.
 func TestTimeOfThreadsOnlyGrows(t *testing.T) {
 	p := newProcesses(nil, thisProcess, nil)
 	var last float64
@@ -138,7 +138,8 @@ func TestTimeOfThreadsOnlyGrows(t *testing.T) {
 		tid := <-busy
 		look()
 		close(end)
-		for err := error(nil); err == nil && tid != os.Getpid(); { // until the kernel has forgotten it; a process keeps its first thread
+		// wait until the thread is gone; the main thread never exits
+		for err := error(nil); err == nil && tid != os.Getpid(); {
 			_, err = os.Stat(fmt.Sprintf("/proc/self/task/%d", tid))
 		}
 		look()
@@ -181,8 +182,8 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 	}
 }
 
-// awaitSystemCall waits until a thread of this process sleeps in one of some calls. Before that, Go's scheduler may
-// have put it to sleep on a futex.
+// awaitSystemCall waits until a thread of this process sleeps in one of the given system calls. Before that, Go's
+// scheduler may have put it to sleep on a futex.
 func awaitSystemCall(t *testing.T, tid int, calls ...int) {
 	t.Helper()
 	for deadline := time.Now().Add(20 * time.Second); time.Now().Before(deadline); time.Sleep(time.Millisecond) {

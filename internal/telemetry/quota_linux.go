@@ -6,7 +6,8 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// A throttling is a reading of a CPU quota around brownout. The counters of the nodes' own cgroups do not include it.
+// A quotaReading holds the throttling counters of a CPU quota on brownout's own cgroup or an ancestor. The counters of
+// the nodes' cgroups do not include this throttling.
 type throttling struct {
 	quota             cgroup.OuterQuota
 	overCPUs, periods time.Duration

@@ -43,11 +43,11 @@ type Part struct {
 // Every is the default sampling interval.
 const Every = 100 * time.Millisecond
 
-// askAfter is when in each period slow sources are read. The stall probes wake the process then anyway, and no sample
-// of thread states catches the node answering.
+// slowReadPhase is the offset in each period at which slow sources are read. The stall probes wake the process then
+// anyway, and samples of thread states do not catch the node answering the query.
 const askAfter = Every / 2
 
-// readWithin bounds one reading of a slow source.
+// defaultReadTimeout bounds one read of a slow source.
 const readWithin = time.Second
 
 // A Sampler reads sources periodically. Only Clock is required.
@@ -119,7 +119,7 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 	return first
 }
 
-// ticks calls f at once and then at each tick until ctx ends.
+// callOnTicks calls f at once and then at each tick until ctx ends.
 func ticks(ctx context.Context, tick <-chan time.Time, f func()) {
 	for ctx.Err() == nil {
 		f()
@@ -130,7 +130,7 @@ func ticks(ctx context.Context, tick <-chan time.Time, f func()) {
 	}
 }
 
-// A reader is one source while it is sampled.
+// A sourceReader holds the state of one source while it is sampled.
 type reader struct {
 	Source
 	clock  clock.Clock
@@ -149,8 +149,8 @@ func (r *reader) sample(ctx context.Context) {
 	if ctx.Err() != nil {
 		return
 	}
-	// The answer's time, not the question's: of a program that was frozen
-	// between the two, the numbers are of after.
+	// Use the time of the reply, not of the query. If the program was frozen in between, its metrics describe the later
+	// time.
 	at := int64(r.clock.Now())
 	if err != nil {
 		r.failed++
@@ -161,11 +161,11 @@ func (r *reader) sample(ctx context.Context) {
 			v = numbers()
 		}
 		if v == nil {
-			return // nothing this time
+			return // the source has no sample in this round
 		}
 		for name, x := range v {
 			if math.IsNaN(x) || math.IsInf(x, 0) {
-				delete(v, name) // JSON has no word for it
+				delete(v, name) // JSON cannot represent NaN or infinity
 			}
 		}
 		r.tell(run.Sample{T: at, Node: r.Node, Source: source, Values: v})

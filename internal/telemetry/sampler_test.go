@@ -22,7 +22,7 @@ func constant(v float64) Numbers {
 	return func(context.Context) (map[string]float64, error) { return map[string]float64{"x": v}, nil }
 }
 
-// collect samples for d and returns the samples by node and source.
+// collectSamples samples for d and returns the samples by node and source.
 func collect(t *testing.T, d time.Duration, sources ...Source) map[string][]run.Sample {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)

@@ -14,14 +14,15 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// How standstills are looked for.
+// Parameters of stall detection.
 const (
-	lookEvery     = 50 * time.Millisecond  // what is much shorter moves hardly any request
-	lookCost      = time.Millisecond       // bounds the watch to a few percent of a CPU with many nodes
-	lookSlow      = 2                      // quotas and routes are looked at every so many rounds
-	listSlow      = 10                     // and processes listed, if none of those known has ended
-	unwatched     = 100 * time.Millisecond // a round that is late by this much has missed something
-	throttleLeast = 10 * time.Millisecond  // of a round's CPU time
+	lookEvery = 50 * time.Millisecond // much shorter stalls affect hardly any request
+	// lengthens the interval with many nodes, to use at most a few percent of a CPU
+	lookCost      = time.Millisecond
+	lookSlow      = 2                      // quotas and routes are checked once in this many rounds
+	listSlow      = 10                     // processes are listed once in this many rounds, or sooner if one has exited
+	unwatched     = 100 * time.Millisecond // a round that is later than this is reported as a stall of the watcher
+	throttleLeast = 10 * time.Millisecond  // throttled time between two checks above which a node counts as throttled
 )
 
 // A Stander is a node to watch for stalls.
@@ -31,19 +32,19 @@ type Stander struct {
 	PID   int           // any process in its network namespace
 }
 
-// A stander is the state of one watched node.
+// A watchedNode is the state of one node that is watched for stalls.
 type stander struct {
 	Stander
 	pids      []int
-	ended     bool // one of them has, or there was none
-	down      bool // there is none
+	ended     bool // a process in pids has exited, or pids is empty
+	down      bool // the node has no process
 	files     *proc.Reader
-	throttled time.Duration // so far
-	routes    int           // that it had at first
+	throttled time.Duration // total throttled time at the last check
+	routes    int           // number of routes when watching began
 	slow      run.Standstill
-	how       run.Standstill // of the standstill that is on, "" if none is
+	how       run.Standstill // kind of the current stall; "" if the node is running
 	since     time.Duration
-	switches  map[int]uint64 // by pid: its context switches when it was last seen in a tracing stop
+	switches  map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
 }
 
 // Standstills watches nodes until ctx ends and reports each interval in which one was stopped, frozen, throttled,
@@ -55,7 +56,7 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 		all[i] = &stander{Stander: n, files: proc.NewReader(), ended: true, switches: map[int]uint64{}}
 		defer all[i].files.Close()
 		all[i].routes = all[i].countRoutes()
-		all[i].throttled, _ = n.Group.Throttling() // where quotas do not exist, none is used up
+		all[i].throttled, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
 	}
 	every := max(lookEvery, time.Duration(len(nodes))*lookCost)
 	tick := beat.New(every, 0)
@@ -66,7 +67,7 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 		if now-last > every+unwatched {
 			tell("", run.StoodData{Still: run.Still{Start: int64(last), End: int64(now)}, How: run.NodesUnwatched})
 		}
-		// It changed at some time between the two looks.
+		// A state change happened at some time between two polls, so assume the midpoint.
 		between := now - min(now-last, every)/2
 		cost.Probes.Do(func() {
 			for _, n := range all {
@@ -85,7 +86,7 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 	}
 }
 
-// round returns the node's state in one round.
+// poll returns the node's kind of stall in the given round, or "" if the node is running.
 func (n *stander) round(round int) run.Standstill {
 	if round%lookSlow == 0 {
 		if n.ended || round%listSlow == 0 {
@@ -99,7 +100,8 @@ func (n *stander) round(round int) run.Standstill {
 	return n.look()
 }
 
-// saw takes in how a node stands still from a time on, "" if it runs.
+// recordState records that the node is in the given kind of stall from the time at on, or running if the kind is "". It
+// reports the previous stall if this ends it.
 func (n *stander) saw(how run.Standstill, at time.Duration, tell func(string, run.StoodData)) {
 	if how == n.how {
 		return
@@ -111,7 +113,8 @@ func (n *stander) saw(how run.Standstill, at time.Duration, tell func(string, ru
 	n.since = at
 }
 
-// look asks for the states that can change at any time.
+// checkProcesses checks whether the node is down, frozen or stopped. Otherwise it returns the last result of
+// checkRoutesAndQuota.
 func (n *stander) look() run.Standstill {
 	if n.down {
 		return run.NodeDown
@@ -130,8 +133,8 @@ func (n *stander) look() run.Standstill {
 	return n.slow
 }
 
-// heldByTracer reports whether a process is still in the tracing stop of an earlier look. The tracer of clock.skew
-// causes many stops of a few microseconds, which are no stalls.
+// heldByTracer reports whether a process is still in the same tracing stop as at an earlier poll. The tracer of
+// clock.skew causes many stops of a few microseconds, which are not stalls.
 func (n *stander) heldByTracer(pid int) bool {
 	st, err := proc.ReadStatus(pid)
 	before, seen := n.switches[pid]
@@ -139,7 +142,7 @@ func (n *stander) heldByTracer(pid int) bool {
 	return err == nil && seen && st.VoluntarySwitches == before
 }
 
-// lookSlowly asks for what costs more.
+// checkRoutesAndQuota makes the more expensive checks: whether the node is unreachable or throttled.
 func (n *stander) lookSlowly() run.Standstill {
 	if n.routes > 0 && n.countRoutes() < n.routes {
 		return run.NodeUnreachable
@@ -147,15 +150,16 @@ func (n *stander) lookSlowly() run.Standstill {
 	if st, err := n.Group.ThrottlingBy(n.files); err == nil {
 		more := st - n.throttled
 		n.throttled = st
-		if more > throttleLeast && !n.Group.AtOwnQuota() { // throttling by the node's own limit is its baseline
+		// throttling by the node's configured quota is normal, not a stall
+		if more > throttleLeast && !n.Group.AtOwnQuota() {
 			return run.NodeThrottled
 		}
 	}
 	return ""
 }
 
-// countRoutes counts the IPv4 routes in the node's network namespace. The one to the
-// other nodes goes with the address and with the link.
+// countRoutes counts the IPv4 routes in the node's network namespace. The route to the other nodes disappears when the
+// node loses its address or its link.
 func (n *stander) countRoutes() int {
 	b, err := n.files.Read(fmt.Sprintf("/proc/%d/net/route", n.PID))
 	if err != nil {

@@ -17,7 +17,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// TestANodeThatSomethingStops stops and freezes the one process of a node.
+// The test stops, freezes and kills the only process of a node.
 func TestANodeThatSomethingStops(t *testing.T) {
 	needs.Host(t, needs.Root)
 	h, err := cgroup.Discover()
@@ -50,7 +50,7 @@ func TestANodeThatSomethingStops(t *testing.T) {
 	watched := make(chan error, 1)
 	go func() {
 		watched <- Standstills(ctx, clock.At(clock.Raw()), []Stander{{Name: "n1", Group: g, PID: cmd.Process.Pid}}, func(node string, d run.StoodData) {
-			if node == "n1" { // else the host kept the watch from looking
+			if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
 				told <- d
 			}
 		})
@@ -71,7 +71,7 @@ func TestANodeThatSomethingStops(t *testing.T) {
 			return errors.Join(cmd.Start(), g.Add(cmd.Process.Pid))
 		}},
 	} {
-		time.Sleep(long) // until the watch has seen it run
+		time.Sleep(long) // let the watcher see the node running
 		began := time.Now()
 		if err := tt.stop(); err != nil {
 			t.Fatal(err)

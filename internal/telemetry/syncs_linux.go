@@ -14,11 +14,11 @@ import (
 	"brownout/internal/telemetry/cost"
 )
 
-// maxFsyncs bounds the probe where syncing costs nothing.
+// maxFsyncs bounds the number of fsyncs in one measurement, on disks where they are very fast.
 const maxFsyncs = 300
 
-// fsyncP50 appends and syncs for d in a file of its own, spread over d so that
-// the probe is not itself the noise.
+// fsyncP50 returns the median latency of fsyncs on a temporary file in dir. It spreads the fsyncs over d, so that the
+// probe itself adds little noise.
 func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
 	watch, stop := context.WithTimeout(ctx, d)
 	defer stop()
@@ -38,15 +38,16 @@ func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, 
 	return time.Duration(all.lengths.Quantile(0.5)), nil
 }
 
-// A disk stands still if it lets somebody wait for much longer than it does usually.
+// An fsync counts as a disk stall if it takes much longer than usual: more than stallFactor times the usual latency,
+// with that threshold clamped between minStallThreshold and maxStallThreshold.
 const (
-	stillLeast = 20 * time.Millisecond // is none yet
+	stillLeast = 20 * time.Millisecond
 	stillMost  = 200 * time.Millisecond
-	stillUsual = 10 // times what a quarter of the waits stay below
+	stillUsual = 10 // applied to the 25th percentile of the latencies
 	syncEvery  = 50 * time.Millisecond
 )
 
-// A Wait is one fsync.
+// A Wait is the start time and duration of one fsync.
 type Wait struct {
 	Began time.Time
 	Took  time.Duration
@@ -59,11 +60,11 @@ type Stalls struct {
 	Waits   []Wait // the fsyncs that stalled
 }
 
-// A tally summarizes the fsyncs after a time. Its memory grows only with the slow ones.
+// An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the slow ones.
 type tally struct {
 	from    time.Time
 	lengths stats.Hist
-	slow    []Wait // longer than stillLeast
+	slow    []Wait // fsyncs that took longer than minStallThreshold
 }
 
 // add counts the part of a wait that lies after t.from.
@@ -77,7 +78,7 @@ func (t *tally) add(w Wait) {
 	}
 }
 
-// stalls returns the waits that are far longer than usual, in an interval of this length.
+// stalls returns the fsyncs that took far longer than usual, and their share of an interval of the given length.
 func (t *tally) stalls(of time.Duration) Stalls {
 	s := Stalls{Longest: time.Duration(t.lengths.Max())}
 	limit := min(stillUsual*time.Duration(t.lengths.Quantile(0.25)), stillMost)
@@ -92,27 +93,28 @@ func (t *tally) stalls(of time.Duration) Stalls {
 	return s
 }
 
-// syncs is a running fsync probe.
+// An fsyncLoop is a running probe that appends to a file and syncs it periodically.
 type syncs struct {
 	mu      sync.Mutex
-	began   time.Time     // of the pending fsync; zero if there is none
-	longest time.Duration // since the last sample; 0 if none has ended
+	began   time.Time     // start of the pending fsync; zero if there is none
+	longest time.Duration // longest fsync since the last sample; 0 if none has finished
 	tallies []*tally
 	err     error
 	done    chan struct{}
 }
 
-// maxSyncFile bounds the probe's file, which is then truncated.
+// maxSyncFileSize is the size at which the probe's file is truncated.
 const maxSyncFile = 4 << 20
 
-// startSyncs appends and syncs in a file of its own until ctx ends, once every so
-// often, and at least once.
+// startFsyncLoop appends to a temporary file in dir and syncs it at the given interval until ctx ends. It syncs at
+// least once.
 func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ...*tally) (*syncs, error) {
 	f, err := os.CreateTemp(dir, "bo-fsync-*")
 	if err != nil {
 		return nil, fmt.Errorf("measure fsync: %w", err)
 	}
-	if err := os.Remove(f.Name()); err != nil { // it lives on while it is open, and never longer
+	// an unlinked file disappears when it is closed, so nothing is left behind
+	if err := os.Remove(f.Name()); err != nil {
 		f.Close()
 		return nil, fmt.Errorf("measure fsync: %w", err)
 	}
@@ -140,10 +142,10 @@ func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ..
 	return p, nil
 }
 
-// once appends and syncs, and reports whether that went well.
+// appendAndSync writes block at the offset at and syncs the file. It reports whether both succeeded.
 func (p *syncs) once(f *os.File, block []byte, at int64) bool {
 	if at == 0 {
-		_ = f.Truncate(0) // else the probe overwrites the file
+		_ = f.Truncate(0) // if this fails, the probe overwrites the file instead
 	}
 	_, err := f.WriteAt(block, at)
 	began := time.Now()

@@ -37,13 +37,14 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 	}
 }
 
-// An owner selects the connections that some processes hold.
+// A connFilter selects the connections that belong to a set of processes.
 type owner struct {
-	pids func() ([]int, error) // nil selects all
-	held map[uint32]bool       // by inode, for each connection of the last scan
+	pids func() ([]int, error) // lists the processes; if nil, all connections are selected
+	held map[uint32]bool       // by socket inode: whether the processes held the connection at the last scan
 }
 
-// filter scans the processes' descriptors only when it meets a new connection. If they may not be read, it selects all.
+// filter returns the connections that the processes hold. It scans their descriptors only when it meets a new
+// connection. If it lacks permission to read them, it returns all connections.
 func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 	if o.pids == nil {
 		return conns, nil
@@ -61,7 +62,7 @@ func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		o.held = map[uint32]bool{0: false} // 0: not accepted yet
+		o.held = map[uint32]bool{0: false} // inode 0 marks a connection that has not been accepted yet
 		for _, c := range conns {
 			o.held[c.Inode] = sockets[c.Inode]
 		}
@@ -69,23 +70,24 @@ func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 	return slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return !o.held[c.Inode] }), nil
 }
 
-// A tcp turns connections that come and go into counters that only grow.
+// A tcpAggregator sums the statistics of connections into counters that keep growing when connections close.
 type tcp struct {
-	peers        map[netip.Addr]string
-	last, now    map[uint64]tcpTotals // by cookie
+	peers map[netip.Addr]string
+	// totals of each connection in the previous and the current reading, by socket cookie
+	last, now    map[uint64]tcpTotals
 	peer, client path
-	to           map[string]*path // by peer
+	to           map[string]*path // connections to each peer, by node name
 }
 
 type tcpTotals struct{ opened, retrans, segments, sent, received uint64 }
 
-// A path sums up some connections.
+// A connGroup holds the summed statistics of a group of connections.
 type path struct {
 	tcpTotals
 	tcpState
 }
 
-// tcpState holds the gauges of a path. An RTT of 0 is unknown.
+// tcpState holds the gauges of a connGroup. An RTT of 0 is unknown.
 type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
 
 func newTCP(peers map[netip.Addr]string) *tcp {
@@ -165,7 +167,7 @@ func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.received += now.received - was.received
 	p.conns++
 	p.maxRTT = max(p.maxRTT, float64(c.RTT))
-	if now.sent > was.sent { // else the RTT is stale
+	if now.sent > was.sent { // the RTT of a connection that sent nothing is stale
 		p.lowRTT = lowest(p.lowRTT, float64(c.RTT))
 	}
 	p.minRTT = lowest(p.minRTT, float64(c.MinRTT))
@@ -176,5 +178,5 @@ func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.recvQueue += float64(c.RecvQueue)
 }
 
-// lowest returns the lower of two values, of which 0 is unknown.
+// minKnown returns the lower of two values, ignoring a 0, which means unknown.
 func lowest(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
