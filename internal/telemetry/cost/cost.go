@@ -9,7 +9,7 @@ import (
 	"brownout/internal/sys/cputime"
 )
 
-// Accounts of the observers.
+// CPU time accounts, one for each kind of observer.
 var (
 	Telemetry cputime.Account
 	Stacks    cputime.Account
@@ -21,14 +21,15 @@ func Rest() time.Duration {
 	return cputime.Process() - Telemetry.Total() - Stacks.Total() - Probes.Total()
 }
 
-// burstFor bounds a burst of queries, so that a frozen node does not claim all other work of the process.
+// maxBurstDuration bounds a burst of queries. Without it, all other work of the process would be charged to a query
+// that waits for a frozen node.
 const burstFor = 25 * time.Millisecond
 
 var burst struct {
 	sync.Mutex
 	began time.Time
 	open  int           // queries of this burst that have not returned
-	rest  time.Duration // [Rest] when the burst was last charged
+	rest  time.Duration // value of [Rest] when the burst began
 }
 
 // Query calls f, which waits for a node, and charges [Telemetry]. A query runs on several goroutines, so no thread's
@@ -50,7 +51,7 @@ func Query(f func()) {
 		return
 	}
 	burst.open--
-	if burst.open == 0 { // reading the clock visits every thread
-		Telemetry.Add(max(Rest()-burst.rest, 0)) // Rest is now back at burst.rest
+	if burst.open == 0 { // charge only once per burst, because reading the process clock visits every thread
+		Telemetry.Add(max(Rest()-burst.rest, 0)) // this brings Rest back to burst.restAtStart
 	}
 }
