@@ -14,20 +14,20 @@ import (
 
 // Bounds of one node's series over a whole run.
 const (
-	MaxSeries    = 3000 // and as many again of required metrics
+	MaxSeries    = 3000 // required metrics may raise the total to twice this
 	maxNameBytes = 500
 )
 
 // A Recorder turns the scrapes of one node into samples of bounded size; see [run.PrometheusSource].
 type Recorder struct {
 	Keep     []string // patterns of metric names; nil keeps all
-	Required []string // metrics that are recorded whatever Keep says, and before all others
+	Required []string // metrics that are recorded even if Keep omits them, with a higher series limit
 
 	Dropped int // series of the latest scrape that were beyond the bounds
 
 	admitted map[string]bool
-	last     map[string]float64 // nil before a full sample
-	text     []byte             // that last was parsed from
+	last     map[string]float64 // values of the latest scrape; nil before the first full sample
+	text     []byte             // the exposition that lastValues was parsed from
 }
 
 // Sample returns the values to record for a text exposition.
@@ -42,8 +42,8 @@ func (r *Recorder) Sample(text []byte) (sample map[string]float64, err error) {
 	return sample, err
 }
 
-// update parses only the lines that differ from the previous scrape, a tenth of etcd's. ok is false unless the
-// series are the same.
+// parseChangedLines parses only the lines that differ from the previous scrape, which for etcd is a tenth of them. ok
+// is false unless both scrapes have the same series.
 func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
 	var changed []byte
 	before := r.text
@@ -65,7 +65,7 @@ func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
 		return nil, false
 	}
 	sample, lines, err := r.parse(changed)
-	if err != nil || len(sample) != lines { // a value is no longer finite
+	if err != nil || len(sample) != lines { // a value is missing if it has become NaN or infinite
 		return nil, false
 	}
 	for name := range sample {
@@ -110,7 +110,7 @@ func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err
 	return values, lines, err
 }
 
-// replace parses the whole text.
+// parseAll parses the whole text and returns the values to record.
 func (r *Recorder) replace(text []byte) (map[string]float64, error) {
 	now, _, err := r.parse(text)
 	if err != nil {
@@ -191,7 +191,7 @@ func family(metric string) string {
 
 func matches(patterns []string, metric string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
-		whole, _ := path.Match(p, metric) // a bad pattern matches nothing
+		whole, _ := path.Match(p, metric) // an invalid pattern matches nothing
 		part, _ := path.Match(p, family(metric))
 		return whole || part
 	})

@@ -26,7 +26,7 @@ const maxBytes = 16 << 20
 
 // An Endpoint is one URL of one node. Only one goroutine may use it.
 type Endpoint struct {
-	Access *access.Access // whose login it sends; may be nil
+	Access *access.Access // provides the credentials for requests; may be nil
 
 	url    string
 	client http.Client
@@ -38,7 +38,7 @@ func NewEndpoint(url string, dial func(context.Context) (net.Conn, error)) *Endp
 	return &Endpoint{url: url, client: http.Client{Transport: &http.Transport{
 		DialContext:        func(ctx context.Context, _, _ string) (net.Conn, error) { return dial(ctx) },
 		IdleConnTimeout:    30 * time.Second,
-		DisableCompression: true, // it would cost the node CPU time
+		DisableCompression: true, // compression would cost the node CPU time
 	}}}
 }
 
@@ -73,8 +73,8 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 // Close closes idle connections.
 func (e *Endpoint) Close() { e.client.CloseIdleConnections() }
 
-// Parse returns the finite values of a text exposition by [run.SeriesName]. keep selects metrics by the name at the
-// start of their lines.
+// Parse returns the finite values of a text exposition, keyed by [run.SeriesName]. keep selects metrics by the name at
+// the start of their lines.
 func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, error) {
 	// Without TYPE lines, the parser returns each bucket and quantile as a series, as Prometheus stores them.
 	// Other lines become blank, so that errors have the right line number.
@@ -107,7 +107,8 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 	return values, nil
 }
 
-// plain replaces the characters of a quoted name by underscores, as Prometheus does for clients without UTF-8.
+// escapeName replaces the special characters of a quoted name by underscores, as Prometheus does for clients without
+// UTF-8.
 func plain(name string) string { return model.EscapeName(name, model.UnderscoreEscaping) }
 
 func metricOf(line []byte) []byte {

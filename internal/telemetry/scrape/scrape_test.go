@@ -136,7 +136,7 @@ func FuzzParse(f *testing.F) {
 	})
 }
 
-// FuzzUpdate checks that parsing only the changed lines gives what parsing all of them gives.
+// FuzzUpdate checks that parsing only the changed lines gives the same values as parsing all lines.
 func FuzzUpdate(f *testing.F) {
 	f.Add("a 1\nb{c=\"d e\"} 2\n", "a 1\nb{c=\"d e\"} 3\n")
 	f.Add("a 1\nb 2\n", "a NaN\nb 2\n")
@@ -154,7 +154,7 @@ func FuzzUpdate(f *testing.F) {
 			one, _, _ := alone.parse([]byte(line))
 			for name := range one {
 				if seen[name] {
-					return // the format forbids a series twice
+					return // the format does not allow duplicate series
 				}
 				seen[name] = true
 			}
