@@ -82,7 +82,7 @@ func TestKernelAcceptsAndReportsNetemSettings(t *testing.T) {
 }
 
 // The test sends many packets through netem and counts those that arrive at the other end of the veth pair.
-func TestSharesOfManyPackets(t *testing.T) {
+func TestPacketsAreLostAndDuplicatedAtConfiguredRates(t *testing.T) {
 	ns, index, other := newVethNamespace(t)
 	c, err := At(ns)
 	if err != nil {

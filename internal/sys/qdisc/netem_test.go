@@ -6,7 +6,7 @@ import (
 	"time"
 )
 
-func TestOptionsSurviveTheWayBack(t *testing.T) {
+func TestEncodedOptionsDecodeToTheSameSettings(t *testing.T) {
 	for _, tt := range []struct {
 		name string
 		n    Netem
