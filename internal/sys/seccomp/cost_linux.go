@@ -13,11 +13,11 @@ import (
 // Cost returns the latency that interception adds to a system call that is continued immediately. It compares the
 // medians of n fdatasync calls on a memfd, with and without a filter.
 func Cost(n int) (cost time.Duration, err error) {
-	onThreadOfItsOwn(func() { cost, err = costHere(max(n, 1)) })
+	onDisposableThread(func() { cost, err = measureCostOnThisThread(max(n, 1)) })
 	return cost, err
 }
 
-func costHere(n int) (time.Duration, error) {
+func measureCostOnThisThread(n int) (time.Duration, error) {
 	fd, err := unix.MemfdCreate("trap", unix.MFD_CLOEXEC)
 	if err != nil {
 		return 0, fmt.Errorf("create memfd: %w", err)
@@ -33,7 +33,7 @@ func costHere(n int) (time.Duration, error) {
 		slices.Sort(took)
 		return took[n/2]
 	}
-	plain := median()
+	baseline := median()
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 		return 0, fmt.Errorf("set no_new_privs: %w", err)
 	}
@@ -45,17 +45,17 @@ func costHere(n int) (time.Duration, error) {
 		defer l.Close()
 		_ = l.Serve(func(c Call) { l.Continue(c.ID) })
 	}()
-	return median() - plain, nil
+	return median() - baseline, nil
 }
 
 // onDisposableThread runs f on a thread that exits afterwards. It never uses the main thread, which cannot exit.
-func onThreadOfItsOwn(f func()) {
+func onDisposableThread(f func()) {
 	done := make(chan struct{})
 	go func() {
 		defer close(done)
 		runtime.LockOSThread() // never unlocked, so the changes that f makes to the thread end with the thread
 		if unix.Gettid() == os.Getpid() {
-			onThreadOfItsOwn(f) // gets another thread, since this goroutine occupies the main thread
+			onDisposableThread(f) // gets another thread, since this goroutine occupies the main thread
 			runtime.UnlockOSThread()
 			return
 		}

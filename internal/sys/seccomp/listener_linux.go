@@ -14,19 +14,19 @@ import (
 
 // Constants from linux/seccomp.h.
 const (
-	setModeFilter      = 1
-	getActionAvail     = 2
-	flagNewListener    = 1 << 3
-	flagWaitKillable   = 1 << 5 // only fatal signals interrupt a waiting call; requires Linux 5.19
-	retUserNotif       = 0x7fc00000
-	retAllow           = 0x7fff0000
-	notifRecv          = 0xc0502100
-	notifSend          = 0xc0182101
-	notifIDValid       = 0x40082102
-	notifSetFlags      = 0x40082104
-	syncWakeUp         = 1 // SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP; requires Linux 6.6
-	flagContinue       = 1
-	archOffset, nrOffs = 4, 0
+	setModeFilter        = 1
+	getActionAvail       = 2
+	flagNewListener      = 1 << 3
+	flagWaitKillable     = 1 << 5 // only fatal signals interrupt a waiting call; requires Linux 5.19
+	retUserNotif         = 0x7fc00000
+	retAllow             = 0x7fff0000
+	notifRecv            = 0xc0502100
+	notifSend            = 0xc0182101
+	notifIDValid         = 0x40082102
+	notifSetFlags        = 0x40082104
+	flagSyncWakeUp       = 1 // SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP; requires Linux 6.6
+	flagContinue         = 1
+	archOffset, nrOffset = 4, 0
 )
 
 // A Call is an intercepted system call, which is blocked until the listener continues or fails it.
@@ -38,7 +38,7 @@ type Call struct {
 }
 
 // notification is the kernel's struct seccomp_notif.
-type notif struct {
+type notification struct {
 	id         uint64
 	pid, flags uint32
 	nr         int32
@@ -69,19 +69,19 @@ func seccomp(op, flags uintptr, arg unsafe.Pointer) (uintptr, error) {
 // Probe checks that the kernel supports seccomp user notification, and that this process can have a listener.
 func Probe() error {
 	action := uint32(retUserNotif)
-	no := func(why string) error {
+	unsupportedErr := func(why string) error {
 		return &unsupported.Error{What: "seccomp user notification", Why: why, Cure: "Linux 5.0 with CONFIG_SECCOMP_FILTER, outside of a sandbox that forbids seccomp(2)"}
 	}
 	if auditArch == 0 {
-		return no("not supported on " + runtime.GOARCH)
+		return unsupportedErr("not supported on " + runtime.GOARCH)
 	}
 	_, err := seccomp(getActionAvail, 0, unsafe.Pointer(&action))
 	switch {
 	case err == nil:
-		onThreadOfItsOwn(func() { err = probeListener() })
+		onDisposableThread(func() { err = probeListener() })
 		return err
 	case errors.Is(err, unix.EOPNOTSUPP), errors.Is(err, unix.ENOSYS), errors.Is(err, unix.EINVAL), errors.Is(err, unix.EPERM):
-		return no(err.Error())
+		return unsupportedErr(err.Error())
 	}
 	return fmt.Errorf("probe seccomp: %w", err)
 }
@@ -110,7 +110,7 @@ func probeListener() error {
 // that it starts. The thread must have no_new_privs set. It should exit soon, because its own calls are intercepted
 // too.
 func Install(calls []int) (*Listener, error) {
-	prog := program(calls)
+	prog := buildFilter(calls)
 	f := unix.SockFprog{Len: uint16(len(prog)), Filter: &prog[0]}
 	fd, err := seccomp(setModeFilter, flagNewListener|flagWaitKillable, unsafe.Pointer(&f))
 	if errors.Is(err, unix.EINVAL) {
@@ -121,18 +121,18 @@ func Install(calls []int) (*Listener, error) {
 	}
 	unix.CloseOnExec(int(fd))
 	// With this flag, a reply runs the caller immediately on this CPU, which halves the cost of an interception.
-	_, _, _ = unix.Syscall(unix.SYS_IOCTL, fd, notifSetFlags, syncWakeUp)
+	_, _, _ = unix.Syscall(unix.SYS_IOCTL, fd, notifSetFlags, flagSyncWakeUp)
 	return &Listener{int(fd)}, nil
 }
 
 // buildFilter returns a BPF program that sends the given system calls to the listener and allows all others.
-func program(calls []int) []unix.SockFilter {
+func buildFilter(calls []int) []unix.SockFilter {
 	const load, jumpEq, ret = unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, unix.BPF_JMP | unix.BPF_JEQ | unix.BPF_K, unix.BPF_RET | unix.BPF_K
 	p := []unix.SockFilter{
 		{Code: load, K: archOffset},
 		{Code: jumpEq, K: auditArch, Jt: 1},
 		{Code: ret, K: retAllow},
-		{Code: load, K: nrOffs},
+		{Code: load, K: nrOffset},
 	}
 	for i, nr := range calls {
 		p = append(p, unix.SockFilter{Code: jumpEq, K: uint32(nr), Jt: uint8(len(calls) - i)})
@@ -157,7 +157,7 @@ func (l *Listener) Serve(f func(Call)) error {
 		case fds[0].Revents&unix.POLLIN == 0:
 			return nil
 		}
-		var n notif
+		var n notification
 		_, _, errno := unix.Syscall(unix.SYS_IOCTL, uintptr(l.fd), notifRecv, uintptr(unsafe.Pointer(&n)))
 		switch errno {
 		case 0:

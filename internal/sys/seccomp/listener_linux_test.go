@@ -15,20 +15,20 @@ import (
 	"brownout/internal/dev/needs"
 )
 
-func TestProbeFindsAnotherListener(t *testing.T) {
+func TestProbeDetectsExistingListener(t *testing.T) {
 	var err error
-	trapped(t, nil, func(*Listener, Call) {}, func() { err = probeListener() })
+	runWithFilter(t, nil, func(*Listener, Call) {}, func() { err = probeListener() })
 	if !errors.Is(err, errors.ErrUnsupported) || !strings.Contains(err.Error(), "only one listener") {
 		t.Errorf("below a filter with a listener: %v", err)
 	}
 }
 
 // runWithFilter runs f on a thread whose filter intercepts calls, and passes each intercepted call to decide.
-func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
+func runWithFilter(t testing.TB, calls []int, decide func(*Listener, Call), f func()) {
 	t.Helper()
 	needs.Supported(t, Probe())
 	listener, done := make(chan *Listener, 1), make(chan struct{})
-	go onThreadOfItsOwn(func() {
+	go onDisposableThread(func() {
 		defer close(done)
 		if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
 			t.Error(err)
@@ -62,11 +62,11 @@ func trapped(t testing.TB, calls []int, decide func(*Listener, Call), f func()) 
 	}
 }
 
-func TestVerdicts(t *testing.T) {
+func TestListenerContinuesOrFailsInterceptedCalls(t *testing.T) {
 	dir := t.TempDir()
 	path := filepath.Join(dir, "f")
 	var where []string
-	trapped(t, slices.Concat(Syncs, keys(Opens), keys(Renames)), func(l *Listener, c Call) {
+	runWithFilter(t, slices.Concat(Syncs, syscallNumbers(Opens), syscallNumbers(Renames)), func(l *Listener, c Call) {
 		at, err := c.Where()
 		if err != nil {
 			t.Errorf("call %d: %v", c.NR, err)
@@ -102,7 +102,7 @@ func TestVerdicts(t *testing.T) {
 	}
 }
 
-func keys(m map[int]Path) (nrs []int) {
+func syscallNumbers(m map[int]Path) (nrs []int) {
 	for nr := range m {
 		nrs = append(nrs, nr)
 	}

@@ -10,7 +10,7 @@ import (
 )
 
 // A Path gives the argument positions of a path in a system call.
-type Path struct{ arg, dir int }
+type Path struct{ pathArg, dirArg int }
 
 // Syncs, Writes and Reads list system calls whose first argument is a file descriptor.
 var (
@@ -32,13 +32,13 @@ func (c Call) Where() (string, error) {
 	if !ok {
 		return os.Readlink(fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[0])))
 	}
-	path, err := c.text(c.Args[p.arg])
+	path, err := c.readString(c.Args[p.pathArg])
 	if err != nil || filepath.IsAbs(path) {
 		return filepath.Clean(path), err
 	}
 	dir := fmt.Sprintf("/proc/%d/cwd", c.TID)
-	if p.dir >= 0 && int32(c.Args[p.dir]) != unix.AT_FDCWD {
-		dir = fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[p.dir]))
+	if p.dirArg >= 0 && int32(c.Args[p.dirArg]) != unix.AT_FDCWD {
+		dir = fmt.Sprintf("/proc/%d/fd/%d", c.TID, int32(c.Args[p.dirArg]))
 	}
 	if dir, err = os.Readlink(dir); err != nil {
 		return "", err
@@ -47,7 +47,7 @@ func (c Call) Where() (string, error) {
 }
 
 // readString reads a NUL-terminated string from the caller's memory.
-func (c Call) text(at uint64) (string, error) {
+func (c Call) readString(addr uint64) (string, error) {
 	mem, err := os.Open(fmt.Sprintf("/proc/%d/mem", c.TID))
 	if err != nil {
 		return "", err
@@ -55,8 +55,8 @@ func (c Call) text(at uint64) (string, error) {
 	defer mem.Close()
 	var out []byte
 	for len(out) < unix.PathMax {
-		chunk := make([]byte, 256-at%256) // stay within one page, since the next may be unmapped
-		n, err := mem.ReadAt(chunk, int64(at))
+		chunk := make([]byte, 256-addr%256) // stay within one page, since the next may be unmapped
+		n, err := mem.ReadAt(chunk, int64(addr))
 		if i := bytes.IndexByte(chunk[:n], 0); i >= 0 {
 			return string(append(out, chunk[:i]...)), nil
 		}
@@ -64,7 +64,7 @@ func (c Call) text(at uint64) (string, error) {
 			return "", err
 		}
 		out = append(out, chunk[:n]...)
-		at += uint64(n)
+		addr += uint64(n)
 	}
 	return "", unix.ENAMETOOLONG
 }
