@@ -33,10 +33,10 @@ type Crafted struct {
 	Corrupted atomic.Int64 // packets received with a wrong checksum
 	TooBig    atomic.Int64 // ICMP "fragmentation needed" messages received
 
-	socket *Socket
-	flow   Flow
-	mac    net.HardwareAddr
-	calls  atomic.Uint32
+	socket   *Socket
+	flow     Flow
+	mac      net.HardwareAddr
+	numSends atomic.Uint32
 }
 
 const etherLen, ipLen, udpLen, tcpLen = 14, 20, 8, 20
@@ -66,14 +66,14 @@ func (c *Crafted) open(device string, buffer int) error {
 	ofFlow := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: etherLen + 16},
 		{Code: unix.BPF_JMP | unix.BPF_JEQ, K: c.flow.address(), Jf: 1},
-		{Code: unix.BPF_RET, K: most},
+		{Code: unix.BPF_RET, K: maxDatagramSize},
 		{Code: unix.BPF_RET},
 	}
 	filter := unix.SockFprog{Len: uint16(len(ofFlow)), Filter: &ofFlow[0]}
 	err = cmp.Or(
 		unix.SetsockoptSockFprog(fd, unix.SOL_SOCKET, unix.SO_ATTACH_FILTER, &filter),
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.ProbeMark),
-		configure(fd, buffer),
+		setSocketOptions(fd, buffer),
 		unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: binary.NativeEndian.Uint16([]byte{8, 0}), Ifindex: dev.Index}),
 	)
 	if err != nil {
@@ -91,10 +91,10 @@ func (c *Crafted) Close() error { return c.socket.Close() }
 // Send sends datagrams back to back. Source and destination port swap with each call. A datagram that the kernel
 // rejects is lost.
 func (c *Crafted) Send(to *Crafted, datagrams [][]byte) {
-	turn := c.calls.Add(1) % 2
+	sourceIndex := c.numSends.Add(1) % 2
 	frames := make([][]byte, len(datagrams))
 	for i, d := range datagrams {
-		frames[i] = slices.Concat(to.mac, c.mac, []byte{8, 0}, c.flow.packet(turn, d))
+		frames[i] = slices.Concat(to.mac, c.mac, []byte{8, 0}, c.flow.buildPacket(sourceIndex, d))
 	}
 	for _, f := range frames {
 		_, _ = unix.Write(c.socket.fd, f)
@@ -102,7 +102,7 @@ func (c *Crafted) Send(to *Crafted, datagrams [][]byte) {
 }
 
 // buildPacket returns an IPv4 packet that carries datagram from f.Ports[source] to the other port.
-func (f Flow) packet(source uint32, datagram []byte) []byte {
+func (f Flow) buildPacket(source uint32, datagram []byte) []byte {
 	const dontFragment, ack = 0x40, 0x10
 	be := binary.BigEndian
 	p := make([]byte, ipLen+udpLen+len(datagram))
@@ -137,7 +137,7 @@ func (c *Crafted) Receive(f func(datagram []byte, at time.Duration)) {
 			if p[ipLen] == 3 && p[ipLen+1] == 4 && checksum(p[ipLen:], 0) == 0 {
 				c.TooBig.Add(1)
 			}
-		case len(frame) < most && transportChecksum(p) != 0:
+		case len(frame) < maxDatagramSize && transportChecksum(p) != 0:
 			// a longer frame was truncated on receipt, so its checksum cannot be verified
 			c.Corrupted.Add(1)
 		case p[9] == unix.IPPROTO_TCP:

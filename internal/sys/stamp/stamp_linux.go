@@ -16,9 +16,9 @@ import (
 )
 
 const (
-	batch  = 32   // datagrams per system call
-	most   = 2048 // bytes; a longer datagram is truncated on receipt
-	stamps = 64   // bytes of control messages per received datagram
+	batchSize       = 32   // datagrams per system call
+	maxDatagramSize = 2048 // bytes; a longer datagram is truncated on receipt
+	controlSize     = 64   // bytes of control messages per received datagram
 )
 
 // A Socket is one UDP socket over IPv4. Sending and receiving may go on at the
@@ -27,20 +27,20 @@ type Socket struct {
 	fd   int
 	addr netip.AddrPort
 
-	sending sync.Mutex
-	out     vector
-	to      [batch]unix.RawSockaddrInet4
+	sendMu    sync.Mutex
+	sendBatch messageBatch
+	destAddrs [batchSize]unix.RawSockaddrInet4
 
-	receiving sync.Mutex
-	in        vector
+	recvMu    sync.Mutex
+	recvBatch messageBatch
 	data      []byte
 	oob       []byte
 }
 
 // A messageBatch holds the message headers and I/O vectors for sendmmsg(2) or recvmmsg(2).
-type vector struct {
-	msg [batch]mmsghdr
-	iov [batch]unix.Iovec
+type messageBatch struct {
+	msg [batchSize]mmsghdr
+	iov [batchSize]unix.Iovec
 }
 
 type mmsghdr struct {
@@ -60,15 +60,15 @@ func Open(ns *os.File, ip netip.Addr, buffer int) (*Socket, error) {
 }
 
 func newSocket() *Socket {
-	s := &Socket{fd: -1, data: make([]byte, batch*most), oob: make([]byte, batch*stamps)}
-	for i := range batch {
-		s.in.iov[i].Base = &s.data[i*most]
-		s.in.iov[i].SetLen(most)
+	s := &Socket{fd: -1, data: make([]byte, batchSize*maxDatagramSize), oob: make([]byte, batchSize*controlSize)}
+	for i := range batchSize {
+		s.recvBatch.iov[i].Base = &s.data[i*maxDatagramSize]
+		s.recvBatch.iov[i].SetLen(maxDatagramSize)
 	}
 	return s
 }
 
-func configure(fd, buffer int) error {
+func setSocketOptions(fd, buffer int) error {
 	return errors.Join(
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_TIMESTAMPNS, 1),
 		unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUFFORCE, buffer),
@@ -82,7 +82,7 @@ func (s *Socket) open(ip netip.Addr, buffer int) error {
 		return err
 	}
 	err = errors.Join(
-		configure(fd, buffer),
+		setSocketOptions(fd, buffer),
 		unix.SetsockoptInt(fd, unix.IPPROTO_IP, unix.IP_TTL, netns.ProbeTTL),
 		unix.Bind(fd, &unix.SockaddrInet4{Addr: ip.As4()}),
 	)
@@ -112,22 +112,22 @@ func (s *Socket) Close() error { return unix.Close(s.fd) }
 
 // Send sends datagrams back to back and returns how many the kernel accepted.
 func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
-	s.sending.Lock()
-	defer s.sending.Unlock()
+	s.sendMu.Lock()
+	defer s.sendMu.Unlock()
 	for n < len(datagrams) {
-		some := datagrams[n:min(n+batch, len(datagrams))]
-		for i, d := range some {
-			s.to[i] = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: to.Addr().As4()}
-			binary.BigEndian.PutUint16((*[2]byte)(unsafe.Pointer(&s.to[i].Port))[:], to.Port())
-			s.out.iov[i].Base = &d[0]
-			s.out.iov[i].SetLen(len(d))
-			h := &s.out.msg[i].hdr
-			h.Name = (*byte)(unsafe.Pointer(&s.to[i]))
+		chunk := datagrams[n:min(n+batchSize, len(datagrams))]
+		for i, d := range chunk {
+			s.destAddrs[i] = unix.RawSockaddrInet4{Family: unix.AF_INET, Addr: to.Addr().As4()}
+			binary.BigEndian.PutUint16((*[2]byte)(unsafe.Pointer(&s.destAddrs[i].Port))[:], to.Port())
+			s.sendBatch.iov[i].Base = &d[0]
+			s.sendBatch.iov[i].SetLen(len(d))
+			h := &s.sendBatch.msg[i].hdr
+			h.Name = (*byte)(unsafe.Pointer(&s.destAddrs[i]))
 			h.Namelen = unix.SizeofSockaddrInet4
-			h.Iov = &s.out.iov[i]
+			h.Iov = &s.sendBatch.iov[i]
 			h.SetIovlen(1)
 		}
-		sent, errno := s.call(unix.SYS_SENDMMSG, &s.out, len(some))
+		sent, errno := s.batchSyscall(unix.SYS_SENDMMSG, &s.sendBatch, len(chunk))
 		switch {
 		case errno == unix.EINTR, errno == unix.ECONNREFUSED:
 			// ECONNREFUSED refers to an earlier datagram to a closed port
@@ -144,8 +144,8 @@ func (s *Socket) Send(to netip.AddrPort, datagrams [][]byte) (n int) {
 // supports that. Datagrams that the kernel then rejects are lost.
 func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	const (
-		segments = 44 // this many Ethernet-sized segments fill a packet; the kernel accepts up to 64
-		largest  = 65_000
+		maxSegments = 44 // this many Ethernet-sized segments fill a packet; the kernel accepts up to 64
+		maxPayload  = 65_000
 	)
 	oob := make([]byte, unix.CmsgSpace(2))
 	h := (*unix.Cmsghdr)(unsafe.Pointer(&oob[0]))
@@ -153,19 +153,19 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 	h.Type = unix.UDP_SEGMENT
 	h.SetLen(unix.CmsgLen(2))
 	binary.NativeEndian.PutUint16(oob[unix.CmsgLen(0):], uint16(size))
-	most := min(segments, largest/size) * size
+	maxChunk := min(maxSegments, maxPayload/size) * size
 	for sent := 0; len(b) > 0; {
-		some := b[:min(most, len(b))]
+		chunk := b[:min(maxChunk, len(b))]
 		// create the address for each call, since Sendmsg modifies it
 		at := unix.SockaddrInet4{Port: int(to.Port()), Addr: to.Addr().As4()}
-		err := unix.Sendmsg(s.fd, some, oob, &at, unix.MSG_DONTWAIT)
+		err := unix.Sendmsg(s.fd, chunk, oob, &at, unix.MSG_DONTWAIT)
 		if errors.Is(err, unix.EINTR) || errors.Is(err, unix.ECONNREFUSED) {
 			continue
 		}
 		if err != nil {
 			return sent > 0
 		}
-		b = b[len(some):]
+		b = b[len(chunk):]
 		sent++
 	}
 	return true
@@ -174,17 +174,17 @@ func (s *Socket) SendSegments(to netip.AddrPort, b []byte, size int) bool {
 // Receive passes each queued datagram to f with its CLOCK_REALTIME timestamp, 0 if it has none. It does not block. f
 // must not keep the bytes.
 func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
-	s.receiving.Lock()
-	defer s.receiving.Unlock()
+	s.recvMu.Lock()
+	defer s.recvMu.Unlock()
 	for {
-		for i := range batch {
-			h := &s.in.msg[i].hdr
-			h.Iov = &s.in.iov[i]
+		for i := range batchSize {
+			h := &s.recvBatch.msg[i].hdr
+			h.Iov = &s.recvBatch.iov[i]
 			h.SetIovlen(1)
-			h.Control = &s.oob[i*stamps]
-			h.SetControllen(stamps)
+			h.Control = &s.oob[i*controlSize]
+			h.SetControllen(controlSize)
 		}
-		n, errno := s.call(unix.SYS_RECVMMSG, &s.in, batch)
+		n, errno := s.batchSyscall(unix.SYS_RECVMMSG, &s.recvBatch, batchSize)
 		if errno == unix.EINTR || errno == unix.ECONNREFUSED {
 			continue
 		}
@@ -192,22 +192,22 @@ func (s *Socket) Receive(f func(datagram []byte, at time.Duration)) {
 			return
 		}
 		for i := range n {
-			m := &s.in.msg[i]
-			f(s.data[i*most:i*most+min(int(m.len), most)], arrival(s.oob[i*stamps:i*stamps+int(m.hdr.Controllen)]))
+			m := &s.recvBatch.msg[i]
+			f(s.data[i*maxDatagramSize:i*maxDatagramSize+min(int(m.len), maxDatagramSize)], parseTimestamp(s.oob[i*controlSize:i*controlSize+int(m.hdr.Controllen)]))
 		}
-		if n < batch {
+		if n < batchSize {
 			return
 		}
 	}
 }
 
-func (s *Socket) call(number uintptr, v *vector, n int) (int, unix.Errno) {
+func (s *Socket) batchSyscall(number uintptr, v *messageBatch, n int) (int, unix.Errno) {
 	r, _, errno := unix.RawSyscall6(number, uintptr(s.fd), uintptr(unsafe.Pointer(&v.msg[0])), uintptr(n), unix.MSG_DONTWAIT, 0, 0)
 	return int(r), errno
 }
 
 // parseTimestamp returns the receive timestamp in the control messages oob, or 0 if there is none.
-func arrival(oob []byte) time.Duration {
+func parseTimestamp(oob []byte) time.Duration {
 	for len(oob) > 0 {
 		h, data, rest, err := unix.ParseOneSocketControlMessage(oob)
 		if err != nil {

@@ -9,20 +9,20 @@ import (
 	"brownout/internal/sys/netns/netnstest"
 )
 
-func TestDatagramsArriveInOrderWithTheKernelsTime(t *testing.T) {
+func TestDatagramsArriveInOrderWithKernelTimestamps(t *testing.T) {
 	ns := netnstest.Loopback(t)
-	home := netip.MustParseAddr("127.0.0.1")
-	a, err := Open(ns, home, 1<<20)
+	loopback := netip.MustParseAddr("127.0.0.1")
+	a, err := Open(ns, loopback, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	b, err := Open(ns, home, 1<<20)
+	b, err := Open(ns, loopback, 1<<20)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	const n = 3*batch + 1 // more datagrams than fit in one system call
+	const n = 3*batchSize + 1 // more datagrams than fit in one system call
 	var all [][]byte
 	for i := range n {
 		all = append(all, binary.BigEndian.AppendUint32(make([]byte, i), uint32(i)))
