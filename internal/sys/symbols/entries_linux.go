@@ -74,10 +74,10 @@ func (p *Program) Names() iter.Seq[string] {
 	}
 }
 
-func (p *Program) nameOf(e entry) string {
-	name := p.functions.names[e.from:e.to]
+func (p *Program) nameOf(e tableEntry) string {
+	name := p.functions.names[e.nameStart:e.nameEnd]
 	if strings.HasPrefix(name, "_Z") || strings.HasPrefix(name, "_R") {
-		return demangled(name)
+		return demangleName(name)
 	}
 	return name
 }
@@ -100,7 +100,7 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 		return nil, err
 	}
 	for _, e := range p.functions.entries {
-		raw := p.functions.names[e.from:e.to]
+		raw := p.functions.names[e.nameStart:e.nameEnd]
 		// Skip NAME.cold: the compiler moves the rare branches of a function there, so it is not an entry.
 		if strings.Contains(raw, word) && !strings.Contains(raw, ".cold") && matches(p.nameOf(e)) && !p.isGo(e.start) {
 			found = append(found, function{start: e.start, name: p.nameOf(e)})
@@ -110,7 +110,7 @@ func (p *Program) Entries(suffix string) (out []Entry, err error) {
 		return nil, fmt.Errorf("the program is not supported: %w; use a trigger on a file or a log line", p.goErr)
 	}
 	for _, fn := range found {
-		for _, l := range p.loads {
+		for _, l := range p.execSegments {
 			at := fn.start - l.Vaddr + l.Off
 			if fn.start-l.Vaddr < l.Filesz && !slices.ContainsFunc(out, func(o Entry) bool { return o.Offset == at }) {
 				out = append(out, Entry{fn.name, at})
@@ -129,7 +129,7 @@ func plainName(name string) string {
 	if from, to := strings.Index(name, "["), strings.LastIndex(name, "]"); from >= 0 && to > from+1 {
 		name = name[:from] + name[to+1:]
 	}
-	return receiverMarks.Replace(name)
+	return receiverPunctuation.Replace(name)
 }
 
-var receiverMarks = strings.NewReplacer("(", "", "*", "", ")", "")
+var receiverPunctuation = strings.NewReplacer("(", "", "*", "", ")", "")

@@ -13,7 +13,7 @@ import (
 	"brownout/internal/sys/uprobe"
 )
 
-func TestExternalEachCallPassesOneEntryOnce(t *testing.T) {
+func TestExternalUprobesAtEntriesCountEachCallOnce(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("go"), needs.Program("gcc"))
 	needs.Supported(t, uprobe.Probe())
 	for name, flags := range map[string][]string{
@@ -98,7 +98,7 @@ func FuzzGoTable(f *testing.F) {
 			table.readInlined(all, data)
 		}
 		for _, fn := range all {
-			if fn.once != fn.start && fn.once >= fn.end {
+			if fn.probeAddr != fn.start && fn.probeAddr >= fn.end {
 				t.Errorf("%+v", fn)
 			}
 		}

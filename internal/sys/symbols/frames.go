@@ -11,13 +11,13 @@ import (
 // A frameTable is the parsed .eh_frame section of an amd64 program, which describes each function's stack frame.
 // Distributions build without frame pointers, but keep this section. The format is in the LSB and in DWARF 4, section
 // 6.4.
-type frames []frameEntry // sorted by start address
+type frameTable []frameEntry // sorted by start address
 
 // A frameEntry is a DWARF frame description entry (FDE). It holds a function's address range and the instructions that
 // compute its frame rules: first those of its common information entry (CIE), then its own.
 type frameEntry struct {
-	start, end  uint64
-	common, own memory
+	start, end       uint64
+	cieCode, fdeCode byteView
 }
 
 // A frameRule describes how to find the caller's stack pointer at one code address: it is the value of register plus
@@ -34,33 +34,33 @@ const (
 	registerReturn = 16
 )
 
-func (m *memory) take(size uint64) uint64 {
+func (m *byteView) readUint(size uint64) uint64 {
 	v := m.uint(0, size)
 	*m = m.from(size)
 	return v
 }
 
-func (m *memory) varint() uint64 {
+func (m *byteView) readUvarint() uint64 {
 	v, n := bin.Uvarint(*m)
 	*m = m.from(uint64(max(n, 1)))
 	return v
 }
 
 // parseFrames reads a section that is loaded at addr. It skips entries in encodings that gcc and clang do not use.
-func parseFrames(section memory, addr uint64) (all frames) {
-	commons := map[uint64]memory{}
+func parseFrames(section byteView, addr uint64) (all frameTable) {
+	commons := map[uint64]byteView{}
 	for at := uint64(0); ; {
 		size := section.uint(at, 4)
 		if size < 4 || size > uint64(len(section.from(at+4))) {
 			break
 		}
 		entry := section[at+4:][:size]
-		if back := entry.take(4); back == 0 {
-			commons[at] = parseCommon(entry)
+		if back := entry.readUint(4); back == 0 {
+			commons[at] = parseCIE(entry)
 		} else if common := commons[at+4-back]; common != nil {
-			start := addr + at + 8 + uint64(int32(entry.take(4)))
-			end := start + entry.take(4)
-			extra := entry.varint()
+			start := addr + at + 8 + uint64(int32(entry.readUint(4)))
+			end := start + entry.readUint(4)
+			extra := entry.readUvarint()
 			all = append(all, frameEntry{start, end, common, entry.from(extra)})
 		}
 		at += 4 + size
@@ -70,13 +70,13 @@ func parseFrames(section memory, addr uint64) (all frames) {
 }
 
 // parseCIE returns the initial instructions of a common information entry, or nil if its encoding is unsupported.
-func parseCommon(entry memory) memory {
+func parseCIE(entry byteView) byteView {
 	const relative32 = 0x1b
-	letters, rest, _ := bytes.Cut(entry.from(1), []byte{0})
+	augmentation, rest, _ := bytes.Cut(entry.from(1), []byte{0})
 	// code alignment factor 1, data alignment factor -8
-	entry, usual := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn})
-	extra := entry.varint()
-	if !usual || !bytes.HasSuffix(letters, []byte("R")) || entry.uint(extra-1, 1) != relative32 {
+	entry, standardHeader := bytes.CutPrefix(rest, []byte{1, 0x78, registerReturn})
+	extra := entry.readUvarint()
+	if !standardHeader || !bytes.HasSuffix(augmentation, []byte("R")) || entry.uint(extra-1, 1) != relative32 {
 		return nil
 	}
 	return entry.from(extra)
@@ -84,15 +84,15 @@ func parseCommon(entry memory) memory {
 
 // rule returns the frame rule at an address. The rule's register is 0 in the outermost frame, and if the rule needs an
 // unsupported instruction.
-func (f frames) rule(addr uint64) (r frameRule, found bool) {
+func (f frameTable) rule(addr uint64) (r frameRule, found bool) {
 	i := sort.Search(len(f), func(i int) bool { return f[i].start > addr }) - 1
 	if i < 0 || addr >= f[i].end {
 		return r, false
 	}
 	var remembered []frameRule
-	code := slices.Concat(f[i].common, f[i].own)
+	code := slices.Concat(f[i].cieCode, f[i].fdeCode)
 	for at := f[i].start; len(code) > 0 && at <= addr; {
-		op := code.take(1)
+		op := code.readUint(1)
 		operand := op & 0x3f
 		if op != operand {
 			op -= operand
@@ -102,9 +102,9 @@ func (f frames) rule(addr uint64) (r frameRule, found bool) {
 		case 0x40: // advance_loc
 			at += operand
 		case 0x02, 0x03, 0x04: // advance_loc1, 2, 4
-			at += code.take(1 << (op - 2))
+			at += code.readUint(1 << (op - 2))
 		case 0x80: // offset
-			if words := code.varint(); operand == registerBP {
+			if words := code.readUvarint(); operand == registerBP {
 				r.savedBP = 8 * words
 			}
 		case 0xc0: // restore
@@ -119,14 +119,14 @@ func (f frames) rule(addr uint64) (r frameRule, found bool) {
 				remembered = remembered[:n-1]
 			}
 		case 0x0c: // def_cfa
-			r.register = code.varint()
-			r.offset = code.varint()
+			r.register = code.readUvarint()
+			r.offset = code.readUvarint()
 		case 0x0d: // def_cfa_register
-			r.register = code.varint()
+			r.register = code.readUvarint()
 		case 0x0e: // def_cfa_offset
-			r.offset = code.varint()
+			r.offset = code.readUvarint()
 		case 0x2e: // GNU_args_size
-			code.varint()
+			code.readUvarint()
 		default:
 			return frameRule{}, true
 		}

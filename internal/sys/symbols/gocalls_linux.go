@@ -9,9 +9,9 @@ import (
 // A goFunction is a Go function with the information that is needed to count its calls.
 type goFunction struct {
 	function
-	once    uint64   // address of an instruction that each call executes exactly once
-	wrapper bool     // generated to adapt an ABI, a receiver or type arguments, or for a go or defer statement
-	inlined []string // names of the functions inlined into this one; callers come before their callees
+	probeAddr uint64   // address of an instruction that each call executes exactly once
+	wrapper   bool     // generated to adapt an ABI, a receiver or type arguments, or for a go or defer statement
+	inlined   []string // names of the functions inlined into this one; callers come before their callees
 }
 
 // readGoFunctions returns a program's Go functions in order of address, or nil if it has no Go code.
@@ -29,18 +29,18 @@ func readGoFunctions(f *elf.File) ([]goFunction, error) {
 	for word := uint64(38); word < 48; word++ {
 		addr := t.module.uint(8*word, 8)
 		i := slices.IndexFunc(f.Sections, func(s *elf.Section) bool { return s.Addr != 0 && addr-s.Addr < s.Size })
-		if i >= 0 && t.readInlined(all, load(f, f.Sections[i]).from(addr-f.Sections[i].Addr)) {
+		if i >= 0 && t.readInlined(all, loadSection(f, f.Sections[i]).from(addr-f.Sections[i].Addr)) {
 			return all, nil
 		}
 	}
 	return nil, errGoTable
 }
 
-func (t *goTable) funcID(i uint64) uint64 { return t.description(i).uint(t.funcBytes-4, 1) }
+func (t *goTable) funcID(i uint64) uint64 { return t.funcInfo(i).uint(t.funcBytes-4, 1) }
 
 // wrapperID returns the funcID that marks wrapper functions, which is the highest funcID in every Go version.
 func (t *goTable) wrapperID() (id uint64) {
-	for i := range t.count {
+	for i := range t.numFuncs {
 		id = max(id, t.funcID(i))
 	}
 	return id
@@ -48,9 +48,9 @@ func (t *goTable) wrapperID() (id uint64) {
 
 func (t *goTable) functions() []goFunction {
 	wrapper := t.wrapperID()
-	all := make([]goFunction, t.count)
-	for i := range t.count {
-		all[i] = goFunction{function: t.function(i), once: t.afterStackCheck(i), wrapper: t.funcID(i) == wrapper}
+	all := make([]goFunction, t.numFuncs)
+	for i := range t.numFuncs {
+		all[i] = goFunction{function: t.function(i), probeAddr: t.afterStackCheck(i), wrapper: t.funcID(i) == wrapper}
 	}
 	return all
 }
@@ -61,9 +61,9 @@ func (t *goTable) functions() []goFunction {
 func (t *goTable) afterStackCheck(i uint64) uint64 {
 	// pcspOffset is the offset of _func.pcsp. maxCheckBytes bounds the search, because an assembly function may first
 	// move the stack pointer anywhere in its body.
-	const frameSizes, longestCheck = 12, 96
-	for pc, size := range t.steps(t.description(i).uint(frameSizes, 4)) {
-		if pc > longestCheck || t.entry(i)+pc >= t.entry(i+1) {
+	const pcspOffset, maxCheckBytes = 12, 96
+	for pc, size := range t.pcValues(t.funcInfo(i).uint(pcspOffset, 4)) {
+		if pc > maxCheckBytes || t.entry(i)+pc >= t.entry(i+1) {
 			break
 		}
 		if size > 0 {
@@ -75,31 +75,31 @@ func (t *goTable) afterStackCheck(i uint64) uint64 {
 
 // readInlined fills in the inlined field of each function from funcdata, and reports whether all inlined calls that it
 // found are valid.
-func (t *goTable) readInlined(all []goFunction, funcdata memory) bool {
+func (t *goTable) readInlined(all []goFunction, funcdata byteView) bool {
 	const pcdataCount, treeIndex, tree = 24, 2, 3 // _func.npcdata, PCDATA_InlTreeIndex, FUNCDATA_InlTree
 	wrapper := t.wrapperID()
-	for i := range t.count {
-		d := t.description(i)
+	for i := range t.numFuncs {
+		d := t.funcInfo(i)
 		fn := &all[i]
 		lists := d.uint(pcdataCount, 4)
 		if lists <= treeIndex || d.uint(t.funcBytes-1, 1) <= tree {
 			continue
 		}
 		var count int64
-		for _, index := range t.steps(d.uint(t.funcBytes+4*treeIndex, 4)) {
+		for _, index := range t.pcValues(d.uint(t.funcBytes+4*treeIndex, 4)) {
 			count = max(count, index+1)
 		}
 		calls := funcdata.from(d.uint(t.funcBytes+4*(lists+tree), 4))
 		fn.inlined = nil
 		for range count {
-			name := calls.uint(t.callName, 4)
-			parentPC := calls.uint(t.callName+4, 4)
+			name := calls.uint(t.callNameOffset, 4)
+			parentPC := calls.uint(t.callNameOffset+4, 4)
 			if len(calls) == 0 || name >= uint64(len(t.names)) || t.names.uint(name-1, 1) != 0 ||
 				parentPC >= fn.end-fn.start {
 				return false
 			}
 			// skip a wrapper: its callee is listed too, or is called without inlining
-			if calls.uint(t.callID, 1) != wrapper {
+			if calls.uint(t.callIDOffset, 1) != wrapper {
 				fn.inlined = append(fn.inlined, t.name(name))
 			}
 			calls = calls.from(t.callBytes)
@@ -116,15 +116,15 @@ func goEntries(all []goFunction, matches func(string) bool) (out []function, err
 		at := slices.IndexFunc(fn.inlined, matches)
 		switch {
 		case at == 0 && fn.wrapper: // the wrapper's only call is inlined, so count the wrapper's calls instead
-			out = append(out, function{start: fn.once, name: fn.inlined[0]})
+			out = append(out, function{start: fn.probeAddr, name: fn.inlined[0]})
 		case at >= 0:
 			return nil, fmt.Errorf("%s is inlined into %s, where its calls cannot be counted; name that caller, "+
 				"mark the function //go:noinline, or build with -gcflags=all=-l", fn.inlined[at], fn.name)
 		case !matches(fn.name):
 		case fn.wrapper: // a call through the wrapper is counted in the callee
-			wrappers = append(wrappers, function{start: fn.once, name: fn.name})
+			wrappers = append(wrappers, function{start: fn.probeAddr, name: fn.name})
 		default:
-			out = append(out, function{start: fn.once, name: fn.name})
+			out = append(out, function{start: fn.probeAddr, name: fn.name})
 		}
 	}
 	if out == nil { // only wrappers match: the callee has another name, such as an embedded type's method

@@ -13,23 +13,23 @@ import (
 // one, even if it is stripped. debug/gosym does not expose its frame sizes, wrappers and inlined calls.
 type goTable struct {
 	goLayout
-	count, quantum      uint64 // number of functions; unit of PC deltas in bytes
-	names, values       memory
-	index, descriptions memory
+	numFuncs, pcQuantum uint64 // number of functions; unit of PC deltas in bytes
+	names, pcTables     byteView
+	index, funcInfos    byteView
 
-	text   uint64 // the address that entries are relative to
-	module memory // the runtime's moduledata
+	textAddr uint64   // the address that entries are relative to
+	module   byteView // the runtime's moduledata
 }
 
 // A goLayout is a version of the table's format.
 type goLayout struct {
-	namesAt    uint64 // offset of the header field that locates the function names; 0 if the table has no such field
+	namesField uint64 // offset of the header field that locates the function names; 0 if the table has no such field
 	entryBytes uint64 // size of a function's entry: 4 if it is relative to runtime.text, 8 if it is an address
 	funcBytes  uint64 // size of runtime._func after its entry
 
 	// The size of runtime.inlinedCall, or 0 if inlined calls are not read for this version, and the offsets of its
 	// funcID and name fields.
-	callBytes, callID, callName uint64
+	callBytes, callIDOffset, callNameOffset uint64
 }
 
 var goLayouts = map[uint64]goLayout{
@@ -41,11 +41,11 @@ var goLayouts = map[uint64]goLayout{
 
 // A byteView is a range of bytes from a little-endian program. Reads beyond its end return zeros, because the file may
 // be damaged.
-type memory []byte
+type byteView []byte
 
-func (m memory) from(at uint64) memory { return m[min(at, uint64(len(m))):] }
+func (m byteView) from(at uint64) byteView { return m[min(at, uint64(len(m))):] }
 
-func (m memory) uint(at, size uint64) uint64 {
+func (m byteView) uint(at, size uint64) uint64 {
 	var word [8]byte
 	copy(word[:size], m.from(at))
 	return bin.LittleEndian.Uint64(word[:])
@@ -53,15 +53,15 @@ func (m memory) uint(at, size uint64) uint64 {
 
 // loadSection returns a section's contents with relocations applied, as if the file were loaded at its link-time
 // addresses. In a position-independent program, the linker may store pointers only in the relocations.
-func load(f *elf.File, s *elf.Section) memory {
+func loadSection(f *elf.File, s *elf.Section) byteView {
 	data, _ := s.Data() // treat an unreadable section as empty
 	for _, r := range f.Sections {
 		if r.Type != elf.SHT_RELA || r.Flags&elf.SHF_ALLOC == 0 || s.Flags&elf.SHF_WRITE == 0 {
 			continue
 		}
 		list, _ := r.Data()
-		for rela := range slices.Chunk(memory(list), 24) { // an Elf64_Rela: address, type, symbol, addend
-			if to := memory(data).from(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
+		for rela := range slices.Chunk(byteView(list), 24) { // an Elf64_Rela: address, type, symbol, addend
+			if to := byteView(data).from(rela.uint(0, 8) - s.Addr); rela.uint(12, 4) == 0 && len(to) >= 8 {
 				copy(to, rela.from(16))
 			}
 		}
@@ -70,10 +70,10 @@ func load(f *elf.File, s *elf.Section) memory {
 }
 
 // loadSections loads those of the named sections that exist, and yields the address and contents of each.
-func sections(f *elf.File, names ...string) iter.Seq2[uint64, memory] {
-	return func(yield func(uint64, memory) bool) {
+func loadSections(f *elf.File, names ...string) iter.Seq2[uint64, byteView] {
+	return func(yield func(uint64, byteView) bool) {
 		for _, name := range names {
-			if s := f.Section(name); s != nil && !yield(s.Addr, load(f, s)) {
+			if s := f.Section(name); s != nil && !yield(s.Addr, loadSection(f, s)) {
 				return
 			}
 		}
@@ -88,9 +88,9 @@ func readGoTable(f *elf.File) (*goTable, error) {
 		return nil, nil
 	}
 	// An external linker merges the table of a position-independent program into .data.rel.ro.
-	for addr, data := range sections(f, ".gopclntab", ".data.rel.ro.gopclntab", ".data.rel.ro") {
+	for addr, data := range loadSections(f, ".gopclntab", ".data.rel.ro.gopclntab", ".data.rel.ro") {
 		for at := uint64(0); at < uint64(len(data)); at += 8 {
-			if t := parseGoTable(data[at:]); t != nil && t.locate(f, addr+at) {
+			if t := parseGoTable(data[at:]); t != nil && t.locateText(f, addr+at) {
 				return t, nil
 			}
 		}
@@ -99,22 +99,22 @@ func readGoTable(f *elf.File) (*goTable, error) {
 }
 
 // parseGoTable returns nil unless data begins with the table of a 64-bit program.
-func parseGoTable(data memory) *goTable {
+func parseGoTable(data byteView) *goTable {
 	layout, ok := goLayouts[data.uint(0, 6)]
 	if !ok || data.uint(7, 1) != 8 {
 		return nil
 	}
 	t := &goTable{
-		goLayout: layout, count: data.uint(8, 8), quantum: data.uint(6, 1),
-		names: data, values: data, index: data.from(16), descriptions: data,
+		goLayout: layout, numFuncs: data.uint(8, 8), pcQuantum: data.uint(6, 1),
+		names: data, pcTables: data, index: data.from(16), funcInfos: data,
 	}
-	if t.namesAt != 0 {
-		t.names = data.from(data.uint(t.namesAt, 8))
-		t.values = data.from(data.uint(t.namesAt+24, 8))
-		t.index = data.from(data.uint(t.namesAt+32, 8))
-		t.descriptions = t.index
+	if t.namesField != 0 {
+		t.names = data.from(data.uint(t.namesField, 8))
+		t.pcTables = data.from(data.uint(t.namesField+24, 8))
+		t.index = data.from(data.uint(t.namesField+32, 8))
+		t.funcInfos = t.index
 	}
-	if t.count == 0 || t.count >= uint64(len(t.index))/(2*t.entryBytes) {
+	if t.numFuncs == 0 || t.numFuncs >= uint64(len(t.index))/(2*t.entryBytes) {
 		return nil
 	}
 	return t
@@ -123,15 +123,15 @@ func parseGoTable(data memory) *goTable {
 // locateText finds the address of runtime.text and reports whether it succeeded. That address is not the start of .text
 // if C code comes first. It is stored in the moduledata, which begins with the table's address and repeats the bounds
 // of the table's functions.
-func (t *goTable) locate(f *elf.File, table uint64) bool {
+func (t *goTable) locateText(f *elf.File, table uint64) bool {
 	if t.entryBytes == 8 {
 		return true
 	}
 	const minPC, maxPC, text = 20 * 8, 21 * 8, 22 * 8
-	for _, data := range sections(f, ".go.module", ".noptrdata") {
+	for _, data := range loadSections(f, ".go.module", ".noptrdata") {
 		for m := data; len(m) > 0; m = m.from(8) {
-			t.text = m.uint(text, 8)
-			if m.uint(0, 8) == table && m.uint(minPC, 8) == t.entry(0) && m.uint(maxPC, 8) == t.entry(t.count) {
+			t.textAddr = m.uint(text, 8)
+			if m.uint(0, 8) == table && m.uint(minPC, 8) == t.entry(0) && m.uint(maxPC, 8) == t.entry(t.numFuncs) {
 				t.module = m
 				return true
 			}
@@ -142,28 +142,28 @@ func (t *goTable) locate(f *elf.File, table uint64) bool {
 
 // entry returns the address of the ith function. For i equal to numFuncs, it returns the end of the last function.
 func (t *goTable) entry(i uint64) uint64 {
-	return t.text + t.index.uint(2*i*t.entryBytes, t.entryBytes)
+	return t.textAddr + t.index.uint(2*i*t.entryBytes, t.entryBytes)
 }
 
 // funcInfo returns the runtime._func of the ith function, without its entry field.
-func (t *goTable) description(i uint64) memory {
-	return t.descriptions.from(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
+func (t *goTable) funcInfo(i uint64) byteView {
+	return t.funcInfos.from(t.index.uint((2*i+1)*t.entryBytes, t.entryBytes) + t.entryBytes)
 }
 
 func (t *goTable) name(at uint64) string {
 	name, _, _ := bytes.Cut(t.names.from(at), []byte{0})
-	return clean(string(name))
+	return normalizeName(string(name))
 }
 
 func (t *goTable) function(i uint64) function {
-	return function{t.entry(i), t.entry(i + 1), t.name(t.description(i).uint(0, 4))}
+	return function{t.entry(i), t.entry(i + 1), t.name(t.funcInfo(i).uint(0, 4))}
 }
 
 // pcValues decodes the pc-value table at offset at. It yields each offset in the function at which the value changes,
 // and the new value.
-func (t *goTable) steps(at uint64) iter.Seq2[uint64, int64] {
+func (t *goTable) pcValues(at uint64) iter.Seq2[uint64, int64] {
 	return func(yield func(uint64, int64) bool) {
-		r := bytes.NewReader(t.values.from(at))
+		r := bytes.NewReader(t.pcTables.from(at))
 		for pc, value := uint64(0), int64(-1); at != 0; {
 			change, err1 := bin.ReadVarint(r)
 			length, err2 := bin.ReadUvarint(r)
@@ -171,7 +171,7 @@ func (t *goTable) steps(at uint64) iter.Seq2[uint64, int64] {
 			if err1 != nil || err2 != nil || change == 0 && pc > 0 || !yield(pc, value) {
 				return
 			}
-			pc += length * t.quantum
+			pc += length * t.pcQuantum
 		}
 	}
 }

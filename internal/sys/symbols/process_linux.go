@@ -15,16 +15,16 @@ const Unknown = "[unknown]"
 // A Finder resolves addresses in processes and in the kernel to function names. It reads each file once. Only one
 // goroutine may use it.
 type Finder struct {
-	kernel   table
-	binaries map[string]*binary // by device and inode; nil for a file that cannot be read
-	plain    map[string]string  // cache of demangled names, by symbol name
+	kernel    symbolTable
+	binaries  map[string]*binary // by device and inode; nil for a file that cannot be read
+	demangled map[string]string  // cache of demangled names, by symbol name
 }
 
 // NewFinder reads the kernel's symbols.
 func NewFinder() *Finder {
-	f := &Finder{binaries: map[string]*binary{}, plain: map[string]string{}}
+	f := &Finder{binaries: map[string]*binary{}, demangled: map[string]string{}}
 	if k, err := os.Open("/proc/kallsyms"); err == nil {
-		f.kernel = readKernel(k)
+		f.kernel = readKallsyms(k)
 		k.Close()
 	}
 	return f
@@ -50,22 +50,22 @@ func (f *Finder) Kernel(addr uint64) string {
 
 // A Process resolves the addresses of one running process.
 type Process struct {
-	f       *Finder
-	dir     string // the process's directory in /proc
-	exe     string
-	maps    []mapping
-	read    time.Time // when maps was last read
-	jit     table
-	jitSize int64
-	jitRead time.Time
+	finder     *Finder
+	dir        string // the process's directory in /proc
+	exe        string
+	maps       []mapping
+	mapsReadAt time.Time // when maps was last read
+	jitSymbols symbolTable
+	jitMapSize int64
+	jitReadAt  time.Time
 }
 
 // rereadInterval is the minimum time between two reads of a process's memory maps, or of its JIT symbol map.
-const again = time.Second
+const rereadInterval = time.Second
 
 // Process returns the process with a pid in this PID namespace.
 func (f *Finder) Process(pid int) *Process {
-	p := &Process{f: f, dir: "/proc/" + strconv.Itoa(pid)}
+	p := &Process{finder: f, dir: "/proc/" + strconv.Itoa(pid)}
 	p.exe, _ = os.Readlink(p.dir + "/exe")
 	p.readMaps() // read now, since the process may exit before the first lookup
 	return p
@@ -75,7 +75,7 @@ func (p *Process) readMaps() {
 	if b, err := os.ReadFile(p.dir + "/maps"); err == nil && len(b) > 0 {
 		p.maps = parseMaps(string(b))
 	}
-	p.read = time.Now()
+	p.mapsReadAt = time.Now()
 }
 
 // Replaced reports whether the process has executed another program or exited.
@@ -87,7 +87,7 @@ func (p *Process) Replaced() bool {
 // Function returns the function at an address, or the file's name in brackets if the file has no symbols.
 func (p *Process) Function(addr uint64) string {
 	m := p.mapping(addr)
-	if m == nil && time.Since(p.read) > again {
+	if m == nil && time.Since(p.mapsReadAt) > rereadInterval {
 		p.readMaps()
 		m = p.mapping(addr)
 	}
@@ -95,21 +95,21 @@ func (p *Process) Function(addr uint64) string {
 	case m == nil:
 		return Unknown
 	case m.file == "" || strings.HasPrefix(m.file, "//anon") || strings.HasPrefix(m.file, "[anon"):
-		return p.compiled(addr)
+		return p.jitFunction(addr)
 	case strings.HasPrefix(m.file, "["): // a special mapping, such as [vdso]
 		return m.file
 	}
 	if b := p.binary(m); b != nil {
-		if a, ok := b.address(addr - m.start + m.offset); ok {
+		if a, ok := b.linkAddress(addr - m.start + m.offset); ok {
 			if name := b.functions.find(a); name != "" {
-				if p.f.plain[name] == "" {
-					p.f.plain[name] = demangled(name)
+				if p.finder.demangled[name] == "" {
+					p.finder.demangled[name] = demangleName(name)
 				}
-				return p.f.plain[name]
+				return p.finder.demangled[name]
 			}
 		}
 	}
-	return "[" + clean(path.Base(m.file)) + "]"
+	return "[" + normalizeName(path.Base(m.file)) + "]"
 }
 
 func (p *Process) mapping(addr uint64) *mapping {
@@ -123,7 +123,7 @@ func (p *Process) mapping(addr uint64) *mapping {
 
 // binary returns the symbols of the file behind a mapping, or nil if the file cannot be read.
 func (p *Process) binary(m *mapping) *binary {
-	b, known := p.f.binaries[m.id]
+	b, known := p.finder.binaries[m.id]
 	if known {
 		return b
 	}
@@ -131,13 +131,13 @@ func (p *Process) binary(m *mapping) *binary {
 		program.file.Close()
 		b = program.binary
 	}
-	p.f.binaries[m.id] = b
+	p.finder.binaries[m.id] = b
 	return b
 }
 
 // filePaths returns the paths by which the file behind a mapping may be opened. The link in map_files works for files
 // that were deleted or are in another namespace, but needs more privileges than the ordinary path.
-func (p *Process) paths(m *mapping) []string {
+func (p *Process) filePaths(m *mapping) []string {
 	return []string{
 		p.dir + "/map_files/" + strconv.FormatUint(m.start, 16) + "-" + strconv.FormatUint(m.end, 16),
 		p.dir + "/root" + m.file,
@@ -146,7 +146,7 @@ func (p *Process) paths(m *mapping) []string {
 
 // open reads the file behind a mapping, or returns nil.
 func (p *Process) open(m *mapping) *Program {
-	for _, name := range p.paths(m) {
+	for _, name := range p.filePaths(m) {
 		file, err := os.Open(name)
 		if err != nil {
 			continue
@@ -161,17 +161,17 @@ func (p *Process) open(m *mapping) *Program {
 
 // jitFunction returns the name of a JIT-compiled function, from the perf map that JVMs write with
 // -XX:+DumpPerfMapAtExit, jcmd PID Compiler.perfmap or an agent.
-func (p *Process) compiled(addr uint64) string {
-	name := p.jit.find(addr)
-	if name == "" && time.Since(p.jitRead) > again {
-		p.jitRead = time.Now()
+func (p *Process) jitFunction(addr uint64) string {
+	name := p.jitSymbols.find(addr)
+	if name == "" && time.Since(p.jitReadAt) > rereadInterval {
+		p.jitReadAt = time.Now()
 		// The target controls this path, so do not block on a FIFO or follow a symlink.
 		if file, err := os.OpenFile(p.dir+"/root/tmp/perf-"+p.innerPID()+".map", os.O_RDONLY|syscall.O_NONBLOCK|syscall.O_NOFOLLOW, 0); err == nil {
 			defer file.Close()
-			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitSize {
-				p.jit = readPerfMap(file)
-				p.jitSize = st.Size()
-				name = p.jit.find(addr)
+			if st, err := file.Stat(); err == nil && st.Mode().IsRegular() && st.Size() != p.jitMapSize {
+				p.jitSymbols = readPerfMap(file)
+				p.jitMapSize = st.Size()
+				name = p.jitSymbols.find(addr)
 			}
 		}
 	}

@@ -25,18 +25,18 @@ type function struct {
 
 // A symbolTable holds functions, sorted by start address. All names share one string, because the garbage collector
 // would otherwise follow more than 100 000 pointers in every cycle.
-type table struct {
-	entries []entry
+type symbolTable struct {
+	entries []tableEntry
 	names   string
 }
 
 // A tableEntry is a function in a symbolTable. Its name is names[nameStart:nameEnd].
-type entry struct {
-	start, end uint64
-	from, to   uint32
+type tableEntry struct {
+	start, end         uint64
+	nameStart, nameEnd uint32
 }
 
-func newTable(functions []function) table {
+func newTable(functions []function) symbolTable {
 	slices.SortStableFunc(functions, func(a, b function) int { return cmp.Compare(a.start, b.start) })
 	size := 0
 	for _, f := range functions {
@@ -44,37 +44,37 @@ func newTable(functions []function) table {
 	}
 	var names strings.Builder
 	names.Grow(size)
-	entries := make([]entry, len(functions))
+	entries := make([]tableEntry, len(functions))
 	for i, f := range functions {
-		entries[i] = entry{f.start, f.end, uint32(names.Len()), uint32(names.Len() + len(f.name))}
+		entries[i] = tableEntry{f.start, f.end, uint32(names.Len()), uint32(names.Len() + len(f.name))}
 		names.WriteString(f.name)
 	}
-	return table{entries, names.String()}
+	return symbolTable{entries, names.String()}
 }
 
 // find returns the name of the function at an address, or "".
-func (t table) find(addr uint64) string {
-	i, found := slices.BinarySearchFunc(t.entries, addr, func(e entry, a uint64) int { return cmp.Compare(e.start, a) })
+func (t symbolTable) find(addr uint64) string {
+	i, found := slices.BinarySearchFunc(t.entries, addr, func(e tableEntry, a uint64) int { return cmp.Compare(e.start, a) })
 	if !found {
 		i--
 	}
 	if i < 0 || t.entries[i].end != 0 && addr >= t.entries[i].end {
 		return ""
 	}
-	return t.names[t.entries[i].from:t.entries[i].to]
+	return t.names[t.entries[i].nameStart:t.entries[i].nameEnd]
 }
 
 // A binary holds the functions of an ELF file, by their link-time addresses.
 type binary struct {
-	functions table
-	loads     []elf.ProgHeader // executable segments
-	frames    *frames          // nil until a stack is unwound
+	functions    symbolTable
+	execSegments []elf.ProgHeader // executable segments
+	frames       *frameTable      // nil until a stack is unwound
 }
 
 // linkAddress converts a file offset to a link-time address, and reports whether the offset is in an executable
 // segment.
-func (b *binary) address(offset uint64) (uint64, bool) {
-	for _, p := range b.loads {
+func (b *binary) linkAddress(offset uint64) (uint64, bool) {
+	for _, p := range b.execSegments {
 		if offset >= p.Off && offset < p.Off+p.Filesz {
 			return offset - p.Off + p.Vaddr, true
 		}
@@ -92,7 +92,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 	var functions []function
 	for _, p := range f.Progs {
 		if p.Type == elf.PT_LOAD && p.Flags&elf.PF_X != 0 {
-			b.loads = append(b.loads, p.ProgHeader)
+			b.execSegments = append(b.execSegments, p.ProgHeader)
 		}
 	}
 	stripped := false // true if the symbol table is missing or damaged
@@ -103,7 +103,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 		}
 		for _, s := range syms {
 			if t := elf.ST_TYPE(s.Info); (t == elf.STT_FUNC || t == elf.STT_GNU_IFUNC) && s.Section != elf.SHN_UNDEF && s.Value != 0 {
-				fn := function{s.Value, s.Value + s.Size, clean(s.Name)}
+				fn := function{s.Value, s.Value + s.Size, normalizeName(s.Name)}
 				if s.Size == 0 { // an assembly function may have no size
 					fn.end = 0
 				}
@@ -116,7 +116,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 	}
 	if stripped {
 		if t, _ := readGoTable(f); t != nil { // skip a table that cannot be verified, to avoid wrong names
-			for i := range t.count {
+			for i := range t.numFuncs {
 				functions = append(functions, t.function(i))
 			}
 		}
@@ -127,7 +127,7 @@ func readBinary(r io.ReaderAt) (*binary, error) {
 
 // readPerfMap reads a perf map, in which a JVM or another JIT compiler lists its code. Each line has a start address, a
 // size and a name.
-func readPerfMap(r io.Reader) table {
+func readPerfMap(r io.Reader) symbolTable {
 	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		start, rest, _ := strings.Cut(sc.Text(), " ")
@@ -135,14 +135,14 @@ func readPerfMap(r io.Reader) table {
 		a, err1 := strconv.ParseUint(strings.TrimPrefix(start, "0x"), 16, 64)
 		n, err2 := strconv.ParseUint(strings.TrimPrefix(size, "0x"), 16, 64)
 		if ok && err1 == nil && err2 == nil { // the last line may be half written
-			t = append(t, function{a, a + n, cleanJava(name)})
+			t = append(t, function{a, a + n, normalizeJavaName(name)})
 		}
 	}
 	return newTable(t)
 }
 
 // readKallsyms reads /proc/kallsyms. The table is empty if the kernel hides the addresses.
-func readKernel(r io.Reader) table {
+func readKallsyms(r io.Reader) symbolTable {
 	var t []function
 	for sc := bufio.NewScanner(r); sc.Scan(); {
 		addr, rest, _ := strings.Cut(sc.Text(), " ")
@@ -160,27 +160,27 @@ func readKernel(r io.Reader) table {
 
 // normalizeName replaces semicolons, so that names can be joined with them. It also removes the ".abi0" suffix, so that
 // a Go function has the same name in every table.
-func clean(name string) string {
+func normalizeName(name string) string {
 	return strings.ReplaceAll(strings.TrimSuffix(name, ".abi0"), ";", ":")
 }
 
 // demangleName returns the source name of a C++ or Rust function, without its parameter types. It does not demangle
 // other names.
-func demangled(name string) string {
-	const longest = 10 // limit the result to 2^10 bytes, since a short symbol can expand to gigabytes
-	return clean(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones, demangle.MaxLength(longest)))
+func demangleName(name string) string {
+	const maxLengthLog2 = 10 // limit the result to 2^10 bytes, since a short symbol can expand to gigabytes
+	return normalizeName(demangle.Filter(name, demangle.NoParams, demangle.NoTemplateParams, demangle.NoClones, demangle.MaxLength(maxLengthLog2)))
 }
 
 // normalizeJavaName reduces a Java method's name to class and method. Perf maps use two forms: "void
 // java.util.ArrayList.add(java.lang.Object)" and "Ljava/util/ArrayList;::add".
-func cleanJava(name string) string {
+func normalizeJavaName(name string) string {
 	if class, method, ok := strings.Cut(name, ";::"); ok {
-		return clean(strings.ReplaceAll(strings.TrimPrefix(class, "L"), "/", ".") + "." + method)
+		return normalizeName(strings.ReplaceAll(strings.TrimPrefix(class, "L"), "/", ".") + "." + method)
 	}
 	if head, _, ok := strings.Cut(name, "("); ok && strings.Contains(head, ".") {
-		return clean(head[strings.LastIndexByte(head, ' ')+1:])
+		return normalizeName(head[strings.LastIndexByte(head, ' ')+1:])
 	}
-	return clean(name)
+	return normalizeName(name)
 }
 
 // A mapping is a part of a program's memory that holds code.

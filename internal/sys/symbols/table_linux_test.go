@@ -14,7 +14,7 @@ func somewhere() int { return 1 }
 
 // TestFinderResolvesFunctionOfThisProgram looks up a function through /proc/PID/maps, as for any process, and then in
 // Go's own function table, which stripped programs have too.
-func TestNamesOfThisProgram(t *testing.T) {
+func TestFinderResolvesFunctionOfThisProgram(t *testing.T) {
 	const want = "brownout/internal/sys/symbols.somewhere"
 	addr := uint64(reflect.ValueOf(somewhere).Pointer())
 	if got := NewFinder().Process(os.Getpid()).Function(addr + 1); got != want {
@@ -43,11 +43,11 @@ func TestPreloadReadsTheProgramsSymbols(t *testing.T) {
 	}
 }
 
-func TestTables(t *testing.T) {
-	kernel := readKernel(strings.NewReader("ffffffff81000000 T _text\nffffffff81000010 t do_fsync.isra.0\nffffffff81000020 D data\nffffffffc0000000 t fuse_fsync\t[fuse]\n"))
+func TestParseKallsymsPerfMapAndProcMaps(t *testing.T) {
+	kernel := readKallsyms(strings.NewReader("ffffffff81000000 T _text\nffffffff81000010 t do_fsync.isra.0\nffffffff81000020 D data\nffffffffc0000000 t fuse_fsync\t[fuse]\n"))
 	jit := readPerfMap(strings.NewReader("7f00 10 void java.util.ArrayList.add(java.lang.Object)\n7f10 10 Ljava/util/List;::size\n7f20 1"))
 	for _, tt := range []struct {
-		in   table
+		in   symbolTable
 		addr uint64
 		want string
 	}{
@@ -68,7 +68,7 @@ func TestTables(t *testing.T) {
 	}
 }
 
-func TestDemangled(t *testing.T) {
+func TestDemangleName(t *testing.T) {
 	for name, want := range map[string]string{
 		"_ZN13ObjectMonitor5enterEP10JavaThread":                       "ObjectMonitor::enter",
 		"_ZNK6google8protobuf11MessageLite16SerializeToArrayEPvi.cold": "google::protobuf::MessageLite::SerializeToArray",
@@ -77,7 +77,7 @@ func TestDemangled(t *testing.T) {
 		"main.(*server).handle":                                        "main.(*server).handle",
 		"_Zbroken":                                                     "_Zbroken",
 	} {
-		if got := demangled(name); got != want {
+		if got := demangleName(name); got != want {
 			t.Errorf("demangled(%s) = %q, want %q", name, got, want)
 		}
 	}

@@ -14,7 +14,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 		return nil
 	}
 	defer mem.Close()
-	page := make(memory, 4096)
+	page := make(byteView, 4096)
 	var loaded uint64
 	word := func(addr uint64) uint64 {
 		if start := addr &^ 4095; start != loaded {
@@ -35,7 +35,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 			caller = sp + rule.offset
 		case registerBP:
 			if bp == 0 && found {
-				bp = p.findFrame(sp, word)
+				bp = p.guessFramePointer(sp, word)
 			}
 			caller = bp + rule.offset
 		}
@@ -54,7 +54,7 @@ func (p *Process) Unwind(sp, pc uint64, depth int) (names []string) {
 // guessFramePointer returns the frame pointer of the function at sp, which /proc does not show, or 0. It picks the
 // first stack slot that begins a chain of saved frame pointers and return addresses. A stale chain left by an earlier
 // call adds a wrong frame.
-func (p *Process) findFrame(sp uint64, word func(uint64) uint64) uint64 {
+func (p *Process) guessFramePointer(sp uint64, word func(uint64) uint64) uint64 {
 	const maxFrame, maxStack = 2 << 10, 1 << 20
 	for at := sp; at < sp+maxFrame; at += 16 {
 		next := word(at)
@@ -77,23 +77,23 @@ func (p *Process) rule(addr uint64) (_ frameRule, found bool) {
 		if b.frames == nil {
 			b.frames = new(p.readFrames(m))
 		}
-		own, _ := b.address(addr - m.start + m.offset)
-		if rule, found := b.frames.rule(own); found {
+		linkAddr, _ := b.linkAddress(addr - m.start + m.offset)
+		if rule, found := b.frames.rule(linkAddr); found {
 			return rule, true
 		}
 	}
 	return frameRule{register: registerBP, offset: 16, savedBP: 16}, false
 }
 
-func (p *Process) readFrames(m *mapping) frames {
-	for _, path := range p.paths(m) {
+func (p *Process) readFrames(m *mapping) frameTable {
+	for _, path := range p.filePaths(m) {
 		f, err := elf.Open(path)
 		if err != nil {
 			continue
 		}
 		defer f.Close()
 		if s := f.Section(".eh_frame"); s != nil && f.Machine == elf.EM_X86_64 {
-			return parseFrames(load(f, s), s.Addr)
+			return parseFrames(loadSection(f, s), s.Addr)
 		}
 	}
 	return nil
