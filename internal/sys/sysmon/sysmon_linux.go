@@ -21,25 +21,25 @@ import (
 const (
 	// relaxedSlack is sysmon's timer slack during [Relax]. A goroutine in a system call may keep other goroutines from
 	// running for that much longer.
-	late = 5 * time.Millisecond
+	relaxedSlack = 5 * time.Millisecond
 	// Dozing is sysmon's timer slack while every caller of [Relax] has also called [Doze].
 	Dozing = 100 * time.Millisecond
 	// extraProcs is added to GOMAXPROCS to make up for the Ps that system calls hold for longer. With two extra Ps on
 	// two CPUs, a garbage collection took three times as long.
-	spare = 1
+	extraProcs = 1
 	// numIdleThreads is how many idle threads are started in advance. sysmon starts a thread for a waiting goroutine
 	// only if none is idle, and such a thread would inherit sysmon's timer slack.
-	idle = 16
+	numIdleThreads = 16
 	// slackResetInterval is how often the threads that sysmon did start get the default timer slack back.
-	mendEvery = 500 * time.Millisecond
+	slackResetInterval = 500 * time.Millisecond
 )
 
 var (
-	mu     sync.Mutex
-	users  int
-	dozers int
-	thread int    // sysmon's thread ID while it is relaxed, otherwise 0
-	settle func() // stops resetInheritedSlack and restores sysmon's timer slack
+	mu           sync.Mutex
+	numRelaxers  int
+	numDozers    int
+	sysmonTID    int    // sysmon's thread ID while it is relaxed, otherwise 0
+	stopRelaxing func() // stops resetInheritedSlack and restores sysmon's timer slack
 )
 
 // Relax lets the runtime's sysmon thread sleep longer until restore is called. After each long system call, sysmon
@@ -48,99 +48,99 @@ var (
 //
 // Relax is best effort: if the kernel refuses, nothing changes.
 func Relax() (restore func()) {
-	change(+1)
-	return sync.OnceFunc(func() { change(-1) })
+	addRelaxers(+1)
+	return sync.OnceFunc(func() { addRelaxers(-1) })
 }
 
 // Doze lets sysmon sleep for [Dozing], until wake is called. It takes effect only while every caller of [Relax] has
 // called Doze. A goroutine in a system call then keeps its P for that long, so the caller must have Ps to spare.
 func Doze() (wake func()) {
-	doze := func(by int) {
+	doze := func(delta int) {
 		mu.Lock()
 		defer mu.Unlock()
-		dozers += by
-		adjust()
+		numDozers += delta
+		updateSlack()
 	}
 	doze(+1)
 	return sync.OnceFunc(func() { doze(-1) })
 }
 
 // updateSlack sets sysmon's timer slack according to the current callers of Relax and Doze. The caller holds mu.
-func adjust() {
+func updateSlack() {
 	switch {
-	case thread == 0:
-	case dozers >= users:
-		setSlack(thread, Dozing)
+	case sysmonTID == 0:
+	case numDozers >= numRelaxers:
+		setSlack(sysmonTID, Dozing)
 	default:
-		setSlack(thread, late)
-		_ = unix.Tgkill(os.Getpid(), thread, unix.SIGURG) // ends a longer sleep; the runtime ignores the signal
+		setSlack(sysmonTID, relaxedSlack)
+		_ = unix.Tgkill(os.Getpid(), sysmonTID, unix.SIGURG) // ends a longer sleep; the runtime ignores the signal
 	}
 }
 
 // addRelaxers adds delta to the number of active [Relax] calls. The first call relaxes sysmon, and the end of the last
 // one restores it.
-func change(by int) {
+func addRelaxers(delta int) {
 	mu.Lock()
 	defer mu.Unlock()
-	defer adjust()
-	before := users
-	users += by
+	defer updateSlack()
+	before := numRelaxers
+	numRelaxers += delta
 	switch {
 	case before == 0:
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + spare)
-		startThreads(idle)
-		tid, ok := monitor()
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) + extraProcs)
+		startThreads(numIdleThreads)
+		tid, ok := findSysmon()
 		if !ok {
 			return
 		}
-		thread = tid
+		sysmonTID = tid
 		ctx, cancel := context.WithCancel(context.Background())
 		var done sync.WaitGroup
-		done.Go(func() { mend(ctx, tid) })
-		settle = func() {
+		done.Go(func() { resetInheritedSlack(ctx, tid) })
+		stopRelaxing = func() {
 			cancel()
 			done.Wait()
-			thread = 0
+			sysmonTID = 0
 			setSlack(tid, 0) // 0 restores the thread's default slack
 		}
-	case users == 0:
-		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - spare)
-		if settle != nil {
-			settle()
-			settle = nil
+	case numRelaxers == 0:
+		runtime.GOMAXPROCS(runtime.GOMAXPROCS(0) - extraProcs)
+		if stopRelaxing != nil {
+			stopRelaxing()
+			stopRelaxing = nil
 		}
 	}
 }
 
 // startThreads makes the runtime create threads until it has n idle ones.
 func startThreads(n int) {
-	var here, gone sync.WaitGroup
-	here.Add(n)
+	var started, finished sync.WaitGroup
+	started.Add(n)
 	for range n {
-		gone.Go(func() {
+		finished.Go(func() {
 			runtime.LockOSThread() // locking makes each waiting goroutine occupy its own thread
 			defer runtime.UnlockOSThread()
-			here.Done()
-			here.Wait()
+			started.Done()
+			started.Wait()
 		})
 	}
-	gone.Wait()
+	finished.Wait()
 }
 
 // resetInheritedSlack periodically restores the default timer slack of the threads that inherited sysmon's, until ctx
 // ends.
-func mend(ctx context.Context, monitor int) {
-	t := beat.New(mendEvery, 0)
+func resetInheritedSlack(ctx context.Context, monitorTID int) {
+	t := beat.New(slackResetInterval, 0)
 	defer t.Stop()
-	known := map[int]bool{monitor: true}
+	known := map[int]bool{monitorTID: true}
 	for more := true; more; {
 		select {
 		case <-t.C:
 		case <-ctx.Done():
 			more = false // make one final pass
 		}
-		for _, tid := range threads() {
-			if !known[tid] && slack(tid) >= late {
+		for _, tid := range listThreads() {
+			if !known[tid] && readSlack(tid) >= relaxedSlack {
 				setSlack(tid, proc.TimerSlack)
 			}
 			known[tid] = true
@@ -150,7 +150,7 @@ func mend(ctx context.Context, monitor int) {
 
 func slackFile(tid int) string { return fmt.Sprintf("/proc/%d/timerslack_ns", tid) }
 
-func slack(tid int) time.Duration {
+func readSlack(tid int) time.Duration {
 	b, _ := os.ReadFile(slackFile(tid))
 	ns, _ := strconv.ParseInt(strings.TrimSpace(string(b)), 10, 64)
 	return time.Duration(ns)
@@ -162,10 +162,10 @@ func setSlack(tid int, to time.Duration) {
 
 // findSysmon returns sysmon's thread ID. sysmon is the first thread that the runtime starts, so its ID is the next one
 // after the main thread's.
-func monitor() (tid int, ok bool) { return after(os.Getpid(), threads()) }
+func findSysmon() (tid int, ok bool) { return nextThreadID(os.Getpid(), listThreads()) }
 
 // listThreads returns the IDs of this process's threads.
-func threads() (tids []int) {
+func listThreads() (tids []int) {
 	tasks, _ := os.ReadDir("/proc/self/task")
 	for _, t := range tasks {
 		if tid, err := strconv.Atoi(t.Name()); err == nil {
@@ -177,7 +177,7 @@ func threads() (tids []int) {
 
 // nextThreadID returns the ID in tids that follows pid. It wraps around after the highest ID, as the kernel does when
 // it assigns IDs.
-func after(pid int, tids []int) (tid int, ok bool) {
+func nextThreadID(pid int, tids []int) (tid int, ok bool) {
 	slices.Sort(tids)
 	i := slices.Index(tids, pid)
 	if i < 0 || len(tids) < 2 {

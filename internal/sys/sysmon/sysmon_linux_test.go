@@ -11,7 +11,7 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestAfter(t *testing.T) {
+func TestNextThreadID(t *testing.T) {
 	for _, tt := range []struct {
 		pid  int
 		tids []int
@@ -23,7 +23,7 @@ func TestAfter(t *testing.T) {
 		{7, []int{7}, 0, false},
 		{7, []int{8, 9}, 0, false},
 	} {
-		if got, ok := after(tt.pid, tt.tids); got != tt.want || ok != tt.ok {
+		if got, ok := nextThreadID(tt.pid, tt.tids); got != tt.want || ok != tt.ok {
 			t.Errorf("after(%d, %v) = %d, %v; want %d, %v", tt.pid, tt.tids, got, ok, tt.want, tt.ok)
 		}
 	}
@@ -31,44 +31,44 @@ func TestAfter(t *testing.T) {
 
 func TestRelax(t *testing.T) {
 	needs.Host(t, needs.Root)
-	tid, ok := monitor()
+	tid, ok := findSysmon()
 	if !ok {
 		t.Fatal("no monitor thread")
 	}
-	procs, before := runtime.GOMAXPROCS(0), slack(tid)
+	procs, before := runtime.GOMAXPROCS(0), readSlack(tid)
 	first, second := Relax(), Relax()
 	var wake func()
 	for _, step := range []struct {
 		name  string
 		do    func()
 		procs int
-		late  time.Duration
+		slack time.Duration
 	}{
-		{"two need it", func() {}, procs + spare, late},
-		{"one of them dozes", func() { wake = Doze() }, procs + spare, late},
-		{"only that one is left", first, procs + spare, Dozing},
-		{"it wakes", func() { wake() }, procs + spare, late},
-		{"the same says so again", first, procs + spare, late},
+		{"two need it", func() {}, procs + extraProcs, relaxedSlack},
+		{"one of them dozes", func() { wake = Doze() }, procs + extraProcs, relaxedSlack},
+		{"only that one is left", first, procs + extraProcs, Dozing},
+		{"it wakes", func() { wake() }, procs + extraProcs, relaxedSlack},
+		{"the same says so again", first, procs + extraProcs, relaxedSlack},
 		{"nobody does", second, procs, before},
 	} {
 		step.do()
-		if got := slack(tid); got != step.late || runtime.GOMAXPROCS(0) != step.procs {
-			t.Errorf("%s: timer slack %v and %d procs, want %s and %d", step.name, got, runtime.GOMAXPROCS(0), step.late, step.procs)
+		if got := readSlack(tid); got != step.slack || runtime.GOMAXPROCS(0) != step.procs {
+			t.Errorf("%s: timer slack %v and %d procs, want %s and %d", step.name, got, runtime.GOMAXPROCS(0), step.slack, step.procs)
 		}
 	}
 }
 
 // A thread that sysmon starts inherits its timer slack. The test sets the slack of a thread directly, because it cannot
 // control when the runtime starts one.
-func TestOnlyTheMonitorStaysLate(t *testing.T) {
+func TestInheritedTimerSlackIsResetToDefault(t *testing.T) {
 	needs.Host(t, needs.Root)
 	runtime.LockOSThread() // never unlocked: the thread ends with the test
-	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(late), 0, 0, 0); err != nil {
+	if err := unix.Prctl(unix.PR_SET_TIMERSLACK, uintptr(relaxedSlack), 0, 0, 0); err != nil {
 		t.Fatal(err)
 	}
 	restore := Relax()
 	restore() // triggers a final pass over all threads
-	if got := slack(unix.Gettid()); got != proc.TimerSlack {
+	if got := readSlack(unix.Gettid()); got != proc.TimerSlack {
 		t.Errorf("the thread has a timer slack of %v, want %v", got, proc.TimerSlack)
 	}
 }
