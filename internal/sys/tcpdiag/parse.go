@@ -37,9 +37,9 @@ type Conn struct {
 	// one kernel tick (1 to 10 ms).
 	LastSent, LastReceived, LastAck time.Duration
 
-	v6    bool // the socket's address family is IPv6
-	state byte
-	id    [48]byte // struct inet_diag_sockid, which identifies the socket to the kernel
+	isIPv6 bool // the socket's address family is IPv6
+	state  byte
+	sockID [48]byte // struct inet_diag_sockid, which identifies the socket to the kernel
 }
 
 // Layout of struct inet_diag_msg and its attributes (linux/inet_diag.h), and of struct tcp_info (linux/tcp.h), which
@@ -60,9 +60,9 @@ func parseConn(b []byte) (c Conn, ok bool, err error) {
 		return c, false, fmt.Errorf("parse socket: %d bytes", len(b))
 	}
 	n := binary.NativeEndian
-	c.v6 = b[0] == familyV6
+	c.isIPv6 = b[0] == familyV6
 	c.state = b[1]
-	c.id = [48]byte(b[4:52])
+	c.sockID = [48]byte(b[4:52])
 	address := func(at int) (netip.Addr, error) {
 		switch b[0] {
 		case familyV4:

@@ -61,7 +61,7 @@ func (s *Socket) Close() error {
 func (s *Socket) Conns() ([]Conn, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.list(1 << established)
+	return s.list(1 << stateEstablished)
 }
 
 // Listening returns the addresses of listening sockets.
@@ -109,11 +109,11 @@ func (s *Socket) list(states uint32) (conns []Conn, err error) {
 func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 	// Use the legacy request, which covers IPv4 and IPv6 at once. The kernel walks the host's whole connection table
 	// for each request, however few connections the namespace has.
-	req := make([]byte, oldReqSize)
+	req := make([]byte, legacyReqSize)
 	req[0] = familyV4
 	req[3] = 1 << (attrInfo - 1)
 	binary.NativeEndian.PutUint32(req[52:], states)
-	err := s.ask(getTCP, unix.NLM_F_DUMP, req, func(body []byte) error {
+	err := s.roundTrip(msgGetSock, unix.NLM_F_DUMP, req, func(body []byte) error {
 		c, ok, err := parseConn(body)
 		if err == nil {
 			f(c, ok)
@@ -127,21 +127,21 @@ func (s *Socket) dump(states uint32, f func(c Conn, hasInfo bool)) error {
 }
 
 const (
-	getTCP     = 18 // TCPDIAG_GETSOCK (linux/inet_diag.h)
-	oldReqSize = 60 // size of struct inet_diag_req
+	msgGetSock    = 18 // TCPDIAG_GETSOCK (linux/inet_diag.h)
+	legacyReqSize = 60 // size of struct inet_diag_req
 )
 
 // reqV2Size is the size of struct inet_diag_req_v2 (linux/inet_diag.h).
-const reqSize = 56
+const reqV2Size = 56
 
 // Destroy aborts a connection, like ss -K: the peer gets a reset, the local program an error. It returns
 // [fs.ErrNotExist] if the connection is gone and [errors.ErrUnsupported] if the kernel lacks the feature.
 func (s *Socket) Destroy(c Conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	req := make([]byte, reqSize)
-	c.request(req)
-	err := s.ask(sockDestroy, unix.NLM_F_ACK, req, func([]byte) error { return nil })
+	req := make([]byte, reqV2Size)
+	c.fillRequest(req)
+	err := s.roundTrip(sockDestroy, unix.NLM_F_ACK, req, func([]byte) error { return nil })
 	switch {
 	case err == nil:
 		return nil
@@ -151,17 +151,17 @@ func (s *Socket) Destroy(c Conn) error {
 	return fmt.Errorf("destroy %s to %s: %w", c.Local, c.Remote, err)
 }
 
-// request fills in a struct inet_diag_req_v2 for one connection.
-func (c *Conn) request(req []byte) {
+// fillRequest fills in a struct inet_diag_req_v2 for one connection.
+func (c *Conn) fillRequest(req []byte) {
 	req[0] = familyV4
 	req[1] = unix.IPPROTO_TCP
 	req[2] = 1 << (attrInfo - 1)
 	req[3] = 0
-	if c.v6 {
+	if c.isIPv6 {
 		req[0] = familyV6
 	}
 	binary.NativeEndian.PutUint32(req[4:], ^uint32(0)) // match any state
-	copy(req[8:], c.id[:])
+	copy(req[8:], c.sockID[:])
 }
 
 const sockDestroy = 21 // SOCK_DESTROY (linux/sock_diag.h), Linux 4.5
@@ -185,7 +185,7 @@ func ProbeDestroy() error {
 }
 
 // roundTrip sends one request and calls f with each reply message, until the last one or the first error.
-func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) error {
+func (s *Socket) roundTrip(kind, flags uint16, req []byte, f func(body []byte) error) error {
 	if s.fd < 0 {
 		return os.ErrClosed
 	}
@@ -213,10 +213,10 @@ func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) 
 				return fmt.Errorf("a message of %d bytes", length)
 			}
 			body := b[unix.NLMSG_HDRLEN:length]
-			old := n.Uint32(b[8:]) != s.seq // a reply to an earlier, abandoned request
+			stale := n.Uint32(b[8:]) != s.seq // a reply to an earlier, abandoned request
 			b = b[min(len(b), (length+3)&^3):]
 			switch {
-			case old:
+			case stale:
 			case kind == unix.NLMSG_DONE:
 				return nil
 			case kind == unix.NLMSG_ERROR:
@@ -227,7 +227,7 @@ func (s *Socket) ask(kind, flags uint16, req []byte, f func(body []byte) error) 
 					return errno
 				}
 				return nil // errno 0 is an acknowledgement
-			case kind == getTCP:
+			case kind == msgGetSock:
 				if err := f(body); err != nil {
 					return err
 				}

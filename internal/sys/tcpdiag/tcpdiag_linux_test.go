@@ -16,7 +16,7 @@ import (
 
 // newConnections opens conns loopback connections in a new namespace, and sends a few bytes over each. It returns the
 // namespace and the server's address.
-func pair(t testing.TB, conns int) (*os.File, netip.AddrPort) {
+func newConnections(t testing.TB, conns int) (*os.File, netip.AddrPort) {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	ns, err := netns.New()
@@ -58,8 +58,8 @@ func pair(t testing.TB, conns int) (*os.File, netip.AddrPort) {
 	return ns, netip.MustParseAddrPort(l.Addr().(*net.TCPAddr).String())
 }
 
-func TestConnsOfANamespace(t *testing.T) {
-	ns, server := pair(t, 1)
+func TestConnsReportsBothEndsOfLocalConnection(t *testing.T) {
+	ns, server := newConnections(t, 1)
 	s, err := Open(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -96,8 +96,8 @@ func TestConnsOfANamespace(t *testing.T) {
 	}
 }
 
-func TestAWatchSeesWhatAListSees(t *testing.T) {
-	ns, server := pair(t, batch) // each connection has two ends, so this exceeds one batch
+func TestWatchReturnsSameConnsAsFullListing(t *testing.T) {
+	ns, server := newConnections(t, batchSize) // each connection has two ends, so this exceeds one batch
 	s, err := Open(ns)
 	if err != nil {
 		t.Fatal(err)
@@ -108,15 +108,15 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer w.Close()
-	same := func(when string, conns int) {
+	checkSame := func(when string, conns int) {
 		t.Helper()
 		for i := range 3 { // the first call may list all connections; later calls must only look up the known ones
-			asked := w.asked
+			polls := w.pollsSinceListing
 			got, err := w.Conns()
 			if err != nil {
 				t.Fatal(err)
 			}
-			if i > 0 && w.asked != asked+1 {
+			if i > 0 && w.pollsSinceListing != polls+1 {
 				t.Errorf("%s: listed without need", when)
 			}
 			want, err := s.Conns()
@@ -144,16 +144,16 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 			}
 		}
 	}
-	same("at first", 2*batch)
+	checkSame("at first", 2*batchSize)
 	more, err := netns.Dial(t.Context(), ns, "tcp4", server.String())
 	if err != nil {
 		t.Fatal(err)
 	}
-	same("with one more", 2*batch+2)
+	checkSame("with one more", 2*batchSize+2)
 	if _, err := io.WriteString(more, "hello"); err != nil {
 		t.Fatal(err)
 	}
-	same("after some bytes", 2*batch+2)
+	checkSame("after some bytes", 2*batchSize+2)
 	all, err := s.Conns()
 	if err != nil {
 		t.Fatal(err)
@@ -164,7 +164,7 @@ func TestAWatchSeesWhatAListSees(t *testing.T) {
 		}
 	}
 	more.Close()
-	same("with one less", 2*batch)
+	checkSame("with one less", 2*batchSize)
 }
 
 func FuzzParseConn(f *testing.F) {
@@ -181,7 +181,7 @@ func FuzzParseConn(f *testing.F) {
 }
 
 func BenchmarkConns(b *testing.B) {
-	ns, _ := pair(b, 35)
+	ns, _ := newConnections(b, 35)
 	s, err := Open(ns)
 	if err != nil {
 		b.Fatal(err)

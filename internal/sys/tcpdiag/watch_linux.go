@@ -20,33 +20,33 @@ import (
 // takes a millisecond, while a lookup is immediate. A Watch therefore lists only when the number of connections changes
 // or one ends, and periodically.
 type Watch struct {
-	s      *Socket
-	counts *os.File // the namespace's /proc/net/sockstat
-	more   *os.File // the namespace's /proc/net/sockstat6; nil without IPv6
-	links  *os.File // the namespace's /proc/net/dev
-	were   []byte   // the socket counts just before the last listing
-	asked  int      // calls of Conns since the last listing
-	known  []Conn   // connections of the last listing, including those that are not established yet
-	one    []byte   // receive buffer, with room for one batch of replies
-	out    [batch]answer
+	socket            *Socket
+	sockstat          *os.File // the namespace's /proc/net/sockstat
+	sockstat6         *os.File // the namespace's /proc/net/sockstat6; nil without IPv6
+	netDev            *os.File // the namespace's /proc/net/dev
+	lastCounts        []byte   // the socket counts just before the last listing
+	pollsSinceListing int      // calls of Conns since the last listing
+	knownConns        []Conn   // connections of the last listing, including those that are not established yet
+	recvBuf           []byte   // receive buffer, with room for one batch of replies
+	headers           [batchSize]mmsghdr
 }
 
 const (
 	// maxPollsPerListing forces a periodic listing, to catch changes that the socket counts do not show, such as one
 	// connection replacing another.
-	listEvery = 25
-	batch     = 64 // number of replies that fit into the smallest socket buffer
-	answerMax = 1 << 10
+	maxPollsPerListing = 25
+	batchSize          = 64 // number of replies that fit into the smallest socket buffer
+	maxReplySize       = 1 << 10
 )
 
 // States of a connection, net/tcp_states.h.
 const (
-	established = 1
-	synSent     = 2
+	stateEstablished = 1
+	stateSynSent     = 2
 )
 
 // An mmsghdr is the kernel's struct mmsghdr, which describes one message for recvmmsg(2).
-type answer struct {
+type mmsghdr struct {
 	hdr unix.Msghdr
 	len uint32
 	_   [4]byte
@@ -54,14 +54,14 @@ type answer struct {
 
 // NewWatch starts watching ns, or this process's namespace if ns is nil.
 func NewWatch(ns *os.File) (w *Watch, err error) {
-	w = &Watch{one: make([]byte, batch*answerMax)}
+	w = &Watch{recvBuf: make([]byte, batchSize*maxReplySize)}
 	open := func() error {
 		var err error
-		if w.counts, err = os.Open("/proc/thread-self/net/sockstat"); err != nil {
+		if w.sockstat, err = os.Open("/proc/thread-self/net/sockstat"); err != nil {
 			return err
 		}
-		w.more, _ = os.Open("/proc/thread-self/net/sockstat6")
-		w.links, err = os.Open("/proc/thread-self/net/dev")
+		w.sockstat6, _ = os.Open("/proc/thread-self/net/sockstat6")
+		w.netDev, err = os.Open("/proc/thread-self/net/dev")
 		return err
 	}
 	if ns == nil {
@@ -70,7 +70,7 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 		err = netns.Do(ns, open)
 	}
 	if err == nil {
-		w.s, err = Open(ns)
+		w.socket, err = Open(ns)
 	}
 	if err != nil {
 		return nil, errors.Join(fmt.Errorf("watch connections: %w", err), w.Close())
@@ -81,13 +81,13 @@ func NewWatch(ns *os.File) (w *Watch, err error) {
 // Close releases the namespace.
 func (w *Watch) Close() error {
 	var errs []error
-	for _, f := range []*os.File{w.counts, w.more, w.links} {
+	for _, f := range []*os.File{w.sockstat, w.sockstat6, w.netDev} {
 		if f != nil {
 			errs = append(errs, f.Close())
 		}
 	}
-	if w.s != nil {
-		errs = append(errs, w.s.Close())
+	if w.socket != nil {
+		errs = append(errs, w.socket.Close())
 	}
 	return errors.Join(errs...)
 }
@@ -95,42 +95,42 @@ func (w *Watch) Close() error {
 // Conns returns the established connections, as [Socket.Conns] does. They are valid
 // until the next call.
 func (w *Watch) Conns() ([]Conn, error) {
-	w.s.mu.Lock()
-	defer w.s.mu.Unlock()
-	counts, err := w.count()
+	w.socket.mu.Lock()
+	defer w.socket.mu.Unlock()
+	counts, err := w.readSocketCounts()
 	if err != nil {
 		return nil, err
 	}
-	w.asked++
-	if w.asked > listEvery || !bytes.Equal(counts, w.were) || !w.refresh() {
-		if w.known, err = w.s.list(1<<established | 1<<synSent); err != nil {
+	w.pollsSinceListing++
+	if w.pollsSinceListing > maxPollsPerListing || !bytes.Equal(counts, w.lastCounts) || !w.refresh() {
+		if w.knownConns, err = w.socket.list(1<<stateEstablished | 1<<stateSynSent); err != nil {
 			return nil, err
 		}
-		w.asked = 0
-		w.were = counts
+		w.pollsSinceListing = 0
+		w.lastCounts = counts
 	}
-	return slices.DeleteFunc(slices.Clone(w.known), func(c Conn) bool { return c.state != established }), nil
+	return slices.DeleteFunc(slices.Clone(w.knownConns), func(c Conn) bool { return c.state != stateEstablished }), nil
 }
 
 // Listening returns the addresses of listening sockets; see [Socket.Listening].
-func (w *Watch) Listening() ([]netip.AddrPort, error) { return w.s.Listening() }
+func (w *Watch) Listening() ([]netip.AddrPort, error) { return w.socket.Listening() }
 
 // Traffic returns the bytes that have passed the namespace's interfaces, without loopback.
 func (w *Watch) Traffic() (sent, received uint64, err error) {
-	w.s.mu.Lock()
-	defer w.s.mu.Unlock()
-	n, err := w.links.ReadAt(w.one, 0)
+	w.socket.mu.Lock()
+	defer w.socket.mu.Unlock()
+	n, err := w.netDev.ReadAt(w.recvBuf, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return 0, 0, fmt.Errorf("read interface counters: %w", err)
 	}
-	sent, received = parseTraffic(w.one[:n])
+	sent, received = parseTraffic(w.recvBuf[:n])
 	return sent, received, nil
 }
 
 // readSocketCounts returns the numbers of IPv4 and IPv6 TCP sockets in use, as text.
-func (w *Watch) count() ([]byte, error) {
+func (w *Watch) readSocketCounts() ([]byte, error) {
 	var all []byte
-	for _, f := range []*os.File{w.counts, w.more} {
+	for _, f := range []*os.File{w.sockstat, w.sockstat6} {
 		if f == nil {
 			continue
 		}
@@ -150,8 +150,8 @@ func (w *Watch) count() ([]byte, error) {
 
 // refresh looks up each known connection again, and reports whether all of them still exist.
 func (w *Watch) refresh() bool {
-	for some := range slices.Chunk(w.known, batch) {
-		if !w.ask(some) {
+	for chunk := range slices.Chunk(w.knownConns, batchSize) {
+		if !w.refreshBatch(chunk) {
 			return false
 		}
 	}
@@ -160,39 +160,39 @@ func (w *Watch) refresh() bool {
 
 // refreshBatch looks up at most batchSize connections with one send, and updates conns from the replies, which arrive
 // in the same order. It reports whether all lookups succeeded.
-func (w *Watch) ask(conns []Conn) bool {
+func (w *Watch) refreshBatch(conns []Conn) bool {
 	n := binary.NativeEndian
-	const size = unix.NLMSG_HDRLEN + reqSize
-	first := w.s.seq + 1
-	msg := make([]byte, 0, batch*size)
+	const size = unix.NLMSG_HDRLEN + reqV2Size
+	first := w.socket.seq + 1
+	msg := make([]byte, 0, batchSize*size)
 	for _, c := range conns {
-		w.s.seq++
+		w.socket.seq++
 		m := msg[len(msg) : len(msg)+size]
 		n.PutUint32(m, size)
 		n.PutUint16(m[4:], unix.SOCK_DIAG_BY_FAMILY)
 		n.PutUint16(m[6:], unix.NLM_F_REQUEST)
-		n.PutUint32(m[8:], w.s.seq)
-		c.request(m[unix.NLMSG_HDRLEN:])
+		n.PutUint32(m[8:], w.socket.seq)
+		c.fillRequest(m[unix.NLMSG_HDRLEN:])
 		msg = msg[:len(msg)+size]
 	}
-	if err := unix.Sendto(w.s.fd, msg, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+	if err := unix.Sendto(w.socket.fd, msg, 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return false
 	}
 	// The kernel has queued all replies by the time Sendto returns.
 	iovs := make([]unix.Iovec, len(conns))
 	for i := range conns {
-		iovs[i].Base = &w.one[i*answerMax]
-		iovs[i].SetLen(answerMax)
-		w.out[i] = answer{}
-		w.out[i].hdr.Iov = &iovs[i]
-		w.out[i].hdr.SetIovlen(1)
+		iovs[i].Base = &w.recvBuf[i*maxReplySize]
+		iovs[i].SetLen(maxReplySize)
+		w.headers[i] = mmsghdr{}
+		w.headers[i].hdr.Iov = &iovs[i]
+		w.headers[i].hdr.SetIovlen(1)
 	}
-	got, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(w.s.fd), uintptr(unsafe.Pointer(&w.out[0])), uintptr(len(conns)), unix.MSG_DONTWAIT, 0, 0)
+	got, _, errno := unix.Syscall6(unix.SYS_RECVMMSG, uintptr(w.socket.fd), uintptr(unsafe.Pointer(&w.headers[0])), uintptr(len(conns)), unix.MSG_DONTWAIT, 0, 0)
 	if errno != 0 || int(got) != len(conns) {
 		return false // the listing that follows discards any remaining replies
 	}
 	for i := range conns {
-		b := w.one[i*answerMax : i*answerMax+int(min(w.out[i].len, answerMax))]
+		b := w.recvBuf[i*maxReplySize : i*maxReplySize+int(min(w.headers[i].len, maxReplySize))]
 		if len(b) < unix.NLMSG_HDRLEN || n.Uint16(b[4:]) != unix.SOCK_DIAG_BY_FAMILY || n.Uint32(b[8:]) != first+uint32(i) {
 			return false // the connection has been closed
 		}
