@@ -17,8 +17,8 @@ type Timer struct {
 	raw  syscall.RawConn
 	poll func(fd uintptr) bool // the method value of expired, created only once
 
-	until time.Time
-	errno syscall.Errno
+	deadline time.Time
+	errno    syscall.Errno
 }
 
 // New returns a timer that uses CLOCK_MONOTONIC.
@@ -47,19 +47,19 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 	}
 	// Watching ctx is too expensive for a short sleep. A cancellation is then noticed when the sleep ends.
 	if d > 50*time.Millisecond {
-		cut := make(chan struct{})
+		interrupted := make(chan struct{})
 		stop := context.AfterFunc(ctx, func() {
 			_ = t.f.SetReadDeadline(time.Unix(1, 0))
-			close(cut)
+			close(interrupted)
 		})
 		defer func() {
 			if !stop() {
-				<-cut // wait for the callback, or its deadline would interrupt the next sleep
+				<-interrupted // wait for the callback, or its deadline would interrupt the next sleep
 				_ = t.f.SetReadDeadline(time.Time{})
 			}
 		}()
 	}
-	t.until = until
+	t.deadline = until
 	t.errno = 0
 	if err := t.raw.Read(t.poll); err != nil && ctx.Err() == nil {
 		return fmt.Errorf("wait for timerfd: %w", err)
@@ -73,7 +73,7 @@ func (t *Timer) Sleep(ctx context.Context, until time.Time) error {
 // expired reports whether the wait is over, and otherwise sets the timer. That also clears earlier expirations, so the
 // file is never read. The system call is raw, so that the runtime's monitor thread stays asleep.
 func (t *Timer) expired(fd uintptr) bool {
-	d := time.Until(t.until)
+	d := time.Until(t.deadline)
 	if d <= 0 {
 		return true
 	}
