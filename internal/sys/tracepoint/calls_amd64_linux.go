@@ -5,7 +5,7 @@ package tracepoint
 import "golang.org/x/sys/unix"
 
 // legacySyscalls lists, by class, the system calls that amd64 has and newer architectures lack.
-var oldCalls = map[class][]int{
+var legacySyscalls = map[syscallClass][]int{
 	fileCall: {
 		unix.SYS_OPEN, unix.SYS_CREAT, unix.SYS_RENAME, unix.SYS_UNLINK, unix.SYS_MKDIR, unix.SYS_RMDIR, unix.SYS_LINK,
 	},

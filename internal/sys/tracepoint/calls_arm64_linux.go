@@ -2,4 +2,4 @@
 
 package tracepoint
 
-var oldCalls map[class][]int
+var legacySyscalls map[syscallClass][]int

@@ -4,8 +4,8 @@ package tracepoint
 
 import "golang.org/x/sys/unix"
 
-// calls lists the system calls of each class.
-var calls = map[class][]int{
+// syscallsByClass lists the system calls of each class.
+var syscallsByClass = map[syscallClass][]int{
 	syncCall: {
 		unix.SYS_FSYNC, unix.SYS_FDATASYNC, unix.SYS_SYNCFS, unix.SYS_SYNC, unix.SYS_MSYNC,
 	},

@@ -1,11 +1,11 @@
 package tracepoint
 
-// A class is a kind of system call, as in c/task.h.
-type class uint8
+// A syscallClass is a kind of system call, as in c/task.h.
+type syscallClass uint8
 
 const (
-	syncCall class = iota + 1
-	readCall       // reads from a file, a socket or a pipe
+	syncCall syscallClass = iota + 1
+	readCall              // reads from a file, a socket or a pipe
 	writeCall
 	fileCall
 	futexCall
@@ -24,8 +24,8 @@ const (
 )
 
 // syscallClassTable returns the class of each system call, indexed by its number.
-func classes() (table [512]class) {
-	for _, list := range []map[class][]int{calls, oldCalls} {
+func syscallClassTable() (table [512]syscallClass) {
+	for _, list := range []map[syscallClass][]int{syscallsByClass, legacySyscalls} {
 		for c, numbers := range list {
 			for _, nr := range numbers {
 				table[nr] = c

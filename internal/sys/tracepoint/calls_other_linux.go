@@ -2,4 +2,4 @@
 
 package tracepoint
 
-var calls, oldCalls map[class][]int
+var syscallsByClass, legacySyscalls map[syscallClass][]int

@@ -14,27 +14,27 @@ import (
 // The budget of events bounds the cost of tracing, whatever the load and the number of CPUs.
 const (
 	eventsPerSecond = 10_000
-	burst           = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
-	leastWindow     = 2_400  // a pause lasts until the budget has grown to this many events
+	maxEventBudget  = 16_000 // the largest budget; the ring buffer holds this many events and those that follow a pause
+	minResumeBudget = 2_400  // a pause lasts until the budget has grown to this many events
 )
 
 // Events reports the scheduler and socket events of groups of processes. Only one goroutine may use it.
 type Events struct {
-	*attached
+	*attachedObject
 	// Mappings of the ring buffer's consumer and producer positions. The data follows the producer's page, and is
 	// mapped twice in a row.
 	consumer, producer []byte
 
 	tracing        bool
 	limit, dropped uint64 // copies of the variables of the same names in c/events.c
-	granted        int64  // when limit was last raised, on CLOCK_MONOTONIC in ns
+	lastRefill     int64  // when limit was last raised, on CLOCK_MONOTONIC in ns
 }
 
 // OpenEvents attaches the programs, paused until the first [Events.Renew]. The error matches [errors.ErrUnsupported].
 func OpenEvents() (*Events, error) {
 	e, err := openEvents()
 	if err != nil {
-		return nil, refused("request tracing", "6.3", err)
+		return nil, asUnsupported("request tracing", "6.3", err)
 	}
 	return e, nil
 }
@@ -44,13 +44,13 @@ func openEvents() (*Events, error) {
 	if err := unix.Stat("/proc/self/ns/pid", &ns); err != nil {
 		return nil, fmt.Errorf("find the PID namespace: %w", err)
 	}
-	a, err := attach(loadEvents, func(spec *ebpf.CollectionSpec) error {
+	a, err := loadAndAttach(loadEvents, func(spec *ebpf.CollectionSpec) error {
 		return spec.Variables["pid_namespace"].Set(uint32(ns.Ino))
 	})
 	if err != nil {
 		return nil, err
 	}
-	e := &Events{attached: a, limit: burst, granted: monotonic()}
+	e := &Events{attachedObject: a, limit: maxEventBudget, lastRefill: monotonicNanos()}
 	ring := a.Maps["bo_events"]
 	page := os.Getpagesize()
 	e.consumer, err = a.mmap(ring, 0, page, unix.PROT_READ|unix.PROT_WRITE)
@@ -77,24 +77,24 @@ func (e *Events) Renew(f func(*Event)) error {
 	if err := errors.Join(e.Variables["spent"].Get(&spent), e.Variables["dropped"].Get(&dropped)); err != nil {
 		return err
 	}
-	now := monotonic()
+	now := monotonicNanos()
 	if dropped != e.dropped {
 		e.dropped = dropped
 		e.tracing = false // the Paused event may be among the dropped events
 		f(&Event{Kind: Dropped, Time: now})
 	}
-	e.limit = min(e.limit+uint64(now-e.granted)*eventsPerSecond/1e9, spent+burst)
-	e.granted = now
+	e.limit = min(e.limit+uint64(now-e.lastRefill)*eventsPerSecond/1e9, spent+maxEventBudget)
+	e.lastRefill = now
 	err := e.Variables["limit"].Set(e.limit)
-	if err != nil || e.tracing || e.limit < spent+leastWindow {
+	if err != nil || e.tracing || e.limit < spent+minResumeBudget {
 		return err
 	}
 	if e.Resting() {
-		if err := e.link(); err != nil {
+		if err := e.attachPrograms(); err != nil {
 			return err
 		}
 		e.Drain(func(*Event) {}) // discard the events from the time when only some programs were attached
-		now = monotonic()
+		now = monotonicNanos()
 		f(&Event{Kind: Dropped, Time: now})
 	}
 	e.tracing = true
@@ -108,8 +108,8 @@ func (e *Events) Rest(f func(*Event)) error {
 	if e.tracing || e.Resting() {
 		return nil
 	}
-	f(&Event{Kind: Dropped, Time: monotonic()})
-	return e.unlink("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
+	f(&Event{Kind: Dropped, Time: monotonicNanos()})
+	return e.detachPrograms("bo_switch", "bo_waking", "bo_arrive", "bo_read", "bo_write", "bo_segment")
 }
 
 // Resting reports whether [Events.Rest] has detached some programs.

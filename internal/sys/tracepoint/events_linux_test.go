@@ -34,14 +34,14 @@ func TestTheVerifierAcceptsEveryProgram(t *testing.T) {
 			if totals := spec.Maps["bo_totals"]; totals != nil {
 				totals.MaxEntries = 1
 			}
-			a, err := attach(
+			a, err := loadAndAttach(
 				func() (*ebpf.CollectionSpec, error) { return spec, nil },
 				func(*ebpf.CollectionSpec) error { return nil })
 			if rejected, ok := errors.AsType[*ebpf.VerifierError](err); ok {
 				t.Fatalf("%v\n%-20v", err, rejected)
 			}
 			if err != nil {
-				needs.Supported(t, refused(name, "5.18", err))
+				needs.Supported(t, asUnsupported(name, "5.18", err))
 			}
 			if err := a.close(); err != nil {
 				t.Error(err)

@@ -21,43 +21,43 @@ import (
 // kernelTypes caches the kernel's BTF types, because parsing them takes as long as loading an object. kernelTypesMu
 // guards it.
 var (
-	loading     sync.Mutex
-	kernelTypes = btf.NewCache()
+	kernelTypesMu sync.Mutex
+	kernelTypes   = btf.NewCache()
 )
 
 // An attachedObject is a loaded BPF object: its maps, and its programs with their links to tracepoints.
-type attached struct {
+type attachedObject struct {
 	*ebpf.Collection
-	links  map[string]link.Link // by program name; a detached program has no entry
-	mapped [][]byte
+	links    map[string]link.Link // by program name; a detached program has no entry
+	mappings [][]byte
 }
 
-// attach loads an object, which configure may change first, and attaches its programs.
-func attach(
+// loadAndAttach loads an object, which configure may change first, and attaches its programs.
+func loadAndAttach(
 	object func() (*ebpf.CollectionSpec, error), configure func(*ebpf.CollectionSpec) error,
-) (*attached, error) {
+) (*attachedObject, error) {
 	spec, err := object()
 	if err != nil {
 		return nil, err
 	}
-	loading.Lock()
-	defer loading.Unlock()
-	if err := errors.Join(adapt(spec), configure(spec)); err != nil {
+	kernelTypesMu.Lock()
+	defer kernelTypesMu.Unlock()
+	if err := errors.Join(adaptToHost(spec), configure(spec)); err != nil {
 		return nil, err
 	}
 	loaded, err := ebpf.NewCollectionWithOptions(spec, ebpf.CollectionOptions{Cache: kernelTypes})
 	if err != nil {
 		return nil, err
 	}
-	a := &attached{Collection: loaded, links: map[string]link.Link{}}
-	if err := a.link(); err != nil {
+	a := &attachedObject{Collection: loaded, links: map[string]link.Link{}}
+	if err := a.attachPrograms(); err != nil {
 		return nil, errors.Join(err, a.close())
 	}
 	return a, nil
 }
 
 // attachPrograms attaches all programs that are detached, beginning with those named in first.
-func (a *attached) link(first ...string) error {
+func (a *attachedObject) attachPrograms(first ...string) error {
 	for _, name := range slices.AppendSeq(first, maps.Keys(a.Programs)) {
 		if a.links[name] != nil {
 			continue
@@ -72,7 +72,7 @@ func (a *attached) link(first ...string) error {
 }
 
 // detachPrograms detaches the named programs, which must be attached.
-func (a *attached) unlink(names ...string) (err error) {
+func (a *attachedObject) detachPrograms(names ...string) (err error) {
 	for _, name := range names {
 		err = errors.Join(err, a.links[name].Close())
 		delete(a.links, name)
@@ -81,7 +81,7 @@ func (a *attached) unlink(names ...string) (err error) {
 }
 
 // adaptToHost adapts an object to this kernel's tracepoints and this architecture's system calls.
-func adapt(spec *ebpf.CollectionSpec) error {
+func adaptToHost(spec *ebpf.CollectionSpec) error {
 	kernel, err := kernelTypes.Kernel()
 	if err != nil {
 		return err
@@ -100,26 +100,26 @@ func adapt(spec *ebpf.CollectionSpec) error {
 	if table == nil {
 		return nil
 	}
-	if calls == nil {
+	if syscallsByClass == nil {
 		return errors.New("the system calls of this architecture are unknown")
 	}
-	return table.Set(classes())
+	return table.Set(syscallClassTable())
 }
 
 // mmap maps a part of m until a is closed.
-func (a *attached) mmap(m *ebpf.Map, offset, size, protection int) ([]byte, error) {
+func (a *attachedObject) mmap(m *ebpf.Map, offset, size, protection int) ([]byte, error) {
 	memory, err := unix.Mmap(m.FD(), int64(offset), size, protection, unix.MAP_SHARED)
 	if err == nil {
-		a.mapped = append(a.mapped, memory)
+		a.mappings = append(a.mappings, memory)
 	}
 	return memory, err
 }
 
-func (a *attached) close() (err error) {
+func (a *attachedObject) close() (err error) {
 	for _, l := range a.links {
 		err = errors.Join(err, l.Close())
 	}
-	for _, memory := range a.mapped {
+	for _, memory := range a.mappings {
 		err = errors.Join(err, unix.Munmap(memory))
 	}
 	a.Collection.Close()
@@ -143,7 +143,7 @@ func addProcess(tasks *ebpf.Map, group, pid int) error {
 }
 
 // monotonicNanos returns CLOCK_MONOTONIC in ns, the clock that the BPF programs use. Reading it cannot fail.
-func monotonic() int64 {
+func monotonicNanos() int64 {
 	var now unix.Timespec
 	_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &now)
 	return now.Nano()
@@ -151,7 +151,7 @@ func monotonic() int64 {
 
 // asUnsupported converts an error from loading an object to an [unsupported.Error] with a remedy. minLinux is the
 // kernel version that the feature needs.
-func refused(what, linux string, err error) error {
+func asUnsupported(feature, minLinux string, err error) error {
 	// The library reports a feature as missing if it lacks the permission to probe for it, so test the permission
 	// separately.
 	probe, denied := ebpf.NewMap(&ebpf.MapSpec{Type: ebpf.Array, KeySize: 4, ValueSize: 4, MaxEntries: 1})
@@ -161,12 +161,12 @@ func refused(what, linux string, err error) error {
 	_, rejected := errors.AsType[*ebpf.VerifierError](err)
 	if errors.Is(denied, fs.ErrPermission) || errors.Is(err, fs.ErrPermission) && !rejected {
 		return &unsupported.Error{
-			What: what, Why: "bpf(2) is not permitted",
+			What: feature, Why: "bpf(2) is not permitted",
 			Cure: "run as root; in a container add --cap-add BPF,PERFMON and allow bpf(2) in seccomp",
 		}
 	}
 	return &unsupported.Error{
-		What: what, Why: err.Error(),
-		Cure: "Linux " + linux + " or later with CONFIG_DEBUG_INFO_BTF and CONFIG_BPF_EVENTS",
+		What: feature, Why: err.Error(),
+		Cure: "Linux " + minLinux + " or later with CONFIG_DEBUG_INFO_BTF and CONFIG_BPF_EVENTS",
 	}
 }

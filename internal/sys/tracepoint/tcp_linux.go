@@ -24,13 +24,13 @@ type End struct {
 }
 
 // TCP measures both ends of the host's TCP connections, in all network namespaces.
-type TCP struct{ *attached }
+type TCP struct{ *attachedObject }
 
 // OpenTCP starts measuring. The error matches [errors.ErrUnsupported].
 func OpenTCP() (*TCP, error) {
-	a, err := attach(loadEnds, func(*ebpf.CollectionSpec) error { return nil })
+	a, err := loadAndAttach(loadEnds, func(*ebpf.CollectionSpec) error { return nil })
 	if err != nil {
-		return nil, refused("TCP tracepoint", "5.18", err)
+		return nil, asUnsupported("TCP tracepoint", "5.18", err)
 	}
 	return &TCP{a}, nil
 }
@@ -40,10 +40,10 @@ func (t *TCP) Close() error { return t.close() }
 
 // Rest detaches the program until [TCP.Resume] is called. After that, the totals of each end are updated at its next
 // packet.
-func (t *TCP) Rest() error { return t.unlink("bo_tcp_probe") }
+func (t *TCP) Rest() error { return t.detachPrograms("bo_tcp_probe") }
 
 // Resume attaches the program again after [TCP.Rest].
-func (t *TCP) Resume() error { return t.link() }
+func (t *TCP) Resume() error { return t.attachPrograms() }
 
 // Take returns and resets the measurements of one end of a connection. ok is false if that end is not on this host, or
 // has received nothing.

@@ -45,38 +45,38 @@ const (
 	BehindOthers // a task outside of all groups had the CPU
 	BehindIdle   // the CPU was idle
 
-	counters
+	numCounters
 )
 
 // Totals holds every counter of a group.
-type Totals [counters]uint64
+type Totals [numCounters]uint64
 
 // Threads measures where the threads of groups of processes spend their time.
 type Threads struct {
-	*attached
-	memory []byte // the memory-mapped bo_totals map
+	*attachedObject
+	totalsMem []byte // the memory-mapped bo_totals map
 
-	mu      sync.Mutex // guards the fields below
-	groups  []tally
-	opened  int64
-	resumed int64 // start of the latest window, a period in which the programs are attached
-	paused  int64 // end of the latest window; 0 while it lasts
-	rested  int64 // total length in ns of the completed rests; see [Threads.Rest]
-	rests   uint32
+	mu          sync.Mutex // guards the fields below
+	groups      []groupState
+	openedAt    int64
+	resumedAt   int64 // start of the latest window, a period in which the programs are attached
+	pausedAt    int64 // end of the latest window; 0 while it lasts
+	restedNanos int64 // total length in ns of the completed rests; see [Threads.Rest]
+	numRests    uint32
 }
 
 // A groupState is the userspace state of one group's counters.
-type tally struct {
-	clocks [Runs]clock
-	before Totals // the totals at the start of the latest window
-	window Totals // the counts of the latest window, set when it ends
+type groupState struct {
+	clocks       [Runs]waitClock
+	windowStart  Totals // the totals at the start of the latest window
+	windowCounts Totals // the counts of the latest window, set when it ends
 }
 
 // A waitClock is the userspace state of a time counter that grows while threads wait.
 //
 // The BPF programs keep such a counter in one word, so that one load is consistent: the low 16 bits count the waiting
 // threads, and the rest is the sum of the waits' end times minus the sum of their start times.
-type clock struct {
+type waitClock struct {
 	last  uint64 // the previous reading, shifted left by waiterBits; it may wrap around
 	total uint64
 }
@@ -87,7 +87,7 @@ const (
 	totalsSize = 32 * 8
 )
 
-func (c *clock) read(word, now uint64) uint64 {
+func (c *waitClock) read(word, now uint64) uint64 {
 	waiters := word & (1<<waiterBits - 1)
 	shifted := word - waiters + waiters*now<<waiterBits
 	// ignore a step back, which means that the previous reading was slightly too high
@@ -102,13 +102,13 @@ func (c *clock) read(word, now uint64) uint64 {
 func OpenThreads(groups int) (*Threads, error) {
 	t, err := openThreads(groups)
 	if err != nil {
-		return nil, refused("scheduler and system call tracepoints", "5.18", err)
+		return nil, asUnsupported("scheduler and system call tracepoints", "5.18", err)
 	}
 	return t, nil
 }
 
 func openThreads(groups int) (*Threads, error) {
-	a, err := attach(loadThreads, func(spec *ebpf.CollectionSpec) error {
+	a, err := loadAndAttach(loadThreads, func(spec *ebpf.CollectionSpec) error {
 		spec.Maps["bo_totals"].MaxEntries = uint32(groups + 1)
 		return nil
 	})
@@ -121,8 +121,8 @@ func openThreads(groups int) (*Threads, error) {
 	if err != nil {
 		return nil, errors.Join(err, a.close())
 	}
-	now := monotonic()
-	return &Threads{attached: a, memory: memory, groups: make([]tally, groups), opened: now, resumed: now}, nil
+	now := monotonicNanos()
+	return &Threads{attachedObject: a, totalsMem: memory, groups: make([]groupState, groups), openedAt: now, resumedAt: now}, nil
 }
 
 // Close detaches the programs.
@@ -142,29 +142,29 @@ func (t *Threads) Totals(group int) Totals {
 
 func (t *Threads) totals(group int) Totals {
 	g := &t.groups[group]
-	totals := t.read(group)
-	for c := range counters {
+	totals := t.readCounters(group)
+	for c := range numCounters {
 		if c == Reclaim { // the reclaim programs stay attached during a rest
 			continue
 		}
-		if t.paused != 0 {
-			totals[c] = uint64(float64(g.window[c]) * float64(monotonic()-t.resumed) / float64(t.paused-t.resumed))
+		if t.pausedAt != 0 {
+			totals[c] = uint64(float64(g.windowCounts[c]) * float64(monotonicNanos()-t.resumedAt) / float64(t.pausedAt-t.resumedAt))
 		}
-		totals[c] += g.before[c]
+		totals[c] += g.windowStart[c]
 	}
 	return totals
 }
 
-func (t *Threads) word(group int, c Counter) *atomic.Uint64 {
-	return (*atomic.Uint64)(unsafe.Pointer(&t.memory[(group+1)*totalsSize+8*int(c)]))
+func (t *Threads) counterWord(group int, c Counter) *atomic.Uint64 {
+	return (*atomic.Uint64)(unsafe.Pointer(&t.totalsMem[(group+1)*totalsSize+8*int(c)]))
 }
 
 // readCounters returns the current values of a group's counters in the BPF map.
-func (t *Threads) read(group int) (totals Totals) {
-	for c := range counters {
-		totals[c] = t.word(group, c).Load()
+func (t *Threads) readCounters(group int) (totals Totals) {
+	for c := range numCounters {
+		totals[c] = t.counterWord(group, c).Load()
 	}
-	now := monotonic()
+	now := monotonicNanos()
 	for c := range Runs {
 		totals[c] = t.groups[group].clocks[c].read(totals[c], uint64(now))
 	}
@@ -176,10 +176,10 @@ func (t *Threads) Rest() error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for i := range t.groups {
-		t.groups[i].window = t.read(i)
+		t.groups[i].windowCounts = t.readCounters(i)
 	}
-	t.paused = monotonic()
-	return t.unlink("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
+	t.pausedAt = monotonicNanos()
+	return t.detachPrograms("bo_sys_enter", "bo_sys_exit", "bo_sched_wakeup", "bo_sched_switch")
 }
 
 // Resume attaches the programs again after [Threads.Rest]. As when counting first starts, a wait that is already in
@@ -189,22 +189,22 @@ func (t *Threads) Resume() error {
 	defer t.mu.Unlock()
 	for i := range t.groups {
 		g := &t.groups[i]
-		g.before = t.totals(i)
-		for c := range counters {
+		g.windowStart = t.totals(i)
+		for c := range numCounters {
 			if c != Reclaim {
-				t.word(i, c).Store(0)
+				t.counterWord(i, c).Store(0)
 			}
 		}
-		g.clocks = [Runs]clock{Reclaim: g.clocks[Reclaim]}
+		g.clocks = [Runs]waitClock{Reclaim: g.clocks[Reclaim]}
 	}
-	t.resumed = monotonic()
-	t.rested += t.resumed - t.paused
-	t.paused = 0
-	t.rests++
-	if err := t.Variables["rests"].Set(t.rests); err != nil {
+	t.resumedAt = monotonicNanos()
+	t.restedNanos += t.resumedAt - t.pausedAt
+	t.pausedAt = 0
+	t.numRests++
+	if err := t.Variables["rests"].Set(t.numRests); err != nil {
 		return err
 	}
-	return t.link("bo_sys_exit", "bo_sched_wakeup") // attach the programs that end a wait before those that start one
+	return t.attachPrograms("bo_sys_exit", "bo_sched_wakeup") // attach the programs that end a wait before those that start one
 }
 
 // Coverage returns the fraction of the time during which the programs were attached. Do not call it between
@@ -212,7 +212,7 @@ func (t *Threads) Resume() error {
 func (t *Threads) Coverage() float64 {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	return 1 - float64(t.rested)/float64(monotonic()-t.opened)
+	return 1 - float64(t.restedNanos)/float64(monotonicNanos()-t.openedAt)
 }
 
 // Neighbours returns how long a group waited for a CPU behind the long time slices of tasks outside of all groups, by

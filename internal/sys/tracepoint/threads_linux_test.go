@@ -15,10 +15,10 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-func TestAClockIncludesWaitsInProgress(t *testing.T) {
+func TestWaitClockIncludesWaitsInProgress(t *testing.T) {
 	const boot = 1<<48 - 150 // chosen so that the shifted time wraps around during the test
 	start := func(at uint64) uint64 { return 1 - (boot+at)<<waiterBits }
-	var c clock
+	var c waitClock
 	for _, tt := range []struct{ word, now, want uint64 }{
 		{0, 50, 0},
 		{start(100), 130, 30},
@@ -33,7 +33,7 @@ func TestAClockIncludesWaitsInProgress(t *testing.T) {
 }
 
 // startShell starts a shell in a group. The shell runs script once release is called.
-func shell(t *testing.T, threads *Threads, group int, script string) (cmd *exec.Cmd, release func() error) {
+func startShell(t *testing.T, threads *Threads, group int, script string) (cmd *exec.Cmd, release func() error) {
 	t.Helper()
 	cmd = exec.CommandContext(t.Context(), "sh", "-c", "read _; "+script)
 	cmd.Dir = t.TempDir()
@@ -60,14 +60,14 @@ func eventually(t *testing.T, what string, ok func() bool) {
 	}
 }
 
-func TestThreads(t *testing.T) {
+func TestThreadsCountsIOLockAndRunQueueWaits(t *testing.T) {
 	needs.Host(t, needs.Root)
 	threads, err := OpenThreads(5)
 	needs.Supported(t, err)
 	defer threads.Close()
 
 	t.Run("synced writes of a child are counted, and pipes are not", func(t *testing.T) {
-		cmd, release := shell(t, threads, 0, "dd if=/dev/zero bs=512 count=7 status=none | "+
+		cmd, release := startShell(t, threads, 0, "dd if=/dev/zero bs=512 count=7 status=none | "+
 			"dd of=a bs=512 iflag=fullblock oflag=dsync status=none; dd if=a of=b bs=512 conv=fsync status=none")
 		release()
 		if err := cmd.Wait(); err != nil {
@@ -91,7 +91,7 @@ func TestThreads(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		_, release := shell(t, threads, 1, "exec flock "+strconv.Quote(f.Name())+" true")
+		_, release := startShell(t, threads, 1, "exec flock "+strconv.Quote(f.Name())+" true")
 		release()
 		eventually(t, "50 ms on the lock", func() bool { return threads.Totals(1)[Lock] > 50e6 })
 		if n := threads.Totals(1)[Locks]; n != 1 {
@@ -100,7 +100,7 @@ func TestThreads(t *testing.T) {
 	})
 	t.Run("run-queue wait is charged to the task that had the CPU", func(t *testing.T) {
 		for group, owner := range map[int]*Threads{0: nil, 2: threads, 3: threads} {
-			cmd, release := shell(t, owner, group, "printf spinner >/proc/$$/comm; while :; do :; done")
+			cmd, release := startShell(t, owner, group, "printf spinner >/proc/$$/comm; while :; do :; done")
 			if err := proc.Pin(cmd.Process.Pid, proc.AllowedCPUs()[:1]); err != nil {
 				t.Fatal(err)
 			}
@@ -135,7 +135,7 @@ func TestThreads(t *testing.T) {
 	})
 }
 
-func TestAWaitThatEndsDuringARestStopsCounting(t *testing.T) {
+func TestWaitThatEndsWhileDetachedStopsCounting(t *testing.T) {
 	needs.Host(t, needs.Root)
 	threads, err := OpenThreads(1)
 	needs.Supported(t, err)
@@ -158,7 +158,7 @@ func TestAWaitThatEndsDuringARestStopsCounting(t *testing.T) {
 		eventually(t, what, func() bool { return threads.Totals(0)[Lock] > was+10e6 })
 	}
 	wait := func(f *os.File) *exec.Cmd {
-		cmd, release := shell(t, threads, 0, "exec flock "+strconv.Quote(f.Name())+" true")
+		cmd, release := startShell(t, threads, 0, "exec flock "+strconv.Quote(f.Name())+" true")
 		check(release())
 		eventually(t, "the wait", func() bool {
 			call, _ := os.ReadFile("/proc/" + strconv.Itoa(cmd.Process.Pid) + "/syscall")
