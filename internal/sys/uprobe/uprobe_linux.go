@@ -26,15 +26,15 @@ type Site struct {
 
 // A Trap counts how often some sites are executed, and stops the process that makes the nth execution.
 type Trap struct {
-	count, hits *ebpf.Map
-	reader      *ringbuf.Reader
-	open        []io.Closer // the BPF programs and their uprobes
+	counters, hits *ebpf.Map
+	reader         *ringbuf.Reader
+	closers        []io.Closer // the BPF programs and their uprobes
 }
 
 // Keys of the [Trap.counters] map.
 const (
-	passes uint32 = iota
-	disarmed
+	keyExecutions uint32 = iota
+	keyDisarmed
 )
 
 // Probe returns nil if this host supports [Stop], and otherwise an error that matches [errors.ErrUnsupported].
@@ -46,7 +46,7 @@ func Probe() error {
 		err = t.makeMaps()
 	}
 	if err == nil {
-		_, err = t.load(unix.Stat_t{}, 1, 0)
+		_, err = t.loadProgram(unix.Stat_t{}, 1, 0)
 	}
 	if err != nil {
 		return &unsupported.Error{
@@ -77,7 +77,7 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 		return nil, err
 	}
 	for i, site := range sites {
-		program, err := t.load(namespace, nth, i)
+		program, err := t.loadProgram(namespace, nth, i)
 		if err != nil {
 			return nil, err
 		}
@@ -89,7 +89,7 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 		if err != nil {
 			return nil, err
 		}
-		t.open = append(t.open, probe)
+		t.closers = append(t.closers, probe)
 	}
 	go func() {
 		if hit, err := t.reader.Read(); err == nil { // an error means that the trap was closed
@@ -100,7 +100,7 @@ func Stop(init int, sites []Site, nth int, stopped func(site int)) (_ *Trap, err
 }
 
 func (t *Trap) makeMaps() (err error) {
-	t.count, err = ebpf.NewMap(&ebpf.MapSpec{
+	t.counters, err = ebpf.NewMap(&ebpf.MapSpec{
 		Name: "bo_calls", Type: ebpf.Array, KeySize: 4, ValueSize: 8, MaxEntries: 2,
 	})
 	if err == nil {
@@ -111,7 +111,7 @@ func (t *Trap) makeMaps() (err error) {
 }
 
 // loadProgram loads the BPF program for one site.
-func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error) {
+func (t *Trap) loadProgram(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error) {
 	const key, ids, tgid = -4, -16, -12 // stack offsets; ids is a struct bpf_pidns_info, and tgid is its second field
 	fetchAdd := asm.FetchAdd.Mem(asm.R0, asm.R1, asm.DWord, 0)
 	// Set the fetch flag explicitly: the assembler would otherwise drop it and emit a plain atomic add.
@@ -119,7 +119,7 @@ func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error)
 	lookup := func(k uint32) asm.Instructions {
 		return asm.Instructions{
 			asm.StoreImm(asm.RFP, key, int64(k), asm.Word),
-			asm.LoadMapPtr(asm.R1, t.count.FD()),
+			asm.LoadMapPtr(asm.R1, t.counters.FD()),
 			asm.Mov.Reg(asm.R2, asm.RFP), asm.Add.Imm(asm.R2, key),
 			asm.FnMapLookupElem.Call(),
 			asm.JEq.Imm(asm.R0, 0, "return"),
@@ -132,9 +132,9 @@ func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error)
 			asm.FnGetNsCurrentPidTgid.Call(),
 			asm.JNE.Imm(asm.R0, 0, "return"),
 			asm.LoadMem(asm.R1, asm.RFP, tgid, asm.Word), asm.JEq.Imm(asm.R1, 1, "return"),
-		}, lookup(disarmed), asm.Instructions{
+		}, lookup(keyDisarmed), asm.Instructions{
 			asm.LoadMem(asm.R1, asm.R0, 0, asm.DWord), asm.JNE.Imm(asm.R1, 0, "return"),
-		}, lookup(passes), asm.Instructions{
+		}, lookup(keyExecutions), asm.Instructions{
 			asm.Mov.Imm(asm.R1, 1), fetchAdd,
 			asm.JNE.Imm(asm.R1, int32(nth-1), "return"),
 			asm.Mov.Imm(asm.R1, int32(unix.SIGSTOP)), asm.FnSendSignalThread.Call(),
@@ -146,7 +146,7 @@ func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error)
 		}),
 	})
 	if err == nil {
-		t.open = append(t.open, program)
+		t.closers = append(t.closers, program)
 	}
 	return program, err
 }
@@ -155,23 +155,23 @@ func (t *Trap) load(namespace unix.Stat_t, nth, site int) (*ebpf.Program, error)
 // process.
 func (t *Trap) Disarm() int {
 	var n uint64
-	_, _ = t.count.Put(disarmed, uint64(1)), t.count.Lookup(passes, &n) // cannot fail: both keys exist in an array map
+	_, _ = t.counters.Put(keyDisarmed, uint64(1)), t.counters.Lookup(keyExecutions, &n) // cannot fail: both keys exist in an array map
 	return int(n)
 }
 
 // Close removes the probes, which takes the kernel about 0.1 s. It returns the final number of executions, including
 // any that was in progress during [Trap.Disarm].
-func (t *Trap) Close() (passes int) {
+func (t *Trap) Close() (executions int) {
 	var wg sync.WaitGroup
-	for _, c := range t.open {
+	for _, c := range t.closers {
 		wg.Go(func() { c.Close() })
 	}
 	wg.Wait()
 	if t.reader != nil {
-		passes = t.Disarm()
+		executions = t.Disarm()
 		t.reader.Close()
 	}
-	t.count.Close()
+	t.counters.Close()
 	t.hits.Close()
-	return passes
+	return executions
 }
