@@ -78,14 +78,14 @@ func (t *Tracer) Do(req Request) ([]Reading, error) {
 // Main is the tracer process. It serves the requests on stdin until that is closed.
 func Main() int {
 	runtime.LockOSThread()
-	const mostThreads = 1 << 16
+	const maxThreads = 1 << 16
 	t := &tracer{
 		threads: map[int]*thread{}, processes: map[int]*process{},
-		events: make(chan event, mostThreads), seized: make(chan struct{}, 1),
+		events: make(chan event, maxThreads), seized: make(chan struct{}, 1),
 	}
-	go t.wait()
+	go t.collectEvents()
 	requests := make(chan Request)
-	go decode(os.Stdin, requests)
+	go decodeRequests(os.Stdin, requests)
 	for {
 		select {
 		case e := <-t.events:
@@ -98,7 +98,7 @@ func Main() int {
 			if err := t.apply(req); err != nil {
 				r.Error = err.Error()
 			} else if req.Read {
-				r.Readings = t.read()
+				r.Readings = t.readClocks()
 			}
 			if json.NewEncoder(os.Stdout).Encode(r) != nil {
 				return 1
@@ -107,7 +107,7 @@ func Main() int {
 	}
 }
 
-func decode(from io.Reader, to chan<- Request) {
+func decodeRequests(from io.Reader, to chan<- Request) {
 	defer close(to)
 	for in := json.NewDecoder(from); ; {
 		var req Request
@@ -123,7 +123,7 @@ func (t *tracer) apply(req Request) error {
 		return errors.New("it is implemented only for x86-64, and this host is " + runtime.GOARCH)
 	}
 	if t.vdso == nil {
-		v, err := ownVDSO()
+		v, err := readOwnVDSO()
 		if err != nil {
 			return err
 		}

@@ -30,7 +30,7 @@ func Probe(ctx context.Context, argv ...string) error {
 		}()
 		pids = append(pids, cmd.Process.Pid)
 	}
-	err := tracer.try(pids[0])
+	err := tracer.verifySkew(pids[0])
 	if err == nil || ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -42,7 +42,7 @@ func Probe(ctx context.Context, argv ...string) error {
 
 // verifySkew skews the clock of a process by one hour and checks the result. It retries until the process has read its
 // clock, or the tracer is killed.
-func (t *Tracer) try(pid int) error {
+func (t *Tracer) verifySkew(pid int) error {
 	for {
 		switch all, err := t.Do(Request{Roots: []int{pid}, Skew: &Skew{Offset: time.Hour}, Read: true}); {
 		case err != nil:

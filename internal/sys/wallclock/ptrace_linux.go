@@ -28,7 +28,7 @@ type registers struct {
 	r10, r9, r8        uint64
 	result             int64 // rax
 	_, rdx, rsi, rdi   uint64
-	call               int64 // orig_rax: the number of the system call, or -1
+	syscallNr          int64 // orig_rax: the number of the system call, or -1
 	pc, segment, _, sp uint64
 	_                  [7]uint64
 }
@@ -39,14 +39,14 @@ func (r *registers) arg(i int) *uint64 {
 }
 
 // scratchAddr returns the address of six unused words on the stack, below the red zone.
-func (r *registers) scratch() uint64 { return (r.sp - redZone - 6*8) &^ 15 }
+func (r *registers) scratchAddr() uint64 { return (r.sp - redZone - 6*8) &^ 15 }
 
 // rewound returns a copy of the registers that makes the thread repeat the system call that it is entering.
 func (r *registers) rewound() *registers {
 	again := *r
 	again.pc -= 2
-	again.result = r.call
-	again.call = -1
+	again.result = r.syscallNr
+	again.syscallNr = -1
 	return &again
 }
 
@@ -67,7 +67,7 @@ func ptrace(request, tid, data int) error {
 
 // stillStopped reports whether the thread is still in the stop that the event reported. If another thread has called
 // exec since then, the thread ID belongs to that other thread.
-func (e event) inStop() bool {
+func (e event) stillStopped() bool {
 	var info unix.Siginfo
 	_, _, errno := unix.Syscall6(unix.SYS_PTRACE, unix.PTRACE_GETSIGINFO, uintptr(e.tid), 0,
 		uintptr(unsafe.Pointer(&info)), 0, 0)
@@ -81,20 +81,20 @@ func peek(tid int, addr uint64, n int) []int64 {
 		return nil
 	}
 	words := make([]int64, n)
-	_, _ = binary.Decode(raw, le, words) // cannot fail, since the sizes match
+	_, _ = binary.Decode(raw, littleEndian, words) // cannot fail, since the sizes match
 	return words
 }
 
 // poke writes words to a stopped thread's memory, and reports whether it could.
 func poke(tid int, addr uint64, words ...int64) bool {
-	raw, _ := binary.Append(nil, le, words) // cannot fail for fixed-size values
+	raw, _ := binary.Append(nil, littleEndian, words) // cannot fail for fixed-size values
 	_, err := unix.PtracePokeData(tid, uintptr(addr), raw)
 	return err == nil
 }
 
 // threadPC returns the address at which a blocked or stopped thread will continue, or 0 if it has exited. running
 // reports whether the thread is running instead.
-func position(tid int) (pc uint64, running bool) {
+func threadPC(tid int) (pc uint64, running bool) {
 	text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", tid))
 	fields := strings.Fields(string(text))
 	if len(fields) == 0 {
@@ -106,7 +106,7 @@ func position(tid int) (pc uint64, running bool) {
 
 // readProcInt returns the number that follows the last label in a file of /proc/TID, or -1. It searches for the labels
 // in order, each at the start of a line.
-func procNumber(tid int, file string, labels ...string) int {
+func readProcInt(tid int, file string, labels ...string) int {
 	raw, _ := os.ReadFile(fmt.Sprintf("/proc/%d/%s", tid, file))
 	text := "\n" + string(raw)
 	for _, label := range labels {

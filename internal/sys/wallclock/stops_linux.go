@@ -24,10 +24,10 @@ func (t *tracer) handle(e event) {
 		delete(t.processes, e.tid) // a process's main thread is the last to report its exit
 		return
 	}
-	t.reaping.Lock()
-	defer t.reaping.Unlock()
+	t.reapMu.Lock()
+	defer t.reapMu.Unlock()
 	var r registers
-	if !e.inStop() || !r.transfer(ptraceGetRegs, e.tid) {
+	if !e.stillStopped() || !r.transfer(ptraceGetRegs, e.tid) {
 		return
 	}
 	before := r
@@ -39,16 +39,16 @@ func (t *tracer) handle(e event) {
 	deliver := 0
 	switch kind, sig := int(e.status>>16), e.status.StopSignal(); {
 	case sig == syscallStop:
-		t.atSyscall(th, &r)
+		t.onSyscallStop(th, &r)
 	case kind == unix.PTRACE_EVENT_SECCOMP:
-		t.atFilter(th, &r)
+		t.onSeccompStop(th, &r)
 	case kind == unix.PTRACE_EVENT_EXEC: // exec has changed the thread's ID to the process ID
 		former, _ := unix.PtraceGetEventMsg(e.tid)
 		delete(t.threads, int(former))
-		th = t.add(e.tid, e.tid)
+		th = t.addThread(e.tid, e.tid)
 		th.process.problem = ""
-		th.process.installing = false
-		t.patch(th)
+		th.process.installingFilter = false
+		t.patchVDSO(th)
 	case kind == unix.PTRACE_EVENT_STOP && sig != unix.SIGTRAP: // a group-stop: stay stopped until SIGCONT
 		request = unix.PTRACE_LISTEN
 	case kind == 0:
@@ -58,13 +58,13 @@ func (t *tracer) handle(e event) {
 	if r.segment != codeSegment64 {
 		th.process.problem = "it is a 32-bit program"
 	} else {
-		rearm(e.tid, &r)
-		t.backToEntry(th, &r)
+		restartThroughFilter(e.tid, &r)
+		t.rewindToEntry(th, &r)
 	}
 	if r != before {
 		r.transfer(ptraceSetRegs, e.tid)
 	}
-	if request == unix.PTRACE_CONT && (th.atExit != nil || th.needed()) {
+	if request == unix.PTRACE_CONT && (th.atExit != nil || th.hasTracerWork()) {
 		request = unix.PTRACE_SYSCALL
 	}
 	_ = ptrace(request, e.tid, deliver)
@@ -80,13 +80,13 @@ var prologues = map[string]bool{
 
 // rewindToEntry moves a thread back to the entry of a vDSO function if it stopped within the first bytes. Otherwise it
 // would continue in the middle of the jump that was written there while it was stopped.
-func (t *tracer) backToEntry(th *thread, r *registers) {
-	done := t.vdso.entered(r.pc - th.process.base)
-	pushed, known := prologues[done]
+func (t *tracer) rewindToEntry(th *thread, r *registers) {
+	executed := t.vdso.executedPrologue(r.pc - th.process.vdsoAddr)
+	pushed, known := prologues[executed]
 	if !known {
 		return
 	}
-	r.pc -= uint64(len(done))
+	r.pc -= uint64(len(executed))
 	if top := peek(th.tid, r.sp, 1); pushed && top != nil {
 		r.rbp = uint64(top[0])
 		r.sp += 8
@@ -95,45 +95,45 @@ func (t *tracer) backToEntry(th *thread, r *registers) {
 
 // adopt records a thread that a traced thread has created, before its first instruction.
 func (t *tracer) adopt(tid int) *thread {
-	th := t.add(procNumber(tid, "status", "Tgid:"), tid)
+	th := t.addThread(readProcInt(tid, "status", "Tgid:"), tid)
 	if p := th.process; p.pid == tid {
-		parent := t.processes[procNumber(tid, "status", "PPid:")]
-		p.filtered = parent != nil && parent.filtered // if this is wrongly false, a second filter is harmless
-		t.patch(th)                                   // the skew may have changed since the fork
+		parent := t.processes[readProcInt(tid, "status", "PPid:")]
+		p.hasFilter = parent != nil && parent.hasFilter // if this is wrongly false, a second filter is harmless
+		t.patchVDSO(th)                                 // the skew may have changed since the fork
 	}
 	return th
 }
 
 // hasTracerWork reports whether the thread must install the filter or read its clock for the tracer before its next
 // system call.
-func (th *thread) needed() bool {
+func (th *thread) hasTracerWork() bool {
 	p := th.process
-	return th.saved == nil && p.problem == "" && p.base != 0 && (p.asked || !p.filtered)
+	return th.savedRegs == nil && p.problem == "" && p.vdsoAddr != 0 && (p.readRequested || !p.hasFilter)
 }
 
 // onSyscallStop handles the entry and the exit of a system call. If the thread has work to do for the tracer, it does
 // that first and then repeats its own call.
-func (t *tracer) atSyscall(th *thread, r *registers) {
+func (t *tracer) onSyscallStop(th *thread, r *registers) {
 	atExit := th.atExit
 	th.atExit = nil
 	p := th.process
 	switch side, _ := unix.PtraceGetEventMsg(th.tid); {
 	case side == unix.PTRACE_EVENTMSG_SYSCALL_EXIT && atExit != nil:
 		atExit(r)
-	case side != unix.PTRACE_EVENTMSG_SYSCALL_ENTRY || !th.needed():
-	case !p.filtered && p.installing:
+	case side != unix.PTRACE_EVENTMSG_SYSCALL_ENTRY || !th.hasTracerWork():
+	case !p.hasFilter && p.installingFilter:
 		// another thread is installing the filter; retry the call so that it does not escape the filter
 		again := r.rewound()
-		r.call = unix.SYS_GETPID
+		r.syscallNr = unix.SYS_GETPID
 		th.atExit = func(r *registers) { *r = *again }
-	case !p.filtered:
+	case !p.hasFilter:
 		t.installFilter(th, r)
 	default:
-		th.saved = r.rewound()
-		th.answers = t.reads
-		r.call = unix.SYS_GETPID
-		r.pc = p.base + t.vdso.stub + stubRead
-		r.sp = r.scratch()
+		th.savedRegs = r.rewound()
+		th.readID = t.numReads
+		r.syscallNr = unix.SYS_GETPID
+		r.pc = p.vdsoAddr + t.vdso.stubOffset + stubRead
+		r.sp = r.scratchAddr()
 	}
 }
 
@@ -141,16 +141,16 @@ func (t *tracer) atSyscall(th *thread, r *registers) {
 func (t *tracer) installFilter(th *thread, r *registers) {
 	p := th.process
 	again := r.rewound()
-	r.call = unix.SYS_SECCOMP
+	r.syscallNr = unix.SYS_SECCOMP
 	r.rdi = unix.SECCOMP_SET_MODE_FILTER
 	r.rsi = unix.SECCOMP_FILTER_FLAG_TSYNC | unix.SECCOMP_FILTER_FLAG_SPEC_ALLOW
-	r.rdx = p.base + t.vdso.stub + stubProgram
-	p.installing = true
+	r.rdx = p.vdsoAddr + t.vdso.stubOffset + stubProgram
+	p.installingFilter = true
 	th.atExit = func(r *registers) {
-		p.installing = false
+		p.installingFilter = false
 		switch {
 		case r.result == 0:
-			p.filtered = true
+			p.hasFilter = true
 		case r.result > 0:
 			p.problem = "its threads have different seccomp filters"
 		default:
@@ -161,16 +161,16 @@ func (t *tracer) installFilter(th *thread, r *registers) {
 }
 
 // onSeccompStop handles a system call that the filter has stopped.
-func (t *tracer) atFilter(th *thread, r *registers) {
+func (t *tracer) onSeccompStop(th *thread, r *registers) {
 	p := th.process
 	switch {
-	case th.saved != nil && r.pc == p.base+t.vdso.stub+stubEnd:
-		if w := peek(th.tid, r.sp, 6); w != nil && p.asked && th.answers == t.reads {
+	case th.savedRegs != nil && r.pc == p.vdsoAddr+t.vdso.stubOffset+stubEnd:
+		if w := peek(th.tid, r.sp, 6); w != nil && p.readRequested && th.readID == t.numReads {
 			before := time.Unix(w[0], w[1])
 			half := time.Unix(w[4], w[5]).Sub(before) / 2
 			host := before.Add(half)
 			p.reading = Reading{Host: host.UnixNano(), Offset: time.Unix(w[2], w[3]).Sub(host), Within: half}
-			p.asked = half > readPrecision // an imprecise reading means that the thread was preempted, so read again
+			p.readRequested = half > readPrecision // an imprecise reading means that the thread was preempted, so read again
 		}
 		th.endRead(r)
 	case !t.skew.None():
@@ -180,8 +180,8 @@ func (t *tracer) atFilter(th *thread, r *registers) {
 
 // endRead returns a thread from the stub's read routine to its program.
 func (th *thread) endRead(r *registers) {
-	if th.saved != nil {
-		*r = *th.saved
-		th.saved = nil
+	if th.savedRegs != nil {
+		*r = *th.savedRegs
+		th.savedRegs = nil
 	}
 }

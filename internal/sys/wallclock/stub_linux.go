@@ -12,7 +12,7 @@ const (
 )
 
 // bypassMarker, passed as the unused sixth argument, marks the stub's own system calls, so that the filter allows them.
-const bypass = 0x626f636b
+const bypassMarker = 0x626f636b
 
 // stubCode is the stub's x86-64 machine code. Each comment gives an instruction's hexadecimal offset in the stub and
 // its assembly. The code uses no vector register, because the read routine runs in place of a system call.

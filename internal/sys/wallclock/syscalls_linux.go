@@ -22,7 +22,7 @@ const (
 )
 
 // seccompFilter stops, for the tracer, the system calls that may return or take a time of day.
-var filter = func() []unix.SockFilter {
+var seccompFilter = func() []unix.SockFilter {
 	// allow and stop are placeholders; other jump targets count instructions to skip
 	const next, allow, stop = 0, 254, 255
 	load := func(offset uint32) unix.SockFilter {
@@ -41,9 +41,9 @@ var filter = func() []unix.SockFilter {
 	}
 	rule(unix.SYS_FUTEX, arg(3), is(0, allow, next), arg(1), has(futexRealtime, stop, next),
 		is(futexLockPI, stop, next), is(futexLockPI|futexPrivate, stop, allow))
-	rule(unix.SYS_CLOCK_GETTIME, arg(5), is(bypass, allow, next), arg(0), is(unix.CLOCK_REALTIME, stop, next),
+	rule(unix.SYS_CLOCK_GETTIME, arg(5), is(bypassMarker, allow, next), arg(0), is(unix.CLOCK_REALTIME, stop, next),
 		is(unix.CLOCK_REALTIME_COARSE, stop, next), is(unix.CLOCK_TAI, stop, allow))
-	rule(unix.SYS_GETTIMEOFDAY, arg(5), is(bypass, allow, stop))
+	rule(unix.SYS_GETTIMEOFDAY, arg(5), is(bypassMarker, allow, stop))
 	rule(unix.SYS_CLOCK_NANOSLEEP, arg(0), is(unix.CLOCK_MONOTONIC, allow, next),
 		arg(1), has(unix.TIMER_ABSTIME, stop, allow))
 	rule(unix.SYS_TIMERFD_SETTIME, arg(1), has(unix.TIMER_ABSTIME, stop, allow))
@@ -65,18 +65,18 @@ var filter = func() []unix.SockFilter {
 
 // wallClockDeadline reports whether a system call has a time of day as its deadline. If so, the argument at index arg
 // points to a struct of the returned number of 64-bit words, whose last two are the deadline.
-func deadlineOf(tid int, r *registers) (arg, words int, ok bool) {
+func wallClockDeadline(tid int, r *registers) (arg, words int, ok bool) {
 	id := int(int32(r.rdi))
 	absolute := func(clock int) bool { return r.rsi&unix.TIMER_ABSTIME != 0 && slices.Contains(wallClocks, clock) }
-	switch r.call {
+	switch r.syscallNr {
 	case unix.SYS_FUTEX:
 		return 3, 2, r.rsi&futexRealtime != 0 || uint32(r.rsi)&^futexPrivate == futexLockPI
 	case unix.SYS_CLOCK_NANOSLEEP:
 		return 2, 2, absolute(id)
 	case unix.SYS_TIMERFD_SETTIME:
-		return 2, 4, absolute(procNumber(tid, fmt.Sprint("fdinfo/", id), "clockid:"))
+		return 2, 4, absolute(readProcInt(tid, fmt.Sprint("fdinfo/", id), "clockid:"))
 	case unix.SYS_TIMER_SETTIME:
-		return 2, 4, absolute(procNumber(tid, "timers", fmt.Sprintf("ID: %d\n", id), "ClockID:"))
+		return 2, 4, absolute(readProcInt(tid, "timers", fmt.Sprintf("ID: %d\n", id), "ClockID:"))
 	case unix.SYS_MQ_TIMEDSEND, unix.SYS_MQ_TIMEDRECEIVE:
 		return 4, 2, true
 	}
@@ -85,11 +85,11 @@ func deadlineOf(tid int, r *registers) (arg, words int, ok bool) {
 
 // restartThroughFilter makes an interrupted wait pass through the filter again, so that a step of the clock moves its
 // deadline.
-func rearm(tid int, r *registers) {
+func restartThroughFilter(tid int, r *registers) {
 	if r.result != restartFromKernel {
 		return
 	}
-	if _, _, ok := deadlineOf(tid, r); ok {
+	if _, _, ok := wallClockDeadline(tid, r); ok {
 		r.result = restartFromArguments
 	}
 }
@@ -97,7 +97,7 @@ func rearm(tid int, r *registers) {
 // convert applies the skew to a system call that the filter has stopped. It returns a function to run at the call's
 // exit, or nil.
 func (s Skew) convert(tid int, r *registers) func(*registers) {
-	switch r.call {
+	switch r.syscallNr {
 	case unix.SYS_CLOCK_GETTIME:
 		return s.convertResult(tid, r.rsi, time.Nanosecond)
 	case unix.SYS_GETTIMEOFDAY:
@@ -127,7 +127,7 @@ func (s Skew) convertResult(tid int, addr uint64, unit time.Duration) func(*regi
 // convertDeadline converts a system call's deadline to host time. It passes the kernel a copy, since other threads may
 // read the original.
 func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
-	arg, words, ok := deadlineOf(tid, r)
+	arg, words, ok := wallClockDeadline(tid, r)
 	if !ok {
 		return nil
 	}
@@ -143,9 +143,9 @@ func (s Skew) convertDeadline(tid int, r *registers) func(*registers) {
 		return nil
 	}
 	t := s.hostTime(sec*1e9 + nsec)
-	if !poke(tid, r.scratch(), append(value[:words-2], t/1e9, t%1e9)...) {
+	if !poke(tid, r.scratchAddr(), append(value[:words-2], t/1e9, t%1e9)...) {
 		return nil
 	}
-	*r.arg(arg) = r.scratch()
+	*r.arg(arg) = r.scratchAddr()
 	return func(r *registers) { *r.arg(arg) = original }
 }

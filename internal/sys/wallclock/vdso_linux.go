@@ -13,16 +13,16 @@ import (
 	"slices"
 )
 
-var le = binary.LittleEndian
+var littleEndian = binary.LittleEndian
 
 // jumpBytes is the length of the jump that redirects a function.
 const jumpBytes = 5
 
 // A vdso holds the kernel's vDSO image, which is the same in all 64-bit processes. Positions are offsets in the image.
 type vdso struct {
-	image   []byte
-	entries map[uint64]uint64 // maps the offset of a routine in the stub to that of the function it replaces
-	stub    uint64            // offset of the stub, in the unused end of the last page
+	image      []byte
+	entries    map[uint64]uint64 // maps the offset of a routine in the stub to that of the function it replaces
+	stubOffset uint64            // offset of the stub, in the unused end of the last page
 }
 
 // The filter's struct sock_fprog follows the stub, and its instructions follow that.
@@ -31,8 +31,8 @@ const (
 	stubFilter  = stubProgram + 16
 )
 
-// ownVDSO reads the image from this process.
-func ownVDSO() (*vdso, error) {
+// readOwnVDSO reads the image from this process.
+func readOwnVDSO() (*vdso, error) {
 	base := vdsoBase(os.Getpid())
 	if base == 0 {
 		return nil, errors.New("the kernel maps no vDSO")
@@ -44,12 +44,12 @@ func ownVDSO() (*vdso, error) {
 	defer mem.Close()
 	mapped := io.NewSectionReader(mem, int64(base), math.MaxInt32)
 	var header elf.Header64
-	if err := binary.Read(mapped, le, &header); err != nil {
+	if err := binary.Read(mapped, littleEndian, &header); err != nil {
 		return nil, fmt.Errorf("read the vDSO: %w", err)
 	}
 	page := uint64(os.Getpagesize())
 	size := (header.Shoff + uint64(header.Shnum)*uint64(header.Shentsize) + page - 1) / page * page
-	v := &vdso{image: make([]byte, size), stub: size - stubFilter - uint64(binary.Size(filter))}
+	v := &vdso{image: make([]byte, size), stubOffset: size - stubFilter - uint64(binary.Size(seccompFilter))}
 	if _, err := mapped.ReadAt(v.image, 0); err != nil {
 		return nil, fmt.Errorf("read the vDSO: %w", err)
 	}
@@ -61,7 +61,7 @@ func (v *vdso) findEntries() error {
 	if err != nil {
 		return fmt.Errorf("parse the vDSO: %w", err)
 	}
-	if slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Off+p.Filesz > v.stub }) {
+	if slices.ContainsFunc(f.Progs, func(p *elf.Prog) bool { return p.Off+p.Filesz > v.stubOffset }) {
 		return errors.New("this kernel's vDSO has no room for more code")
 	}
 	symbols, err := f.DynamicSymbols()
@@ -73,7 +73,7 @@ func (v *vdso) findEntries() error {
 		"__vdso_clock_gettime": stubGettime, "__vdso_gettimeofday": stubGettimeofday, "__vdso_time": stubTime,
 	} {
 		i := slices.IndexFunc(symbols, func(s elf.Symbol) bool { return s.Name == name })
-		if i < 0 || symbols[i].Size < jumpBytes || symbols[i].Value >= v.stub {
+		if i < 0 || symbols[i].Size < jumpBytes || symbols[i].Value >= v.stubOffset {
 			return fmt.Errorf("this kernel's vDSO has no %s that can be redirected", name)
 		}
 		v.entries[replacement] = symbols[i].Value
@@ -86,8 +86,8 @@ func vdsoBase(tid int) uint64 {
 	const sysinfoEHDR = 33
 	auxv, _ := os.ReadFile(fmt.Sprintf("/proc/%d/auxv", tid))
 	for ; len(auxv) >= 16; auxv = auxv[16:] {
-		if le.Uint64(auxv) == sysinfoEHDR {
-			return le.Uint64(auxv[8:])
+		if littleEndian.Uint64(auxv) == sysinfoEHDR {
+			return littleEndian.Uint64(auxv[8:])
 		}
 	}
 	return 0
@@ -95,7 +95,7 @@ func vdsoBase(tid int) uint64 {
 
 // executedPrologue returns the code from a function's entry up to offset, if offset is inside the bytes that the jump
 // to the stub overwrites. Otherwise it returns "".
-func (v *vdso) entered(offset uint64) string {
+func (v *vdso) executedPrologue(offset uint64) string {
 	for _, entry := range v.entries {
 		if offset > entry && offset < entry+jumpBytes {
 			return string(v.image[entry:offset])
@@ -106,24 +106,24 @@ func (v *vdso) entered(offset uint64) string {
 
 // buildImage returns the patched image for a process that maps it at base. If redirect is false, the kernel's clock
 // functions stay unchanged.
-func (v *vdso) render(base uint64, s Skew, redirect bool) []byte {
+func (v *vdso) buildImage(base uint64, s Skew, redirect bool) []byte {
 	rate := int64(math.Round(s.Rate * (1 << 32)))
 	drift := new(big.Int).Mul(big.NewInt(s.Since), big.NewInt(rate))
 	drift.Rsh(drift, 32).And(drift, new(big.Int).SetUint64(math.MaxUint64))
 
 	image := slices.Clone(v.image)
-	stub := image[v.stub:]
-	le.PutUint64(stub, uint64(s.Offset)-drift.Uint64())
-	le.PutUint64(stub[8:], uint64(rate))
-	le.PutUint64(stub[16:], base+v.entries[stubGettime])
+	stub := image[v.stubOffset:]
+	littleEndian.PutUint64(stub, uint64(s.Offset)-drift.Uint64())
+	littleEndian.PutUint64(stub[8:], uint64(rate))
+	littleEndian.PutUint64(stub[16:], base+v.entries[stubGettime])
 	copy(stub[24:], stubCode)
-	le.PutUint64(stub[stubProgram:], uint64(len(filter)))
-	le.PutUint64(stub[stubProgram+8:], base+v.stub+stubFilter)
-	_, _ = binary.Encode(stub[stubFilter:], le, filter) // cannot fail, since v.stubOffset leaves room for the filter
+	littleEndian.PutUint64(stub[stubProgram:], uint64(len(seccompFilter)))
+	littleEndian.PutUint64(stub[stubProgram+8:], base+v.stubOffset+stubFilter)
+	_, _ = binary.Encode(stub[stubFilter:], littleEndian, seccompFilter) // cannot fail, since v.stubOffset leaves room for the filter
 	if redirect {
 		for replacement, entry := range v.entries {
 			image[entry] = 0xe9 // jmp
-			le.PutUint32(image[entry+1:], uint32(v.stub+replacement-entry-jumpBytes))
+			littleEndian.PutUint32(image[entry+1:], uint32(v.stubOffset+replacement-entry-jumpBytes))
 		}
 	}
 	return image
@@ -145,9 +145,9 @@ func (v *vdso) write(tid int, base uint64, image []byte) error {
 		return errors.New("the program has moved its vDSO")
 	}
 	// write the stub first, before any jump leads to it
-	if _, err := mem.WriteAt(image[v.stub:], int64(base+v.stub)); err != nil {
+	if _, err := mem.WriteAt(image[v.stubOffset:], int64(base+v.stubOffset)); err != nil {
 		return err
 	}
-	_, err = mem.WriteAt(image[:v.stub], int64(base))
+	_, err = mem.WriteAt(image[:v.stubOffset], int64(base))
 	return err
 }

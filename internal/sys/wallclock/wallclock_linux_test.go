@@ -48,14 +48,14 @@ func busyMain() {
 }
 
 // A tracedProgram is a running test program and its tracer.
-type subject struct {
+type tracedProgram struct {
 	*testing.T
-	tracer *Tracer
-	pid    int
-	ask    func(command string) int64
+	tracer     *Tracer
+	pid        int
+	runCommand func(command string) int64
 }
 
-func start(t *testing.T, argv ...string) *subject {
+func startTraced(t *testing.T, argv ...string) *tracedProgram {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	t.Cleanup(cancel)
@@ -74,7 +74,7 @@ func start(t *testing.T, argv ...string) *subject {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = helper.Wait() })
-	return &subject{t, tracer, cmd.Process.Pid, func(command string) (n int64) {
+	return &tracedProgram{t, tracer, cmd.Process.Pid, func(command string) (n int64) {
 		fmt.Fprintln(in, command)
 		if _, err := fmt.Fscan(out, &n); err != nil {
 			t.Fatalf("%s: %v", command, err)
@@ -83,7 +83,7 @@ func start(t *testing.T, argv ...string) *subject {
 	}}
 }
 
-func (s *subject) do(req Request) []Reading {
+func (s *tracedProgram) do(req Request) []Reading {
 	req.Roots = []int{s.pid}
 	req.Restore = true
 	all, err := s.tracer.Do(req)
@@ -93,13 +93,13 @@ func (s *subject) do(req Request) []Reading {
 	return all
 }
 
-// wantTime checks the program's answers and the tracer's reading.
-func (s *subject) wantTime(skew Skew, commands string) {
+// checkTime checks the program's answers and the tracer's reading.
+func (s *tracedProgram) checkTime(skew Skew, commands string) {
 	s.Helper()
 	now := func() int64 { return time.Now().Add(skew.At(time.Now().UnixNano())).Unix() }
 	for command := range strings.FieldsSeq(commands) {
 		earliest := now() - 10 // allow for coarse clocks, which lag behind
-		if got := s.ask(command); got < earliest || got > now()+1 {
+		if got := s.runCommand(command); got < earliest || got > now()+1 {
 			s.Errorf("%+v: %s = %d, want %d", skew, command, got, now())
 		}
 	}
@@ -112,12 +112,12 @@ func (s *subject) wantTime(skew Skew, commands string) {
 	}
 }
 
-func skews() []Skew {
+func testSkews() []Skew {
 	since := time.Now().Add(-time.Hour).UnixNano()
 	return []Skew{{Offset: time.Hour}, {Offset: -time.Hour}, {Rate: 10, Since: since}, {Rate: -0.5, Since: since}, {}}
 }
 
-func compile(t *testing.T, compiler string) string {
+func compileClocksProgram(t *testing.T, compiler string) string {
 	argv := strings.Fields(compiler)
 	needs.Host(t, needs.Root, needs.Program(argv[0]))
 	// skip before compiling, since the source is only for x86-64
@@ -130,22 +130,22 @@ func compile(t *testing.T, compiler string) string {
 	return program
 }
 
-func TestExternalClocksAndDeadlinesOfC(t *testing.T) {
+func TestExternalSkewAppliesToClocksAndDeadlinesOfCProgram(t *testing.T) {
 	for _, compiler := range []string{"gcc", "gcc -static", "musl-gcc -static"} {
 		t.Run(compiler, func(t *testing.T) {
-			s := start(t, compile(t, compiler))
-			s.ask("realtime")
-			for _, skew := range skews() {
+			s := startTraced(t, compileClocksProgram(t, compiler))
+			s.runCommand("realtime")
+			for _, skew := range testSkews() {
 				s.do(Request{Skew: &skew})
-				s.wantTime(skew, "sys-time sys-gettimeofday sys-realtime realtime coarse time gettimeofday fork exec")
+				s.checkTime(skew, "sys-time sys-gettimeofday sys-realtime realtime coarse time gettimeofday fork exec")
 				var host unix.Timespec
 				_ = unix.ClockGettime(unix.CLOCK_MONOTONIC, &host)
-				if got := s.ask("monotonic"); got < host.Sec || got > host.Sec+600 {
+				if got := s.runCommand("monotonic"); got < host.Sec || got > host.Sec+600 {
 					t.Errorf("%+v: monotonic = %d, want %d", skew, got, host.Sec)
 				}
 				// A deadline that was not converted would have passed already, or be an hour away.
 				for wait := range strings.FieldsSeq("semaphore nanosleep timerfd timerfd-monotonic timer") {
-					if got := s.ask(wait); got < 10 && skew.Rate <= 0 {
+					if got := s.runCommand(wait); got < 10 && skew.Rate <= 0 {
 						t.Errorf("%+v: %s waited %d of 12 ms", skew, wait, got)
 					}
 				}
@@ -154,30 +154,30 @@ func TestExternalClocksAndDeadlinesOfC(t *testing.T) {
 	}
 }
 
-func TestExternalStepEndsAWaitInProgress(t *testing.T) {
-	s := start(t, compile(t, "gcc"))
+func TestExternalClockStepEndsWaitInProgress(t *testing.T) {
+	s := startTraced(t, compileClocksProgram(t, "gcc"))
 	for _, step := range []time.Duration{time.Hour, 2 * time.Hour} {
-		s.ask("long")
+		s.runCommand("long")
 		s.do(Request{Skew: &Skew{Offset: step}})
-		s.ask("") // fails if the 30-minute wait is still in progress
+		s.runCommand("") // fails if the 30-minute wait is still in progress
 	}
 }
 
-func TestABusyGoProgramSurvivesChanges(t *testing.T) {
-	s := start(t, os.Args[0], "_busy")
+func TestBusyGoProgramSurvivesSkewChanges(t *testing.T) {
+	s := startTraced(t, os.Args[0], "_busy")
 	for range 3 {
-		for _, skew := range skews() {
+		for _, skew := range testSkews() {
 			s.do(Request{Skew: &skew})
-			s.wantTime(skew, "now")
-			s.ask("exec")
-			s.wantTime(skew, "now")
+			s.checkTime(skew, "now")
+			s.runCommand("exec")
+			s.checkTime(skew, "now")
 		}
 	}
 }
 
-func TestAStoppedProcessStaysStopped(t *testing.T) {
-	s := start(t, os.Args[0], "_busy")
-	s.ask("now")
+func TestStoppedProcessStaysStoppedWhenSkewed(t *testing.T) {
+	s := startTraced(t, os.Args[0], "_busy")
+	s.runCommand("now")
 	_ = unix.Kill(s.pid, unix.SIGSTOP)
 	for unix.Waitid(unix.P_PID, s.pid, nil, unix.WSTOPPED, nil) == unix.EINTR {
 	}
@@ -186,5 +186,5 @@ func TestAStoppedProcessStaysStopped(t *testing.T) {
 		t.Errorf("a stopped process ran: %+v", r)
 	}
 	_ = unix.Kill(s.pid, unix.SIGCONT)
-	s.wantTime(skew, "now")
+	s.checkTime(skew, "now")
 }
