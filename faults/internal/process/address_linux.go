@@ -28,13 +28,13 @@ func (b *Bench) Readdress(ctx context.Context, node string, d fault.Dose) error 
 }
 
 // addressReplyTimeout is how long the address probe waits. A reply on a healthy link takes microseconds.
-const replyWithin = 20 * time.Millisecond
+const addressReplyTimeout = 20 * time.Millisecond
 
 // An addressCheck verifies address: new on one node.
 type addressCheck struct {
-	n        *cluster.Node
-	old      netip.Addr
-	verified netip.Addr // the new address; invalid until the probe has reached it
+	n            *cluster.Node
+	oldAddr      netip.Addr
+	verifiedAddr netip.Addr // the new address; invalid until the probe has reached it
 }
 
 // judgeAddresses probes each node's address change, and stores the number of verified changes in values. why describes
@@ -43,7 +43,7 @@ func judgeAddresses(
 	c *cluster.Cluster, checks []*addressCheck, values map[string]any,
 ) (why string, bad []string, err error) {
 	wrong := make([]string, len(checks))
-	err = atOnce(len(checks), func(i int) (err error) {
+	err = runConcurrently(len(checks), func(i int) (err error) {
 		wrong[i], err = checks[i].probe(c)
 		return err
 	})
@@ -51,7 +51,7 @@ func judgeAddresses(
 		if wrong[i] != "" {
 			bad = append(bad, a.n.Name()+": "+wrong[i])
 		} else {
-			why += fmt.Sprintf("; %s now has %s, and %s is silent", a.n.Name(), a.verified, a.old)
+			why += fmt.Sprintf("; %s now has %s, and %s is silent", a.n.Name(), a.verifiedAddr, a.oldAddr)
 		}
 	}
 	values["new_addresses_n"] = len(checks) - len(bad)
@@ -61,36 +61,36 @@ func judgeAddresses(
 // probe returns what is wrong with the node's addresses, or "". Datagrams show which addresses reach the node, even
 // while it has no power. A connection attempt checks that the old address does not reply at all, not even with a reset.
 func (a *addressCheck) probe(c *cluster.Cluster) (string, error) {
-	if a.verified.IsValid() {
+	if a.verifiedAddr.IsValid() {
 		return "", nil
 	}
-	now := a.n.IP4()
-	if now == a.old {
-		return fmt.Sprintf("still has the address %s", now), nil
+	newAddr := a.n.IP4()
+	if newAddr == a.oldAddr {
+		return fmt.Sprintf("still has the address %s", newAddr), nil
 	}
 	control := c.ProbeAddr(a.n.Name())
-	got, err := reached(c.ClientNetNS(), a.n, a.old, now, control)
+	got, err := countArrivals(c.ClientNetNS(), a.n, a.oldAddr, newAddr, control)
 	// a link fault drops the datagrams, so send from the node's own namespace
-	if err == nil && got[control] < datagrams {
-		got, err = reached(a.n.NetNS(), a.n, a.old, now)
+	if err == nil && got[control] < datagramsPerAddress {
+		got, err = countArrivals(a.n.NetNS(), a.n, a.oldAddr, newAddr)
 	}
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("probe the addresses of %s: %w", a.n.Name(), err)
-	case got[now] == 0:
-		return fmt.Sprintf("no packet reached its new address %s", now), nil
-	case got[a.old] > 0 || replies(c.ClientNetNS(), a.old):
-		return fmt.Sprintf("its old address %s is not silent", a.old), nil
+	case got[newAddr] == 0:
+		return fmt.Sprintf("no packet reached its new address %s", newAddr), nil
+	case got[a.oldAddr] > 0 || repliesToSYN(c.ClientNetNS(), a.oldAddr):
+		return fmt.Sprintf("its old address %s is not silent", a.oldAddr), nil
 	}
-	a.verified = now
+	a.verifiedAddr = newAddr
 	return "", nil
 }
 
-const datagrams = 8
+const datagramsPerAddress = 8
 
 // countArrivals sends datagrams from a namespace to each address, and returns how many of them arrived at the node. It
 // returns early once all datagrams to the last address have arrived.
-func reached(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Addr]int, error) {
+func countArrivals(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Addr]int, error) {
 	const buffer = 1 << 16
 	in, err := stamp.Open(n.NetNS(), netip.IPv4Unspecified(), buffer)
 	if err != nil {
@@ -102,13 +102,13 @@ func reached(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Add
 		return nil, err
 	}
 	defer out.Close()
-	for range datagrams {
+	for range datagramsPerAddress {
 		for _, addr := range addrs {
 			out.Send(netip.AddrPortFrom(addr, in.Addr().Port()), [][]byte{addr.AsSlice()})
 		}
 	}
 	got := map[netip.Addr]int{}
-	for left := replyWithin; left > 0 && got[addrs[len(addrs)-1]] < datagrams; left -= time.Millisecond {
+	for left := addressReplyTimeout; left > 0 && got[addrs[len(addrs)-1]] < datagramsPerAddress; left -= time.Millisecond {
 		fault.Sleep(context.Background(), time.Millisecond)
 		in.Receive(func(b []byte, _ time.Duration) {
 			addr, _ := netip.AddrFromSlice(b)
@@ -119,8 +119,8 @@ func reached(from *os.File, n *cluster.Node, addrs ...netip.Addr) (map[netip.Add
 }
 
 // repliesToSYN reports whether a connection attempt to addr is accepted or rejected, as opposed to timing out.
-func replies(from *os.File, addr netip.Addr) bool {
-	ctx, cancel := context.WithTimeout(context.Background(), replyWithin)
+func repliesToSYN(from *os.File, addr netip.Addr) bool {
+	ctx, cancel := context.WithTimeout(context.Background(), addressReplyTimeout)
 	defer cancel()
 	conn, err := netns.Dial(ctx, from, "tcp4", netip.AddrPortFrom(addr, synPort).String())
 	if err == nil {

@@ -15,20 +15,20 @@ import (
 // init has a new child in the node's cgroup. Both events are observed in the kernel, independently of the provider. The
 // time that the new process needs to start serving is not included; its listening socket shows that.
 type downWatch struct {
-	n     *cluster.Node
-	old   []*proc.Pidfd
-	lives int // how often the node had been started when old was opened
+	n      *cluster.Node
+	old    []*proc.Pidfd
+	starts int // how often the node had been started when old was opened
 
-	mu         sync.Mutex
-	died, born time.Time     // when the last old process exited and a new one appeared; zero until then
-	late       time.Duration // by how much exitedAt may be late, as when the watch waits for a CPU
+	mu                    sync.Mutex
+	exitedAt, restartedAt time.Time     // when the last old process exited and a new one appeared; zero until then
+	exitUncertainty       time.Duration // by how much exitedAt may be late, as when the watch waits for a CPU
 }
 
 // newProcessPollInterval is how often the watch looks for a new process. It limits the precision of a downtime.
-const bornPoll = time.Millisecond
+const newProcessPollInterval = time.Millisecond
 
 // alivePollInterval is how often the watch records that a process is still alive.
-const alivePoll = 5 * time.Millisecond
+const alivePollInterval = 5 * time.Millisecond
 
 // run watches the node until it has a new process or ctx ends.
 func (w *downWatch) run(ctx context.Context) {
@@ -36,7 +36,7 @@ func (w *downWatch) run(ctx context.Context) {
 	for _, fd := range w.old {
 		for now := time.Now(); !fd.Ended(); now = time.Now() {
 			alive = now
-			wait, cancel := context.WithTimeout(ctx, alivePoll)
+			wait, cancel := context.WithTimeout(ctx, alivePollInterval)
 			_ = fd.Wait(wait) // the loop condition checks whether the process has exited
 			cancel()
 			if ctx.Err() != nil {
@@ -45,26 +45,26 @@ func (w *downWatch) run(ctx context.Context) {
 		}
 	}
 	w.mu.Lock()
-	w.died = time.Now()
-	w.late = w.died.Sub(alive)
+	w.exitedAt = time.Now()
+	w.exitUncertainty = w.exitedAt.Sub(alive)
 	w.mu.Unlock()
 	// Until the node is restarted, a new child of init can only be an orphan that the old program forked late.
-	for !w.restarted() || !w.another() {
-		if !fault.Sleep(ctx, bornPoll) {
+	for !w.restarted() || !w.hasNewProcess() {
+		if !fault.Sleep(ctx, newProcessPollInterval) {
 			return
 		}
 	}
 	w.mu.Lock()
-	w.born = time.Now()
+	w.restartedAt = time.Now()
 	w.mu.Unlock()
 }
 
 // restarted reports whether a start of the node has begun.
-func (w *downWatch) restarted() bool { return w.n.Lives() > w.lives }
+func (w *downWatch) restarted() bool { return w.n.Lives() > w.starts }
 
 // hasNewProcess reports whether the node's cgroup has a new child of the sandbox's init. Other processes in the cgroup,
 // such as load processes and probes, do not count.
-func (w *downWatch) another() bool {
+func (w *downWatch) hasNewProcess() bool {
 	pids, err := w.n.Pids()
 	if err != nil {
 		return false
@@ -79,21 +79,21 @@ func (w *downWatch) another() bool {
 }
 
 // downtime returns how long the node has been without a process so far, and whether the downtime is over.
-func (w *downWatch) down() (d time.Duration, over bool) {
+func (w *downWatch) downtime() (d time.Duration, over bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.died.IsZero():
+	case w.exitedAt.IsZero():
 		return 0, false
-	case w.born.IsZero():
-		return time.Since(w.died), false
+	case w.restartedAt.IsZero():
+		return time.Since(w.exitedAt), false
 	}
-	return w.born.Sub(w.died), true
+	return w.restartedAt.Sub(w.exitedAt), true
 }
 
 // uncertainty returns how much longer than measured the downtime may have been.
 func (w *downWatch) uncertainty() time.Duration {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.late
+	return w.exitUncertainty
 }

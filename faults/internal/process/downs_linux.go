@@ -26,8 +26,8 @@ type Downs struct {
 	b       *fault.Bench
 	ledgers sync.Map // by node name: a *fault.Ledger of the requested signals
 
-	mu     sync.Mutex
-	doomed []*cluster.Node // nodes that faults with "restart: never" have taken down for good
+	mu             sync.Mutex
+	neverRestarted []*cluster.Node // nodes that faults with "restart: never" have taken down for good
 }
 
 // Inject takes nodes down with the signal that value returns. It returns when the last of
@@ -57,12 +57,12 @@ func (s *Downs) ledger(node string) *fault.Ledger[string, syscall.Signal] {
 }
 
 // apply kills a node with the most recently requested signal, or starts it again if no request is left.
-func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) error {
+func (s *Downs) apply(ctx context.Context, node string, requested []syscall.Signal) error {
 	n, err := s.b.Node(node)
 	if err != nil {
 		return err
 	}
-	if len(asked) == 0 {
+	if len(requested) == 0 {
 		if n.Membership() == cluster.Down {
 			return nil
 		}
@@ -71,7 +71,7 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 		}
 		return admin.Launch(ctx, s.b, n)
 	}
-	sig := asked[len(asked)-1]
+	sig := requested[len(requested)-1]
 	switch sig {
 	case DyingAnyway:
 		return nil
@@ -88,12 +88,12 @@ func (s *Downs) apply(ctx context.Context, node string, asked []syscall.Signal) 
 }
 
 // perNodeInjections is a fault that consists of one injection for each node.
-type perNode []fault.Injection
+type perNodeInjections []fault.Injection
 
 // injectEach injects on all nodes at the same time. If one fails, it heals the others.
-func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNode, error) {
-	all := make(perNode, len(nodes))
-	err := atOnce(len(nodes), func(i int) error {
+func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.Injection, error)) (perNodeInjections, error) {
+	all := make(perNodeInjections, len(nodes))
+	err := runConcurrently(len(nodes), func(i int) error {
 		inj, err := inject(nodes[i])
 		if err == nil {
 			all[i] = inj
@@ -107,11 +107,11 @@ func injectEach(ctx context.Context, nodes []string, inject func(string) (fault.
 }
 
 // Set changes nothing: a node is down or it is not.
-func (perNode) Set(context.Context, fault.Dose) error { return nil }
+func (perNodeInjections) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal heals all nodes at the same time.
-func (all perNode) Heal(ctx context.Context) error {
-	return atOnce(len(all), func(i int) error {
+func (all perNodeInjections) Heal(ctx context.Context) error {
+	return runConcurrently(len(all), func(i int) error {
 		if all[i] == nil {
 			return nil
 		}
@@ -119,8 +119,8 @@ func (all perNode) Heal(ctx context.Context) error {
 	})
 }
 
-// atOnce calls f concurrently for 0..n-1 and joins the errors.
-func atOnce(n int, f func(i int) error) error {
+// runConcurrently calls f concurrently for 0..n-1 and joins the errors.
+func runConcurrently(n int, f func(i int) error) error {
 	errs := make([]error, n)
 	var wg sync.WaitGroup
 	for i := range n {

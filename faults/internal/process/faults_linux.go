@@ -14,15 +14,15 @@ import (
 // A Bench holds the state of process faults on one cluster.
 type Bench struct {
 	*fault.Bench
-	Frozen map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
-	Downs  Downs
-	stuck  sync.Map // by node: a description of the threads that its latest freeze did not reach
+	Frozen       map[string]*fault.Ledger[string, bool] // active freezes by provider; each request is true
+	Downs        Downs
+	stuckThreads sync.Map // by node: a description of the threads that its latest freeze did not reach
 
 	emulated sync.Map // by node: whether its latest gc.pause was emulated
 
-	stops fault.Ledger[string, string] // by node: the names of its paused processes
+	namedPauses fault.Ledger[string, string] // by node: the names of its paused processes
 	// by node: the pids of the processes paused by name; guarded by the mutex of namedPauses
-	stopped map[*cluster.Node][]int
+	stoppedPids map[*cluster.Node][]int
 }
 
 // At returns the state of process faults for a bench, and creates it on first use.
@@ -31,11 +31,11 @@ func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 func newBench(at *fault.Bench) *Bench {
 	b := &Bench{Bench: at, Frozen: map[string]*fault.Ledger[string, bool]{}}
 	b.Downs.b = at
-	b.stops.Apply = fault.PerNode(at, b.stopNamed)
-	b.stopped = map[*cluster.Node][]int{}
-	for _, how := range pauseNames {
-		b.Frozen[how] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, asked []bool) error {
-			return b.setFrozen(ctx, how, node, len(asked) > 0)
+	b.namedPauses.Apply = fault.PerNode(at, b.stopNamed)
+	b.stoppedPids = map[*cluster.Node][]int{}
+	for _, provider := range pauseProviders {
+		b.Frozen[provider] = &fault.Ledger[string, bool]{Apply: func(ctx context.Context, node string, requested []bool) error {
+			return b.setFrozen(ctx, provider, node, len(requested) > 0)
 		}}
 	}
 	return b
@@ -54,13 +54,13 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Times("length", 20, 50, 100, 200, 500)},
 	},
 	{
-		Kind: "process.kill", Meter: orNamed(MeterKill),
+		Kind: "process.kill", Meter: withNamedMeter(MeterKill),
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGKILL))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},
 	},
 	{
-		Kind: "process.term", Meter: orNamed(meterTerm),
+		Kind: "process.term", Meter: withNamedMeter(meterTerm),
 		Sources: []fault.Source[Bench]{fault.By("signal", newKill(syscall.SIGTERM))},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("restart", 300, 400, 500, 750,
 			1000), Print: fault.PrintDowntime},

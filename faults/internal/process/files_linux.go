@@ -37,8 +37,8 @@ func (filesMeter) Baseline(context.Context) (fault.Reading, error) { return faul
 func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	limits := m.hardLimits()
 	// A node without a readiness probe may still be in its launcher, which sets the limit.
-	for range filesLooks {
-		if len(limits) > 0 && slices.Max(limits) <= m.limit || !fault.Sleep(ctx, filesPause) {
+	for range maxLimitPolls {
+		if len(limits) > 0 && slices.Max(limits) <= m.limit || !fault.Sleep(ctx, limitPollInterval) {
 			break
 		}
 		limits = m.hardLimits()
@@ -56,8 +56,8 @@ func (m filesMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 }
 
 const (
-	filesLooks = 20
-	filesPause = 50 * time.Millisecond
+	maxLimitPolls     = 20
+	limitPollInterval = 50 * time.Millisecond
 )
 
 // Undone implements [fault.UndoDetector].

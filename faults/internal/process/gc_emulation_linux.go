@@ -30,7 +30,7 @@ func NewGCEmulation(b *Bench) fault.Provider { return &gcEmulation{b: b} }
 
 func (g *gcEmulation) Probe(ctx context.Context) (err error) {
 	if g.pause == nil {
-		g.pause, err = g.b.freezer(ctx)
+		g.pause, err = g.b.firstPauseProvider(ctx)
 	}
 	return err
 }
@@ -50,6 +50,6 @@ func (b *Bench) SetEmulated(nodes []string, emulated bool) {
 	}
 }
 
-func (b *Bench) emulates(nodes []string) bool {
+func (b *Bench) isEmulated(nodes []string) bool {
 	return slices.ContainsFunc(nodes, func(n string) bool { is, _ := b.emulated.Load(n); return is == true })
 }

@@ -40,7 +40,7 @@ func (f *killFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 		if err := f.b.Readdress(ctx, node, d); err != nil {
 			return nil, fault.Abort(ctx, err, dead)
 		}
-		return f.b.comeBack(ctx, []string{node}, dead, died, restart), nil
+		return f.b.newKillInjection(ctx, []string{node}, dead, died, restart), nil
 	})
 	if err != nil {
 		return nil, err
@@ -82,89 +82,89 @@ func (f *killFault) takeDown(ctx context.Context, node string, d fault.Dose) (fa
 func (b *Bench) ComeBack(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
 ) fault.Injection {
-	return withRestart(perNode{b.comeBack(ctx, nodes, dead, died, after)}, after)
+	return withRestart(perNodeInjections{b.newKillInjection(ctx, nodes, dead, died, after)}, after)
 }
 
 // A killInjection keeps nodes down until it is healed or their restart is due.
-type killing struct {
+type killInjection struct {
 	b     *Bench
 	nodes []string
 	dead  fault.Injection
 
-	cancel  context.CancelFunc
-	started chan struct{} // closed when the restart timer has started the nodes, or never will
-	idle    chan struct{} // closed when the restart timer's goroutine has returned
-	ready   time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
+	cancel    context.CancelFunc
+	started   chan struct{} // closed when the restart timer has started the nodes, or never will
+	timerDone chan struct{} // closed when the restart timer's goroutine has returned
+	readyAt   time.Time     // when the nodes were ready again, or zero; valid once timerDone is closed
 }
 
 // newKillInjection returns the injection for nodes that dead keeps down. If after is positive, it starts a timer that
 // restarts them that long after died.
-func (b *Bench) comeBack(
+func (b *Bench) newKillInjection(
 	ctx context.Context, nodes []string, dead fault.Injection, died time.Time, after time.Duration,
-) *killing {
-	k := &killing{b: b, nodes: nodes, dead: dead, started: make(chan struct{}), idle: make(chan struct{})}
+) *killInjection {
+	k := &killInjection{b: b, nodes: nodes, dead: dead, started: make(chan struct{}), timerDone: make(chan struct{})}
 	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
 	go func() {
-		defer close(k.idle)
+		defer close(k.timerDone)
 		// If the start or the wait fails here, Heal repeats it and reports the error.
 		up := after > 0 && fault.Sleep(ctx, time.Until(died.Add(after))) && dead.Heal(context.WithoutCancel(ctx)) == nil
 		close(k.started)
 		if up && k.waitBack(ctx) == nil {
-			k.ready = time.Now()
+			k.readyAt = time.Now()
 		}
 	}()
 	return k
 }
 
 // Set changes nothing: a node is down or it is not.
-func (k *killing) Set(context.Context, fault.Dose) error { return nil }
+func (k *killInjection) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal starts the nodes again if they are down, and returns when all are ready.
-func (k *killing) Heal(ctx context.Context) error {
+func (k *killInjection) Heal(ctx context.Context) error {
 	k.cancel()
-	<-k.idle
-	if !k.ready.IsZero() {
+	<-k.timerDone
+	if !k.readyAt.IsZero() {
 		return nil
 	}
 	return errors.Join(k.dead.Heal(ctx), k.waitBack(ctx))
 }
 
 // waitBack waits until all restarted nodes are ready.
-func (k *killing) waitBack(ctx context.Context) error {
+func (k *killInjection) waitBack(ctx context.Context) error {
 	nodes, err := k.b.Nodes(k.nodes)
 	if err != nil {
 		return err
 	}
-	return atOnce(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
+	return runConcurrently(len(nodes), func(i int) error { return k.b.WaitBack(ctx, nodes[i]) })
 }
 
 // A timedRestart is a set of kills with a restart time, so the fault ends by itself.
-type restarting struct {
-	perNode
+type timedRestart struct {
+	perNodeInjections
 	done chan struct{}
 }
 
 // withRestart wraps kills in a [fault.Finite] injection if they have a restart time.
-func withRestart(killings perNode, after time.Duration) fault.Injection {
+func withRestart(kills perNodeInjections, after time.Duration) fault.Injection {
 	if after <= 0 {
-		return killings
+		return kills
 	}
-	r := restarting{killings, make(chan struct{})}
+	r := timedRestart{kills, make(chan struct{})}
 	go func() {
 		defer close(r.done)
-		for _, k := range killings {
-			<-k.(*killing).started
+		for _, k := range kills {
+			<-k.(*killInjection).started
 		}
 	}()
 	return r
 }
 
-func (r restarting) Done() <-chan struct{} { return r.done }
+func (r timedRestart) Done() <-chan struct{} { return r.done }
 
 // EndedAt returns when the last node was ready again, or zero if a node was not ready before the heal.
-func (r restarting) EndedAt() (last time.Time) {
-	for _, k := range r.perNode {
-		ready := k.(*killing).ready
+func (r timedRestart) EndedAt() (last time.Time) {
+	for _, k := range r.perNodeInjections {
+		ready := k.(*killInjection).readyAt
 		if ready.IsZero() {
 			return ready
 		}
@@ -178,16 +178,16 @@ func (r restarting) EndedAt() (last time.Time) {
 func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	left := func() bool { return n.Membership() != cluster.Member }
+	notMember := func() bool { return n.Membership() != cluster.Member }
 	go func() {
-		for !left() && fault.Sleep(ctx, 100*time.Millisecond) {
+		for !notMember() && fault.Sleep(ctx, 100*time.Millisecond) {
 		}
 		stop()
 	}()
 	for {
 		lives := n.Lives()
 		err := b.WaitReady(ctx, n)
-		if left() {
+		if notMember() {
 			return nil
 		}
 		if err == nil || ctx.Err() != nil {
@@ -204,9 +204,9 @@ func (b *Bench) WaitBack(ctx context.Context, n *cluster.Node) error {
 
 // startAgain starts a node that is not running, unless a fault keeps it down.
 func (b *Bench) startAgain(ctx context.Context, node string) error {
-	ask, err := b.Downs.signal(ctx, node, DyingAnyway)
+	hold, err := b.Downs.signal(ctx, node, DyingAnyway)
 	if err != nil {
 		return err
 	}
-	return ask.Heal(ctx)
+	return hold.Heal(ctx)
 }

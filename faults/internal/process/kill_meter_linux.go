@@ -19,22 +19,22 @@ import (
 
 // A KillMeter verifies that the nodes' processes exited and that new ones replaced them.
 type KillMeter struct {
-	B         *Bench
-	StaysDown bool // the fault has restart: never
-	names     []string
-	restart   time.Duration
-	grace     time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
-	silent    bool          // the nodes must not reply while they are down
+	B            *Bench
+	StaysDown    bool // the fault has restart: never
+	names        []string
+	restart      time.Duration
+	grace        time.Duration // time allowed for the exit after SIGTERM; 0 for other signals
+	mustBeSilent bool          // the nodes must not reply while they are down
 
 	liveness.Monitors
-	old    []*proc.Pidfd   // the processes that ran before the kill
-	whose  []string        // the node's name for each entry of oldProcs
-	downs  []*downWatch    // one for each node
-	syns   []*synProbe     // one for each node, if mustBeSilent is set
-	addrs  []*addressCheck // one for each node
-	cancel context.CancelFunc
-	wg     sync.WaitGroup
-	begun  time.Time
+	oldProcs      []*proc.Pidfd   // the processes that ran before the kill
+	oldProcNodes  []string        // the node's name for each entry of oldProcs
+	downWatches   []*downWatch    // one for each node
+	synProbes     []*synProbe     // one for each node, if mustBeSilent is set
+	addressChecks []*addressCheck // one for each node
+	cancel        context.CancelFunc
+	wg            sync.WaitGroup
+	watchStart    time.Time
 }
 
 // MeterKill returns the meter of process.kill, which is a [*KillMeter].
@@ -56,25 +56,25 @@ const (
 
 	// Tolerances of a downtime. The goroutine that restarts a node has to be scheduled first, and may have to restore
 	// the node's data. In one of 20 runs on two busy CPUs, the restart was 107 ms late.
-	downEarlyShare = 0.02
-	downEarlyLeast = 10 * time.Millisecond
-	downLateShare  = 0.15
-	downLateLeast  = 200 * time.Millisecond
+	downtimeEarlyFraction     = 0.02
+	minDowntimeEarlyTolerance = 10 * time.Millisecond
+	downtimeLateFraction      = 0.15
+	minDowntimeLateTolerance  = 200 * time.Millisecond
 )
 
 func (m *KillMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	const leastGap = 10 * liveness.Interval
-	every := liveness.Interval
+	const minGap = 10 * liveness.Interval
+	interval := liveness.Interval
 	if fault.Hurried(ctx) { // a hurried run does not need the exact length of the outage
-		every = leastGap
+		interval = minGap
 	}
-	if err := m.Start(ctx, m.B.Bench, m.names, every, leastGap); err != nil {
+	if err := m.Start(ctx, m.B.Bench, m.names, interval, minGap); err != nil {
 		return fault.Reading{}, err
 	}
 	if err := m.watch(); err != nil {
 		return fault.Reading{}, err
 	}
-	return fault.Reading{Values: map[string]any{"n": len(m.old)}}, nil
+	return fault.Reading{Values: map[string]any{"n": len(m.oldProcs)}}, nil
 }
 
 // Fires switches the meter to the nodes' current processes, which another fault may have killed since the baseline.
@@ -95,7 +95,7 @@ func (m *KillMeter) watch() error {
 	own, cancel := context.WithCancel(context.Background())
 	m.cancel = cancel
 	for _, n := range m.Nodes {
-		w := &downWatch{n: n, lives: n.Lives()}
+		w := &downWatch{n: n, starts: n.Lives()}
 		pids, err := n.Pids()
 		if err != nil {
 			return fmt.Errorf("list processes of %s: %w", n.Name(), err)
@@ -108,20 +108,20 @@ func (m *KillMeter) watch() error {
 			if err != nil {
 				return fmt.Errorf("open processes of %s: %w", n.Name(), err)
 			}
-			m.old = append(m.old, fd)
-			m.whose = append(m.whose, n.Name())
+			m.oldProcs = append(m.oldProcs, fd)
+			m.oldProcNodes = append(m.oldProcNodes, n.Name())
 			w.old = append(w.old, fd)
 		}
-		m.downs = append(m.downs, w)
-		m.addrs = append(m.addrs, &addressCheck{n: n, old: n.IP4()})
+		m.downWatches = append(m.downWatches, w)
+		m.addressChecks = append(m.addressChecks, &addressCheck{n: n, oldAddr: n.IP4()})
 		m.wg.Go(func() { w.run(own) })
-		if m.silent {
-			p := &synProbe{w: w}
-			m.syns = append(m.syns, p)
+		if m.mustBeSilent {
+			p := &synProbe{watch: w}
+			m.synProbes = append(m.synProbes, p)
 			m.wg.Go(func() { p.run(own, m.B.Cluster.ClientNetNS()) })
 		}
 	}
-	m.begun = time.Now()
+	m.watchStart = time.Now()
 	return nil
 }
 
@@ -130,20 +130,20 @@ func (m *KillMeter) unwatch() error {
 	m.cancel()
 	m.wg.Wait() // the goroutines use the pidfds
 	var errs []error
-	for _, fd := range m.old {
+	for _, fd := range m.oldProcs {
 		errs = append(errs, fd.Close())
 	}
-	m.old = nil
-	m.whose = nil
-	m.downs = nil
-	m.syns = nil
-	m.addrs = nil
+	m.oldProcs = nil
+	m.oldProcNodes = nil
+	m.downWatches = nil
+	m.synProbes = nil
+	m.addressChecks = nil
 	return errors.Join(errs...)
 }
 
 // longestOutage returns the longest time until end in which node i was not listening on its port.
-func (m *KillMeter) silence(i int, end time.Time) time.Duration {
-	gaps, _, last := m.Of[i].State(m.begun)
+func (m *KillMeter) longestOutage(i int, end time.Time) time.Duration {
+	gaps, _, last := m.Of[i].State(m.watchStart)
 	return max(end.Sub(last), liveness.Longest(gaps))
 }
 
@@ -151,92 +151,92 @@ func (m *KillMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, f
 	<-ctx.Done()
 	end := time.Now()
 	killed := map[string]bool{}
-	var alive []string
+	var problems []string
 	for i, n := range m.Nodes {
-		if len(m.downs[i].old) == 0 { // the node was already down
+		if len(m.downWatches[i].old) == 0 { // the node was already down
 			killed[n.Name()] = true
 		}
 	}
-	for i, fd := range m.old {
+	for i, fd := range m.oldProcs {
 		if fd.Ended() {
-			killed[m.whose[i]] = true
+			killed[m.oldProcNodes[i]] = true
 		} else {
-			alive = append(alive, fmt.Sprintf("%s: process %d is still alive", m.whose[i], fd.PID()))
+			problems = append(problems, fmt.Sprintf("%s: process %d is still alive", m.oldProcNodes[i], fd.PID()))
 		}
 	}
 	var down, silent []time.Duration
 	undone := false
 	restartedLate := 0
 	for i := range m.Of {
-		longest := m.silence(i, end)
-		without, over := m.downs[i].down()
-		down = append(down, without)
+		longest := m.longestOutage(i, end)
+		downtime, over := m.downWatches[i].downtime()
+		down = append(down, downtime)
 		silent = append(silent, longest)
 		if !killed[m.Nodes[i].Name()] {
 			continue
 		}
-		if silent := time.Since(m.lastOf(i)); !over && silent < without-10*liveness.Interval {
+		if silent := time.Since(m.lastServing(i)); !over && silent < downtime-10*liveness.Interval {
 			undone = true
-			alive = append(alive, fmt.Sprintf("%s: another program restarted the node: "+
-				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(without-silent)))
+			problems = append(problems, fmt.Sprintf("%s: another program restarted the node: "+
+				"its port was open %s after its exit", m.Nodes[i].Name(), fault.Short(downtime-silent)))
 		}
 		// A downtime that is still going on can be too long, but not too short.
-		early := fault.Tolerance(m.restart, downEarlyShare, downEarlyLeast)
-		late := fault.Tolerance(m.restart, downLateShare, downLateLeast)
-		early += m.downs[i].uncertainty()
-		if m.restart > 0 && (over && without < m.restart-early || without > m.restart+late) {
-			alive = append(alive, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
-				m.Nodes[i].Name(), fault.Short(without), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
-			if without > m.restart {
+		early := fault.Tolerance(m.restart, downtimeEarlyFraction, minDowntimeEarlyTolerance)
+		late := fault.Tolerance(m.restart, downtimeLateFraction, minDowntimeLateTolerance)
+		early += m.downWatches[i].uncertainty()
+		if m.restart > 0 && (over && downtime < m.restart-early || downtime > m.restart+late) {
+			problems = append(problems, fmt.Sprintf("%s: down for %s (requested %s), tolerance -%s +%s",
+				m.Nodes[i].Name(), fault.Short(downtime), fault.Short(m.restart), fault.Short(early), fault.Short(late)))
+			if downtime > m.restart {
 				restartedLate++
 			}
 		}
 	}
 	values := fault.Reading{Values: map[string]any{
-		"n": len(killed), "processes": len(m.old),
+		"n": len(killed), "processes": len(m.oldProcs),
 		"down_ns": int64(stats.Quantile(down, 1)), "silent_ns": int64(stats.Quantile(silent, 1)),
 	}}
 	if undone {
 		run.Undone.Mark(values.Values)
 	}
-	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.old), "process"), fault.Plural(len(killed), "node")) +
+	why := fmt.Sprintf("%s of %s exited; ", fault.Plural(len(m.oldProcs), "process"), fault.Plural(len(killed), "node")) +
 		fmt.Sprintf("down for %s, not serving for %s so far",
 			fault.Short(stats.Quantile(down, 1)), fault.Short(stats.Quantile(silent, 1)))
 	if m.grace > 0 {
-		why += m.shutdown(values.Values)
+		why += m.describeShutdown(values.Values)
 	}
-	if m.silent {
-		quiet, replied, err := judgeSilence(m.syns, values.Values)
+	if m.mustBeSilent {
+		quiet, replied, err := judgeSilence(m.synProbes, values.Values)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
 		why += quiet
-		alive = append(alive, replied...)
+		problems = append(problems, replied...)
 	}
 	if d.NewAddress() {
-		moved, wrong, err := judgeAddresses(m.B.Cluster, m.addrs, values.Values)
+		moved, wrong, err := judgeAddresses(m.B.Cluster, m.addressChecks, values.Values)
 		if err != nil {
 			return values, fault.Answer{}, err
 		}
 		why += moved
-		alive = append(alive, wrong...)
+		problems = append(problems, wrong...)
 	}
-	if alive != nil {
-		if len(alive) == restartedLate {
+	if problems != nil {
+		if len(problems) == restartedLate {
 			values.Values[run.OnlyLate] = true
 		}
-		return values, fault.Answer{Why: strings.Join(alive, "; ")}, nil
+		return values, fault.Answer{Why: strings.Join(problems, "; ")}, nil
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
 }
 
 // describeShutdown stores the longest time from SIGTERM to a node's exit in values, and returns it as a phrase.
-func (m *KillMeter) shutdown(values map[string]any) string {
+func (m *KillMeter) describeShutdown(values map[string]any) string {
 	var longest time.Duration
 	var killed []string
-	for _, w := range m.downs {
+	for _, w := range m.downWatches {
 		w.mu.Lock()
-		took := w.died.Sub(m.begun)
+		took := w.exitedAt.Sub(m.watchStart)
 		w.mu.Unlock()
 		longest = max(longest, took)
 		if took >= m.grace {
@@ -252,7 +252,7 @@ func (m *KillMeter) shutdown(values map[string]any) string {
 }
 
 // lastServing returns when node i was last seen listening on its port.
-func (m *KillMeter) lastOf(i int) time.Time {
+func (m *KillMeter) lastServing(i int) time.Time {
 	_, _, last := m.Of[i].State(time.Time{})
 	return last
 }
@@ -273,22 +273,22 @@ func (m *KillMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 		}
 		for _, st := range m.B.Cluster.AllStatuses(ctx) {
 			if st.Node == n.Name() && !st.Ready {
-				says := "it reports not ready"
+				reason := "it reports not ready"
 				if st.Err != nil {
-					says = st.Err.Error()
+					reason = st.Err.Error()
 				}
-				why = append(why, fmt.Sprintf("%s is not ready: %s", n.Name(), says))
+				why = append(why, fmt.Sprintf("%s is not ready: %s", n.Name(), reason))
 			}
 		}
-		gaps, _, _ := m.Of[i].State(m.begun)
+		gaps, _, _ := m.Of[i].State(m.watchStart)
 		silent := liveness.Longest(gaps)
-		without, _ := m.downs[i].down()
-		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(without))
+		downtime, _ := m.downWatches[i].downtime()
+		reading.Values["down_ns"] = max(AsInt(reading.Values["down_ns"]), int64(downtime))
 		reading.Values["silent_ns"] = max(AsInt(reading.Values["silent_ns"]), int64(silent))
 	}
-	for i, fd := range m.old {
+	for i, fd := range m.oldProcs {
 		if !fd.Ended() {
-			why = append(why, fmt.Sprintf("%s: its old process %d is still alive", m.whose[i], fd.PID()))
+			why = append(why, fmt.Sprintf("%s: its old process %d is still alive", m.oldProcNodes[i], fd.PID()))
 		}
 	}
 	if why != nil {

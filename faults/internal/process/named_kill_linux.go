@@ -12,14 +12,14 @@ import (
 )
 
 // respawnTimeout is how long a heal waits for the node to replace a killed process before it restarts the whole node.
-const replacedWithin = time.Second
+const respawnTimeout = time.Second
 
 // A namedKill is an active kill of only those processes of a node that have a given name.
 type namedKill struct {
 	b       *Bench
 	n       *cluster.Node
 	name    string
-	lives   int // how often the node had been started before the kill
+	starts  int // how often the node had been started before the kill
 	release func()
 }
 
@@ -29,7 +29,7 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	if err != nil {
 		return nil, err
 	}
-	k := &namedKill{b: f.b, n: n, name: d.String("process"), lives: n.Lives()}
+	k := &namedKill{b: f.b, n: n, name: d.String("process"), starts: n.Lives()}
 	victims, err := openNamed(n, k.name)
 	defer victims.close()
 	if err = cmp.Or(ctx.Err(), err); err != nil {
@@ -38,8 +38,8 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 	if k.release, err = n.KeepSurvivors(); err != nil {
 		return nil, err
 	}
-	if err = victims.end(ctx, f.sig, graceOf(d)); err != nil {
-		err = victims.end(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
+	if err = victims.signalAndWait(ctx, f.sig, graceOf(d)); err != nil {
+		err = victims.signalAndWait(context.WithoutCancel(ctx), syscall.SIGKILL, fault.ApplyWithin)
 	}
 	if err != nil {
 		return nil, fault.Abort(ctx, fmt.Errorf("kill %s on %s: %w", k.name, node, err), k)
@@ -48,8 +48,8 @@ func (f *killFault) killNamed(ctx context.Context, node string, d fault.Dose) (f
 }
 
 // signalAndWait sends a signal to all processes and waits for them to exit.
-func (all pidfds) end(ctx context.Context, sig syscall.Signal, within time.Duration) error {
-	ctx, cancel := context.WithTimeout(ctx, within)
+func (all pidfds) signalAndWait(ctx context.Context, sig syscall.Signal, timeout time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	for _, fd := range all {
 		_ = fd.Signal(sig) // the process may have exited already
@@ -68,8 +68,8 @@ func (k *namedKill) Set(context.Context, fault.Dose) error { return nil }
 // Heal waits for the node to replace the killed processes, and restarts the node if it does not.
 func (k *namedKill) Heal(ctx context.Context) error {
 	defer k.release()
-	for late := time.Now().Add(replacedWithin); k.n.Running() && time.Now().Before(late); {
-		if _, err := named(k.n, k.name); err == nil || k.n.Lives() != k.lives {
+	for deadline := time.Now().Add(respawnTimeout); k.n.Running() && time.Now().Before(deadline); {
+		if _, err := pidsByName(k.n, k.name); err == nil || k.n.Lives() != k.starts {
 			return nil
 		}
 		if k.n.Outlived() { // do not release earlier: the exit of the first process may not have been reported yet

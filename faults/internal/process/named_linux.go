@@ -39,7 +39,7 @@ func (p program) script() string {
 }
 
 // matches reports whether name, the value of a fault's "process" parameter, selects p.
-func (p program) is(name string) bool {
+func (p program) matches(name string) bool {
 	line := strings.Join(p.argv, " ") + " "
 	first, rest, _ := strings.Cut(line, " ") // a process that sets its title has spaces in argv[0]
 	return name != "" && (name == p.comm || name == p.script() ||
@@ -59,10 +59,10 @@ func programsOf(n *cluster.Node) (all []program) {
 }
 
 // pidsByName returns the processes of a node that match name. If there is none, the error lists the names that exist.
-func named(n *cluster.Node, name string) (pids []int, err error) {
+func pidsByName(n *cluster.Node, name string) (pids []int, err error) {
 	var others []string
 	for _, p := range programsOf(n) {
-		if p.is(name) {
+		if p.matches(name) {
 			pids = append(pids, p.pid)
 		}
 		others = append(others, p.comm)
@@ -85,7 +85,7 @@ type pidfds []*proc.Pidfd
 
 // openNamed is like [pidsByName], but returns pidfds, which the caller must close.
 func openNamed(n *cluster.Node, name string) (all pidfds, err error) {
-	pids, err := named(n, name)
+	pids, err := pidsByName(n, name)
 	for _, pid := range pids {
 		if fd, err := proc.Open(pid); err == nil { // an error means that the process has exited
 			all = append(all, fd)

@@ -18,20 +18,20 @@ type namedMeter struct {
 	name  string
 
 	// These slices have one entry for each node, recorded just before the fault.
-	victims []pidfds
-	others  [][]int
-	lives   []int
+	victims   []pidfds
+	otherPids [][]int
+	starts    []int
 
 	survivors int // the highest number of surviving processes in any reading
 }
 
 // withNamedMeter wraps a meter constructor. The result returns a namedMeter if the fault selects processes by name, and
 // calls nodeMeter otherwise.
-func orNamed(whole func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
+func withNamedMeter(nodeMeter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error),
 ) func(*Bench, fault.Site, fault.Dose) (fault.Meter, error) {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("process") {
-			return whole(b, site, d)
+			return nodeMeter(b, site, d)
 		}
 		nodes, err := b.Nodes(site.Nodes)
 		return &namedMeter{b: b, nodes: nodes, name: d.String("process")}, err
@@ -46,25 +46,25 @@ func (m *namedMeter) Baseline(context.Context) (fault.Reading, error) {
 // Fires switches the meter to the nodes' current processes.
 func (m *namedMeter) Fires() {
 	m.Close()
-	m.lives = admin.LivesOf(m.nodes)
+	m.starts = admin.LivesOf(m.nodes)
 	for _, n := range m.nodes {
 		victims, _ := openNamed(n, m.name) // if no process matches, Measure reports it
 		var others []int
 		for _, p := range programsOf(n) {
-			if !p.is(m.name) {
+			if !p.matches(m.name) {
 				others = append(others, p.pid)
 			}
 		}
 		m.victims = append(m.victims, victims)
-		m.others = append(m.others, others)
+		m.otherPids = append(m.otherPids, others)
 	}
 }
 
 // countSurvivors counts the processes that were not selected and are still running.
-func (m *namedMeter) surviving() (count int) {
+func (m *namedMeter) countSurvivors() (count int) {
 	for i, n := range m.nodes {
 		for _, p := range programsOf(n) {
-			if slices.Contains(m.others[i], p.pid) {
+			if slices.Contains(m.otherPids[i], p.pid) {
 				count++
 			}
 		}
@@ -73,7 +73,7 @@ func (m *namedMeter) surviving() (count int) {
 }
 
 func (m *namedMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	m.survivors = max(m.survivors, m.surviving())
+	m.survivors = max(m.survivors, m.countSurvivors())
 	<-ctx.Done()
 	var bad []string
 	for i, n := range m.nodes {
@@ -90,18 +90,18 @@ func (m *namedMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		return fault.No(values, "%s", strings.Join(bad, "; "))
 	}
 	return fault.Yes(values, "%s named %q exited; %d of %d others ran on", fault.Plural(victims, "process"), m.name,
-		m.survivors, len(slices.Concat(m.others...)))
+		m.survivors, len(slices.Concat(m.otherPids...)))
 }
 
 func (m *namedMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	survivors := m.surviving()
+	survivors := m.countSurvivors()
 	values := map[string]any{"survivors_n": survivors}
 	statuses := m.b.Statuses(ctx)
 	how := "the node replaced the process itself"
 	for i, n := range m.nodes {
-		if n.Lives() != m.lives[i] {
+		if n.Lives() != m.starts[i] {
 			how = "the node's command was started again"
-		} else if _, err := named(n, m.name); err != nil {
+		} else if _, err := pidsByName(n, m.name); err != nil {
 			return fault.No(values, "%s has no process %q", n.Name(), m.name)
 		}
 		if !slices.ContainsFunc(statuses, func(s cluster.Status) bool { return s.Node == n.Name() && s.Ready }) {
@@ -114,6 +114,6 @@ func (m *namedMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 func (m *namedMeter) Close() error {
 	slices.Concat(m.victims...).close()
 	m.victims = nil
-	m.others = nil
+	m.otherPids = nil
 	return nil
 }

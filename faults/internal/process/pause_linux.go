@@ -25,24 +25,24 @@ import (
 )
 
 // pauseProviders are the providers of process.pause, in order of preference.
-var pauseNames = []string{"freezer2", "sigstop", "freezer1"}
+var pauseProviders = []string{"freezer2", "sigstop", "freezer1"}
 
 // A pauseFault freezes all processes of a node.
 type pauseFault struct {
-	b   *Bench
-	how string
+	b        *Bench
+	provider string
 }
 
 // NewPause returns the constructor of a process.pause provider: "freezer2", "sigstop" or "freezer1".
-func NewPause(how string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &pauseFault{b, how} }
+func NewPause(provider string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &pauseFault{b, provider} }
 }
 
 func (f *pauseFault) Probe(ctx context.Context) error {
-	if f.how == "sigstop" {
+	if f.provider == "sigstop" {
 		return probeStop(ctx)
 	}
-	if f.how == "freezer2" && !liveness.SeesFreezer() {
+	if f.provider == "freezer2" && !liveness.SeesFreezer() {
 		return &fault.Unsupported{
 			What: "process.pause by freezer2", Cure: "provider: sigstop",
 			Why: "the kernel does not report where a thread sleeps (/proc/PID/wchan), which verifies the freeze",
@@ -53,7 +53,7 @@ func (f *pauseFault) Probe(ctx context.Context) error {
 		return err
 	}
 	return tenant.WithProbeGroup(f.b.Bench, h, func(g *cgroup.Group) error {
-		fr, err := g.Freezer(freezerVersion(f.how))
+		fr, err := g.Freezer(freezerVersion(f.provider))
 		if err != nil {
 			return err
 		}
@@ -64,8 +64,8 @@ func (f *pauseFault) Probe(ctx context.Context) error {
 	})
 }
 
-func freezerVersion(how string) int {
-	if how == "freezer1" {
+func freezerVersion(provider string) int {
+	if provider == "freezer1" {
 		return 1
 	}
 	return 2
@@ -99,16 +99,16 @@ func (f *pauseFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	if d.Has("process") {
 		return f.b.pauseNamed(ctx, site, d)
 	}
-	l := f.b.Frozen[f.how]
+	l := f.b.Frozen[f.provider]
 	hold := l.Post(site.Nodes, func(fault.Dose) (bool, error) { return true, nil })
 	return StartPulses(ctx, d, nil, f.b.PauseLengths(site.Nodes), hold.Heal, hold.Pulse)
 }
 
-// freezer returns the first provider of process.pause that this host supports.
-func (b *Bench) freezer(ctx context.Context) (*pauseFault, error) {
+// firstPauseProvider returns the first provider of process.pause that this host supports.
+func (b *Bench) firstPauseProvider(ctx context.Context) (*pauseFault, error) {
 	var errs []error
-	for _, how := range pauseNames {
-		f := &pauseFault{b, how}
+	for _, provider := range pauseProviders {
+		f := &pauseFault{b, provider}
 		err := f.Probe(ctx)
 		if err == nil {
 			return f, nil
@@ -120,44 +120,44 @@ func (b *Bench) freezer(ctx context.Context) (*pauseFault, error) {
 
 // Paused reports whether a fault has frozen a node.
 func (b *Bench) Paused(node string) bool {
-	return slices.ContainsFunc(pauseNames, func(how string) bool { return b.Frozen[how].Asked(node) })
+	return slices.ContainsFunc(pauseProviders, func(how string) bool { return b.Frozen[how].Asked(node) })
 }
 
 // setFrozen freezes or thaws a node, and returns when all its processes are stopped or running. A node that is down has
 // nothing to freeze.
-func (b *Bench) setFrozen(ctx context.Context, how, node string, frozen bool) error {
+func (b *Bench) setFrozen(ctx context.Context, provider, node string, frozen bool) error {
 	n, err := b.Node(node)
 	if err != nil {
 		return err
 	}
-	stuck := stuckTasks{stops: how == "sigstop", when: time.Now().Add(stuckAfter - stuckLook)}
-	enough := func() bool {
+	stuck := stuckTasks{bySIGSTOP: provider == "sigstop", lastScan: time.Now().Add(firstStuckScanDelay - stuckScanInterval)}
+	stoppedEnough := func() bool {
 		fault.InPlace(ctx) // a thread that a trigger holds stops before it runs any user code
-		return stuck.only(n)
+		return stuck.onlyStuckRemain(n)
 	}
-	if how == "sigstop" {
-		err := stopAll(ctx, n, frozen, enough)
+	if provider == "sigstop" {
+		err := stopAll(ctx, n, frozen, stoppedEnough)
 		if frozen {
-			b.stuck.Store(node, stuck.String())
+			b.stuckThreads.Store(node, stuck.String())
 		}
-		return stuck.named(err)
+		return stuck.annotate(err)
 	}
-	fr, err := n.Group().Freezer(freezerVersion(how))
+	fr, err := n.Group().Freezer(freezerVersion(provider))
 	if err != nil {
 		return err
 	}
 	if !frozen {
 		return fr.Thaw(ctx)
 	}
-	err = fr.FreezeOr(ctx, enough)
+	err = fr.FreezeOr(ctx, stoppedEnough)
 	if fr.Version == 2 { // skipped for v1, whose frozen threads also appear to be in uninterruptible sleep
-		b.stuck.Store(node, stuck.String())
+		b.stuckThreads.Store(node, stuck.String())
 	}
-	return stuck.named(err)
+	return stuck.annotate(err)
 }
 
 // stopAll calls setStopped for a node's processes, including those that are forked before their parent stops.
-func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() bool) error {
+func stopAll(ctx context.Context, n *cluster.Node, stopped bool, stoppedEnough func() bool) error {
 	var done []int
 	for {
 		pids, err := n.Pids()
@@ -165,7 +165,7 @@ func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() b
 		if len(pids) == 0 {
 			return err
 		}
-		if err := setStopped(ctx, pids, stopped, enough); err != nil || !stopped {
+		if err := setStopped(ctx, pids, stopped, stoppedEnough); err != nil || !stopped {
 			return err
 		}
 		done = append(done, pids...)
@@ -175,7 +175,7 @@ func stopAll(ctx context.Context, n *cluster.Node, stopped bool, enough func() b
 // setStopped sends SIGSTOP or SIGCONT to processes and waits until the kernel reports the new state. The wait for a
 // stop also ends when stoppedEnough reports that the remaining threads cannot run before they stop. A process that
 // exits meanwhile is not an error.
-func setStopped(ctx context.Context, pids []int, stopped bool, enough func() bool) error {
+func setStopped(ctx context.Context, pids []int, stopped bool, stoppedEnough func() bool) error {
 	sig := syscall.SIGCONT
 	if stopped {
 		sig = syscall.SIGSTOP
@@ -199,7 +199,7 @@ func setStopped(ctx context.Context, pids []int, stopped bool, enough func() boo
 		for {
 			st, err := proc.ReadStat(pid)
 			halted := st.State == 'T' || st.State == 't' // 't' is a stop under the tracer of clock.skew
-			if errors.Is(err, os.ErrNotExist) || err == nil && halted == stopped || stopped && enough() {
+			if errors.Is(err, os.ErrNotExist) || err == nil && halted == stopped || stopped && stoppedEnough() {
 				break
 			}
 			if err != nil {
@@ -231,8 +231,8 @@ type Pulses struct {
 // pause starts and returns when it ends. An error of the first pulse is returned, and a later one is left for the meter
 // to detect. validate, if not nil, checks a dose. lengths returns the length of the next pause. end, if not nil, is
 // called by the heal.
-func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error) (fault.Injection, error) {
-	p := &Pulses{end: end, done: make(chan struct{}), May: may}
+func StartPulses(ctx context.Context, d fault.Dose, validate func(fault.Dose) error, lengths func(fault.Dose) time.Duration, end func(context.Context) error, pulse func(ctx context.Context, d fault.Dose, begun func()) error) (fault.Injection, error) {
+	p := &Pulses{end: end, done: make(chan struct{}), May: validate}
 	if err := p.Set(ctx, d); err != nil {
 		return nil, err
 	}
@@ -240,7 +240,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	p.cancel = cancel
 	first := make(chan error, 1)
-	tell := func(err error) {
+	report := func(err error) {
 		select {
 		case first <- err:
 		default: // an earlier result is already in the channel
@@ -254,7 +254,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 			d := p.Dose.Clone()
 			p.mu.Unlock()
 			d["length_ns"] = int64(lengths(d))
-			tell(pulse(own, d, func() { tell(nil) }))
+			report(pulse(own, d, func() { report(nil) }))
 			p.ended = time.Now()
 			if every := d.Duration("every"); every <= 0 || !fault.Sleep(own, time.Until(start.Add(every))) {
 				return
@@ -271,7 +271,7 @@ func StartPulses(ctx context.Context, d fault.Dose, may func(fault.Dose) error, 
 		return nil, fault.Abort(ctx, err, p)
 	}
 	if d.Duration("every") <= 0 {
-		return onePulse{p}, nil
+		return singlePulse{p}, nil
 	}
 	return p, nil
 }
@@ -307,12 +307,12 @@ func (p *Pulses) Heal(ctx context.Context) error {
 }
 
 // A singlePulse is a fault with only one pause, so it ends by itself.
-type onePulse struct{ *Pulses }
+type singlePulse struct{ *Pulses }
 
-func (p onePulse) Done() <-chan struct{} { return p.done }
+func (p singlePulse) Done() <-chan struct{} { return p.done }
 
 // EndedAt returns when the pause ended.
-func (p onePulse) EndedAt() time.Time { return p.ended }
+func (p singlePulse) EndedAt() time.Time { return p.ended }
 
 // PauseLengths returns a generator of pause lengths. It depends only on the seed and the nodes, so that the meter can
 // reproduce the lengths.

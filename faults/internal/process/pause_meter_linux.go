@@ -17,33 +17,33 @@ import (
 // Tolerances of GC pauses, and how to read the runtime's statistics. A GC pause seen through pings may be longer than
 // other pauses. The lengths that the runtime itself reports have a tighter lower bound.
 const (
-	gcLate     = 60 * time.Millisecond
-	gcOwnShare = 0.03
-	gcOwnLeast = 5 * time.Millisecond
+	gcLateTolerance          = 60 * time.Millisecond
+	gcStatsEarlyFraction     = 0.03
+	minGCStatsEarlyTolerance = 5 * time.Millisecond
 
-	accountPath                = "/debug/pprof/heap"
-	accountTries, accountPause = 5, 40 * time.Millisecond
+	gcStatsPath                          = "/debug/pprof/heap"
+	gcStatsRetries, gcStatsRetryInterval = 5, 40 * time.Millisecond
 )
 
 // A pauseMeter measures pauses by the scheduler's state of the nodes' threads. A GC pause is invisible to the
 // scheduler, so it is measured by 200 to 1000 pings per second. If the target reports its Go runtime's GC statistics,
 // a GC pause must appear in them, and a freeze must not.
 type pauseMeter struct {
-	b      *Bench
-	nodes  []string
-	gc     bool // the pauses are real GC pauses, which the runtime must report
-	asGC   bool // the fault is gc.pause, which may be emulated
-	length time.Duration
-	every  time.Duration
+	b         *Bench
+	nodes     []string
+	realGC    bool // the pauses are real GC pauses, which the runtime must report
+	isGCPause bool // the fault is gc.pause, which may be emulated
+	length    time.Duration
+	interval  time.Duration
 	// returns the next randomly generated pause length; nil if all pauses have the same length
-	draw  func() time.Duration
-	drawn []time.Duration
+	nextLength       func() time.Duration
+	requestedLengths []time.Duration
 
 	liveness.Monitors
-	before []admin.GCStats // for each node: its GC statistics at baseline; zero if it reports none
-	begun  time.Time       // when the baseline ended
+	baselineGC []admin.GCStats // for each node: its GC statistics at baseline; zero if it reports none
+	start      time.Time       // when the baseline ended
 
-	asked fault.WatchPeriod // tracks the calls of Undone
+	watchPeriod fault.WatchPeriod // tracks the calls of Undone
 }
 
 func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -52,110 +52,110 @@ func meterPause(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 
 // NewPauseMeter returns the meter of process.pause, or with gc that of gc.pause.
 func NewPauseMeter(b *Bench, site fault.Site, d fault.Dose, gc bool) (fault.Meter, error) {
-	m := &pauseMeter{b: b, nodes: site.Nodes, asGC: gc, length: d.Duration("length"), every: d.Duration("every")}
+	m := &pauseMeter{b: b, nodes: site.Nodes, isGCPause: gc, length: d.Duration("length"), interval: d.Duration("every")}
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
 	m.Signal = liveness.Threads
 	if name := d.String("process"); name != "" {
-		m.Signal = liveness.ThreadsOf(name, named)
+		m.Signal = liveness.ThreadsOf(name, pidsByName)
 	}
-	m.gc = gc && CanPauseGC(nodes)
-	if m.gc {
+	m.realGC = gc && CanPauseGC(nodes)
+	if m.realGC {
 		m.Signal = liveness.Pings
 	}
 	if d.String("dist") == "pareto" {
 		lengths := b.PauseLengths(site.Nodes)
-		m.draw = func() time.Duration { return lengths(d) }
+		m.nextLength = func() time.Duration { return lengths(d) }
 	}
 	return m, nil
 }
 
 func (m *pauseMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	every := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
-	if err := m.Start(ctx, m.b.Bench, m.nodes, every, max(m.length/4, 2*every)); err != nil {
+	interval := min(max(m.length/50, time.Millisecond), 5*time.Millisecond)
+	if err := m.Start(ctx, m.b.Bench, m.nodes, interval, max(m.length/4, 2*interval)); err != nil {
 		return fault.Reading{}, err
 	}
-	m.before = make([]admin.GCStats, len(m.Nodes))
+	m.baselineGC = make([]admin.GCStats, len(m.Nodes))
 	for i, n := range m.Nodes {
-		acc, err := GCStatsOf(ctx, n)
-		if err != nil && m.gc {
+		gcStats, err := GCStatsOf(ctx, n)
+		if err != nil && m.realGC {
 			return fault.Reading{}, fmt.Errorf("read the GC pause statistics of %s: %w", n.Name(), err)
 		}
-		m.before[i] = acc
+		m.baselineGC[i] = gcStats
 	}
-	m.begun = time.Now()
-	_, usual, _ := m.Of[0].State(m.begun)
+	m.start = time.Now()
+	_, usual, _ := m.Of[0].State(m.start)
 	return fault.Reading{Values: map[string]any{"gap_p50_ns": int64(usual)}}, nil
 }
 
 // GCStatsOf reads the GC statistics of a node's Go runtime, or returns [admin.ErrNoSocket] if the target has none.
 func GCStatsOf(ctx context.Context, n *cluster.Node) (admin.GCStats, error) {
-	if !cluster.Serves(n.Target(), accountPath) {
+	if !cluster.Serves(n.Target(), gcStatsPath) {
 		return admin.GCStats{}, admin.ErrNoSocket
 	}
 	return admin.Of(n).GCStats(ctx)
 }
 
 // requestedQuantile returns the q-quantile of the lengths of the first n requested pauses.
-func (m *pauseMeter) want(q float64, n int) time.Duration {
-	if m.draw == nil {
+func (m *pauseMeter) requestedQuantile(q float64, n int) time.Duration {
+	if m.nextLength == nil {
 		return m.length
 	}
-	for len(m.drawn) < n {
-		m.drawn = append(m.drawn, m.draw())
+	for len(m.requestedLengths) < n {
+		m.requestedLengths = append(m.requestedLengths, m.nextLength())
 	}
-	return stats.Quantile(m.drawn[:n], q)
+	return stats.Quantile(m.requestedLengths[:n], q)
 }
 
 func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	end := time.Now()
-	emulated := m.asGC && (!m.gc || m.b.emulates(m.nodes))
-	m.gc = m.asGC && !emulated
+	emulated := m.isGCPause && (!m.realGC || m.b.isEmulated(m.nodes))
+	m.realGC = m.isGCPause && !emulated
 	// A node that is paused right now cannot report its statistics, so give it a second.
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Second)
 	defer cancel()
-	var all, own []time.Duration
+	var all, allReported []time.Duration
 	var bad []string
-	accounts := 0 // number of nodes whose GC statistics could be read
+	nodesWithStats := 0 // number of nodes whose GC statistics could be read
 	for i, n := range m.Nodes {
 		m.Of[i].Settled(ctx, end)
-		acc, err := GCStatsOf(ctx, n)
+		gcStats, err := GCStatsOf(ctx, n)
 		end := end
 		// the node was paused until a moment ago
-		if _, _, last := m.Of[i].State(m.begun); err == nil && last.Before(end) {
+		if _, _, last := m.Of[i].State(m.start); err == nil && last.Before(end) {
 			end = time.Now()
 			m.Of[i].Settled(ctx, end)
 		}
-		gaps, usual, last := m.Of[i].State(m.begun)
-		outside := m.pauses(liveness.Lengths(gaps), usual, end.Sub(m.begun))
-		all = append(all, outside...)
-		var inside []time.Duration
+		gaps, usual, last := m.Of[i].State(m.start)
+		observed := m.pausesAmong(liveness.Lengths(gaps), usual, end.Sub(m.start))
+		all = append(all, observed...)
+		var reported []time.Duration
 		for try := 0; err == nil; try++ {
-			inside = acc.Since(m.before[i], m.length/2)
+			reported = gcStats.Since(m.baselineGC[i], m.length/2)
 			// The runtime records a pause only at the end of its GC cycle, so the latest pause may still be missing.
-			if !m.gc || len(inside) >= len(outside) || try == accountTries || !fault.Sleep(ctx, accountPause) {
+			if !m.realGC || len(reported) >= len(observed) || try == gcStatsRetries || !fault.Sleep(ctx, gcStatsRetryInterval) {
 				break
 			}
-			acc, err = GCStatsOf(ctx, n)
+			gcStats, err = GCStatsOf(ctx, n)
 		}
 		if err == nil {
-			accounts++
+			nodesWithStats++
 		}
-		own = append(own, inside...)
-		why := m.judge(outside, inside, err, end.Sub(last), usual)
+		allReported = append(allReported, reported...)
+		why := m.judge(observed, reported, err, end.Sub(last), usual)
 		if why != "" {
 			bad = append(bad, n.Name()+": "+why)
 		}
 	}
 	values := map[string]any{
 		"p50_ns": int64(stats.Quantile(all, 0.5)), "max_ns": int64(stats.Quantile(all,
-			1)), "n": len(all), "runtime_n": len(own),
+			1)), "n": len(all), "runtime_n": len(allReported),
 	}
-	if len(own) > 0 {
-		values["runtime_p50_ns"] = int64(stats.Quantile(own, 0.5))
+	if len(allReported) > 0 {
+		values["runtime_p50_ns"] = int64(stats.Quantile(allReported, 0.5))
 	}
 	why := ""
 	if emulated {
@@ -166,21 +166,21 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		return fault.Reading{Values: values}, fault.Answer{Why: why + strings.Join(bad, "; ")}, nil
 	}
 	why += fmt.Sprintf("paused for %s (requested %s); p50 of %s", fault.Short(stats.Quantile(all, 0.5)),
-		fault.Short(m.want(0.5, len(all))), fault.Plural(len(all), m.Signal.Gap))
-	if m.draw != nil {
+		fault.Short(m.requestedQuantile(0.5, len(all))), fault.Plural(len(all), m.Signal.Gap))
+	if m.nextLength != nil {
 		why += fmt.Sprintf("; longest %s (requested %s)",
-			fault.Short(stats.Quantile(all, 1)), fault.Short(m.want(1, len(all))))
-		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.want(0.5, len(all))), int64(m.want(1, len(all)))
+			fault.Short(stats.Quantile(all, 1)), fault.Short(m.requestedQuantile(1, len(all))))
+		values["asked_p50_ns"], values["asked_max_ns"] = int64(m.requestedQuantile(0.5, len(all))), int64(m.requestedQuantile(1, len(all)))
 	}
-	if m.gc {
-		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)", fault.Short(stats.Quantile(own, 0.5)),
-			len(own))
+	if m.realGC {
+		why += fmt.Sprintf("; the runtime reports GC pauses of %s (p50, n=%d)", fault.Short(stats.Quantile(allReported, 0.5)),
+			len(allReported))
 	} else {
-		if accounts > 0 {
+		if nodesWithStats > 0 {
 			why += "; the runtime reports no such GC pause"
 		}
 		for _, n := range m.Nodes {
-			if stuck, _ := m.b.stuck.Load(n.Name()); stuck != nil && stuck != "" {
+			if stuck, _ := m.b.stuckThreads.Load(n.Name()); stuck != nil && stuck != "" {
 				why += fmt.Sprintf("; the freeze is pending for %s, which runs no user code until then", stuck)
 			}
 		}
@@ -189,18 +189,18 @@ func (m *pauseMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 }
 
 // pausesAmong returns the gaps that count as pauses. It returns no more than were scheduled in the observed time.
-func (m *pauseMeter) pauses(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
-	most := 1
-	if m.every > 0 {
-		most += int(observed / m.every)
+func (m *pauseMeter) pausesAmong(gaps []time.Duration, usual, observed time.Duration) []time.Duration {
+	maxPauses := 1
+	if m.interval > 0 {
+		maxPauses += int(observed / m.interval)
 	}
-	return fault.Stalls(gaps, usual, m.length, most)
+	return fault.Stalls(gaps, usual, m.length, maxPauses)
 }
 
 // judge returns why one node's pauses do not match the requested ones, or "" if they do. observed are the pauses that
 // the meter saw, and reported are those in the runtime's GC statistics.
-func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, silent, usual time.Duration) string {
-	if len(outside) == 0 {
+func (m *pauseMeter) judge(observed, reported []time.Duration, statsErr error, silent, usual time.Duration) string {
+	if len(observed) == 0 {
 		why := fmt.Sprintf("no %s of at least half the requested %s", m.Signal.Gap, fault.Short(m.length))
 		if silent >= m.length/2 {
 			why += fmt.Sprintf(" has ended yet (%s so far)", fault.Short(silent))
@@ -208,40 +208,40 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 		return why
 	}
 	for _, q := range m.quantiles() {
-		got, want := stats.Quantile(outside, q), m.want(q, len(outside))
-		early := pauseEarly(want, usual)
+		got, want := stats.Quantile(observed, q), m.requestedQuantile(q, len(observed))
+		early := earlyTolerance(want, usual)
 		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
-		if m.gc {
-			late = max(late, gcLate)
+		if m.realGC {
+			late = max(late, gcLateTolerance)
 		}
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("paused for %s (requested %s); %s of %s, tolerance -%s +%s", fault.Short(got),
-				fault.Short(want), quantileName(q), fault.Plural(len(outside), m.Signal.Gap),
+				fault.Short(want), quantileName(q), fault.Plural(len(observed), m.Signal.Gap),
 				fault.Short(early), fault.Short(late))
 		}
 	}
-	if why := m.shortened(outside, inside, usual); why != "" {
+	if why := m.checkShortPauses(observed, reported, usual); why != "" {
 		return why
 	}
 	switch {
-	case !m.gc && len(inside) > 0:
-		return fmt.Sprintf("the runtime reports %d GC pauses of up to %s, so this was not only a freeze", len(inside),
-			fault.Short(slices.Max(inside)))
-	case !m.gc:
+	case !m.realGC && len(reported) > 0:
+		return fmt.Sprintf("the runtime reports %d GC pauses of up to %s, so this was not only a freeze", len(reported),
+			fault.Short(slices.Max(reported)))
+	case !m.realGC:
 		return ""
-	case noAccount != nil:
-		return fmt.Sprintf("cannot read the runtime's GC statistics: %v", noAccount)
-	case len(inside) == 0:
+	case statsErr != nil:
+		return fmt.Sprintf("cannot read the runtime's GC statistics: %v", statsErr)
+	case len(reported) == 0:
 		return fmt.Sprintf("pings stopped for %s, but the runtime reports no GC pause of at least half of %s",
-			fault.Short(stats.Quantile(outside, 0.5)), fault.Short(m.length))
+			fault.Short(stats.Quantile(observed, 0.5)), fault.Short(m.length))
 	}
 	for _, q := range m.quantiles() {
-		got, want := stats.Quantile(inside, q), m.want(q, len(inside))
-		early := fault.Tolerance(want, gcOwnShare, gcOwnLeast)
+		got, want := stats.Quantile(reported, q), m.requestedQuantile(q, len(reported))
+		early := fault.Tolerance(want, gcStatsEarlyFraction, minGCStatsEarlyTolerance)
 		late := fault.Tolerance(want, liveness.PauseLateShare, liveness.PauseLateLeast)
 		if got < want-early || got > want+late {
 			return fmt.Sprintf("the runtime reports GC pauses of %s (requested %s); %s, n=%d, tolerance -%s +%s",
-				fault.Short(got), fault.Short(want), quantileName(q), len(inside), fault.Short(early),
+				fault.Short(got), fault.Short(want), quantileName(q), len(reported), fault.Short(early),
 				fault.Short(late))
 		}
 	}
@@ -250,36 +250,36 @@ func (m *pauseMeter) judge(outside, inside []time.Duration, noAccount error, sil
 
 // earlyTolerance returns how much too short a pause may seem. The usual gap between samples is subtracted from each
 // pause, which is too much if the pause began right after a sample. This matters only on a busy host.
-func pauseEarly(length, usual time.Duration) time.Duration {
+func earlyTolerance(length, usual time.Duration) time.Duration {
 	return fault.Tolerance(length, liveness.PauseEarlyShare, liveness.PauseEarlyLeast) + min(usual, length/4)
 }
 
 // checkShortPauses returns a reason if too many pauses were too short, which their median would hide. Noise never
 // shortens a pause, but it can add a few short gaps that were no pauses, so a few are tolerated. If the runtime reports
 // full-length pauses and the meter saw all of them, the remaining gaps are noise.
-func (m *pauseMeter) shortened(outside, inside []time.Duration, usual time.Duration) string {
-	least := m.length - pauseEarly(m.length, usual)
-	below := func(pauses []time.Duration) (n int) {
+func (m *pauseMeter) checkShortPauses(observed, reported []time.Duration, usual time.Duration) string {
+	minLength := m.length - earlyTolerance(m.length, usual)
+	countShort := func(pauses []time.Duration) (n int) {
 		for _, p := range pauses {
-			if p < least {
+			if p < minLength {
 				n++
 			}
 		}
 		return n
 	}
 	few := func(n, of int) bool { return n <= 1+of/10 }
-	n := below(outside)
-	known := m.gc && few(below(inside), len(inside)) && few(len(inside)-(len(outside)-n), len(inside))
-	if m.draw != nil || known || few(n, len(outside)) {
+	n := countShort(observed)
+	known := m.realGC && few(countShort(reported), len(reported)) && few(len(reported)-(len(observed)-n), len(reported))
+	if m.nextLength != nil || known || few(n, len(observed)) {
 		return ""
 	}
-	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(outside), fault.Short(least),
+	return fmt.Sprintf("%d of %d pauses were shorter than %s (requested %s)", n, len(observed), fault.Short(minLength),
 		fault.Short(m.length))
 }
 
 // quantiles returns the quantiles to compare: the median, and for heavy-tailed lengths also the maximum.
 func (m *pauseMeter) quantiles() []float64 {
-	if m.draw == nil {
+	if m.nextLength == nil {
 		return []float64{0.5}
 	}
 	return []float64{0.5, 1}
@@ -295,7 +295,7 @@ func quantileName(q float64) string {
 func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	r, a, err := m.Alive(ctx, max(m.length/4, 5*liveness.PauseEarlyLeast))
 	for _, n := range m.Nodes {
-		if pid, ok := liveness.Suspended(n); ok && a.Yes && !m.b.Paused(n.Name()) && !m.b.stops.Asked(n.Name()) {
+		if pid, ok := liveness.Suspended(n); ok && a.Yes && !m.b.Paused(n.Name()) && !m.b.namedPauses.Asked(n.Name()) {
 			return fault.No(r.Values, "%s: process %d is still stopped", n.Name(), pid)
 		}
 	}
@@ -304,17 +304,17 @@ func (m *pauseMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 // Relapse waits until the next pause would have been due, and returns a reason if one still happens. It cannot detect
 // pauses that are shorter than the host's noise.
-func (m *pauseMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.every) }
+func (m *pauseMeter) Relapse(ctx context.Context) string { return m.Again(ctx, m.length, m.interval) }
 
 func (m *pauseMeter) Close() error { m.Stop(); return nil }
 
 // Undone returns a reason if a recurring pause has stopped recurring.
 func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
-	if m.every <= 0 {
+	if m.interval <= 0 {
 		return "" // a single pause is verified by its length alone
 	}
 	now := time.Now()
-	began := m.asked.Since(now)
+	began := m.watchPeriod.Since(now)
 	for i, n := range m.Nodes {
 		gaps, _, last := m.Of[i].State(began)
 		if now.Sub(last) >= m.length/2 { // the node is paused right now
@@ -326,13 +326,13 @@ func (m *pauseMeter) Undone(context.Context, fault.Dose) string {
 				from = g.To
 			}
 		}
-		if since := now.Sub(from); since > m.every+fault.PauseSlack {
+		if since := now.Sub(from); since > m.interval+fault.PauseSlack {
 			return fmt.Sprintf("%s did not pause for %s (requested every %s)", n.Name(), fault.Short(since),
-				fault.Short(m.every))
+				fault.Short(m.interval))
 		}
 	}
 	return ""
 }
 
 // Shown returns when the first pause began.
-func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.begun, m.length/2) }
+func (m *pauseMeter) Shown() (time.Time, bool) { return m.Silent(m.start, m.length/2) }

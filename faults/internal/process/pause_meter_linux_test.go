@@ -10,35 +10,35 @@ import (
 	"brownout/internal/stats"
 )
 
-func TestPausesAreNoMoreThanWereMade(t *testing.T) {
+func TestPauseMeterCountsNoMorePausesThanScheduled(t *testing.T) {
 	const s = time.Millisecond
 	gaps := []time.Duration{30 * s, 103 * s, 55 * s, 101 * s, 104 * s}
 	for _, tt := range []struct {
-		name          string
-		every, looked time.Duration
-		want          []time.Duration
+		name            string
+		every, observed time.Duration
+		want            []time.Duration
 	}{
 		{"one was asked for", 0, time.Second, []time.Duration{102 * s}},
 		{"one each 400 ms in a second: three at most", 400 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s}},
 		{"what is shorter than half is noise", 10 * s, time.Second, []time.Duration{102 * s, 101 * s, 99 * s, 53 * s}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			m := &pauseMeter{length: 100 * s, every: tt.every}
-			if got := m.pauses(gaps, 2*s, tt.looked); !slices.Equal(got, tt.want) {
+			m := &pauseMeter{length: 100 * s, interval: tt.every}
+			if got := m.pausesAmong(gaps, 2*s, tt.observed); !slices.Equal(got, tt.want) {
 				t.Errorf("pauses = %v, want %v", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestPausesThatSomebodyShortenedAreSeenBehindTheirMedian(t *testing.T) {
+func TestPauseMeterDetectsShortPausesDespiteACorrectMedian(t *testing.T) {
 	const s = time.Millisecond
 	whole, two := []time.Duration{300 * s, 300 * s, 300 * s}, []time.Duration{301 * s, 302 * s, 300 * s, 170 * s, 170 * s}
 	for _, tt := range []struct {
-		name    string
-		seen    []time.Duration
-		account []time.Duration // the pauses that the runtime reports
-		ok      bool
+		name     string
+		seen     []time.Duration
+		reported []time.Duration // the pauses that the runtime reports
+		ok       bool
 	}{
 		{"all whole", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 299 * s}, nil, true},
 		{"one gap more, that was noise", []time.Duration{301 * s, 302 * s, 300 * s, 310 * s, 160 * s}, nil, true},
@@ -47,14 +47,14 @@ func TestPausesThatSomebodyShortenedAreSeenBehindTheirMedian(t *testing.T) {
 		{"two that the runtime knows", two, []time.Duration{300 * s, 300 * s, 300 * s, 168 * s, 168 * s}, false},
 		{"two, where the runtime knows of whole ones that were not seen", two, append(whole, whole...), false},
 	} {
-		m := &pauseMeter{length: 300 * s, every: time.Second, gc: tt.account != nil}
-		if why := m.judge(tt.seen, tt.account, nil, 0, s); (why == "") != tt.ok {
+		m := &pauseMeter{length: 300 * s, interval: time.Second, realGC: tt.reported != nil}
+		if why := m.judge(tt.seen, tt.reported, nil, 0, s); (why == "") != tt.ok {
 			t.Errorf("%s: %q", tt.name, why)
 		}
 	}
 }
 
-func TestHeavyTailedPausesHaveTheMedianAskedFor(t *testing.T) {
+func TestParetoPauseLengthsHaveTheRequestedMedian(t *testing.T) {
 	b := At(fault.NewBench(fault.Bed{Seed: 7}, nil))
 	const median = 40 * time.Millisecond
 	d := fault.Dose{"length_ns": int64(median), "dist": "pareto"}
@@ -84,7 +84,7 @@ func TestHeavyTailedPausesHaveTheMedianAskedFor(t *testing.T) {
 }
 
 // A crash loop may be short of one crash, which may be in progress, or of a tenth of many crashes.
-func TestACrashLoopMayLackOneTurn(t *testing.T) {
+func TestMinCrashesAllowsForMissedCrashes(t *testing.T) {
 	const ms = time.Millisecond
 	for _, tt := range []struct {
 		since, every time.Duration
@@ -97,13 +97,13 @@ func TestACrashLoopMayLackOneTurn(t *testing.T) {
 		{20 * time.Second, time.Second, 19},
 		{30 * time.Second, time.Second, 28},
 	} {
-		if got := leastCrashes(tt.since, tt.every); got != tt.want {
+		if got := minCrashes(tt.since, tt.every); got != tt.want {
 			t.Errorf("%v after the first, one each %v: at least %d, want %d", tt.since, tt.every, got, tt.want)
 		}
 		// A correct crash loop starts its schedule only after the last node was killed and has restarted.
 		for up := time.Duration(0); up < tt.every; up += tt.every / 10 {
-			if honest := 1 + int(max(tt.since-up, 0)/tt.every); honest < leastCrashes(tt.since, tt.every) {
-				t.Errorf("%v after the first, one each %v: %d are too few", tt.since, tt.every, honest)
+			if crashCount := 1 + int(max(tt.since-up, 0)/tt.every); crashCount < minCrashes(tt.since, tt.every) {
+				t.Errorf("%v after the first, one each %v: %d are too few", tt.since, tt.every, crashCount)
 			}
 		}
 	}

@@ -35,7 +35,7 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 	if err := ctx.Err(); err != nil {
 		return nil, err
 	}
-	r := &restarts{b: b, nodes: nodes, data: d.String("data"), down: d.Duration("down"), done: make(chan struct{})}
+	r := &rollingRestart{b: b, nodes: nodes, data: d.String("data"), downtime: d.Duration("down"), done: make(chan struct{})}
 	r.dose = d
 	if r.data == dataOlder {
 		r.copies = map[string]string{}
@@ -67,13 +67,13 @@ func (b *Bench) injectRestart(ctx context.Context, site fault.Site, d fault.Dose
 }
 
 // A rollingRestart is an active process.restart, which restarts nodes one at a time.
-type restarts struct {
-	b      *Bench
-	nodes  []*cluster.Node
-	dose   fault.Dose
-	data   string
-	down   time.Duration
-	copies map[string]string // by node: the directory with the older copy of its data
+type rollingRestart struct {
+	b        *Bench
+	nodes    []*cluster.Node
+	dose     fault.Dose
+	data     string
+	downtime time.Duration
+	copies   map[string]string // by node: the directory with the older copy of its data
 
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -83,18 +83,18 @@ type restarts struct {
 
 // restart kills one node, changes its data as requested, starts it and waits until it is ready. It starts the node even
 // if ctx ends meanwhile.
-func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
-	whole := context.WithoutCancel(ctx)
-	dead, err := r.b.Downs.signal(whole, n.Name(), syscall.SIGKILL)
+func (r *rollingRestart) restart(ctx context.Context, n *cluster.Node) (err error) {
+	uncancelled := context.WithoutCancel(ctx)
+	dead, err := r.b.Downs.signal(uncancelled, n.Name(), syscall.SIGKILL)
 	if err != nil {
 		return err
 	}
 	died := time.Now()
 	defer func() {
-		up, cancel := context.WithTimeout(whole, fault.HealTimeout(ctx))
+		startCtx, cancel := context.WithTimeout(uncancelled, fault.HealTimeout(ctx))
 		defer cancel()
-		if err = errors.Join(err, dead.Heal(up)); err == nil {
-			err = r.b.WaitBack(up, n)
+		if err = errors.Join(err, dead.Heal(startCtx)); err == nil {
+			err = r.b.WaitBack(startCtx, n)
 		}
 	}()
 	if err := r.b.Readdress(ctx, n.Name(), r.dose); err != nil {
@@ -102,7 +102,7 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 	}
 	switch r.data {
 	case dataLost:
-		if err := empty(n.Data()); err != nil {
+		if err := emptyDir(n.Data()); err != nil {
 			return fmt.Errorf("remove its data: %w", err)
 		}
 	case dataOlder:
@@ -111,24 +111,24 @@ func (r *restarts) restart(ctx context.Context, n *cluster.Node) (err error) {
 		}
 	}
 	if r.data == dataLost || r.data == dataOlder { // a later power loss must not undo the change
-		if err := n.SyncDisk(whole); err != nil {
+		if err := n.SyncDisk(uncancelled); err != nil {
 			return err
 		}
 	}
-	fault.Sleep(ctx, r.down-time.Since(died)) // the time spent on the data counts towards the downtime
+	fault.Sleep(ctx, r.downtime-time.Since(died)) // the time spent on the data counts towards the downtime
 	return nil
 }
 
-func (r *restarts) Done() <-chan struct{} { return r.done }
+func (r *rollingRestart) Done() <-chan struct{} { return r.done }
 
 // EndedAt returns when the last node was ready again.
-func (r *restarts) EndedAt() time.Time { return r.ended }
+func (r *rollingRestart) EndedAt() time.Time { return r.ended }
 
 // Set changes nothing: a restart cannot be changed once it has begun.
-func (r *restarts) Set(context.Context, fault.Dose) error { return nil }
+func (r *rollingRestart) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal waits for the restart in progress, and cancels the remaining ones.
-func (r *restarts) Heal(ctx context.Context) error {
+func (r *rollingRestart) Heal(ctx context.Context) error {
 	r.cancel()
 	<-r.done // restart has its own timeouts, and its error names the node that is not ready
 	errs := []error{r.err, r.dropCopies()}
@@ -141,7 +141,7 @@ func (r *restarts) Heal(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-func (r *restarts) dropCopies() error {
+func (r *rollingRestart) dropCopies() error {
 	var errs []error
 	for name, dir := range r.copies {
 		errs = append(errs, os.RemoveAll(dir))
@@ -164,8 +164,8 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 	}()
 	data := filepath.Join(n.Dir(), "data")
 	_ = copyTree(data, dir) // copy most data while the node runs, so that it is frozen only for the rest
-	if f, none := b.freezer(ctx); none == nil {
-		hold, err := b.Frozen[f.how].Inject(ctx, []string{n.Name()}, nil,
+	if f, probeErr := b.firstPauseProvider(ctx); probeErr == nil {
+		hold, err := b.Frozen[f.provider].Inject(ctx, []string{n.Name()}, nil,
 			func(fault.Dose) (bool, error) { return true, nil })
 		if err != nil {
 			return "", err
@@ -176,7 +176,7 @@ func (b *Bench) snapshot(ctx context.Context, n *cluster.Node) (dir string, err 
 }
 
 // emptyDir removes everything in a directory.
-func empty(dir string) error {
+func emptyDir(dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -314,15 +314,15 @@ func copyHole(to *os.File, at, end int64) error {
 	}
 	err := unix.Fallocate(int(to.Fd()), unix.FALLOC_FL_PUNCH_HOLE|unix.FALLOC_FL_KEEP_SIZE, at, end-at)
 	if errors.Is(err, unix.EOPNOTSUPP) {
-		return copyData(zeroes{}, to, at, end)
+		return copyData(zeroReader{}, to, at, end)
 	}
 	return err
 }
 
 // A zeroReader reads as an endless file of zeros.
-type zeroes struct{}
+type zeroReader struct{}
 
-func (zeroes) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
+func (zeroReader) ReadAt(b []byte, _ int64) (int, error) { clear(b); return len(b), nil }
 
 // copyStep is the number of bytes that copyData reads at a time.
 const copyStep = 64 << 10
@@ -365,9 +365,9 @@ func (b *Bench) injectCrashloop(ctx context.Context, site fault.Site, d fault.Do
 		return nil, errors.New("process.crashloop: every must be above 0")
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
-	l := &crashloop{b: b, nodes: nodes, every: d.Duration("every"), cancel: cancel}
+	l := &crashloop{b: b, nodes: nodes, interval: d.Duration("every"), cancel: cancel}
 	// The first crash is part of the injection.
-	if err := atOnce(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
+	if err := runConcurrently(len(nodes), func(i int) error { return l.crash(ctx, nodes[i]) }); err != nil {
 		return nil, fault.Abort(ctx, err, l)
 	}
 	for _, n := range nodes {
@@ -383,9 +383,9 @@ type crashloop struct {
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
 
-	mu    sync.Mutex
-	every time.Duration
-	err   error
+	mu       sync.Mutex
+	interval time.Duration
+	err      error
 }
 
 // crash kills a node and starts it again.
@@ -394,16 +394,16 @@ func (l *crashloop) crash(ctx context.Context, n *cluster.Node) error {
 	if err != nil {
 		return err
 	}
-	up, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealTimeout(ctx))
+	startCtx, cancel := context.WithTimeout(context.WithoutCancel(ctx), fault.HealTimeout(ctx))
 	defer cancel()
-	return dead.Heal(up)
+	return dead.Heal(startCtx)
 }
 
 // run crashes a node at the loop's interval until ctx ends.
 func (l *crashloop) run(ctx context.Context, n *cluster.Node) {
 	for last := time.Now(); ; {
 		l.mu.Lock()
-		every := l.every
+		every := l.interval
 		l.mu.Unlock()
 		if !fault.Sleep(ctx, time.Until(last.Add(every))) {
 			return
@@ -428,7 +428,7 @@ func (l *crashloop) Set(_ context.Context, d fault.Dose) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.every = d.Duration("every")
+	l.interval = d.Duration("every")
 	return nil
 }
 

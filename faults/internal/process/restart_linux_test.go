@@ -14,7 +14,7 @@ import (
 
 // slowfs keeps the files that a power loss needs in a trash directory next to the node's files. That directory is not
 // part of the node's data, and must not be copied with it.
-func TestOlderDataIsTheNodesOnly(t *testing.T) {
+func TestCopyTreeSkipsTheSlowfsTrash(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	for _, name := range []string{faultfs.Trash + "/1", "wal/log", "meta"} {
 		path := filepath.Join(from, name)
@@ -45,7 +45,7 @@ func TestOlderDataIsTheNodesOnly(t *testing.T) {
 }
 
 // The copy has the same contents as its source, but stores runs of zeros as holes.
-func TestOlderDataNeedNoMoreRoom(t *testing.T) {
+func TestCopyTreeStoresZerosAsHoles(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	log := make([]byte, 40*copyStep+100) // explicitly written zeros, not a hole
 	copy(log[3*copyStep-2:], "entry")    // spans two chunks of copyStep bytes
@@ -68,7 +68,7 @@ func TestOlderDataNeedNoMoreRoom(t *testing.T) {
 }
 
 // Copying again brings an existing copy up to date with every kind of change to its source.
-func TestACopyFollowsItsSource(t *testing.T) {
+func TestCopyTreeUpdatesAnExistingCopy(t *testing.T) {
 	from, to := t.TempDir(), t.TempDir()
 	write := func(name string, size, at int64, what string) {
 		t.Helper()
@@ -88,7 +88,7 @@ func TestACopyFollowsItsSource(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	same := func() {
+	copyAndCompare := func() {
 		t.Helper()
 		if err := copyTree(from, to); err != nil {
 			t.Fatal(err)
@@ -103,7 +103,7 @@ func TestACopyFollowsItsSource(t *testing.T) {
 	write("goes", 1, 0, "x")
 	write("file-then-dir", 1, 0, "x")
 	write("dir-then-file/a", 1, 0, "x")
-	same()
+	copyAndCompare()
 
 	write("log", 20*copyStep, 15*copyStep, "another")
 	write("shrinks", 7, 2, "ort")
@@ -116,6 +116,6 @@ func TestACopyFollowsItsSource(t *testing.T) {
 	}
 	write("file-then-dir/new", 1, 0, "y")
 	write("dir-then-file", 1, 0, "y")
-	same()
-	same() // once more, with no changes to copy
+	copyAndCompare()
+	copyAndCompare() // once more, with no changes to copy
 }

@@ -21,8 +21,8 @@ import (
 // Marker files in a node's data directory: one is created before the fault, and one right after it begins. Which of
 // them survive shows which data the node was restarted with.
 const (
-	markBefore = faultfs.Probing + "-before"
-	markAfter  = faultfs.Probing + "-after"
+	markerBeforeFault = faultfs.Probing + "-before"
+	markerAfterCopy   = faultfs.Probing + "-after"
 )
 
 // A restartMeter is a [KillMeter] that also checks which data the nodes were restarted with.
@@ -43,12 +43,12 @@ func meterRestart(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) 
 func (m *restartMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	r, err := m.KillMeter.Baseline(ctx)
 	if err == nil {
-		err = m.mark(markBefore)
+		err = m.writeMarker(markerBeforeFault)
 	}
 	return r, err
 }
 
-func (m *restartMeter) mark(name string) error {
+func (m *restartMeter) writeMarker(name string) error {
 	for _, n := range m.Nodes {
 		if err := os.WriteFile(filepath.Join(n.Data(), name), nil, 0o600); err != nil {
 			return fmt.Errorf("mark the data of %s: %w", n.Name(), err)
@@ -60,7 +60,7 @@ func (m *restartMeter) mark(name string) error {
 func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	if !m.marked && m.data == dataOlder { // the copy has been taken, so it lacks this marker
 		m.marked = true
-		if err := m.mark(markAfter); err != nil {
+		if err := m.writeMarker(markerAfterCopy); err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 	}
@@ -83,19 +83,19 @@ func (m *restartMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading
 func (m *restartMeter) wrongData() (string, error) {
 	var bad []string
 	for _, n := range m.Nodes {
-		there := map[string]bool{}
-		for _, name := range []string{markBefore, markAfter} {
+		exists := map[string]bool{}
+		for _, name := range []string{markerBeforeFault, markerAfterCopy} {
 			_, err := os.Stat(filepath.Join(n.Data(), name))
 			if err != nil && !errors.Is(err, os.ErrNotExist) {
 				return "", err
 			}
-			there[name] = err == nil
+			exists[name] = err == nil
 		}
 		switch {
-		case there[markBefore] != (m.data != dataLost):
+		case exists[markerBeforeFault] != (m.data != dataLost):
 			bad = append(bad, fmt.Sprintf("%s: data from before the restart present: %t (requested data: %s)", n.Name(),
-				there[markBefore], m.data))
-		case m.data == dataOlder && there[markAfter]:
+				exists[markerBeforeFault], m.data))
+		case m.data == dataOlder && exists[markerAfterCopy]:
 			bad = append(bad, n.Name()+": data written after the copy is still present")
 		}
 	}
@@ -104,7 +104,7 @@ func (m *restartMeter) wrongData() (string, error) {
 
 func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, n := range m.Nodes {
-		for _, name := range []string{markBefore, markAfter} {
+		for _, name := range []string{markerBeforeFault, markerAfterCopy} {
 			if err := os.Remove(filepath.Join(n.Data(), name)); err != nil && !errors.Is(err, os.ErrNotExist) {
 				return fault.Reading{}, fault.Answer{}, err
 			}
@@ -116,48 +116,48 @@ func (m *restartMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer,
 // A crashMeter verifies process.crashloop by counting how often each node's main process exited. It ignores child
 // processes, which also exit without a crash, and of which many exit in one crash.
 type crashMeter struct {
-	b     *Bench
-	names []string
-	every time.Duration
+	b        *Bench
+	names    []string
+	interval time.Duration
 
 	liveness.Monitors
 	cancel context.CancelFunc
 	wg     sync.WaitGroup
-	begun  time.Time
+	start  time.Time
 
 	mu      sync.Mutex
-	crashes []*crashes // one for each node
+	crashes []*crashRecord // one for each node
 }
 
 // A crashRecord counts the exits of one node's main process.
-type crashes struct {
-	node  *cluster.Node
-	main  *proc.Pidfd // the node's main process at the latest poll; nil if it had none
-	life  int         // how often the node had been started when main was last opened
-	ended int
+type crashRecord struct {
+	node   *cluster.Node
+	main   *proc.Pidfd // the node's main process at the latest poll; nil if it had none
+	starts int         // how often the node had been started when main was last opened
+	exits  int
 
-	first, last time.Time // when the first and the latest exit were seen
+	firstExit, lastExit time.Time // when the first and the latest exit were seen
 
-	looked time.Time
-	none   time.Duration // total time without a process since the first exit; another fault may keep the node down
+	lastPoll           time.Time
+	timeWithoutProcess time.Duration // total time without a process since the first exit; another fault may keep the node down
 }
 
 func meterCrashloop(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	m := &crashMeter{b: b, names: site.Nodes, every: d.Duration("every")}
+	m := &crashMeter{b: b, names: site.Nodes, interval: d.Duration("every")}
 	m.Signal = liveness.Port
 	return m, nil
 }
 
-const crashPoll = 5 * time.Millisecond
+const crashPollInterval = 5 * time.Millisecond
 
 func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err := m.Start(ctx, m.b.Bench, m.names, liveness.Interval, 10*liveness.Interval); err != nil {
 		return fault.Reading{}, err
 	}
 	for _, n := range m.Nodes {
-		m.crashes = append(m.crashes, &crashes{node: n})
+		m.crashes = append(m.crashes, &crashRecord{node: n})
 	}
-	m.look()
+	m.poll()
 	for _, c := range m.crashes {
 		if c.main == nil {
 			return fault.Reading{}, fmt.Errorf("%s has no process", c.node.Name())
@@ -165,39 +165,39 @@ func (m *crashMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	own, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	m.cancel = cancel
-	m.begun = time.Now()
+	m.start = time.Now()
 	m.wg.Go(func() {
-		for fault.Sleep(own, crashPoll) {
-			m.look()
+		for fault.Sleep(own, crashPollInterval) {
+			m.poll()
 		}
 	})
 	return fault.Reading{Values: map[string]any{"n": len(m.crashes)}}, nil
 }
 
 // poll counts main processes that have exited, opens their replacements, and returns the total number of exits so far.
-func (m *crashMeter) look() (ended int) {
+func (m *crashMeter) poll() (ended int) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
 		now := time.Now()
-		if c.main == nil && !c.first.IsZero() {
-			c.none += now.Sub(c.looked)
+		if c.main == nil && !c.firstExit.IsZero() {
+			c.timeWithoutProcess += now.Sub(c.lastPoll)
 		}
-		c.looked = now
+		c.lastPoll = now
 		if c.main != nil && c.main.Ended() {
-			c.ended++
-			c.last = time.Now()
-			if c.first.IsZero() {
-				c.first = c.last
+			c.exits++
+			c.lastExit = time.Now()
+			if c.firstExit.IsZero() {
+				c.firstExit = c.lastExit
 			}
 			c.main.Close()
 			c.main = nil
 		}
-		ended += c.ended
-		if life := c.node.Lives(); c.main == nil && life != c.life {
-			c.main = firstProcess(c.node)
+		ended += c.exits
+		if life := c.node.Lives(); c.main == nil && life != c.starts {
+			c.main = openMainProcess(c.node)
 			if c.main != nil {
-				c.life = life
+				c.starts = life
 			}
 		}
 	}
@@ -205,7 +205,7 @@ func (m *crashMeter) look() (ended int) {
 }
 
 // openMainProcess opens the oldest child of the sandbox's init in the node's cgroup. It returns nil if there is none.
-func firstProcess(n *cluster.Node) *proc.Pidfd {
+func openMainProcess(n *cluster.Node) *proc.Pidfd {
 	var first proc.Stat
 	pids, _ := n.Pids() // may fail while the node is being killed
 	for _, pid := range pids {
@@ -223,50 +223,50 @@ func firstProcess(n *cluster.Node) *proc.Pidfd {
 
 func (m *crashMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
-	got := m.look()
+	got := m.poll()
 	every := d.Duration("every")
-	looked := time.Since(m.begun)
-	most := 1 + int(looked/every) // for each node; the first crash happens at once
-	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * most, "every_ns": int64(looked)}}
-	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*most,
-		fault.Short(looked), fault.Short(every))
+	elapsed := time.Since(m.start)
+	maxCount := 1 + int(elapsed/every) // for each node; the first crash happens at once
+	values := fault.Reading{Values: map[string]any{"n": got, "asked": len(m.crashes) * maxCount, "every_ns": int64(elapsed)}}
+	why := fmt.Sprintf("%d crashes of at most %d in %s (requested every %s)", got, len(m.crashes)*maxCount,
+		fault.Short(elapsed), fault.Short(every))
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	end := time.Now()
 	var begun time.Time // the schedule of all nodes starts at the latest of their first crashes
 	for _, c := range m.crashes {
-		if c.first.After(begun) {
-			begun = c.first
+		if c.firstExit.After(begun) {
+			begun = c.firstExit
 		}
 	}
 	var bad []string
-	var between []time.Duration
+	var intervals []time.Duration
 	for _, c := range m.crashes {
-		if c.ended > 1 {
-			between = append(between, c.last.Sub(c.first)/time.Duration(c.ended-1))
+		if c.exits > 1 {
+			intervals = append(intervals, c.lastExit.Sub(c.firstExit)/time.Duration(c.exits-1))
 		}
-		least := leastCrashes(end.Sub(begun)-c.none, every)
-		if c.ended < least || c.ended > most {
-			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.ended, least, most))
+		minCount := minCrashes(end.Sub(begun)-c.timeWithoutProcess, every)
+		if c.exits < minCount || c.exits > maxCount {
+			bad = append(bad, fmt.Sprintf("%s: %d crashes, expected %d to %d", c.node.Name(), c.exits, minCount, maxCount))
 		}
 	}
-	if between != nil {
-		values.Values["every_ns"] = int64(stats.Quantile(between, 0.5))
+	if intervals != nil {
+		values.Values["every_ns"] = int64(stats.Quantile(intervals, 0.5))
 	}
 	return fault.Judge(values.Values, why, bad)
 }
 
 // minCrashes returns the fewest crashes that a node must have had, given the time since its first one. One crash may be
 // in progress, and a busy host may miss a tenth. If more are missing, they were not injected.
-func leastCrashes(since, every time.Duration) int {
-	turns := 1 + int(since/every)
-	return max(turns-max(turns/10, 1), 1)
+func minCrashes(since, every time.Duration) int {
+	scheduled := 1 + int(since/every)
+	return max(scheduled-max(scheduled/10, 1), 1)
 }
 
 func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	before := m.look()
+	before := m.poll()
 	r, a, err := m.Alive(ctx, 25*liveness.Interval)
-	if more := m.look() - before; a.Yes && more > 0 {
+	if more := m.poll() - before; a.Yes && more > 0 {
 		a = fault.Answer{Why: fmt.Sprintf("%d more crashes", more)}
 	}
 	return r, a, err
@@ -274,11 +274,11 @@ func (m *crashMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 
 // Relapse waits until the next crash would have been due, and returns a reason if one still happens.
 func (m *crashMeter) Relapse(ctx context.Context) string {
-	before := m.look()
-	if !fault.Sleep(ctx, min(m.every+liveness.HealedPause, fault.RelapseWithin)) {
+	before := m.poll()
+	if !fault.Sleep(ctx, min(m.interval+liveness.HealedPause, fault.RelapseWithin)) {
 		return ""
 	}
-	if more := m.look() - before; more > 0 {
+	if more := m.poll() - before; more > 0 {
 		return fmt.Sprintf("%d more crashes after the heal", more)
 	}
 	return ""
@@ -306,8 +306,8 @@ func (m *crashMeter) Shown() (at time.Time, ok bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for _, c := range m.crashes {
-		if !c.first.IsZero() && (!ok || c.first.Before(at)) {
-			at = c.first
+		if !c.firstExit.IsZero() && (!ok || c.firstExit.Before(at)) {
+			at = c.firstExit
 			ok = true
 		}
 	}

@@ -18,21 +18,21 @@ import (
 func MeterPowerCut(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	m, err := MeterKill(b, site, d)
 	if err == nil {
-		m.(*KillMeter).silent = true
+		m.(*KillMeter).mustBeSilent = true
 	}
 	return m, err
 }
 
 const (
-	synPort   = 1 // usually closed; an accepted connection counts as a reply too
-	synEvery  = 10 * time.Millisecond
-	synWithin = 900 * time.Millisecond // the kernel would repeat the SYN after a second
+	synPort     = 1 // usually closed; an accepted connection counts as a reply too
+	synInterval = 10 * time.Millisecond
+	synTimeout  = 900 * time.Millisecond // the kernel would repeat the SYN after a second
 )
 
 // A synProbe tries to connect to a node from the clients' namespace while the node is down.
 // The kernel of a machine that has power replies with RST. One without power does not reply.
 type synProbe struct {
-	w *downWatch
+	watch *downWatch
 
 	mu             sync.Mutex
 	sent, answered int
@@ -49,28 +49,28 @@ func (p *synProbe) run(ctx context.Context, client *os.File) {
 			}
 		}()
 		for {
-			if down, _ := p.w.down(); down > 0 {
+			if down, _ := p.watch.downtime(); down > 0 {
 				fd, err := p.connect()
 				if err != nil {
 					return err
 				}
 				open = append(open, unix.PollFd{Fd: int32(fd), Events: unix.POLLOUT})
 			}
-			if !fault.Sleep(ctx, synEvery) {
+			if !fault.Sleep(ctx, synInterval) {
 				return nil
 			}
 			if len(open) == 0 {
 				continue
 			}
 			replies, _ := unix.Poll(open, 0) // after EINTR, the next poll sees the replies
-			if p.w.restarted() {             // checked after the poll, so that every counted reply predates the restart
+			if p.watch.restarted() {         // checked after the poll, so that every counted reply predates the restart
 				return nil
 			}
 			p.mu.Lock()
 			p.sent++
 			p.answered = p.answered + max(replies, 0)
 			p.mu.Unlock()
-			expired := len(open) - int(synWithin/synEvery)
+			expired := len(open) - int(synTimeout/synInterval)
 			open = slices.DeleteFunc(open, func(s unix.PollFd) bool {
 				expired--
 				if expired < 0 && s.Revents == 0 {
@@ -94,7 +94,7 @@ func (p *synProbe) connect() (int, error) {
 	}
 	// without the mark, the SYN would count as a load tool's request
 	_ = unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_MARK, netns.OwnMark)
-	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.w.n.IP4().As4(), Port: synPort})
+	err = unix.Connect(fd, &unix.SockaddrInet4{Addr: p.watch.n.IP4().As4(), Port: synPort})
 	if err != nil && err != unix.EINPROGRESS && err != unix.ECONNREFUSED {
 		unix.Close(fd)
 		return 0, err
@@ -110,11 +110,11 @@ func judgeSilence(probes []*synProbe, values map[string]any) (why string, bad []
 	for _, p := range probes {
 		p.mu.Lock()
 		if p.err != nil {
-			err = fmt.Errorf("connect to %s while it is down: %w", p.w.n.Name(), p.err)
+			err = fmt.Errorf("connect to %s while it is down: %w", p.watch.n.Name(), p.err)
 		}
 		if p.answered > 0 {
 			bad = append(bad, fmt.Sprintf("%s: replied to %d of %d connection attempts while it had no power",
-				p.w.n.Name(), p.answered, p.sent))
+				p.watch.n.Name(), p.answered, p.sent))
 		}
 		sent += p.sent
 		answered += p.answered

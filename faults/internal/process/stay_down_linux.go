@@ -11,7 +11,7 @@ import (
 )
 
 // A permanentKill is an active fault with "restart: never".
-type stayingDown struct {
+type permanentKill struct {
 	fault.Injection // keeps the nodes down until it is healed
 	nodes           []*cluster.Node
 }
@@ -21,10 +21,10 @@ type stayingDown struct {
 func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injection) (fault.Injection, error) {
 	nodes, err := b.Nodes(names)
 	b.Downs.mu.Lock()
-	doomed := slices.Concat(b.Downs.doomed, nodes)
+	doomed := slices.Concat(b.Downs.neverRestarted, nodes)
 	survives := func(n *cluster.Node) bool { return !slices.Contains(doomed, n) }
 	if slices.ContainsFunc(b.Cluster.Nodes(), survives) {
-		b.Downs.doomed = doomed
+		b.Downs.neverRestarted = doomed
 	} else {
 		err = errors.New("restart: never would leave no replica to judge")
 	}
@@ -32,14 +32,14 @@ func (b *Bench) StayDown(ctx context.Context, names []string, dead fault.Injecti
 	if err != nil {
 		return nil, fault.Abort(ctx, err, dead)
 	}
-	return stayingDown{dead, nodes}, nil
+	return permanentKill{dead, nodes}, nil
 }
 
 // Set changes nothing: a node is down or it is not.
-func (stayingDown) Set(context.Context, fault.Dose) error { return nil }
+func (permanentKill) Set(context.Context, fault.Dose) error { return nil }
 
 // Heal takes the nodes out of the run. A node that an action has removed or added meanwhile keeps that membership.
-func (s stayingDown) Heal(ctx context.Context) error {
+func (s permanentKill) Heal(ctx context.Context) error {
 	for _, n := range s.nodes {
 		if m := n.Membership(); m == cluster.Member || m == cluster.Leaving {
 			n.ChangeMembership(cluster.Down)

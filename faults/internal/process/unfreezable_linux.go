@@ -15,35 +15,35 @@ import (
 // example on a hung disk. Such threads freeze before they run any user code. So the node is effectively paused,
 // although the kernel does not report it as frozen.
 type stuckTasks struct {
-	stops   bool      // the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
-	when    time.Time // time of the latest scan
-	asleep  map[int]string
-	running bool // the latest scan found a thread that may be running
-	said    bool // the stuck threads are the only ones that are not frozen yet
+	bySIGSTOP bool      // the pause uses SIGSTOP, so a thread in ordinary sleep may still wake up and run
+	lastScan  time.Time // time of the latest scan
+	asleep    map[int]string
+	running   bool // the latest scan found a thread that may be running
+	confirmed bool // the stuck threads are the only ones that are not frozen yet
 }
 
 const (
 	// time from the freeze to the first scan; scans are expensive, and nearly all freezes finish sooner
-	stuckAfter = 10 * time.Millisecond
+	firstStuckScanDelay = 10 * time.Millisecond
 	// time between two scans; a thread that was just woken to be frozen is running in one of them
-	stuckLook = 2 * time.Millisecond
+	stuckScanInterval = 2 * time.Millisecond
 )
 
 // onlyStuckRemain scans the threads of n. It reports whether no thread was running in two consecutive scans, and some
 // thread was in uninterruptible sleep in both.
-func (s *stuckTasks) only(n *cluster.Node) bool {
-	if time.Since(s.when) < stuckLook {
+func (s *stuckTasks) onlyStuckRemain(n *cluster.Node) bool {
+	if time.Since(s.lastScan) < stuckScanInterval {
 		return false
 	}
 	before := *s
-	*s = stuckTasks{stops: s.stops, when: time.Now(), asleep: map[int]string{}}
+	*s = stuckTasks{bySIGSTOP: s.bySIGSTOP, lastScan: time.Now(), asleep: map[int]string{}}
 	pids, err := n.Pids()
 	for _, pid := range pids {
 		tasks, e := proc.Tasks(pid)
 		s.running = s.running || err != nil || e != nil // a thread that cannot be read may be running
 		for _, t := range tasks {
 			switch {
-			case t.State == 'R', s.stops && t.State == 'S':
+			case t.State == 'R', s.bySIGSTOP && t.State == 'S':
 				s.running = true
 			case t.State == 'D' && t.Waiting != "__refrigerator":
 				// __refrigerator is where the v1 freezer holds threads
@@ -56,21 +56,21 @@ func (s *stuckTasks) only(n *cluster.Node) bool {
 	}
 	for tid := range s.asleep {
 		_, was := before.asleep[tid]
-		s.said = s.said || was && !s.running && !before.running
+		s.confirmed = s.confirmed || was && !s.running && !before.running
 	}
-	return s.said
+	return s.confirmed
 }
 
 // String describes the stuck threads if they were the only ones not frozen, and returns "" otherwise.
 func (s *stuckTasks) String() string {
-	if !s.said {
+	if !s.confirmed {
 		return ""
 	}
 	return strings.Join(slices.Sorted(maps.Values(s.asleep)), ", ")
 }
 
 // annotate adds the threads in uninterruptible sleep to the error of a freeze.
-func (s *stuckTasks) named(err error) error {
+func (s *stuckTasks) annotate(err error) error {
 	if err == nil || len(s.asleep) == 0 {
 		return err
 	}
