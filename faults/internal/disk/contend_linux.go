@@ -42,7 +42,7 @@ func (b *Bench) injectContend(ctx context.Context, site fault.Site, d fault.Dose
 	return c, nil
 }
 
-// A contendInjection is the tenants of one fault.
+// A contendInjection is an active disk.contend fault, with one load process for each node.
 type contendInjection struct {
 	b     *Bench
 	nodes []string
@@ -52,7 +52,7 @@ type contendInjection struct {
 	tenants []*tenant.Tenant
 }
 
-// Set starts others in place of those that are there.
+// Set replaces the load processes with new ones for d.
 func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 	if err := ctx.Err(); err != nil {
 		return err
@@ -130,8 +130,8 @@ func (c *contendInjection) Heal(ctx context.Context) error {
 	return c.drop(ctx)
 }
 
-// Hammers are the processes that hammer, by the node whose disk is meant: the
-// meter asks the kernel what they did.
+// writerRegistry records the load processes of disk.contend by the node whose disk they load, so that the meter can
+// read their I/O counters from the kernel.
 type hammers struct {
 	mu   sync.Mutex
 	pids map[string][]int
@@ -167,7 +167,7 @@ type diskContendMeter struct {
 	probers diskProbers
 	base    []time.Duration
 	looks   fault.Spans
-	wrote   float64 // bytes, in the times looked at
+	wrote   float64 // bytes that the load processes wrote during the measurement windows
 	looked  time.Duration
 }
 
@@ -201,8 +201,10 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 		0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)), "n": len(all)}}, nil
 }
 
+// contendTolerance is the relative tolerance of the load processes' write rate.
 const contendTolerance = 0.1
 
+// bytesWritten returns the total bytes that the load processes have written, and the number of those processes.
 func (m *diskContendMeter) account() (sum float64, pids int, err error) {
 	for _, n := range m.nodes {
 		for _, pid := range m.b.hammers.of(n.Name()) {
@@ -253,7 +255,8 @@ func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Rea
 	switch {
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
-	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.looked.Seconds(): // and what the ends of the look cut off
+	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.looked.Seconds():
+		// the second term allows for a write cut off at each end of the window
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendTolerance)}, nil
 	case len(all) < diskSamples:
 		var found fault.Findings
@@ -278,7 +281,7 @@ func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Ans
 
 func (m *diskContendMeter) Close() error { m.probers.close(); return nil }
 
-// Undone looks whether all that hammer are there.
+// Undone returns a reason if a load process has exited, is stopped or has left its cgroup.
 func (c *contendInjection) Undone(context.Context, fault.Dose) string {
 	c.mu.Lock()
 	defer c.mu.Unlock()

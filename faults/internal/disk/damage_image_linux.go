@@ -18,16 +18,17 @@ import (
 
 const (
 	damageBlock = 4096
-	mostImage   = 512 << 20 // bytes of an image, without its blocks of zeros
+	mostImage   = 512 << 20 // limit on the size of an image, not counting blocks of zeros
 )
 
-// An image is the content of some files, by path.
+// An image is an in-memory copy of some files, keyed by path.
 type image map[string]*content
 
-// A content is a file without its blocks of zeros. Stores preallocate those, and damage there would be harmless.
+// A fileContent is a file without its blocks of zeros. Stores preallocate such blocks, and damage there would be
+// harmless.
 type content struct {
 	size   int64
-	blocks map[int64][]byte // by offset
+	blocks map[int64][]byte // keyed by file offset
 }
 
 // readImage reads the regular files of a node that match a glob.
@@ -35,7 +36,8 @@ func readImage(data fs.FS, glob string) (image, error) {
 	im := image{}
 	total := 0
 	err := fs.WalkDir(data, ".", func(name string, e fs.DirEntry, err error) error {
-		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") { // most of it is the image's
+		// this directory mostly holds files of the container image
+		if name == faultfs.Layer && !strings.HasPrefix(glob, name+"/") {
 			return fs.SkipDir
 		}
 		selected := !strings.HasPrefix(name, faultfs.Probing) && faultfs.Match(glob, name)
@@ -91,12 +93,14 @@ func (c *content) block(at int64, n int) []byte {
 type edit struct {
 	file   string
 	size   int64
-	blocks map[int64][]byte // their new content
+	blocks map[int64][]byte // new contents of the changed blocks, keyed by file offset
 }
 
-// drawEdits chooses the damage that a dose requests. older has the files at an earlier time, for stale blocks.
+// chooseEdits randomly chooses the damage that a dose requests. older holds the files at an earlier time, for "how:
+// stale".
 func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
-	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) } // the only method whose values stay the same
+	// Uint64 is the only method of rand.Rand whose values are guaranteed to stay the same
+	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) }
 	candidates := map[string][]int64{}
 	for name, c := range now {
 		for _, at := range slices.Sorted(maps.Keys(c.blocks)) {
@@ -154,7 +158,7 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 
 func flips(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
 
-// A damage is what a node's files held before and after the fault.
+// A damageRecord holds a node's files before and after the damage, and at an earlier time for "how: stale".
 type damage struct{ older, before, after image }
 
 // verify describes each file that changed and counts the bits that differ. It returns an error unless the change is

@@ -54,7 +54,7 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 	return inj, nil
 }
 
-// imageOf reads the files of a node that a dose selects. No link leads it out of the node's data.
+// imageOf reads the files of a node that a dose selects. It does not follow symlinks out of the node's data directory.
 func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
 	root, err := os.OpenRoot(n.Data())
 	if err != nil {
@@ -64,7 +64,7 @@ func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
 	return readImage(root.FS(), d.String("file"))
 }
 
-// damage changes the files of a node that is down, and keeps them for the meter as they read before and after.
+// applyDamage changes the files of a node that is down, and stores their contents before and after for the meter.
 func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d fault.Dose) error {
 	before, err := imageOf(n, d)
 	if err != nil {
@@ -79,7 +79,7 @@ func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d faul
 		return err
 	}
 	defer root.Close()
-	n.AllowExit(true) // to refuse damaged data is correct
+	n.AllowExit(true) // a store that refuses to start on damaged data behaves correctly
 	for _, e := range edits {
 		f, err := root.OpenFile(e.file, os.O_WRONLY, 0)
 		if err != nil {
@@ -99,7 +99,7 @@ func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d faul
 	return errors.Join(err, ctx.Err())
 }
 
-// damaged is nodes that are down with damaged files.
+// A damageInjection keeps nodes with damaged files down until they are restarted.
 type damaged struct {
 	fault.Injection
 	b     *Bench
@@ -134,7 +134,7 @@ type damageMeter struct {
 	found map[string]damage
 }
 
-// trialFile is what calibration damages.
+// calibrationFile is the file that calibration damages instead of the node's own data.
 const trialFile = "bo-calibrate.data"
 
 func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -148,7 +148,8 @@ func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	kill, err := process.MeterKill(process.At(b.Bench), site, nil) // the damage adds to the downtime
+	// no expected downtime, because applying the damage adds to it
+	kill, err := process.MeterKill(process.At(b.Bench), site, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -13,21 +13,22 @@ import (
 	"brownout/internal/stats"
 )
 
-// Tolerance of file operations: see [diskMeter.tolerance].
+// Tolerances and timing of the disk probes; see [diskMeter.tolerance].
 const (
 	diskShare     = 0.05
 	diskLeast     = 500 * time.Microsecond
 	diskBase      = 350 * time.Millisecond
-	diskBaseMost  = 4 * time.Second // for so many operations of each node to end:
+	diskBaseMost  = 4 * time.Second // longest wait for each prober to complete minBaselineOps operations
 	diskBaseLeast = 10
-	diskFast      = 10 * time.Millisecond // between two probes of the baseline,
-	diskPace      = 50 * time.Millisecond // and later
-	maxDisk       = 1 << 17               // probes kept
-	diskFloor     = 0.1                   // quantile that is judged
+	diskFast      = 10 * time.Millisecond // time between two probes during the baseline
+	diskPace      = 50 * time.Millisecond // time between two probes after the baseline
+	maxDisk       = 1 << 17               // most results that a prober keeps
+	diskFloor     = 0.1                   // the latency quantile that is compared with the requested delay
 
-	diskSamples = 3                      // the fewest that show a delay
-	diskLong    = 250 * time.Millisecond // from which on one sample does: noise does not hit such a delay within 5 %
-	diskLookGap = 100 * time.Millisecond // between two calls of Measure that count as one look, at most
+	diskSamples = 3 // fewest samples that can verify a delay
+	// from this delay on, one sample is enough: noise is unlikely to match it within 5 %
+	diskLong    = 250 * time.Millisecond
+	diskLookGap = 100 * time.Millisecond // two calls of Measure that are at most this far apart count as one window
 )
 
 // A diskMeter times file operations on the node's own file system. It judges by p10: a delay shifts all latencies,
@@ -36,13 +37,13 @@ const (
 type diskMeter struct {
 	op      faultfs.Op
 	delay   faultfs.Delay
-	add     time.Duration // expected at the first decile
+	add     time.Duration // the requested delay at p10
 	probers diskProbers
-	base    []time.Duration // median, by prober
-	floor   []time.Duration // first decile
-	scatter []time.Duration // from there to the median
+	base    []time.Duration // for each prober: its median latency at baseline
+	floor   []time.Duration // for each prober: its p10 latency at baseline
+	scatter []time.Duration // for each prober: its median minus its p10 at baseline
 	looks   fault.Spans
-	late    []time.Duration // of a sleeper meanwhile
+	late    []time.Duration // the host's wake-up latencies during the measurement
 }
 
 func meterDisk(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -75,7 +76,7 @@ func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var all []time.Duration
 	for _, p := range m.probers {
 		took, _, _ := p.look(w)
-		if !m.varies() { // else a distribution is to be seen, which takes many
+		if !m.varies() { // a varying delay needs many samples, so its probers stay fast
 			p.calm()
 		}
 		m.base = append(m.base, stats.Quantile(took, 0.5))
@@ -121,9 +122,9 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 		fault.Short(slices.Max(m.base))))
 }
 
-// samples returns the latencies of prober i's operations during the fault. A long delay catches an operation just
-// before the look begins, and there may be no time for another. That operation counts if it shows the delay; if it
-// does not, it may have begun before the injection.
+// samples returns the latencies of prober i's operations during the fault. With a long delay, an operation may start
+// just before the measurement window, and there may be no time for another. That operation counts only if it shows the
+// delay; otherwise it may have started before the injection.
 func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
@@ -134,8 +135,9 @@ func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	return took
 }
 
-// replayed returns the meter to judge prober i by. A fault may end before its trace does, and the start of a trace need
-// not be like the whole: if the latencies match a start that has room for them, the meter has only that part.
+// forReplayedPrefix returns the meter to judge prober i by. A fault may end before its trace does, and the start of a
+// trace may differ from the whole. If the latencies match a prefix of the trace that is at least as long as they are,
+// the returned meter expects only that prefix. Otherwise it is m.
 func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
 	for n := len(m.delay.Trace); n >= max(len(took), diskSamples); n = n * 4 / 5 {
 		part := *m
@@ -150,10 +152,10 @@ func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
 	return m
 }
 
-// long reports whether even the shortest requested delay is long.
+// isLongDelay reports whether even the shortest requested delay is at least longDelay.
 func (m *diskMeter) long() bool { return m.delay.Quantile(0) >= diskLong }
 
-// showsAlone reports whether one operation with this latency shows a long delay.
+// isConclusiveAlone reports whether a single operation with this latency verifies a long delay.
 func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
 	least := m.delay.Quantile(0)
 	most := m.delay.Quantile(1)
@@ -161,7 +163,8 @@ func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
 	return least >= diskLong && added >= (1-diskShare)*float64(least) && added <= (1+diskShare)*float64(most)
 }
 
-// judge compares the latencies of prober i with the requested delay. Its current operation began on ago.
+// judge compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
+// been running.
 func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on time.Duration) {
 	p := m.probers[i]
 	n := len(took)
@@ -170,7 +173,8 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
 		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, named(p.op),
 			fault.Short(on))
-	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)): // a busy host only adds to the others
+	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)):
+		// the fastest sample decides, since a busy host only adds latency
 	case n < diskSamples:
 		each := max(m.delay.Quantile(0.9), stats.Quantile(took, 1), on) + diskPace
 		if m.op == faultfs.All && !p.bare {
@@ -188,11 +192,12 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 	}
 }
 
-// tolerance is a share of the delay; or what the disk below varies by on its
-// own, which differs when the node writes less: half of what its fastest take,
-// or how much slower the median is, up to half of the delay; or what a busy host adds
-// to sleeps, of which there are two in a row, the file system's and the probe's, up to
-// a third, so that half of a delay is never taken for the whole.
+// tolerance returns how far prober i's added latency may be from the requested delay. It is the largest of:
+//   - a fraction of the delay;
+//   - the variation of the underlying disk, whose latency changes when the node writes less: half of its p10, or its
+//     median minus its p10, but at most half of the delay;
+//   - the host's lateness for two sleeps in a row, the file system's and the probe's, but at most a third of the delay,
+//     so that half of a delay never passes for the whole.
 func (m *diskMeter) tolerance(i int) time.Duration {
 	own := max(diskLeast, m.floor[i]/2, m.scatter[i])
 	most := m.delay.Quantile(0.9)
@@ -203,8 +208,7 @@ func (m *diskMeter) tolerance(i int) time.Duration {
 // varies reports whether not all delays are the same.
 func (m *diskMeter) varies() bool { return m.delay.Jitter > 0 || m.delay.Trace != nil }
 
-// judgeSpread looks at the rest of a distribution: its middle, its end, and
-// whether all of them together are anything near what was asked for.
+// judgeDistribution compares the median, the p90 and the mean of the added latency with those of a varying delay.
 func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 	own := max(diskLeast, m.base[i]/2, m.scatter[i])
 	for _, q := range []float64{0.5, 0.9} {
@@ -232,8 +236,7 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 	return bad
 }
 
-// spread is by how much a quantile of so many draws may be off: three
-// deviations of its rank.
+// samplingError returns how far the q-quantile of n random delays may be off, at three standard deviations of its rank.
 func (m *diskMeter) spread(q float64, n int) time.Duration {
 	if !m.varies() {
 		return 0
@@ -282,15 +285,15 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")
 }
 
-// healedBelow is the latency below which a disk whose baseline is floor no longer has a delay of add. What the node has
-// to catch up makes the disk slower than before, but a slow baseline must not make room for the delay itself.
+// maxHealedLatency returns the highest latency at which a delay of add counts as healed, given the baseline latency.
+// The disk may be slower than at baseline while the node catches up, but the margin must stay below the delay itself.
 func healedBelow(floor, add time.Duration) time.Duration {
 	return floor + max(diskLeast, add/4, min(floor, add*3/4))
 }
 
 func (m *diskMeter) Close() error { m.probers.close(); return nil }
 
-// Again has operations timed anew, more of them than of one long fault.
+// Again discards the measurement windows and starts over, with more frequent probes than for one long fault.
 func (m *diskMeter) Again() {
 	m.looks = nil
 	m.late = nil

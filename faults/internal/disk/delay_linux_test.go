@@ -10,10 +10,11 @@ import (
 	"brownout/internal/run"
 )
 
-// A delay of seconds leaves time for few operations: they verify it, or the meter says how long it needs.
+// A delay of seconds leaves time for few operations. Either they verify it, or the meter reports how much time it
+// needs.
 func TestFewSamplesOfADelay(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
-	type op struct{ begins, takes time.Duration } // from the start of the look
+	type op struct{ begins, takes time.Duration } // begins is relative to the start of the measurement
 	for _, tt := range []struct {
 		name string
 		add  time.Duration
@@ -35,7 +36,7 @@ func TestFewSamplesOfADelay(t *testing.T) {
 			delay: faultfs.Delay{Add: tt.add}, add: tt.add, probers: diskProbers{{node: "n1"}},
 			base: []time.Duration{0}, floor: []time.Duration{0}, scatter: []time.Duration{0},
 		}
-		m.looks.Extend(from, from.Add(s), diskLookGap) // two calls of Measure
+		m.looks.Extend(from, from.Add(s), diskLookGap) // simulates two calls of Measure
 		m.looks.Extend(from.Add(s+ms), from.Add(4*s), diskLookGap)
 		var seen []diskProbe
 		for _, o := range tt.ops {

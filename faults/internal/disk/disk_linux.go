@@ -14,7 +14,7 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// diskDelayOf is the delay that a dose asks for.
+// diskDelayOf returns the delay that a dose requests.
 func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	delay := faultfs.Delay{Add: d.Duration("add"), Jitter: d.Duration("jitter")}
 	if delay.Jitter > 0 {
@@ -33,7 +33,7 @@ func diskDelayOf(d fault.Dose) (faultfs.Delay, error) {
 	return delay, nil
 }
 
-// diskOp is the operation, or the class of operations, that a dose is about.
+// diskOp returns the operation, or class of operations, that a dose selects. The default is fsync.
 func diskOp(d fault.Dose) faultfs.Op {
 	if op := d.String("op"); op != "" {
 		return faultfs.Op(op)
@@ -43,7 +43,7 @@ func diskOp(d fault.Dose) faultfs.Op {
 
 var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EROFS": syscall.EROFS}
 
-// diskFault returns the rules that a fault alone asks for. The id tells it from others.
+// rulesOfFault returns the faultfs rules of one fault. id distinguishes them from the rules of other faults.
 func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	op := diskOp(d)
 	if slices.Contains(plan.FileOps, string(op)) {
@@ -94,8 +94,8 @@ func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	return r, err
 }
 
-// diskRules are several faults together: delays add up, the lowest limit and
-// the first error win. When nothing is left, what still waits is let go.
+// combineRules merges the rules of several faults: delays add up, and the lowest limit and the first error win. If no
+// fault is left, the result releases all operations that are still waiting.
 func diskRules(asked []faultfs.Rules) faultfs.Rules {
 	r := faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{}, Release: len(asked) == 0}
 	for _, a := range asked {
@@ -113,7 +113,7 @@ func diskRules(asked []faultfs.Rules) faultfs.Rules {
 	return r
 }
 
-// A slowDisk is our own file system over the node's data directory.
+// A slowfsFault provides a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
 type slowDisk struct {
 	b    *Bench
 	kind string
@@ -128,7 +128,7 @@ func (f *slowDisk) Probe(ctx context.Context) error {
 		return err
 	}
 	for _, n := range f.b.Cluster.Nodes() {
-		if _, err := n.DiskStats(ctx); err != nil { // whether it is there
+		if _, err := n.DiskStats(ctx); err != nil { // fails if the node has no slowfs
 			return err
 		}
 	}
@@ -146,7 +146,7 @@ func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, asked []faultfs.Ru
 	return n.SetDisk(ctx, r)
 }
 
-// A trapFault meets the target's own system calls, on whatever disk they are.
+// A trapFault provides a disk fault by intercepting the target's system calls with seccomp, so it works on any disk.
 type trapFault struct {
 	b    *Bench
 	kind string
@@ -156,7 +156,8 @@ func newTrap(kind string) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &trapFault{b, kind} }
 }
 
-// Probe: on a cluster that was started without a trap it cannot be had.
+// Probe checks that the host supports seccomp, and that the nodes were started with the filter, which cannot be added
+// later.
 func (f *trapFault) Probe(ctx context.Context) error {
 	if err := seccomp.Probe(); err != nil || f.b.Bench == nil {
 		return err

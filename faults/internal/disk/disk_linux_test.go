@@ -37,7 +37,7 @@ func TestDelaysOfADiskAddUp(t *testing.T) {
 	}
 }
 
-// TestWhatAProbeSawIsASentence, whatever the class of its operations.
+// The summary must read as a correct sentence for every class of operations.
 func TestWhatAProbeSawIsASentence(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string

@@ -21,12 +21,13 @@ type Bench struct {
 	traps     fault.Ledger[string, faultfs.Rules]
 	blocks    fault.Ledger[string, cluster.BlockFault]
 	throttles fault.Ledger[string, cgroup.IOLimit]
-	hammers   hammers  // processes of disk.contend
+	hammers   hammers  // the load processes of disk.contend
 	losses    sync.Map // by node: the [faultfs.Loss] of its latest loss of power
 	damages   sync.Map // by node: its latest [damage], until the meter has read it
 	canaries  sync.Map // by node: an *atomic.Int64 that counts the canaries on its own file system
 }
 
+// At returns the state of storage faults for a bench, and creates it on first use.
 func At(b *fault.Bench) *Bench { return fault.Keep(b, newBench) }
 
 func newBench(at *fault.Bench) *Bench {
@@ -38,7 +39,7 @@ func newBench(at *fault.Bench) *Bench {
 	return b
 }
 
-// What disks the sources need.
+// The disk setups that the providers require.
 var (
 	onSlowFS = fault.Need{Disk: cluster.DiskSlowFS}
 	trapped  = fault.Need{Disk: cluster.DiskPlain, Trap: true}
@@ -131,7 +132,7 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	},
 })
 
-// counts are doses of one whole number; of a disk, for all its operations.
+// integerDoses returns one dose for each value of the parameter called name, each for all operations.
 func counts(name string, ns ...int64) (out []fault.Dose) {
 	for _, n := range ns {
 		out = append(out, fault.Dose{name: n, "op": "all"})
@@ -155,7 +156,7 @@ func torn(ps ...float64) (out []fault.Dose) {
 	return out
 }
 
-// flipDoses damage [trialFile]: calibration must leave the node's own data intact.
+// flipDoses returns doses that damage [calibrationFile], because calibration must leave the node's own data intact.
 func flipDoses(bits ...int64) (out []fault.Dose) {
 	for _, n := range bits {
 		out = append(out, fault.Dose{"how": "flip", "file": trialFile, "bits": n})
@@ -190,7 +191,7 @@ func printTorn(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
 }
 
-const diskIdle = 1500.0 // probes a second that are sure to come on a host of two CPUs
+const diskIdle = 1500.0 // probes per second that an idle host with two CPUs reliably completes
 
 func shareOfOperations(d fault.Dose) (share, stretch, perSecond float64) {
 	return d.Float("percent") / 100, 1, diskIdle

@@ -12,7 +12,7 @@ import (
 	"brownout/internal/stats"
 )
 
-// A probing meter names the probers that its fault must affect.
+// A proberOwner is a meter that can list the probers that its fault must affect.
 type probing interface{ affected() diskProbers }
 
 func (m *diskMeter) affected() diskProbers      { return m.probers }
@@ -21,8 +21,8 @@ func (m *diskShareMeter) affected() diskProbers { return m.probers }
 func (m *diskLimit) affected() diskProbers      { return m.probers }
 func (m *someMeter) affected() diskProbers      { return m.probers }
 
-// apart moves a prober to a directory of its own, whose lock a blocked operation may hold, and gives it a name that
-// matches glob, if there is one. Call it before start.
+// moveToOwnDir gives a prober its own directory, because a blocked operation may hold the lock of its directory. If
+// glob is not empty, the prober's file gets a name that matches it. Call it before start.
 func (p *diskProber) apart(glob string) {
 	dir, parts, subject := strings.Cut(filepath.Base(p.path), "+")
 	p.dir = filepath.Join(filepath.Dir(p.path), dir)
@@ -36,24 +36,26 @@ func (p *diskProber) apart(glob string) {
 	}
 }
 
-// A filterMeter verifies a fault with `file` on a probe file that matches, and checks that another one is spared.
+// A filterMeter verifies a fault with the "file" parameter on a probe file that matches, and checks that a control file
+// is not affected.
 type filterMeter struct {
 	fault.Meter
 	b        *Bench
 	glob     string
 	controls diskProbers
-	slow     time.Duration // least latency of an affected operation; 0 if the fault adds none
+	slow     time.Duration // minimum latency of an affected operation; 0 if the fault adds none
 	base     []time.Duration
 }
 
-// filtered adapts the meter of a fault that selects some operations.
+// withFilter adapts the meter of a fault that selects only some operations or files.
 func (b *Bench) filtered(m fault.Meter, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	glob := d.String("file")
 	probers := m.(probing).affected()
 	for _, p := range probers {
 		p.apart(glob)
 	}
-	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") { // it matches any name
+	// the glob matches any name, so there can be no control file
+	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") {
 		return m, nil
 	}
 	nodes, err := b.Nodes(site.Nodes)
@@ -73,7 +75,7 @@ func (b *Bench) filtered(m fault.Meter, site fault.Site, d fault.Dose) (fault.Me
 	return f, err
 }
 
-// leastDelay returns the latency that a dose adds to nearly all operations that it affects; 0 if it has no delay.
+// minDelayOf returns the latency that a dose adds to nearly all operations that it affects, or 0 if it has no delay.
 func leastDelay(d fault.Dose) time.Duration {
 	delay, _ := diskDelayOf(d)
 	return max(d.Duration("each"), delay.Quantile(0.02))
@@ -142,19 +144,21 @@ func (m *filterMeter) Fires() {
 
 func (m *filterMeter) Close() error { m.controls.close(); return m.Meter.Close() }
 
-// someProbers run on each node. A hang stops each of them for good at its first hit.
+// partialProbersPerNode is the number of probers that a partialMeter runs on each node. It needs several, because a
+// hang blocks a prober for good at its first hit.
 const someProbers = 8
 
-// A someMeter measures the share of operations that a delay or a hang with `percent` affects.
+// A partialMeter measures the fraction of operations that a delay or a hang with the "percent" parameter affects.
 type someMeter struct {
 	probers diskProbers
 	want    float64
 	slow    time.Duration // latency from which an operation counts as affected
-	noise   float64       // share of such operations at baseline
+	noise   float64       // fraction of operations that were that slow at baseline
 	from    time.Time
 }
 
-// forSome returns a meter that uses whole unless the dose has a percentage below 100.
+// withPartialMeter wraps a meter constructor. The result returns a partialMeter if the dose has a percentage below 100,
+// and calls fullMeter otherwise.
 func forSome(whole meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("percent") || d.Float("percent") >= 100 {
@@ -196,7 +200,8 @@ func (m *someMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 
 func (m *someMeter) Fires() { m.from = time.Now() }
 
-// count returns how many operations since m.from were slow, how many have ended or are slow, and how many are open.
+// count counts the operations since m.from. hits is the number of slow ones, n the number that have finished or are
+// already slow, and open the number of others that are still running.
 func (m *someMeter) count() (hits, n, open int, err error) {
 	for _, p := range m.probers {
 		took, on, err := p.look(fault.Spans{{From: m.from, To: time.Now()}})

@@ -14,21 +14,21 @@ import (
 	"brownout/internal/run"
 )
 
-// An impactMeter is the meter of a fault that a node has to run into: a probe may feel it
-// while the node never does. It counts the operations of the node's own programs that
-// the fault reached, and without any the fault did not bite.
+// An impactMeter wraps a disk meter and also requires that the fault affected the node itself. A probe may see a fault
+// that the node never runs into. So the meter counts the affected operations of the node's own processes, and the fault
+// is not verified if there are none.
 type impactMeter struct {
 	*mountMeter
 	kind   string
 	op     faultfs.Op
 	before map[string]met
-	met    bool // by all nodes, so far
+	met    bool // the fault has affected every node so far
 }
 
-// A met is what a node's own programs did on its disk, by class.
+// nodeOps are the counters of the operations that a node's own processes did on its disk, by class.
 type met map[faultfs.Op]faultfs.Own
 
-// metOf asks who gives a node's disk its faults.
+// readNodeOps reads a node's counters from slowfs and from its seccomp filter, and adds them up.
 func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 	out := met{}
 	st, err := n.DiskStats(ctx)
@@ -52,7 +52,7 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 	return out, err
 }
 
-// metNow is metOf for all nodes of the meter.
+// readAllNodeOps calls readNodeOps for each of the meter's nodes.
 func (m *impactMeter) metNow(ctx context.Context) (map[string]met, error) {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
 	defer cancel()
@@ -120,12 +120,12 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	return r, answer, nil
 }
 
-// UnmetYet reports whether some node has not met the fault so far.
+// UnmetYet reports whether the fault has not yet affected some node.
 func (m *impactMeter) UnmetYet() bool { return !m.met }
 
-// since counts what a node did since an earlier look of what a fault is about, and how
-// often it met the fault. On a device of its own a fault may be below what slowfs sees:
-// then what reaches the device meets it.
+// countSince returns how many operations that the fault selects a node did since the reading before, and how many of
+// them the fault affected. If the node has its own block device, the fault may act below slowfs, so every operation
+// that reaches the device counts as affected.
 func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
 	for _, class := range faultfs.Ops {
 		if kind != "disk.full" && op != class && op != faultfs.All {
@@ -153,8 +153,7 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 	return ops, hits
 }
 
-// did names the classes of operations that a node did since an earlier look, as the
-// fault's op has them.
+// classesSince returns the classes of operations that a node did since the reading before, spelled as values of "op".
 func (now met) did(before met) []string {
 	var out []string
 	for _, class := range faultfs.Ops {
@@ -165,8 +164,8 @@ func (now met) did(before met) []string {
 	return out
 }
 
-// unmet says why a node that did so many such operations, and others of the classes did,
-// did not meet a fault, and how it would.
+// explainUnaffected returns why a fault did not affect a node, and a remedy. ops is the number of selected operations
+// that the node did, and classes lists the classes of all its operations.
 func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 	// A remedy names only the operations that this kind of fault accepts.
 	words, _ := plan.KindNamed(kind)
@@ -195,8 +194,7 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 	return itself + ", and the fault affected none of them; make the fault longer, or raise its percentage"
 }
 
-// meeting has a fault's meter ask whether the nodes met it, where they have to run
-// into it.
+// withImpact wraps m in an impactMeter if the fault has an effect only on operations that the nodes do themselves.
 func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 	op := faultfs.ClassOf(string(diskOp(d)))
 	switch kind {
@@ -209,7 +207,7 @@ func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 		if d.String("op") == "" {
 			op = faultfs.All
 		}
-		if len(m.nodes) > 0 && m.nodes[0].OwnDisk() { // the kernel's account has the probe's as well
+		if len(m.nodes) > 0 && m.nodes[0].OwnDisk() { // the kernel's counters include the probe's operations
 			return m
 		}
 	default:
@@ -220,8 +218,8 @@ func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 
 type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
-// onDisk has a meter also ask whether its disk is still the node's, and whether the node
-// met the fault.
+// withDiskChecks wraps a meter constructor. The resulting meter also checks that the node's disk stays mounted, and
+// that the fault affected the node itself.
 func onDisk(kind string, meter meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		m, err := meter(b, site, d)
@@ -233,7 +231,7 @@ func onDisk(kind string, meter meterFunc) meterFunc {
 		}
 		nodes, err := b.Nodes(site.Nodes)
 		whole := &mountMeter{Meter: m, nodes: nodes}
-		_, byStatfs := m.(*spaceMeter) // a store meets low space without a failed operation
+		_, byStatfs := m.(*spaceMeter) // low space affects a store even if no operation fails
 		if err != nil || !b.Played || byStatfs {
 			return whole, err
 		}
@@ -241,7 +239,7 @@ func onDisk(kind string, meter meterFunc) meterFunc {
 	}
 }
 
-// Again counts what the nodes meet from now on.
+// Again restarts the count of the nodes' affected operations.
 func (m *impactMeter) Again() {
 	if now, err := m.metNow(context.Background()); err == nil {
 		m.before = now

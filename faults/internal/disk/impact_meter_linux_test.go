@@ -7,7 +7,7 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// TestUnmetSaysWhatToDo: a node that did not run into a fault of its disk, and how it would.
+// If a disk fault did not affect a node, the message must say what to change.
 func TestUnmetSaysWhatToDo(t *testing.T) {
 	before := met{faultfs.Write: {N: 5}, faultfs.Fsync: {N: 5}, faultfs.Meta: {N: 1}}
 	now := met{faultfs.Write: {N: 9, NoSpace: 0}, faultfs.Fsync: {N: 7}, faultfs.Meta: {N: 2}}

@@ -14,17 +14,15 @@ import (
 	"brownout/internal/run"
 )
 
-// A limitMeter measures bytes or operations per second by trains of operations,
-// one right after the other: the limit shows in the time from the end of the
-// first to that of the last. It takes a fifth of what is allowed, and less when
-// it has seen enough.
+// A limitMeter measures bytes or operations per second with bursts of back-to-back operations. The rate is taken from
+// the end of a burst's first operation to the end of its last. The probe uses a fifth of the limit, and less once it
+// has enough samples.
 //
-// A node that takes much of it leaves less to the probe. Then what the file
-// system itself counts during the trains tells whether they had as much as
-// allowed together.
+// A node that uses much of the limit leaves less for the probe. The file system's own counters during the bursts then
+// show whether both together reached the limit.
 type limitMeter struct {
 	diskLimit
-	each float64 // size of one operation, in unit
+	each float64 // size of one operation: its bytes, or 1 if unit is "ops"
 }
 
 // A diskLimit is the state that the meters of throughput and IOPS limits share.
@@ -40,8 +38,8 @@ type diskLimit struct {
 const (
 	limitTolerance = 0.08
 	limitTrain     = 120 * time.Millisecond
-	limitEnough    = 12              // trains
-	limitRest      = 2 * time.Second // between two trains, at most
+	limitEnough    = 12              // bursts after which the probe slows down
+	limitRest      = 2 * time.Second // longest pause between two bursts
 )
 
 func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -87,7 +85,7 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_
 	return m, nil
 }
 
-// counts are the operations of a class that the file system counted, in unit.
+// readCounter returns the file system's cumulative count for the limited operations, in m.unit, or NaN on an error.
 func (m *limitMeter) counts(n *cluster.Node) float64 {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
@@ -114,8 +112,8 @@ func (m *limitMeter) counts(n *cluster.Node) float64 {
 	return sum
 }
 
-// rates are what the trains got, per second, and what all had meanwhile, both
-// in order.
+// rates returns two sorted lists of rates per second during the bursts in w: the probe's own, and the total of the
+// probe and the node.
 func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, on time.Duration, err error) {
 	seen, on, err := p.probes(w)
 	for _, x := range seen {
@@ -168,7 +166,8 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		}
 		n += len(rs)
 		if len(rs) == 0 {
-			// A train takes longer beside the node's own operations, and the first may have begun too early to count.
+			// A burst takes longer when it competes with the node's operations, and the first may have started too
+			// early to count.
 			found.TooFew(max(3*m.trainTime(p)+limitRest, 2*m.looks.Length()),
 				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.train,
 				fault.Short(on))
@@ -228,7 +227,7 @@ func (m *diskLimit) judgeBase(found *fault.Findings) {
 	}
 }
 
-// trainTime is how long a train takes at the limit.
+// burstDuration returns how long a burst takes at the limit.
 func (m *limitMeter) trainTime(p *diskProber) time.Duration {
 	return time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
 }
@@ -281,13 +280,13 @@ func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, erro
 
 func (m *diskLimit) Close() error { m.probers.close(); return nil }
 
-// Again has trains of operations timed anew.
+// Again discards the measurement windows, so that only later bursts count.
 func (m *limitMeter) Again() { m.looks = nil }
 
-// raisedTurn is for how long one looks at a raised limit at a time.
+// raisedPollInterval is how often the rate is checked after a limit was raised.
 const raisedTurn = 100 * time.Millisecond
 
-// Raised waits until the probes' trains are faster than the old limit lets them.
+// Raised waits until the probes' bursts are faster than the old limit allows.
 func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
 		p.setPace(diskFast)
@@ -301,7 +300,7 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	})
 }
 
-// Raised does the same for a limit of the nodes' own disks.
+// Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
 func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	return m.waitFor(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
 		seen, _, err := p.probes(w)
@@ -312,7 +311,7 @@ func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading
 	})
 }
 
-// waitFor looks at the disks until each gives more than enough, or ctx ends.
+// waitForRate polls until the rate of every prober exceeds threshold, or ctx ends.
 func (m *diskLimit) waitFor(
 	ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error),
 ) (fault.Reading, fault.Answer, error) {

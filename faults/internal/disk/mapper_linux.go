@@ -8,17 +8,16 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// The device mapper's targets that hurt a node's block device, by the name of
-// their provider.
+// blockTargets maps each provider to the device-mapper target that injects its fault.
 var blockTargets = map[string]string{"dm-delay": "delay", "dm-flakey": "flakey"}
 
 const blockProviders = "dm-delay and dm-flakey"
 
-// blockKinds are the file systems that they need.
+// blockKinds maps each provider to the file system that it needs on the device.
 var blockKinds = map[string]string{"dm-delay": cluster.BlockExt4, "dm-flakey": cluster.BlockBare}
 
-// A blockFault hurts the device below a node's data. It is never chosen by
-// itself: nodes have such devices only where a scenario names the provider.
+// A blockFault injects a fault into the block device below a node's data. It is never selected automatically, because
+// nodes have such devices only if a scenario names the provider.
 type blockFault struct {
 	b        *Bench
 	provider string
@@ -55,8 +54,8 @@ func (f *blockFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) 
 	return f.b.blocks.Inject(ctx, site.Nodes, d, f.ask)
 }
 
-// blockDelayOf is what dm-delay can give of a disk.delay. It counts in whole
-// milliseconds, and is late by up to a tick of the kernel's clock.
+// blockDelayOf returns the dm-delay settings for a disk.delay dose. dm-delay counts in whole milliseconds, and is late
+// by up to one kernel tick.
 func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 	delay, err := diskDelayOf(d)
 	if err != nil {
@@ -71,7 +70,7 @@ func blockDelayOf(d fault.Dose) (cluster.BlockFault, error) {
 	return cluster.BlockFault{Flush: delay.Add}, nil // with a journal, each fsync flushes the device's cache once
 }
 
-// blockErrorOf is what dm-flakey can give of a disk.error.
+// blockErrorOf returns the dm-flakey settings for a disk.error dose.
 func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 	if err := fault.Cannot("disk.error", "dm-flakey", d); err != nil {
 		return cluster.BlockFault{}, err
@@ -79,8 +78,7 @@ func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 	return cluster.BlockFault{FailWrites: true}, nil
 }
 
-// setBlock puts all that is asked of a node's device in force: delays add up,
-// and where writes fail there is nothing to delay.
+// setBlock applies all requested faults to a node's device. Delays add up, and cannot be combined with failing writes.
 func (b *Bench) setBlock(_ context.Context, n *cluster.Node, asked []cluster.BlockFault) error {
 	var all cluster.BlockFault
 	for _, a := range asked {

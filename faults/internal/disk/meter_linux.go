@@ -20,14 +20,14 @@ import (
 	"brownout/internal/stats"
 )
 
-// A hangMeter has an operation that shall not return, and beside it one that
-// shall: of another class, or, where all hang, on the disk below.
+// A hangMeter runs two probes on each node: one must block, and a control must complete. The control uses another class
+// of operations or, if all classes hang, the underlying disk.
 type hangMeter struct {
-	stuck, free diskProbers // by node
+	stuck, free diskProbers // one prober of each kind for each node
 	looks       fault.Spans
 }
 
-// meterHang measures hangs that end by themselves as the delays that they are.
+// meterHang returns the meter of disk.hang. Hangs that end by themselves ("each") are measured as delays.
 func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	op := diskOp(d)
 	if each := d.Duration("each"); each > 0 {
@@ -47,7 +47,7 @@ func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 			free = newProberAt(n, n.Dir(), faultfs.Fsync)
 		}
 		stuck := newDiskProber(n, op)
-		stuck.bare = op == faultfs.All // what comes before the operation would hang as well
+		stuck.bare = op == faultfs.All // the preparatory write would hang too
 		m.stuck = append(m.stuck, stuck)
 		m.free = append(m.free, free)
 	}
@@ -114,7 +114,7 @@ func (m *hangMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 
 func (m *hangMeter) Close() error { slices.Concat(m.stuck, m.free).close(); return nil }
 
-// healthy looks whether operations return, and are good, until each prober has seen least of them.
+// checkHealthy checks that operations complete without error, until each prober has completed minOps of them.
 func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fault.Answer, error) {
 	for from := time.Now(); ; {
 		more := fault.Observe(ctx, diskBase, func() bool { return ps.completed(from, least) })
@@ -153,7 +153,7 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 	}
 }
 
-// named is an operation of a class, as sentences have it.
+// opName returns the noun for an operation of a class, for use in messages.
 func named(op faultfs.Op) string {
 	if op == faultfs.All || op == "" {
 		return "operation"
@@ -164,21 +164,21 @@ func named(op faultfs.Op) string {
 // howMany formats a count of operations.
 func howMany(n int, op faultfs.Op) string { return fault.Plural(n, named(op)) }
 
-// A diskShareMeter counts operations that are not well.
+// A failureRateMeter measures the fraction of operations that fail or return corrupt data.
 type diskShareMeter struct {
 	probers diskProbers
-	want    float64 // share that is to be bad; 1 with after
-	after   bool    // all from some time on
+	want    float64 // fraction of operations that should be affected; 1 if allAfterOnset is set
+	after   bool    // all operations fail from some point on
 	pace    time.Duration
 	what    string
 	looks   fault.Spans
 }
 
-// diskErrorPace bounds the probe to 500 operations a second: a share needs many.
-// Where nobody is disturbed there is no such bound.
+// failureProbeInterval limits the probe to 500 operations per second; measuring a fraction needs many. On a cluster
+// without load there is no limit.
 const diskErrorPace = 2 * time.Millisecond
 
-// A wrong is an operation that ended otherwise than the fault says.
+// An unexpectedResult notes an operation that neither succeeded nor failed in the way that the fault requests.
 type wrong struct{ why string }
 
 func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -231,7 +231,7 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		for i := range data {
 			n += bits.OnesCount8(data[i] ^ written[i])
 		}
-		// One that is flipped twice is not flipped.
+		// A bit that is flipped twice is unchanged, so an even number of flips may be missing.
 		if n > flips || (flips-n)%2 != 0 {
 			return wrong{fault.Plural(n, "bit") + " flipped"}
 		}
@@ -239,6 +239,7 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 	})
 }
 
+// addProbers creates a prober for each node, whose results judge classifies, and returns m.
 func (m *diskShareMeter) with(b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
@@ -294,7 +295,7 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if m.after { // what came before counts for nothing
+		if m.after { // ignore the operations before the first failure
 			if i := slices.IndexFunc(seen, func(x diskProbe) bool { return x.note != nil }); i >= 0 {
 				seen = seen[i:]
 			}
@@ -333,17 +334,17 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 	return found.Answer(values.Values, m.found(share, n, m.probers[0].op))
 }
 
-// mayBeHalf reports whether a slow host left the probe so few operations that the tolerance has room for half of the
-// requested share, and the hits are nearer to that.
+// mayBeHalf reports whether a slow host left the probe so few operations that half of the requested fraction is within
+// the tolerance, and the hits are nearer to that half.
 func (m *diskShareMeter) mayBeHalf(hits, n int) bool {
 	got := float64(hits) / float64(n)
 	return 4*time.Duration(n)*m.pace < m.looks.Length() && got < min(0.75*m.want, m.want-2*fault.Sigma(m.want, n))
 }
 
-// shareSamples are the fewest operations from which a share is taken.
+// minRateSamples is the fewest operations from which a fraction is computed.
 const shareSamples = 5
 
-// enough is the number of operations of which the fault hits at least one, in 999 of 1000 cases.
+// samplesForOneHit returns the number of operations of which the fault affects at least one in 999 of 1000 cases.
 func (m *diskShareMeter) enough() int {
 	if m.want >= 1 || m.want <= 0 {
 		return shareSamples
@@ -351,13 +352,13 @@ func (m *diskShareMeter) enough() int {
 	return max(shareSamples, int(math.Ceil(math.Log(0.001)/math.Log(1-m.want))))
 }
 
-// found says which share of a probe's operations was not well.
+// summary describes which fraction of a probe's n operations was affected.
 func (m *diskShareMeter) found(share float64, n int, op faultfs.Op) string {
 	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, howMany(n, op), m.what, 100*m.want)
 }
 
-// judge says why hits of n are not the share asked for, "" if they are: within
-// a twentieth of it, or what chance explains.
+// judge returns why hits out of n does not match the requested fraction, or "" if it does. The tolerance is 5 % of that
+// fraction or 3.5 standard errors, whichever is larger.
 func (m *diskShareMeter) judge(hits, n int) string {
 	got := float64(hits) / float64(n)
 	tol := max(0.05*m.want, 3.5*math.Sqrt(m.want*(1-m.want)/float64(n)))
@@ -370,7 +371,7 @@ func (m *diskShareMeter) judge(hits, n int) string {
 	return ""
 }
 
-// Healed waits for so many good operations that the fault would have hit one of them.
+// Healed waits for so many successful operations that the fault would have affected one of them.
 func (m *diskShareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
 		p.setPace(m.pace)
@@ -380,5 +381,5 @@ func (m *diskShareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answe
 
 func (m *diskShareMeter) Close() error { m.probers.close(); return nil }
 
-// Again has operations counted anew.
+// Again discards the measurement windows, so that only later operations count.
 func (m *diskShareMeter) Again() { m.looks = nil }

@@ -11,22 +11,22 @@ import (
 	"brownout/internal/sys/proc"
 )
 
-// A mountMeter is the meter of a fault of a disk, which no longer is that of the
-// node once something else is mounted there.
+// A mountMeter wraps the meter of a disk fault. It detects that something else was mounted over the node's data, which
+// puts the data out of the fault's reach.
 type mountMeter struct {
 	fault.Meter
 	nodes []*cluster.Node
-	was   map[string]mounted // of Undone, by node: what was there when it was called first
+	was   map[string]mounted // by node: the mount that Undone saw first, or first after a remount
 }
 
-// A mounted is what is on top at a node's data, and by which of its own mounts.
+// A mountState is the topmost mount at a node's data directory, and the node's remount count at that time.
 type mounted struct {
 	what string
-	own  int64 // [cluster.Node.Remounts]
+	own  int64 // value of [cluster.Node.Remounts]
 }
 
-// Undone asks the kernel what is mounted where the nodes have their data. It
-// must not ask the file system itself, which may hang.
+// Undone returns a reason if the mount at a node's data directory has changed. It reads the kernel's mount table,
+// because a call into the file system itself may hang.
 func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 	if m.was == nil {
 		m.was = map[string]mounted{}
@@ -41,7 +41,7 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 			continue
 		}
 		what, below := mountedAt("/data", string(b))
-		if below != "" { // since before the fault, perhaps: nothing of ours is there
+		if below != "" { // that mount may predate the fault, which cannot reach it
 			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
 		now := mounted{what, own}
@@ -57,16 +57,15 @@ func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
 	return ""
 }
 
-// Fires tells the meter within, see [fault.Firing].
+// Fires forwards the call to the wrapped meter; see [fault.Firing].
 func (m *mountMeter) Fires() {
 	if m, ok := m.Meter.(fault.Firing); ok {
 		m.Fires()
 	}
 }
 
-// mountedAt says by type and device what is on top at a place, as
-// /proc/PID/mountinfo has it: the last of those that are there; and what is
-// mounted last below it, "" for nothing.
+// mountedAt parses the contents of /proc/PID/mountinfo. top is the type and device of the last mount at place, which
+// hides the earlier ones. below describes the last mount in a subdirectory of place, or is "" if there is none.
 func mountedAt(place, mountinfo string) (top, below string) {
 	top = "no mount"
 	for line := range strings.Lines(mountinfo) {
@@ -86,4 +85,5 @@ func mountedAt(place, mountinfo string) (top, below string) {
 	return top, below
 }
 
+// About returns the wrapped meter.
 func (m *mountMeter) About() fault.Meter { return m.Meter }

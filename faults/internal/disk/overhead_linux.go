@@ -18,7 +18,7 @@ import (
 	"brownout/internal/sys/seccomp"
 )
 
-// Bounds of a look at what a disk that can be hurt costs while it is not.
+// Limits of [DiskCost], which measures the overhead of disk fault injection while no fault is active.
 const (
 	costRounds = 60
 	costWithin = 400 * time.Millisecond

@@ -26,12 +26,12 @@ import (
 	"brownout/internal/run"
 )
 
-// A powerLoss kills a node and takes from its disk what is not durable; torn
-// leaves all of it but the end of each file's last write.
+// A powerLoss kills a node and discards the data on its disk that is not durable. If torn is set, all data survives
+// except the end of each file's last write.
 type powerLoss struct {
 	b    *Bench
 	torn bool
-	own  bool // the file system is the node's own and is shut down
+	own  bool // the node has its own ext4 file system, which is shut down
 }
 
 func newPowerLoss(torn bool) func(*Bench) fault.Provider {
@@ -40,8 +40,8 @@ func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 
 func newShutdown(b *Bench) fault.Provider { return &powerLoss{b: b, own: true} }
 
-// Probe starts the journals of disks that did not begin with one (see [KeepFor]): what is on
-// such a disk by then counts as durable. For the other disks it ends provisioning.
+// Probe starts the journals of disks that did not begin with one (see [KeepFor]); everything on such a disk by then
+// counts as durable. For the other disks it ends provisioning.
 func (f *powerLoss) Probe(ctx context.Context) error {
 	if f.own {
 		return f.probeOwn()
@@ -73,7 +73,7 @@ func (f *powerLoss) probeOwn() error {
 	return nil
 }
 
-// Bound refuses to lose what a kernel's own file system keeps.
+// Bound rejects doses that ask ext4 to lose data that it keeps.
 func (f *powerLoss) Bound(d fault.Dose) error {
 	if f.own && strict(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
@@ -84,7 +84,7 @@ func (f *powerLoss) Bound(d fault.Dose) error {
 	return nil
 }
 
-// strict says whether names are to be lost whose directory was not synced.
+// losesUnsyncedNames reports whether a dose discards file names whose directory was not synced.
 func strict(d fault.Dose) bool { return d.String("names") == "synced" }
 
 // KeepFor returns what slowfs must journal from the nodes' first start on for these faults;
@@ -100,7 +100,7 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 	return k
 }
 
-// Prepare has the disks keep what a dose needs beyond what they do for any.
+// Prepare makes the disks journal file names too, if the dose needs that.
 func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 	if f.own || !strict(d) {
 		return nil
@@ -113,7 +113,7 @@ func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 	return nil
 }
 
-// lose is the power loss of one node's disk.
+// loseData applies the power loss to one node's disk.
 func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
 	var loss faultfs.Loss
 	switch {
@@ -134,12 +134,12 @@ func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (er
 	return err
 }
 
-// midWriteWithin is how long a torn write is waited for: a node that writes at all does so within that.
+// midWriteTimeout is how long holdMidWrite waits for a write to tear. A node that writes at all does so within this
+// time.
 const midWriteWithin = 500 * time.Millisecond
 
-// midWrite brings nodes into the middle of a write: no fsync comes to its end, until
-// each has written something that is not durable. Without it power would mostly fail
-// between two writes, where there is nothing to tear.
+// holdMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable. Otherwise the
+// power would mostly fail between two writes, when there is nothing to tear.
 func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
 	hold, err := f.b.disks.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
@@ -155,7 +155,7 @@ func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injecti
 			if err != nil {
 				return hold, err
 			}
-			// One that cannot be asked has nothing to tear, as the meter will see.
+			// A disk whose statistics cannot be read has nothing to tear, which the meter will report.
 			if st, err := n.DiskStats(ctx); err != nil || st.Unsynced > 0 || !fault.Sleep(ctx, time.Millisecond) {
 				break
 			}
@@ -183,7 +183,7 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	for _, name := range site.Nodes {
 		n, err := f.b.Node(name)
 		if err == nil {
-			err = f.lose(context.WithoutCancel(ctx), n, d) // nothing is half lost
+			err = f.lose(context.WithoutCancel(ctx), n, d) // not cancellable, so the loss is never left half applied
 		}
 		if err == nil {
 			err = process.At(f.b.Bench).Readdress(ctx, name, d)
@@ -198,11 +198,10 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	return process.At(f.b.Bench).ComeBack(ctx, site.Nodes, dead, died, d.Duration("restart")), nil
 }
 
-// A powerMeter is a killMeter that also has canaries on the nodes' disks, written
-// until the power goes: a log of records, each synced, none of which may be missing;
-// and blocks written again and again over synced ones, never synced themselves, of
-// which nothing may be left. With a torn write, the last of the blocks must be there
-// up to where it was cut, and the one before it from there on.
+// A powerMeter is a [process.KillMeter] that also writes canary files on the nodes' disks until the power fails. One is
+// a log of fsynced records, all of which must survive. The other is an fsynced block that is overwritten repeatedly
+// without an fsync, and none of those writes may survive. After a torn write, the block must hold the last version up
+// to the cut, and the previous version after it.
 type powerMeter struct {
 	*process.KillMeter
 	torn     bool
@@ -214,27 +213,28 @@ type powerMeter struct {
 // no directory and only overwrites, which commits no file system journal.
 type canary struct {
 	n          *cluster.Node
-	log, block string // paths; the log is a ring
-	tail       string // path of a third file, for tail: zeros
-	base       []byte // what the block holds durably
+	log, block string // paths of the two files; the log is a ring buffer
+	tail       string // path of a third file, used only with "tail: zeros"
+	base       []byte // the durable contents of the block file
 
 	mu     sync.Mutex
-	synced int64 // records whose fsync has returned
-	begun  int64 // records written, the last perhaps not synced
-	blocks int64 // blocks written, the last perhaps only begun
+	synced int64 // number of records whose fsync has returned
+	begun  int64 // number of records written; the last may not be synced
+	blocks int64 // number of block writes; the last may be incomplete
 	failed error
 
-	resumes atomic.Bool // after a power loss: its own fault still waits for a trigger
+	resumes atomic.Bool // continue after a power loss, because the measured fault still waits for its trigger
 	stop    context.CancelFunc
 	done    chan struct{}
 }
 
 const (
 	canaryRecord = 256
-	canaryRing   = cluster.ProbeFileBytes/canaryRecord - 1 // records; one more shows that the disk is healed
-	canaryBlock  = 32 << 10
-	canaryPace   = 20 * time.Millisecond
-	sector       = 512
+	// records in the ring; one more slot is used to check the disk after the heal
+	canaryRing  = cluster.ProbeFileBytes/canaryRecord - 1
+	canaryBlock = 32 << 10
+	canaryPace  = 20 * time.Millisecond
+	sector      = 512
 )
 
 func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -267,13 +267,14 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 	return &canary{n: n, log: name + "-log", block: name + "-block"}
 }
 
+// record returns the contents of the i-th log record.
 func (w *canary) record(i int64) []byte {
 	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecord)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
-// version is the i-th content of the block: every sector of it says so.
+// blockVersion returns the i-th contents of the block file. Every sector starts with i.
 func (w *canary) version(i int64) []byte {
 	b := make([]byte, canaryBlock)
 	for at := range b {
@@ -304,12 +305,13 @@ func (w *canary) start() error {
 					fault.Sleep(ctx, canaryPace)
 				}
 			}
-			if err == nil && w.n.Remounts() != mount { // the downtime was shorter than the pause
+			if err == nil && w.n.Remounts() != mount { // the whole power loss happened between two writes
 				err = w.write(log, block)
 			}
 			log.Close()
 			block.Close()
-			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount { // the power is gone, or the disk is not well
+			// the canary was stopped, the power has failed, or the disk has an error
+			if err == nil || !w.resumes.Load() || w.n.Remounts() == mount {
 				w.mu.Lock()
 				w.failed = err
 				w.mu.Unlock()
@@ -326,7 +328,7 @@ func (w *canary) start() error {
 	return nil
 }
 
-// open opens both files, and durably writes the start of the log and the block's base.
+// open opens both files, and durably writes start to the log and the base contents to the block file.
 func (w *canary) open(start []byte) (log, block *os.File, err error) {
 	if err := w.writeTail(); err != nil {
 		return nil, nil, err
@@ -340,6 +342,7 @@ func (w *canary) open(start []byte) (log, block *os.File, err error) {
 	return log, block, nil
 }
 
+// write appends one fsynced record to the log, and then overwrites the block file without an fsync.
 func (w *canary) write(log, block *os.File) error {
 	w.mu.Lock()
 	i := w.begun
@@ -355,8 +358,8 @@ func (w *canary) write(log, block *os.File) error {
 	if _, err := block.WriteAt(w.version(k), 0); err != nil {
 		return err
 	}
-	// Only now: an fsync that is on while ext4 is shut down may return well and
-	// have done nothing (seen with Linux 6.18); but no write goes well after that.
+	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
+	// without effect (seen with Linux 6.18), but no write succeeds after the shutdown.
 	w.mu.Lock()
 	w.synced++
 	w.mu.Unlock()
@@ -393,16 +396,17 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 	}
 }
 
-// A remnant is what is left of a canary.
+// A canaryResult describes which of a canary's data survived a power loss.
 type remnant struct {
-	lost   int64 // bytes that were synced
-	kept   int64 // bytes that were not
-	prefix int64 // bytes of the last block that are there
-	cut    int64 // where it should have been cut
-	torn   bool  // it is exactly the last block before, the one before it behind
+	lost   int64 // bytes that were fsynced but are missing
+	kept   int64 // bytes that were not fsynced but survived
+	prefix int64 // bytes of the last block write that survived
+	cut    int64 // offset at which the last block write should have been cut
+	torn   bool  // the block holds exactly the last version up to prefix, and the previous one after it
 	synced int64
 }
 
+// inspect reads the canary's files after a power loss. share is the fraction of a torn write that should survive.
 func (w *canary) look(share float64) (r remnant, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -430,7 +434,7 @@ func (w *canary) look(share float64) (r remnant, err error) {
 		}
 	}
 	r.cut = int64(share*canaryBlock) / sector * sector
-	// The last one may not have got so far as to be written at all.
+	// The last block write may not have reached the disk at all, so also try the one before.
 	for _, k := range []int64{w.blocks, w.blocks - 1} {
 		if k < 1 {
 			break
@@ -476,7 +480,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{"synced_n": n}}, ctx.Err()
 }
 
-// Fires ends the time in which the canaries resume after a power loss.
+// Fires stops the canaries from resuming after a power loss, because the next one is the measured fault.
 func (m *powerMeter) Fires() {
 	for _, w := range m.canaries {
 		w.resumes.Store(false)
@@ -546,7 +550,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	return reading, fault.Answer{Yes: true, Why: why + "; " + dead.Why}, nil
 }
 
-// firstFew lists the first names, and counts the others.
+// firstFew joins the first three names, and adds the number of the remaining ones.
 func firstFew(names []string) string {
 	const few = 3
 	if len(names) <= few {
@@ -555,7 +559,7 @@ func firstFew(names []string) string {
 	return fmt.Sprintf("%s and %d more", strings.Join(names[:few], ", "), len(names)-few)
 }
 
-// lost sums up what the nodes themselves lost, and says which nodes lost nothing.
+// nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
 func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 	for _, w := range m.canaries {
 		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
@@ -579,7 +583,7 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 	return all, spared
 }
 
-// look reads what is left of all canaries and says what should not be so.
+// inspectCanaries stops all canaries and reads their files. It returns the totals, and a message for each problem.
 func (m *powerMeter) look() (fault.Reading, []string, error) {
 	var bad []string
 	var all remnant
@@ -612,7 +616,8 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		case m.torn && r.prefix != r.cut:
 			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
 				r.cut))
-		case !m.torn && r.kept > 0 && !w.n.OwnDisk(): // a kernel writes back when it likes, slowfs does not
+		case !m.torn && r.kept > 0 && !w.n.OwnDisk():
+			// the kernel may write unsynced data back at any time, but slowfs does not
 			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.kept))
 		}
 	}
@@ -627,8 +632,8 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 	return fault.Reading{Values: values}, bad, nil
 }
 
-// Healed: the nodes serve again, what they had synced is still there, and their
-// disks take and keep writes.
+// Healed checks that the nodes are ready, that no fsynced canary data was lost, and that the disks accept synced
+// writes.
 func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	if m.StaysDown {
 		return m.StillDown()
@@ -674,10 +679,10 @@ func (m *powerMeter) Close() error {
 		case <-w.done:
 			if !w.n.OwnDisk() {
 				for _, name := range []string{w.log, w.block, w.tail} {
-					_ = os.Remove(name) // the node's data goes with the run
+					_ = os.Remove(name) // a leftover file is removed with the node's data after the run
 				}
 			}
-		case <-time.After(closeWithin): // in an operation that hangs
+		case <-time.After(closeWithin): // the canary is blocked in an operation
 		}
 	}
 	return m.KillMeter.Close()

@@ -24,27 +24,27 @@ import (
 // A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
 	node   string
-	path   string // of the probe's file; never looked at by the node
-	dir    string // of its own, or ""; see apart
+	path   string // path of the probe's file, which the node never uses
+	dir    string // the prober's own directory, or ""; see moveToOwnDir
 	op     faultfs.Op
-	bare   bool   // nothing else is done between the operations
-	direct bool   // past the kernel's cache; then size is whole pages
-	size   int    // bytes of each
-	train  int    // operations one right after the other
-	block  []byte // what is written
+	bare   bool   // skip the preparatory I/O before each operation
+	direct bool   // use O_DIRECT; size must then be a multiple of the page size
+	size   int    // bytes of each operation
+	train  int    // number of back-to-back operations in one probe
+	block  []byte // the data to write
 
-	// judge, if there is one, is told how each operation ended and what was
-	// read, and says what to note of it; an error then ends nothing.
+	// judge, if not nil, receives the data read and the error of each operation, and returns the note to store with it.
+	// An error then does not stop the prober.
 	judge func(data []byte, err error) (note any)
 
-	// count, if there is one, is asked at the begin and the end of a train; the
-	// difference is noted.
+	// readCounter, if not nil, is called at the start and the end of a burst. The difference is stored as the burst's
+	// note.
 	count func() float64
 
-	begin  func()       // told before each operation, if there is one
-	mounts func() int64 // [cluster.Node.Remounts], if it probes the node's disk
-	mount  int64        // its value when the file was opened
-	remote *remote      // who does the work, if that is another process
+	begin  func()       // called before each operation, if not nil
+	mounts func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
+	mount  int64        // value of remounts when the file was opened
+	remote *remote      // the helper process that runs the probe; nil if this process does
 
 	cancel context.CancelFunc
 	done   chan struct{}
@@ -52,20 +52,19 @@ type diskProber struct {
 	mu     sync.Mutex
 	pace   time.Duration
 	seen   []diskProbe
-	counts []groupCount // of a helper that works in turns
-	began  time.Time    // of the operation that is on; zero if none is
+	counts []groupCount // the cgroup's I/O counters, as reported by a helper that probes a throttle
+	began  time.Time    // start of the operation in progress; zero if there is none
 	err    error
 }
 
-// A diskProbe is one operation, or a train of them from the end of the first to
-// that of the last.
+// A diskProbe is the timing of one operation, or of a burst from the end of its first operation to the end of its last.
 type diskProbe struct {
 	from, to time.Time
 	note     any
 }
 
-// newDiskProber probes the node's disk. Where the target's calls are trapped, a
-// helper does, whose calls are trapped as well.
+// newDiskProber returns a prober for the node's disk. If seccomp intercepts the target's system calls, the probe runs
+// in a helper process under the same filter.
 func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 	p := newProberAt(n, n.Data(), op)
 	p.mounts = n.Remounts
@@ -75,7 +74,7 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 	return p
 }
 
-// newProberAt probes another directory than the node's disk.
+// newProberAt returns a prober whose file is in dir.
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
 	return &diskProber{node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, train: 1, pace: diskFast}
@@ -108,7 +107,7 @@ func (p *diskProber) start() {
 			p.mount = settled(ctx, p.mounts)
 			err := p.run(ctx)
 			if err != nil && ctx.Err() == nil && p.remounted() {
-				// Its open file went with a power loss, whatever is left of it has to.
+				// A power loss has invalidated the open file, so remove its remains and start again.
 				settled(ctx, p.mounts)
 				p.remove()
 				continue
@@ -123,10 +122,10 @@ func (p *diskProber) start() {
 	}()
 }
 
-// remounted reports whether the probe's file went with a power loss.
+// remounted reports whether a power loss has remounted the disk since the probe's file was opened.
 func (p *diskProber) remounted() bool { return p.mounts != nil && p.mounts() != p.mount }
 
-// renamed is added to the name of a probe's file, and taken away again.
+// renamedSuffix is alternately added to and removed from the name of a probe's file.
 const renamed = "-renamed"
 
 func (p *diskProber) remove() {
@@ -137,7 +136,8 @@ func (p *diskProber) remove() {
 	}
 }
 
-// settled waits until the disk is not being mounted again, and says which mount it is.
+// waitForRemount waits until no remount is in progress, and returns the remount count. The count is odd during a
+// remount.
 func settled(ctx context.Context, mounts func() int64) (mount int64) {
 	if mounts == nil {
 		return 0
@@ -147,11 +147,11 @@ func settled(ctx context.Context, mounts func() int64) (mount int64) {
 	return mount
 }
 
-// closeWithin bounds the wait for an operation that is on.
+// closeTimeout bounds the wait for an operation in progress.
 const closeWithin = 2 * time.Second
 
-// close ends the prober. One that waits in an operation removes its file and
-// ends when that is over, at the latest with the node's file system.
+// close stops the prober. A prober that is blocked in an operation removes its file and exits once the operation
+// returns, at the latest when the node's file system is unmounted.
 func (p *diskProber) close() {
 	if p.cancel == nil {
 		return
@@ -166,11 +166,11 @@ func (p *diskProber) close() {
 	}
 }
 
-// create opens the probe's file. After a power loss, a fault that fails opens may be active already: then each attempt
-// is a probe.
+// create opens the probe's file. After a power loss, a fault that fails opens may already be active. Each attempt then
+// counts as a probe.
 func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 	if p.dir != "" {
-		_ = os.Mkdir(p.dir, 0o700) // else the open fails
+		_ = os.Mkdir(p.dir, 0o700) // if this fails, the open reports the error
 	}
 	open := func() error {
 		fd, err = unix.Open(p.path, unix.O_RDWR|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600)
@@ -183,6 +183,7 @@ func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 	return fd, err
 }
 
+// run creates the probe's file and repeats the operation until ctx ends or an error occurs.
 func (p *diskProber) run(ctx context.Context) error {
 	fd, err := p.create(ctx)
 	if err != nil {
@@ -216,7 +217,7 @@ func (p *diskProber) run(ctx context.Context) error {
 			op = func() error { _, err := unix.Pread(fd, got, 0); return err }
 			break
 		}
-		// What the kernel has in its cache it does not ask the file system for.
+		// Evict the file before each read, because a cached read never reaches the file system.
 		cold, warm, err := chilled(fd, p.size)
 		if err != nil {
 			return err
@@ -259,7 +260,7 @@ func (p *diskProber) run(ctx context.Context) error {
 			}
 			return err
 		}
-	default: // fsync, and of all classes the one that matters most
+	default: // a metadata operation, or else fsync, which also stands in for "all" as the most important class
 		op = p.metaOp(fd)
 		if op == nil {
 			before = write
@@ -268,7 +269,7 @@ func (p *diskProber) run(ctx context.Context) error {
 	}
 	if p.bare {
 		before = none
-		if p.op == faultfs.Fsync { // a device below fails only if there is something to write
+		if p.op == faultfs.Fsync { // a block device fails an fsync only if there is data to write
 			before = func() error { _ = write(); return nil }
 		}
 	}
@@ -299,11 +300,11 @@ func (p *diskProber) metaOp(fd int) func() error {
 	}[p.op]
 }
 
-// chilled returns a function that drops a file of some bytes from the kernel's
-// cache, and one that ends it. Advice alone is not always taken: of a hundred
-// reads one found the file still there, and on a busy host thousands in a row.
+// newCacheEvictor returns evict, which drops the first size bytes of a file from the page cache, and release, which
+// frees its resources. evict retries until mincore confirms the eviction, because the kernel does not always follow
+// fadvise: one read in a hundred found the file still cached, and on a busy host thousands in a row did.
 func chilled(fd, size int) (cold func() error, end func(), err error) {
-	seen, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED) // and never read: it tells what is cached
+	seen, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED) // the mapping is never read; mincore needs it
 	if err != nil {
 		return nil, nil, fmt.Errorf("map the probe's file: %w", err)
 	}
@@ -314,7 +315,7 @@ func chilled(fd, size int) (cold func() error, end func(), err error) {
 			if err := unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED); err != nil {
 				return err
 			}
-			// mincore(2): the lowest bit of each page's byte.
+			// mincore(2) sets the lowest bit of a page's byte if the page is cached.
 			_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&seen[0])), uintptr(size), uintptr(unsafe.Pointer(&resident[0])))
 			if errno != 0 {
 				return fmt.Errorf("mincore: %w", errno)
@@ -328,8 +329,8 @@ func chilled(fd, size int) (cold func() error, end func(), err error) {
 	return cold, func() { _ = unix.Munmap(seen) }, nil
 }
 
-// reopen fills the file, so that no later write needs a new place, and opens it
-// past the kernel's cache, with memory that a device can be given.
+// reopenDirect fills the file, so that no later write has to allocate blocks, and reopens it with O_DIRECT. It also
+// moves p.block to aligned memory, as O_DIRECT requires.
 func (p *diskProber) reopen(fd int) (int, error) {
 	defer unix.Close(fd)
 	_, err := unix.Pwrite(fd, p.block, 0)
@@ -341,7 +342,7 @@ func (p *diskProber) reopen(fd int) (int, error) {
 		return -1, err
 	}
 	copy(aligned, p.block)
-	p.block = aligned // for as long as the process
+	p.block = aligned // the mapping lasts until the process exits
 	again, err := unix.Open(p.path, unix.O_RDWR|unix.O_DIRECT|unix.O_CLOEXEC, 0)
 	if err != nil {
 		return -1, fmt.Errorf("open probe on %s's disk with O_DIRECT: %w", p.node, err)
@@ -349,10 +350,10 @@ func (p *diskProber) reopen(fd int) (int, error) {
 	return again, nil
 }
 
-// grow appends.
+// appendOp is the probe operation that appends to the file.
 const grow faultfs.Op = "append"
 
-// once does an operation, or a train of them, and keeps it.
+// probeOnce runs one operation, or one burst, and records the result.
 func (p *diskProber) once(op func() error, got []byte) (err error) {
 	if p.begin != nil {
 		p.begin()
@@ -398,7 +399,7 @@ func (p *diskProber) once(op func() error, got []byte) (err error) {
 	return err
 }
 
-// calm makes it probe less often.
+// slowDown makes the prober run at slowProbeInterval.
 func (p *diskProber) calm() { p.setPace(diskPace) }
 
 func (p *diskProber) setPace(d time.Duration) {
@@ -407,8 +408,8 @@ func (p *diskProber) setPace(d time.Duration) {
 	p.pace = d
 }
 
-// look returns how long the operations took that began and ended within w, and
-// for how long one is on.
+// latencies returns the durations of the operations that began and ended within w, and how long the current operation
+// has been running.
 func (p *diskProber) look(w fault.Spans) (took []time.Duration, on time.Duration, err error) {
 	seen, on, err := p.probes(w)
 	for _, x := range seen {
@@ -417,6 +418,7 @@ func (p *diskProber) look(w fault.Spans) (took []time.Duration, on time.Duration
 	return took, on, err
 }
 
+// probes is like latencies, but returns the full records of the operations.
 func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, on time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -434,8 +436,8 @@ func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, on time.Duration, 
 	return seen, on, p.err
 }
 
-// rest is the time between two operations. Who wants them sooner does not wait for
-// what was left of a long one.
+// waitInterval waits between two operations. It reads the interval again while it waits, so that a change to a shorter
+// one takes effect soon.
 func (p *diskProber) rest(ctx context.Context) {
 	for begun := time.Now(); ; {
 		p.mu.Lock()
@@ -450,8 +452,8 @@ func (p *diskProber) rest(ctx context.Context) {
 // diskProbers are the probers of one meter.
 type diskProbers []*diskProber
 
-// baseline starts them and returns what they saw, when each saw enough
-// operations end, or at least one when that takes too long.
+// baseline starts the probers and returns the time span of their baseline. It waits until each has completed
+// minBaselineOps operations. If that takes too long, one operation is enough.
 func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	var w fault.Spans
 	from := time.Now()
@@ -463,7 +465,7 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 		least = 1
 	}
 	enough := func() bool { return ps.completed(from, least) }
-	// A host's disk may stall for longer than the usual look: then look on.
+	// The host's disk may stall for longer than the usual baseline, so keep waiting.
 	for fault.Observe(ctx, diskBase, enough) && time.Since(from) < diskBaseMost && !enough() {
 	}
 	w.Add(from, time.Now())
@@ -480,7 +482,7 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	return w, ctx.Err()
 }
 
-// completed reports whether each prober that works has completed n operations since a time.
+// completed reports whether each prober that has not failed has completed n operations since the given time.
 func (ps diskProbers) completed(since time.Time, n int) bool {
 	for _, p := range ps {
 		if took, _, err := p.look(fault.Spans{{From: since, To: time.Now()}}); err == nil && len(took) < n {

@@ -14,7 +14,7 @@ func TestAProbeOfOpensCountsItsOwnFailedOpens(t *testing.T) {
 	p.judge = func(_ []byte, err error) any {
 		if err != nil {
 			if failed++; failed == 3 {
-				_ = os.Mkdir(dir, 0o700) // else the test times out
+				_ = os.Mkdir(dir, 0o700) // if this fails, the test times out
 			}
 		}
 		return err

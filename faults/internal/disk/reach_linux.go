@@ -13,13 +13,15 @@ import (
 	"brownout/internal/plan"
 )
 
-// Reach finds the data that a fault misses. A probe's file proves only that the fault acts on the node's disk.
+// Reach finds data files that a disk fault cannot affect because they are outside the node's disk. A probe's file
+// proves only that the fault acts on that disk.
 type Reach struct{ Bench *fault.Bench }
 
 // WatchReach is called once a fault is injected. After the heal, missed lists the files that it could not reach.
 func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) {
 	nodes, err := r.Bench.Nodes(site.Nodes)
-	if err != nil || !f.ActsOnFiles() || f.Params.String("file") != "" { // the meter verifies files that are named
+	// if the fault names files, the meter verifies them
+	if err != nil || !f.ActsOnFiles() || f.Params.String("file") != "" {
 		return func() string { return "" }
 	}
 	kind, _ := plan.KindNamed(f.Kind)
@@ -41,8 +43,8 @@ func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) 
 	}
 }
 
-// dataAmong returns the files that may hold a store's data, of those that a node has at the start and the end of a
-// fault. crashed says whether the fault restarted the node.
+// likelyDataFiles returns the files that may hold a store's data, among those that a node has at the start and the end
+// of a fault. crashed is true if the fault restarted the node.
 func dataAmong(before, after []cluster.OutsideFile, crashed bool, began time.Time) (paths []string) {
 	survived := map[string]bool{}
 	if crashed {
@@ -68,7 +70,7 @@ type fileRole int
 
 const (
 	holdsNoData     fileRole = iota
-	holdsDataIfRead          // after a crash
+	holdsDataIfRead          // counts as data only if the node reads it after a crash
 	holdsData
 )
 
@@ -81,9 +83,10 @@ var (
 	isRuntimeFile = lazyMatch(`(?i)[./](pid|lock|lck|pyc|tmp)$|/hsperfdata_[^/]*/\d+$|/perf-\d+\.map$|/pg_stat_tmp/`)
 	isVolatile    = lazyMatch(`^/(run|var/run|var/cache|dev/shm|notes)/`)
 	isLogName     = lazyMatch(`(?i)[./_-](log|out|err|stdout|stderr)([._-][^/]*)?$|/logs?/`)
-	isGlogName    = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`) // after a host's and a user's name
-	isDataName    = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
-	hasTimeOfDay  = lazyMatch(`\d\d:\d\d:\d\d`)
+	// glog puts a host name and a user name before this suffix
+	isGlogName   = lazyMatch(`\.log\.(INFO|WARNING|ERROR|FATAL)\.[^/]*$`)
+	isDataName   = lazyMatch(`(?i)(^|[^a-z])(wal|journal|commit|redo|aof|txn|data)(log)?([^a-z]|$)`)
+	hasTimeOfDay = lazyMatch(`\d\d:\d\d:\d\d`)
 )
 
 func roleOf(f cluster.OutsideFile) fileRole {

@@ -11,7 +11,7 @@ func TestDataOutsideTheDisk(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
 		path, head   string
-		unread, read bool // whether it is data, by what the restarted node did
+		unread, read bool // whether the file counts as data if the restarted node did not, or did, read it
 	}{
 		{"/tmp/appendonly.aof", "*2", true, true},
 		{"/tmp/keys/k1", "v", true, true},

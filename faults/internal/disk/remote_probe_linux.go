@@ -18,15 +18,15 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A fileEvent is what a helper writes down of its operations: when one began,
-// or how it ended; or what its cgroup has had of the device. Times are CLOCK_MONOTONIC's.
+// A fileEvent is one record in the log of a probe helper: the start of an operation, its result, or the cgroup's I/O
+// counter for the device. At is in nanoseconds of CLOCK_MONOTONIC.
 type fileEvent struct{ What, At, Value int64 }
 
-// What a fileEvent is, and its value.
+// Values of fileEvent.What, followed by the encoded size of an event.
 const (
 	fileBegan   = iota
-	fileEnded   // errno
-	fileCounted // operations or bytes
+	fileEnded   // Value is the errno, or 0
+	fileCounted // Value is a count of operations or bytes
 
 	fileEventBytes = 24
 )
@@ -51,7 +51,7 @@ func FileProbeMain(args []string) int {
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	if *told { // its parent puts it into a cgroup first
+	if *told { // wait until the parent has moved this process into a cgroup
 		if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 			return 1
 		}
@@ -62,8 +62,8 @@ func FileProbeMain(args []string) int {
 		return 1
 	}
 	tell := func(e fileEvent) {
-		b, _ := binary.Append(nil, binary.NativeEndian, e) // of fixed size
-		_, _ = log.Write(b)                                // what is missing is missed by the meter
+		b, _ := binary.Append(nil, binary.NativeEndian, e) // cannot fail for a value of fixed size
+		_, _ = log.Write(b)                                // on failure, the meter just lacks this event
 	}
 	if *busy > 0 {
 		return workInTurns(faultfs.Op(*op), *file, account{*counts, *dev, faultfs.Op(*op), *bytes, *asked}, *size, *busy, *rest, tell)
@@ -82,15 +82,15 @@ func FileProbeMain(args []string) int {
 	return 0
 }
 
-// A remote runs a disk probe in a helper process: in the node's sandbox, under the target's seccomp filter, or in the
-// node's cgroup.
+// A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
+// or in the node's cgroup.
 type remote struct {
 	n      *cluster.Node
 	name   string
 	pid    int
-	read   int64        // bytes of what it wrote down
-	inside *fault.Bench // of one in the cgroup, which works in turns past the cache
-	counts account      // then
+	read   int64        // bytes of the helper's log that have been read
+	inside *fault.Bench // set only for a helper in the node's cgroup, which does direct I/O in busy phases
+	counts account      // the I/O counter that such a helper reports
 	busy   time.Duration
 	helper *tenant.Tenant
 }
@@ -123,11 +123,11 @@ func (r *remote) start(p *diskProber) (err error) {
 	return err
 }
 
-// follow takes in what the helper wrote down since.
+// readEvents adds the helper's new log events to the prober.
 func (r *remote) follow(p *diskProber) error {
 	f, err := os.Open(r.log())
 	if errors.Is(err, os.ErrNotExist) {
-		return nil // it has not begun
+		return nil // the helper has not started yet
 	}
 	if err != nil {
 		return err
@@ -157,7 +157,7 @@ func (r *remote) follow(p *diskProber) error {
 				continue
 			}
 			x := diskProbe{from: p.began, to: at}
-			if x.from.IsZero() { // one of several at a time
+			if x.from.IsZero() { // concurrent operations have no start event
 				x.from = at
 			}
 			p.began = time.Time{}
@@ -187,7 +187,7 @@ func (r *remote) end() {
 	default:
 		ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
 		defer cancel()
-		_ = r.n.KillBeside(ctx, r.pid) // it may be gone; it ends with its box in any case
+		_ = r.n.KillBeside(ctx, r.pid) // the helper may have exited; in any case it dies with the sandbox
 	}
 	files, _ := filepath.Glob(filepath.Join(r.n.Data(), r.name) + "*")
 	for _, name := range append(files, r.log()) {

@@ -40,7 +40,7 @@ type volumeMeter struct {
 	part faultfs.Parts
 }
 
-// volumeLook is how long one measurement lasts.
+// volumeMeasureLength is how long one measurement lasts.
 const volumeLook = 600 * time.Millisecond
 
 func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {

@@ -12,17 +12,18 @@ import (
 	"brownout/internal/run"
 )
 
-// probeFills is the most free space that the appends of a probe use up at once. More is left to the store.
+// maxProbeFillBytes is the most free space that a probe uses up by appending. With more free space, a spaceMeter
+// verifies the fault and leaves the space to the store.
 const probeFills = 32 << 10
 
 // A spaceMeter verifies a nearly full disk by the free space that statfs reports, as a store's disk alarm reads it.
 type spaceMeter struct {
 	nodes []*cluster.Node
-	free  int64 // requested, in bytes
-	base  int64 // the least at baseline
+	free  int64 // requested free space in bytes
+	base  int64 // the lowest free space of any node at baseline
 }
 
-// available returns the least and the most free space of the nodes.
+// freeSpaceRange returns the lowest and the highest free space of the nodes, in bytes.
 func (m *spaceMeter) available() (least, most int64, err error) {
 	least = math.MaxInt64
 	for _, n := range m.nodes {

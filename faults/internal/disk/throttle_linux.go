@@ -16,9 +16,8 @@ import (
 	"brownout/internal/sys/dm"
 )
 
-// A throttleFault caps what a node's processes ask of the block device below
-// their data. It is never chosen by itself: nodes have such devices only where a
-// scenario names the provider.
+// A throttleFault limits the I/O of a node's cgroup on the block device below its data. It is never selected
+// automatically, because nodes have such devices only if a scenario names the provider.
 type throttleFault struct {
 	b              *Bench
 	kind, provider string
@@ -55,7 +54,7 @@ func (f *throttleFault) Probe(context.Context) error {
 	return tenant.WithProbeGroup(f.b.Bench, h, tryThrottle)
 }
 
-// tryThrottle limits a group on a device that nobody else uses.
+// tryThrottle checks that a cgroup can be throttled, on a temporary loop device.
 func tryThrottle(g *cgroup.Group) (err error) {
 	file, err := os.CreateTemp("", "bo-throttle-")
 	if err != nil {
@@ -81,8 +80,8 @@ func (f *throttleFault) Inject(ctx context.Context, site fault.Site, d fault.Dos
 	return f.b.throttles.Inject(ctx, site.Nodes, d, f.limitOf)
 }
 
-// limitOf is what a dose asks for. A device has a limit for each direction, and
-// knows nothing of other operations.
+// limitOf returns the I/O limit that a dose requests. A device has one limit for reads and one for writes, and none for
+// other operations.
 func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	op, bytes, ops := diskOp(d), int64(d.Float("limit_bytes_per_s")), int64(d.Float("limit"))
 	if err := fault.Cannot(f.kind, f.provider, d); err != nil {
@@ -103,7 +102,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 	return l, nil
 }
 
-// setThrottle makes the lowest of the limits that are asked for the node's own.
+// setThrottle applies the lowest of the requested limits to a node's cgroup.
 func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, asked []cgroup.IOLimit) error {
 	dev, err := DeviceOf(n)
 	if err != nil {
@@ -133,8 +132,7 @@ func DeviceOf(n *cluster.Node) (uint64, error) {
 	return st.Dev, nil
 }
 
-// ownDisks reports whether the nodes have block devices of their own, where
-// only the device can be limited.
+// haveOwnDisks reports whether the nodes have their own block devices, in which case only the device can be limited.
 func (b *Bench) ownDisks(site fault.Site) bool {
 	nodes, err := b.Nodes(site.Nodes)
 	return err == nil && len(nodes) > 0 && nodes[0].OwnDisk()

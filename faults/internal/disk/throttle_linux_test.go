@@ -10,9 +10,8 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// TestWhatWaitsIsNotHad: an account that counts what is asked for has a node's
-// megabyte that still waits; what was served is known from the probe's own place in
-// the queue.
+// A counter of submitted I/O includes a megabyte of the node's that is still queued. The completed amount follows from
+// the probe's own place in the queue instead.
 func TestWhatWaitsIsNotHad(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "account")
 	if err := os.WriteFile(file, []byte("7:0 Write 2000000\n"), 0o600); err != nil {
@@ -28,7 +27,7 @@ func TestWhatWaitsIsNotHad(t *testing.T) {
 	}
 }
 
-// TestRestsAreNoPartOfARate: less than what is allowed may be asked for in them.
+// The rate leaves out the probe's rests, in which the cgroup may request less than the limit.
 func TestRestsAreNoPartOfARate(t *testing.T) {
 	begin := time.Now()
 	at := func(ms int, n int64) groupCount {

@@ -13,32 +13,32 @@ import (
 	"brownout/internal/faultfs"
 )
 
-// A throttleMeter has a process in the node's cgroup read or write the node's
-// device past the cache, as fast as it can, for a third of the time. Its rate is
-// taken from the begin of one lump to that of a later one: the kernel hands out
-// what is allowed in lumps of up to a tenth of a second.
+// A throttleMeter verifies a cgroup I/O limit. A process in the node's cgroup does direct I/O on the node's device as
+// fast as it can, in busy phases that take a third of the time. The kernel releases throttled I/O in batches of up to
+// 100 ms, so the rate is measured from the start of one batch to the start of a later one.
 //
-// A node that takes much of it leaves less to the probe. Then the
-// kernel's account of the cgroup, from lump to lump, tells whether they had as much
-// as allowed together.
+// A node that uses much of the limit leaves less for the probe. The cgroup's I/O counters, read from batch to batch,
+// then show whether both together reached the limit.
 type throttleMeter struct {
 	diskLimit
 	busy        time.Duration
-	size        float64                // of one operation, in unit
-	confinement membership.Confinement // of Undone
+	size        float64                // size of one operation: its bytes, or 1 if unit is "ops"
+	confinement membership.Confinement // used by Undone to detect changes to the cgroup
 }
 
-// The probe's turns, and what counts as a wait of the kernel's.
+// Tolerance and timing of the throttle probe, which alternates between busy phases and rests.
 const (
 	throttleTolerance = 0.08
 	throttleBusy      = time.Second
-	throttleRest      = 2                     // times as long as it is busy
-	throttleTurn      = 5                     // operations at the limit that a turn has time for, at least
-	throttleDepth     = 4                     // operations at a time: the next one must be there when it is allowed
-	throttleWait      = 10 * time.Millisecond // and more is between two lumps
-	throttlePage      = 4096                  // bytes of an operation, at least
-	throttleShare     = 0.002                 // of what is allowed in a second: what is left over of a lump is small
-	throttleLast      = 3                     // operations of a turn, at least
+	throttleRest      = 2 // a rest is this many times as long as a busy phase
+	throttleTurn      = 5 // a busy phase lasts for at least this many operations at the limit
+	// concurrent operations, so that one is queued whenever the kernel allows the next
+	throttleDepth = 4
+	throttleWait  = 10 * time.Millisecond // a longer gap between two completions starts a new batch
+	throttlePage  = 4096                  // minimum size of an operation in bytes
+	// size of an operation as a fraction of the limit per second; small, so that little of a batch goes unused
+	throttleShare = 0.002
+	throttleLast  = 3 // fewest operations of a busy phase that yield a rate
 )
 
 func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fault.Meter, error) {
@@ -96,11 +96,11 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
 }
 
-// rates are operations per second, one for each of the probe's turns.
+// rates returns the operations per second in each of the probe's busy phases.
 func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 	for len(seen) > 0 {
 		n := 1
-		var lumps []int // where they begin
+		var lumps []int // index of the first operation of each batch
 		for ; n < len(seen); n++ {
 			gap := seen[n].to.Sub(seen[n-1].to)
 			if gap > throttleRest*m.busy/2 {
@@ -113,7 +113,7 @@ func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 		turn := seen[:n]
 		seen = seen[n:]
 		first, last := 0, n-1
-		if len(lumps) > 2 { // else they flow
+		if len(lumps) > 2 { // otherwise the I/O flows evenly, and the whole phase counts
 			first, last = lumps[0], lumps[len(lumps)-1]
 		}
 		if length := turn[last].to.Sub(turn[first].to); last-first >= throttleLast-1 && length > 0 {
@@ -145,8 +145,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			continue
 		}
 		slices.Sort(rs)
-		// The lower of two medians: when a limit changes, the kernel grants at once what was
-		// left of the old one while the probe rested.
+		// Use the lower median: when a limit changes, the kernel at once grants the budget that was left of the old
+		// limit while the probe rested.
 		got := m.size * rs[(len(rs)-1)/2]
 		all := m.counted(p)
 		shown := got
@@ -156,7 +156,8 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.print(got),
 				m.print(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
-		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()): // each may be counted in the next lump
+		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()):
+			// each concurrent operation may be counted in the next batch
 			shown = all
 			words = append(words, fmt.Sprintf("%s including the node's I/O", m.print(all)))
 		default:
@@ -176,7 +177,7 @@ func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readin
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	got := 0.0
-	for time.Since(from) < (throttleRest+1)*m.busy { // until its next turn has begun
+	for time.Since(from) < (throttleRest+1)*m.busy { // long enough for the probe's next busy phase to begin
 		if !fault.Sleep(ctx, diskBase) {
 			break
 		}
@@ -199,8 +200,8 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 	return m.judgeHealed(got)
 }
 
-// counted is the rate of the whole cgroup during the probe's turns, by the
-// kernel's account, in unit; NaN if there were no lumps.
+// cgroupRate returns the I/O rate of the whole cgroup during the probe's busy phases, in m.unit per second, from the
+// kernel's counters. It returns NaN if there were no batches.
 func (m *throttleMeter) counted(p *diskProber) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -215,7 +216,7 @@ func (m *throttleMeter) counted(p *diskProber) float64 {
 	return sum / length
 }
 
-// Undone looks whether the kernel still has the limits of the nodes' devices.
+// Undone returns a reason if the cgroups' I/O limits have changed, or if a process has left its node's cgroup.
 func (m *throttleMeter) Undone(context.Context, fault.Dose) string {
 	return m.confinement.Lost(m.nodes, "io")
 }

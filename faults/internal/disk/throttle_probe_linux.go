@@ -16,22 +16,23 @@ import (
 	"brownout/internal/sys/cgroup"
 )
 
-// A groupCount is what a cgroup has had of a device, by the kernel's account.
+// An ioSample is a cgroup's cumulative I/O on a device at one time, from the kernel's counters.
 type groupCount struct {
 	at time.Time
-	n  int64 // operations, or bytes; or [rested]
+	n  int64 // operations or bytes, or [restMarker]
 }
 
-// rested says that a turn begins: before it, less than what is allowed may have been asked for.
+// restMarker replaces the count at the start of a busy phase. During the rest before it, the cgroup may have requested
+// less than the limit.
 const rested = -1
 
-// An account is where that is to be read.
+// An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
 type account struct {
 	file  string
 	dev   uint64
 	op    faultfs.Op
 	bytes bool
-	asked bool // it counts what is asked for, not what is had
+	asked bool // the counter counts submitted I/O, not completed I/O
 }
 
 func (a account) read() (int64, error) {
@@ -54,8 +55,8 @@ func (a account) read() (int64, error) {
 	return cgroup.Account(string(b), a.dev, word, key)
 }
 
-// had is what the group has had by now, when an operation of own size was served
-// before which so much had been asked for.
+// completed returns the cgroup's completed I/O just after a probe operation of size own has finished. before is the
+// value of the counter when that operation was submitted.
 func (a account) had(before, own int64) (int64, error) {
 	if a.asked {
 		return before + own, nil
@@ -63,16 +64,15 @@ func (a account) had(before, own int64) (int64, error) {
 	return a.read()
 }
 
-// workInTurns reads or writes some files at once, past the cache, and tells how
-// each operation ended, and what the cgroup has had at the begin of each lump.
+// runThrottleProbe reads or writes several files concurrently with direct I/O, in busy phases. It reports the result of
+// each operation, and the cgroup's completed I/O at the start of each batch.
 //
-// Where the account counts what is asked for, that is what it was when the probe's
-// operation was asked for, and this one: the kernel serves them in their order
-// (blk-throttle, a queue for each group and direction), so that all before it have
-// had their turn, and none after it. A node's megabyte that waits is not yet had.
+// If the counter counts submitted I/O, the completed I/O is the counter's value when the probe's operation was
+// submitted, plus that operation. blk-throttle has one FIFO queue for each cgroup and direction, so all earlier
+// operations have completed and no later one has. I/O of the node that is still queued is therefore not counted.
 func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest time.Duration, tell func(fileEvent)) int {
 	start := time.Now()
-	var last atomic.Int64 // when an operation ended
+	var last atomic.Int64 // when the latest operation ended
 	own := int64(1)
 	if all.bytes {
 		own = int64(size)
@@ -81,7 +81,7 @@ func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest t
 		if now-last.Swap(now) < int64(throttleWait) {
 			return
 		}
-		if n, err := all.had(before, own); err == nil { // else the meter does without
+		if n, err := all.had(before, own); err == nil { // on failure, the meter does without this sample
 			tell(fileEvent{fileCounted, now, n})
 		}
 	}
@@ -99,7 +99,7 @@ func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest t
 				tell(fileEvent{fileCounted, fault.Monotonic(), rested})
 			}
 			if all.asked {
-				before, _ = all.read() // it could be read when the helper began
+				before, _ = all.read() // the counter was readable when the helper started
 			}
 		}
 		p.judge = func(_ []byte, err error) any {
@@ -112,6 +112,6 @@ func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest t
 		wg.Go(func() { errs[i] = p.run(context.Background()) })
 	}
 	wg.Wait()
-	fmt.Fprintln(os.Stderr, "_fileprobe:", errors.Join(errs...)) // they end for nothing else
+	fmt.Fprintln(os.Stderr, "_fileprobe:", errors.Join(errs...)) // the probers return only on an error
 	return 1
 }

@@ -9,20 +9,21 @@ import (
 	"brownout/faults/internal/fault"
 )
 
-// zeros reports whether files keep their size when they lose their end.
+// zeroesTail reports whether a dose has "tail: zeros": files keep their size, and their lost end reads as zeros.
 func zeros(d fault.Dose) bool { return d.String("tail") == "zeros" }
 
 // tailStart is a multiple of the page size, because FUSE splits a write that begins inside a page.
 const tailStart = 64 << 10
 
-// tailContent is what a canary's third file holds: an fsynced start, and a block that is appended without an fsync.
+// tailContent returns the contents of a canary's third file: an fsynced start, and a block that is appended without an
+// fsync.
 func tailContent() []byte { return bytes.Repeat([]byte{0xa5}, tailStart+canaryBlock) }
 
 func (w *canary) writeTail() error {
 	if w.tail == "" {
 		return nil
 	}
-	_ = os.Remove(w.tail) // an earlier power loss has made its size durable
+	_ = os.Remove(w.tail) // start afresh: an earlier power loss may have made the file's size durable
 	f, err := overwrite(w.tail, tailContent()[:tailStart], 0)
 	if err != nil {
 		return err
@@ -31,7 +32,7 @@ func (w *canary) writeTail() error {
 	return errors.Join(err, f.Close())
 }
 
-// checkTail returns what is wrong with the third file, of whose append kept bytes should have survived.
+// checkTail returns an error unless the third file holds the first kept bytes of its append, followed by zeros.
 func (w *canary) checkTail(kept int64) error {
 	if w.tail == "" {
 		return nil
