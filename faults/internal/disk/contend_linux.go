@@ -73,7 +73,7 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 		if err != nil {
 			tenant.EndAll(started)
 			if c.tenants == nil {
-				err = errors.Join(err, c.drop(ctx))
+				err = errors.Join(err, c.deleteGroup(ctx))
 			}
 		}
 	}()
@@ -94,25 +94,25 @@ func (c *contendInjection) Set(ctx context.Context, d fault.Dose) (err error) {
 			return err
 		}
 		started = append(started, t)
-		c.b.hammers.add(n.Name(), t.Pid())
+		c.b.writers.add(n.Name(), t.Pid())
 		if err := t.Begin(); err != nil {
 			return err
 		}
 	}
-	c.end()
+	c.stopLoad()
 	c.tenants = started
 	return nil
 }
 
-func (c *contendInjection) end() {
+func (c *contendInjection) stopLoad() {
 	for i, t := range c.tenants {
-		c.b.hammers.remove(c.nodes[i], t.Pid())
+		c.b.writers.remove(c.nodes[i], t.Pid())
 	}
 	tenant.EndAll(c.tenants)
 	c.tenants = nil
 }
 
-func (c *contendInjection) drop(ctx context.Context) error {
+func (c *contendInjection) deleteGroup(ctx context.Context) error {
 	if c.group == nil {
 		return nil
 	}
@@ -126,18 +126,18 @@ func (c *contendInjection) drop(ctx context.Context) error {
 func (c *contendInjection) Heal(ctx context.Context) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.end()
-	return c.drop(ctx)
+	c.stopLoad()
+	return c.deleteGroup(ctx)
 }
 
 // writerRegistry records the load processes of disk.contend by the node whose disk they load, so that the meter can
 // read their I/O counters from the kernel.
-type hammers struct {
+type writerRegistry struct {
 	mu   sync.Mutex
 	pids map[string][]int
 }
 
-func (h *hammers) add(node string, pid int) {
+func (h *writerRegistry) add(node string, pid int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	if h.pids == nil {
@@ -146,13 +146,13 @@ func (h *hammers) add(node string, pid int) {
 	h.pids[node] = append(h.pids[node], pid)
 }
 
-func (h *hammers) remove(node string, pid int) {
+func (h *writerRegistry) remove(node string, pid int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.pids[node] = slices.DeleteFunc(h.pids[node], func(p int) bool { return p == pid })
 }
 
-func (h *hammers) of(node string) []int {
+func (h *writerRegistry) pidsOf(node string) []int {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return append([]int(nil), h.pids[node]...)
@@ -160,15 +160,15 @@ func (h *hammers) of(node string) []int {
 
 // A diskContendMeter reads how much the load processes wrote, and measures fsync latency on the same device.
 type diskContendMeter struct {
-	b       *Bench
-	nodes   []*cluster.Node
-	rate    float64
-	block   float64
-	probers diskProbers
-	base    []time.Duration
-	looks   fault.Spans
-	wrote   float64 // bytes that the load processes wrote during the measurement windows
-	looked  time.Duration
+	b           *Bench
+	nodes       []*cluster.Node
+	rate        float64
+	blockBytes  float64
+	probers     diskProbers
+	baselineP50 []time.Duration
+	windows     fault.Spans
+	written     float64 // bytes that the load processes wrote during the measurement windows
+	measured    time.Duration
 }
 
 func meterDiskContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -176,9 +176,9 @@ func meterDiskContend(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, err
 	if err != nil {
 		return nil, err
 	}
-	m := &diskContendMeter{b: b, nodes: nodes, rate: d.Float("rate"), block: d.Float("size_bytes")}
-	if m.block == 0 {
-		m.block = 64 << 10
+	m := &diskContendMeter{b: b, nodes: nodes, rate: d.Float("rate"), blockBytes: d.Float("size_bytes")}
+	if m.blockBytes == 0 {
+		m.blockBytes = 64 << 10
 	}
 	for _, n := range nodes {
 		m.probers = append(m.probers, newProberAt(n, n.Dir(), faultfs.Fsync))
@@ -193,8 +193,8 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 	}
 	var all []time.Duration
 	for _, p := range m.probers {
-		took, _, _ := p.look(w)
-		m.base = append(m.base, stats.Quantile(took, 0.5))
+		took, _, _ := p.latencies(w)
+		m.baselineP50 = append(m.baselineP50, stats.Quantile(took, 0.5))
 		all = append(all, took...)
 	}
 	return fault.Reading{Values: map[string]any{"fsync_p50_ns": int64(stats.Quantile(all,
@@ -205,9 +205,9 @@ func (m *diskContendMeter) Baseline(ctx context.Context) (fault.Reading, error) 
 const contendTolerance = 0.1
 
 // bytesWritten returns the total bytes that the load processes have written, and the number of those processes.
-func (m *diskContendMeter) account() (sum float64, pids int, err error) {
+func (m *diskContendMeter) bytesWritten() (sum float64, pids int, err error) {
 	for _, n := range m.nodes {
-		for _, pid := range m.b.hammers.of(n.Name()) {
+		for _, pid := range m.b.writers.pidsOf(n.Name()) {
 			io, err := proc.ReadIO(pid)
 			if err != nil {
 				return 0, 0, err
@@ -220,58 +220,58 @@ func (m *diskContendMeter) account() (sum float64, pids int, err error) {
 }
 
 func (m *diskContendMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	before, pids, err := m.account()
+	before, pids, err := m.bytesWritten()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	from := time.Now()
 	<-ctx.Done()
 	now := time.Now()
-	after, _, err := m.account()
+	after, _, err := m.bytesWritten()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	m.looks.Add(from, now)
-	m.wrote = m.wrote + after - before
-	m.looked += now.Sub(from)
-	rate := m.wrote / m.block / m.looked.Seconds() / float64(len(m.nodes))
+	m.windows.Add(from, now)
+	m.written = m.written + after - before
+	m.measured += now.Sub(from)
+	rate := m.written / m.blockBytes / m.measured.Seconds() / float64(len(m.nodes))
 	var all []time.Duration
 	for _, p := range m.probers {
-		took, _, err := p.look(m.looks)
+		took, _, err := p.latencies(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		all = append(all, took...)
 	}
-	base := stats.Quantile(m.base, 1)
+	base := stats.Quantile(m.baselineP50, 1)
 	values := fault.Reading{Values: map[string]any{
-		"per_s": rate, "bytes_per_s": rate * m.block, "fsync_p50_ns": int64(stats.Quantile(all,
+		"per_s": rate, "bytes_per_s": rate * m.blockBytes, "fsync_p50_ns": int64(stats.Quantile(all,
 			0.5)), "fsync_p99_ns": int64(stats.Quantile(all, 0.99)),
 		"before_fsync_p50_ns": int64(base), "n": len(all),
 	}}
 	why := fmt.Sprintf("%.4g writes/s (requested %.4g) of %.0f KiB; fsync p50 %s (baseline %s), p99 %s, n=%d", rate,
-		m.rate, m.block/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
+		m.rate, m.blockBytes/1024, fault.Short(stats.Quantile(all, 0.5)), fault.Short(base),
 		fault.Short(stats.Quantile(all, 0.99)), len(all))
 	switch {
 	case pids == 0:
 		return values, fault.Answer{Why: why + ": the load process is not running"}, nil
-	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.looked.Seconds():
+	case math.Abs(rate-m.rate) > contendTolerance*m.rate+2/m.measured.Seconds():
 		// the second term allows for a write cut off at each end of the window
 		return values, fault.Answer{Why: why + fmt.Sprintf(": tolerance %.0f%%", 100*contendTolerance)}, nil
-	case len(all) < diskSamples:
+	case len(all) < minDelaySamples:
 		var found fault.Findings
-		found.TooFew(fault.LongEnough(m.looked, float64(len(all)), diskSamples), "too few fsyncs")
+		found.TooFew(fault.LongEnough(m.measured, float64(len(all)), minDelaySamples), "too few fsyncs")
 		return found.Answer(values.Values, why)
 	}
 	return values, fault.Answer{Yes: true, Why: why}, nil
 }
 
 func (m *diskContendMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	if _, pids, err := m.account(); err != nil || pids > 0 {
+	if _, pids, err := m.bytesWritten(); err != nil || pids > 0 {
 		return fault.No(nil, "%d load processes are still writing (%v)", pids, err)
 	}
-	r, answer, err := m.probers.healthy(ctx, 1)
-	base := stats.Quantile(m.base, 1)
+	r, answer, err := m.probers.checkHealthy(ctx, 1)
+	base := stats.Quantile(m.baselineP50, 1)
 	if p50 := time.Duration(process.AsInt(r.Values["p50_ns"])); err == nil && answer.Yes && p50 > max(3*base, base+2*time.Millisecond) {
 		answer = fault.Answer{Why: fmt.Sprintf("fsync latency is still %s (baseline %s)", fault.Short(p50),
 			fault.Short(base))}

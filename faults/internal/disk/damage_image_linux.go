@@ -17,16 +17,16 @@ import (
 )
 
 const (
-	damageBlock = 4096
-	mostImage   = 512 << 20 // limit on the size of an image, not counting blocks of zeros
+	damageBlockBytes = 4096
+	maxImageBytes    = 512 << 20 // limit on the size of an image, not counting blocks of zeros
 )
 
 // An image is an in-memory copy of some files, keyed by path.
-type image map[string]*content
+type image map[string]*fileContent
 
 // A fileContent is a file without its blocks of zeros. Stores preallocate such blocks, and damage there would be
 // harmless.
-type content struct {
+type fileContent struct {
 	size   int64
 	blocks map[int64][]byte // keyed by file offset
 }
@@ -49,21 +49,21 @@ func readImage(data fs.FS, glob string) (image, error) {
 			return ignoreMissing(err)
 		}
 		defer f.Close()
-		c := &content{blocks: map[int64][]byte{}}
+		c := &fileContent{blocks: map[int64][]byte{}}
 		buf := make([]byte, 1<<20)
-		zeros := make([]byte, damageBlock)
+		zeros := make([]byte, damageBlockBytes)
 		for im[name] = c; err == nil; {
 			var n int
 			n, err = io.ReadFull(f, buf)
-			for block := range slices.Chunk(buf[:n], damageBlock) {
+			for block := range slices.Chunk(buf[:n], damageBlockBytes) {
 				if !bytes.Equal(block, zeros[:len(block)]) {
 					c.blocks[c.size] = bytes.Clone(block)
 					total += len(block)
 				}
 				c.size += int64(len(block))
 			}
-			if total > mostImage {
-				return fmt.Errorf("the files that match %s hold more than %d MiB; select fewer", glob, mostImage>>20)
+			if total > maxImageBytes {
+				return fmt.Errorf("the files that match %s hold more than %d MiB; select fewer", glob, maxImageBytes>>20)
 			}
 		}
 		if err == io.EOF || err == io.ErrUnexpectedEOF {
@@ -83,7 +83,7 @@ func ignoreMissing(err error) error {
 }
 
 // block returns n bytes from the start of a block, with zeros where the file has none.
-func (c *content) block(at int64, n int) []byte {
+func (c *fileContent) block(at int64, n int) []byte {
 	b := make([]byte, n)
 	copy(b, c.blocks[at])
 	return b
@@ -98,7 +98,7 @@ type edit struct {
 
 // chooseEdits randomly chooses the damage that a dose requests. older holds the files at an earlier time, for "how:
 // stale".
-func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
+func chooseEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, err error) {
 	// Uint64 is the only method of rand.Rand whose values are guaranteed to stay the same
 	draw := func(n int) int { return int(rng.Uint64() % uint64(n)) }
 	candidates := map[string][]int64{}
@@ -137,11 +137,11 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 				e.size = at + int64(draw(used(at)))
 			}
 		default:
-			room := 0
+			flippableBits := 0
 			for _, at := range offsets {
-				room += 8 * used(at)
+				flippableBits += 8 * used(at)
 			}
-			for left := min(flips(d), room); left > 0; at = offsets[draw(len(offsets))] {
+			for left := min(bitsToFlip(d), flippableBits); left > 0; at = offsets[draw(len(offsets))] {
 				if e.blocks[at] == nil {
 					e.blocks[at] = bytes.Clone(c.blocks[at])
 				}
@@ -156,14 +156,14 @@ func drawEdits(now, older image, d fault.Dose, rng *rand.Rand) (edits []edit, er
 	return edits, nil
 }
 
-func flips(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
+func bitsToFlip(d fault.Dose) int { return max(int(d.Float("bits")), 1) }
 
 // A damageRecord holds a node's files before and after the damage, and at an earlier time for "how: stale".
-type damage struct{ older, before, after image }
+type damageRecord struct{ older, before, after image }
 
 // verify describes each file that changed and counts the bits that differ. It returns an error unless the change is
 // what a dose requests.
-func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
+func (g damageRecord) verify(d fault.Dose) (changes []string, allFlipped int, err error) {
 	for _, name := range slices.Sorted(maps.Keys(g.before)) {
 		was := g.before[name]
 		is := g.after[name]
@@ -172,8 +172,8 @@ func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err erro
 		}
 		var changed []int64
 		flipped := 0
-		for at := int64(0); at < min(was.size, is.size); at += damageBlock {
-			n := int(min(damageBlock, is.size-at))
+		for at := int64(0); at < min(was.size, is.size); at += damageBlockBytes {
+			n := int(min(damageBlockBytes, is.size-at))
 			if was.blocks[at] == nil && is.blocks[at] == nil || bytes.Equal(was.block(at, n), is.block(at, n)) {
 				continue
 			}
@@ -187,11 +187,11 @@ func (g damage) verify(d fault.Dose) (changes []string, allFlipped int, err erro
 		case changed == nil && is.size == was.size:
 		case how == "truncate" && changed == nil && is.size < was.size:
 			changes = append(changes, fmt.Sprintf("%s cut from %d to %d bytes", name, was.size, is.size))
-		case how == "flip" && is.size == was.size && flipped == flips(d):
+		case how == "flip" && is.size == was.size && flipped == bitsToFlip(d):
 			changes = append(changes, fmt.Sprintf("%s of %s flipped, from the block at %d on",
 				fault.Plural(flipped, "bit"), name, changed[0]))
 		case how == "stale" && is.size == was.size && len(changed) == 1 && old != nil &&
-			bytes.Equal(old.block(changed[0], damageBlock), is.block(changed[0], damageBlock)):
+			bytes.Equal(old.block(changed[0], damageBlockBytes), is.block(changed[0], damageBlockBytes)):
 			changes = append(changes, fmt.Sprintf("the block at %d of %s has its older content", changed[0], name))
 		default:
 			return nil, 0, fmt.Errorf("%s: %d bytes (before: %d), %d bits differ", name, is.size, was.size, flipped)

@@ -12,7 +12,7 @@ import (
 )
 
 func TestDamageIsSeededAndVerified(t *testing.T) {
-	const used = 2*damageBlock + 100
+	const used = 2*damageBlockBytes + 100
 	read := func(log []byte) image {
 		im, err := readImage(fstest.MapFS{"a/0.wal": {Data: log}, "db": {Data: log}, "empty.wal": {}}, "*.wal")
 		if err != nil {
@@ -21,14 +21,14 @@ func TestDamageIsSeededAndVerified(t *testing.T) {
 		return im
 	}
 	preallocated := func(n int) []byte { return append(bytes.Repeat([]byte{7}, n), make([]byte, 64<<10-n)...) }
-	older, before := read(preallocated(damageBlock+5)), read(preallocated(used))
+	older, before := read(preallocated(damageBlockBytes+5)), read(preallocated(used))
 	doses := []fault.Dose{
 		{"how": "flip", "bits": 40}, {"how": "truncate"}, {"how": "truncate", "size_bytes": 1}, {"how": "stale"},
 	}
 	for i := range uint64(200) {
 		d := doses[i%4]
-		edits, err := drawEdits(before, older, d, seed.Stream(i, ""))
-		again, _ := drawEdits(before, older, d, seed.Stream(i, ""))
+		edits, err := chooseEdits(before, older, d, seed.Stream(i, ""))
+		again, _ := chooseEdits(before, older, d, seed.Stream(i, ""))
 		if err != nil || len(edits) != 1 || !reflect.DeepEqual(edits, again) {
 			t.Fatalf("%v: %v, %v; with the same seed: %v", d, edits, err, again)
 		}
@@ -40,15 +40,15 @@ func TestDamageIsSeededAndVerified(t *testing.T) {
 			t.Errorf("%v: the data are intact, or %d bytes are left", d, len(log))
 		}
 		for _, as := range doses {
-			if _, _, err := (damage{older, before, read(log)}).verify(as); (err == nil) != (as["how"] == d["how"]) {
+			if _, _, err := (damageRecord{older, before, read(log)}).verify(as); (err == nil) != (as["how"] == d["how"]) {
 				t.Errorf("%v verified as %v: %v", d, as, err)
 			}
 		}
-		if _, _, err := (damage{older, before, before}).verify(d); err == nil {
+		if _, _, err := (damageRecord{older, before, before}).verify(d); err == nil {
 			t.Errorf("%v: intact files are verified", d)
 		}
 	}
-	_, err := drawEdits(before, before, doses[3], seed.Stream(0, ""))
+	_, err := chooseEdits(before, before, doses[3], seed.Stream(0, ""))
 	if err == nil || !strings.Contains(err.Error(), "raise age") {
 		t.Errorf("a stale block of files that did not change: %v", err)
 	}

@@ -40,14 +40,14 @@ func (b *Bench) injectDamage(ctx context.Context, site fault.Site, d fault.Dose)
 		return nil, err
 	}
 	for i, n := range nodes {
-		if err := b.damage(ctx, n, older[i], d); err != nil {
+		if err := b.applyDamage(ctx, n, older[i], d); err != nil {
 			return nil, fault.Abort(ctx, fmt.Errorf("damage the data of %s: %w", n.Name(), err), dead)
 		}
 	}
-	inj := &damaged{process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b, nodes}
+	inj := &damageInjection{process.At(b.Bench).ComeBack(ctx, site.Nodes, dead, time.Now(), d.Duration("restart")), b, nodes}
 	if finite, ok := inj.Injection.(fault.Finite); ok {
 		return struct {
-			*damaged
+			*damageInjection
 			fault.Finite
 		}{inj, finite}, nil
 	}
@@ -65,12 +65,12 @@ func imageOf(n *cluster.Node, d fault.Dose) (image, error) {
 }
 
 // applyDamage changes the files of a node that is down, and stores their contents before and after for the meter.
-func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d fault.Dose) error {
+func (b *Bench) applyDamage(ctx context.Context, n *cluster.Node, older image, d fault.Dose) error {
 	before, err := imageOf(n, d)
 	if err != nil {
 		return err
 	}
-	edits, err := drawEdits(before, older, d, seed.Stream(b.Seed, fmt.Sprint("damage/", n.Name(), "/", n.Lives())))
+	edits, err := chooseEdits(before, older, d, seed.Stream(b.Seed, fmt.Sprint("damage/", n.Name(), "/", n.Lives())))
 	if err != nil {
 		return err
 	}
@@ -95,19 +95,19 @@ func (b *Bench) damage(ctx context.Context, n *cluster.Node, older image, d faul
 		}
 	}
 	after, err := imageOf(n, d)
-	b.damages.Store(n.Name(), damage{older, before, after})
+	b.damages.Store(n.Name(), damageRecord{older, before, after})
 	return errors.Join(err, ctx.Err())
 }
 
 // A damageInjection keeps nodes with damaged files down until they are restarted.
-type damaged struct {
+type damageInjection struct {
 	fault.Injection
 	b     *Bench
 	nodes []*cluster.Node
 }
 
 // Heal starts the nodes. The run continues without those that refuse their data, as long as a majority is left.
-func (d *damaged) Heal(ctx context.Context) error {
+func (d *damageInjection) Heal(ctx context.Context) error {
 	err := d.Injection.Heal(ctx)
 	if !cluster.OnlyNotReady(err) {
 		return err
@@ -116,33 +116,33 @@ func (d *damaged) Heal(ctx context.Context) error {
 		if !n.Running() && n.IsMember() && len(n.Peers())-1 > len(n.Replicas())/2 {
 			n.SetMembership(cluster.Removed)
 			if d.b.Played {
-				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refused(n)})
+				d.b.Emit(run.Event{Type: run.Note, Kind: run.WarningNote, Text: refusalMessage(n)})
 			}
 		}
 	}
 	return d.Injection.Heal(ctx)
 }
 
-func refused(n *cluster.Node) string {
+func refusalMessage(n *cluster.Node) string {
 	return n.Name() + " refused to start on its damaged data, and the run continues without it"
 }
 
 // A damageMeter compares the nodes' files as they read before and after the damage.
 type damageMeter struct {
 	*process.KillMeter
-	b     *Bench
-	found map[string]damage
+	b       *Bench
+	records map[string]damageRecord
 }
 
 // calibrationFile is the file that calibration damages instead of the node's own data.
-const trialFile = "bo-calibrate.data"
+const calibrationFile = "bo-calibrate.data"
 
 func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	for _, n := range nodes {
-		if !b.Played && d.String("file") == trialFile {
-			data := tenant.RandomBytes(damageBlock)
-			err = errors.Join(err, os.WriteFile(filepath.Join(n.Data(), trialFile), data, 0o600))
+		if !b.Played && d.String("file") == calibrationFile {
+			data := tenant.RandomBytes(damageBlockBytes)
+			err = errors.Join(err, os.WriteFile(filepath.Join(n.Data(), calibrationFile), data, 0o600))
 		}
 	}
 	if err != nil {
@@ -153,7 +153,7 @@ func meterDamage(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &damageMeter{kill.(*process.KillMeter), b, map[string]damage{}}, nil
+	return &damageMeter{kill.(*process.KillMeter), b, map[string]damageRecord{}}, nil
 }
 
 func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
@@ -165,9 +165,9 @@ func (m *damageMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	bits := 0
 	for _, n := range m.Nodes {
 		if g, ok := m.b.damages.LoadAndDelete(n.Name()); ok {
-			m.found[n.Name()] = g.(damage)
+			m.records[n.Name()] = g.(damageRecord)
 		}
-		changes, flipped, err := m.found[n.Name()].verify(d)
+		changes, flipped, err := m.records[n.Name()].verify(d)
 		if err != nil {
 			return fault.No(r.Values, "%s: %v", n.Name(), err)
 		}
@@ -188,7 +188,7 @@ func (m *damageMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, 
 	for _, n := range m.Nodes {
 		switch {
 		case n.Membership() == cluster.Removed:
-			states = append(states, refused(n))
+			states = append(states, refusalMessage(n))
 		case n.Status(ctx).Ready || !n.Serves() && n.Running():
 			states = append(states, n.Name()+" is ready")
 		default:

@@ -15,35 +15,35 @@ import (
 
 // Tolerances and timing of the disk probes; see [diskMeter.tolerance].
 const (
-	diskShare     = 0.05
-	diskLeast     = 500 * time.Microsecond
-	diskBase      = 350 * time.Millisecond
-	diskBaseMost  = 4 * time.Second // longest wait for each prober to complete minBaselineOps operations
-	diskBaseLeast = 10
-	diskFast      = 10 * time.Millisecond // time between two probes during the baseline
-	diskPace      = 50 * time.Millisecond // time between two probes after the baseline
-	maxDisk       = 1 << 17               // most results that a prober keeps
-	diskFloor     = 0.1                   // the latency quantile that is compared with the requested delay
+	delayToleranceFraction = 0.05
+	minDelayTolerance      = 500 * time.Microsecond
+	baselineLength         = 350 * time.Millisecond
+	maxBaselineLength      = 4 * time.Second // longest wait for each prober to complete minBaselineOps operations
+	minBaselineOps         = 10
+	fastProbeInterval      = 10 * time.Millisecond // time between two probes during the baseline
+	slowProbeInterval      = 50 * time.Millisecond // time between two probes after the baseline
+	maxKeptProbes          = 1 << 17               // most results that a prober keeps
+	judgedQuantile         = 0.1                   // the latency quantile that is compared with the requested delay
 
-	diskSamples = 3 // fewest samples that can verify a delay
+	minDelaySamples = 3 // fewest samples that can verify a delay
 	// from this delay on, one sample is enough: noise is unlikely to match it within 5 %
-	diskLong    = 250 * time.Millisecond
-	diskLookGap = 100 * time.Millisecond // two calls of Measure that are at most this far apart count as one window
+	longDelay    = 250 * time.Millisecond
+	maxWindowGap = 100 * time.Millisecond // two calls of Measure that are at most this far apart count as one window
 )
 
 // A diskMeter times file operations on the node's own file system. It judges by p10: a delay shifts all latencies,
 // while host noise only raises some. It adds up to 20 small writes and fsyncs per second, and five times as many during
 // its baseline of a third of a second.
 type diskMeter struct {
-	op      faultfs.Op
-	delay   faultfs.Delay
-	add     time.Duration // the requested delay at p10
-	probers diskProbers
-	base    []time.Duration // for each prober: its median latency at baseline
-	floor   []time.Duration // for each prober: its p10 latency at baseline
-	scatter []time.Duration // for each prober: its median minus its p10 at baseline
-	looks   fault.Spans
-	late    []time.Duration // the host's wake-up latencies during the measurement
+	op              faultfs.Op
+	delay           faultfs.Delay
+	delayP10        time.Duration // the requested delay at p10
+	probers         diskProbers
+	baselineP50     []time.Duration // for each prober: its median latency at baseline
+	baselineP10     []time.Duration // for each prober: its p10 latency at baseline
+	baselineSpread  []time.Duration // for each prober: its median minus its p10 at baseline
+	windows         fault.Spans
+	wakeupLatencies []time.Duration // the host's wake-up latencies during the measurement
 }
 
 func meterDisk(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -59,10 +59,10 @@ func newDiskMeter(b *Bench, site fault.Site, op faultfs.Op, delay faultfs.Delay)
 	if err != nil {
 		return nil, err
 	}
-	m := &diskMeter{op: op, delay: delay, add: delay.Quantile(diskFloor)}
+	m := &diskMeter{op: op, delay: delay, delayP10: delay.Quantile(judgedQuantile)}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
-		p.bare = op == faultfs.All && m.long() // the write before each fsync would halve the samples
+		p.skipSetup = op == faultfs.All && m.isLongDelay() // the write before each fsync would halve the samples
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
@@ -75,13 +75,13 @@ func (m *diskMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	var all []time.Duration
 	for _, p := range m.probers {
-		took, _, _ := p.look(w)
+		took, _, _ := p.latencies(w)
 		if !m.varies() { // a varying delay needs many samples, so its probers stay fast
-			p.calm()
+			p.slowDown()
 		}
-		m.base = append(m.base, stats.Quantile(took, 0.5))
-		m.floor = append(m.floor, stats.Quantile(took, diskFloor))
-		m.scatter = append(m.scatter, stats.Quantile(took, 0.5)-stats.Quantile(took, diskFloor))
+		m.baselineP50 = append(m.baselineP50, stats.Quantile(took, 0.5))
+		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, judgedQuantile))
+		m.baselineSpread = append(m.baselineSpread, stats.Quantile(took, 0.5)-stats.Quantile(took, judgedQuantile))
 		all = append(all, took...)
 	}
 	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, ctx.Err()
@@ -91,35 +91,35 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	from := time.Now()
 	s := fault.StartWakeupProbe(false)
 	<-ctx.Done()
-	m.late = append(m.late, s.Stop()...)
-	m.looks.Extend(from, time.Now(), min(diskLookGap, m.delay.Quantile(0.5)/4))
+	m.wakeupLatencies = append(m.wakeupLatencies, s.Stop()...)
+	m.windows.Extend(from, time.Now(), min(maxWindowGap, m.delay.Quantile(0.5)/4))
 	var all, floors []time.Duration
 	var found fault.Findings
 	for i, p := range m.probers {
-		seen, on, err := p.probes(fault.Spans{{To: time.Now()}})
+		seen, inFlight, err := p.probes(fault.Spans{{To: time.Now()}})
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		took := m.samples(i, seen)
 		for _, t := range took {
-			all = append(all, t-m.base[i])
+			all = append(all, t-m.baselineP50[i])
 		}
 		if len(took) > 0 {
-			floors = append(floors, stats.Quantile(took, diskFloor)-m.floor[i])
+			floors = append(floors, stats.Quantile(took, judgedQuantile)-m.baselineP10[i])
 		}
-		m.replayed(i, took).judge(&found, i, took, on)
+		m.forReplayedPrefix(i, took).judge(&found, i, took, inFlight)
 	}
 	if len(all) == 0 {
 		return found.Answer(map[string]any{"n": 0},
-			fmt.Sprintf("%s latency not measured (requested %s)", named(m.op), m.asked()))
+			fmt.Sprintf("%s latency not measured (requested %s)", opName(m.op), m.describeRequest()))
 	}
 	p50 := stats.Quantile(all, 0.5)
 	p99 := stats.Quantile(all, 0.99)
 	p10 := slices.Min(floors)
 	values := map[string]any{"p50_ns": int64(p50), "p99_ns": int64(p99), "p10_ns": int64(p10), "n": len(all)}
 	return found.Answer(values, fmt.Sprintf("%s %s (requested %s); p10 %s, p99 %s, n=%d, baseline %s",
-		named(m.op), fault.Signed(p50), m.asked(), fault.Signed(p10), fault.Signed(p99), len(all),
-		fault.Short(slices.Max(m.base))))
+		opName(m.op), fault.Signed(p50), m.describeRequest(), fault.Signed(p10), fault.Signed(p99), len(all),
+		fault.Short(slices.Max(m.baselineP50))))
 }
 
 // samples returns the latencies of prober i's operations during the fault. With a long delay, an operation may start
@@ -128,7 +128,7 @@ func (m *diskMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 	for _, x := range seen {
 		t := x.to.Sub(x.from)
-		if m.looks.Hold(x.from, x.to) || m.looks.Hold(x.to, x.to) && m.showsAlone(i, t) {
+		if m.windows.Hold(x.from, x.to) || m.windows.Hold(x.to, x.to) && m.isConclusiveAlone(i, t) {
 			took = append(took, t)
 		}
 	}
@@ -138,11 +138,11 @@ func (m *diskMeter) samples(i int, seen []diskProbe) (took []time.Duration) {
 // forReplayedPrefix returns the meter to judge prober i by. A fault may end before its trace does, and the start of a
 // trace may differ from the whole. If the latencies match a prefix of the trace that is at least as long as they are,
 // the returned meter expects only that prefix. Otherwise it is m.
-func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
-	for n := len(m.delay.Trace); n >= max(len(took), diskSamples); n = n * 4 / 5 {
+func (m *diskMeter) forReplayedPrefix(i int, took []time.Duration) *diskMeter {
+	for n := len(m.delay.Trace); n >= max(len(took), minDelaySamples); n = n * 4 / 5 {
 		part := *m
 		part.delay.Trace = slices.Sorted(slices.Values(m.delay.Trace[:n]))
-		part.add = part.delay.Quantile(diskFloor)
+		part.delayP10 = part.delay.Quantile(judgedQuantile)
 		var found fault.Findings
 		part.judge(&found, i, took, 0)
 		if found.None() {
@@ -153,40 +153,40 @@ func (m *diskMeter) replayed(i int, took []time.Duration) *diskMeter {
 }
 
 // isLongDelay reports whether even the shortest requested delay is at least longDelay.
-func (m *diskMeter) long() bool { return m.delay.Quantile(0) >= diskLong }
+func (m *diskMeter) isLongDelay() bool { return m.delay.Quantile(0) >= longDelay }
 
 // isConclusiveAlone reports whether a single operation with this latency verifies a long delay.
-func (m *diskMeter) showsAlone(i int, took time.Duration) bool {
-	least := m.delay.Quantile(0)
-	most := m.delay.Quantile(1)
-	added := float64(took - m.base[i])
-	return least >= diskLong && added >= (1-diskShare)*float64(least) && added <= (1+diskShare)*float64(most)
+func (m *diskMeter) isConclusiveAlone(i int, took time.Duration) bool {
+	minDelay := m.delay.Quantile(0)
+	maxDelay := m.delay.Quantile(1)
+	added := float64(took - m.baselineP50[i])
+	return minDelay >= longDelay && added >= (1-delayToleranceFraction)*float64(minDelay) && added <= (1+delayToleranceFraction)*float64(maxDelay)
 }
 
 // judge compares the latencies of prober i with the requested delay. inFlight is how long its current operation has
 // been running.
-func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on time.Duration) {
+func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, inFlight time.Duration) {
 	p := m.probers[i]
 	n := len(took)
-	got, tol := stats.Quantile(took, diskFloor)-m.floor[i], m.tolerance(i)+m.spread(diskFloor, n)
+	got, tol := stats.Quantile(took, judgedQuantile)-m.baselineP10[i], m.tolerance(i)+m.samplingError(judgedQuantile, n)
 	switch {
-	case n == 0 && on > 2*m.delay.Quantile(1)+time.Second:
-		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, named(p.op),
-			fault.Short(on))
-	case n > 0 && n < diskSamples && m.showsAlone(i, slices.Min(took)):
+	case n == 0 && inFlight > 2*m.delay.Quantile(1)+time.Second:
+		found.Wrong("%s: the probe's %s has been blocked for %s, and none completed", p.node, opName(p.op),
+			fault.Short(inFlight))
+	case n > 0 && n < minDelaySamples && m.isConclusiveAlone(i, slices.Min(took)):
 		// the fastest sample decides, since a busy host only adds latency
-	case n < diskSamples:
-		each := max(m.delay.Quantile(0.9), stats.Quantile(took, 1), on) + diskPace
-		if m.op == faultfs.All && !p.bare {
+	case n < minDelaySamples:
+		each := max(m.delay.Quantile(0.9), stats.Quantile(took, 1), inFlight) + slowProbeInterval
+		if m.op == faultfs.All && !p.skipSetup {
 			each *= 2
 		}
-		found.TooFew(max((diskSamples+1)*each, 2*m.looks.Length()),
-			"%s: only %d probes in %s", p.node, n, fault.Short(m.looks.Length()))
-	case (got - m.add).Abs() > tol:
+		found.TooFew(max((minDelaySamples+1)*each, 2*m.windows.Length()),
+			"%s: only %d probes in %s", p.node, n, fault.Short(m.windows.Length()))
+	case (got - m.delayP10).Abs() > tol:
 		found.Wrong("%s: added latency is %s at p10 (tolerance %s, n=%d)",
 			p.node, fault.Short(got), fault.Short(tol), n)
 	case m.varies():
-		for _, why := range m.judgeSpread(i, took) {
+		for _, why := range m.judgeDistribution(i, took) {
 			found.Wrong("%s", why)
 		}
 	}
@@ -199,23 +199,23 @@ func (m *diskMeter) judge(found *fault.Findings, i int, took []time.Duration, on
 //   - the host's lateness for two sleeps in a row, the file system's and the probe's, but at most a third of the delay,
 //     so that half of a delay never passes for the whole.
 func (m *diskMeter) tolerance(i int) time.Duration {
-	own := max(diskLeast, m.floor[i]/2, m.scatter[i])
-	most := m.delay.Quantile(0.9)
-	late := 2 * fault.WakeupJitter(m.late)(0.5)
-	return max(fault.Tolerance(m.add, diskShare, 0), min(own, most/2), min(late, most/3))
+	diskNoise := max(minDelayTolerance, m.baselineP10[i]/2, m.baselineSpread[i])
+	delayP90 := m.delay.Quantile(0.9)
+	late := 2 * fault.WakeupJitter(m.wakeupLatencies)(0.5)
+	return max(fault.Tolerance(m.delayP10, delayToleranceFraction, 0), min(diskNoise, delayP90/2), min(late, delayP90/3))
 }
 
 // varies reports whether not all delays are the same.
 func (m *diskMeter) varies() bool { return m.delay.Jitter > 0 || m.delay.Trace != nil }
 
 // judgeDistribution compares the median, the p90 and the mean of the added latency with those of a varying delay.
-func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
-	own := max(diskLeast, m.base[i]/2, m.scatter[i])
+func (m *diskMeter) judgeDistribution(i int, took []time.Duration) (bad []string) {
+	diskNoise := max(minDelayTolerance, m.baselineP50[i]/2, m.baselineSpread[i])
 	for _, q := range []float64{0.5, 0.9} {
-		got, want := stats.Quantile(took, q)-m.base[i], m.delay.Quantile(q)
-		tol := max(fault.Tolerance(want, diskShare, 0), own) + m.spread(q, len(took))
+		got, want := stats.Quantile(took, q)-m.baselineP50[i], m.delay.Quantile(q)
+		tol := max(fault.Tolerance(want, delayToleranceFraction, 0), diskNoise) + m.samplingError(q, len(took))
 		if got > want { // a busy host wakes the file system and the probe late, and never early
-			tol += 2 * fault.DoubleWakeupJitter(m.late)(q)
+			tol += 2 * fault.DoubleWakeupJitter(m.wakeupLatencies)(q)
 		}
 		if (got - want).Abs() > tol {
 			bad = append(bad, fmt.Sprintf("%s: added latency at p%.0f is %s (requested %s, tolerance %s, n=%d)",
@@ -224,7 +224,7 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 	}
 	var sum, want time.Duration
 	for _, t := range took {
-		sum += t - m.base[i]
+		sum += t - m.baselineP50[i]
 	}
 	for q := range 10 {
 		want += m.delay.Quantile((float64(q) + 0.5) / 10)
@@ -237,7 +237,7 @@ func (m *diskMeter) judgeSpread(i int, took []time.Duration) (bad []string) {
 }
 
 // samplingError returns how far the q-quantile of n random delays may be off, at three standard deviations of its rank.
-func (m *diskMeter) spread(q float64, n int) time.Duration {
+func (m *diskMeter) samplingError(q float64, n int) time.Duration {
 	if !m.varies() {
 		return 0
 	}
@@ -246,40 +246,40 @@ func (m *diskMeter) spread(q float64, n int) time.Duration {
 	return max(at-m.delay.Quantile(max(q-off, 0)), m.delay.Quantile(min(q+off, 0.999))-at)
 }
 
-func (m *diskMeter) asked() string {
+func (m *diskMeter) describeRequest() string {
 	switch {
 	case m.delay.Trace != nil:
-		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.Short(m.add),
+		return fmt.Sprintf("a trace of %d delays, p10 %s, p50 %s", len(m.delay.Trace), fault.Short(m.delayP10),
 			fault.Short(m.delay.Quantile(0.5)))
 	case m.delay.Jitter > 0:
 		return fmt.Sprintf("+%s ± %s %s", fault.Short(m.delay.Add), fault.Short(m.delay.Jitter), m.delay.Dist)
 	}
-	return fault.Signed(m.add)
+	return fault.Signed(m.delayP10)
 }
 
 func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
-	fault.Sleep(ctx, diskBase)
+	fault.Sleep(ctx, baselineLength)
 	w := fault.Spans{{From: from, To: time.Now()}}
 	for i, p := range m.probers {
-		took, on, err := p.look(w)
+		took, inFlight, err := p.latencies(w)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		got := stats.Quantile(took, diskFloor)
-		most := healedBelow(m.floor[i], m.add)
-		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.floor[i]), "n": len(took)}}
+		got := stats.Quantile(took, judgedQuantile)
+		maxLatency := maxHealedLatency(m.baselineP10[i], m.delayP10)
+		values := fault.Reading{Values: map[string]any{"p10_ns": int64(got - m.baselineP10[i]), "n": len(took)}}
 		if len(took) == 0 {
 			return fault.No(values.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
-				named(p.op), fault.Short(on))
+				opName(p.op), fault.Short(inFlight))
 		}
-		if got > most {
-			return fault.No(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, named(p.op),
-				fault.Short(got), len(took), fault.Short(most))
+		if got > maxLatency {
+			return fault.No(values.Values, "%s: %s latency is still %s (p10, n=%d), above %s", p.node, opName(p.op),
+				fault.Short(got), len(took), fault.Short(maxLatency))
 		}
 		if i == len(m.probers)-1 {
-			return fault.Yes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", named(p.op), fault.Short(got),
-				len(took), fault.Short(m.floor[i]))
+			return fault.Yes(values.Values, "%s latency %s (p10, n=%d, baseline %s)", opName(p.op), fault.Short(got),
+				len(took), fault.Short(m.baselineP10[i]))
 		}
 	}
 	return fault.Reading{}, fault.Answer{}, errors.New("no probes")
@@ -287,19 +287,19 @@ func (m *diskMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, er
 
 // maxHealedLatency returns the highest latency at which a delay of add counts as healed, given the baseline latency.
 // The disk may be slower than at baseline while the node catches up, but the margin must stay below the delay itself.
-func healedBelow(floor, add time.Duration) time.Duration {
-	return floor + max(diskLeast, add/4, min(floor, add*3/4))
+func maxHealedLatency(baseline, add time.Duration) time.Duration {
+	return baseline + max(minDelayTolerance, add/4, min(baseline, add*3/4))
 }
 
 func (m *diskMeter) Close() error { m.probers.close(); return nil }
 
 // Again discards the measurement windows and starts over, with more frequent probes than for one long fault.
 func (m *diskMeter) Again() {
-	m.looks = nil
-	m.late = nil
+	m.windows = nil
+	m.wakeupLatencies = nil
 	for _, p := range m.probers {
-		p.setPace(diskOften)
+		p.setInterval(mediumProbeInterval)
 	}
 }
 
-const diskOften = 2 * diskFast
+const mediumProbeInterval = 2 * fastProbeInterval

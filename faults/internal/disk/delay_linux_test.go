@@ -12,15 +12,15 @@ import (
 
 // A delay of seconds leaves time for few operations. Either they verify it, or the meter reports how much time it
 // needs.
-func TestFewSamplesOfADelay(t *testing.T) {
+func TestDiskMeterJudgesLongDelaysFromFewSamples(t *testing.T) {
 	const s, ms = time.Second, time.Millisecond
 	type op struct{ begins, takes time.Duration } // begins is relative to the start of the measurement
 	for _, tt := range []struct {
-		name string
-		add  time.Duration
-		ops  []op
-		on   time.Duration
-		want string
+		name     string
+		add      time.Duration
+		ops      []op
+		inFlight time.Duration
+		want     string
 	}{
 		{"one", 3 * s, []op{{10 * ms, 3 * s}}, s, "yes"},
 		{"one that began just before the look", 3 * s, []op{{-20 * ms, 3 * s}}, s, "yes"},
@@ -33,22 +33,22 @@ func TestFewSamplesOfADelay(t *testing.T) {
 	} {
 		from := time.Now()
 		m := &diskMeter{
-			delay: faultfs.Delay{Add: tt.add}, add: tt.add, probers: diskProbers{{node: "n1"}},
-			base: []time.Duration{0}, floor: []time.Duration{0}, scatter: []time.Duration{0},
+			delay: faultfs.Delay{Add: tt.add}, delayP10: tt.add, probers: diskProbers{{node: "n1"}},
+			baselineP50: []time.Duration{0}, baselineP10: []time.Duration{0}, baselineSpread: []time.Duration{0},
 		}
-		m.looks.Extend(from, from.Add(s), diskLookGap) // simulates two calls of Measure
-		m.looks.Extend(from.Add(s+ms), from.Add(4*s), diskLookGap)
+		m.windows.Extend(from, from.Add(s), maxWindowGap) // simulates two calls of Measure
+		m.windows.Extend(from.Add(s+ms), from.Add(4*s), maxWindowGap)
 		var seen []diskProbe
 		for _, o := range tt.ops {
 			seen = append(seen, diskProbe{from: from.Add(o.begins), to: from.Add(o.begins + o.takes)})
 		}
 		var found fault.Findings
-		m.judge(&found, 0, m.samples(0, seen), tt.on)
+		m.judge(&found, 0, m.samples(0, seen), tt.inFlight)
 		r, a, err := found.Answer(nil, "")
 		got := map[bool]string{true: "yes", false: "no"}[a.Yes]
 		if err != nil {
 			got = "unsure"
-			if needs := (run.Fault{Measured: r.Values}).NeedsFor(); needs <= diskSamples*tt.add {
+			if needs := (run.Fault{Measured: r.Values}).NeedsFor(); needs <= minDelaySamples*tt.add {
 				t.Errorf("%s: needs %s, which is too short again", tt.name, needs)
 			}
 		}
@@ -58,38 +58,38 @@ func TestFewSamplesOfADelay(t *testing.T) {
 	}
 }
 
-func TestASlowBaselineDoesNotHideADelay(t *testing.T) {
+func TestMaxHealedLatencyStaysBelowTheDelayedLatency(t *testing.T) {
 	const add = 10 * time.Millisecond
 	for _, floor := range []time.Duration{add / 100, add, 5 * add} {
-		if most := healedBelow(floor, add); most <= floor || most >= floor+add {
-			t.Errorf("with a baseline of %s, %s counts as healed", floor, most)
+		if limit := maxHealedLatency(floor, add); limit <= floor || limit >= floor+add {
+			t.Errorf("with a baseline of %s, %s counts as healed", floor, limit)
 		}
 	}
 }
 
-func TestFewOperationsDoNotShowAShare(t *testing.T) {
-	m := &diskShareMeter{want: 0.4, pace: diskErrorPace}
+func TestFailureRateMeterNeedsEnoughOperations(t *testing.T) {
+	m := &failureRateMeter{wantFraction: 0.4, interval: failureProbeInterval}
 	from := time.Now()
-	m.looks.Add(from, from.Add(800*time.Millisecond))
+	m.windows.Add(from, from.Add(800*time.Millisecond))
 	if !m.mayBeHalf(19, 70) || m.mayBeHalf(27, 70) {
 		t.Error("of 70 operations, 19 hits are nearer to 20 % and 27 to 40 %")
 	}
-	if m.want = 0.01; m.enough() < 500 {
-		t.Errorf("%d good operations do not show that a share of 1 %% is healed", m.enough())
+	if m.wantFraction = 0.01; m.samplesForOneHit() < 500 {
+		t.Errorf("%d good operations do not show that a share of 1 %% is healed", m.samplesForOneHit())
 	}
 }
 
 // A fault that ends early in a long trace is compared with the part that it replayed.
-func TestATraceThatIsReplayedInPart(t *testing.T) {
+func TestDiskMeterAcceptsAPartlyReplayedTrace(t *testing.T) {
 	const ms = time.Millisecond
 	times := func(d time.Duration, n int) []time.Duration { return slices.Repeat([]time.Duration{d}, n) }
 	m := &diskMeter{
-		delay: faultfs.Delay{Trace: slices.Concat(times(4*ms, 500), times(80*ms, 9500))}, add: 80 * ms,
-		probers: diskProbers{{node: "n1"}}, base: times(0, 1), floor: times(0, 1), scatter: times(0, 1),
+		delay: faultfs.Delay{Trace: slices.Concat(times(4*ms, 500), times(80*ms, 9500))}, delayP10: 80 * ms,
+		probers: diskProbers{{node: "n1"}}, baselineP50: times(0, 1), baselineP10: times(0, 1), baselineSpread: times(0, 1),
 	}
 	for took, want := range map[time.Duration]bool{4 * ms: true, 80 * ms: true, 2 * ms: false, 0: false} {
 		var found fault.Findings
-		if m.replayed(0, times(took, 100)).judge(&found, 0, times(took, 100), 0); found.None() != want {
+		if m.forReplayedPrefix(0, times(took, 100)).judge(&found, 0, times(took, 100), 0); found.None() != want {
 			t.Errorf("100 operations of %s: %+v", took, found)
 		}
 	}

@@ -44,7 +44,7 @@ func diskOp(d fault.Dose) faultfs.Op {
 var errnos = map[string]syscall.Errno{"EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EROFS": syscall.EROFS}
 
 // rulesOfFault returns the faultfs rules of one fault. id distinguishes them from the rules of other faults.
-func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
+func rulesOfFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 	op := diskOp(d)
 	if slices.Contains(plan.FileOps, string(op)) {
 		op = faultfs.ClassOf(string(op))
@@ -82,23 +82,23 @@ func diskFault(kind string, id int, d fault.Dose) (r faultfs.Rules, err error) {
 		err = r.Validate()
 	}
 	if plan.Selects(kind, d) != "" {
-		only := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
+		scoped := faultfs.Scoped{ID: id, Filter: faultfs.Filter{File: d.String("file")}, Rules: r}
 		if op != diskOp(d) {
-			only.Filter.Name = string(diskOp(d))
+			scoped.Filter.Name = string(diskOp(d))
 		}
 		if r.Error == nil && r.Corrupt == nil && d.Float("percent") < 100 {
-			only.Share = d.Float("percent") / 100
+			scoped.Share = d.Float("percent") / 100
 		}
-		r = faultfs.Rules{Scoped: []faultfs.Scoped{only}}
+		r = faultfs.Rules{Scoped: []faultfs.Scoped{scoped}}
 	}
 	return r, err
 }
 
 // combineRules merges the rules of several faults: delays add up, and the lowest limit and the first error win. If no
 // fault is left, the result releases all operations that are still waiting.
-func diskRules(asked []faultfs.Rules) faultfs.Rules {
-	r := faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{}, Release: len(asked) == 0}
-	for _, a := range asked {
+func combineRules(requested []faultfs.Rules) faultfs.Rules {
+	r := faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{}, Release: len(requested) == 0}
+	for _, a := range requested {
 		for _, op := range faultfs.Ops {
 			r.Delay[op] = slices.Concat(r.Delay[op], a.Delay[op], a.Delay[faultfs.All])
 		}
@@ -114,16 +114,16 @@ func diskRules(asked []faultfs.Rules) faultfs.Rules {
 }
 
 // A slowfsFault provides a disk fault through slowfs, brownout's FUSE file system over the node's data directory.
-type slowDisk struct {
+type slowfsFault struct {
 	b    *Bench
 	kind string
 }
 
-func newSlowDisk(kind string) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &slowDisk{b, kind} }
+func newSlowfsFault(kind string) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &slowfsFault{b, kind} }
 }
 
-func (f *slowDisk) Probe(ctx context.Context) error {
+func (f *slowfsFault) Probe(ctx context.Context) error {
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -135,13 +135,13 @@ func (f *slowDisk) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *slowDisk) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
+func (f *slowfsFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
 	id := int(tenant.Probes.Add(1))
-	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return diskFault(f.kind, id, d) })
+	return f.b.disks.Inject(ctx, site.Nodes, d, func(d fault.Dose) (faultfs.Rules, error) { return rulesOfFault(f.kind, id, d) })
 }
 
-func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
-	r := diskRules(asked)
+func (b *Bench) setDisk(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetDisk(ctx, r)
 }
@@ -186,12 +186,12 @@ func (f *trapFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 					n.Name(), n.Trapped(), op)
 			}
 		}
-		return diskFault(f.kind, id, d)
+		return rulesOfFault(f.kind, id, d)
 	})
 }
 
-func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, asked []faultfs.Rules) error {
-	r := diskRules(asked)
+func (b *Bench) setTrap(ctx context.Context, n *cluster.Node, requested []faultfs.Rules) error {
+	r := combineRules(requested)
 	r.Seed = b.Seed
 	return n.SetTrap(ctx, r)
 }

@@ -8,12 +8,12 @@ import (
 	"brownout/internal/faultfs"
 )
 
-func TestDelaysOfADiskAddUp(t *testing.T) {
+func TestCombineRulesAddsUpDelays(t *testing.T) {
 	const s = time.Millisecond
 	add := func(op faultfs.Op, d time.Duration) faultfs.Rules {
 		return faultfs.Rules{Delay: map[faultfs.Op][]faultfs.Delay{op: {{Add: d}}}}
 	}
-	got := diskRules([]faultfs.Rules{add(faultfs.Fsync, 5*s), add(faultfs.All, 2*s), add(faultfs.Fsync, s)})
+	got := combineRules([]faultfs.Rules{add(faultfs.Fsync, 5*s), add(faultfs.All, 2*s), add(faultfs.Fsync, s)})
 	e, err := faultfs.NewEngine(got, nil)
 	if err != nil {
 		t.Fatal(err)
@@ -26,10 +26,10 @@ func TestDelaysOfADiskAddUp(t *testing.T) {
 	if got.Release {
 		t.Error("waits are let go while faults are in force")
 	}
-	if r := diskRules(nil); !r.Release {
+	if r := combineRules(nil); !r.Release {
 		t.Errorf("healthy rules = %+v, want all waits let go", r)
 	}
-	e, err = faultfs.NewEngine(diskRules([]faultfs.Rules{add(faultfs.All, faultfs.MaxDelay), add(faultfs.All, faultfs.MaxDelay)}), nil)
+	e, err = faultfs.NewEngine(combineRules([]faultfs.Rules{add(faultfs.All, faultfs.MaxDelay), add(faultfs.All, faultfs.MaxDelay)}), nil)
 	if err != nil {
 		t.Errorf("two of the longest delays: %v", err)
 	} else if got := e.Decide(faultfs.Fsync, 0, 0).Delay; got != faultfs.MaxDelay {
@@ -38,7 +38,7 @@ func TestDelaysOfADiskAddUp(t *testing.T) {
 }
 
 // The summary must read as a correct sentence for every class of operations.
-func TestWhatAProbeSawIsASentence(t *testing.T) {
+func TestFailureRateMeterSummary(t *testing.T) {
 	for _, tt := range []struct {
 		kind  string
 		meter func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
@@ -47,7 +47,7 @@ func TestWhatAProbeSawIsASentence(t *testing.T) {
 		n     int
 		want  string
 	}{
-		{"disk.full", meterFull, fault.Dose{}, grow, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
+		{"disk.full", meterFull, fault.Dose{}, appendOp, 20, "100% of 20 appends failed with ENOSPC (requested 100%)"},
 		{
 			"disk.error", meterDiskErrors,
 			fault.Dose{"percent": 100.0},
@@ -77,7 +77,7 @@ func TestWhatAProbeSawIsASentence(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := m.(*diskShareMeter).found(1, tt.n, tt.op); got != tt.want {
+		if got := m.(*failureRateMeter).summary(1, tt.n, tt.op); got != tt.want {
 			t.Errorf("%s: %q, want %q", tt.kind, got, tt.want)
 		}
 	}

@@ -21,10 +21,10 @@ type Bench struct {
 	traps     fault.Ledger[string, faultfs.Rules]
 	blocks    fault.Ledger[string, cluster.BlockFault]
 	throttles fault.Ledger[string, cgroup.IOLimit]
-	hammers   hammers  // the load processes of disk.contend
-	losses    sync.Map // by node: the [faultfs.Loss] of its latest loss of power
-	damages   sync.Map // by node: its latest [damage], until the meter has read it
-	canaries  sync.Map // by node: an *atomic.Int64 that counts the canaries on its own file system
+	writers   writerRegistry // the load processes of disk.contend
+	losses    sync.Map       // by node: the [faultfs.Loss] of its latest loss of power
+	damages   sync.Map       // by node: its latest [damageRecord], until the meter has read it
+	canaries  sync.Map       // by node: an *atomic.Int64 that counts the canaries on its own file system
 }
 
 // At returns the state of storage faults for a bench, and creates it on first use.
@@ -41,71 +41,71 @@ func newBench(at *fault.Bench) *Bench {
 
 // The disk setups that the providers require.
 var (
-	onSlowFS = fault.Need{Disk: cluster.DiskSlowFS}
-	trapped  = fault.Need{Disk: cluster.DiskPlain, Trap: true}
-	onLoop   = fault.Need{Disk: cluster.DiskPlain, Loop: true}
+	onSlowFS    = fault.Need{Disk: cluster.DiskSlowFS}
+	withSeccomp = fault.Need{Disk: cluster.DiskPlain, Trap: true}
+	onLoop      = fault.Need{Disk: cluster.DiskPlain, Loop: true}
 )
 
 // Faults is the table of storage faults.
 var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 	{
-		Kind: "disk.delay", Meter: onDisk("disk.delay", forSome(meterDisk)),
+		Kind: "disk.delay", Meter: withDiskChecks("disk.delay", withPartialMeter(meterDisk)),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowDisk("disk.delay")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.delay")).On(trapped),
+			fault.By("fuse", newSlowfsFault("disk.delay")).On(onSlowFS),
+			fault.By("seccomp", newTrap("disk.delay")).On(withSeccomp),
 			fault.By("dm-delay", newBlockFault("dm-delay", blockDelayOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-delay"]}),
 		},
 		Trial: fault.Trial[Bench]{Hold: 1500 * time.Millisecond, Doses: fault.Times("add", 1, 2, 5, 20, 100)},
 	},
 	{
-		Kind: "disk.hang", Meter: onDisk("disk.hang", forSome(meterHang)),
+		Kind: "disk.hang", Meter: withDiskChecks("disk.hang", withPartialMeter(meterHang)),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowDisk("disk.hang")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.hang")).On(trapped),
+			fault.By("fuse", newSlowfsFault("disk.hang")).On(onSlowFS),
+			fault.By("seccomp", newTrap("disk.hang")).On(withSeccomp),
 		},
 		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: []fault.Dose{{"op": "fsync"}, {"op": "write"}, {"op": "read"}, {"op": "open"}, {"op": "all"}}, Print: printHang},
 	},
 	{
-		Kind: "disk.rate", Data: true, Meter: onDisk("disk.rate", meterDiskRate),
+		Kind: "disk.rate", Data: true, Meter: withDiskChecks("disk.rate", meterDiskRate),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowDisk("disk.rate")).On(onSlowFS),
+			fault.By("fuse", newSlowfsFault("disk.rate")).On(onSlowFS),
 			fault.By("io.max", newThrottle("disk.rate", "io.max")).On(onLoop),
 			fault.By("blkio.throttle", newThrottle("disk.rate", "blkio.throttle")).On(onLoop),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: counts("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRate},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("limit_bytes_per_s", 256<<10, 1<<20, 4<<20, 16<<20, 64<<20), Print: printDiskRate},
 	},
 	{
-		Kind: "disk.iops", Data: true, Meter: onDisk("disk.iops", meterIOPS),
+		Kind: "disk.iops", Data: true, Meter: withDiskChecks("disk.iops", meterIOPS),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowDisk("disk.iops")).On(onSlowFS),
+			fault.By("fuse", newSlowfsFault("disk.iops")).On(onSlowFS),
 			fault.By("io.max", newThrottle("disk.iops", "io.max")).On(onLoop),
 			fault.By("blkio.throttle", newThrottle("disk.iops", "blkio.throttle")).On(onLoop),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: counts("limit", 20, 50, 100, 500, 2000), Print: printIOPS},
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("limit", 20, 50, 100, 500, 2000), Print: printIOPS},
 	},
 	{
-		Kind: "disk.error", Meter: onDisk("disk.error", meterDiskErrors),
+		Kind: "disk.error", Meter: withDiskChecks("disk.error", meterDiskErrors),
 		Sources: []fault.Source[Bench]{
-			fault.By("fuse", newSlowDisk("disk.error")).On(onSlowFS),
-			fault.By("seccomp", newTrap("disk.error")).On(trapped),
+			fault.By("fuse", newSlowfsFault("disk.error")).On(onSlowFS),
+			fault.By("seccomp", newTrap("disk.error")).On(withSeccomp),
 			fault.By("dm-flakey", newBlockFault("dm-flakey", blockErrorOf)).On(fault.Need{Disk: cluster.DiskSlowFS, Block: blockKinds["dm-flakey"]}),
 		},
-		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrors(5, 10, 25, 50,
+		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: diskErrorDoses(5, 10, 25, 50,
 			100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
 	{
-		Kind: "disk.full", Data: true, Meter: onDisk("disk.full", meterFull),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowDisk("disk.full")).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: counts("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull},
+		Kind: "disk.full", Data: true, Meter: withDiskChecks("disk.full", meterFull),
+		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsFault("disk.full")).On(onSlowFS)},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: integerDoses("free_bytes", 0, 4<<10, 8<<10, 16<<10, 32<<10), Print: printFull},
 	},
 	{
-		Kind: "disk.torn", Data: true, Meter: onDisk("disk.torn", meterPower),
+		Kind: "disk.torn", Data: true, Meter: withDiskChecks("disk.torn", meterPower),
 		Sources: []fault.Source[Bench]{fault.By("fuse", newPowerLoss(true)).On(onSlowFS)},
-		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: torn(0, 25, 50, 75, 99), Print: printTorn},
+		Trial:   fault.Trial[Bench]{Hold: time.Second, Doses: tornDoses(0, 25, 50, 75, 99), Print: printTorn},
 	},
 	{
-		Kind: "disk.corrupt", Data: true, Meter: onDisk("disk.corrupt", meterBitFlips),
-		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowDisk("disk.corrupt")).On(onSlowFS)},
+		Kind: "disk.corrupt", Data: true, Meter: withDiskChecks("disk.corrupt", meterBitFlips),
+		Sources: []fault.Source[Bench]{fault.By("fuse", newSlowfsFault("disk.corrupt")).On(onSlowFS)},
 		Trial: fault.Trial[Bench]{Hold: 2 * time.Second, Doses: fault.Percents(5, 10, 25, 50,
 			100), Share: shareOfOperations, Print: fault.PrintPercent},
 	},
@@ -121,26 +121,26 @@ var Faults = fault.Everywhere(At, []fault.Mechanism[Bench]{
 		Kind: "power.loss", Data: true, Meter: meterPower,
 		Sources: []fault.Source[Bench]{
 			fault.By("fuse", newPowerLoss(false)).On(onSlowFS),
-			fault.By("ext4", newShutdown).On(onLoop),
+			fault.By("ext4", newExt4Shutdown).On(onLoop),
 		},
 		Trial: fault.Trial[Bench]{Hold: time.Second, Doses: slices.Repeat(fault.Times("restart", 200), 5), Print: printPowerLoss},
 	},
 	{
-		Kind: "disk.contend", Meter: onDisk("disk.contend", meterDiskContend),
+		Kind: "disk.contend", Meter: withDiskChecks("disk.contend", meterDiskContend),
 		Sources: []fault.Source[Bench]{fault.Via("tenant", (*Bench).probeContend, (*Bench).injectContend, nil)},
-		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: counts("rate", 10, 25, 50, 100, 200), Print: printDiskContend},
+		Trial:   fault.Trial[Bench]{Hold: 2 * time.Second, Doses: integerDoses("rate", 10, 25, 50, 100, 200), Print: printDiskContend},
 	},
 })
 
 // integerDoses returns one dose for each value of the parameter called name, each for all operations.
-func counts(name string, ns ...int64) (out []fault.Dose) {
+func integerDoses(name string, ns ...int64) (out []fault.Dose) {
 	for _, n := range ns {
 		out = append(out, fault.Dose{name: n, "op": "all"})
 	}
 	return out
 }
 
-func diskErrors(ps ...float64) []fault.Dose {
+func diskErrorDoses(ps ...float64) []fault.Dose {
 	out := fault.Percents(ps...)
 	for _, d := range out {
 		d["op"] = "fsync"
@@ -149,7 +149,7 @@ func diskErrors(ps ...float64) []fault.Dose {
 	return out
 }
 
-func torn(ps ...float64) (out []fault.Dose) {
+func tornDoses(ps ...float64) (out []fault.Dose) {
 	for _, p := range ps {
 		out = append(out, fault.Dose{"prefix": p, "restart_ns": int64(200 * time.Millisecond)})
 	}
@@ -159,7 +159,7 @@ func torn(ps ...float64) (out []fault.Dose) {
 // flipDoses returns doses that damage [calibrationFile], because calibration must leave the node's own data intact.
 func flipDoses(bits ...int64) (out []fault.Dose) {
 	for _, n := range bits {
-		out = append(out, fault.Dose{"how": "flip", "file": trialFile, "bits": n})
+		out = append(out, fault.Dose{"how": "flip", "file": calibrationFile, "bits": n})
 	}
 	return out
 }
@@ -191,10 +191,10 @@ func printTorn(r *fault.Row, d, v fault.Dose) {
 	r.ErrorPct = v.Float("percent") - v.Float("asked_percent")
 }
 
-const diskIdle = 1500.0 // probes per second that an idle host with two CPUs reliably completes
+const idleProbesPerSecond = 1500.0 // probes per second that an idle host with two CPUs reliably completes
 
 func shareOfOperations(d fault.Dose) (share, stretch, perSecond float64) {
-	return d.Float("percent") / 100, 1, diskIdle
+	return d.Float("percent") / 100, 1, idleProbesPerSecond
 }
 
 var printDiskRate = fault.Prints("limit_bytes_per_s", "bytes_per_s", bytesPerSecond)

@@ -13,25 +13,25 @@ import (
 )
 
 // A proberOwner is a meter that can list the probers that its fault must affect.
-type probing interface{ affected() diskProbers }
+type proberOwner interface{ affectedProbers() diskProbers }
 
-func (m *diskMeter) affected() diskProbers      { return m.probers }
-func (m *hangMeter) affected() diskProbers      { return m.stuck }
-func (m *diskShareMeter) affected() diskProbers { return m.probers }
-func (m *diskLimit) affected() diskProbers      { return m.probers }
-func (m *someMeter) affected() diskProbers      { return m.probers }
+func (m *diskMeter) affectedProbers() diskProbers        { return m.probers }
+func (m *hangMeter) affectedProbers() diskProbers        { return m.blocked }
+func (m *failureRateMeter) affectedProbers() diskProbers { return m.probers }
+func (m *diskLimit) affectedProbers() diskProbers        { return m.probers }
+func (m *partialMeter) affectedProbers() diskProbers     { return m.probers }
 
 // moveToOwnDir gives a prober its own directory, because a blocked operation may hold the lock of its directory. If
 // glob is not empty, the prober's file gets a name that matches it. Call it before start.
-func (p *diskProber) apart(glob string) {
-	dir, parts, subject := strings.Cut(filepath.Base(p.path), "+")
+func (p *diskProber) moveToOwnDir(glob string) {
+	dir, parts, hasParts := strings.Cut(filepath.Base(p.path), "+")
 	p.dir = filepath.Join(filepath.Dir(p.path), dir)
 	p.remote = nil
 	p.path = filepath.Join(p.dir, "file")
 	if glob != "" {
 		p.path += faultfs.StandIn(glob)
 	}
-	if subject {
+	if hasParts {
 		p.path += "+" + parts
 	}
 }
@@ -40,43 +40,43 @@ func (p *diskProber) apart(glob string) {
 // is not affected.
 type filterMeter struct {
 	fault.Meter
-	b        *Bench
-	glob     string
-	controls diskProbers
-	slow     time.Duration // minimum latency of an affected operation; 0 if the fault adds none
-	base     []time.Duration
+	b               *Bench
+	glob            string
+	controls        diskProbers
+	minAddedLatency time.Duration // minimum latency of an affected operation; 0 if the fault adds none
+	baselineP10     []time.Duration
 }
 
 // withFilter adapts the meter of a fault that selects only some operations or files.
-func (b *Bench) filtered(m fault.Meter, site fault.Site, d fault.Dose) (fault.Meter, error) {
+func (b *Bench) withFilter(m fault.Meter, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	glob := d.String("file")
-	probers := m.(probing).affected()
+	probers := m.(proberOwner).affectedProbers()
 	for _, p := range probers {
-		p.apart(glob)
+		p.moveToOwnDir(glob)
 	}
 	// the glob matches any name, so there can be no control file
 	if glob == "" || faultfs.Match(glob, faultfs.Probing+"/file") {
 		return m, nil
 	}
 	nodes, err := b.Nodes(site.Nodes)
-	f := &filterMeter{Meter: m, b: b, glob: glob, slow: leastDelay(d)}
+	f := &filterMeter{Meter: m, b: b, glob: glob, minAddedLatency: minDelayOf(d)}
 	for _, n := range nodes {
 		p := newDiskProber(n, probers[0].op)
-		p.bare = probers[0].bare
+		p.skipSetup = probers[0].skipSetup
 		p.judge = func(data []byte, err error) any {
 			if err == nil && data != nil && string(data) != string(p.block) {
 				return "wrong data"
 			}
 			return err
 		}
-		p.apart("")
+		p.moveToOwnDir("")
 		f.controls = append(f.controls, p)
 	}
 	return f, err
 }
 
 // minDelayOf returns the latency that a dose adds to nearly all operations that it affects, or 0 if it has no delay.
-func leastDelay(d fault.Dose) time.Duration {
+func minDelayOf(d fault.Dose) time.Duration {
 	delay, _ := diskDelayOf(d)
 	return max(d.Duration("each"), delay.Quantile(0.02))
 }
@@ -88,9 +88,9 @@ func (m *filterMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	}
 	r, err := m.Meter.Baseline(ctx)
 	for _, p := range m.controls {
-		took, _, _ := p.look(fault.Spans{{From: from, To: time.Now()}})
-		m.base = append(m.base, stats.Quantile(took, diskFloor))
-		p.calm()
+		took, _, _ := p.latencies(fault.Spans{{From: from, To: time.Now()}})
+		m.baselineP10 = append(m.baselineP10, stats.Quantile(took, judgedQuantile))
+		p.slowDown()
 	}
 	return r, err
 }
@@ -101,17 +101,17 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil || !answer.Yes {
 		return r, answer, err
 	}
-	look := fault.Spans{{From: from, To: time.Now()}}
+	window := fault.Spans{{From: from, To: time.Now()}}
 	n := 0
 	for i, p := range m.controls {
 		if !m.b.disks.Alone(p.node) { // another fault may affect the control
 			continue
 		}
-		seen, on, err := p.probes(look)
-		took, _, _ := p.look(look)
+		seen, inFlight, err := p.probes(window)
+		took, _, _ := p.latencies(window)
 		n += len(seen)
 		why := ""
-		added := stats.Quantile(took, diskFloor) - m.base[i]
+		added := stats.Quantile(took, judgedQuantile) - m.baselineP10[i]
 		for _, x := range seen {
 			if x.note != nil {
 				why = fmt.Sprint("failed: ", x.note)
@@ -120,19 +120,19 @@ func (m *filterMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 		switch {
 		case err != nil:
 			return r, fault.Answer{}, err
-		case len(seen) == 0 && on > max(look.Length()/2, diskLong):
+		case len(seen) == 0 && inFlight > max(window.Length()/2, longDelay):
 			why = "is blocked"
-		case m.slow > 0 && len(took) >= diskSamples && added > max(m.slow*3/4, 4*diskLeast):
+		case m.minAddedLatency > 0 && len(took) >= minDelaySamples && added > max(m.minAddedLatency*3/4, 4*minDelayTolerance):
 			why = "took " + fault.Short(added) + " longer"
 		}
 		if why != "" {
-			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, named(p.op),
+			return fault.No(r.Values, "%s: a probe %s on a file that does not match %s %s", p.node, opName(p.op),
 				m.glob, why)
 		}
 	}
 	r.Values["other_files_n"] = n
 	answer.Why += fmt.Sprintf("; on a file that matches %s, while %s on another file were unaffected", m.glob,
-		howMany(n, m.controls[0].op))
+		formatOpCount(n, m.controls[0].op))
 	return r, answer, nil
 }
 
@@ -146,34 +146,34 @@ func (m *filterMeter) Close() error { m.controls.close(); return m.Meter.Close()
 
 // partialProbersPerNode is the number of probers that a partialMeter runs on each node. It needs several, because a
 // hang blocks a prober for good at its first hit.
-const someProbers = 8
+const partialProbersPerNode = 8
 
 // A partialMeter measures the fraction of operations that a delay or a hang with the "percent" parameter affects.
-type someMeter struct {
-	probers diskProbers
-	want    float64
-	slow    time.Duration // latency from which an operation counts as affected
-	noise   float64       // fraction of operations that were that slow at baseline
-	from    time.Time
+type partialMeter struct {
+	probers       diskProbers
+	wantFraction  float64
+	slowThreshold time.Duration // latency from which an operation counts as affected
+	noise         float64       // fraction of operations that were that slow at baseline
+	from          time.Time
 }
 
 // withPartialMeter wraps a meter constructor. The result returns a partialMeter if the dose has a percentage below 100,
 // and calls fullMeter otherwise.
-func forSome(whole meterFunc) meterFunc {
+func withPartialMeter(fullMeter meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		if !d.Has("percent") || d.Float("percent") >= 100 {
-			return whole(b, site, d)
+			return fullMeter(b, site, d)
 		}
 		nodes, err := b.Nodes(site.Nodes)
-		m := &someMeter{want: d.Float("percent") / 100, slow: diskLong}
+		m := &partialMeter{wantFraction: d.Float("percent") / 100, slowThreshold: longDelay}
 		if d.Has("add_ns") || d.Has("trace") || d.Has("each_ns") {
-			m.slow = leastDelay(d)
+			m.slowThreshold = minDelayOf(d)
 		}
 		for _, n := range nodes {
-			for range someProbers {
+			for range partialProbersPerNode {
 				p := newDiskProber(n, diskOp(d))
-				p.bare = true
-				p.pace = diskOften
+				p.skipSetup = true
+				p.interval = mediumProbeInterval
 				m.probers = append(m.probers, p)
 			}
 		}
@@ -181,41 +181,41 @@ func forSome(whole meterFunc) meterFunc {
 	}
 }
 
-func (m *someMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *partialMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	w, err := m.probers.baseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	var all []time.Duration
 	for _, p := range m.probers {
-		took, _, _ := p.look(w)
+		took, _, _ := p.latencies(w)
 		all = append(all, took...)
 	}
-	m.slow += stats.Quantile(all, diskFloor) / 2
+	m.slowThreshold += stats.Quantile(all, judgedQuantile) / 2
 	m.from = w[0].From
 	hits, n, _, err := m.count()
 	m.noise = float64(hits) / float64(n)
 	return fault.Reading{Values: map[string]any{"percent": 100 * m.noise, "n": n}}, err
 }
 
-func (m *someMeter) Fires() { m.from = time.Now() }
+func (m *partialMeter) Fires() { m.from = time.Now() }
 
 // count counts the operations since m.from. hits is the number of slow ones, n the number that have finished or are
 // already slow, and open the number of others that are still running.
-func (m *someMeter) count() (hits, n, open int, err error) {
+func (m *partialMeter) count() (hits, n, open int, err error) {
 	for _, p := range m.probers {
-		took, on, err := p.look(fault.Spans{{From: m.from, To: time.Now()}})
+		took, inFlight, err := p.latencies(fault.Spans{{From: m.from, To: time.Now()}})
 		if err != nil {
 			return 0, 0, 0, err
 		}
-		if on >= m.slow {
-			took = append(took, on)
-		} else if on > 0 {
+		if inFlight >= m.slowThreshold {
+			took = append(took, inFlight)
+		} else if inFlight > 0 {
 			open++
 		}
 		for _, t := range took {
 			n++
-			if t >= m.slow {
+			if t >= m.slowThreshold {
 				hits++
 			}
 		}
@@ -223,36 +223,36 @@ func (m *someMeter) count() (hits, n, open int, err error) {
 	return hits, n, open, nil
 }
 
-func (m *someMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *partialMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	<-ctx.Done()
 	hits, n, open, err := m.count()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var found fault.Findings
-	share := diskShareMeter{want: m.want + (1-m.want)*m.noise, what: "took " + fault.Short(m.slow) + " or longer"}
+	share := failureRateMeter{wantFraction: m.wantFraction + (1-m.wantFraction)*m.noise, effect: "took " + fault.Short(m.slowThreshold) + " or longer"}
 	got := float64(hits) / float64(max(n, 1))
 	lasted := time.Since(m.from)
 	switch {
-	case n < shareSamples || hits == 0 && (n < share.enough() || open > 0 && lasted < 2*m.slow):
-		found.TooFew(max(2*lasted, 2*m.slow), "only %d operations completed", n)
-	case m.noise > m.want/2:
+	case n < minRateSamples || hits == 0 && (n < share.samplesForOneHit() || open > 0 && lasted < 2*m.slowThreshold):
+		found.TooFew(max(2*lasted, 2*m.slowThreshold), "only %d operations completed", n)
+	case m.noise > m.wantFraction/2:
 		found.TooFew(lasted, "%.3g%% of the operations were that slow at baseline; use a longer delay", 100*m.noise)
 	case share.judge(hits, n) != "":
 		found.Wrong("%s", share.judge(hits, n))
 	}
-	share.want = m.want
+	share.wantFraction = m.wantFraction
 	values := map[string]any{"n": n, "hits": hits, "percent": 100 * got}
-	return found.Answer(values, share.found(got, n, m.probers[0].op))
+	return found.Answer(values, share.summary(got, n, m.probers[0].op))
 }
 
-func (m *someMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *partialMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	m.from = time.Now()
-	r, answer, err := m.probers.healthy(ctx, (&diskShareMeter{want: m.want}).enough()/someProbers+1)
-	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.want/2)*float64(n) {
-		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slow))
+	r, answer, err := m.probers.checkHealthy(ctx, (&failureRateMeter{wantFraction: m.wantFraction}).samplesForOneHit()/partialProbersPerNode+1)
+	if hits, n, _, _ := m.count(); answer.Yes && float64(hits) > (m.noise+m.wantFraction/2)*float64(n) {
+		return fault.No(r.Values, "%d of %d operations still took %s or longer", hits, n, fault.Short(m.slowThreshold))
 	}
 	return r, answer, err
 }
 
-func (m *someMeter) Close() error { m.probers.close(); return nil }
+func (m *partialMeter) Close() error { m.probers.close(); return nil }

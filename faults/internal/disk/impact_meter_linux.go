@@ -19,18 +19,18 @@ import (
 // is not verified if there are none.
 type impactMeter struct {
 	*mountMeter
-	kind   string
-	op     faultfs.Op
-	before map[string]met
-	met    bool // the fault has affected every node so far
+	kind        string
+	op          faultfs.Op
+	before      map[string]nodeOps
+	allAffected bool // the fault has affected every node so far
 }
 
 // nodeOps are the counters of the operations that a node's own processes did on its disk, by class.
-type met map[faultfs.Op]faultfs.Own
+type nodeOps map[faultfs.Op]faultfs.Own
 
 // readNodeOps reads a node's counters from slowfs and from its seccomp filter, and adds them up.
-func metOf(ctx context.Context, n *cluster.Node) (met, error) {
-	out := met{}
+func readNodeOps(ctx context.Context, n *cluster.Node) (nodeOps, error) {
+	out := nodeOps{}
 	st, err := n.DiskStats(ctx)
 	if err != nil && !errors.Is(err, errors.ErrUnsupported) {
 		return nil, err
@@ -53,12 +53,12 @@ func metOf(ctx context.Context, n *cluster.Node) (met, error) {
 }
 
 // readAllNodeOps calls readNodeOps for each of the meter's nodes.
-func (m *impactMeter) metNow(ctx context.Context) (map[string]met, error) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeWithin)
+func (m *impactMeter) readAllNodeOps(ctx context.Context) (map[string]nodeOps, error) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), closeTimeout)
 	defer cancel()
-	out := map[string]met{}
+	out := map[string]nodeOps{}
 	for _, n := range m.nodes {
-		now, err := metOf(ctx, n)
+		now, err := readNodeOps(ctx, n)
 		if err != nil {
 			return nil, err
 		}
@@ -69,7 +69,7 @@ func (m *impactMeter) metNow(ctx context.Context) (map[string]met, error) {
 
 func (m *impactMeter) Baseline(ctx context.Context) (r fault.Reading, err error) {
 	if r, err = m.mountMeter.Baseline(ctx); err == nil {
-		m.before, err = m.metNow(ctx)
+		m.before, err = m.readAllNodeOps(ctx)
 	}
 	return r, err
 }
@@ -79,54 +79,54 @@ func (m *impactMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading,
 	if err != nil {
 		return r, answer, err
 	}
-	now, err := m.metNow(ctx)
+	now, err := m.readAllNodeOps(ctx)
 	if err != nil {
 		return r, fault.Answer{}, err
 	}
-	var spared, words []string
-	var did, hit uint64
+	var unaffected, details []string
+	var totalOps, totalHits uint64
 	cause := run.NotCalled
 	for _, n := range m.nodes {
-		ops, hits := now[n.Name()].since(m.before[n.Name()], m.kind, m.op, n.Block() != "")
-		did += ops
-		hit += hits
+		ops, hits := now[n.Name()].countSince(m.before[n.Name()], m.kind, m.op, n.Block() != "")
+		totalOps += ops
+		totalHits += hits
 		if hits == 0 && ops > 0 && (m.kind == "disk.rate" || m.kind == "disk.iops") {
 			cause = run.NotReached
 		}
 		if file := d.String("file"); hits == 0 && file != "" {
-			spared = append(spared, fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
-				n.Name(), named(faultfs.Op(d.String("op"))), file))
+			unaffected = append(unaffected, fmt.Sprintf("%s was not affected: the fault reached no %s of a file like %s",
+				n.Name(), opName(faultfs.Op(d.String("op"))), file))
 		} else if hits == 0 {
-			spared = append(spared, n.Name()+" was not affected: "+unmet(m.kind, m.op, ops,
-				now[n.Name()].did(m.before[n.Name()])))
+			unaffected = append(unaffected, n.Name()+" was not affected: "+explainUnaffected(m.kind, m.op, ops,
+				now[n.Name()].classesSince(m.before[n.Name()])))
 		}
-		words = append(words, fmt.Sprintf("%s: %d operations affected", n.Name(), hits))
+		details = append(details, fmt.Sprintf("%s: %d operations affected", n.Name(), hits))
 	}
 	if r.Values == nil {
 		r.Values = map[string]any{}
 	}
-	r.Values["node_n"] = did
-	r.Values["node_hits"] = hit
-	m.met = spared == nil
+	r.Values["node_n"] = totalOps
+	r.Values["node_hits"] = totalHits
+	m.allAffected = unaffected == nil
 	switch {
 	case !answer.Yes:
-	case m.met:
-		answer.Why += "; " + strings.Join(words, ", ")
+	case m.allAffected:
+		answer.Why += "; " + strings.Join(details, ", ")
 	default:
 		r.Values = cause.Mark(r.Values)
 		answer = fault.Answer{Why: fmt.Sprintf("the fault was active (%s), but %s", answer.Why,
-			strings.Join(spared, "; "))}
+			strings.Join(unaffected, "; "))}
 	}
 	return r, answer, nil
 }
 
 // UnmetYet reports whether the fault has not yet affected some node.
-func (m *impactMeter) UnmetYet() bool { return !m.met }
+func (m *impactMeter) UnmetYet() bool { return !m.allAffected }
 
 // countSince returns how many operations that the fault selects a node did since the reading before, and how many of
 // them the fault affected. If the node has its own block device, the fault may act below slowfs, so every operation
 // that reaches the device counts as affected.
-func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
+func (now nodeOps) countSince(before nodeOps, kind string, op faultfs.Op, device bool) (ops, hits uint64) {
 	for _, class := range faultfs.Ops {
 		if kind != "disk.full" && op != class && op != faultfs.All {
 			continue
@@ -154,7 +154,7 @@ func (now met) since(before met, kind string, op faultfs.Op, device bool) (ops, 
 }
 
 // classesSince returns the classes of operations that a node did since the reading before, spelled as values of "op".
-func (now met) did(before met) []string {
+func (now nodeOps) classesSince(before nodeOps) []string {
 	var out []string
 	for _, class := range faultfs.Ops {
 		if class != faultfs.Meta && now[class].N != before[class].N {
@@ -166,15 +166,15 @@ func (now met) did(before met) []string {
 
 // explainUnaffected returns why a fault did not affect a node, and a remedy. ops is the number of selected operations
 // that the node did, and classes lists the classes of all its operations.
-func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
+func explainUnaffected(kind string, op faultfs.Op, ops uint64, classes []string) string {
 	// A remedy names only the operations that this kind of fault accepts.
-	words, _ := plan.KindNamed(kind)
-	did = slices.DeleteFunc(slices.Clone(did), func(class string) bool {
-		return !slices.ContainsFunc(words.Params, func(p plan.Param) bool {
+	spec, _ := plan.KindNamed(kind)
+	classes = slices.DeleteFunc(slices.Clone(classes), func(class string) bool {
+		return !slices.ContainsFunc(spec.Params, func(p plan.Param) bool {
 			return p.Name == "op" && slices.Contains(p.Words, class)
 		})
 	})
-	itself := fmt.Sprintf("it performed %s", howMany(int(ops), op))
+	performed := fmt.Sprintf("it performed %s", formatOpCount(int(ops), op))
 	switch {
 	case kind == "disk.full":
 		return "the node wrote nothing, or only into space that it had allocated before; send it more writes, " +
@@ -183,19 +183,19 @@ func unmet(kind string, op faultfs.Op, ops uint64, did []string) string {
 		return "the node read nothing from its disk, perhaps because it keeps all data in memory; add a process.restart during the fault, which makes it read"
 	case ops == 0 && op == faultfs.Fsync:
 		return "the target performed no fsync during the fault; it needs writes, and a setting that syncs each of them"
-	case ops == 0 && len(did) > 0 && op != faultfs.All:
+	case ops == 0 && len(classes) > 0 && op != faultfs.All:
 		return fmt.Sprintf("the target performed no %s during the fault, only other operations (op: %s); it opens, "+
-			"reads and renames files when it starts (process.restart)", named(op), strings.Join(did, ", "))
+			"reads and renames files when it starts (process.restart)", opName(op), strings.Join(classes, ", "))
 	case ops == 0:
 		return "the target performed no such operation during the fault; send it writes, or make the fault longer"
 	case kind == "disk.rate" || kind == "disk.iops":
-		return itself + ", which is below the limit; set a lower limit, or send the node more requests"
+		return performed + ", which is below the limit; set a lower limit, or send the node more requests"
 	}
-	return itself + ", and the fault affected none of them; make the fault longer, or raise its percentage"
+	return performed + ", and the fault affected none of them; make the fault longer, or raise its percentage"
 }
 
 // withImpact wraps m in an impactMeter if the fault has an effect only on operations that the nodes do themselves.
-func (b *Bench) meeting(kind string, d fault.Dose, m *mountMeter) fault.Meter {
+func (b *Bench) withImpact(kind string, d fault.Dose, m *mountMeter) fault.Meter {
 	op := faultfs.ClassOf(string(diskOp(d)))
 	switch kind {
 	case "disk.corrupt":
@@ -220,29 +220,29 @@ type meterFunc = func(*Bench, fault.Site, fault.Dose) (fault.Meter, error)
 
 // withDiskChecks wraps a meter constructor. The resulting meter also checks that the node's disk stays mounted, and
 // that the fault affected the node itself.
-func onDisk(kind string, meter meterFunc) meterFunc {
+func withDiskChecks(kind string, meter meterFunc) meterFunc {
 	return func(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 		m, err := meter(b, site, d)
 		if err == nil && plan.Selects(kind, d) != "" {
-			m, err = b.filtered(m, site, d)
+			m, err = b.withFilter(m, site, d)
 		}
 		if err != nil {
 			return m, err
 		}
 		nodes, err := b.Nodes(site.Nodes)
-		whole := &mountMeter{Meter: m, nodes: nodes}
+		wrapped := &mountMeter{Meter: m, nodes: nodes}
 		_, byStatfs := m.(*spaceMeter) // low space affects a store even if no operation fails
 		if err != nil || !b.Played || byStatfs {
-			return whole, err
+			return wrapped, err
 		}
-		return b.meeting(kind, d, whole), nil
+		return b.withImpact(kind, d, wrapped), nil
 	}
 }
 
 // Again restarts the count of the nodes' affected operations.
 func (m *impactMeter) Again() {
-	if now, err := m.metNow(context.Background()); err == nil {
+	if now, err := m.readAllNodeOps(context.Background()); err == nil {
 		m.before = now
-		m.met = false
+		m.allAffected = false
 	}
 }

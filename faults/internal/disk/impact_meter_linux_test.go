@@ -8,9 +8,9 @@ import (
 )
 
 // If a disk fault did not affect a node, the message must say what to change.
-func TestUnmetSaysWhatToDo(t *testing.T) {
-	before := met{faultfs.Write: {N: 5}, faultfs.Fsync: {N: 5}, faultfs.Meta: {N: 1}}
-	now := met{faultfs.Write: {N: 9, NoSpace: 0}, faultfs.Fsync: {N: 7}, faultfs.Meta: {N: 2}}
+func TestExplainUnaffectedSuggestsARemedy(t *testing.T) {
+	before := nodeOps{faultfs.Write: {N: 5}, faultfs.Fsync: {N: 5}, faultfs.Meta: {N: 1}}
+	now := nodeOps{faultfs.Write: {N: 9, NoSpace: 0}, faultfs.Fsync: {N: 7}, faultfs.Meta: {N: 2}}
 	for _, tt := range []struct {
 		kind string
 		op   faultfs.Op
@@ -23,8 +23,8 @@ func TestUnmetSaysWhatToDo(t *testing.T) {
 		{"disk.error", faultfs.Fsync, "it performed 2 fsyncs"},
 		{"disk.iops", faultfs.All, "a lower limit"},
 	} {
-		ops, hits := now.since(before, tt.kind, tt.op, false)
-		if got := unmet(tt.kind, tt.op, ops, now.did(before)); hits != 0 || !strings.Contains(got, tt.want) {
+		ops, hits := now.countSince(before, tt.kind, tt.op, false)
+		if got := explainUnaffected(tt.kind, tt.op, ops, now.classesSince(before)); hits != 0 || !strings.Contains(got, tt.want) {
 			t.Errorf("%s of %s, %d hits: %s; want %q", tt.kind, tt.op, hits, got, tt.want)
 		}
 	}

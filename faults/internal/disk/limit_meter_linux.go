@@ -22,47 +22,47 @@ import (
 // show whether both together reached the limit.
 type limitMeter struct {
 	diskLimit
-	each float64 // size of one operation: its bytes, or 1 if unit is "ops"
+	opSize float64 // size of one operation: its bytes, or 1 if unit is "ops"
 }
 
 // A diskLimit is the state that the meters of throughput and IOPS limits share.
 type diskLimit struct {
-	nodes       []*cluster.Node
-	probers     diskProbers
-	limit, base float64 // requested and baseline rates, in unit per second
-	unit        string  // "bytes" or "ops"
-	op          faultfs.Op
-	looks       fault.Spans
+	nodes           []*cluster.Node
+	probers         diskProbers
+	limit, baseline float64 // requested and baseline rates, in unit per second
+	unit            string  // "bytes" or "ops"
+	op              faultfs.Op
+	windows         fault.Spans
 }
 
 const (
 	limitTolerance = 0.08
-	limitTrain     = 120 * time.Millisecond
-	limitEnough    = 12              // bursts after which the probe slows down
-	limitRest      = 2 * time.Second // longest pause between two bursts
+	burstLength    = 120 * time.Millisecond
+	enoughBursts   = 12              // bursts after which the probe slows down
+	maxBurstPause  = 2 * time.Second // longest pause between two bursts
 )
 
 func meterDiskRate(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	limit := d.Float("limit_bytes_per_s")
-	size := int(min(max(limit*limitTrain.Seconds()/6, 4096), 1<<20))
+	size := int(min(max(limit*burstLength.Seconds()/6, 4096), 1<<20))
 	l := diskLimit{limit: limit, unit: "bytes", op: faultfs.Op(d.String("op"))}
-	if b.ownDisks(site) {
-		size = (min(int(limit*throttleShare), 1<<20) + throttlePage) &^ (throttlePage - 1)
-		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, size: float64(size)}, size)
+	if b.haveOwnDisks(site) {
+		size = (min(int(limit*throttleOpFraction), 1<<20) + minThrottleOpBytes) &^ (minThrottleOpBytes - 1)
+		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, opSize: float64(size)}, size)
 	}
-	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: float64(size)}, size, 6)
+	return newLimitMeter(b, site, &limitMeter{diskLimit: l, opSize: float64(size)}, size, 6)
 }
 
 func meterIOPS(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	l := diskLimit{limit: d.Float("limit"), unit: "ops", op: faultfs.Op(d.String("op"))}
-	if b.ownDisks(site) {
-		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, size: 1}, throttlePage)
+	if b.haveOwnDisks(site) {
+		return newThrottleMeter(b, site, &throttleMeter{diskLimit: l, opSize: 1}, minThrottleOpBytes)
 	}
-	return newLimitMeter(b, site, &limitMeter{diskLimit: l, each: 1}, 64,
-		int(min(max(l.limit*limitTrain.Seconds(), 3), 200)))
+	return newLimitMeter(b, site, &limitMeter{diskLimit: l, opSize: 1}, 64,
+		int(min(max(l.limit*burstLength.Seconds(), 3), 200)))
 }
 
-func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_ fault.Meter, err error) {
+func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, burstOps int) (_ fault.Meter, err error) {
 	if m.limit <= 0 {
 		return nil, fmt.Errorf("invalid limit of %v %s/s", m.limit, m.unit)
 	}
@@ -75,18 +75,18 @@ func newLimitMeter(b *Bench, site fault.Site, m *limitMeter, size, train int) (_
 			op = faultfs.Write
 		}
 		p := newDiskProber(n, op)
-		p.bare = true
+		p.skipSetup = true
 		p.size = size
-		p.train = train
-		p.subjectTo(faultfs.AllParts)
-		p.count = func() float64 { return m.counts(n) }
+		p.burstOps = burstOps
+		p.selectVolumeParts(faultfs.AllParts)
+		p.readCounter = func() float64 { return m.readCounter(n) }
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
 }
 
 // readCounter returns the file system's cumulative count for the limited operations, in m.unit, or NaN on an error.
-func (m *limitMeter) counts(n *cluster.Node) float64 {
+func (m *limitMeter) readCounter(n *cluster.Node) float64 {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	st, err := n.DiskStats(ctx)
@@ -114,11 +114,11 @@ func (m *limitMeter) counts(n *cluster.Node) float64 {
 
 // rates returns two sorted lists of rates per second during the bursts in w: the probe's own, and the total of the
 // probe and the node.
-func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, on time.Duration, err error) {
-	seen, on, err := p.probes(w)
+func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, inFlight time.Duration, err error) {
+	seen, inFlight, err := p.probes(w)
 	for _, x := range seen {
 		if t := x.to.Sub(x.from).Seconds(); t > 0 {
-			own = append(own, m.each*float64(p.train-1)/t)
+			own = append(own, m.opSize*float64(p.burstOps-1)/t)
 			if counted, _ := x.note.(float64); !math.IsNaN(counted) {
 				all = append(all, counted/t)
 			}
@@ -126,11 +126,11 @@ func (m *limitMeter) rates(p *diskProber, w fault.Spans) (own, all []float64, on
 	}
 	slices.Sort(own)
 	slices.Sort(all)
-	return own, all, on, err
+	return own, all, inFlight, err
 }
 
-// available returns a quantile of the rate that node i's disk allows. A volume's limit is shared with the node.
-func (m *limitMeter) available(i int, own, all []float64, q float64) float64 {
+// availableRate returns a quantile of the rate that node i's disk allows. A volume's limit is shared with the node.
+func (m *limitMeter) availableRate(i int, own, all []float64, q float64) float64 {
 	if r := m.nodes[i].Resources(); r.IOPS+r.Bandwidth > 0 && all != nil {
 		return all[len(all)/2] // the counters are read late at times, which inflates single values
 	}
@@ -142,25 +142,25 @@ func (m *limitMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.base = math.Inf(1)
+	m.baseline = math.Inf(1)
 	for i, p := range m.probers {
 		rs, all, _, _ := m.rates(p, w)
-		m.base = min(m.base, m.available(i, rs, all, 0.5))
-		p.setPace(min(max(4*m.trainTime(p), diskFast), limitRest))
+		m.baseline = min(m.baseline, m.availableRate(i, rs, all, 0.5))
+		p.setInterval(min(max(4*m.burstDuration(p), fastProbeInterval), maxBurstPause))
 	}
-	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
+	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.baseline}}, nil
 }
 
 func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	<-ctx.Done()
-	m.looks.Extend(from, time.Now(), min(diskLookGap, m.trainTime(m.probers[0])/8))
+	m.windows.Extend(from, time.Now(), min(maxWindowGap, m.burstDuration(m.probers[0])/8))
 	var found fault.Findings
-	var words []string
+	var details []string
 	n := 0
 	typical := math.Inf(1)
 	for _, p := range m.probers {
-		rs, all, on, err := m.rates(p, m.looks)
+		rs, all, inFlight, err := m.rates(p, m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
@@ -168,71 +168,71 @@ func (m *limitMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, 
 		if len(rs) == 0 {
 			// A burst takes longer when it competes with the node's operations, and the first may have started too
 			// early to count.
-			found.TooFew(max(3*m.trainTime(p)+limitRest, 2*m.looks.Length()),
-				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.train,
-				fault.Short(on))
+			found.TooFew(max(3*m.burstDuration(p)+maxBurstPause, 2*m.windows.Length()),
+				"%s: no burst of %d operations completed (one has been running for %s)", p.node, p.burstOps,
+				fault.Short(inFlight))
 			continue
 		}
-		if len(rs) >= limitEnough {
-			p.setPace(time.Second)
+		if len(rs) >= enoughBursts {
+			p.setInterval(time.Second)
 		}
 		best := rs[len(rs)*9/10]
-		most := rs[len(rs)-1]
+		maxRate := rs[len(rs)-1]
 		together := math.NaN()
 		if len(all) > 0 {
 			together = all[len(all)/2]
 		}
-		shown := best
+		reported := best
 		if best < m.limit*(1-limitTolerance) {
-			shown = together
+			reported = together
 		}
-		typical = min(typical, shown)
-		words = append(words, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node, m.print(best), len(rs),
-			m.print(most), m.print(rs[len(rs)/2])))
+		typical = min(typical, reported)
+		details = append(details, fmt.Sprintf("%s: %s at p90 of %d bursts, max %s, p50 %s", p.node, m.formatRate(best), len(rs),
+			m.formatRate(maxRate), m.formatRate(rs[len(rs)/2])))
 		switch {
-		case most > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
-			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.print(best),
-				m.print(m.limit), 100*limitTolerance)
+		case maxRate > m.limit*(1+limitTolerance) && best > m.limit*(1+limitTolerance):
+			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(best),
+				m.formatRate(m.limit), 100*limitTolerance)
 		case best >= m.limit*(1-limitTolerance):
 		case math.Abs(together/m.limit-1) <= limitTolerance:
-			words = append(words, fmt.Sprintf("%s including the node's I/O", m.print(together)))
+			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(together)))
 		default:
 			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
-				m.print(best), m.print(m.limit), m.print(together))
+				m.formatRate(best), m.formatRate(m.limit), m.formatRate(together))
 		}
 	}
 	values := map[string]any{"n": n}
 	if n > 0 {
 		values[m.unit+"_per_s"] = typical
 	}
-	m.judgeBase(&found)
-	return found.Answer(values, m.summary(typical, words))
+	m.judgeBaseline(&found)
+	return found.Answer(values, m.summary(typical, details))
 }
 
 // summary returns the evidence for a measured rate, which is infinite if there is none.
 func (m *diskLimit) summary(rate float64, details []string) string {
 	measured := "rate not measured"
 	if !math.IsInf(rate, 1) && !math.IsNaN(rate) {
-		measured = "rate " + m.print(rate)
+		measured = "rate " + m.formatRate(rate)
 	}
-	head := fmt.Sprintf("%s (requested limit %s); baseline %s", measured, m.print(m.limit), m.print(m.base))
+	head := fmt.Sprintf("%s (requested limit %s); baseline %s", measured, m.formatRate(m.limit), m.formatRate(m.baseline))
 	return strings.Join(slices.Concat([]string{head}, details), "; ")
 }
 
-// judgeBase records a limit that the disk does not reach even without the fault.
-func (m *diskLimit) judgeBase(found *fault.Findings) {
-	if m.base < m.limit*(1+limitTolerance) {
+// judgeBaseline records a limit that the disk does not reach even without the fault.
+func (m *diskLimit) judgeBaseline(found *fault.Findings) {
+	if m.baseline < m.limit*(1+limitTolerance) {
 		found.NoEffect(run.NotReached, "the baseline rate of %s is not clearly above the limit of %s: "+
-			"the limit has no effect", m.print(m.base), m.print(m.limit))
+			"the limit has no effect", m.formatRate(m.baseline), m.formatRate(m.limit))
 	}
 }
 
 // burstDuration returns how long a burst takes at the limit.
-func (m *limitMeter) trainTime(p *diskProber) time.Duration {
-	return time.Duration(m.each * float64(p.train) / m.limit * float64(time.Second))
+func (m *limitMeter) burstDuration(p *diskProber) time.Duration {
+	return time.Duration(m.opSize * float64(p.burstOps) / m.limit * float64(time.Second))
 }
 
-func (m *diskLimit) print(v float64) string {
+func (m *diskLimit) formatRate(v float64) string {
 	if m.unit == "ops" {
 		return fault.Unit(" ops/s", 1)(v)
 	}
@@ -248,50 +248,50 @@ func bytesPerSecond(v float64) string {
 
 func (m *limitMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setPace(diskFast)
+		p.setInterval(fastProbeInterval)
 	}
 	from := time.Now()
-	fault.Sleep(ctx, diskBase)
+	fault.Sleep(ctx, baselineLength)
 	w := fault.Spans{{From: from, To: time.Now()}}
-	least := math.Inf(1)
+	minRate := math.Inf(1)
 	for i, p := range m.probers {
-		rs, all, on, err := m.rates(p, w)
+		rs, all, inFlight, err := m.rates(p, w)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		if len(rs) == 0 {
-			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node, fault.Short(on))
+			return fault.No(nil, "%s: no probe burst completed (one has been running for %s)", p.node, fault.Short(inFlight))
 		}
-		least = min(least, m.available(i, rs, all, 1))
+		minRate = min(minRate, m.availableRate(i, rs, all, 1))
 	}
-	return m.judgeHealed(least)
+	return m.judgeHealed(minRate)
 }
 
 // healedRate is the rate that shows that the limit is gone. It is far below the baseline, which varies with the host.
-func (m *diskLimit) healedRate() float64 { return min(m.limit*2, m.limit+(m.base-m.limit)/4) }
+func (m *diskLimit) healedRate() float64 { return min(m.limit*2, m.limit+(m.baseline-m.limit)/4) }
 
 func (m *diskLimit) judgeHealed(rate float64) (fault.Reading, fault.Answer, error) {
 	values := map[string]any{m.unit + "_per_s": rate}
 	if rate < m.healedRate() {
-		return fault.No(values, "rate %s, expected at least %s", m.print(rate), m.print(m.healedRate()))
+		return fault.No(values, "rate %s, expected at least %s", m.formatRate(rate), m.formatRate(m.healedRate()))
 	}
-	return fault.Yes(values, "rate %s (baseline %s)", m.print(rate), m.print(m.base))
+	return fault.Yes(values, "rate %s (baseline %s)", m.formatRate(rate), m.formatRate(m.baseline))
 }
 
 func (m *diskLimit) Close() error { m.probers.close(); return nil }
 
 // Again discards the measurement windows, so that only later bursts count.
-func (m *limitMeter) Again() { m.looks = nil }
+func (m *limitMeter) Again() { m.windows = nil }
 
 // raisedPollInterval is how often the rate is checked after a limit was raised.
-const raisedTurn = 100 * time.Millisecond
+const raisedPollInterval = 100 * time.Millisecond
 
 // Raised waits until the probes' bursts are faster than the old limit allows.
 func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setPace(diskFast)
+		p.setInterval(fastProbeInterval)
 	}
-	return m.waitFor(ctx, m.limit*(1+limitTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+	return m.waitForRate(ctx, m.limit*(1+limitTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
 		rs, _, _, err := m.rates(p, w)
 		if len(rs) == 0 {
 			return 0, err
@@ -302,36 +302,36 @@ func (m *limitMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, f
 
 // Raised waits until the probes are faster than the old limit of the nodes' block devices allows.
 func (m *throttleMeter) Raised(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	return m.waitFor(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
+	return m.waitForRate(ctx, m.limit*(1+throttleTolerance), func(p *diskProber, w fault.Spans) (float64, error) {
 		seen, _, err := p.probes(w)
 		if rs := m.rates(seen); rs != nil {
-			return m.size * slices.Max(rs), err
+			return m.opSize * slices.Max(rs), err
 		}
 		return 0, err
 	})
 }
 
 // waitForRate polls until the rate of every prober exceeds threshold, or ctx ends.
-func (m *diskLimit) waitFor(
-	ctx context.Context, enough float64, rate func(*diskProber, fault.Spans) (float64, error),
+func (m *diskLimit) waitForRate(
+	ctx context.Context, threshold float64, rate func(*diskProber, fault.Spans) (float64, error),
 ) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	for {
-		more := fault.Sleep(ctx, raisedTurn)
-		least := 0.0
+		more := fault.Sleep(ctx, raisedPollInterval)
+		minRate := 0.0
 		for i, p := range m.probers {
 			got, err := rate(p, fault.Spans{{From: from, To: time.Now()}})
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
-			if i == 0 || got < least {
-				least = got
+			if i == 0 || got < minRate {
+				minRate = got
 			}
 		}
-		r := fault.Reading{Values: map[string]any{m.unit + "_per_s": least}}
-		why := fmt.Sprintf("rate %s (old limit %s)", m.print(least), m.print(m.limit))
-		if least > enough || !more {
-			return r, fault.Answer{Yes: least > enough, Why: why}, nil
+		r := fault.Reading{Values: map[string]any{m.unit + "_per_s": minRate}}
+		why := fmt.Sprintf("rate %s (old limit %s)", m.formatRate(minRate), m.formatRate(m.limit))
+		if minRate > threshold || !more {
+			return r, fault.Answer{Yes: minRate > threshold, Why: why}, nil
 		}
 	}
 }

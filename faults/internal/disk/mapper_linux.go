@@ -21,11 +21,11 @@ var blockKinds = map[string]string{"dm-delay": cluster.BlockExt4, "dm-flakey": c
 type blockFault struct {
 	b        *Bench
 	provider string
-	ask      func(fault.Dose) (cluster.BlockFault, error)
+	faultOf  func(fault.Dose) (cluster.BlockFault, error)
 }
 
-func newBlockFault(provider string, ask func(fault.Dose) (cluster.BlockFault, error)) func(*Bench) fault.Provider {
-	return func(b *Bench) fault.Provider { return &blockFault{b, provider, ask} }
+func newBlockFault(provider string, faultOf func(fault.Dose) (cluster.BlockFault, error)) func(*Bench) fault.Provider {
+	return func(b *Bench) fault.Provider { return &blockFault{b, provider, faultOf} }
 }
 
 func (f *blockFault) Probe(context.Context) error {
@@ -51,7 +51,7 @@ func (f *blockFault) Probe(context.Context) error {
 }
 
 func (f *blockFault) Inject(ctx context.Context, site fault.Site, d fault.Dose) (fault.Injection, error) {
-	return f.b.blocks.Inject(ctx, site.Nodes, d, f.ask)
+	return f.b.blocks.Inject(ctx, site.Nodes, d, f.faultOf)
 }
 
 // blockDelayOf returns the dm-delay settings for a disk.delay dose. dm-delay counts in whole milliseconds, and is late
@@ -79,9 +79,9 @@ func blockErrorOf(d fault.Dose) (cluster.BlockFault, error) {
 }
 
 // setBlock applies all requested faults to a node's device. Delays add up, and cannot be combined with failing writes.
-func (b *Bench) setBlock(_ context.Context, n *cluster.Node, asked []cluster.BlockFault) error {
+func (b *Bench) setBlock(_ context.Context, n *cluster.Node, requested []cluster.BlockFault) error {
 	var all cluster.BlockFault
-	for _, a := range asked {
+	for _, a := range requested {
 		all.Read += a.Read
 		all.Flush += a.Flush
 		all.FailWrites = all.FailWrites || a.FailWrites

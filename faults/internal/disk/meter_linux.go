@@ -23,8 +23,8 @@ import (
 // A hangMeter runs two probes on each node: one must block, and a control must complete. The control uses another class
 // of operations or, if all classes hang, the underlying disk.
 type hangMeter struct {
-	stuck, free diskProbers // one prober of each kind for each node
-	looks       fault.Spans
+	blocked, controls diskProbers // one prober of each kind for each node
+	windows           fault.Spans
 }
 
 // meterHang returns the meter of disk.hang. Hangs that end by themselves ("each") are measured as delays.
@@ -39,31 +39,31 @@ func meterHang(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	}
 	m := &hangMeter{}
 	for _, n := range nodes {
-		free := newDiskProber(n, faultfs.Write)
+		control := newDiskProber(n, faultfs.Write)
 		switch op {
 		case faultfs.Write:
-			free.op = faultfs.Open
+			control.op = faultfs.Open
 		case faultfs.All:
-			free = newProberAt(n, n.Dir(), faultfs.Fsync)
+			control = newProberAt(n, n.Dir(), faultfs.Fsync)
 		}
-		stuck := newDiskProber(n, op)
-		stuck.bare = op == faultfs.All // the preparatory write would hang too
-		m.stuck = append(m.stuck, stuck)
-		m.free = append(m.free, free)
+		blocked := newDiskProber(n, op)
+		blocked.skipSetup = op == faultfs.All // the preparatory write would hang too
+		m.blocked = append(m.blocked, blocked)
+		m.controls = append(m.controls, control)
 	}
 	return m, nil
 }
 
 func (m *hangMeter) Baseline(ctx context.Context) (fault.Reading, error) {
-	w, err := slices.Concat(m.stuck, m.free).baseline(ctx)
+	w, err := slices.Concat(m.blocked, m.controls).baseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
 	}
 	var all []time.Duration
-	for i, p := range m.stuck {
-		p.calm()
-		m.free[i].calm()
-		took, _, _ := p.look(w)
+	for i, p := range m.blocked {
+		p.slowDown()
+		m.controls[i].slowDown()
+		took, _, _ := p.latencies(w)
 		all = append(all, took...)
 	}
 	return fault.Reading{Values: map[string]any{"p50_ns": int64(stats.Quantile(all, 0.5)), "n": len(all)}}, nil
@@ -73,35 +73,35 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 	from := time.Now()
 	<-ctx.Done()
 	now := time.Now()
-	m.looks.Add(from, now)
+	m.windows.Add(from, now)
 	var bad []string
-	least := m.looks.Length() + time.Second
+	minBlocked := m.windows.Length() + time.Second
 	others := 0
 	ended := 0
-	for i, p := range m.stuck {
-		took, on, err := p.look(m.looks)
+	for i, p := range m.blocked {
+		took, inFlight, err := p.latencies(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		ended += len(took)
-		least = min(least, on)
+		minBlocked = min(minBlocked, inFlight)
 		switch {
 		case len(took) > 0:
-			bad = append(bad, fmt.Sprintf("%s: %s of the probe returned", p.node, howMany(len(took), p.op)))
-		case on < now.Sub(from)/2:
-			bad = append(bad, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, named(p.op),
-				fault.Short(on)))
+			bad = append(bad, fmt.Sprintf("%s: %s of the probe returned", p.node, formatOpCount(len(took), p.op)))
+		case inFlight < now.Sub(from)/2:
+			bad = append(bad, fmt.Sprintf("%s: the probe's %s was blocked for only %s", p.node, opName(p.op),
+				fault.Short(inFlight)))
 		}
-		beside, on, err := m.free[i].look(m.looks)
-		others += len(beside)
-		if err != nil || len(beside) == 0 {
-			bad = append(bad, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.free[i].op,
-				fault.Short(on), err))
+		controlOps, inFlight, err := m.controls[i].latencies(m.windows)
+		others += len(controlOps)
+		if err != nil || len(controlOps) == 0 {
+			bad = append(bad, fmt.Sprintf("%s: the control %s is blocked, too (for %s, %v)", p.node, m.controls[i].op,
+				fault.Short(inFlight), err))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"on_ns": int64(least), "returned": ended, "others_n": others}}
-	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", named(m.stuck[0].op), fault.Short(least),
-		howMany(others, m.free[0].op))
+	values := fault.Reading{Values: map[string]any{"on_ns": int64(minBlocked), "returned": ended, "others_n": others}}
+	why := fmt.Sprintf("%s blocked for %s; %s of the control probe completed", opName(m.blocked[0].op), fault.Short(minBlocked),
+		formatOpCount(others, m.controls[0].op))
 	if bad != nil {
 		return values, fault.Answer{Why: strings.Join(bad, "; ")}, nil
 	}
@@ -109,31 +109,31 @@ func (m *hangMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, f
 }
 
 func (m *hangMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
-	return m.stuck.healthy(ctx, 1)
+	return m.blocked.checkHealthy(ctx, 1)
 }
 
-func (m *hangMeter) Close() error { slices.Concat(m.stuck, m.free).close(); return nil }
+func (m *hangMeter) Close() error { slices.Concat(m.blocked, m.controls).close(); return nil }
 
 // checkHealthy checks that operations complete without error, until each prober has completed minOps of them.
-func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fault.Answer, error) {
+func (ps diskProbers) checkHealthy(ctx context.Context, minOps int) (fault.Reading, fault.Answer, error) {
 	for from := time.Now(); ; {
-		more := fault.Observe(ctx, diskBase, func() bool { return ps.completed(from, least) })
+		more := fault.Observe(ctx, baselineLength, func() bool { return ps.completed(from, minOps) })
 		var all []time.Duration
 		fewest := math.MaxInt
 		for _, p := range ps {
-			seen, on, err := p.probes(fault.Spans{{From: from, To: time.Now()}})
+			seen, inFlight, err := p.probes(fault.Spans{{From: from, To: time.Now()}})
 			if err != nil {
 				return fault.Reading{}, fault.Answer{}, err
 			}
 			r := fault.Reading{Values: map[string]any{"n": len(seen)}}
 			if len(seen) == 0 {
 				return fault.No(r.Values, "%s: no probe %s completed (one has been blocked for %s)", p.node,
-					named(p.op),
-					fault.Short(on))
+					opName(p.op),
+					fault.Short(inFlight))
 			}
 			for _, x := range seen {
 				if x.note != nil {
-					return fault.No(r.Values, "%s: %s: %v", p.node, named(p.op), x.note)
+					return fault.No(r.Values, "%s: %s: %v", p.node, opName(p.op), x.note)
 				}
 				all = append(all, x.to.Sub(x.from))
 			}
@@ -141,57 +141,57 @@ func (ps diskProbers) healthy(ctx context.Context, least int) (fault.Reading, fa
 		}
 		p50 := stats.Quantile(all, 0.5)
 		values := map[string]any{"p50_ns": int64(p50), "n": len(all)}
-		if fewest >= least {
-			return fault.Yes(values, "all %s of the probe succeeded, p50 %s", howMany(len(all), ps[0].op),
+		if fewest >= minOps {
+			return fault.Yes(values, "all %s of the probe succeeded, p50 %s", formatOpCount(len(all), ps[0].op),
 				fault.Short(p50))
 		}
 		if !more {
 			return fault.CannotTell(run.ProbeStarved, values, "the probe needs %s and completed %d",
-				howMany(least, ps[0].op),
+				formatOpCount(minOps, ps[0].op),
 				fewest)
 		}
 	}
 }
 
 // opName returns the noun for an operation of a class, for use in messages.
-func named(op faultfs.Op) string {
+func opName(op faultfs.Op) string {
 	if op == faultfs.All || op == "" {
 		return "operation"
 	}
 	return string(op)
 }
 
-// howMany formats a count of operations.
-func howMany(n int, op faultfs.Op) string { return fault.Plural(n, named(op)) }
+// formatOpCount formats a count of operations.
+func formatOpCount(n int, op faultfs.Op) string { return fault.Plural(n, opName(op)) }
 
 // A failureRateMeter measures the fraction of operations that fail or return corrupt data.
-type diskShareMeter struct {
-	probers diskProbers
-	want    float64 // fraction of operations that should be affected; 1 if allAfterOnset is set
-	after   bool    // all operations fail from some point on
-	pace    time.Duration
-	what    string
-	looks   fault.Spans
+type failureRateMeter struct {
+	probers       diskProbers
+	wantFraction  float64 // fraction of operations that should be affected; 1 if allAfterOnset is set
+	allAfterOnset bool    // all operations fail from some point on
+	interval      time.Duration
+	effect        string
+	windows       fault.Spans
 }
 
 // failureProbeInterval limits the probe to 500 operations per second; measuring a fraction needs many. On a cluster
 // without load there is no limit.
-const diskErrorPace = 2 * time.Millisecond
+const failureProbeInterval = 2 * time.Millisecond
 
 // An unexpectedResult notes an operation that neither succeeded nor failed in the way that the fault requests.
-type wrong struct{ why string }
+type unexpectedResult struct{ why string }
 
 func meterDiskErrors(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	want, ok := errnos[d.String("errno")]
 	if !ok {
 		want = syscall.EIO
 	}
-	m := &diskShareMeter{want: d.Float("percent") / 100, what: "failed with " + unix.ErrnoName(want)}
+	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effect: "failed with " + unix.ErrnoName(want)}
 	if d.Has("after") {
-		m.want = 1
-		m.after = true
+		m.wantFraction = 1
+		m.allAfterOnset = true
 	}
-	return m.with(b, site, diskOp(d), failsWith(want))
+	return m.addProbers(b, site, diskOp(d), failsWith(want))
 }
 
 // failsWith returns a judge of operations that expects success or this error.
@@ -203,26 +203,26 @@ func failsWith(want syscall.Errno) func(_, _ []byte, err error) any {
 		case errors.Is(err, want):
 			return unix.ErrnoName(want)
 		}
-		return wrong{err.Error()}
+		return unexpectedResult{err.Error()}
 	}
 }
 
 func meterFull(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
-	if free := int64(d.Float("free_bytes")); free > probeFills && d.String("file") == "" {
+	if free := int64(d.Float("free_bytes")); free > maxProbeFillBytes && d.String("file") == "" {
 		nodes, err := b.Nodes(site.Nodes)
-		return &spaceMeter{nodes: nodes, free: free}, err
+		return &spaceMeter{nodes: nodes, requestedFree: free}, err
 	}
-	m := &diskShareMeter{want: 1, after: true, what: "failed with ENOSPC"}
-	return m.with(b, site, grow, failsWith(syscall.ENOSPC))
+	m := &failureRateMeter{wantFraction: 1, allAfterOnset: true, effect: "failed with ENOSPC"}
+	return m.addProbers(b, site, appendOp, failsWith(syscall.ENOSPC))
 }
 
 func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	flips := max(int(d.Float("bits")), 1)
-	m := &diskShareMeter{want: d.Float("percent") / 100, what: fmt.Sprintf("returned data with %s flipped",
+	m := &failureRateMeter{wantFraction: d.Float("percent") / 100, effect: fmt.Sprintf("returned data with %s flipped",
 		fault.Plural(flips, "bit"))}
-	return m.with(b, site, faultfs.Read, func(data, written []byte, err error) any {
+	return m.addProbers(b, site, faultfs.Read, func(data, written []byte, err error) any {
 		if err != nil {
-			return wrong{err.Error()}
+			return unexpectedResult{err.Error()}
 		}
 		if bytes.Equal(data, written) {
 			return nil
@@ -233,25 +233,25 @@ func meterBitFlips(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error)
 		}
 		// A bit that is flipped twice is unchanged, so an even number of flips may be missing.
 		if n > flips || (flips-n)%2 != 0 {
-			return wrong{fault.Plural(n, "bit") + " flipped"}
+			return unexpectedResult{fault.Plural(n, "bit") + " flipped"}
 		}
 		return fault.Plural(n, "bit") + " flipped"
 	})
 }
 
 // addProbers creates a prober for each node, whose results judge classifies, and returns m.
-func (m *diskShareMeter) with(b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any) (fault.Meter, error) {
+func (m *failureRateMeter) addProbers(b *Bench, site fault.Site, op faultfs.Op, judge func(data, written []byte, err error) any) (fault.Meter, error) {
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
 	}
-	m.pace = diskErrorPace
+	m.interval = failureProbeInterval
 	if b.Idle {
-		m.pace = 0
+		m.interval = 0
 	}
 	for _, n := range nodes {
 		p := newDiskProber(n, op)
-		p.bare = true
+		p.skipSetup = true
 		p.size = 4096
 		p.judge = func(data []byte, err error) any { return judge(data, p.block, err) }
 		m.probers = append(m.probers, p)
@@ -259,7 +259,7 @@ func (m *diskShareMeter) with(b *Bench, site fault.Site, op faultfs.Op, judge fu
 	return m, nil
 }
 
-func (m *diskShareMeter) Baseline(ctx context.Context) (fault.Reading, error) {
+func (m *failureRateMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	w, err := m.probers.baseline(ctx)
 	if err != nil {
 		return fault.Reading{}, err
@@ -269,33 +269,33 @@ func (m *diskShareMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		seen, _, _ := p.probes(w)
 		for _, x := range seen {
 			if x.note != nil {
-				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node, named(p.op), x.note)
+				return fault.Reading{}, fmt.Errorf("%s: a probe %s failed at baseline: %v", p.node, opName(p.op), x.note)
 			}
 		}
 		n += len(seen)
-		if m.after {
-			p.calm()
+		if m.allAfterOnset {
+			p.slowDown()
 		} else {
-			p.setPace(m.pace)
+			p.setInterval(m.interval)
 		}
 	}
 	return fault.Reading{Values: map[string]any{"percent": 0.0, "n": n}}, nil
 }
 
-func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
+func (m *failureRateMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	<-ctx.Done()
-	m.looks.Add(from, time.Now())
+	m.windows.Add(from, time.Now())
 	var found fault.Findings
 	hits := 0
 	n := 0
-	wrongs := 0
+	unexpected := 0
 	for _, p := range m.probers {
-		seen, on, err := p.probes(m.looks)
+		seen, inFlight, err := p.probes(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
-		if m.after { // ignore the operations before the first failure
+		if m.allAfterOnset { // ignore the operations before the first failure
 			if i := slices.IndexFunc(seen, func(x diskProbe) bool { return x.note != nil }); i >= 0 {
 				seen = seen[i:]
 			}
@@ -304,82 +304,82 @@ func (m *diskShareMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Readi
 		for _, x := range seen {
 			switch w := x.note.(type) {
 			case nil:
-			case wrong:
-				wrongs++
-				found.Wrong("%s: unexpected result of a probe %s: %s", p.node, named(p.op), w.why)
+			case unexpectedResult:
+				unexpected++
+				found.Wrong("%s: unexpected result of a probe %s: %s", p.node, opName(p.op), w.why)
 			default:
 				hit++
 			}
 		}
 		hits += hit
 		n += len(seen)
-		if want := m.enough(); len(seen) < shareSamples || hit == 0 && len(seen) < want {
-			found.TooFew(fault.LongEnough(m.looks.Length(), float64(len(seen)), float64(want)),
-				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(on))
+		if want := m.samplesForOneHit(); len(seen) < minRateSamples || hit == 0 && len(seen) < want {
+			found.TooFew(fault.LongEnough(m.windows.Length(), float64(len(seen)), float64(want)),
+				"%s: only %d operations completed (one has been running for %s)", p.node, len(seen), fault.Short(inFlight))
 		} else if m.judge(hit, len(seen)) == "" && m.mayBeHalf(hit, len(seen)) {
-			found.TooFew(3*m.looks.Length(),
+			found.TooFew(3*m.windows.Length(),
 				"%s: %d of %d operations affected, too few to distinguish from half the requested rate",
 				p.node, hit, len(seen))
 		} else if why := m.judge(hit, len(seen)); why != "" {
-			found.Wrong("%s: %s (one operation has been running for %s)", p.node, why, fault.Short(on))
+			found.Wrong("%s: %s (one operation has been running for %s)", p.node, why, fault.Short(inFlight))
 		}
 	}
-	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": wrongs}}
+	values := fault.Reading{Values: map[string]any{"n": n, "hits": hits, "others": unexpected}}
 	share := 0.0
 	if n > 0 {
 		share = float64(hits) / float64(n)
 		values.Values["percent"] = 100 * share
-		values.Values["sigma_percent"] = 100 * fault.Sigma(m.want, n)
+		values.Values["sigma_percent"] = 100 * fault.Sigma(m.wantFraction, n)
 	}
-	return found.Answer(values.Values, m.found(share, n, m.probers[0].op))
+	return found.Answer(values.Values, m.summary(share, n, m.probers[0].op))
 }
 
 // mayBeHalf reports whether a slow host left the probe so few operations that half of the requested fraction is within
 // the tolerance, and the hits are nearer to that half.
-func (m *diskShareMeter) mayBeHalf(hits, n int) bool {
+func (m *failureRateMeter) mayBeHalf(hits, n int) bool {
 	got := float64(hits) / float64(n)
-	return 4*time.Duration(n)*m.pace < m.looks.Length() && got < min(0.75*m.want, m.want-2*fault.Sigma(m.want, n))
+	return 4*time.Duration(n)*m.interval < m.windows.Length() && got < min(0.75*m.wantFraction, m.wantFraction-2*fault.Sigma(m.wantFraction, n))
 }
 
 // minRateSamples is the fewest operations from which a fraction is computed.
-const shareSamples = 5
+const minRateSamples = 5
 
 // samplesForOneHit returns the number of operations of which the fault affects at least one in 999 of 1000 cases.
-func (m *diskShareMeter) enough() int {
-	if m.want >= 1 || m.want <= 0 {
-		return shareSamples
+func (m *failureRateMeter) samplesForOneHit() int {
+	if m.wantFraction >= 1 || m.wantFraction <= 0 {
+		return minRateSamples
 	}
-	return max(shareSamples, int(math.Ceil(math.Log(0.001)/math.Log(1-m.want))))
+	return max(minRateSamples, int(math.Ceil(math.Log(0.001)/math.Log(1-m.wantFraction))))
 }
 
 // summary describes which fraction of a probe's n operations was affected.
-func (m *diskShareMeter) found(share float64, n int, op faultfs.Op) string {
-	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, howMany(n, op), m.what, 100*m.want)
+func (m *failureRateMeter) summary(share float64, n int, op faultfs.Op) string {
+	return fmt.Sprintf("%.4g%% of %s %s (requested %.4g%%)", 100*share, formatOpCount(n, op), m.effect, 100*m.wantFraction)
 }
 
 // judge returns why hits out of n does not match the requested fraction, or "" if it does. The tolerance is 5 % of that
 // fraction or 3.5 standard errors, whichever is larger.
-func (m *diskShareMeter) judge(hits, n int) string {
+func (m *failureRateMeter) judge(hits, n int) string {
 	got := float64(hits) / float64(n)
-	tol := max(0.05*m.want, 3.5*math.Sqrt(m.want*(1-m.want)/float64(n)))
+	tol := max(0.05*m.wantFraction, 3.5*math.Sqrt(m.wantFraction*(1-m.wantFraction)/float64(n)))
 	switch {
 	case hits == 0:
 		return fmt.Sprintf("none of %d operations affected", n)
-	case math.Abs(got-m.want) > tol:
+	case math.Abs(got-m.wantFraction) > tol:
 		return fmt.Sprintf("%.4g%% of %d operations affected, tolerance %.3g%%", 100*got, n, 100*tol)
 	}
 	return ""
 }
 
 // Healed waits for so many successful operations that the fault would have affected one of them.
-func (m *diskShareMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
+func (m *failureRateMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	for _, p := range m.probers {
-		p.setPace(m.pace)
+		p.setInterval(m.interval)
 	}
-	return m.probers.healthy(ctx, m.enough())
+	return m.probers.checkHealthy(ctx, m.samplesForOneHit())
 }
 
-func (m *diskShareMeter) Close() error { m.probers.close(); return nil }
+func (m *failureRateMeter) Close() error { m.probers.close(); return nil }
 
 // Again discards the measurement windows, so that only later operations count.
-func (m *diskShareMeter) Again() { m.looks = nil }
+func (m *failureRateMeter) Again() { m.windows = nil }

@@ -15,40 +15,40 @@ import (
 // puts the data out of the fault's reach.
 type mountMeter struct {
 	fault.Meter
-	nodes []*cluster.Node
-	was   map[string]mounted // by node: the mount that Undone saw first, or first after a remount
+	nodes       []*cluster.Node
+	knownMounts map[string]mountState // by node: the mount that Undone saw first, or first after a remount
 }
 
 // A mountState is the topmost mount at a node's data directory, and the node's remount count at that time.
-type mounted struct {
-	what string
-	own  int64 // value of [cluster.Node.Remounts]
+type mountState struct {
+	mount    string
+	remounts int64 // value of [cluster.Node.Remounts]
 }
 
 // Undone returns a reason if the mount at a node's data directory has changed. It reads the kernel's mount table,
 // because a call into the file system itself may hang.
 func (m *mountMeter) Undone(ctx context.Context, d fault.Dose) string {
-	if m.was == nil {
-		m.was = map[string]mounted{}
+	if m.knownMounts == nil {
+		m.knownMounts = map[string]mountState{}
 	}
 	for _, n := range m.nodes {
 		if st, err := proc.ReadStat(n.InitPid()); err == nil && (st.State == 'T' || st.State == 't') {
 			return fmt.Sprintf("process %d, which serves %s's disk, is stopped", n.InitPid(), n.Name())
 		}
-		own := n.Remounts()
+		remounts := n.Remounts()
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/mountinfo", n.InitPid()))
-		if err != nil || own%2 == 1 || own != n.Remounts() { // a power loss is under way
+		if err != nil || remounts%2 == 1 || remounts != n.Remounts() { // a power loss is under way
 			continue
 		}
-		what, below := mountedAt("/data", string(b))
+		top, below := mountedAt("/data", string(b))
 		if below != "" { // that mount may predate the fault, which cannot reach it
 			return fmt.Sprintf("part of %s's data is on another mount: %s", n.Name(), below)
 		}
-		now := mounted{what, own}
-		if was, ok := m.was[n.Name()]; !ok || own != was.own {
-			m.was[n.Name()] = now
+		now := mountState{top, remounts}
+		if was, ok := m.knownMounts[n.Name()]; !ok || remounts != was.remounts {
+			m.knownMounts[n.Name()] = now
 		} else if now != was {
-			return fmt.Sprintf("the mount of %s's data changed to %s from %s", n.Name(), now.what, was.what)
+			return fmt.Sprintf("the mount of %s's data changed to %s from %s", n.Name(), now.mount, was.mount)
 		}
 	}
 	if m, ok := m.Meter.(fault.UndoDetector); ok {

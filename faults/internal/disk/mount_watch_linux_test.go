@@ -2,7 +2,7 @@ package disk
 
 import "testing"
 
-func TestWhatIsMountedLastIsOnTop(t *testing.T) {
+func TestMountedAtReturnsTheLastMount(t *testing.T) {
 	const (
 		root = "22 27 254:0 / / rw,relatime - ext4 /dev/vda rw\n"
 		slow = "30 22 0:50 / /data rw,nosuid - fuse.slowfs slowfs rw\n"

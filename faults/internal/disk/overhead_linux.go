@@ -20,10 +20,10 @@ import (
 
 // Limits of [DiskCost], which measures the overhead of disk fault injection while no fault is active.
 const (
-	costRounds = 60
-	costWithin = 400 * time.Millisecond
-	costBlock  = 4096
-	costTraps  = 200
+	maxOverheadRounds  = 60
+	overheadTimeout    = 400 * time.Millisecond
+	overheadBlockBytes = 4096
+	overheadSyscalls   = 200
 )
 
 // DiskCost measures and describes the overhead of disk fault injection: an append with fdatasync on slowfs against one
@@ -31,8 +31,8 @@ const (
 func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	n := c.Nodes()[0]
 	if len(n.Trapped()) > 0 {
-		cost, err := seccomp.Cost(costTraps)
-		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.Short(cost), costTraps), err
+		cost, err := seccomp.Cost(overheadSyscalls)
+		return fmt.Sprintf("seccomp adds %s per intercepted call (p50, n=%d)", fault.Short(cost), overheadSyscalls), err
 	}
 	if _, err := n.DiskStats(ctx); errors.Is(err, errors.ErrUnsupported) {
 		return "", nil
@@ -41,7 +41,7 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 	}
 	var files [2]*os.File
 	for i, p := range []*diskProber{newProberAt(n, n.Dir(), faultfs.Fsync), newProberAt(n, n.Data(), faultfs.Fsync)} {
-		p.subjectTo(0)
+		p.selectVolumeParts(0)
 		f, err := os.OpenFile(p.path, os.O_CREATE|os.O_EXCL|os.O_WRONLY, 0o600)
 		if err != nil {
 			return "", fmt.Errorf("measure the overhead of slowfs: %w", err)
@@ -50,11 +50,11 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 		files[i] = f
 	}
 	var took [2][]time.Duration
-	block := tenant.RandomBytes(costBlock)
-	for i, begin := 0, time.Now(); i < costRounds && (i < 3 || time.Since(begin) < costWithin) && ctx.Err() == nil; i++ {
+	block := tenant.RandomBytes(overheadBlockBytes)
+	for i, begin := 0, time.Now(); i < maxOverheadRounds && (i < 3 || time.Since(begin) < overheadTimeout) && ctx.Err() == nil; i++ {
 		for j, f := range files {
 			from := time.Now()
-			_, err := f.WriteAt(block, int64(i)*costBlock)
+			_, err := f.WriteAt(block, int64(i)*overheadBlockBytes)
 			if err = cmp.Or(err, unix.Fdatasync(int(f.Fd()))); err != nil {
 				return "", fmt.Errorf("measure the overhead of slowfs: %w", err)
 			}
@@ -68,7 +68,7 @@ func DiskCost(ctx context.Context, c *cluster.Cluster) (string, error) {
 		return "", ctx.Err()
 	}
 	native := took[0][len(took[0])/2]
-	ours := took[1][len(took[1])/2]
-	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.Short(ours),
-		fault.Short(native), len(took[0]), float64(ours)/float64(native)), ctx.Err()
+	slowfs := took[1][len(took[1])/2]
+	return fmt.Sprintf("4 KiB append with fdatasync: %s on slowfs, %s native (p50, n=%d): %.2fx", fault.Short(slowfs),
+		fault.Short(native), len(took[0]), float64(slowfs)/float64(native)), ctx.Err()
 }

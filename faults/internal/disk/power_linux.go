@@ -31,20 +31,20 @@ import (
 type powerLoss struct {
 	b    *Bench
 	torn bool
-	own  bool // the node has its own ext4 file system, which is shut down
+	ext4 bool // the node has its own ext4 file system, which is shut down
 }
 
 func newPowerLoss(torn bool) func(*Bench) fault.Provider {
 	return func(b *Bench) fault.Provider { return &powerLoss{b: b, torn: torn} }
 }
 
-func newShutdown(b *Bench) fault.Provider { return &powerLoss{b: b, own: true} }
+func newExt4Shutdown(b *Bench) fault.Provider { return &powerLoss{b: b, ext4: true} }
 
 // Probe starts the journals of disks that did not begin with one (see [KeepFor]); everything on such a disk by then
 // counts as durable. For the other disks it ends provisioning.
 func (f *powerLoss) Probe(ctx context.Context) error {
-	if f.own {
-		return f.probeOwn()
+	if f.ext4 {
+		return f.probeExt4()
 	}
 	if err := faultfs.Probe(); err != nil || f.b.Bench == nil {
 		return err
@@ -57,7 +57,7 @@ func (f *powerLoss) Probe(ctx context.Context) error {
 	return nil
 }
 
-func (f *powerLoss) probeOwn() error {
+func (f *powerLoss) probeExt4() error {
 	if err := cluster.ProbeLoop(); err != nil || f.b.Bench == nil {
 		return err
 	}
@@ -75,17 +75,17 @@ func (f *powerLoss) probeOwn() error {
 
 // Bound rejects doses that ask ext4 to lose data that it keeps.
 func (f *powerLoss) Bound(d fault.Dose) error {
-	if f.own && strict(d) {
+	if f.ext4 && losesUnsyncedNames(d) {
 		return errors.New("names: synced: ext4 itself decides which file names survive; use provider: fuse")
 	}
-	if f.own {
+	if f.ext4 {
 		return fault.Cannot("power.loss", "ext4", d)
 	}
 	return nil
 }
 
 // losesUnsyncedNames reports whether a dose discards file names whose directory was not synced.
-func strict(d fault.Dose) bool { return d.String("names") == "synced" }
+func losesUnsyncedNames(d fault.Dose) bool { return d.String("names") == "synced" }
 
 // KeepFor returns what slowfs must journal from the nodes' first start on for these faults;
 // nil if none of them cuts the power.
@@ -94,7 +94,7 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 		if f.Kind == "disk.torn" || f.Kind == "power.loss" && f.Provider != "ext4" {
 			k = cmp.Or(k, new(faultfs.Keep))
 			k.Torn = k.Torn || f.Kind == "disk.torn"
-			k.Names = k.Names || strict(f.Params)
+			k.Names = k.Names || losesUnsyncedNames(f.Params)
 		}
 	}
 	return k
@@ -102,7 +102,7 @@ func KeepFor(fs []plan.Fault) (k *faultfs.Keep) {
 
 // Prepare makes the disks journal file names too, if the dose needs that.
 func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
-	if f.own || !strict(d) {
+	if f.ext4 || !losesUnsyncedNames(d) {
 		return nil
 	}
 	for _, n := range f.b.Cluster.Boxes() {
@@ -114,18 +114,18 @@ func (f *powerLoss) Prepare(ctx context.Context, d fault.Dose) error {
 }
 
 // loseData applies the power loss to one node's disk.
-func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
+func (f *powerLoss) loseData(ctx context.Context, n *cluster.Node, d fault.Dose) (err error) {
 	var loss faultfs.Loss
 	switch {
-	case f.own:
+	case f.ext4:
 		return n.ShutdownDisk(ctx)
-	case zeros(d) && f.torn:
+	case zeroesTail(d) && f.torn:
 		loss, err = n.LoseToZeros(ctx, d.Float("prefix")/100, false)
-	case zeros(d):
-		loss, err = n.LoseToZeros(ctx, -1, strict(d))
+	case zeroesTail(d):
+		loss, err = n.LoseToZeros(ctx, -1, losesUnsyncedNames(d))
 	case f.torn:
 		loss, err = n.LoseDisk(ctx, d.Float("prefix")/100)
-	case strict(d):
+	case losesUnsyncedNames(d):
 		loss, err = n.LoseNames(ctx)
 	default:
 		loss, err = n.LoseDisk(ctx, -1)
@@ -136,18 +136,18 @@ func (f *powerLoss) lose(ctx context.Context, n *cluster.Node, d fault.Dose) (er
 
 // midWriteTimeout is how long holdMidWrite waits for a write to tear. A node that writes at all does so within this
 // time.
-const midWriteWithin = 500 * time.Millisecond
+const midWriteTimeout = 500 * time.Millisecond
 
 // holdMidWrite blocks the nodes' fsyncs, and waits until each node has written data that is not durable. Otherwise the
 // power would mostly fail between two writes, when there is nothing to tear.
-func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
+func (f *powerLoss) holdMidWrite(ctx context.Context, nodes []string) (fault.Injection, error) {
 	hold, err := f.b.disks.Inject(ctx, nodes, fault.Dose{}, func(fault.Dose) (faultfs.Rules, error) {
 		return faultfs.Rules{Hang: []faultfs.Op{faultfs.Fsync}}, nil
 	})
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, midWriteWithin)
+	ctx, cancel := context.WithTimeout(ctx, midWriteTimeout)
 	defer cancel()
 	for _, name := range nodes {
 		for {
@@ -166,7 +166,7 @@ func (f *powerLoss) midWrite(ctx context.Context, nodes []string) (fault.Injecti
 
 func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (_ fault.Injection, err error) {
 	if f.torn && f.b.Played {
-		hold, err := f.midWrite(ctx, site.Nodes)
+		hold, err := f.holdMidWrite(ctx, site.Nodes)
 		if hold != nil {
 			defer func() { err = errors.Join(err, hold.Heal(context.WithoutCancel(ctx))) }()
 		}
@@ -183,7 +183,7 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 	for _, name := range site.Nodes {
 		n, err := f.b.Node(name)
 		if err == nil {
-			err = f.lose(context.WithoutCancel(ctx), n, d) // not cancellable, so the loss is never left half applied
+			err = f.loseData(context.WithoutCancel(ctx), n, d) // not cancellable, so the loss is never left half applied
 		}
 		if err == nil {
 			err = process.At(f.b.Bench).Readdress(ctx, name, d)
@@ -204,9 +204,9 @@ func (f *powerLoss) Inject(ctx context.Context, site fault.Site, d fault.Dose) (
 // to the cut, and the previous version after it.
 type powerMeter struct {
 	*process.KillMeter
-	torn     bool
-	share    float64
-	canaries []*canary
+	torn           bool
+	prefixFraction float64
+	canaries       []*canary
 }
 
 // A canary is a pair of files of known content on a node's disk. It must not make the node's data durable, so it syncs
@@ -217,11 +217,11 @@ type canary struct {
 	tail       string // path of a third file, used only with "tail: zeros"
 	base       []byte // the durable contents of the block file
 
-	mu     sync.Mutex
-	synced int64 // number of records whose fsync has returned
-	begun  int64 // number of records written; the last may not be synced
-	blocks int64 // number of block writes; the last may be incomplete
-	failed error
+	mu          sync.Mutex
+	synced      int64 // number of records whose fsync has returned
+	written     int64 // number of records written; the last may not be synced
+	blockWrites int64 // number of block writes; the last may be incomplete
+	failed      error
 
 	resumes atomic.Bool // continue after a power loss, because the measured fault still waits for its trigger
 	stop    context.CancelFunc
@@ -229,12 +229,12 @@ type canary struct {
 }
 
 const (
-	canaryRecord = 256
+	canaryRecordBytes = 256
 	// records in the ring; one more slot is used to check the disk after the heal
-	canaryRing  = cluster.ProbeFileBytes/canaryRecord - 1
-	canaryBlock = 32 << 10
-	canaryPace  = 20 * time.Millisecond
-	sector      = 512
+	canaryRingRecords   = cluster.ProbeFileBytes/canaryRecordBytes - 1
+	canaryBlockBytes    = 32 << 10
+	canaryWriteInterval = 20 * time.Millisecond
+	sectorBytes         = 512
 )
 
 func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
@@ -246,10 +246,10 @@ func meterPower(b *Bench, site fault.Site, d fault.Dose) (fault.Meter, error) {
 	if err != nil {
 		return nil, err
 	}
-	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), share: d.Float("prefix") / 100}
+	m := &powerMeter{KillMeter: kill.(*process.KillMeter), torn: d.Has("prefix"), prefixFraction: d.Float("prefix") / 100}
 	for _, n := range nodes {
 		w := b.newCanary(n)
-		if zeros(d) {
+		if zeroesTail(d) {
 			w.tail = w.log + "-tail"
 		}
 		m.canaries = append(m.canaries, w)
@@ -269,18 +269,18 @@ func (b *Bench) newCanary(n *cluster.Node) *canary {
 
 // record returns the contents of the i-th log record.
 func (w *canary) record(i int64) []byte {
-	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecord)
+	b := bytes.Repeat([]byte{byte(i%255 + 1)}, canaryRecordBytes)
 	binary.BigEndian.PutUint64(b, uint64(i))
 	return b
 }
 
 // blockVersion returns the i-th contents of the block file. Every sector starts with i.
-func (w *canary) version(i int64) []byte {
-	b := make([]byte, canaryBlock)
+func (w *canary) blockVersion(i int64) []byte {
+	b := make([]byte, canaryBlockBytes)
 	for at := range b {
-		b[at] = byte(i) ^ byte(at/sector)
+		b[at] = byte(i) ^ byte(at/sectorBytes)
 	}
-	for at := 0; at < len(b); at += sector {
+	for at := 0; at < len(b); at += sectorBytes {
 		binary.BigEndian.PutUint64(b[at:], uint64(i))
 	}
 	return b
@@ -288,7 +288,7 @@ func (w *canary) version(i int64) []byte {
 
 // start makes the canary durable and keeps writing to it.
 func (w *canary) start() error {
-	w.base = w.version(0)
+	w.base = w.blockVersion(0)
 	mount := w.n.Remounts()
 	log, block, err := w.open(make([]byte, cluster.ProbeFileBytes))
 	if err != nil {
@@ -302,7 +302,7 @@ func (w *canary) start() error {
 		for {
 			for err == nil && ctx.Err() == nil {
 				if err = w.write(log, block); err == nil {
-					fault.Sleep(ctx, canaryPace)
+					fault.Sleep(ctx, canaryWriteInterval)
 				}
 			}
 			if err == nil && w.n.Remounts() != mount { // the whole power loss happened between two writes
@@ -317,10 +317,10 @@ func (w *canary) start() error {
 				w.mu.Unlock()
 				return
 			}
-			mount = settled(ctx, w.n.Remounts)
+			mount = waitForRemount(ctx, w.n.Remounts)
 			w.mu.Lock()
-			w.begun = w.synced
-			w.blocks = 0
+			w.written = w.synced
+			w.blockWrites = 0
 			w.mu.Unlock()
 			log, block, err = w.open(nil)
 		}
@@ -345,17 +345,17 @@ func (w *canary) open(start []byte) (log, block *os.File, err error) {
 // write appends one fsynced record to the log, and then overwrites the block file without an fsync.
 func (w *canary) write(log, block *os.File) error {
 	w.mu.Lock()
-	i := w.begun
-	w.begun++
+	i := w.written
+	w.written++
 	w.mu.Unlock()
-	if err := writeSynced(log, w.record(i), i%canaryRing*canaryRecord); err != nil {
+	if err := writeSynced(log, w.record(i), i%canaryRingRecords*canaryRecordBytes); err != nil {
 		return err
 	}
 	w.mu.Lock()
-	w.blocks++
-	k := w.blocks
+	w.blockWrites++
+	k := w.blockWrites
 	w.mu.Unlock()
-	if _, err := block.WriteAt(w.version(k), 0); err != nil {
+	if _, err := block.WriteAt(w.blockVersion(k), 0); err != nil {
 		return err
 	}
 	// Count the record as synced only after this write. An fsync that is in progress while ext4 shuts down may succeed
@@ -366,8 +366,8 @@ func (w *canary) write(log, block *os.File) error {
 	return nil
 }
 
-// unwritten reports whether the canary has yet to write both synced and unsynced data.
-func (w *canary) unwritten() bool {
+// awaitsFirstWrite reports whether the canary has yet to write both synced and unsynced data.
+func (w *canary) awaitsFirstWrite() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return w.synced == 0 && w.failed == nil
@@ -397,17 +397,17 @@ func writeSynced(f *os.File, b []byte, off int64) error {
 }
 
 // A canaryResult describes which of a canary's data survived a power loss.
-type remnant struct {
-	lost   int64 // bytes that were fsynced but are missing
-	kept   int64 // bytes that were not fsynced but survived
-	prefix int64 // bytes of the last block write that survived
-	cut    int64 // offset at which the last block write should have been cut
-	torn   bool  // the block holds exactly the last version up to prefix, and the previous one after it
-	synced int64
+type canaryResult struct {
+	syncedLost   int64 // bytes that were fsynced but are missing
+	unsyncedKept int64 // bytes that were not fsynced but survived
+	prefix       int64 // bytes of the last block write that survived
+	cut          int64 // offset at which the last block write should have been cut
+	torn         bool  // the block holds exactly the last version up to prefix, and the previous one after it
+	synced       int64
 }
 
 // inspect reads the canary's files after a power loss. share is the fraction of a torn write that should survive.
-func (w *canary) look(share float64) (r remnant, err error) {
+func (w *canary) inspect(share float64) (r canaryResult, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	log, err := os.ReadFile(w.log)
@@ -418,34 +418,34 @@ func (w *canary) look(share float64) (r remnant, err error) {
 	if err != nil {
 		return r, err
 	}
-	for i := max(w.begun-canaryRing, 0); i < w.synced; i++ {
+	for i := max(w.written-canaryRingRecords, 0); i < w.synced; i++ {
 		r.synced++
-		if have := log[min(i%canaryRing*canaryRecord, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
-			r.lost += canaryRecord
+		if have := log[min(i%canaryRingRecords*canaryRecordBytes, int64(len(log))):]; !bytes.HasPrefix(have, w.record(i)) {
+			r.syncedLost += canaryRecordBytes
 		}
 	}
-	if len(block) < canaryBlock {
-		r.lost += int64(canaryBlock - len(block))
+	if len(block) < canaryBlockBytes {
+		r.syncedLost += int64(canaryBlockBytes - len(block))
 		return r, nil
 	}
-	for at := 0; at < canaryBlock; at += sector {
-		if !bytes.Equal(block[at:at+sector], w.base[at:at+sector]) {
-			r.kept += sector
+	for at := 0; at < canaryBlockBytes; at += sectorBytes {
+		if !bytes.Equal(block[at:at+sectorBytes], w.base[at:at+sectorBytes]) {
+			r.unsyncedKept += sectorBytes
 		}
 	}
-	r.cut = int64(share*canaryBlock) / sector * sector
+	r.cut = int64(share*canaryBlockBytes) / sectorBytes * sectorBytes
 	// The last block write may not have reached the disk at all, so also try the one before.
-	for _, k := range []int64{w.blocks, w.blocks - 1} {
+	for _, k := range []int64{w.blockWrites, w.blockWrites - 1} {
 		if k < 1 {
 			break
 		}
-		last := w.version(k)
-		before := w.version(k - 1)
+		last := w.blockVersion(k)
+		before := w.blockVersion(k - 1)
 		n := 0
-		for n < canaryBlock && bytes.Equal(block[n:n+sector], last[n:n+sector]) {
-			n += sector
+		for n < canaryBlockBytes && bytes.Equal(block[n:n+sectorBytes], last[n:n+sectorBytes]) {
+			n += sectorBytes
 		}
-		if bytes.Equal(block[n:canaryBlock], before[n:]) && n < canaryBlock {
+		if bytes.Equal(block[n:canaryBlockBytes], before[n:]) && n < canaryBlockBytes {
 			r.prefix = int64(n)
 			r.torn = true
 			if r.prefix == r.cut {
@@ -466,7 +466,7 @@ func (m *powerMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 			return fault.Reading{}, err
 		}
 	}
-	fault.Observe(ctx, diskBase, func() bool { return !slices.ContainsFunc(m.canaries, (*canary).unwritten) })
+	fault.Observe(ctx, baselineLength, func() bool { return !slices.ContainsFunc(m.canaries, (*canary).awaitsFirstWrite) })
 	n := int64(0)
 	for _, w := range m.canaries {
 		w.mu.Lock()
@@ -493,7 +493,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 	if err != nil {
 		return killed, dead, err
 	}
-	reading, bad, err := m.look()
+	reading, bad, err := m.inspectCanaries()
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
@@ -507,7 +507,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		bad = append(bad, dead.Why)
 	}
 	v := fault.Dose(reading.Values)
-	all, spared := m.lost()
+	all, unaffected := m.nodeLosses()
 	reading.Values["node_lost_n"] = all.Own
 	if !m.torn {
 		reading.Values["default_lost_n"] = all.Default
@@ -517,7 +517,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["strict_only"] = firstFew(all.StrictOnly)
 	}
 	if m.torn && m.B.Played {
-		bad = append(bad, spared...)
+		bad = append(bad, unaffected...)
 	}
 	if len(bad) == 1 && killed.Values[run.OnlyLate] == true {
 		reading.Values[run.OnlyLate] = true
@@ -536,7 +536,7 @@ func (m *powerMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, 
 		reading.Values["unsynced_files"] = firstFew(all.Unsynced)
 		why += " (unsynced data of " + firstFew(all.Unsynced) + ")"
 	}
-	if zeros(d) {
+	if zeroesTail(d) {
 		reading.Values["zeroed_n"] = len(all.Zeroed)
 		why += "; zeros at the end of " + cmp.Or(firstFew(all.Zeroed), "a canary file only: no node lost an append")
 	}
@@ -560,7 +560,7 @@ func firstFew(names []string) string {
 }
 
 // nodeLosses sums up the data that the nodes themselves lost, and returns a message for each node that lost nothing.
-func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
+func (m *powerMeter) nodeLosses() (all faultfs.Loss, unaffected []string) {
 	for _, w := range m.canaries {
 		v, _ := At(m.B.Bench).losses.Load(w.n.Name())
 		loss, _ := v.(faultfs.Loss)
@@ -577,26 +577,26 @@ func (m *powerMeter) lost() (all faultfs.Loss, spared []string) {
 		}
 		all.Own += loss.Own
 		if loss.Own == 0 {
-			spared = append(spared, w.n.Name()+" was not affected: it was not writing when its power failed")
+			unaffected = append(unaffected, w.n.Name()+" was not affected: it was not writing when its power failed")
 		}
 	}
-	return all, spared
+	return all, unaffected
 }
 
 // inspectCanaries stops all canaries and reads their files. It returns the totals, and a message for each problem.
-func (m *powerMeter) look() (fault.Reading, []string, error) {
+func (m *powerMeter) inspectCanaries() (fault.Reading, []string, error) {
 	var bad []string
-	var all remnant
+	var all canaryResult
 	for _, w := range m.canaries {
 		w.stop()
 		<-w.done
-		r, err := w.look(m.share)
+		r, err := w.inspect(m.prefixFraction)
 		if err != nil {
 			return fault.Reading{}, nil, fmt.Errorf("read a canary file on %s's disk: %w", w.n.Name(), err)
 		}
 		all.synced += r.synced
-		all.lost += r.lost
-		all.kept += r.kept
+		all.syncedLost += r.syncedLost
+		all.unsyncedKept += r.unsyncedKept
 		all.prefix = r.prefix
 		all.cut = r.cut
 		name := w.n.Name()
@@ -609,25 +609,25 @@ func (m *powerMeter) look() (fault.Reading, []string, error) {
 		switch {
 		case failed == nil:
 			bad = append(bad, fmt.Sprintf("%s: its disk never stopped accepting writes", name))
-		case r.lost > 0:
-			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.lost))
+		case r.syncedLost > 0:
+			bad = append(bad, fmt.Sprintf("%s: %d fsynced bytes were lost", name, r.syncedLost))
 		case m.torn && !r.torn:
 			bad = append(bad, fmt.Sprintf("%s: the last write was not torn", name))
 		case m.torn && r.prefix != r.cut:
 			bad = append(bad, fmt.Sprintf("%s: %d bytes of the last write survived (requested %d)", name, r.prefix,
 				r.cut))
-		case !m.torn && r.kept > 0 && !w.n.OwnDisk():
+		case !m.torn && r.unsyncedKept > 0 && !w.n.OwnDisk():
 			// the kernel may write unsynced data back at any time, but slowfs does not
-			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.kept))
+			bad = append(bad, fmt.Sprintf("%s: %d unsynced bytes survived", name, r.unsyncedKept))
 		}
 	}
-	values := map[string]any{"synced_bytes": all.synced*canaryRecord +
-		canaryBlock*int64(len(m.canaries)), "synced_lost_bytes": all.lost}
+	values := map[string]any{"synced_bytes": all.synced*canaryRecordBytes +
+		canaryBlockBytes*int64(len(m.canaries)), "synced_lost_bytes": all.syncedLost}
 	if m.torn {
-		values["percent"] = 100 * float64(all.prefix) / canaryBlock
-		values["asked_percent"] = 100 * math.Floor(m.share*canaryBlock/sector) * sector / canaryBlock
+		values["percent"] = 100 * float64(all.prefix) / canaryBlockBytes
+		values["asked_percent"] = 100 * math.Floor(m.prefixFraction*canaryBlockBytes/sectorBytes) * sectorBytes / canaryBlockBytes
 	} else {
-		values["unsynced_kept_bytes"] = all.kept
+		values["unsynced_kept_bytes"] = all.unsyncedKept
 	}
 	return fault.Reading{Values: values}, bad, nil
 }
@@ -638,7 +638,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 	if m.StaysDown {
 		return m.StillDown()
 	}
-	reading, _, err := m.look()
+	reading, _, err := m.inspectCanaries()
 	if err != nil {
 		return reading, fault.Answer{}, err
 	}
@@ -654,7 +654,7 @@ func (m *powerMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, e
 		if !ready[w.n.Name()] {
 			bad = append(bad, w.n.Name()+" is not ready")
 		}
-		f, err := overwrite(w.log, w.record(0), canaryRing*canaryRecord)
+		f, err := overwrite(w.log, w.record(0), canaryRingRecords*canaryRecordBytes)
 		if err == nil {
 			err = f.Close()
 		}
@@ -682,7 +682,7 @@ func (m *powerMeter) Close() error {
 					_ = os.Remove(name) // a leftover file is removed with the node's data after the run
 				}
 			}
-		case <-time.After(closeWithin): // the canary is blocked in an operation
+		case <-time.After(closeTimeout): // the canary is blocked in an operation
 		}
 	}
 	return m.KillMeter.Close()

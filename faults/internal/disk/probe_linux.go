@@ -23,15 +23,15 @@ import (
 
 // A diskProber repeats one file operation on a dedicated thread, which blocks for as long as the operation takes.
 type diskProber struct {
-	node   string
-	path   string // path of the probe's file, which the node never uses
-	dir    string // the prober's own directory, or ""; see moveToOwnDir
-	op     faultfs.Op
-	bare   bool   // skip the preparatory I/O before each operation
-	direct bool   // use O_DIRECT; size must then be a multiple of the page size
-	size   int    // bytes of each operation
-	train  int    // number of back-to-back operations in one probe
-	block  []byte // the data to write
+	node      string
+	path      string // path of the probe's file, which the node never uses
+	dir       string // the prober's own directory, or ""; see moveToOwnDir
+	op        faultfs.Op
+	skipSetup bool   // skip the preparatory I/O before each operation
+	direct    bool   // use O_DIRECT; size must then be a multiple of the page size
+	size      int    // bytes of each operation
+	burstOps  int    // number of back-to-back operations in one probe
+	block     []byte // the data to write
 
 	// judge, if not nil, receives the data read and the error of each operation, and returns the note to store with it.
 	// An error then does not stop the prober.
@@ -39,22 +39,22 @@ type diskProber struct {
 
 	// readCounter, if not nil, is called at the start and the end of a burst. The difference is stored as the burst's
 	// note.
-	count func() float64
+	readCounter func() float64
 
-	begin  func()       // called before each operation, if not nil
-	mounts func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
-	mount  int64        // value of remounts when the file was opened
-	remote *remote      // the helper process that runs the probe; nil if this process does
+	beforeOp  func()       // called before each operation, if not nil
+	remounts  func() int64 // [cluster.Node.Remounts]; nil unless the prober uses the node's disk
+	openMount int64        // value of remounts when the file was opened
+	remote    *remoteProbe // the helper process that runs the probe; nil if this process does
 
 	cancel context.CancelFunc
 	done   chan struct{}
 
-	mu     sync.Mutex
-	pace   time.Duration
-	seen   []diskProbe
-	counts []groupCount // the cgroup's I/O counters, as reported by a helper that probes a throttle
-	began  time.Time    // start of the operation in progress; zero if there is none
-	err    error
+	mu        sync.Mutex
+	interval  time.Duration
+	results   []diskProbe
+	ioSamples []ioSample // the cgroup's I/O counters, as reported by a helper that probes a throttle
+	opStart   time.Time  // start of the operation in progress; zero if there is none
+	err       error
 }
 
 // A diskProbe is the timing of one operation, or of a burst from the end of its first operation to the end of its last.
@@ -67,9 +67,9 @@ type diskProbe struct {
 // in a helper process under the same filter.
 func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 	p := newProberAt(n, n.Data(), op)
-	p.mounts = n.Remounts
+	p.remounts = n.Remounts
 	if len(n.Trapped()) > 0 {
-		p.remote = &remote{n: n, name: filepath.Base(p.path)}
+		p.remote = &remoteProbe{n: n, name: filepath.Base(p.path)}
 	}
 	return p
 }
@@ -77,11 +77,11 @@ func newDiskProber(n *cluster.Node, op faultfs.Op) *diskProber {
 // newProberAt returns a prober whose file is in dir.
 func newProberAt(n *cluster.Node, dir string, op faultfs.Op) *diskProber {
 	name := fmt.Sprintf(".bo-probe-%d-%d", os.Getpid(), tenant.Probes.Add(1))
-	return &diskProber{node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, train: 1, pace: diskFast}
+	return &diskProber{node: n.Name(), path: filepath.Join(dir, name), op: op, size: 64, burstOps: 1, interval: fastProbeInterval}
 }
 
-// subjectTo selects the parts of the node's volume that apply to the probe. Call it before start.
-func (p *diskProber) subjectTo(parts faultfs.Parts) {
+// selectVolumeParts selects the parts of the node's volume that apply to the probe. Call it before start.
+func (p *diskProber) selectVolumeParts(parts faultfs.Parts) {
 	dir, name := filepath.Split(p.path)
 	name, _, _ = strings.Cut(name, "+")
 	p.path = dir + name + parts.Suffix()
@@ -104,11 +104,11 @@ func (p *diskProber) start() {
 		runtime.LockOSThread()
 		defer runtime.UnlockOSThread()
 		for {
-			p.mount = settled(ctx, p.mounts)
+			p.openMount = waitForRemount(ctx, p.remounts)
 			err := p.run(ctx)
 			if err != nil && ctx.Err() == nil && p.remounted() {
 				// A power loss has invalidated the open file, so remove its remains and start again.
-				settled(ctx, p.mounts)
+				waitForRemount(ctx, p.remounts)
 				p.remove()
 				continue
 			}
@@ -123,13 +123,13 @@ func (p *diskProber) start() {
 }
 
 // remounted reports whether a power loss has remounted the disk since the probe's file was opened.
-func (p *diskProber) remounted() bool { return p.mounts != nil && p.mounts() != p.mount }
+func (p *diskProber) remounted() bool { return p.remounts != nil && p.remounts() != p.openMount }
 
 // renamedSuffix is alternately added to and removed from the name of a probe's file.
-const renamed = "-renamed"
+const renamedSuffix = "-renamed"
 
 func (p *diskProber) remove() {
-	_ = os.Remove(p.path + renamed)
+	_ = os.Remove(p.path + renamedSuffix)
 	_ = os.Remove(p.path)
 	if p.dir != "" {
 		_ = os.Remove(p.dir)
@@ -138,7 +138,7 @@ func (p *diskProber) remove() {
 
 // waitForRemount waits until no remount is in progress, and returns the remount count. The count is odd during a
 // remount.
-func settled(ctx context.Context, mounts func() int64) (mount int64) {
+func waitForRemount(ctx context.Context, mounts func() int64) (mount int64) {
 	if mounts == nil {
 		return 0
 	}
@@ -148,7 +148,7 @@ func settled(ctx context.Context, mounts func() int64) (mount int64) {
 }
 
 // closeTimeout bounds the wait for an operation in progress.
-const closeWithin = 2 * time.Second
+const closeTimeout = 2 * time.Second
 
 // close stops the prober. A prober that is blocked in an operation removes its file and exits once the operation
 // returns, at the latest when the node's file system is unmounted.
@@ -162,7 +162,7 @@ func (p *diskProber) close() {
 	}
 	select {
 	case <-p.done:
-	case <-time.After(closeWithin):
+	case <-time.After(closeTimeout):
 	}
 }
 
@@ -177,8 +177,8 @@ func (p *diskProber) create(ctx context.Context) (fd int, err error) {
 		return err
 	}
 	probed := p.judge != nil && (p.op == faultfs.Open || p.op == "create")
-	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.remounted(); p.rest(ctx) {
-		_ = p.once(open, nil) // open sets err
+	for _ = open(); err != nil && probed && ctx.Err() == nil && !p.remounted(); p.waitInterval(ctx) {
+		_ = p.probeOnce(open, nil) // open sets err
 	}
 	return fd, err
 }
@@ -193,7 +193,7 @@ func (p *diskProber) run(ctx context.Context) error {
 	defer p.remove()
 	p.block = tenant.RandomBytes(p.size)
 	if p.direct {
-		if fd, err = p.reopen(fd); err != nil {
+		if fd, err = p.reopenDirect(fd); err != nil {
 			return err
 		}
 	}
@@ -201,9 +201,9 @@ func (p *diskProber) run(ctx context.Context) error {
 	got := []byte(nil)
 	write := func() error { _, err := unix.Pwrite(fd, block, 0); return err }
 	sync := func() error { return unix.Fdatasync(fd) }
-	none := func() error { return nil }
-	before := none
-	op := none
+	noop := func() error { return nil }
+	before := noop
+	op := noop
 	switch p.op {
 	case faultfs.Write:
 		op = write
@@ -218,16 +218,16 @@ func (p *diskProber) run(ctx context.Context) error {
 			break
 		}
 		// Evict the file before each read, because a cached read never reaches the file system.
-		cold, warm, err := chilled(fd, p.size)
+		evict, release, err := newCacheEvictor(fd, p.size)
 		if err != nil {
 			return err
 		}
-		defer warm()
-		before = func() error { return errors.Join(sync(), cold()) }
+		defer release()
+		before = func() error { return errors.Join(sync(), evict()) }
 		op = func() error { _, err := unix.Pread(fd, got, 0); return err }
-		if p.bare {
+		if p.skipSetup {
 			op = func() error {
-				if err := cold(); err != nil {
+				if err := evict(); err != nil {
 					return err
 				}
 				_, err := unix.Pread(fd, got, 0)
@@ -243,7 +243,7 @@ func (p *diskProber) run(ctx context.Context) error {
 			return err
 		}
 	case faultfs.Rename:
-		from, to := p.path, p.path+renamed
+		from, to := p.path, p.path+renamedSuffix
 		op = func() error {
 			err := unix.Rename(from, to)
 			if err == nil {
@@ -251,7 +251,7 @@ func (p *diskProber) run(ctx context.Context) error {
 			}
 			return err
 		}
-	case grow:
+	case appendOp:
 		end := int64(0)
 		op = func() error {
 			_, err := unix.Pwrite(fd, block, end)
@@ -267,8 +267,8 @@ func (p *diskProber) run(ctx context.Context) error {
 			op = sync
 		}
 	}
-	if p.bare {
-		before = none
+	if p.skipSetup {
+		before = noop
 		if p.op == faultfs.Fsync { // a block device fails an fsync only if there is data to write
 			before = func() error { _ = write(); return nil }
 		}
@@ -277,17 +277,17 @@ func (p *diskProber) run(ctx context.Context) error {
 		if err := before(); err != nil {
 			return fmt.Errorf("probe %s's disk: %w", p.node, err)
 		}
-		if err := p.once(op, got); err != nil {
+		if err := p.probeOnce(op, got); err != nil {
 			return fmt.Errorf("probe %s's disk: %s: %w", p.node, p.op, err)
 		}
-		p.rest(ctx)
+		p.waitInterval(ctx)
 	}
 	return nil
 }
 
 // metaOp returns the prober's operation if that changes a name or a size, and otherwise nil.
 func (p *diskProber) metaOp(fd int) func() error {
-	name := p.path + renamed
+	name := p.path + renamedSuffix
 	create, unlink := func() error { return unix.Mknod(name, 0o600, 0) }, func() error { return unix.Unlink(name) }
 	mkdir, rmdir := func() error { return unix.Mkdir(name, 0o700) }, func() error { return unix.Rmdir(name) }
 	after := func(undo, op func() error) func() error { return func() error { _ = undo(); return op() } }
@@ -303,20 +303,20 @@ func (p *diskProber) metaOp(fd int) func() error {
 // newCacheEvictor returns evict, which drops the first size bytes of a file from the page cache, and release, which
 // frees its resources. evict retries until mincore confirms the eviction, because the kernel does not always follow
 // fadvise: one read in a hundred found the file still cached, and on a busy host thousands in a row did.
-func chilled(fd, size int) (cold func() error, end func(), err error) {
-	seen, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED) // the mapping is never read; mincore needs it
+func newCacheEvictor(fd, size int) (evict func() error, release func(), err error) {
+	mapping, err := unix.Mmap(fd, 0, size, unix.PROT_READ, unix.MAP_SHARED) // the mapping is never read; mincore needs it
 	if err != nil {
 		return nil, nil, fmt.Errorf("map the probe's file: %w", err)
 	}
 	const tries = 10_000
 	resident := make([]byte, (size+os.Getpagesize()-1)/os.Getpagesize())
-	cold = func() error {
+	evict = func() error {
 		for range tries {
 			if err := unix.Fadvise(fd, 0, 0, unix.FADV_DONTNEED); err != nil {
 				return err
 			}
 			// mincore(2) sets the lowest bit of a page's byte if the page is cached.
-			_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&seen[0])), uintptr(size), uintptr(unsafe.Pointer(&resident[0])))
+			_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&mapping[0])), uintptr(size), uintptr(unsafe.Pointer(&resident[0])))
 			if errno != 0 {
 				return fmt.Errorf("mincore: %w", errno)
 			}
@@ -326,12 +326,12 @@ func chilled(fd, size int) (cold func() error, end func(), err error) {
 		}
 		return errors.New("the kernel does not evict the file from the page cache")
 	}
-	return cold, func() { _ = unix.Munmap(seen) }, nil
+	return evict, func() { _ = unix.Munmap(mapping) }, nil
 }
 
 // reopenDirect fills the file, so that no later write has to allocate blocks, and reopens it with O_DIRECT. It also
 // moves p.block to aligned memory, as O_DIRECT requires.
-func (p *diskProber) reopen(fd int) (int, error) {
+func (p *diskProber) reopenDirect(fd int) (int, error) {
 	defer unix.Close(fd)
 	_, err := unix.Pwrite(fd, p.block, 0)
 	if err = errors.Join(err, unix.Fsync(fd)); err != nil {
@@ -351,32 +351,32 @@ func (p *diskProber) reopen(fd int) (int, error) {
 }
 
 // appendOp is the probe operation that appends to the file.
-const grow faultfs.Op = "append"
+const appendOp faultfs.Op = "append"
 
 // probeOnce runs one operation, or one burst, and records the result.
-func (p *diskProber) once(op func() error, got []byte) (err error) {
-	if p.begin != nil {
-		p.begin()
+func (p *diskProber) probeOnce(op func() error, got []byte) (err error) {
+	if p.beforeOp != nil {
+		p.beforeOp()
 	}
 	p.mu.Lock()
-	p.began = time.Now()
-	x := diskProbe{from: p.began}
+	p.opStart = time.Now()
+	x := diskProbe{from: p.opStart}
 	p.mu.Unlock()
 	counted := 0.0
-	for i := range p.train {
+	for i := range p.burstOps {
 		if err = op(); err != nil && p.judge == nil {
 			break
 		}
-		if i == 0 && p.train > 1 {
+		if i == 0 && p.burstOps > 1 {
 			x.from = time.Now()
-			if p.count != nil {
-				counted = p.count()
+			if p.readCounter != nil {
+				counted = p.readCounter()
 			}
 		}
 	}
 	x.to = time.Now()
-	if p.count != nil {
-		x.note = p.count() - counted
+	if p.readCounter != nil {
+		x.note = p.readCounter() - counted
 	}
 	keep := err == nil
 	if p.judge != nil && (err == nil || !p.remounted()) {
@@ -386,12 +386,12 @@ func (p *diskProber) once(op func() error, got []byte) (err error) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.began = time.Time{}
+	p.opStart = time.Time{}
 	if keep {
-		if len(p.seen) == maxDisk {
-			p.seen = append(p.seen[:0], p.seen[maxDisk/2:]...)
+		if len(p.results) == maxKeptProbes {
+			p.results = append(p.results[:0], p.results[maxKeptProbes/2:]...)
 		}
-		p.seen = append(p.seen, x)
+		p.results = append(p.results, x)
 	}
 	if errors.Is(err, unix.EINTR) {
 		return nil
@@ -400,50 +400,50 @@ func (p *diskProber) once(op func() error, got []byte) (err error) {
 }
 
 // slowDown makes the prober run at slowProbeInterval.
-func (p *diskProber) calm() { p.setPace(diskPace) }
+func (p *diskProber) slowDown() { p.setInterval(slowProbeInterval) }
 
-func (p *diskProber) setPace(d time.Duration) {
+func (p *diskProber) setInterval(d time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.pace = d
+	p.interval = d
 }
 
 // latencies returns the durations of the operations that began and ended within w, and how long the current operation
 // has been running.
-func (p *diskProber) look(w fault.Spans) (took []time.Duration, on time.Duration, err error) {
-	seen, on, err := p.probes(w)
+func (p *diskProber) latencies(w fault.Spans) (took []time.Duration, inFlight time.Duration, err error) {
+	seen, inFlight, err := p.probes(w)
 	for _, x := range seen {
 		took = append(took, x.to.Sub(x.from))
 	}
-	return took, on, err
+	return took, inFlight, err
 }
 
 // probes is like latencies, but returns the full records of the operations.
-func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, on time.Duration, err error) {
+func (p *diskProber) probes(w fault.Spans) (seen []diskProbe, inFlight time.Duration, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if p.remote != nil && p.err == nil {
-		p.err = p.remote.follow(p)
+		p.err = p.remote.readEvents(p)
 	}
-	for _, x := range p.seen {
+	for _, x := range p.results {
 		if w.Hold(x.from, x.to) {
 			seen = append(seen, x)
 		}
 	}
-	if !p.began.IsZero() {
-		on = time.Since(p.began)
+	if !p.opStart.IsZero() {
+		inFlight = time.Since(p.opStart)
 	}
-	return seen, on, p.err
+	return seen, inFlight, p.err
 }
 
 // waitInterval waits between two operations. It reads the interval again while it waits, so that a change to a shorter
 // one takes effect soon.
-func (p *diskProber) rest(ctx context.Context) {
+func (p *diskProber) waitInterval(ctx context.Context) {
 	for begun := time.Now(); ; {
 		p.mu.Lock()
-		left := p.pace - time.Since(begun)
+		left := p.interval - time.Since(begun)
 		p.mu.Unlock()
-		if left <= 0 || !fault.Sleep(ctx, min(left, diskPace)) {
+		if left <= 0 || !fault.Sleep(ctx, min(left, slowProbeInterval)) {
 			return
 		}
 	}
@@ -460,23 +460,23 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 	for _, p := range ps {
 		p.start()
 	}
-	least := diskBaseLeast
+	minOps := minBaselineOps
 	if fault.Hurried(ctx) {
-		least = 1
+		minOps = 1
 	}
-	enough := func() bool { return ps.completed(from, least) }
+	enough := func() bool { return ps.completed(from, minOps) }
 	// The host's disk may stall for longer than the usual baseline, so keep waiting.
-	for fault.Observe(ctx, diskBase, enough) && time.Since(from) < diskBaseMost && !enough() {
+	for fault.Observe(ctx, baselineLength, enough) && time.Since(from) < maxBaselineLength && !enough() {
 	}
 	w.Add(from, time.Now())
 	for _, p := range ps {
-		took, on, err := p.look(w)
+		took, inFlight, err := p.latencies(w)
 		if err != nil {
 			return nil, err
 		}
 		if len(took) == 0 {
 			return nil, fmt.Errorf("no probe %s on %s's disk completed in %s (one has been blocked for %s)", p.op,
-				p.node, fault.Short(diskBase), fault.Short(on))
+				p.node, fault.Short(baselineLength), fault.Short(inFlight))
 		}
 	}
 	return w, ctx.Err()
@@ -485,7 +485,7 @@ func (ps diskProbers) baseline(ctx context.Context) (fault.Spans, error) {
 // completed reports whether each prober that has not failed has completed n operations since the given time.
 func (ps diskProbers) completed(since time.Time, n int) bool {
 	for _, p := range ps {
-		if took, _, err := p.look(fault.Spans{{From: since, To: time.Now()}}); err == nil && len(took) < n {
+		if took, _, err := p.latencies(fault.Spans{{From: since, To: time.Now()}}); err == nil && len(took) < n {
 			return false
 		}
 	}

@@ -8,9 +8,9 @@ import (
 	"brownout/internal/faultfs"
 )
 
-func TestAProbeOfOpensCountsItsOwnFailedOpens(t *testing.T) {
+func TestProberRecordsFailuresToCreateItsFile(t *testing.T) {
 	dir, failed := filepath.Join(t.TempDir(), "later"), 0
-	p := &diskProber{path: filepath.Join(dir, "probe"), op: faultfs.Open, train: 1}
+	p := &diskProber{path: filepath.Join(dir, "probe"), op: faultfs.Open, burstOps: 1}
 	p.judge = func(_ []byte, err error) any {
 		if err != nil {
 			if failed++; failed == 3 {
@@ -24,7 +24,7 @@ func TestAProbeOfOpensCountsItsOwnFailedOpens(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer os.NewFile(uintptr(fd), p.path).Close()
-	if len(p.seen) != 4 || p.seen[2].note == nil || p.seen[3].note != nil {
-		t.Errorf("probes %v, want three failures and a success", p.seen)
+	if len(p.results) != 4 || p.results[2].note == nil || p.results[3].note != nil {
+		t.Errorf("probes %v, want three failures and a success", p.results)
 	}
 }

@@ -35,7 +35,7 @@ func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) 
 		scans.Wait()
 		var all []string
 		for i, n := range nodes {
-			for _, file := range dataAmong(before[i], n.OutsideFiles(), kind.Instant, began) {
+			for _, file := range likelyDataFiles(before[i], n.OutsideFiles(), kind.Instant, began) {
 				all = append(all, n.Name()+":"+file)
 			}
 		}
@@ -45,7 +45,7 @@ func (r Reach) WatchReach(f plan.Fault, site fault.Site) (missed func() string) 
 
 // likelyDataFiles returns the files that may hold a store's data, among those that a node has at the start and the end
 // of a fault. crashed is true if the fault restarted the node.
-func dataAmong(before, after []cluster.OutsideFile, crashed bool, began time.Time) (paths []string) {
+func likelyDataFiles(before, after []cluster.OutsideFile, crashed bool, began time.Time) (paths []string) {
 	survived := map[string]bool{}
 	if crashed {
 		for _, f := range before {

@@ -7,7 +7,7 @@ import (
 	"brownout/cluster"
 )
 
-func TestDataOutsideTheDisk(t *testing.T) {
+func TestLikelyDataFiles(t *testing.T) {
 	began := time.Unix(100, 0)
 	for _, tt := range []struct {
 		path, head   string
@@ -28,10 +28,10 @@ func TestDataOutsideTheDisk(t *testing.T) {
 	} {
 		for at, want := range map[int64]bool{99: tt.unread, 101: tt.read} {
 			files := []cluster.OutsideFile{{Path: tt.path, Head: tt.head, Read: time.Unix(at, 0)}}
-			if got := dataAmong(files, files, true, began); (got != nil) != want {
+			if got := likelyDataFiles(files, files, true, began); (got != nil) != want {
 				t.Errorf("%s, read at %d, crash at 100: %q, want data = %v", tt.path, at, got, want)
 			}
-			if got := dataAmong(files, files, false, began); (got != nil) != tt.unread {
+			if got := likelyDataFiles(files, files, false, began); (got != nil) != tt.unread {
 				t.Errorf("%s without a crash: %q, want data = %v", tt.path, got, tt.unread)
 			}
 		}

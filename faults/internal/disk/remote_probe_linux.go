@@ -38,20 +38,20 @@ func FileProbeMain(args []string) int {
 	op := fs.String("op", "fsync", "operation class")
 	file := fs.String("file", "", "file to operate on")
 	out := fs.String("out", "", "file for the event log")
-	pace := fs.Duration("pace", diskFast, "pause between operations")
+	pace := fs.Duration("pace", fastProbeInterval, "pause between operations")
 	bare := fs.Bool("bare", false, "no preparatory I/O between operations")
 	size := fs.Int("size", 64, "bytes of each operation")
 	busy := fs.Duration("busy", 0, "duration of each burst of direct I/O")
-	counts := fs.String("account", "", "the cgroup's I/O statistics file")
+	counterFile := fs.String("account", "", "the cgroup's I/O statistics file")
 	dev := fs.Uint64("device", 0, "device number in the statistics file")
 	bytes := fs.Bool("bytes", false, "count bytes, not operations")
-	asked := fs.Bool("asked", false, "the statistics count submitted I/O, not completed I/O")
-	told := fs.Bool("told", false, "wait for a line on stdin before starting")
+	submitted := fs.Bool("asked", false, "the statistics count submitted I/O, not completed I/O")
+	waitForStart := fs.Bool("told", false, "wait for a line on stdin before starting")
 	rest := fs.Duration("rest", 0, "pause between bursts")
 	if err := fs.Parse(args); err != nil {
 		return 2
 	}
-	if *told { // wait until the parent has moved this process into a cgroup
+	if *waitForStart { // wait until the parent has moved this process into a cgroup
 		if _, err := os.Stdin.Read(make([]byte, 1)); err != nil {
 			return 1
 		}
@@ -61,18 +61,18 @@ func FileProbeMain(args []string) int {
 		fmt.Fprintln(os.Stderr, "_fileprobe:", err)
 		return 1
 	}
-	tell := func(e fileEvent) {
+	emit := func(e fileEvent) {
 		b, _ := binary.Append(nil, binary.NativeEndian, e) // cannot fail for a value of fixed size
 		_, _ = log.Write(b)                                // on failure, the meter just lacks this event
 	}
 	if *busy > 0 {
-		return workInTurns(faultfs.Op(*op), *file, account{*counts, *dev, faultfs.Op(*op), *bytes, *asked}, *size, *busy, *rest, tell)
+		return runThrottleProbe(faultfs.Op(*op), *file, ioCounter{*counterFile, *dev, faultfs.Op(*op), *bytes, *submitted}, *size, *busy, *rest, emit)
 	}
-	p := &diskProber{node: "this", path: *file, op: faultfs.Op(*op), size: 64, train: 1, pace: *pace, bare: *bare}
-	p.begin = func() { tell(fileEvent{At: fault.Monotonic()}) }
+	p := &diskProber{node: "this", path: *file, op: faultfs.Op(*op), size: 64, burstOps: 1, interval: *pace, skipSetup: *bare}
+	p.beforeOp = func() { emit(fileEvent{At: fault.Monotonic()}) }
 	p.judge = func(_ []byte, err error) any {
 		errno, _ := errors.AsType[syscall.Errno](err)
-		tell(fileEvent{fileEnded, fault.Monotonic(), int64(errno)})
+		emit(fileEvent{fileEnded, fault.Monotonic(), int64(errno)})
 		return nil
 	}
 	if err := p.run(context.Background()); err != nil {
@@ -84,30 +84,30 @@ func FileProbeMain(args []string) int {
 
 // A remoteProbe runs a disk probe in a helper process: either in the node's sandbox, under the target's seccomp filter,
 // or in the node's cgroup.
-type remote struct {
-	n      *cluster.Node
-	name   string
-	pid    int
-	read   int64        // bytes of the helper's log that have been read
-	inside *fault.Bench // set only for a helper in the node's cgroup, which does direct I/O in busy phases
-	counts account      // the I/O counter that such a helper reports
-	busy   time.Duration
-	helper *tenant.Tenant
+type remoteProbe struct {
+	n           *cluster.Node
+	name        string
+	pid         int
+	logOffset   int64        // bytes of the helper's log that have been read
+	cgroupBench *fault.Bench // set only for a helper in the node's cgroup, which does direct I/O in busy phases
+	counter     ioCounter    // the I/O counter that such a helper reports
+	busyLength  time.Duration
+	helper      *tenant.Tenant
 }
 
-func (r *remote) log() string {
-	if r.inside != nil {
+func (r *remoteProbe) logPath() string {
+	if r.cgroupBench != nil {
 		return filepath.Join(r.n.Dir(), r.name)
 	}
 	return filepath.Join(r.n.Root(), "run", r.name)
 }
 
-func (r *remote) start(p *diskProber) (err error) {
-	if r.inside != nil {
-		r.helper, err = tenant.StartHelper(r.inside, r.n.Group(), []string{
-			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.log(), "-pace", "0s", "-bare",
-			"-size", strconv.Itoa(p.size), "-busy", r.busy.String(), "-rest", (throttleRest * r.busy).String(), "-told",
-			"-account", r.counts.file, "-device", strconv.FormatUint(r.counts.dev, 10), fmt.Sprintf("-bytes=%v", r.counts.bytes), fmt.Sprintf("-asked=%v", r.counts.asked),
+func (r *remoteProbe) start(p *diskProber) (err error) {
+	if r.cgroupBench != nil {
+		r.helper, err = tenant.StartHelper(r.cgroupBench, r.n.Group(), []string{
+			"_fileprobe", "-op", string(p.op), "-file", p.path, "-out", r.logPath(), "-pace", "0s", "-bare",
+			"-size", strconv.Itoa(p.size), "-busy", r.busyLength.String(), "-rest", (restFactor * r.busyLength).String(), "-told",
+			"-account", r.counter.file, "-device", strconv.FormatUint(r.counter.dev, 10), fmt.Sprintf("-bytes=%v", r.counter.bytes), fmt.Sprintf("-asked=%v", r.counter.countsSubmitted),
 		}, nil)
 		if err == nil {
 			err = r.helper.Begin()
@@ -118,14 +118,14 @@ func (r *remote) start(p *diskProber) (err error) {
 	defer cancel()
 	r.pid, err = r.n.StartBeside(ctx, cluster.Command{Argv: []string{
 		"/bin/brownout", "_fileprobe", "-op", string(p.op), "-file", "/data/" + r.name, "-out", "/run/" + r.name,
-		"-pace", p.pace.String(), fmt.Sprintf("-bare=%v", p.bare),
+		"-pace", p.interval.String(), fmt.Sprintf("-bare=%v", p.skipSetup),
 	}})
 	return err
 }
 
 // readEvents adds the helper's new log events to the prober.
-func (r *remote) follow(p *diskProber) error {
-	f, err := os.Open(r.log())
+func (r *remoteProbe) readEvents(p *diskProber) error {
+	f, err := os.Open(r.logPath())
 	if errors.Is(err, os.ErrNotExist) {
 		return nil // the helper has not started yet
 	}
@@ -136,12 +136,12 @@ func (r *remote) follow(p *diskProber) error {
 	epoch := time.Now().Add(-time.Duration(fault.Monotonic()))
 	buf := make([]byte, 1<<16)
 	for {
-		n, _ := f.ReadAt(buf, r.read)
+		n, _ := f.ReadAt(buf, r.logOffset)
 		n -= n % fileEventBytes
 		if n == 0 {
 			return nil
 		}
-		r.read += int64(n)
+		r.logOffset += int64(n)
 		for b := buf[:n]; len(b) > 0; b = b[fileEventBytes:] {
 			var e fileEvent
 			if _, err := binary.Decode(b, binary.NativeEndian, &e); err != nil {
@@ -150,17 +150,17 @@ func (r *remote) follow(p *diskProber) error {
 			at := epoch.Add(time.Duration(e.At))
 			switch e.What {
 			case fileBegan:
-				p.began = at
+				p.opStart = at
 				continue
 			case fileCounted:
-				p.counts = append(p.counts, groupCount{at, e.Value})
+				p.ioSamples = append(p.ioSamples, ioSample{at, e.Value})
 				continue
 			}
-			x := diskProbe{from: p.began, to: at}
+			x := diskProbe{from: p.opStart, to: at}
 			if x.from.IsZero() { // concurrent operations have no start event
 				x.from = at
 			}
-			p.began = time.Time{}
+			p.opStart = time.Time{}
 			err := error(nil)
 			if e.Value != 0 {
 				err = syscall.Errno(e.Value)
@@ -170,27 +170,27 @@ func (r *remote) follow(p *diskProber) error {
 			} else if err != nil {
 				return fmt.Errorf("probe %s's disk: %s: %w", p.node, p.op, err)
 			}
-			if len(p.seen) == maxDisk {
-				p.seen = append(p.seen[:0], p.seen[maxDisk/2:]...)
+			if len(p.results) == maxKeptProbes {
+				p.results = append(p.results[:0], p.results[maxKeptProbes/2:]...)
 			}
-			p.seen = append(p.seen, x)
+			p.results = append(p.results, x)
 		}
 	}
 }
 
-func (r *remote) end() {
+func (r *remoteProbe) end() {
 	switch {
 	case r.helper != nil:
 		r.helper.End()
 	case r.pid == 0:
 		return
 	default:
-		ctx, cancel := context.WithTimeout(context.Background(), closeWithin)
+		ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 		defer cancel()
 		_ = r.n.KillBeside(ctx, r.pid) // the helper may have exited; in any case it dies with the sandbox
 	}
 	files, _ := filepath.Glob(filepath.Join(r.n.Data(), r.name) + "*")
-	for _, name := range append(files, r.log()) {
+	for _, name := range append(files, r.logPath()) {
 		_ = os.Remove(name)
 	}
 }

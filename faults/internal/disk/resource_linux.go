@@ -41,7 +41,7 @@ type volumeMeter struct {
 }
 
 // volumeMeasureLength is how long one measurement lasts.
-const volumeLook = 600 * time.Millisecond
+const volumeMeasureLength = 600 * time.Millisecond
 
 func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	var probers diskProbers
@@ -52,25 +52,25 @@ func (m *volumeMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		probers = m.probers
 	}
 	exempt := probers[0]
-	exempt.subjectTo(0)
+	exempt.selectVolumeParts(0)
 	r, err := m.Meter.Baseline(ctx)
 	if err != nil {
 		return r, err
 	}
 	exempt.close()
 	p := newDiskProber(m.node, exempt.op)
-	p.bare = exempt.bare
+	p.skipSetup = exempt.skipSetup
 	p.size = exempt.size
-	p.train = exempt.train
-	p.count = exempt.count
-	p.subjectTo(m.part)
+	p.burstOps = exempt.burstOps
+	p.readCounter = exempt.readCounter
+	p.selectVolumeParts(m.part)
 	probers[0] = p
 	p.start()
 	return r, nil
 }
 
 func (m *volumeMeter) Measure(ctx context.Context, d fault.Dose) (fault.Reading, fault.Answer, error) {
-	ctx, cancel := context.WithTimeout(ctx, volumeLook+4*d.Duration("add"))
+	ctx, cancel := context.WithTimeout(ctx, volumeMeasureLength+4*d.Duration("add"))
 	defer cancel()
 	r, answer, err := m.Meter.Measure(ctx, d)
 	if answer.Yes && m.part == faultfs.Latency { // the meter judges p10; the probes of other nodes shift the median

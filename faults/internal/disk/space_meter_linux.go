@@ -14,64 +14,64 @@ import (
 
 // maxProbeFillBytes is the most free space that a probe uses up by appending. With more free space, a spaceMeter
 // verifies the fault and leaves the space to the store.
-const probeFills = 32 << 10
+const maxProbeFillBytes = 32 << 10
 
 // A spaceMeter verifies a nearly full disk by the free space that statfs reports, as a store's disk alarm reads it.
 type spaceMeter struct {
-	nodes []*cluster.Node
-	free  int64 // requested free space in bytes
-	base  int64 // the lowest free space of any node at baseline
+	nodes         []*cluster.Node
+	requestedFree int64 // requested free space in bytes
+	baselineFree  int64 // the lowest free space of any node at baseline
 }
 
 // freeSpaceRange returns the lowest and the highest free space of the nodes, in bytes.
-func (m *spaceMeter) available() (least, most int64, err error) {
-	least = math.MaxInt64
+func (m *spaceMeter) freeSpaceRange() (minFree, maxFree int64, err error) {
+	minFree = math.MaxInt64
 	for _, n := range m.nodes {
 		var st unix.Statfs_t
 		if err := unix.Statfs(n.Data(), &st); err != nil {
 			return 0, 0, fmt.Errorf("read the free space of %s: %w", n.Name(), err)
 		}
 		free := int64(st.Bavail) * int64(st.Bsize)
-		least = min(least, free)
-		most = max(most, free)
+		minFree = min(minFree, free)
+		maxFree = max(maxFree, free)
 	}
-	return least, most, nil
+	return minFree, maxFree, nil
 }
 
 func (m *spaceMeter) Baseline(context.Context) (_ fault.Reading, err error) {
-	m.base, _, err = m.available()
-	return fault.Reading{Values: map[string]any{"free_bytes": m.base}}, err
+	m.baselineFree, _, err = m.freeSpaceRange()
+	return fault.Reading{Values: map[string]any{"free_bytes": m.baselineFree}}, err
 }
 
 // Measure accepts less than the requested space, since the store goes on writing.
 func (m *spaceMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
-	_, most, err := m.available()
+	_, maxFree, err := m.freeSpaceRange()
 	<-ctx.Done()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
 	var found fault.Findings
 	switch {
-	case m.base <= m.free:
-		found.NoEffect(run.NotReached, "only %s were free before the fault", megabytes(m.base))
-	case most > m.free:
+	case m.baselineFree <= m.requestedFree:
+		found.NoEffect(run.NotReached, "only %s were free before the fault", megabytes(m.baselineFree))
+	case maxFree > m.requestedFree:
 		found.Wrong("more space is free than requested")
 	}
-	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", megabytes(most),
-		megabytes(m.free), megabytes(m.base))
-	return found.Answer(map[string]any{"free_bytes": most, "n": len(m.nodes)}, summary)
+	summary := fmt.Sprintf("statfs reports %s free (requested %s); baseline %s", megabytes(maxFree),
+		megabytes(m.requestedFree), megabytes(m.baselineFree))
+	return found.Answer(map[string]any{"free_bytes": maxFree, "n": len(m.nodes)}, summary)
 }
 
 func (m *spaceMeter) Healed(context.Context) (fault.Reading, fault.Answer, error) {
-	least, _, err := m.available()
+	minFree, _, err := m.freeSpaceRange()
 	if err != nil {
 		return fault.Reading{}, fault.Answer{}, err
 	}
-	values := map[string]any{"free_bytes": least}
-	if least <= m.free && m.base > m.free {
-		return fault.No(values, "only %s are free", megabytes(least))
+	values := map[string]any{"free_bytes": minFree}
+	if minFree <= m.requestedFree && m.baselineFree > m.requestedFree {
+		return fault.No(values, "only %s are free", megabytes(minFree))
 	}
-	return fault.Yes(values, "%s are free", megabytes(least))
+	return fault.Yes(values, "%s are free", megabytes(minFree))
 }
 
 func (*spaceMeter) Close() error { return nil }

@@ -103,7 +103,7 @@ func (f *throttleFault) limitOf(d fault.Dose) (l cgroup.IOLimit, err error) {
 }
 
 // setThrottle applies the lowest of the requested limits to a node's cgroup.
-func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, asked []cgroup.IOLimit) error {
+func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, requested []cgroup.IOLimit) error {
 	dev, err := DeviceOf(n)
 	if err != nil {
 		return err
@@ -114,7 +114,7 @@ func (b *Bench) setThrottle(_ context.Context, n *cluster.Node, asked []cgroup.I
 			*l = v
 		}
 	}
-	for _, a := range asked {
+	for _, a := range requested {
 		lower(&all.ReadBytes, a.ReadBytes)
 		lower(&all.WriteBytes, a.WriteBytes)
 		lower(&all.ReadOps, a.ReadOps)
@@ -133,7 +133,7 @@ func DeviceOf(n *cluster.Node) (uint64, error) {
 }
 
 // haveOwnDisks reports whether the nodes have their own block devices, in which case only the device can be limited.
-func (b *Bench) ownDisks(site fault.Site) bool {
+func (b *Bench) haveOwnDisks(site fault.Site) bool {
 	nodes, err := b.Nodes(site.Nodes)
 	return err == nil && len(nodes) > 0 && nodes[0].OwnDisk()
 }

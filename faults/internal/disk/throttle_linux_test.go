@@ -12,31 +12,31 @@ import (
 
 // A counter of submitted I/O includes a megabyte of the node's that is still queued. The completed amount follows from
 // the probe's own place in the queue instead.
-func TestWhatWaitsIsNotHad(t *testing.T) {
+func TestIOCounterExcludesQueuedIO(t *testing.T) {
 	file := filepath.Join(t.TempDir(), "account")
 	if err := os.WriteFile(file, []byte("7:0 Write 2000000\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	a := account{file: file, dev: 7 << 8, op: faultfs.Write, bytes: true, asked: true}
-	if n, err := a.had(900_000, 4096); n != 904_096 || err != nil {
+	a := ioCounter{file: file, dev: 7 << 8, op: faultfs.Write, bytes: true, countsSubmitted: true}
+	if n, err := a.completed(900_000, 4096); n != 904_096 || err != nil {
 		t.Errorf("of what is asked for: %d, %v; want what was before the probe's operation, and it", n, err)
 	}
-	a.asked = false
-	if n, err := a.had(900_000, 4096); n != 2_000_000 || err != nil {
+	a.countsSubmitted = false
+	if n, err := a.completed(900_000, 4096); n != 2_000_000 || err != nil {
 		t.Errorf("of what is had: %d, %v; want the account", n, err)
 	}
 }
 
 // The rate leaves out the probe's rests, in which the cgroup may request less than the limit.
-func TestRestsAreNoPartOfARate(t *testing.T) {
+func TestCgroupRateExcludesTheProbesRests(t *testing.T) {
 	begin := time.Now()
-	at := func(ms int, n int64) groupCount {
-		return groupCount{begin.Add(time.Duration(ms) * time.Millisecond), n}
+	at := func(ms int, n int64) ioSample {
+		return ioSample{begin.Add(time.Duration(ms) * time.Millisecond), n}
 	}
 	m := &throttleMeter{}
-	m.looks.Add(begin, begin.Add(time.Minute))
-	p := &diskProber{counts: []groupCount{at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, rested), at(3100, 2050), at(4100, 3050)}}
-	if got := m.counted(p); math.Abs(got-1000) > 1e-6 {
+	m.windows.Add(begin, begin.Add(time.Minute))
+	p := &diskProber{ioSamples: []ioSample{at(100, 1000), at(200, 1100), at(1100, 2000), at(3000, restMarker), at(3100, 2050), at(4100, 3050)}}
+	if got := m.cgroupRate(p); math.Abs(got-1000) > 1e-6 {
 		t.Errorf("%v a second, want 1000", got)
 	}
 }

@@ -21,24 +21,24 @@ import (
 // then show whether both together reached the limit.
 type throttleMeter struct {
 	diskLimit
-	busy        time.Duration
-	size        float64                // size of one operation: its bytes, or 1 if unit is "ops"
+	busyLength  time.Duration
+	opSize      float64                // size of one operation: its bytes, or 1 if unit is "ops"
 	confinement membership.Confinement // used by Undone to detect changes to the cgroup
 }
 
 // Tolerance and timing of the throttle probe, which alternates between busy phases and rests.
 const (
-	throttleTolerance = 0.08
-	throttleBusy      = time.Second
-	throttleRest      = 2 // a rest is this many times as long as a busy phase
-	throttleTurn      = 5 // a busy phase lasts for at least this many operations at the limit
+	throttleTolerance  = 0.08
+	minBusyLength      = time.Second
+	restFactor         = 2 // a rest is this many times as long as a busy phase
+	minOpsPerBusyPhase = 5 // a busy phase lasts for at least this many operations at the limit
 	// concurrent operations, so that one is queued whenever the kernel allows the next
-	throttleDepth = 4
-	throttleWait  = 10 * time.Millisecond // a longer gap between two completions starts a new batch
-	throttlePage  = 4096                  // minimum size of an operation in bytes
+	throttleQueueDepth = 4
+	batchGap           = 10 * time.Millisecond // a longer gap between two completions starts a new batch
+	minThrottleOpBytes = 4096                  // minimum size of an operation in bytes
 	// size of an operation as a fraction of the limit per second; small, so that little of a batch goes unused
-	throttleShare = 0.002
-	throttleLast  = 3 // fewest operations of a busy phase that yield a rate
+	throttleOpFraction = 0.002
+	minOpsForRate      = 3 // fewest operations of a busy phase that yield a rate
 )
 
 func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fault.Meter, error) {
@@ -48,7 +48,7 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 	if m.op != faultfs.Read && m.op != faultfs.Write {
 		return nil, fmt.Errorf("a device has no limit for %s operations", m.op)
 	}
-	m.busy = max(throttleBusy, time.Duration(throttleTurn*m.size/m.limit*float64(time.Second)))
+	m.busyLength = max(minBusyLength, time.Duration(minOpsPerBusyPhase*m.opSize/m.limit*float64(time.Second)))
 	nodes, err := b.Nodes(site.Nodes)
 	if err != nil {
 		return nil, err
@@ -59,18 +59,18 @@ func newThrottleMeter(b *Bench, site fault.Site, m *throttleMeter, size int) (fa
 		if err != nil {
 			return nil, err
 		}
-		kept, err := n.Group().IOAccount()
+		files, err := n.Group().IOAccount()
 		if err != nil {
 			return nil, err
 		}
-		counts := account{file: kept.Ops, dev: dev, op: m.op, bytes: m.unit == "bytes", asked: kept.Asked}
-		if counts.bytes {
-			counts.file = kept.Bytes
+		counter := ioCounter{file: files.Ops, dev: dev, op: m.op, bytes: m.unit == "bytes", countsSubmitted: files.Asked}
+		if counter.bytes {
+			counter.file = files.Bytes
 		}
 		p := newDiskProber(n, m.op)
-		p.bare = true
+		p.skipSetup = true
 		p.size = size
-		p.remote = &remote{n: n, name: filepath.Base(p.path), inside: b.Bench, busy: m.busy, counts: counts}
+		p.remote = &remoteProbe{n: n, name: filepath.Base(p.path), cgroupBench: b.Bench, busyLength: m.busyLength, counter: counter}
 		m.probers = append(m.probers, p)
 	}
 	return m, nil
@@ -81,7 +81,7 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 	if err != nil {
 		return fault.Reading{}, err
 	}
-	m.base = math.Inf(1)
+	m.baseline = math.Inf(1)
 	for _, p := range m.probers {
 		seen, _, err := p.probes(w)
 		if err != nil {
@@ -91,32 +91,32 @@ func (m *throttleMeter) Baseline(ctx context.Context) (fault.Reading, error) {
 		if rs == nil {
 			return fault.Reading{}, fmt.Errorf("%s: only %d probe operations completed", p.node, len(seen))
 		}
-		m.base = min(m.base, m.size*slices.Max(rs))
+		m.baseline = min(m.baseline, m.opSize*slices.Max(rs))
 	}
-	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.base}}, nil
+	return fault.Reading{Values: map[string]any{m.unit + "_per_s": m.baseline}}, nil
 }
 
 // rates returns the operations per second in each of the probe's busy phases.
 func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 	for len(seen) > 0 {
 		n := 1
-		var lumps []int // index of the first operation of each batch
+		var batchStarts []int // index of the first operation of each batch
 		for ; n < len(seen); n++ {
 			gap := seen[n].to.Sub(seen[n-1].to)
-			if gap > throttleRest*m.busy/2 {
+			if gap > restFactor*m.busyLength/2 {
 				break
 			}
-			if gap > throttleWait {
-				lumps = append(lumps, n)
+			if gap > batchGap {
+				batchStarts = append(batchStarts, n)
 			}
 		}
-		turn := seen[:n]
+		phase := seen[:n]
 		seen = seen[n:]
 		first, last := 0, n-1
-		if len(lumps) > 2 { // otherwise the I/O flows evenly, and the whole phase counts
-			first, last = lumps[0], lumps[len(lumps)-1]
+		if len(batchStarts) > 2 { // otherwise the I/O flows evenly, and the whole phase counts
+			first, last = batchStarts[0], batchStarts[len(batchStarts)-1]
 		}
-		if length := turn[last].to.Sub(turn[first].to); last-first >= throttleLast-1 && length > 0 {
+		if length := phase[last].to.Sub(phase[first].to); last-first >= minOpsForRate-1 && length > 0 {
 			rates = append(rates, float64(last-first)/length.Seconds())
 		}
 	}
@@ -126,59 +126,59 @@ func (m *throttleMeter) rates(seen []diskProbe) (rates []float64) {
 func (m *throttleMeter) Measure(ctx context.Context, _ fault.Dose) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	<-ctx.Done()
-	m.looks.Add(from, time.Now())
+	m.windows.Add(from, time.Now())
 	var found fault.Findings
-	var words []string
+	var details []string
 	n := 0
 	typical := math.Inf(1)
 	for _, p := range m.probers {
-		seen, on, err := p.probes(m.looks)
+		seen, inFlight, err := p.probes(m.windows)
 		if err != nil {
 			return fault.Reading{}, fault.Answer{}, err
 		}
 		rs := m.rates(seen)
 		n += len(seen)
 		if len(rs) == 0 {
-			found.TooFew(max(2*(throttleRest+1)*m.busy, 2*m.looks.Length()),
+			found.TooFew(max(2*(restFactor+1)*m.busyLength, 2*m.windows.Length()),
 				"%s: only %d probe operations completed (one has been running for %s)", p.node, len(seen),
-				fault.Short(on))
+				fault.Short(inFlight))
 			continue
 		}
 		slices.Sort(rs)
 		// Use the lower median: when a limit changes, the kernel at once grants the budget that was left of the old
 		// limit while the probe rested.
-		got := m.size * rs[(len(rs)-1)/2]
-		all := m.counted(p)
-		shown := got
-		words = append(words, fmt.Sprintf("%s: %s over %d probe operations", p.node, m.print(got), len(seen)))
+		got := m.opSize * rs[(len(rs)-1)/2]
+		all := m.cgroupRate(p)
+		reported := got
+		details = append(details, fmt.Sprintf("%s: %s over %d probe operations", p.node, m.formatRate(got), len(seen)))
 		switch {
 		case got > m.limit*(1+throttleTolerance):
-			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.print(got),
-				m.print(m.limit), 100*throttleTolerance)
+			found.Wrong("%s got %s, above the limit of %s (tolerance %.0f%%)", p.node, m.formatRate(got),
+				m.formatRate(m.limit), 100*throttleTolerance)
 		case got >= m.limit*(1-throttleTolerance):
-		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleDepth*m.size/(m.limit*m.busy.Seconds()):
+		case math.Abs(all/m.limit-1) <= throttleTolerance+throttleQueueDepth*m.opSize/(m.limit*m.busyLength.Seconds()):
 			// each concurrent operation may be counted in the next batch
-			shown = all
-			words = append(words, fmt.Sprintf("%s including the node's I/O", m.print(all)))
+			reported = all
+			details = append(details, fmt.Sprintf("%s including the node's I/O", m.formatRate(all)))
 		default:
 			found.Wrong("%s got %s, below the limit of %s, and %s including the node's I/O", p.node,
-				m.print(got), m.print(m.limit), m.print(all))
+				m.formatRate(got), m.formatRate(m.limit), m.formatRate(all))
 		}
-		typical = min(typical, shown)
+		typical = min(typical, reported)
 	}
 	values := fault.Reading{Values: map[string]any{"n": n}}
 	if !math.IsInf(typical, 1) {
 		values.Values[m.unit+"_per_s"] = typical
 	}
-	m.judgeBase(&found)
-	return found.Answer(values.Values, m.summary(typical, words))
+	m.judgeBaseline(&found)
+	return found.Answer(values.Values, m.summary(typical, details))
 }
 
 func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer, error) {
 	from := time.Now()
 	got := 0.0
-	for time.Since(from) < (throttleRest+1)*m.busy { // long enough for the probe's next busy phase to begin
-		if !fault.Sleep(ctx, diskBase) {
+	for time.Since(from) < (restFactor+1)*m.busyLength { // long enough for the probe's next busy phase to begin
+		if !fault.Sleep(ctx, baselineLength) {
 			break
 		}
 		got = math.Inf(1)
@@ -189,7 +189,7 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 			}
 			own := 0.0
 			if rs := m.rates(seen); rs != nil {
-				own = m.size * slices.Max(rs)
+				own = m.opSize * slices.Max(rs)
 			}
 			got = min(got, own)
 		}
@@ -202,13 +202,13 @@ func (m *throttleMeter) Healed(ctx context.Context) (fault.Reading, fault.Answer
 
 // cgroupRate returns the I/O rate of the whole cgroup during the probe's busy phases, in m.unit per second, from the
 // kernel's counters. It returns NaN if there were no batches.
-func (m *throttleMeter) counted(p *diskProber) float64 {
+func (m *throttleMeter) cgroupRate(p *diskProber) float64 {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	var sum, length float64
-	for i := 1; i < len(p.counts); i++ {
-		from, to := p.counts[i-1], p.counts[i]
-		if from.n != rested && to.n != rested && m.looks.Hold(from.at, to.at) {
+	for i := 1; i < len(p.ioSamples); i++ {
+		from, to := p.ioSamples[i-1], p.ioSamples[i]
+		if from.n != restMarker && to.n != restMarker && m.windows.Hold(from.at, to.at) {
 			length += to.at.Sub(from.at).Seconds()
 			sum += float64(to.n - from.n)
 		}

@@ -17,25 +17,25 @@ import (
 )
 
 // An ioSample is a cgroup's cumulative I/O on a device at one time, from the kernel's counters.
-type groupCount struct {
+type ioSample struct {
 	at time.Time
 	n  int64 // operations or bytes, or [restMarker]
 }
 
 // restMarker replaces the count at the start of a busy phase. During the rest before it, the cgroup may have requested
 // less than the limit.
-const rested = -1
+const restMarker = -1
 
 // An ioCounter identifies one of a cgroup's I/O counters: its file, the device, the direction and the unit.
-type account struct {
-	file  string
-	dev   uint64
-	op    faultfs.Op
-	bytes bool
-	asked bool // the counter counts submitted I/O, not completed I/O
+type ioCounter struct {
+	file            string
+	dev             uint64
+	op              faultfs.Op
+	bytes           bool
+	countsSubmitted bool // the counter counts submitted I/O, not completed I/O
 }
 
-func (a account) read() (int64, error) {
+func (a ioCounter) read() (int64, error) {
 	b, err := os.ReadFile(a.file)
 	if err != nil {
 		return 0, err
@@ -57,8 +57,8 @@ func (a account) read() (int64, error) {
 
 // completed returns the cgroup's completed I/O just after a probe operation of size own has finished. before is the
 // value of the counter when that operation was submitted.
-func (a account) had(before, own int64) (int64, error) {
-	if a.asked {
+func (a ioCounter) completed(before, own int64) (int64, error) {
+	if a.countsSubmitted {
 		return before + own, nil
 	}
 	return a.read()
@@ -70,43 +70,43 @@ func (a account) had(before, own int64) (int64, error) {
 // If the counter counts submitted I/O, the completed I/O is the counter's value when the probe's operation was
 // submitted, plus that operation. blk-throttle has one FIFO queue for each cgroup and direction, so all earlier
 // operations have completed and no later one has. I/O of the node that is still queued is therefore not counted.
-func workInTurns(op faultfs.Op, file string, all account, size int, busy, rest time.Duration, tell func(fileEvent)) int {
+func runThrottleProbe(op faultfs.Op, file string, counter ioCounter, size int, busy, rest time.Duration, emit func(fileEvent)) int {
 	start := time.Now()
 	var last atomic.Int64 // when the latest operation ended
 	own := int64(1)
-	if all.bytes {
+	if counter.bytes {
 		own = int64(size)
 	}
-	lump := func(now, before int64) {
-		if now-last.Swap(now) < int64(throttleWait) {
+	reportBatch := func(now, before int64) {
+		if now-last.Swap(now) < int64(batchGap) {
 			return
 		}
-		if n, err := all.had(before, own); err == nil { // on failure, the meter does without this sample
-			tell(fileEvent{fileCounted, now, n})
+		if n, err := counter.completed(before, own); err == nil { // on failure, the meter does without this sample
+			emit(fileEvent{fileCounted, now, n})
 		}
 	}
 	var wg sync.WaitGroup
-	errs := make([]error, throttleDepth)
-	for i := range throttleDepth {
-		p := &diskProber{node: "this", path: file, op: op, size: size, train: 1, bare: true, direct: true}
+	errs := make([]error, throttleQueueDepth)
+	for i := range throttleQueueDepth {
+		p := &diskProber{node: "this", path: file, op: op, size: size, burstOps: 1, skipSetup: true, direct: true}
 		if i > 0 {
 			p.path += "-" + strconv.Itoa(i)
 		}
 		var before int64
-		p.begin = func() {
+		p.beforeOp = func() {
 			if at := time.Since(start) % (busy + rest); at > busy {
 				fault.Sleep(context.Background(), busy+rest-at)
-				tell(fileEvent{fileCounted, fault.Monotonic(), rested})
+				emit(fileEvent{fileCounted, fault.Monotonic(), restMarker})
 			}
-			if all.asked {
-				before, _ = all.read() // the counter was readable when the helper started
+			if counter.countsSubmitted {
+				before, _ = counter.read() // the counter was readable when the helper started
 			}
 		}
 		p.judge = func(_ []byte, err error) any {
 			errno, _ := errors.AsType[syscall.Errno](err)
 			now := fault.Monotonic()
-			lump(now, before)
-			tell(fileEvent{fileEnded, now, int64(errno)})
+			reportBatch(now, before)
+			emit(fileEvent{fileEnded, now, int64(errno)})
 			return nil
 		}
 		wg.Go(func() { errs[i] = p.run(context.Background()) })

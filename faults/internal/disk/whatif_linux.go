@@ -17,5 +17,5 @@ func (b *Bench) Lift(ctx context.Context, nodes []string) (fault.Injection, erro
 
 // Delay adds latency to each fsync of these nodes until the result is healed.
 func (b *Bench) Delay(ctx context.Context, nodes []string, add time.Duration) (fault.Injection, error) {
-	return (&slowDisk{b, "disk.delay"}).Inject(ctx, fault.Site{Nodes: nodes}, fault.Dose{"add_ns": int64(add)})
+	return (&slowfsFault{b, "disk.delay"}).Inject(ctx, fault.Site{Nodes: nodes}, fault.Dose{"add_ns": int64(add)})
 }

@@ -10,14 +10,14 @@ import (
 )
 
 // zeroesTail reports whether a dose has "tail: zeros": files keep their size, and their lost end reads as zeros.
-func zeros(d fault.Dose) bool { return d.String("tail") == "zeros" }
+func zeroesTail(d fault.Dose) bool { return d.String("tail") == "zeros" }
 
 // tailStart is a multiple of the page size, because FUSE splits a write that begins inside a page.
 const tailStart = 64 << 10
 
 // tailContent returns the contents of a canary's third file: an fsynced start, and a block that is appended without an
 // fsync.
-func tailContent() []byte { return bytes.Repeat([]byte{0xa5}, tailStart+canaryBlock) }
+func tailContent() []byte { return bytes.Repeat([]byte{0xa5}, tailStart+canaryBlockBytes) }
 
 func (w *canary) writeTail() error {
 	if w.tail == "" {
@@ -45,5 +45,5 @@ func (w *canary) checkTail(kept int64) error {
 	}
 	data := len(bytes.TrimRight(got, "\x00"))
 	return fmt.Errorf("a canary file has %d bytes of data and %d zeros (requested %d and %d)",
-		data, len(got)-data, tailStart+kept, canaryBlock-kept)
+		data, len(got)-data, tailStart+kept, canaryBlockBytes-kept)
 }
