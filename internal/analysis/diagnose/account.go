@@ -7,48 +7,52 @@ import (
 	"brownout/internal/run"
 )
 
-// A period is a span with what all of its meters need.
+// A period is a time span together with the measurements that all meters share.
 type period struct {
 	o *Observed
 	span
 	leader string
 
-	class            int     // of the requests whose time is accounted for
-	latency, service float64 // their mean time from due time and from call to response, in ns; 0 without any
-	rate, classRate  float64 // requests per ns: all, and those of the class
+	class int // class of the requests whose time is broken down: 0 for reads, 1 for writes
+	// mean time of those requests from due time and from call to response, in ns; 0 if there are none
+	latency, service float64
+	rate, classRate  float64 // requests per ns, of all classes and of this class
 
 	links                map[pair]link
-	hostBusy, foreignCPU float64 // CPUs in use: all, and by other processes than the nodes
+	hostBusy, foreignCPU float64 // CPUs in use on the whole host, and by processes other than the nodes
 }
 
-// An account holds all readings of a period. It does not refer to the observations.
+// A timeAccount holds the readings of all meters on all nodes in one period, from which a request's time is broken down
+// by state. It keeps no reference to the observations.
 type account struct {
 	period
 	names     []string
 	nodes     map[string]*nodeAccount
-	stages    *stageAccount // nil without trace records
-	hostFsync float64       // median latency of the probe on the host's disk; 0 if unknown
+	stages    *stageAccount // nil if there are no trace records
+	hostFsync float64       // median latency of the fsync probe on the host's disk, in ns; 0 if unknown
 
-	meanLatency, meanService float64 // of all requests, where the period has a statistic of its seconds
+	// means over all requests, kept when accountPerSecond replaces period.latency and period.service
+	meanLatency, meanService float64
 
-	actual    *account // before [account.ledBy] exchanged two nodes
-	reported  bool     // set by [account.asMeasured]
-	reference *account // if set, the zero of relative meters, and of the service time
+	actual    *account // the original account, if [timeAccount.withLeader] swapped two nodes in this one
+	reported  bool     // whether this account is for display; set by [timeAccount.asMeasured]
+	reference *account // if not nil, the baseline for relative meters and for the service time
 }
 
 type nodeAccount struct {
 	role     string
-	front    float64   // fraction of the requests that need this node, and not only a majority
-	standby  bool      // a replica that had next to no client traffic
-	cpus     float64   // that it may use
-	runnable float64   // thread-seconds per second, behind anyone
-	readings []reading // by meter
+	front    float64   // fraction of the requests that need this particular node, and not just any majority
+	standby  bool      // whether the node is a replica with almost no client traffic
+	cpus     float64   // number of CPUs that the node may use
+	runnable float64   // total run-queue wait, in thread-seconds per second
+	readings []reading // indexed like the meters table
 }
 
-// leastRate is the request rate below which a node's idle work would count as that of the requests, per ns.
+// minRequestRate is a floor on the request rate, in requests per ns. At lower rates, a node's idle work would be
+// attributed to the few requests.
 const leastRate = 20e-9
 
-// account reads all meters in a span, for one class of requests. leader is the node that led when the span began.
+// readAccount reads all meters in a span, for one class of requests. leader is the node that led when the span began.
 func (o *Observed) account(s span, class int, leader string) *account {
 	a := &account{period: period{o: o, span: s, class: class, leader: leader}, nodes: map[string]*nodeAccount{}}
 	a.names = o.names()
@@ -76,7 +80,7 @@ func (o *Observed) account(s span, class int, leader string) *account {
 		queue, _ := w.runnable()
 		n.runnable = queue.busy
 		switch {
-		case name == leader && n.role == follower: // it lost the lead
+		case name == leader && n.role == follower: // the node lost its leadership during the span
 			n.role = roleLeader
 			n.front = 1
 		case name == leader || n.role == roleLeader || len(a.names) == 1 || leader == "" && all == 0:
@@ -94,7 +98,8 @@ func (o *Observed) account(s span, class int, leader string) *account {
 	return a
 }
 
-// markStandbys marks the replicas without client traffic, unless a proxy hides which of them serves.
+// markStandbys marks the replicas that have no client traffic. It marks none if a proxy hides which replica serves the
+// clients.
 func (a *account) markStandbys(traffic map[string]float64, all float64) {
 	replica := func(name string) bool { return a.nodes[name].role == follower || a.nodes[name].role == roleLeader }
 	direct := slices.ContainsFunc(a.names, func(name string) bool { return replica(name) && traffic[name] > all/2 })
@@ -103,8 +108,9 @@ func (a *account) markStandbys(traffic map[string]float64, all float64) {
 	}
 }
 
-// bySeconds returns an account whose waits are a statistic of those of its seconds. Requests arrive evenly, while
-// calls do not: in one sum, the many fast calls of a good second would hide the few slow ones of a bad second.
+// accountPerSecond returns an account whose waits are computed for each second of s and then combined with statistic.
+// Requests arrive evenly but calls such as fsync do not: in a single sum, the many fast calls of a good second would
+// hide the few slow calls of a bad one.
 func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]float64) float64) *account {
 	a := o.account(s, class, leader)
 	n := min(s.length()/shortest, 60)
@@ -121,11 +127,11 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 	for name, node := range a.nodes {
 		for i := range node.readings {
 			r := &node.readings[i]
-			if !r.known { // an event at the edge of the period can void a reading that its seconds have
+			if !r.known { // an event at the edge of the period can invalidate its reading, so use the middle second's
 				*r = parts[n/2].reading(name, i)
 			}
 			if r.sampled || meters[i].state == run.OnLink && meters[i].unit != "ns" {
-				continue // a second has too few samples
+				continue // one second has too few samples for this meter
 			}
 			var waits, loads, latencies []float64
 			for _, p := range parts {
@@ -138,7 +144,8 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 			r.wait = statistic(waits)
 			r.load = max(r.load, median(loads))
 			if meters[i].unit == "ns" {
-				// Neither the edges of a period may dilute a latency, nor a long backlog hide it.
+				// Take the larger value, so that neither the edges of the period dilute the latency nor a long backlog
+				// hides it.
 				latencies = slices.DeleteFunc(latencies, func(ns float64) bool { return ns == 0 })
 				r.value = max(median(latencies), statistic(latencies))
 			}
@@ -147,8 +154,8 @@ func (o *Observed) bySeconds(s span, class int, leader string, statistic func([]
 	return a
 }
 
-// ledBy returns the account as if a node had led, by exchanging it with the one that did. A leader does work that a
-// follower does not, so it must be compared with a leader.
+// withLeader returns the account as if the given node had been the leader, by swapping its readings with the actual
+// leader's. A leader does work that a follower does not, so it must be compared with a leader.
 func (a *account) ledBy(leader string) *account {
 	if leader == a.leader || a.nodes[leader] == nil || a.nodes[a.leader] == nil {
 		return a
@@ -159,7 +166,7 @@ func (a *account) ledBy(leader string) *account {
 	out.nodes = maps.Clone(a.nodes)
 	exchange := func(name, with string) {
 		n := *a.nodes[with]
-		n.cpus = a.nodes[name].cpus // a placement stays with its node
+		n.cpus = a.nodes[name].cpus // the CPU allocation belongs to the node, not to the role
 		out.nodes[name] = &n
 	}
 	exchange(leader, a.leader)
@@ -167,10 +174,10 @@ func (a *account) ledBy(leader string) *account {
 	return &out
 }
 
-// fits reports whether requests took long enough to have included a wait.
+// fitsInLatency reports whether requests took long enough to have included a wait of ns.
 func (p *period) fits(ns float64) bool { return ns <= 1.5*p.latency }
 
-// values returns a number of each account that has it.
+// collectValues returns the result of get for each account for which get reports true.
 func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
 	for _, a := range all {
 		if x, ok := of(a); ok {
@@ -180,7 +187,8 @@ func values(all []*account, of func(*account) (float64, bool)) (v []float64) {
 	return v
 }
 
-// readRequests sets the client side of a period. Without a history, the segments sent to clients count as requests.
+// readRequests sets the period's latencies and request rates. Without a history, the TCP segments sent to clients count
+// as requests.
 func (p *period) readRequests() {
 	ops := p.o.due(p.span)
 	n := 0.0

@@ -7,28 +7,29 @@ import (
 	"brownout/internal/run"
 )
 
-// A server holds all requests of one node, in a period and in its baseline. They decide whether a queue is the effect
-// of the work that it waits behind, or a cause of its own.
+// A serverLoad holds the totals of all requests at one node, in a period and in its baseline. They show whether a queue
+// results from slower work ahead of it or is a cause in itself.
 type server struct {
 	now, before tally
 	demand      float64 // factor by which the request rate rose; 0 without a baseline
-	collecting  bool    // garbage collector threads used much of the node's CPU time
+	collecting  bool    // whether garbage collector threads used over a third of the node's CPU time
 }
 
-// grew is the factor from which a time or a rate counts as changed.
+// growthThreshold is the factor by which a time or a rate must rise to count as changed.
 const grew = 1.5
 
-// slowed reports whether the work that w waits behind takes each request longer than in the baseline.
+// workSlowed reports whether the work that w waits behind takes longer per request than in the baseline.
 func (s server) slowed(w run.RequestWait) bool {
 	return s.before.count > 0 && s.now.own(w) > grew*s.before.own(w)
 }
 
-// steady reports whether each request did that work in the baseline too, in about the same time.
+// workUnchanged reports whether requests also did the work that w waits behind in the baseline, in about the same time.
 func (s server) steady(w run.RequestWait) bool {
 	return s.before.own(w) > leastShare*s.before.mean() && !s.slowed(w)
 }
 
-// stateOf returns the state to which a measured wait counts. [run.OnDependent] means that the descent goes on.
+// stateOf returns the state to which a measured wait is attributed. [run.OnDependent] means that the walk continues at
+// the peer.
 func (s server) stateOf(w run.RequestWait) run.State {
 	root := rootState(w)
 	switch {
@@ -45,14 +46,15 @@ func (s server) stateOf(w run.RequestWait) run.State {
 	case (root == run.OnDependent || root == run.Asleep) && s.steady(w) && w.State == run.StateUnread:
 		return run.Queued
 	case w.State == run.StateUnread && w.BehindWhy == run.WhyClient:
-		return run.Queued // the worker is tied to another connection
+		return run.Queued // the worker is occupied by another connection
 	case w.Why == run.WhyAccept && (root == run.Unexplained || root == run.Asleep && w.In == "epoll"):
-		return run.Queued // a connection limit
+		return run.Queued // the server has reached its connection limit
 	}
 	return root
 }
 
-// blockedState distinguishes a contended lock from one whose holder is delayed by a resource.
+// blockedState returns the state for a blocked wait. It distinguishes a contended lock from one whose holder is delayed
+// by a resource.
 func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	switch {
 	case w.Behind == "", root == run.Runnable, w.In == "child", w.In == "pipe", w.Why == run.WhyChild:
@@ -69,7 +71,7 @@ func (s server) blockedState(w run.RequestWait, root run.State) run.State {
 	return run.OnLocks
 }
 
-// rootState returns the state of the thread at the end of a wait's chain.
+// rootState returns the state of the last thread in a chain of threads that wait for each other.
 func rootState(w run.RequestWait) run.State {
 	why := rootWhy(w)
 	switch w.Root() {
@@ -93,7 +95,7 @@ func rootState(w run.RequestWait) run.State {
 		case why == run.WhyStopped:
 			return run.NotRunning
 		case why == run.WhyClient:
-			return run.Unexplained // the client, or the link to it
+			return run.Unexplained // the cause is the client or the link to it
 		case why == run.WhyRequest, w.In == "lock", why == run.WhyThread && w.In == "futex":
 			return run.OnLocks
 		}
@@ -104,9 +106,10 @@ func rootState(w run.RequestWait) run.State {
 
 // Prefixes of thread names.
 var (
-	// collectors stop a JVM's threads and wake them again.
+	// gcThreadPrefixes match the JVM threads that stop the other threads for garbage collection and wake them again.
 	collectors = []string{"VM Thread", "GC Thread", "G1 ", "ZDriver", "Shenandoah"}
-	// interpreters run one thread at a time, so their lock is a queue for one CPU.
+	// interpreterPrefixes match interpreters that run one thread at a time, so waiting for their global lock is
+	// queueing for one CPU.
 	interpreters = []string{"python", "gunicorn", "uwsgi", "uvicorn", "ruby", "puma"}
 )
 

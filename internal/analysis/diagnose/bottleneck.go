@@ -10,7 +10,7 @@ import (
 	"brownout/internal/run"
 )
 
-// breakdown divides a request's time in an account among its waits. Without a history, their sum is the total.
+// breakdown divides a request's time among the account's waits. Without a history, total is the sum of the waits.
 func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 	waits = a.waitsOver(nil)
 	total = a.latency
@@ -23,8 +23,8 @@ func (a *account) breakdown() (waits []wait, unexplained, total float64) {
 	return waits, unexplained, total
 }
 
-// asMeasured returns an account as reports show it: the mean of its requests, divided by its own readings. reference
-// may be nil; none of its times is copied.
+// asMeasured returns the account as reports show it: the mean latency of its own requests, broken down by its own
+// readings. reference is the baseline for relative meters and may be nil. None of its times is copied.
 func (a *account) asMeasured(reference *account) *account {
 	own := *cmp.Or(a.actual, a)
 	own.stages = a.stages
@@ -37,8 +37,8 @@ func (a *account) asMeasured(reference *account) *account {
 	return &own
 }
 
-// ranking orders the candidates for the bottleneck by the baseline's waits plus the difference. Its times are
-// estimates, which no account shows.
+// rankBottlenecks orders the candidates for the bottleneck by their wait in the baseline plus their increase. The times
+// are estimates for ranking only, and are not reported.
 func (f *finding) ranking() (waits []wait, unexplained, total float64) {
 	if f.before == nil || f.added() == 0 {
 		return f.now.breakdown()
@@ -57,7 +57,8 @@ func (f *finding) ranking() (waits []wait, unexplained, total float64) {
 	return waits, unexplained + rest, total + latency
 }
 
-// bottleneck names the largest part of a request's time in a finding's period.
+// bottleneck returns the largest part of a request's time in a finding's period. whole is true if the period is the
+// whole run.
 func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 	waits, unexplained, total := f.ranking()
 	risen, _ := f.causes()
@@ -125,7 +126,7 @@ func (o *Observed) bottleneck(f *finding, whole bool) *run.Bottleneck {
 
 func percent(share float64) string { return fmt.Sprintf("%.0f %%", 100*share) }
 
-// accounts returns the account of a finding, then that of its baseline.
+// exportAccounts returns the account of a finding, followed by that of its baseline if it has one.
 func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 	for i, a := range []*account{f.now, f.before} {
 		if a == nil {
@@ -153,8 +154,10 @@ func (o *Observed) accounts(f *finding, whole bool) (out []run.Account) {
 	return out
 }
 
+// exportParts converts a breakdown into the parts of a report, largest first. It splits the unexplained time into
+// client queueing and the rest.
 func (a *account) parts(waits []wait, unexplained, total float64) (out []run.Part) {
-	queued := 0.0 // for a free client
+	queued := 0.0 // time spent waiting for a free client
 	if a.latency > 0 {
 		queued = unexplained * (1 - a.service/a.latency)
 	}
@@ -168,10 +171,10 @@ func (a *account) parts(waits []wait, unexplained, total float64) (out []run.Par
 	return out
 }
 
-// saturated is the utilization from which a resource counts as being at its limit.
+// saturatedUtilization is the utilization from which a resource counts as saturated.
 const saturated = 0.8
 
-// export returns the nodes and links of an account.
+// export converts the account's nodes and links into a [run.Account].
 func (a *account) export() run.Account {
 	out := run.Account{Start: a.from, End: a.to, Nodes: []run.NodeAccount{}}
 	for _, name := range a.names {
@@ -185,7 +188,8 @@ func (a *account) export() run.Account {
 			if m.state != run.OnLink && m.state != run.OnDependent {
 				x.Time[m.state] += r.busy
 			}
-			ownLimit := m.state != run.InGC && m.state != run.InCodec // their utilization is that of the CPUs
+			// GC and codecs have no limit of their own: their utilization is that of the CPUs
+			ownLimit := m.state != run.InGC && m.state != run.InCodec
 			if c := culprits[m.state]; r.load >= saturated && ownLimit && !slices.Contains(x.Saturated, c) {
 				x.Saturated = append(x.Saturated, c)
 			}

@@ -114,7 +114,8 @@ func TestSummaryNeedsNoHistory(t *testing.T) {
 	}
 }
 
-// TestAStageCountsAsFarAsItsMeterAllows: a packet also waits for a receiver that is late.
+// TestStageTimeIsCappedByItsMeter checks that a network stage counts only up to what the link's meter allows, because
+// the stage also includes the wait for a late receiver.
 func TestAStageCountsAsFarAsItsMeterAllows(t *testing.T) {
 	a := &account{period: period{latency: 30e6}, stages: &stageAccount{Path: trace.Path{Stages: map[trace.Step]float64{
 		{Stage: "follower: network there", Node: "n2"}: 20e6, {Stage: "leader's log: fsync", Node: "n1"}: 5e6,

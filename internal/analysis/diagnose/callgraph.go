@@ -8,10 +8,10 @@ import (
 	"brownout/internal/run"
 )
 
-// mostCallees bounds the peers of one node in a call graph.
+// maxCallees bounds the number of peers of one node in a call graph.
 const mostCallees = 16
 
-// baseline returns the traffic of the baseline; nil without one.
+// baselineTraffic returns the traffic of the baseline, or nil if there is no baseline.
 func (r *followed) baseline() *traffic {
 	if r.before == nil {
 		return nil
@@ -19,7 +19,7 @@ func (r *followed) baseline() *traffic {
 	return r.before.traffic
 }
 
-// graph returns the part of the call graph that the clients reach.
+// callGraph returns the part of the call graph that is reachable from the clients.
 func (r *followed) graph(selects entry) *run.CallGraph {
 	g := &run.CallGraph{Start: r.now.from, End: r.now.to, NoBaseline: r.before == nil}
 	g.Nodes = []run.CallNode{{Name: client}}
@@ -58,7 +58,7 @@ func (r *followed) graphNode(name string, depth int) run.CallNode {
 	return n
 }
 
-// entries returns the edges from the clients.
+// clientEdges returns the call graph's edges from the clients to the nodes.
 func (r *followed) entries(selects entry) (out []run.CallEdge) {
 	for _, name := range slices.Sorted(maps.Keys(r.now.nodes)) {
 		wanted := func(g run.Served) bool { return selects(name, g) }
@@ -79,7 +79,8 @@ func (r *followed) entries(selects entry) (out []run.CallEdge) {
 	return out
 }
 
-// callees returns the edges to the peers that a node's requests waited for, then to the others that it called.
+// calleeEdges returns the edges from a node to its peers: first the peers that its requests waited for, then the others
+// that it called.
 func (r *followed) callees(name string) (out []run.CallEdge) {
 	n := r.now.node(name)
 	waited := map[string]float64{}

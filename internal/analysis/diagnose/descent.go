@@ -9,22 +9,22 @@ import (
 	"brownout/internal/run"
 )
 
-// A site is a state at a node, or on its way to a peer.
+// A costSite is a place where requests spend time: a state at a node and, for links and calls, the peer.
 type site struct {
 	state      run.State
 	node, peer string
 }
 
-// A cost is the time that a client's request spends at a site, on average.
+// A siteCost is the mean time that a client's request spends at one site.
 type cost struct {
 	site
 	ns, before float64
-	inferred   float64  // of ns: no thread was known to hold the request
-	waits      []detail // as the kernel measured them
-	path       []string // the nodes from the clients down to this one
+	inferred   float64  // the part of ns during which no thread was known to hold the request
+	waits      []detail // the individual waits that the kernel measured
+	path       []string // the call path from the clients to this node
 }
 
-// A detail is one measured wait of a [cost].
+// A measuredWait is one of the waits that make up a [siteCost].
 type detail struct {
 	run.RequestWait
 	ns  float64
@@ -33,14 +33,14 @@ type detail struct {
 
 func (c cost) added() float64 { return c.ns - c.before }
 
-// A descent divides the time of the clients' requests among the sites of the call graph.
+// A callGraphWalk follows the clients' requests down the call graph and divides their time among its sites.
 type descent struct {
 	*traffic
 	servers map[string]server
 	costs   map[site]*cost
-	rate    float64 // of the clients' requests, per ns
+	rate    float64 // client requests per ns
 	count   float64
-	latency float64 // the sum of the costs
+	latency float64 // sum of all costs, in ns
 }
 
 func serversOf(now, before *traffic) map[string]server {
@@ -60,9 +60,9 @@ func serversOf(now, before *traffic) map[string]server {
 	return out
 }
 
-// codingShares returns the fraction of each node's CPU time that its stacks show in codecs.
+// codecShares returns the fraction of each node's CPU time that its stack samples show in encoding and decoding.
 func codingShares(a run.Account) map[string]float64 {
-	const enough = 0.1 // CPUs; less has too few stack samples
+	const enough = 0.1 // in CPUs; less gives too few stack samples
 	shares := map[string]float64{}
 	for _, n := range a.Nodes {
 		if coding := n.Time[run.InCodec]; coding >= enough {
@@ -72,12 +72,12 @@ func codingShares(a run.Account) map[string]float64 {
 	return shares
 }
 
-// An entry selects the clients' requests among those of a node.
+// A requestSelector reports whether a group of requests served by a node came from the clients.
 type entry func(node string, g run.Served) bool
 
 func fromClients(_ string, g run.Served) bool { return g.Caller.Node == client }
 
-// descend follows the requests that an entry selects.
+// walk follows the selected requests down the call graph and returns their costs.
 func (t *traffic) descend(servers map[string]server, selects entry) *descent {
 	d := &descent{traffic: t, servers: servers, costs: map[site]*cost{}}
 	names := slices.Sorted(maps.Keys(t.nodes))
@@ -97,10 +97,12 @@ func (t *traffic) descend(servers map[string]server, selects entry) *descent {
 	return d
 }
 
-// handOffs is the fraction of a node's requests that may change threads before its sleeps say little about them.
+// maxHandOffShare is the fraction of a node's requests that may move between threads. Above it, a thread's sleeps
+// reveal little about the requests.
 const handOffs = 0.2
 
-// visit charges the requests of the last node of a path. scale converts their time into that of one client's request.
+// visit adds the costs of requests at the last node of path. scale converts their total time into time per client
+// request.
 func (d *descent) visit(path []string, requests tally, scale float64) {
 	node := path[len(path)-1]
 	for _, p := range requests.parts {
@@ -122,13 +124,14 @@ func (d *descent) visit(path []string, requests tally, scale float64) {
 	}
 }
 
-// Bounds of a descent.
+// Limits on how far a call graph walk goes.
 const (
-	deepest   = 8   // nodes of a path
-	leastCall = 1e3 // ns of a client's request
+	deepest   = 8   // maximum number of nodes in a call path
+	leastCall = 1e3 // calls that cost a client request fewer ns are not followed
 )
 
-// call divides a wait for a peer between the link and the peer, and goes on there if its requests were followed.
+// chargeCall divides a wait for a peer between the link and the peer. The walk continues at the peer if its requests
+// were traced.
 func (d *descent) call(path []string, w detail) {
 	node := path[len(path)-1]
 	peer := nameOf(w.Peer)
@@ -157,10 +160,10 @@ func (d *descent) call(path []string, w detail) {
 	d.charge(path, run.OnLink, peer, part)
 	w.ns -= part.ns
 	if callee.ns == 0 && onLink > 0.4 {
-		d.charge(path, run.Unexplained, "", w) // the peer's time, or a second round trip on a slow link
+		d.charge(path, run.Unexplained, "", w) // the rest may be the peer's time, or a second round trip on a slow link
 		return
 	}
-	// A node can call itself once, as a proxy does the application beside it.
+	// Stop at a cycle, but allow a node to call itself once, as a proxy calls an application on the same node.
 	if callee.ns == 0 || slices.Contains(path[:len(path)-1], peer) || len(path) > deepest || w.ns < leastCall {
 		d.charge(path, run.OnDependent, peer, w)
 		return
@@ -168,7 +171,7 @@ func (d *descent) call(path []string, w detail) {
 	d.visit(append(slices.Clip(path), peer), callee, w.ns/callee.ns)
 }
 
-// roundTrips returns the fraction of a wait that one round trip for each request in it explains.
+// roundTripShare returns the fraction of a wait that is explained by one network round trip per request.
 func (d *descent) roundTrips(node string, w run.RequestWait, way link) float64 {
 	var all, onLink float64
 	for _, g := range d.node(node).served {
@@ -182,6 +185,7 @@ func (d *descent) roundTrips(node string, w run.RequestWait, way link) float64 {
 	return per(onLink, all)
 }
 
+// charge adds w to the cost of the given state at the last node of path.
 func (d *descent) charge(path []string, state run.State, peer string, w detail) {
 	if w.ns <= 0 {
 		return
@@ -196,7 +200,7 @@ func (d *descent) charge(path []string, state run.State, peer string, w detail) 
 	c.ns += w.ns
 	all := d.servers[at.node].now
 	pooled := all.handedOff > handOffs*all.count
-	// A runtime that has stopped all its threads looks like a reader that sleeps.
+	// A runtime that has stopped all its threads looks the same as a reading thread that sleeps.
 	parked := w.State == run.StateUnread && state == run.Asleep && (pooled || w.In == "futex")
 	if parked || w.State == run.StateQueued || w.State == run.StateBlocked && pooled {
 		c.inferred += w.ns
@@ -208,7 +212,7 @@ func (d *descent) charge(path []string, state run.State, peer string, w detail) 
 	}
 }
 
-// over returns the costs with those of a baseline, which may be nil. The one that rose most comes first.
+// costsOver returns the costs together with their values in base, sorted by increase, largest first. base may be nil.
 func (d *descent) over(base *descent) (out []cost) {
 	for _, c := range d.costs {
 		x := *c
@@ -225,7 +229,8 @@ func (d *descent) over(base *descent) (out []cost) {
 	return out
 }
 
-// parts returns the costs as parts of a latency, of which they cover a fraction. The rest is unattributed.
+// exportParts returns the costs as parts of latency. Together they make up the fraction covered, and the rest is
+// reported as unexplained.
 func (d *descent) parts(latency, covered float64) (out []run.Part) {
 	for _, c := range d.over(nil) {
 		out = append(out, run.Part{State: c.state, Node: c.node, Peer: c.peer, Share: covered * c.ns / d.latency})
@@ -238,7 +243,8 @@ func (d *descent) parts(latency, covered float64) (out []run.Part) {
 	return slices.DeleteFunc(out, func(p run.Part) bool { return p.Share <= 1e-4 })
 }
 
-// addSlowest adds the breakdown of the highest latency buckets that hold 1 % of the requests, unless they hold most.
+// addSlowest adds to a the breakdown of the highest latency buckets that hold at least 1 % of the requests. It adds
+// nothing if those buckets hold more than half of the requests.
 func (d *descent) addSlowest(a *run.Account, selects entry) {
 	counts := map[int64]float64{}
 	for name, n := range d.nodes {

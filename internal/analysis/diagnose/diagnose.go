@@ -1,14 +1,15 @@
 // Package diagnose finds the bottleneck of a run and the cause of each slowdown, with the evidence.
 //
-// It is blind: through [View] it reads only what an operator could see (telemetry, stacks, client latencies, trace
-// records, logs), never the plan, the scenario or the injected faults.
+// The diagnosis is blind: through [View] it reads only what an operator could see (telemetry, stacks, client latencies,
+// trace records, logs), never the plan, the scenario or the injected faults.
 //
-// If the kernel timed the requests, a [descent] follows their time from the clients down the call graph. Otherwise,
-// and for what requests do not show, the meters answer: see [finding.byRequests].
+// If the kernel timed the requests, a [callGraphWalk] follows their time from the clients down the call graph.
+// Otherwise, and for causes that requests do not show, the diagnosis uses meters: see [finding.byRequests].
 //
-// An [account] says where a request's time went in one window, and needs no baseline. Each [meter] measures one state
-// of a node. The bottleneck is the largest part of an account, and a slowdown is the difference of two accounts.
-// Package causes then decides whether demand or the store's own work is behind it.
+// Each [meter] derives from telemetry the time that a node spends in one state, such as waiting for the disk. A
+// [timeAccount] holds the readings of all meters in one window. It shows where a request's time went, and needs no
+// baseline. The bottleneck is the largest part of an account, and a slowdown is explained by the difference between two
+// accounts. Package causes then decides whether the load or the store's own work is behind it.
 package diagnose
 
 import (
@@ -38,7 +39,7 @@ func Run(fsys fs.FS, opt Options) (run.Diagnosis, error) {
 	return d, table.Close()
 }
 
-// Of is [Run] for a caller that has read the measured operations.
+// Of is like [Run], for a caller that has already read the measured operations into table.
 func Of(fsys fs.FS, table *history.Table, opt Options) run.Diagnosis {
 	fsys = View(fsys)
 	load := span{math.MaxInt64, math.MinInt64}
@@ -64,7 +65,7 @@ func (o *Observed) Diagnose(opt Options) run.Diagnosis {
 	return o.report(o.slowdowns(), o.whole(span{o.start, o.end}))
 }
 
-// whole returns the finding of a span without a baseline; nil if the span is empty.
+// examineWhole returns the finding for all of s, without a baseline. It returns nil if s is empty.
 func (o *Observed) whole(s span) *finding {
 	if s.length() <= 0 {
 		return nil
@@ -75,7 +76,7 @@ func (o *Observed) whole(s span) *finding {
 // slowdowns finds and examines the periods in which clients or a node were slow.
 func (o *Observed) slowdowns() (out []*finding) {
 	much, some := o.slowPeriods()
-	failing := spansOf(o.causes.Refusals()) // these need no baseline
+	failing := spansOf(o.causes.Refusals()) // refusals are detected without a baseline
 	much = union(slices.Concat(much, failing))
 	episodes := o.episodes(lasting(much, mergeGap))
 	busy := lasting(much, mergeGap)
@@ -86,7 +87,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 	}
 	all := span{o.start, o.end}
 	baselines := complement(all, slices.Concat(busy, lasting(some, mergeGap/2)))
-	if len(o.ops) > 0 && len(stretches(baselines, shortest)) == 0 { // a noisy one, or the start, is better than none
+	// a noisy baseline, or the start of the run, is better than none
+	if len(o.ops) > 0 && len(stretches(baselines, shortest)) == 0 {
 		baselines = complement(span{o.ops[0].due, o.end}, busy)
 	}
 	baselines = slices.DeleteFunc(baselines, func(s span) bool { return o.causes.Backlog(s.export()) })
@@ -119,8 +121,8 @@ func (o *Observed) slowdowns() (out []*finding) {
 	return out
 }
 
-// widen extends a group over the slow periods that only it touches, and reports whether it grew. A meter's episode can
-// be a side effect of what the requests show, and end sooner.
+// widen extends g over the slow periods that overlap no other group, and reports whether g grew. A meter's episode can
+// be a side effect of the cause that the requests show, and can end before the slowdown does.
 func (g *group) widen(slow []span, all []*group) bool {
 	was := g.span
 	for _, s := range slow {
@@ -131,7 +133,8 @@ func (g *group) widen(slow []span, all []*group) bool {
 	return g.span != was
 }
 
-// storeExplains reports whether a short or mild rise in latency has a cause in the store's load or its own work.
+// explainedByLoadOrWork reports whether a short or mild rise in latency is caused by the store's load or by its own
+// work.
 func (o *Observed) storeExplains(f *finding) bool {
 	if f.before == nil || !f.severe && f.length() <= hiccup || f.times == 1 && f.slower() < 3 {
 		return false
@@ -155,7 +158,7 @@ func spansOf(all []causes.Span) (out []span) {
 
 func (s span) export() causes.Span { return causes.Span{From: s.from, To: s.to} }
 
-// report turns findings into a diagnosis. whole is the finding of all observed time, and may be nil.
+// report turns findings into a diagnosis. whole is the finding for all observed time, and may be nil.
 func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	d := run.Diagnosis{BlackBox: o.blackbox, Suspects: []run.Suspect{}, Answer: run.None}
 	d.Text = "no operations to diagnose"
@@ -207,8 +210,8 @@ func (o *Observed) report(slow []*finding, whole *finding) run.Diagnosis {
 	return d
 }
 
-// bottleneckWindow chooses the period that the bottleneck describes: the worst slowdown, unless it had no client
-// impact, or is like the host's noise and added little to the whole.
+// bottleneckWindow chooses the period that the bottleneck describes. That is the worst slowdown, unless it had no
+// client impact, or it resembles host noise and added little to the whole run's latency.
 func bottleneckWindow(worst, whole *finding) *finding {
 	if worst == nil || worst.harm() < 0 {
 		return whole
@@ -221,7 +224,8 @@ func bottleneckWindow(worst, whole *finding) *finding {
 	return worst
 }
 
-// harm ranks slowdowns by their factor and length. It is negative without client impact.
+// severity returns a score that ranks slowdowns by their slowdown factor and duration. It is negative if there was no
+// client impact.
 func (f *finding) harm() float64 {
 	if f.times == 1 && !f.failing {
 		return -1 / float64(f.length()+1)

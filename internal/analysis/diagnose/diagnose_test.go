@@ -11,13 +11,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A world is a made-up run of 30 s: three nodes, n1 leads, and something happens from 10 s to 16 s.
+// A syntheticRun describes a 30 s run of three nodes, with n1 as the leader and a fault from 10 s to 16 s.
 type world struct {
-	grow  map[string]float64 // counters of a node by "node source.name", per second while it happens; else as in usual
-	then  map[string]float64 // the same 3 s later
+	// counter growth per second during the fault, by "node source.name"; other counters follow usualRates
+	grow  map[string]float64
+	then  map[string]float64 // like faultRates, for a second fault that starts and ends 3 s later
 	gauge map[string]float64
-	slow  int64 // ns that writes take longer meanwhile
-	reads int64 // the same for reads
+	slow  int64 // extra latency of writes during the fault, in ns
+	reads int64 // extra latency of reads during the fault, in ns
 }
 
 const (
@@ -27,7 +28,7 @@ const (
 	later   = int64(3e9)
 )
 
-// usual are the counters' rates on every node at other times, per second.
+// usualRates holds the growth per second of each counter on every node outside the fault.
 var usualRates = map[string]float64{
 	"cgroup.throttled_ns": 0, "cgroup.throttled": 0, "cgroup.memory_some_ns": 0, "cgroup.cpu_ns": 2e8, "sched.wait_ns": 5e7, "host.busy_ns": 8e8,
 	"runtime.gc_pause_ns": 1e5, "runtime.gc_pause_count": 2, "runtime.gc_cpu_ns": 2e6,
@@ -73,7 +74,8 @@ func (w world) observed() *Observed {
 				if v, ok := w.then[node+" "+name]; ok && at >= happens+later && at < ends+later {
 					r = v
 				}
-				if node == "n1" && name == "tcp.peer_sent_bytes" { // a leader's
+				// the leader sends more to its peers than it receives
+				if node == "n1" && name == "tcp.peer_sent_bytes" {
 					r *= 20
 				}
 				total += r / 10
@@ -106,7 +108,7 @@ func (w world) observed() *Observed {
 	return o
 }
 
-// during limits a run to a span.
+// limitTo restricts the observations to s, and returns o.
 func (o *Observed) during(s span) *Observed {
 	o.ops, o.start, o.end = o.due(s), s.from, s.to
 	return o
@@ -114,7 +116,7 @@ func (o *Observed) during(s span) *Observed {
 
 var slowDisk = map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 60}
 
-// said is a diagnosis in a line: culprit@node role, one after the other, behind the answer.
+// formatDiagnosis returns a diagnosis on one line: the answer, followed by "culprit@node role" for each suspect.
 func said(d run.Diagnosis) string {
 	got := []string{string(d.Answer)}
 	for _, s := range d.Suspects {
@@ -123,7 +125,8 @@ func said(d run.Diagnosis) string {
 	return strings.Join(got, " ")
 }
 
-// TestNothingIsNamedByElimination: a wait that no meter shows is unexplained, and locks are not ruled out.
+// TestUnmeasuredWaitStaysUnexplained checks that no culprit is named by elimination, and that locks are not ruled out
+// without a meter for them.
 func TestNothingIsNamedByElimination(t *testing.T) {
 	d := world{slow: 20e6, reads: 20e6}.observed().Diagnose(Options{BlackBox: true})
 	if d.Answer != run.Unclear || d.Bottleneck.Culprit != run.CulpritUnknown {
@@ -141,8 +144,8 @@ func TestNothingIsNamedByElimination(t *testing.T) {
 	}
 }
 
-// TestAnEffectDoesNotOutlastItsCause: a node without CPU time has a slow disk, too, but not
-// when it has CPU time again.
+// TestSlowDiskIsBlamedOnlyIfItOutlastsThrottling checks that a slow disk counts as an effect of throttling while the
+// node is throttled, and as a cause of its own if it stays slow afterwards.
 func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 	quota := map[string]float64{"n1 cgroup.throttled_ns": 8e8, "n1 cgroup.throttled": 4}
 	disk := map[string]float64{"n1 device.fsync_ns": 8e8, "n1 device.fsync_count": 100}
@@ -162,7 +165,7 @@ func TestAnEffectDoesNotOutlastItsCause(t *testing.T) {
 	}
 }
 
-// TestAShortCauseInALongSlowdown: the seconds of its backlog do not hide it.
+// TestShortCauseIsFoundInLongSlowdown checks that the seconds of backlog after a cause do not hide it.
 func TestAShortCauseInALongSlowdown(t *testing.T) {
 	o := world{grow: slowDisk, slow: 60e6}.observed()
 	f := o.examine(&group{span: span{happens, over}}, []span{{0, happens}})
@@ -171,7 +174,7 @@ func TestAShortCauseInALongSlowdown(t *testing.T) {
 	}
 }
 
-// TestLittleBaseline: less than a second is enough to compare with.
+// TestBaselineUnderOneSecondSuffices diagnoses a fault that starts just after the run does.
 func TestLittleBaseline(t *testing.T) {
 	o := world{grow: slowDisk, slow: 60e6, reads: 60e6}.observed().during(span{happens - 13e8, happens + 17e8})
 	if d := o.Diagnose(Options{}); d.Answer != run.Named {
@@ -223,7 +226,8 @@ func TestEachCulpritIsNamed(t *testing.T) {
 	}
 }
 
-// TestWhatAllNodesHave: it is the host's doing only if the host has it, too.
+// TestFaultOnAllNodesIsSharedOnlyIfHostIsSlow checks that a fault on all nodes is attributed to the host only if the
+// host's own probe is slow too.
 func TestWhatAllNodesHave(t *testing.T) {
 	disks, mild, links := map[string]float64{}, map[string]float64{}, map[string]float64{}
 	for _, n := range []string{"n1", "n2", "n3"} {
@@ -237,7 +241,7 @@ func TestWhatAllNodesHave(t *testing.T) {
 	for _, tt := range []struct {
 		name       string
 		world      world
-		host       float64 // time of an fsync beside the nodes meanwhile
+		host       float64 // latency of the host's fsync probe during the fault, in ns
 		want, text string
 	}{
 		{"all links", world{gauge: links, slow: 16e6}, 3e5, "named network@n1 leader", ""},
@@ -260,7 +264,8 @@ func TestWhatAllNodesHave(t *testing.T) {
 	}
 }
 
-// TestANewLeaderIsComparedWithTheOldOne: the work of its role is no slowdown, and hides none.
+// TestNewLeaderIsComparedWithOldLeader checks that the extra work of a new leader neither counts as a slowdown nor
+// hides one.
 func TestANewLeaderIsComparedWithTheOldOne(t *testing.T) {
 	const handover = happens - 2e9
 	for want, w := range map[string]world{
@@ -290,7 +295,8 @@ func TestANewLeaderIsComparedWithTheOldOne(t *testing.T) {
 	}
 }
 
-// TestRolesOfAnyProgram: its answers to which node leads count before its traffic, and a single node has no role.
+// TestRolesWithoutRaftRoleMetric checks that leader events take precedence over traffic, and that a single node has no
+// role.
 func TestRolesOfAnyProgram(t *testing.T) {
 	o := world{grow: map[string]float64{"n2 device.fsync_ns": 8e8, "n2 device.fsync_count": 60}, slow: 20e6}.observed()
 	for _, n := range o.nodes {
@@ -321,7 +327,7 @@ func TestLostPacketsCountWhereTheyMeet(t *testing.T) {
 	}
 }
 
-// TestASlowdownForMostOfARun: the first seconds are its baseline.
+// TestSlowdownForMostOfRunIsNamed checks that the first seconds of the run serve as the baseline.
 func TestASlowdownForMostOfARun(t *testing.T) {
 	o := world{grow: slowDisk, slow: 20e6}.observed().during(span{happens - 25e8, ends})
 	if got := said(o.Diagnose(Options{})); got != "named disk@n1 leader" {

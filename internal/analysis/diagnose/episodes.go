@@ -8,30 +8,30 @@ import (
 	"brownout/internal/stats"
 )
 
-// A run is scanned in looks: overlapping windows of this length and distance, in ns.
+// A run is scanned in overlapping windows of length scanWindow that start scanStep apart. Both are in ns.
 const (
 	lookFor   = int64(500e6)
 	lookEvery = int64(250e6)
 )
 
-// Bounds of an episode, in ns.
+// Thresholds for episodes, in ns.
 const (
-	leastWait = 250e3       // added to a request
-	muchWait  = 1e6         // more than noise adds
-	mergeGap  = int64(2e9)  // a cause that returns within it is one episode
-	shortTime = int64(5e8)  // a shorter episode is not reported
-	weakTime  = int64(15e8) // nor a shorter one that adds less than muchWait
-	margin    = int64(5e8)  // between an episode and a baseline
+	leastWait = 250e3       // the smallest wait added to a request that counts
+	muchWait  = 1e6         // an added wait above the level of noise
+	mergeGap  = int64(2e9)  // a cause that returns within this time continues the same episode
+	shortTime = int64(5e8)  // shorter episodes are not reported
+	weakTime  = int64(15e8) // shorter episodes are reported only if they add at least significantWait
+	margin    = int64(5e8)  // gap left between an episode and a baseline
 )
 
 // An episode is a period in which one node spent more time in one state than it usually does.
 type episode struct {
 	cause
 	span
-	direct, ns float64 // means, as in [wait]
+	direct, ns float64 // mean values of wait.direct and wait.ns, in ns
 }
 
-// A cause is a state at a node.
+// A cause is a state, such as waiting for the disk, at one node.
 type cause struct {
 	state run.State
 	node  string
@@ -39,8 +39,8 @@ type cause struct {
 
 func (w wait) cause() cause { return cause{w.state, w.node} }
 
-// episode returns the cause of the episodes that a wait belongs to. A look has too few probes to tell which end of a
-// link is at fault.
+// episodeCause returns the cause under which episodes track w. A link wait has no node, because one scan window has too
+// few probes to show which end of the link is at fault.
 func (w wait) episode() cause {
 	if w.state == run.OnLink {
 		return cause{state: w.state}
@@ -48,10 +48,11 @@ func (w wait) episode() cause {
 	return w.cause()
 }
 
-// natural reports whether a wait also rises without a fault, with the host's other work.
+// mayBeNoise reports whether w can also rise without a fault, because of other work on the host.
 func (w wait) natural() bool { return w.shared || w.state == run.OnCPU && w.direct < 2*w.usual }
 
-// episodes compares the account of each look with the usual one. slow are periods that do not count as usual.
+// findEpisodes compares the account of each scan window with the typical account. Windows that overlap slow are left
+// out of the typical account.
 func (o *Observed) episodes(slow []span) (out []episode) {
 	var looks, usual []*account
 	class := o.mainClass(span{o.start, o.end})
@@ -66,8 +67,8 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	if len(usual) == 0 {
 		return nil
 	}
-	bases := map[string]*account{} // by leader
-	open := map[cause][]episode{}  // each look of an episode
+	bases := map[string]*account{} // the typical account for each leader
+	open := map[cause][]episode{}  // the scan windows of each unfinished episode
 	finish := func(c cause) {
 		e := joined(open[c])
 		if e.length() >= weakTime || e.length() > shortTime && e.direct >= muchWait || e.state == run.NotRunning {
@@ -105,7 +106,8 @@ func (o *Observed) episodes(slow []span) (out []episode) {
 	return out
 }
 
-// joined returns the episode of some looks, without those at its edges that are far weaker than the rest.
+// mergeWindows merges consecutive scan windows into one episode. It drops windows at either end that are far weaker
+// than the rest.
 func joined(looks []episode) episode {
 	sum := 0.0
 	for _, l := range looks {
@@ -127,10 +129,11 @@ func joined(looks []episode) episode {
 	return e
 }
 
-// usualQuantile is low, since a cause may be active for most of a run.
+// typicalQuantile is the quantile that is taken as a typical value. It is below the median, because a cause may be
+// active for most of a run.
 const usualQuantile = 0.3
 
-// usualAccount returns an account whose numbers are the usual ones of some accounts, had a node led in all.
+// typicalAccount returns an account that holds per-signal quantiles of the given accounts, normalized to one leader.
 func usualAccount(accounts []*account, leader string) *account {
 	all := make([]*account, len(accounts))
 	for i, a := range accounts {
@@ -160,11 +163,11 @@ func usualAccount(accounts []*account, leader string) *account {
 	return base
 }
 
-// A group is a period that may be a slowdown, with the episodes in it, the strongest first.
+// An episodeGroup is a period that may be a slowdown, with its episodes sorted strongest first.
 type group struct {
 	span
 	episodes []episode
-	severe   bool // the clients' mean latency alone marks it
+	severe   bool // whether the clients' mean latency alone shows a slowdown
 }
 
 func (g *group) add(other *group) {
@@ -173,7 +176,7 @@ func (g *group) add(other *group) {
 	slices.SortStableFunc(g.episodes, func(a, b episode) int { return cmp.Compare(b.ns, a.ns) })
 }
 
-// strength is the wait of the group's strongest episode, in ns.
+// strength returns the wait of the group's strongest episode, in ns.
 func (g *group) strength() float64 {
 	if len(g.episodes) == 0 {
 		return 0
@@ -181,11 +184,11 @@ func (g *group) strength() float64 {
 	return g.episodes[0].ns
 }
 
-// faint reports whether a group has no episode, or is too short to be reported without an outage.
+// isWeak reports whether g has no episode, or is short and not severe.
 func (g *group) faint() bool { return len(g.episodes) == 0 || !g.severe && g.length() <= weakTime }
 
-// groups joins concurrent episodes and periods of high latency. A weak episode joins a group without extending it, so
-// that no chain of small things ties two slowdowns together.
+// groupEpisodes groups concurrent episodes with the periods of severely and mildly raised latency. A weak episode joins
+// a group without extending it, so that a chain of minor episodes cannot connect two slowdowns.
 func groups(episodes []episode, much, some []span) (out []*group) {
 	find := func(s span) int {
 		return slices.IndexFunc(out, func(g *group) bool { return 3*g.common(s) > min(g.length(), s.length()) })
@@ -215,9 +218,9 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 			case k < 0:
 				rest = append(rest, s)
 			case slices.ContainsFunc(out, func(g *group) bool { return touches(g) && g.strength() > outage }):
-				// The rest is noise before it, or its backlog.
+				// The group is an outage. The rest of s is noise before the outage, or its backlog.
 			case 2*covered < s.length() && (i == 0 || covered == out[k].length() && !out[k].severe):
-				all := &group{span: s, severe: i == 0} // its episodes are only a part of it
+				all := &group{span: s, severe: i == 0} // the episodes cover only part of s, so use all of s
 				for _, g := range out {
 					if touches(g) {
 						all.add(g)
@@ -236,8 +239,8 @@ func groups(episodes []episode, much, some []span) (out []*group) {
 	return withoutFragments(out)
 }
 
-// withoutFragments joins a group to the one just before it if either is too short to stand for itself, or if the
-// later one has no episode: that is the backlog of the first.
+// mergeFragments merges a severe group into the severe group just before it if either is too short to stand alone, or
+// if the later one has no episode and so is the backlog of the first.
 func withoutFragments(all []*group) (out []*group) {
 	for _, g := range all {
 		n := len(out) - 1

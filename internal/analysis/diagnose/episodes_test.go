@@ -7,7 +7,8 @@ import (
 	"brownout/internal/run"
 )
 
-// TestASmallWaitThatRoseTenfoldIsAnEpisode: it is too small a part of the latency to be one by its size.
+// TestSmallWaitThatRoseTenfoldIsAnEpisode uses a wait that is too small a part of the latency to count by its size
+// alone.
 func TestASmallWaitThatRoseTenfoldIsAnEpisode(t *testing.T) {
 	o := world{grow: map[string]float64{"n1 runtime.codec_encode_ns": 8e7}}.observed()
 	for i := range o.ops {
@@ -19,7 +20,8 @@ func TestASmallWaitThatRoseTenfoldIsAnEpisode(t *testing.T) {
 	}
 }
 
-// TestACrashJustAfterABaseline: the baseline keeps its reading of new connections.
+// TestCrashAfterBaselineKeepsReconnectReading checks that the baseline's reading of new connections stays valid if a
+// node crashes just after the baseline.
 func TestACrashJustAfterABaseline(t *testing.T) {
 	o := world{}.observed()
 	opened := &series{counter: true}

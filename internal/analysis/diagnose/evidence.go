@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// culprits are the names of the states in a diagnosis.
+// culpritByState maps each state to the culprit that a diagnosis reports for it.
 var culprits = map[run.State]string{
 	run.OnCPU: run.CulpritCPU, run.Runnable: run.CulpritCPU, run.Throttled: run.CulpritThrottling,
 	run.InDisk: run.CulpritDisk, run.InGC: run.CulpritGC, run.InCodec: run.CulpritSerialization,
@@ -19,14 +19,14 @@ var culprits = map[run.State]string{
 	run.Exited: run.CulpritDown, run.OnLink: run.CulpritNetwork, run.OnDependent: run.CulpritDownstream,
 }
 
-// Levels of confidence. docs/evidence/accuracy.md has how often each was right in the blind test.
+// Confidence levels of a suspect. docs/evidence/accuracy.md shows how often each level was right in the blind test.
 const (
 	likely   = 0.9 // one cause explains most of the latency
 	possible = 0.6
 	doubtful = 0.4 // most of the latency is unattributed
 )
 
-// confidenceOf returns the confidence that a measured share allows.
+// confidenceOf returns the confidence for a suspect that explains the given share of the latency.
 func confidenceOf(share float64) float64 {
 	switch {
 	case share >= 0.6:
@@ -37,7 +37,7 @@ func confidenceOf(share float64) float64 {
 	return doubtful
 }
 
-// slowTime explains a finding.
+// explainFinding returns the report of one slowdown: its suspects, the culprits that are ruled out, and a summary.
 func (o *Observed) slowTime(f *finding) run.SlowTime {
 	t := run.SlowTime{Start: f.from, End: f.to, Felt: f.impact, Suspects: []run.Suspect{}, Method: run.ByMeters}
 	named, total := f.causes()
@@ -61,7 +61,8 @@ func (o *Observed) slowTime(f *finding) run.SlowTime {
 	return t
 }
 
-// withOwnCauses lets demand and the store's own work take the place of the resources that they explain.
+// withStoreCauses asks package causes whether the load or the store's own work explains the suspects, and replaces them
+// if so.
 func (o *Observed) withOwnCauses(f *finding, suspects []run.Suspect) []run.Suspect {
 	w := causes.Window{Span: f.export(), Leader: f.now.leader, Suspects: suspects}
 	if waits, _, total := f.difference(); !f.byRequests() && len(waits) > 0 && waits[0].ns >= leastShare*total {
@@ -86,7 +87,8 @@ func (o *Observed) withOwnCauses(f *finding, suspects []run.Suspect) []run.Suspe
 	return out
 }
 
-// suspect describes a wait that is a part of total ns. base is nil for a bottleneck.
+// suspect builds the suspect for a wait that is a part of total ns. base is the baseline to compare with, or nil for
+// none. hidden is true if the wait had no client impact.
 func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run.Suspect {
 	s := run.Suspect{
 		Culprit: culprits[w.state], Node: w.node, Role: f.now.nodes[w.node].role, Peer: w.peer,
@@ -124,7 +126,7 @@ func (f *finding) suspect(w wait, base *account, total float64, hidden bool) run
 	return s.WithRemedy()
 }
 
-// signals returns the readings behind a cause, the largest first.
+// signals returns the meter readings that support a cause, largest increase first.
 func (a *account) signals(c cause, base *account) (out []run.Signal) {
 	var found []int
 	rise := func(i int) float64 { return meters[i].rise(a.reading(c.node, i), base.reading(c.node, i)) }
@@ -145,7 +147,7 @@ func (a *account) signals(c cause, base *account) (out []run.Signal) {
 	return out
 }
 
-// sharedDisk compares the nodes' disks with the host's own probe.
+// sharedDiskEvidence returns a sentence that compares the nodes' disks with the host's own fsync probe.
 func (a *account) sharedDisk(base *account) string {
 	const all = "all nodes waited for their disks alike"
 	if a.hostFsync == 0 {
@@ -158,7 +160,7 @@ func (a *account) sharedDisk(base *account) string {
 	return all + "; a probe beside them on the host's disk had " + numbersOf(probe, base)
 }
 
-// numbersOf prints a signal, with its value before if there is a baseline.
+// formatSignal formats a signal's name and value, preceded by its baseline value if base is not nil.
 func numbersOf(s run.Signal, base *account) string {
 	if base == nil {
 		return s.Name + " " + amount(s.Now, s.Unit)
@@ -180,7 +182,7 @@ func amount(v float64, unit string) string {
 	return fmt.Sprintf("%.3g", v)
 }
 
-// sentence sums a slowdown up with its two strongest numbers.
+// summaryText summarizes a slowdown in one sentence, with the strongest evidence and the strongest client impact.
 func (f *finding) sentence(t run.SlowTime) string {
 	impact := strongestImpact(t.Felt)
 	if f.before == nil {
@@ -201,7 +203,7 @@ func (f *finding) sentence(t run.SlowTime) string {
 	return who + ": " + why + "; " + impact
 }
 
-// headline is a suspect's first evidence without its node and its explanation.
+// headline returns a suspect's first line of evidence without the node prefix and the explanation.
 func headline(s run.Suspect) string {
 	if len(s.Evidence) == 0 {
 		return ""
@@ -213,7 +215,7 @@ func headline(s run.Suspect) string {
 	return text
 }
 
-// named is a suspect in words.
+// describeSuspect formats a suspect, as in "disk on n1 (leader)".
 func named(s run.Suspect) string {
 	text := s.Culprit
 	if s.Node != "" {
@@ -233,7 +235,7 @@ func named(s run.Suspect) string {
 	return text
 }
 
-// change is the factor by which a client metric got worse.
+// degradation returns the factor by which a client metric got worse.
 func change(f run.Felt) float64 {
 	if f.Unit == "per_s" {
 		return f.Before / max(f.Now, 1e-9)
@@ -241,7 +243,7 @@ func change(f run.Felt) float64 {
 	return f.Now / max(f.Before, 1e-9)
 }
 
-// strongestImpact prints the client metric that changed most.
+// strongestImpact formats the client metric that got worse by the largest factor.
 func strongestImpact(all []run.Felt) string {
 	if len(all) == 0 {
 		return "too few operations"
@@ -250,7 +252,7 @@ func strongestImpact(all []run.Felt) string {
 	return fmt.Sprintf("%s %s → %s", f.What, amount(f.Before, f.Unit), amount(f.Now, f.Unit))
 }
 
-// level prints the highest median latency.
+// highestMedianText formats the highest median latency among the client metrics.
 func level(all []run.Felt) string {
 	text := "too few operations"
 	most := 0.0
@@ -263,8 +265,8 @@ func level(all []run.Felt) string {
 	return text
 }
 
-// ruledOut lists the culprits whose meters stayed level on all nodes, or are too small to matter without a baseline.
-// It leaves out a culprit that only a sampled or partial meter could have seen.
+// ruledOut lists the culprits whose meters did not rise on any node or, without a baseline, are too small to matter. It
+// omits a culprit that only a sampled or partial meter could have detected.
 func (f *finding) ruledOut(suspects []run.Suspect) (out []run.RuledOut) {
 	for _, culprit := range run.Culprits {
 		var highest run.Signal

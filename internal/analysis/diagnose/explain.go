@@ -8,34 +8,35 @@ import (
 	"brownout/internal/run"
 )
 
-// A finding is a period with its account, and that of its baseline if it has one.
+// A finding is an examined period: its time account, the account of its baseline if it has one, and its client impact.
 type finding struct {
 	*group
 	baselines       []span
-	base            span // the one of them that before describes
+	base            span // the baseline that the before account covers
 	now, before     *account
 	impact          []run.Felt
-	times           float64              // factor of the client impact; 1 if there was none
-	failing         bool                 // requests were refused, or queued without bound
-	hidden          *wait                // the answer if there was no client impact
-	alone           []wait               // causes that led while no stronger one was active
-	functions       map[cause]run.Signal // where in the program a cause shows
-	offered, served [2]float64           // requests per second, now and before
-	throttled       float64              // share of the time that an outer CPU quota took
+	times           float64              // factor by which clients were slowed down; 1 if they were not
+	failing         bool                 // whether requests were refused, or queued without bound
+	hidden          *wait                // the follower's wait to report if there was no client impact; may be nil
+	alone           []wait               // further causes that dominated while no stronger one was active
+	functions       map[cause]run.Signal // the function in which each cause shows in the stack samples
+	offered, served [2]float64           // requests per second: index 0 is the period, index 1 its baseline
+	throttled       float64              // fraction of the time in which an outer CPU quota throttled brownout itself
 
-	requests     *followed // nil if they could not be followed
-	whyMeters    string    // if the requests do not answer
-	instrumented bool      // the target times its own locks, codecs and calls
+	requests     *followed // the analysis of kernel-traced requests; nil if there is none
+	whyMeters    string    // the reason to report if the diagnosis uses meters instead of requests
+	instrumented bool      // whether the target times its own locks, codecs and calls
 }
 
-// Least shares of a latency that a cause must explain.
+// Minimum shares of the latency that a cause must explain.
 const (
-	leastShare = 0.15 // to count
-	mainShare  = 0.25 // to be named by the requests
-	meterShare = 0.11 // to be named by a meter, which counts a wait once although a request may meet it again
+	leastShare = 0.15 // for a cause to count at all
+	mainShare  = 0.25 // for a cause to be named from traced requests
+	// for a cause to be named from a meter, which counts a wait once even if a request meets it repeatedly
+	meterShare = 0.11
 )
 
-// examine makes the accounts of a group and of the nearest baseline.
+// examine builds the finding for a group, from the accounts of the group and of the nearest baseline.
 func (o *Observed) examine(g *group, baselines []span) *finding {
 	f := &finding{group: g, baselines: baselines, times: 1, functions: map[cause]run.Signal{}}
 	f.throttled, _ = o.nodes[host]["host.outer_throttled_ns"].rate(g.from, g.to)
@@ -61,7 +62,7 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 	}
 	f.impact, f.times = o.impact(g.span, baselines, doubt)
 	if doubt == 0 && f.times == 1 && f.slower() > 1+leastImpact {
-		// A closed loop sends so few requests into a stall that no percentile shows it.
+		// A closed loop sends so few requests during a stall that no percentile shows the stall, so use the mean.
 		f.times = f.slower()
 		f.impact = append(f.impact, run.Felt{What: "mean", Before: f.before.latency, Now: f.now.latency, Unit: "ns"})
 	}
@@ -79,7 +80,7 @@ func (o *Observed) examine(g *group, baselines []span) *finding {
 	return f
 }
 
-// addRequests follows the requests of a finding, and looks up the functions of their costs.
+// addRequests analyzes the traced requests of a finding, and looks up the function behind each of their main costs.
 func (o *Observed) addRequests(f *finding) {
 	f.requests, f.whyMeters = o.follow(f)
 	for _, c := range f.requests.named() {
@@ -97,7 +98,7 @@ func (f *finding) method() run.Method {
 	return run.ByMeters
 }
 
-// slower is the factor by which the mean latency rose.
+// latencyRatio returns the factor by which the mean latency rose over the baseline.
 func (f *finding) slower() float64 {
 	if f.before.latency == 0 {
 		return 1
@@ -105,8 +106,8 @@ func (f *finding) slower() float64 {
 	return f.now.latency / f.before.latency
 }
 
-// doubt is the number of standard deviations by which a client metric must change. The nodes' own evidence lowers it:
-// to 0 if a wait of every request explains the rise in latency.
+// requiredSigmas returns the number of standard deviations by which a client metric must change to count. Evidence from
+// the nodes lowers it, down to 0 if a wait that affects every request explains the rise in latency.
 func (f *finding) doubt() float64 {
 	if f.measuredSlowdown() {
 		return 0
@@ -125,17 +126,19 @@ func (f *finding) doubt() float64 {
 	return 0
 }
 
-// active reports whether a wait has an episode in much of a finding.
+// hasLastingEpisode reports whether w has an episode that covers over half of the finding, or lasts longer than host
+// noise can.
 func (f *finding) active(w wait) bool {
 	return slices.ContainsFunc(f.episodes, func(e episode) bool {
 		return e.cause == w.episode() && 2*e.common(f.span) > min(f.length(), 2*hiccup)
 	})
 }
 
-// aloneFor is how long an episode must be active without the stronger ones to be judged by itself, in ns.
+// minSoloDuration is how long an episode must be active without any stronger one to be judged on its own, in ns.
 const aloneFor = int64(12e8)
 
-// leadsAlone returns the wait of an episode if it explains most of a client impact outside all stronger episodes.
+// dominatesAlone returns the wait of episode e if that wait is the main cause of a client impact at a time when no
+// stronger episode is active.
 func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
 	var stronger []span
 	for _, x := range f.episodes[:slices.Index(f.episodes, e)] {
@@ -152,7 +155,7 @@ func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
 			continue
 		}
 		if waits[0].natural() || waits[0].state == run.Runnable && !waits[0].imposed {
-			continue // a backlog keeps the host busy
+			continue // the backlog of an earlier cause can keep the host busy
 		}
 		if _, times := o.impact(s, f.baselines, 3); times > 1 {
 			return waits[0], true
@@ -161,7 +164,8 @@ func (o *Observed) leadsAlone(f *finding, e episode) (wait, bool) {
 	return wait{}, false
 }
 
-// added returns the latency to explain: the rise over the baseline, or all of it.
+// addedLatency returns the latency to explain, in ns: the rise over the baseline, or all of the latency if there is no
+// baseline.
 func (f *finding) added() float64 {
 	if f.before == nil {
 		return f.now.latency
@@ -169,13 +173,13 @@ func (f *finding) added() float64 {
 	return max(f.now.latency-f.before.latency, 0)
 }
 
-// difference divides the added latency of a finding among the waits that rose. If none did, it goes to a resource that
-// was saturated already: the queue there grows without any change in its meters.
+// divideAddedLatency divides the added latency among the waits that rose. If they do not explain it, the latency is
+// attributed to a resource that was already saturated, whose queue can grow without any change in its meters.
 func (f *finding) difference() (waits []wait, unexplained, total float64) {
 	waits = f.now.waitsOver(f.before)
 	total = f.added()
 	if len(waits) > 0 && f.before != nil {
-		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can vanish in the mean
+		total = max(total, min(waits[0].ns, leastWait)) // a rise in the tail alone can be invisible in the mean
 	}
 	waits, unexplained = f.now.allocate(waits, total, f.before)
 	if f.explains(waits, total) {
@@ -190,8 +194,9 @@ func (f *finding) difference() (waits []wait, unexplained, total float64) {
 	return waits, unexplained, total
 }
 
-// explains reports whether the largest wait is an answer: by its share, or since it would have doubled the latency of
-// every request and others queue behind it. Nothing queues behind a link's delay.
+// topWaitExplains reports whether the largest wait explains the slowdown. Either its share is large enough, or it would
+// have doubled the latency of every request and other requests queue behind it. Requests do not queue behind a link's
+// fixed delay.
 func (f *finding) explains(waits []wait, total float64) bool {
 	if len(waits) == 0 {
 		return false
@@ -202,13 +207,14 @@ func (f *finding) explains(waits []wait, total float64) bool {
 		f.before != nil && queues && f.now.nodes[w.node].front*w.direct >= f.before.latency
 }
 
-// causes returns the waits that explain a finding with client impact, and the total of which they are shares.
+// mainWaits returns the waits that explain a finding with client impact, and the total latency of which they are
+// shares.
 func (f *finding) causes() (named []wait, total float64) {
 	waits, _, total := f.difference()
 	if !f.explains(waits, total) {
 		return nil, total
 	}
-	// The host's speed drifts. A wait that began with the slowdown comes before such a drift.
+	// The host's speed drifts. A wait that began with the slowdown takes precedence over such drift.
 	marked := func(w wait) bool { return !w.natural() && f.active(w) && w.ns >= meterShare*total }
 	if waits[0].natural() && !f.active(waits[0]) && slices.ContainsFunc(waits, marked) {
 		waits = waits[slices.IndexFunc(waits, marked):]
@@ -232,7 +238,7 @@ func (f *finding) causes() (named []wait, total float64) {
 	return named, total
 }
 
-// hiddenWait returns the wait of a follower that is far slower than a request; nil if there is none.
+// hiddenWait returns a follower's wait that is far longer than a request takes, or nil if there is none.
 func (f *finding) hiddenWait() *wait {
 	for _, w := range f.now.waitsOver(f.before) {
 		slow := w.direct >= max(3*muchWait, f.before.latency) || w.state == run.Runnable && w.imposed
@@ -243,11 +249,11 @@ func (f *finding) hiddenWait() *wait {
 	return nil
 }
 
-// hiccup is the length up to which a host's other work can raise latency, in ns.
+// maxNoiseDuration is the longest time for which other work on the host is assumed to raise latency, in ns.
 const hiccup = int64(25e8)
 
-// reportable reports whether a finding is a slowdown or a hidden one. The more its cause is like the host's noise, the
-// longer and stronger it must be.
+// reportable reports whether a finding is a slowdown, with or without client impact. The more its cause resembles host
+// noise, the longer and stronger the slowdown must be.
 func (f *finding) reportable() bool {
 	if f.times == 1 {
 		return f.hidden != nil
@@ -264,14 +270,14 @@ func (f *finding) reportable() bool {
 	return f.length() > hiccup && (f.slower() > 5 || marked)
 }
 
-// outage is the mean latency from which even a short period is a slowdown, in ns.
+// outageLatency is the mean latency from which even a short period counts as a slowdown, in ns.
 const outage = 250e6
 
-// longestBaseline is enough time to compare with, in ns.
+// maxComparedBaseline is the longest part of a baseline that a slowdown is compared with, in ns.
 const longestBaseline = int64(10e9)
 
-// fasterBaseline returns the nearest baseline before a span, or the nearest after it if that was clearly faster. A
-// baseline may hold a fault that was too mild to be found.
+// fasterBaseline returns the nearest baseline before s, or the nearest one after s if that was clearly faster. A
+// baseline may contain a fault that was too mild to be detected.
 func (o *Observed) fasterBaseline(baselines []span, s span) span {
 	i, _ := slices.BinarySearchFunc(baselines, s.from, func(b span, t int64) int { return cmp.Compare(b.from, t) })
 	before := nearestBaseline(baselines[:i], s)
@@ -284,7 +290,7 @@ func (o *Observed) fasterBaseline(baselines []span, s span) span {
 	return before
 }
 
-// nearestBaseline returns the baseline that is nearest to a span and long enough; an empty span if there is none.
+// nearestBaseline returns the baseline that is nearest to s and long enough, or an empty span if there is none.
 func nearestBaseline(baselines []span, s span) span {
 	best := span{}
 	worth := math.Inf(-1)

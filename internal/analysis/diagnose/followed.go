@@ -7,15 +7,16 @@ import (
 	"brownout/internal/run"
 )
 
-// A followed is what the kernel measured of the clients' requests in a finding and in its baseline.
+// A requestAnalysis holds the kernel's measurements of the clients' requests in a finding and in its baseline.
 type followed struct {
-	now, before *descent   // before is nil without a baseline
-	latency     [2]float64 // of one request as the clients saw it, now and before
-	costs       []cost     // the one that rose most comes first
-	polling     bool       // an inspection left out long polls
+	now, before *descent // before is nil without a baseline
+	// mean request latency seen by the clients, in ns: index 0 is the period, index 1 its baseline
+	latency [2]float64
+	costs   []cost // sorted by increase over the baseline, largest first
+	polling bool   // whether an [Inspection] excluded long polls
 }
 
-// Reasons why a diagnosis used the meters.
+// Reasons why a diagnosis used the meters instead of the traced requests.
 const (
 	notTraced     = "requests were not traced in the kernel"
 	multiplexed   = "the clients' connections are multiplexed or pipelined"
@@ -24,10 +25,11 @@ const (
 	metersBetter  = "the nodes' counters explain more than the requests do"
 )
 
-// fewestFollowed is the number of requests below which their mean says nothing.
+// minTracedRequests is the smallest number of requests whose mean is meaningful.
 const fewestFollowed = 3
 
-// core returns a span without its edges, which are known only to a look.
+// withoutEdges returns s without one scan window at each end, because its edges are known only that precisely. A short
+// span is returned unchanged.
 func (s span) core() span {
 	if s.length() < 6*lookFor {
 		return s
@@ -35,7 +37,8 @@ func (s span) core() span {
 	return span{s.from + lookFor, s.to - lookFor}
 }
 
-// follow descends the call graph for a finding, or returns why it cannot.
+// analyzeRequests walks the call graph for a finding. It returns nil if the requests cannot be used. The string is the
+// reason to report if the diagnosis uses the meters.
 func (o *Observed) follow(f *finding) (*followed, string) {
 	read := func(s span, a *account) *traffic {
 		t := trafficIn(o.requests, s.core())
@@ -77,7 +80,7 @@ func (o *Observed) follow(f *finding) (*followed, string) {
 		case d.count < fewestFollowed:
 			return nil, fewRequests
 		}
-		// An operation can be several requests, so the two sides are compared by their time in flight.
+		// One operation can consist of several requests, so compare clients and nodes by their total time in flight.
 		seen := o.inFlight(d.span) / d.rate
 		if len(o.ops) > 0 && d.latency > 3*seen+leastWait {
 			return nil, otherRequests
@@ -88,12 +91,13 @@ func (o *Observed) follow(f *finding) (*followed, string) {
 	return r, metersBetter
 }
 
-// isResource reports whether a wait is one that no long poll and no message without a reply has.
+// isResourceWait reports whether w is a wait for a resource. Long polls and one-way messages have no such waits.
 func isResource(w run.RequestWait) bool {
 	return w.State == run.StateUnread || w.State == run.StateDisk || w.State == run.StatePeer || w.In == "lock"
 }
 
-// inFlight returns the service time of the operations that were sent in a span, divided by its length.
+// inFlight returns the mean number of operations in flight: the total service time of the operations sent in s, divided
+// by the length of s.
 func (o *Observed) inFlight(s span) (n float64) {
 	for _, op := range o.due(span{s.from - o.slowest, s.to}) {
 		if sent := op.due + op.took() - int64(op.service()); s.from <= sent && sent < s.to {
@@ -103,7 +107,8 @@ func (o *Observed) inFlight(s span) (n float64) {
 	return n / float64(s.length())
 }
 
-// added returns the latency to explain: the rise over the baseline, or all of it.
+// addedLatency returns the latency to explain, in ns: the rise over the baseline, or all of the latency if there is no
+// baseline.
 func (r *followed) added() float64 {
 	risen := 0.0
 	for _, c := range r.costs {
@@ -114,7 +119,7 @@ func (r *followed) added() float64 {
 
 func (r *followed) share(c cost) float64 { return per(c.added(), r.added()) }
 
-// named returns the costs that explain the latency, one for each culprit and place. r may be nil.
+// mainCosts returns the costs that explain the latency, one for each culprit, node and peer. r may be nil.
 func (r *followed) named() (out []cost) {
 	if r == nil || r.latency[0] < (1+leastImpact/2)*r.latency[1] {
 		return nil
@@ -136,7 +141,7 @@ func (r *followed) named() (out []cost) {
 		out[i].waits = slices.Concat(out[i].waits, c.waits)
 	}
 	slices.SortStableFunc(out, func(a, b cost) int { return cmp.Compare(b.added(), a.added()) })
-	// A cause that many nodes have alike is named at the worst of them.
+	// If many nodes have the same cause, report it at the worst of them even if that node's share alone is small.
 	alike := 0.0
 	for _, c := range out {
 		alike += r.share(c) * float64(btoi(c.state == out[0].state && c.state != run.Runnable))
@@ -146,7 +151,7 @@ func (r *followed) named() (out []cost) {
 	})
 }
 
-// culpritOf is [culprits] with the states that only requests show.
+// culpritOf extends [culpritByState] with the states that only traced requests show.
 func culpritOf(state run.State) string {
 	switch state {
 	case run.Asleep:
@@ -157,11 +162,12 @@ func culpritOf(state run.State) string {
 	return culprits[state]
 }
 
-// unseen are the states that requests do not show as such: a collector or a codec is CPU time to them, reclaim is disk
-// time, and a node that stands still has no requests.
+// statesHiddenFromRequests are the states that traced requests cannot identify. GC and codecs appear as CPU time,
+// reclaim appears as disk time, and a stalled node has no requests.
 var unseen = []run.State{run.Exited, run.NotRunning, run.OnMemory, run.InGC, run.InCodec}
 
-// byRequests reports whether the requests answer for a finding. The meters do if they know what the requests cannot.
+// byRequests reports whether the finding is explained from the traced requests. The meters are used instead if they
+// show a cause that the requests cannot.
 func (f *finding) byRequests() bool {
 	named := f.requests.named()
 	if len(named) == 0 || f.now.stages != nil || f.instrumented {
@@ -178,25 +184,25 @@ func (f *finding) byRequests() bool {
 	case w.floods, w.state == run.Exited && (here || f.failing):
 		return false
 	case slices.Contains(hostStates, lead.state) && slices.ContainsFunc(waits, wait.reclaims):
-		return false // reclaim on any node loads the host's disk
+		return false // memory reclaim on any node loads the host's disk
 	case w.state == run.InGC || w.state == run.InCodec:
 		return !here || w.ns < mainShare*total || lead.state == run.InDisk || lead.state == run.OnLink
 	case here && slices.Contains(unseen, w.state):
 		return w.state == run.OnMemory && !w.reclaims()
-	case lead.state == run.OnDependent: // the peer's requests were not followed
+	case lead.state == run.OnDependent: // the peer's requests were not traced
 		return w.node != lead.peer && (w.state != run.OnLink || w.ns < total/2)
 	case culprits[w.state] == culpritOf(lead.state) && here:
 		return true
 	case w.imposed && w.state != run.OnLink && here && slices.Contains(hostStates, lead.state):
 		return false
 	}
-	// A lock is held for longer if its holder's client is further away.
+	// A slow link can look like lock contention: a lock is held longer if its holder's client is further away.
 	weak := 2*lead.inferred > lead.ns || f.requests.share(lead) < 0.5 ||
 		w.state == run.OnLink && lead.waits[0].BehindWhy == run.WhyClient
 	return !weak || w.natural() || w.follows() && w.state != run.OnDependent
 }
 
-// measuredSlowdown reports whether the requests prove a slowdown that the host's noise does not cause.
+// requestsProveSlowdown reports whether the traced requests show a slowdown that host noise cannot explain.
 func (f *finding) measuredSlowdown() bool {
 	if f.before == nil || !f.byRequests() || f.slower() < 1+leastImpact {
 		return false
@@ -211,8 +217,8 @@ func (f *finding) measuredSlowdown() bool {
 	return f.length() > weakTime
 }
 
-// ruledOut corrects the meters' list. Probes bypass the sockets, so only requests rule out the network, and only if
-// their time is attributed. r may be nil.
+// ruledOut narrows the list of culprits that the meters ruled out. Probes bypass the store's sockets, so only traced
+// requests can rule out the network, and only if nearly all their time is attributed. r may be nil.
 func (r *followed) ruledOut(byMeters []run.RuledOut, suspects []run.Suspect) (out []run.RuledOut) {
 	if r == nil {
 		return slices.DeleteFunc(byMeters, func(x run.RuledOut) bool { return x.Culprit == run.CulpritNetwork })
@@ -237,7 +243,7 @@ func (r *followed) ruledOut(byMeters []run.RuledOut, suspects []run.Suspect) (ou
 	return out
 }
 
-// describe replaces the estimated parts of the accounts by the measured ones.
+// fillAccounts replaces the estimated parts of the accounts with the parts measured from the requests.
 func (r *followed) describe(accounts []run.Account, selects entry) {
 	for i, d := range []*descent{r.now, r.before}[:len(accounts)] {
 		a := &accounts[i]

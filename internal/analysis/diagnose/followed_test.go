@@ -10,19 +10,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A flow is the requests of one caller to one node in each sample of 250 ms. Its parts are those of one request.
+// A requestFlow describes the requests from one caller to one node in each 250 ms sample. parts is the breakdown of one
+// request.
 type flow struct {
 	caller, node string
 	count        int64
 	parts        []run.RequestPart
-	network      int64 // of each call
+	network      int64 // network time of each call, in ns
 	stream       bool
 }
 
-// worldCount is the number of a [world]'s operations in one sample.
+// opsPerSample is the number of a [syntheticRun]'s operations in one 250 ms sample.
 const worldCount = 125
 
-// spent parses a wait: "state/why", then what it is behind, and words such as in=futex, by=java and peer=n2.
+// parsePart returns a request part of the given length. text is "state/why", optionally followed by the "state/why"
+// that it waits behind and by fields such as in=futex, by=java and peer=n2.
 func spent(ms float64, text string) run.RequestPart {
 	p := run.RequestPart{NS: int64(ms * 1e6)}
 	for word := range strings.FieldsSeq(text) {
@@ -52,7 +54,7 @@ func endpoint(name string) run.Endpoint {
 	return run.Endpoint{Node: name, Addr: name + ":80"}
 }
 
-// front is the clients' requests to n1, which compute for 1 ms.
+// clientFlow returns the clients' requests to n1, which consist of parts and 1 ms of CPU time.
 func front(parts ...run.RequestPart) flow {
 	return flow{caller: client, node: "n1", parts: append(parts, spent(1, "cpu"))}
 }
@@ -61,7 +63,7 @@ func inner(caller, node string, network int64, parts ...run.RequestPart) flow {
 	return flow{caller: caller, node: node, network: network, parts: parts}
 }
 
-// samplesOf returns the samples of some flows in a span.
+// samplesOf returns the request samples that the flows produce during s.
 func samplesOf(s span, flows ...flow) (out []run.RequestSample) {
 	for at := s.from + 250e6; at <= s.to; at += 250e6 {
 		for _, node := range []string{"n1", "n2", "n3"} {
@@ -95,7 +97,8 @@ func samplesOf(s span, flows ...flow) (out []run.RequestSample) {
 	return out
 }
 
-// traced diagnoses a world whose operations take 30 ms longer while the flows are those of during.
+// diagnoseWithFlows diagnoses a run whose operations take 30 ms longer during the fault. Its requests are the flows in
+// during at that time, and those in usual otherwise.
 func traced(w world, usual, during []flow) run.Diagnosis {
 	w.slow = 30e6
 	w.reads = 30e6

@@ -9,20 +9,21 @@ import (
 	"brownout/internal/run"
 )
 
-// A place is where in its program a node's threads were.
+// A codeLocation is the place in a node's program that a stack sample shows.
 type place struct {
 	node     string
-	kind     string // as "on.gc" and "off.fsync"
-	function string // the one that an engineer would look up; "" if the stack has none
+	kind     string // "on." or "off." (CPU) followed by the stack's kind, as in "on.gc" and "off.fsync"
+	function string // the function that an engineer would look up; "" if the stack has none
 }
 
 func (p place) onCPU() bool { return strings.HasPrefix(p.kind, "on.") }
 
-// ownMeters are the kinds of sleep that keep their kind while a thread holds a request.
+// kindsWithOwnMeter are the kinds of off-CPU stack that are not relabelled "off.request" when the thread holds a
+// request.
 var ownMeters = []string{"off.lock", "off.gc", "off.fsync", "off.file"}
 
-// placeOf reads a stack. Of a collector or a codec it names the function by which it was entered, of all else the
-// program's innermost own one: what asked for the lock or the fsync, or did the work.
+// locationOf classifies a stack. For GC or a codec, it names the outermost function of that work. Otherwise it names
+// the program's innermost own function, which took the lock, called fsync or did the work.
 func placeOf(frames string, on bool) place {
 	kind := run.StackKind(frames, on)
 	p := place{kind: "off." + kind}
@@ -46,17 +47,18 @@ func placeOf(frames string, on bool) place {
 			p.function = name
 		}
 	}
-	path, _, _ := strings.Cut(p.function, "(") // Go's packages are known by the end of their paths
+	path, _, _ := strings.Cut(p.function, "(") // keep only the last element of a Go package path
 	p.function = p.function[strings.LastIndexByte(path, '/')+1:]
 	return p
 }
 
-// entersKernel reports whether a function is one by which system calls and interrupts begin.
+// entersKernel reports whether a function is an entry point of system calls or interrupts.
 func entersKernel(name string) bool {
 	return strings.Contains(name, "_sys_") || strings.HasPrefix(name, "ksys_") || strings.HasPrefix(name, "asm_") || strings.HasPrefix(name, "el0")
 }
 
-// own reports whether a function is likely one of the program, not of its language's runtime or the C library.
+// isProgramFunction reports whether a function probably belongs to the program, and not to its language runtime or the
+// C library.
 func own(name string) bool {
 	name += ";"
 	return !slices.ContainsFunc([]string{
@@ -66,7 +68,7 @@ func own(name string) bool {
 	}, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 }
 
-// shownBy are the kinds of stacks that show where in a program a culprit is at work.
+// stackKindsByState lists, for each state, the kinds of stack that show where in the program that time is spent.
 var shownBy = map[run.State][]string{
 	run.InGC:    {"on.gc", "off.gc"},
 	run.InCodec: {"on.serialization"},
@@ -76,16 +78,17 @@ var shownBy = map[run.State][]string{
 	run.OnCPU:   {"on.other", "on.lock"},
 }
 
-// A rise is how much more a node's threads were in one place, in thread-seconds per second.
+// A locationIncrease is the thread time at one location in the baseline and now, in thread-seconds per second.
 type rise struct {
 	place
 	before, now float64
 }
 
-// risen returns the place of a node, among those that are wanted, in which its threads were most of all more than in
-// the baseline; false if none rose by more than chance.
+// largestIncrease returns the node's location whose thread time rose most over the baselines, among those that wanted
+// accepts. ok is false if none rose by more than sampling noise.
 func (o *Observed) risen(node string, s span, baselines []span, wanted func(place) bool) (best rise, ok bool) {
-	samples := func(spans ...span) (n float64) { // a place has no sample while no thread is there
+	// count the samples of "on.gc", which is always recorded; a location is recorded only while a thread is there
+	samples := func(spans ...span) (n float64) {
 		for _, s := range spans {
 			n += float64(len(o.nodes[node]["on.gc"].within(s.from, s.to)))
 		}
@@ -119,7 +122,8 @@ func (o *Observed) risen(node string, s span, baselines []span, wanted func(plac
 	return best, ok
 }
 
-// where names the function in which a suspect shows most; false if the stacks have none.
+// functionSignal returns a signal that names the function in which a cause shows most. It returns false if the stacks
+// show no such function.
 func (o *Observed) where(c cause, s span, baselines []span) (run.Signal, bool) {
 	r, ok := o.risen(c.node, s, baselines, func(p place) bool { return slices.Contains(shownBy[c.state], p.kind) })
 	sig := run.Signal{

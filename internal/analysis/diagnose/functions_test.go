@@ -30,7 +30,8 @@ func TestPlaceOf(t *testing.T) {
 	}
 }
 
-// sample gives each node stacks, and n1 one more while it happens: for so many thread-seconds a second.
+// addSyntheticStacks adds stack samples for every node. During the fault, n1 also has the stack frames, for the given
+// number of thread-seconds per second.
 func sample(o *Observed, on bool, frames string, threads float64) {
 	known := map[sampled]place{}
 	for at := int64(1e9); at <= over; at += 1e9 {
@@ -48,7 +49,7 @@ func sample(o *Observed, on bool, frames string, threads float64) {
 	}
 }
 
-// TestStacksNameTheFunction: of a program that says nothing of itself.
+// TestStacksNameTheFunction diagnoses a program that exports no metrics of its own.
 func TestStacksNameTheFunction(t *testing.T) {
 	const lock = "main;put;pthread_mutex_lock;__x64_sys_futex;futex_wait;[mutex]"
 	works := map[string]float64{"n1 cgroup.cpu_ns": 9e8}
@@ -87,7 +88,8 @@ func TestStacksNameTheFunction(t *testing.T) {
 	}
 }
 
-// TestALockSeenOnceIsNoCulprit: threads are counted five times a second, and now and then one waits.
+// TestRarelySampledLockIsNotBlamed checks for a false alarm: threads are sampled five times a second, and one is
+// occasionally seen waiting for a lock.
 func TestALockSeenOnceIsNoCulprit(t *testing.T) {
 	o := world{slow: 2e6}.observed()
 	sample(o, false, "main;put;__x64_sys_futex;futex_wait;[mutex]", 0.1)

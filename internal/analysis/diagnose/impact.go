@@ -10,24 +10,25 @@ import (
 	"brownout/internal/stats"
 )
 
-// leastImpact is the smallest change that counts as one: 30 % more time, or as much less throughput.
+// minImpact is the smallest relative change that counts as client impact: 30 % more latency, or throughput lower by the
+// same factor.
 const leastImpact = 0.3
 
-// A span is a stretch of the run, in ns.
+// A span is a time interval of the run, in ns.
 type span struct{ from, to int64 }
 
 func (s span) length() int64       { return s.to - s.from }
 func (s span) common(t span) int64 { return max(0, min(s.to, t.to)-max(s.from, t.from)) }
 
-// due returns the operations that were due in a span.
+// opsDue returns the operations that were due in s.
 func (o *Observed) due(s span) []op { return o.ops[o.dueBefore(s.from):o.dueBefore(s.to)] }
 
-// dueBefore counts the operations that were due before a time.
+// countDueBefore returns the number of operations that were due before t.
 func (o *Observed) dueBefore(t int64) int {
 	return sort.Search(len(o.ops), func(i int) bool { return o.ops[i].due >= t })
 }
 
-// means returns the mean latency of reads and of writes in a span, in ns, and their numbers.
+// meanLatencies returns the mean latency of reads and of writes in s, in ns, and the number of each.
 func (o *Observed) means(s span) (mean, n [2]float64) {
 	for _, op := range o.due(s) {
 		mean[op.class()] += float64(op.took())
@@ -36,14 +37,14 @@ func (o *Observed) means(s span) (mean, n [2]float64) {
 	return [2]float64{mean[0] / max(n[0], 1), mean[1] / max(n[1], 1)}, n
 }
 
-// mainClass returns the class of requests that took the most time together in a span.
+// mainClass returns the class of requests (0 for reads, 1 for writes) with the largest total latency in s.
 func (o *Observed) mainClass(s span) int {
 	mean, n := o.means(s)
 	return btoi(mean[1]*n[1] >= mean[0]*n[0])
 }
 
-// slowedClass returns the class of requests that lost the most time in a span against a baseline. Writes pass more
-// states than reads, so they win unless reads lost clearly more.
+// slowedClass returns the class of requests whose latency rose most in s compared with base. Writes pass through more
+// states than reads, so it prefers writes unless reads slowed down clearly more.
 func (o *Observed) slowedClass(s, base span) int {
 	now, n := o.means(s)
 	before, _ := o.means(base)
@@ -72,14 +73,13 @@ func (o *Observed) rates(s span) (offered, served float64) {
 	return float64(len(o.due(s))) / seconds, served / seconds
 }
 
-// measured is what clients measured in a stretch of time: quantiles of their response times,
-// in ns, and their throughput.
+// clientStats holds the clients' latency quantiles, in ns, and their throughput in one span.
 type measured struct {
-	p50, p99 [2]float64 // of reads and writes; NaN if there were few
-	rate     float64    // operations answered ok, per second
+	p50, p99 [2]float64 // indexed by class (reads, writes); NaN if there were too few operations
+	rate     float64    // successful operations per second
 }
 
-// fewest operations of which quantiles are told.
+// minQuantileOps is the smallest number of operations for which quantiles are reported.
 const fewest = 20
 
 func (o *Observed) measure(s span) measured {
@@ -99,11 +99,11 @@ func (o *Observed) measure(s span) measured {
 	return m
 }
 
-// A number is one of what clients measured.
+// A clientMetric is one value of [clientStats], such as the median latency of reads.
 type number struct {
 	what, unit string
 	of         func(measured) float64
-	sign       float64 // -1 if less of it is worse
+	sign       float64 // -1 if a lower value is worse, else 1
 }
 
 var impactMetrics = []number{
@@ -114,7 +114,7 @@ var impactMetrics = []number{
 	{"throughput", "per_s", func(m measured) float64 { return m.rate }, -1},
 }
 
-// metricsOf returns the client metrics for the kind of load that some operations belong to.
+// metricsOf returns the client metrics that suit the workload of the first non-empty list of operations.
 func metricsOf(some ...[]op) []number {
 	p50 := impactMetrics[2]
 	p99 := impactMetrics[3]
@@ -127,7 +127,7 @@ func metricsOf(some ...[]op) []number {
 			p99.what = "p99"
 			return []number{p50, p99, rate}
 		case ops[0].is(isMean):
-			p50.what = "mean" // that of the median request's interval
+			p50.what = "mean" // the mean latency of the interval that holds the median request
 			return []number{p50, rate}
 		default:
 			named := slices.Clone(impactMetrics)
@@ -142,13 +142,13 @@ func metricsOf(some ...[]op) []number {
 }
 
 const (
-	near   = 3      // baseline stretches that a time is compared with
-	normal = 1.4826 // a median absolute deviation in standard deviations
+	near   = 3      // number of baseline windows on each side that a span is compared with
+	normal = 1.4826 // converts a median absolute deviation to a standard deviation
 )
 
-// impact returns what clients measured in a span, beside baseline stretches of the same length near
-// it, and how many times slower they were: 1 if that is no more than so many standard deviations of what
-// they vary by themselves.
+// clientImpact compares the client metrics in s with those of nearby baseline windows of the same length. factor is how
+// many times worse the clients fared. It is 1 if no metric changed by more than minImpact and by more than sigmas
+// standard deviations of the baseline's own variation.
 func (o *Observed) impact(s span, baselines []span, sigmas float64) (impact []run.Felt, times float64) {
 	now := o.measure(s)
 	all := pieces(baselines, s.length())
@@ -181,7 +181,7 @@ func (o *Observed) impact(s span, baselines []span, sigmas float64) (impact []ru
 	return impact, times
 }
 
-// levels returns what clients measured in a span that has no baseline.
+// metricsWithoutBaseline returns the client metrics of a span that has no baseline to compare with.
 func (o *Observed) levels(s span) (out []run.Felt) {
 	for _, n := range metricsOf(o.due(s)) {
 		if v := n.of(o.measure(s)); !math.IsNaN(v) {
@@ -191,9 +191,9 @@ func (o *Observed) levels(s span) (out []run.Felt) {
 	return out
 }
 
-// near is what a number usually was around a time: the median of the baseline stretches nearest
-// before it or after it, whichever is worse, without the one at but. A host gets faster and
-// slower by itself, which no culprit explains.
+// typicalNear returns the metric's typical value around s: the median of the nearest baseline windows before s or after
+// it, whichever is worse. It ignores the window at index skip. Taking the worse side allows for drift in the host's
+// speed, which no culprit explains.
 func (n number) near(in []measured, at []span, s span, but int) float64 {
 	var before, after []float64
 	for i := len(at) - 1; i >= 0 && len(before) < near; i-- {
@@ -213,13 +213,13 @@ func (n number) near(in []measured, at []span, s span, but int) float64 {
 	return a
 }
 
-// Lengths of stretches that quantiles are taken of.
+// Bounds on the length of a window over which quantiles are computed, in ns.
 const (
 	shortest = int64(1e9)
 	longest  = int64(4e9)
 )
 
-// pieces cuts baselines into stretches of a length, or shorter ones where there are too few so long.
+// comparisonWindows cuts baselines into windows of the given length, or into shorter ones if that yields too few.
 func pieces(baselines []span, length int64) (out []span) {
 	for length = min(max(length, shortest), longest); ; length = max(length/2, shortest) {
 		out = stretches(baselines, length)
@@ -227,13 +227,13 @@ func pieces(baselines []span, length int64) (out []span) {
 			break
 		}
 	}
-	if len(out) == 0 { // better than nothing
+	if len(out) == 0 { // half-length windows are better than none
 		out = stretches(baselines, shortest/2)
 	}
 	return out
 }
 
-// stretches returns as many stretches of a length as there are, in the order of their time.
+// splitIntoWindows cuts baselines into as many windows of the given length as fit, in time order.
 func stretches(baselines []span, length int64) (out []span) {
 	for _, c := range baselines {
 		for at := c.to - length; at >= c.from; at -= length {
@@ -244,7 +244,7 @@ func stretches(baselines []span, length int64) (out []span) {
 	return out
 }
 
-// complement is what is left of all without busy times and a margin around them.
+// complement returns the parts of all that lie outside the busy spans and a margin around them.
 func complement(all span, busy []span) (out []span) {
 	slices.SortFunc(busy, func(a, b span) int { return cmp.Compare(a.from, b.from) })
 	at := all.from
@@ -260,7 +260,7 @@ func complement(all span, busy []span) (out []span) {
 	return out
 }
 
-// without returns the parts of some spans outside s and its margin.
+// excludeSpan returns the parts of the spans in all that lie outside s and a margin around it.
 func without(all []span, s span) (out []span) {
 	for _, x := range all {
 		out = append(out, complement(x, []span{s})...)

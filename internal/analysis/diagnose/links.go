@@ -10,25 +10,25 @@ import (
 	"brownout/internal/run"
 )
 
-// client is the clients' end of a link.
+// client is the name of the clients' end of a link.
 const client = "client"
 
-// A pair is the two ends of a link, the lesser name first.
+// A linkEnds holds the names of the two ends of a link, in sorted order.
 type pair [2]string
 
 func pairOf(a, b string) pair { return pair{min(a, b), max(a, b)} }
 
-// A link is the state of both directions between a pair in a period.
+// A link holds the measurements of both directions between two ends in one period.
 type link struct {
-	delay, queue     float64 // round-trip time without queueing, and the mean beyond that, in ns
-	sent, lost       float64 // packets
-	segments, resent float64 // of the store's own connections
+	delay, queue     float64 // round-trip time without queueing, and the mean queueing delay on top of it, in ns
+	sent, lost       float64 // numbers of probe packets
+	segments, resent float64 // numbers of TCP segments on the store's own connections
 	stuck            float64 // fraction of the time in which the store's connections had lost segments
 }
 
 func (l link) rtt() float64 { return l.delay + l.queue }
 
-// wayTo returns the destination of a metric of probe latency.
+// probeDestination returns the destination in the name of a probe latency metric, or false for any other metric.
 func wayTo(name string) (string, bool) {
 	to, ok := strings.CutPrefix(name, "link.to_")
 	if !ok {
@@ -37,13 +37,13 @@ func wayTo(name string) (string, bool) {
 	return strings.CutSuffix(to, "_ns")
 }
 
-// A probe holds the probe packets from one sandbox to another. Any series may be nil.
+// A probePath holds the series of the probe packets from one sandbox to another. Any series may be nil.
 type probe struct {
 	from, to             string
 	delay, sent, arrived *series
 }
 
-// probeSeries returns all probed directions.
+// probeSeries returns the series of every direction that was probed.
 func (o *Observed) probeSeries() []probe {
 	if o.probes != nil {
 		return o.probes
@@ -65,7 +65,7 @@ func (o *Observed) probeSeries() []probe {
 	return o.probes
 }
 
-// missing counts the packets that were sent until t and had not arrived a little later.
+// missing returns the number of packets that were sent by t and had not arrived three samples later.
 func (p probe) missing(t int64) float64 {
 	least := math.Inf(1)
 	for at := t; at <= t+3*sampleEvery; at += sampleEvery {
@@ -77,18 +77,20 @@ func (p probe) missing(t int64) float64 {
 	return least
 }
 
-// readLinks returns the links of a period: from probe packets, which bypass the processes, and the store's own sockets.
+// readLinks measures the links in a period. It uses probe packets, which bypass the processes, and the store's own
+// sockets.
 func (p *period) readLinks() map[pair]link {
 	links := map[pair]link{}
 	for _, k := range p.o.probeSeries() {
 		l := links[pairOf(k.from, k.to)]
-		v := k.delay.within(p.core().from, p.core().to) // probes from before a delay would turn it into a queue
+		// skip the edges: probes from before a delay began would make it look like queueing
+		v := k.delay.within(p.core().from, p.core().to)
 		if len(v) == 0 {
 			v = k.delay.within(p.from, p.to)
 		}
 		sent, _ := k.sent.grown(p.from, p.to)
 		if len(v) == 0 && sent < 1 {
-			continue // a large cluster probes its links in turn
+			continue // a large cluster probes its links in rotation, so this one may have no probes
 		}
 		if len(v) > 0 {
 			sorted := slices.Sorted(slices.Values(v))
@@ -116,17 +118,17 @@ func (p *period) readLinks() map[pair]link {
 	return links
 }
 
-// down reports whether a node had no process in or next to the period. Without power, it loses packets too.
+// wasDown reports whether a node had no process during or close to the period. A node without power also loses packets.
 func (p *period) down(node string) bool {
 	return slices.ContainsFunc(p.o.stood[node], func(d run.StoodData) bool {
 		return d.How == run.NodeDown && p.common(span{d.Start - lookFor, d.End + lookFor}) > 0
 	})
 }
 
-// isPeer reports whether the end of a link is one of the store's nodes, or stands for them.
+// isPeer reports whether the end of a link is on the store's side, and not the client or the downstream cache.
 func isPeer(end string) bool { return end != client && end != cache }
 
-// other returns the end of a link that is not node.
+// other returns the end of the link that is not node, and whether node is one of its ends.
 func (k pair) other(node string) (string, bool) {
 	if k[0] == node {
 		return k[1], true
@@ -138,8 +140,8 @@ func delayOf(l link, known bool) reading {
 	return reading{known: known, value: l.rtt(), wait: l.rtt(), load: l.queue / (l.rtt() + muchWait)}
 }
 
-// peerLink returns a follower's link to the leader. For any other node it returns the link that completes a majority,
-// in the order of a cost.
+// peerLink returns a follower's link to the leader. For any other node, it sorts the links to its peers by cost and
+// returns the one that completes a majority.
 func (w window) peerLink(cost func(link) float64) (link, bool) {
 	if w.leader != "" && w.node != w.leader {
 		l, ok := w.links[pairOf(w.node, w.leader)]
@@ -161,20 +163,21 @@ func (w window) peerLink(cost func(link) float64) (link, bool) {
 func toPeers(w window) reading {
 	r := delayOf(w.peerLink(link.rtt))
 	if w.node == w.leader && w.latency > 0 && !w.fits(r.wait) && w.o.leading(w.span) == w.leader {
-		r.wait = 0 // it answers without its peers, as with asynchronous replication
+		r.wait = 0 // the leader responds without waiting for its peers, as with asynchronous replication
 	}
 	return r
 }
 
-// stuck returns the fraction of the time in which a node's connections to another end had lost segments. The gauge is
-// for all peers together, so a peer counts only if segments to it were retransmitted or, in older runs, if it lost
+// stuckShare returns the fraction of the time in which the connections between two ends had lost segments. The gauge
+// covers all peers together, so a peer counts only if segments to it were retransmitted or, in older runs, if it lost
 // segments too.
 func (p *period) stuck(from, to string) float64 {
 	share := func(node, name string) float64 {
 		v := p.o.nodes[node][name].within(p.from-lookFor, p.to+lookFor)
 		n := 0
 		for i := 1; i < len(v); i++ {
-			n += btoi(v[i-1] > 0 && v[i] > 0) // an ordinary loss is repaired before the next sample
+			// require two samples in a row, because an ordinary loss is repaired before the next sample
+			n += btoi(v[i-1] > 0 && v[i] > 0)
 		}
 		return float64(n) / float64(max(len(v), 1))
 	}
@@ -188,8 +191,8 @@ func (p *period) stuck(from, to string) float64 {
 	return share(from, "tcp.peer_lost")
 }
 
-// blackholed reads the connections that lose segments on a link that loses no probes. If the leader's majority is
-// stuck, its followers are not at fault.
+// readBlackholed measures connections that lose segments although no probes are lost. If the leader's links to a
+// majority are stuck, its followers are not blamed.
 func blackholed(w window) reading {
 	stuck := func(node string) float64 {
 		l, _ := window{w.period, node}.peerLink(func(l link) float64 { return l.stuck })
@@ -212,7 +215,8 @@ func toClients(w window) reading {
 	return delayOf(l, ok)
 }
 
-// toCache reads the link to the downstream store and that store's stalls, for the leader that writes through to it.
+// readCacheLink measures the link to the downstream cache and the cache's stalls. It applies only to the leader, which
+// writes through to the cache.
 func toCache(w window) reading {
 	if w.o.nodes[cache] == nil || w.node != w.leader {
 		return reading{}
@@ -225,11 +229,11 @@ func toCache(w window) reading {
 	return r
 }
 
-// retransmitAfter is Linux's lowest retransmission timeout, in ns.
+// minRetransmitTimeout is Linux's lowest retransmission timeout, in ns.
 const retransmitAfter = 200e6
 
-// lossWhereMost returns the fraction of lost packets on the node's links. A link has two ends, so losses count only
-// for the node at which most of them meet; the leader wins a tie.
+// attributedLoss returns the fraction of packets lost on the node's links, and the number sent. A link has two ends, so
+// losses are attributed only to the node whose links lose the most. A tie goes to the leader.
 func (w window) lossWhereMost(of func(link) (sent, lost float64)) (share, packets float64) {
 	sent := map[string]float64{}
 	lost := map[string]float64{}
@@ -250,14 +254,14 @@ func (w window) lossWhereMost(of func(link) (sent, lost float64)) (share, packet
 	return lost[w.node] / max(sent[w.node], 1), sent[w.node]
 }
 
-// loss reads lost probes. A request needs a round trip, in which either packet may be lost.
+// readPacketLoss measures lost probes. The wait is doubled because either packet of a request's round trip may be lost.
 func loss(w window) reading {
 	share, n := w.lossWhereMost(func(l link) (float64, float64) { return l.sent, l.lost })
 	return reading{known: n > 0, value: share, wait: 2 * share * retransmitAfter, load: min(0.5+2*share, 1)}
 }
 
-// retransmissions reads the store's own segments, which show a loss that is too rare for the probes. Most of them are
-// repeated long before the timeout.
+// readRetransmissions measures retransmissions on the store's own connections, which reveal loss that is too rare for
+// the probes. Most segments are retransmitted long before the timeout.
 func retransmissions(w window) reading {
 	share, n := w.lossWhereMost(func(l link) (float64, float64) { return l.segments, l.resent })
 	if n == 0 {
@@ -268,7 +272,7 @@ func retransmissions(w window) reading {
 	return r
 }
 
-// reconnects reads how often a node opened its connections to peers again. Each time counts as a short stall.
+// readReconnects measures how often a node reopened its connections to peers. Each reconnect counts as a short stall.
 func reconnects(w window) reading {
 	opened := w.share("tcp.peer_opened")
 	conns, _ := w.series("tcp.peer_conns").mean(w.from, w.to)
@@ -279,8 +283,8 @@ func reconnects(w window) reading {
 	return reading{known: true, sampled: true, value: 1e9 * opened.busy, load: 0.5, wait: stallOf(stalled)}
 }
 
-// disconnected reads the time in which a node had no connection to a peer. Some stores wait seconds before they connect
-// again, so few new connections show.
+// readDisconnected measures the time in which a node had no connection to any peer. Some stores wait seconds before
+// they reconnect, so the count of new connections would miss this.
 func disconnected(w window) reading {
 	conns := w.series("tcp.peer_conns").within(w.from, w.to)
 	if len(conns) == 0 || len(w.o.names()) == 1 || slices.ContainsFunc(w.o.names(), w.down) {
@@ -290,18 +294,20 @@ func disconnected(w window) reading {
 	return reading{known: true, value: share, load: share, wait: stallOf(share)}
 }
 
-// perByte is the time that a byte takes on a link of 10 Gbit/s, in ns.
+// nsPerByte is the time to transmit one byte on a link of 10 Gbit/s, in ns.
 const perByte = 0.8
 
-// foreignTraffic reads the bytes on the node's interfaces that are not the store's own. Like losses, they count only
-// for the node with the most. Without probes, the node may share its interfaces with the whole host.
+// readForeignTraffic measures the bytes on the node's interfaces that are not the store's own. Like losses, they are
+// attributed only to the node with the most. The reading is unknown without probes, because the node may then share its
+// interfaces with the whole host.
 func foreignTraffic(w window) reading {
 	bytes := func(node string) (foreign, own float64, ok bool) {
 		v := window{w.period, node}
 		all := sum(v.share("tcp.interface_sent_bytes"), v.share("tcp.interface_received_bytes"))
 		own = sum(sum(v.share("tcp.peer_sent_bytes"), v.share("tcp.peer_received_bytes")),
 			sum(v.share("tcp.client_sent_bytes"), v.share("tcp.client_received_bytes"))).busy
-		return max(0, all.busy-4*own), own, all.known // headers and acknowledgements multiply small messages
+		// the factor 4 allows for the headers and acknowledgements of small messages
+		return max(0, all.busy-4*own), own, all.known
 	}
 	foreign, own, ok := bytes(w.node)
 	if !ok || len(w.o.probeSeries()) == 0 {

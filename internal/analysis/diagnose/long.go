@@ -10,32 +10,32 @@ import (
 	"brownout/internal/run"
 )
 
-// Bounds of the diagnosis of a long run, in ns.
+// Durations for the diagnosis of a long run, in ns.
 const (
 	longRun      = int64(300e9) // a longer run is diagnosed in steps
 	firstStep    = int64(20e9)
 	leastStep    = int64(5e9)
-	keptBaseline = int64(60e9) // baseline that is carried from step to step
-	unsettled    = int64(5e9)  // the end of a step, which the next step diagnoses again
-	sampleDelay  = int64(3e9)  // how far the signals of a step read beyond its end
+	keptBaseline = int64(60e9) // how much baseline is carried over from one step to the next
+	unsettled    = int64(5e9)  // the length at the end of a step that the next step diagnoses again
+	sampleDelay  = int64(3e9)  // how far beyond the end of a step samples are read
 )
 
-// A soak diagnoses a long run in steps, in memory that does not grow with the run. Each step sees new data behind the
-// latest baseline, from which earlier slowdowns were cut out. A step is shorter than that baseline allows, so a
-// slowdown that lasts for hours never becomes the baseline.
+// A steppedDiagnosis diagnoses a long run in steps, in memory that does not grow with the run. Each step appends new
+// data to the latest baseline, from which earlier slowdowns were cut out. A step is kept short relative to that
+// baseline, so a slowdown that lasts for hours never becomes the baseline.
 type soak struct {
 	*Recent
 	table    *history.Table
 	opt      Options
 	load     span
-	all      *Observed // the whole run's events, and what is missing
+	all      *Observed // holds the whole run's events and the list of missing data
 	stacks   func() (run.StackSample, bool)
 	requests func() (run.RequestSample, bool)
 	known    map[sampled]place
-	next     int64 // end of the next step
-	settled  int64 // slowdowns that start before it are in slow
+	next     int64 // time at which the next step ends
+	settled  int64 // slowdowns that start before this time are already in the slow field
 	slow     []*finding
-	last     *finding // of the last step, for the bottleneck of a run without a slowdown
+	last     *finding // the finding for the last step, which gives the bottleneck if the run has no slowdown
 }
 
 // diagnoseLong diagnoses a run whose operations were due in load.
@@ -81,7 +81,7 @@ func diagnoseLong(fsys fs.FS, table *history.Table, load span, opt Options) run.
 		busy = append(busy, f.span)
 	}
 	baselines := complement(load, busy)
-	for _, f := range s.slow { // the steps moved their baselines in time
+	for _, f := range s.slow { // the steps shifted their baselines in time, so restore real ones
 		f.base = nearestBaseline(baselines, f.span)
 		f.baselines = []span{f.base}
 	}
@@ -100,7 +100,7 @@ func (s *soak) step() {
 	settled := o.end
 	if o.end < s.load.to {
 		settled -= unsettled
-		for _, t := range slices.Backward(found) { // a slowdown that has just begun is left whole for the next step
+		for _, t := range slices.Backward(found) { // leave a slowdown that has just begun entirely to the next step
 			if t.from < settled && t.to+margin > settled && t.from > s.settled &&
 				o.end-t.from < (s.settled-o.start)/2 {
 				settled = max(t.from-2*margin, s.settled)
@@ -109,9 +109,10 @@ func (s *soak) step() {
 	}
 	var busy []span
 	for _, t := range found {
-		if t.from < settled && t.to > s.settled+lookFor { // else it lies in the carried baseline
+		if t.from < settled && t.to > s.settled+lookFor { // otherwise the slowdown lies in the carried-over baseline
 			s.record(t)
-			busy = append(busy, span{max(t.from, s.settled+margin), t.to + margin}) // which must not erode
+			// start after s.settled, so that the carried-over baseline does not shrink
+			busy = append(busy, span{max(t.from, s.settled+margin), t.to + margin})
 		}
 	}
 	s.keepBaseline(complement(span{o.start, settled}, busy), settled)
@@ -122,7 +123,7 @@ func (s *soak) step() {
 	}
 }
 
-// read adds the operations, stacks, requests and leaders of the next step.
+// readNextStep adds the operations, stacks, requests and leader changes of the next step.
 func (s *soak) read() {
 	o := s.o
 	to := s.next
@@ -148,7 +149,8 @@ func (s *soak) read() {
 	}
 }
 
-// window returns the data of a step. Earlier stalls are left out, since the baseline has been moved to their times.
+// stepObservations returns the data of the current step. It omits earlier stalls, because the baseline has been shifted
+// to the times at which they occurred.
 func (s *soak) window() *Observed {
 	o := s.o.fresh()
 	o.auxiliary = s.all.auxiliary
@@ -167,7 +169,7 @@ func (s *soak) window() *Observed {
 	return o
 }
 
-// record adds a slowdown, or extends the one that it continues from the previous step.
+// record adds a slowdown, or extends the slowdown from the previous step that f continues.
 func (s *soak) record(f *finding) {
 	for i := len(s.slow) - 1; i >= 0 && s.slow[i].to > s.settled; i-- {
 		was := s.slow[i]
@@ -186,7 +188,7 @@ func (s *soak) record(f *finding) {
 	s.slow = append(s.slow, f)
 }
 
-// main returns the cause of a finding's strongest episode.
+// mainCause returns the cause of a finding's strongest episode.
 func (f *finding) main() cause {
 	if len(f.episodes) == 0 {
 		return cause{}
@@ -194,8 +196,8 @@ func (f *finding) main() cause {
 	return f.episodes[0].cause
 }
 
-// keepBaseline removes all data before settled but the latest baseline. If there is too little of it, the slowdown
-// stays and becomes the baseline.
+// keepBaseline removes all data before settled except the latest baseline. If there is too little baseline, the
+// slowdown is kept and becomes the baseline.
 func (s *soak) keepBaseline(baselines []span, settled int64) {
 	var length int64
 	for i, c := range baselines {

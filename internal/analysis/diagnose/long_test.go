@@ -15,7 +15,7 @@ import (
 	"brownout/internal/run"
 )
 
-// soakOf returns a run in which n1, the leader, has a slow disk in some spans.
+// longRunWithSlowDisk returns a run in which the leader, n1, has a slow disk during the spans in slow.
 func soakOf(length int64, slow []span) (fstest.MapFS, *history.Table) {
 	const second = int64(1e9)
 	rng := rand.New(rand.NewPCG(1, 2))
@@ -48,7 +48,8 @@ func soakOf(length int64, slow []span) (fstest.MapFS, *history.Table) {
 	}, table
 }
 
-// TestALongRunHasEachSlowdownOnce: the steps neither split nor lose one, and a long one never becomes the baseline.
+// TestLongRunReportsEachSlowdownOnce checks that diagnosing in steps neither splits nor loses a slowdown, and that a
+// long slowdown never becomes the baseline.
 func TestALongRunHasEachSlowdownOnce(t *testing.T) {
 	const length = longRun + 30e9
 	var repeated []span
@@ -77,7 +78,7 @@ func TestALongRunHasEachSlowdownOnce(t *testing.T) {
 	}
 }
 
-// TestEveryMetricThatIsReadIsKept guards the list of used metrics against a new signal.
+// TestEveryMetricThatIsReadIsKept checks that usedMetrics lists every metric that the package's source mentions.
 func TestEveryMetricThatIsReadIsKept(t *testing.T) {
 	files, _ := filepath.Glob("*.go")
 	metric := regexp.MustCompile(`"((?:host|cgroup|io|sched|kernel|tcp|runtime|disk|threads|device|replication)\.\w+)"`)

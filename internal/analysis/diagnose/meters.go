@@ -7,17 +7,18 @@ import (
 // A meter measures the time that a node spends in one state.
 type meter struct {
 	state    run.State
-	name     string // of its value
-	unit     string // of its value: ns, share, count, per_s or bytes_per_s
-	why      string // why the value points to the state's culprit
-	relative bool   // idle threads move it too, so only a rise over a baseline counts
-	floods   bool   // its cause also loads the host's CPUs
-	follows  bool   // it also rises when another state delays the node, and can then exceed that state
-	partial  bool   // it can miss its state, so a low value rules nothing out
+	name     string // name of the measured value, as shown in the evidence
+	unit     string // unit of the measured value: ns, share, count, per_s or bytes_per_s
+	why      string // explanation of why the value points to the state's culprit
+	relative bool   // whether only a rise over a baseline counts, because idle threads also contribute to the value
+	floods   bool   // whether the measured cause also loads the host's CPUs
+	follows  bool   // whether the value also rises when another state delays the node, possibly by more than that state
+	partial  bool   // whether the meter can miss its state, so that a low value rules nothing out
 	read     func(window) reading
 }
 
-// rise returns the wait that a reading adds to an earlier one. More calls of the same latency add none.
+// rise returns how much a reading's wait exceeds that of an earlier reading. More calls with the same latency do not
+// count as a rise.
 func (m *meter) rise(now, before reading) float64 {
 	if m.unit == "ns" && !now.sampled {
 		return min(now.wait-before.wait, now.value-before.value)
@@ -27,7 +28,7 @@ func (m *meter) rise(now, before reading) float64 {
 
 const clientLink = "round-trip time to the clients"
 
-// meters has a state's most direct meter first. Their waits add up.
+// meters lists all meters, with the most direct meter of each state first. The waits of one state's meters are summed.
 var meters = []meter{
 	{
 		state: run.Exited, name: "process down", unit: "share", why: "its process exited or was killed",
@@ -119,7 +120,8 @@ var meters = []meter{
 	{state: run.OnLink, name: "packet loss", unit: "share", why: "lost packets must be retransmitted", read: loss},
 	{
 		state: run.OnLink, name: "retransmitted segments", unit: "share", why: "its connections lost packets",
-		relative: true, follows: true, partial: true, read: retransmissions, // a late peer causes some too
+		// a slow peer also causes some retransmissions
+		relative: true, follows: true, partial: true, read: retransmissions,
 	},
 	{
 		state: run.OnLink, name: "time that its connections waited for a retransmission", unit: "share",
@@ -163,7 +165,8 @@ func onMemory(w window) reading {
 	reclaim := largest(w.stall("cgroup.memory_some_ns"), w.stall("kernel.reclaim_ns"))
 	r := first(largest(reclaim, w.stall("kernel.fault_ns")), w.sampled("threads.in_fault"))
 	if reclaim.known {
-		r.load = reclaim.load // page faults alone show no shortage: a slow disk makes them long too
+		// page faults alone do not prove a memory shortage, because a slow disk also makes them long
+		r.load = reclaim.load
 	}
 	return r
 }
@@ -173,7 +176,7 @@ func throttled(w window) reading {
 	r.value = min(r.value, 1) // the kernel sums the time over the CPUs
 	hit, _ := w.series("cgroup.throttled").grown(w.from, w.to)
 	if hit >= 1 {
-		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends with its period
+		r.wait = min(r.wait, r.load*r.busy*float64(w.length())/hit/2) // a stall ends no later than its quota period
 	}
 	if periods, ok := w.series("cgroup.periods").grown(w.from, w.to); ok && periods > 0 {
 		r.load = max(r.load, min(hit/periods, 1))
@@ -208,7 +211,7 @@ func codecStacks(w window) reading {
 	return w.onCPU(w.stacks("on.serialization", w.work))
 }
 
-// otherCPU is the CPU time outside GC and codecs.
+// readOtherCPU measures the CPU time outside GC and codecs.
 func otherCPU(w window) reading {
 	r := w.cpu()
 	r.busy = max(0, r.busy-gcCPU(w).busy-codecCalls(w).busy-codecStacks(w).busy)
@@ -217,11 +220,13 @@ func otherCPU(w window) reading {
 	return r
 }
 
-// cpu prefers the cgroup's counter, which includes the processes that ended between two samples.
+// cpu returns the node's CPU usage. It prefers the cgroup's counter, which includes processes that exited between two
+// samples.
 func (w window) cpu() reading { return first(w.share("cgroup.cpu_ns"), w.share("sched.run_ns")) }
 
-// runnable is the node's run-queue wait without throttled time, and the fraction of it behind other processes than
-// the nodes. Without tracepoints, that fraction is their share of the host's CPU time.
+// runnable returns the node's run-queue wait without throttled time, and the fraction of it spent behind processes
+// other than the nodes. Without tracepoints, that fraction is estimated as those processes' share of the host's CPU
+// time.
 func (w window) runnable() (r reading, foreign float64) {
 	r = w.share("kernel.runnable_ns")
 	if r.known {
@@ -247,8 +252,8 @@ func behindOthers(w window) reading {
 	return r.perRequest(w)
 }
 
-// onCPU sets the utilization of work on a CPU: that of the busiest thread, of the node's CPUs, or as high as the
-// queue behind the store's own threads implies.
+// withCPULoad returns r with its load set to the CPU utilization. That is the highest of the busiest thread's
+// utilization, that of the node's CPUs, and the one implied by the run queue behind the store's own threads.
 func (w window) onCPU(r reading) reading {
 	used := w.cpu().busy
 	cpus, _ := w.series("sched.cpus").mean(w.from, w.to)
@@ -258,7 +263,7 @@ func (w window) onCPU(r reading) reading {
 	return r
 }
 
-// positive is the fraction of values above 0.
+// fractionPositive returns the fraction of the values that are above 0.
 func positive(v []float64) float64 {
 	n := 0
 	for _, x := range v {

@@ -8,24 +8,25 @@ import (
 	"brownout/internal/history"
 )
 
-// An op is what a diagnosis needs of an operation, in 16 bytes.
+// An op is an operation packed into 16 bytes, with only the fields that a diagnosis needs.
 type op struct {
-	due  int64
-	bits int64 // the latency in ns, above the kind, the client queue's share and the flags
+	due int64
+	// from the highest bits down: the latency in ns, the kind, the share spent in the client queue, and the flags
+	bits int64
 }
 
-// Flags of an op.
+// Flags and bit offsets in op.bits.
 const (
 	isWrite = 1 << iota
 	isOK
-	isRequest                   // of a load tool or an HTTP load
-	isMean                      // of a load tool's interval
-	queueShift = iota           // of the part of the latency before the call, in 255ths
-	kindShift  = queueShift + 8 // of the kind's row in history.Kinds
+	isRequest                   // a request of a load tool or of an HTTP load
+	isMean                      // the mean of one reporting interval of a load tool
+	queueShift = iota           // offset of the share of the latency before the call, in 255ths
+	kindShift  = queueShift + 8 // offset of the kind's index in history.Kinds
 	flagBits   = kindShift + 6
 )
 
-// An opPacker converts operations, and remembers the flags of their kinds.
+// An opPacker converts history operations to ops. It caches the flags of each kind.
 type opPacker struct {
 	kinds []history.Kind
 	flags []int64
@@ -54,15 +55,16 @@ func (p *opPacker) pack(o *history.Op) op {
 func (o op) took() int64        { return o.bits >> flagBits }
 func (o op) is(flag int64) bool { return o.bits&flag != 0 }
 
-// service is the time from call to response, in ns.
+// service returns the time from call to response, in ns.
 func (o op) service() float64 {
 	return float64(o.took()) * (255.5 - float64(o.bits>>queueShift&255)) / 255.5
 }
 
-// class is 0 for a read and 1 for a write.
+// class returns 0 for a read and 1 for a write.
 func (o op) class() int { return int(o.bits & isWrite) }
 
-// classKinds returns the first scheduled read and write of the operation's workload, which name their classes.
+// classKinds returns the first scheduled read kind and write kind of the operation's workload. They serve as the names
+// of the two classes.
 func (o op) classKinds() (kinds [2]string) {
 	workload := history.Kinds[o.bits>>kindShift&63].Workloads[0]
 	for _, row := range slices.Backward(history.Kinds) {
@@ -73,7 +75,8 @@ func (o op) classKinds() (kinds [2]string) {
 	return kinds
 }
 
-// sortByDue sorts operations that are mostly in order already.
+// sortByDue sorts operations that are mostly in order already. It uses insertion sort, and falls back to a general sort
+// if that moves too many.
 func sortByDue(ops []op) {
 	budget := 32 * len(ops)
 	for i := 1; i < len(ops); i++ {
@@ -101,7 +104,7 @@ func (o *Observed) latencies(ops []op) [2][]int64 {
 	return times
 }
 
-// medians returns the median latency of reads and of writes in a span; NaN if there were few.
+// medians returns the median latency of reads and of writes in s. A median is NaN if there were too few operations.
 func (o *Observed) medians(s span) (p50 [2]float64) {
 	for c, v := range o.latencies(o.due(s)) {
 		p50[c] = ranked(v, len(v)/2)
@@ -109,7 +112,8 @@ func (o *Observed) medians(s span) (p50 [2]float64) {
 	return p50
 }
 
-// ranked returns the value at index k of v if v were sorted, in linear time; NaN if v has few. It reorders v.
+// nthSmallest returns the value that would be at index k if v were sorted, in linear time. It reorders v, and returns
+// NaN if v has fewer than minQuantileOps values.
 func ranked(v []int64, k int) float64 {
 	if len(v) < fewest {
 		return math.NaN()
@@ -139,7 +143,8 @@ func ranked(v []int64, k int) float64 {
 	return float64(v[k])
 }
 
-// partition moves the values below limit to the front, without a branch to mispredict, and counts them.
+// partition moves the values below limit to the front of v and returns their number. It avoids branches, which would be
+// mispredicted.
 func partition(v []int64, limit int64) (n int) {
 	for i, x := range v {
 		v[i] = v[n]

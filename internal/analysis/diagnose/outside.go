@@ -6,12 +6,13 @@ import (
 	"brownout/internal/run"
 )
 
-// outsideShare is the share of a period's time, or of its requests' time, from which a cause outside the store
-// distorts the account.
+// maxExternalShare is the share of a period's time, or of its requests' time, above which a cause outside the store
+// distorts the diagnosis.
 const outsideShare = 0.1
 
-// outside returns why a finding says nothing about the store, or "". A throttled testbed looks like slow disks and
-// links, and a client program that restarts looks like overload. Neither stops or kills a node.
+// externalDistortion returns the reason why a finding does not reflect the store, or "" if it does. A throttled testbed
+// looks like slow disks and links, and a client program that restarts looks like overload. Neither can stop or kill a
+// node, so such suspects are kept.
 func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
 	certain := []string{run.CulpritDown, run.CulpritPause, run.CulpritMemory}
 	if len(suspects) > 0 && slices.Contains(certain, suspects[0].Culprit) {
@@ -37,5 +38,5 @@ func (o *Observed) outside(f *finding, suspects []run.Suspect) string {
 	return ""
 }
 
-// clientRestart is the time that a client program may take to start again, which the next request waits for.
+// clientRestartTime is the time that a client program may take to restart, in ns. The next request waits that long.
 const clientRestart = int64(500e6)

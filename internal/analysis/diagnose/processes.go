@@ -17,33 +17,34 @@ type Inspection struct {
 	Samples   []run.Sample
 	Stacks    []run.StackSample
 	Requests  []run.RequestSample
-	Missing   []string // data that the host did not provide, with what that costs
+	Missing   []string // descriptions of the data that the host did not provide, and of the consequences
 }
 
 // A Process holds the facts about one node of an [Inspection] that are not in its samples.
 type Process struct {
 	Name        string
-	Quota       float64                  // percent of one CPU; 0 for none
-	MemoryLimit int64                    // bytes; 0 for none
-	Neighbours  map[string]time.Duration // run-queue wait behind other tasks, by their name
-	Paths       []Path                   // the busiest first
-	Unanswered  []Unanswered             // the oldest first
-	Exited      int64                    // when its last process exited; 0 if it runs
+	Quota       float64                  // CPU quota in percent of one CPU; 0 if there is none
+	MemoryLimit int64                    // in bytes; 0 if there is no limit
+	Neighbours  map[string]time.Duration // run-queue wait behind other tasks, by task name
+	Paths       []Path                   // TCP connections by peer, busiest first
+	Unanswered  []Unanswered             // requests without a reply, oldest first
+	Exited      int64                    // time at which its last process exited; 0 if it is still running
 }
 
-// A Path sums up the TCP connections of a [Process] to one peer. The slices have one value for each reading.
+// A Path summarizes the TCP connections from a [Process] to one peer. Its slices have one value for each reading.
 type Path struct {
-	Peer         string    // the name of another Process, or an address
-	Local        bool      // the far end is on this host, and was measured too
-	Least, Most  []float64 // bounds of the RTT, in ns
-	Unsent       []float64 // bytes that wait for the path
-	Bytes        float64   // sent and acknowledged
-	Segments     float64   // data segments; of both directions if the far end is on this host
-	Lost         float64   // of those, retransmitted and not reported as duplicates
-	Conns, Stuck float64   // connections, and those with repeated retransmission timeouts, summed over the readings
+	Peer        string    // the name of another Process, or an address
+	Local       bool      // whether the far end is on this host and was measured too
+	Least, Most []float64 // lower and upper bounds of the RTT, in ns
+	Unsent      []float64 // bytes waiting in the send queue
+	Bytes       float64   // bytes that were sent and acknowledged
+	Segments    float64   // number of data segments; covers both directions if the far end is on this host
+	Lost        float64   // number of data segments that were retransmitted and not reported as duplicates
+	// all connections, and those with repeated retransmission timeouts, each summed over the readings
+	Conns, Stuck float64
 }
 
-// mostLinks bounds the links of one process in an account.
+// maxLinks bounds the number of links that are reported for one process.
 const mostLinks = 16
 
 // ErrTooShort is the error of an inspection that has too few samples for a rate.
@@ -125,7 +126,8 @@ func (in *Inspection) Diagnose() (run.Diagnosis, error) {
 	return d, nil
 }
 
-// concludeInspection fills in the answer and the bottleneck.
+// concludeInspection fills in the answer and the bottleneck of d. withinLimit holds the resources that did not exceed
+// their limits.
 func concludeInspection(d *run.Diagnosis, usual []resource) {
 	b := d.Bottleneck
 	observed := fmt.Sprintf("observed for %s, no baseline", quantity.Time(b.End-b.Start))
@@ -162,14 +164,14 @@ func concludeInspection(d *run.Diagnosis, usual []resource) {
 	}
 }
 
-// A usage holds the metrics of one process over the time in which it ran.
+// A processUsage holds the metrics of one process over the time in which it ran.
 type usage struct {
 	Process
-	length float64            // ns
+	length float64            // how long the process was observed, in ns
 	values map[string]float64 // by "source.name": the rate of a counter per ns, or the mean of a gauge
-	gc     float64            // CPUs
+	gc     float64            // CPUs used by the garbage collector
 
-	shortLived string // name of the busiest threads, if polling missed much of the CPU time
+	shortLived string // name of the busiest threads if polling missed much of the CPU time, else ""
 }
 
 func (in *Inspection) usageOf(p Process) *usage {
@@ -185,7 +187,7 @@ func (in *Inspection) usageOf(p Process) *usage {
 				lines[key] = &series{counter: m.Kind == run.Counter}
 			}
 			if lines[key].counter && v < lines[key].last {
-				lines[key].last = v // a process has exited and taken its part of the total along
+				lines[key].last = v // the total dropped because a process exited, so do not treat it as a counter reset
 			}
 			lines[key].add(s.T, v)
 		}

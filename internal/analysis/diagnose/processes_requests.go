@@ -11,15 +11,16 @@ import (
 	"brownout/internal/run"
 )
 
-// Without a baseline, a cost is a suspect only beyond these limits.
+// Without a baseline, a cost becomes a suspect only if it exceeds these limits.
 const (
-	slowRequest  = 10e6 // ns from which a request is slow
-	waitingSlow  = 0.05 // slow requests in its state, on average
-	waitingLocks = 0.5  // or requests of a millisecond or more that wait for locks
+	slowRequest  = 10e6 // latency in ns from which a request counts as slow
+	waitingSlow  = 0.05 // mean number of slow requests that are in the cost's state at a time
+	waitingLocks = 0.5  // mean number of requests of at least 1 ms that wait for locks at a time
 )
 
-// follow descends from the requests of callers that were not inspected, or returns why it cannot. It adds the
-// requests that it leaves out to d.Missing.
+// analyzeRequests walks the call graph, starting at requests from callers that were not inspected. It returns nil if
+// the requests cannot be used, and in any case the reason to report if the meters are used. It describes the requests
+// that it excludes in d.Missing.
 func (in *Inspection) follow(d *run.Diagnosis) (*followed, string) {
 	t := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64})
 	if len(t.nodes) == 0 {
@@ -56,15 +57,16 @@ func (in *Inspection) follow(d *run.Diagnosis) (*followed, string) {
 	return r, metersBetter
 }
 
-// awaitsEvent reports whether a thread slept on a futex until an idle thread had something to do. That is a lock whose
-// holder paused, or a long poll.
+// awaitsEvent reports whether a thread slept on a futex until it was woken by a thread that had been idle. That is
+// either a lock whose holder paused, or a long poll.
 func awaitsEvent(w run.RequestWait) bool {
 	return w.State == run.StateBlocked && w.In == "futex" && w.Behind == run.StateBlocked &&
 		(w.Why == run.WhyThread || w.BehindWhy == run.WhyClient || w.BehindWhy == run.WhyMessage)
 }
 
-// dropSubscribers removes the requests that await an event, and returns their number, where they are about half of all
-// or more. A lock leaves more fast requests: those that take and release it, and those that find it free.
+// dropSubscribers removes a node's requests that await an event if they are about half of its requests or more, and
+// returns how many it removed. Lock contention would leave more fast requests: those that take and release the lock,
+// and those that find it free.
 func (t *traffic) dropSubscribers() (dropped int64) {
 	waits := func(g run.Served) bool {
 		return len(g.Parts) > 0 && awaitsEvent(g.Parts[0].RequestWait) && mean(g.NS, g.Count) >= slowRequest
@@ -78,7 +80,8 @@ func (t *traffic) dropSubscribers() (dropped int64) {
 	return dropped
 }
 
-// unanswered counts the old requests whose threads still slept at the end. Only the waker would show why.
+// countUnanswered counts the old requests whose threads were still asleep at the end. The reason for such a sleep is
+// known only once another thread wakes them.
 func (in *Inspection) unanswered() (n int64) {
 	last := map[string][]run.Served{}
 	for _, s := range in.Requests {
@@ -96,7 +99,8 @@ func (in *Inspection) unanswered() (n int64) {
 
 func fromOutside(_ string, g run.Served) bool { return g.Caller.Node == "" || g.Caller.Node == client }
 
-// links returns the RTT to each peer that requests waited for. A path has an address without a port.
+// links returns the RTT to each peer that requests waited for. Peers are matched without their port, because a [Path]
+// has none.
 func (in *Inspection) links(t *traffic) map[pair]link {
 	out := map[pair]link{}
 	for _, p := range in.Processes {
@@ -113,7 +117,8 @@ func (in *Inspection) links(t *traffic) map[pair]link {
 	return out
 }
 
-// waiting returns how many requests of at least some latency were at a site, on average; 0 if they were very few.
+// meanWaiting returns the mean number of requests at a site, counting only requests of at least the given latency. It
+// returns 0 if there were very few.
 func (r *followed) waiting(at site, latency float64) float64 {
 	slow := r.now.descend(r.now.servers, func(node string, g run.Served) bool {
 		return fromOutside(node, g) && float64(g.NS) >= latency*float64(g.Count)
@@ -124,12 +129,13 @@ func (r *followed) waiting(at site, latency float64) float64 {
 	return slow.costs[at].ns * slow.rate
 }
 
-// beyondLimits returns the suspects that the requests show. The run queue has limits of its own. r may be nil.
-// stolen is the CPU steal in CPUs: each can hold a request in any state, so it raises the limit.
+// suspectsBeyondLimits returns the suspects that the traced requests show. Run-queue wait counts as CPU time here,
+// because it has limits of its own. stolen is the CPU steal in CPUs. Steal can delay a request in any state, so it
+// raises the limit. r may be nil.
 func (r *followed) beyondLimits(o *Observed, stolen float64) (out []run.Suspect) {
 	for _, c := range r.named() {
 		if r.polling && 2*c.inferred > c.ns && c.peer == "" {
-			continue // an event loop's other work and its timers also pass while it holds a long poll
+			continue // while an event loop holds a long poll, its other work and its timers are attributed to that poll
 		}
 		if c.state == run.Runnable {
 			c.state = run.OnCPU
@@ -152,8 +158,8 @@ func (r *followed) beyondLimits(o *Observed, stolen float64) (out []run.Suspect)
 	return out
 }
 
-// withResources merges the suspects of the requests with the resources that exceed their limits. A resource comes first
-// if requests do not show it as such, or if it is more certain than what they show.
+// mergeSuspects merges the suspects from the traced requests with the resources that exceed their limits. A resource
+// comes first if requests cannot identify it, or if it is more certain than the suspects from the requests.
 func withResources(measured []run.Suspect, found []resource) []run.Suspect {
 	outer := []string{run.CulpritThrottling, run.CulpritMemory, run.CulpritPause, run.CulpritGC}
 	var first, last []run.Suspect
@@ -184,8 +190,8 @@ func withResources(measured []run.Suspect, found []resource) []run.Suspect {
 	return slices.Concat(first, measured, last)
 }
 
-// tracedCPU returns the CPUs that a process used, with the children that ended between two samples, and the name of
-// the threads that used most.
+// tracedCPU returns the number of CPUs that a process used, including children that exited between two samples, and the
+// name of the threads that used the most.
 func (in *Inspection) tracedCPU(name string) (cpus float64, busiest string) {
 	n := trafficIn(in.Requests, span{math.MinInt64, math.MaxInt64}).node(name)
 	for _, ns := range n.cpu {

@@ -13,32 +13,32 @@ import (
 
 // Without a baseline, a resource is a suspect only beyond a fixed limit. docs/diagnose/processes.md lists them.
 const (
-	stalledLimit   = 0.05 // of the time throttled, stopped or stalled on memory
-	pressureLimit  = 0.01 // of the time in which the cgroup stalls on memory, if the process does too
-	waitingLimit   = 0.1  // of the time in a wait that is slow
-	blockedLimit   = 0.04 // of the time blocked on a slow disk
-	saturatedLimit = 0.85 // of the time in use
-	queueLimit     = 1e6  // ns of run-queue wait for each wake-up
-	diskLimit      = 4e6  // ns for each sync
-	rttLimit       = 2e6  // ns
+	stalledLimit   = 0.05 // fraction of the time throttled, stopped or stalled on memory
+	pressureLimit  = 0.01 // fraction of the time in which the cgroup stalls on memory, if the process does too
+	waitingLimit   = 0.1  // fraction of the time spent in a slow wait
+	blockedLimit   = 0.04 // fraction of the time blocked on a slow disk
+	saturatedLimit = 0.85 // fraction of the time in which the resource is in use
+	queueLimit     = 1e6  // run-queue wait per wake-up, in ns
+	diskLimit      = 4e6  // latency of one fsync, in ns
+	rttLimit       = 2e6  // round-trip time, in ns
 	lossLimit      = 0.005
-	fewestLost     = 5    // segments
-	fewestSegments = 10   // of a path that counts
-	trafficLimit   = 0.05 // of a process's segments, on a path that counts
+	fewestLost     = 5    // minimum number of lost segments for loss to count
+	fewestSegments = 10   // minimum number of segments for a path to count
+	trafficLimit   = 0.05 // minimum fraction of a process's segments for a path to count
 )
 
-// What one request is assumed to pay for a cause. These only order the suspects, and give no share.
+// Assumed costs of each cause to one request. They only order the suspects, and are not reported as shares.
 const (
-	wakeups        = 3     // on its way through a server
-	stallLength    = 50e6  // ns: the mean rest of a quota period, also assumed for other stalls
-	retransmission = 200e6 // ns: Linux's lowest retransmission timeout
+	wakeups        = 3     // thread wake-ups while a server handles one request
+	stallLength    = 50e6  // mean remainder of a quota period in ns; also assumed for other stalls
+	retransmission = 200e6 // Linux's lowest retransmission timeout, in ns
 )
 
-// A resource is one possible cause, with what it costs a process.
+// A resourceCost is one resource as a possible cause, with its estimated cost to a process.
 type resource struct {
 	culprit, node, peer string
-	cost                float64 // estimated ns for one request
-	exceeds             bool    // the resource's limit
+	cost                float64 // estimated delay of one request, in ns
+	exceeds             bool    // whether the resource exceeds its limit
 	evidence            []string
 }
 
@@ -46,13 +46,14 @@ func (w *resource) note(format string, a ...any) {
 	w.evidence = append(w.evidence, fmt.Sprintf(format, a...))
 }
 
-// resources measures every resource.
+// resources returns the cost of every resource to the process.
 func (u *usage) resources() []resource {
 	var all []resource
 	if u.length >= float64(shortestInspection) {
 		all = []resource{u.throttling(), u.cpu(), u.disk(), u.memory(), u.network(), u.pause()}
 		locks := u.locks()
-		// Threads also queue for a lock whose holder waits for another resource.
+		// Blame locks only if nothing else exceeds its limit, because threads also queue for a lock whose holder waits
+		// for another resource.
 		if !slices.ContainsFunc(all, func(w resource) bool { return w.exceeds }) {
 			all = append(all, locks)
 		}
@@ -60,7 +61,7 @@ func (u *usage) resources() []resource {
 	for i := range all {
 		all[i].node = u.Name
 	}
-	if u.Exited > 0 { // without a cost, it ranks after what delayed the process while it ran
+	if u.Exited > 0 { // an exit has no cost, so it ranks after the resources that delayed the process while it ran
 		w := resource{culprit: run.CulpritDown, node: u.Name, exceeds: true}
 		w.note("the last process exited after %s", quantity.Time(u.Exited))
 		all = append(all, w)
@@ -74,7 +75,7 @@ func (u *usage) traced() bool {
 	return ok
 }
 
-// throttled returns the fraction of the time in which a quota held the process.
+// throttledShare returns the fraction of the time in which a CPU quota throttled the process.
 func (u *usage) throttled() float64 {
 	v := u.values
 	threads := v["sched.wait_ns"]
@@ -113,14 +114,15 @@ func (u *usage) cpu() resource {
 	busiest -= v["kernel.reclaim_ns"]
 	cpus := max(v["sched.cpus"], 1)
 	each := per(runnable, v["sched.slices"])
-	// Threads that wake each other wait behind each other, and all wake at once after a throttled period.
+	// Exclude the wait behind the process's own threads: they wake each other, and all wake at once after a throttled
+	// period.
 	queued := runnable - v["kernel.behind_own_ns"]
 	saturated := busiest >= saturatedLimit || running >= saturatedLimit*cpus
 	w := resource{
 		culprit: run.CulpritCPU, cost: wakeups * per(max(running, 0)+runnable, v["sched.slices"]),
 		exceeds: saturated || queued >= waitingLimit && each >= queueLimit || queued >= 0.5 && queued >= 2*running,
 	}
-	if saturated { // requests queue for the CPU, out of the kernel's sight
+	if saturated { // requests also queue inside the process, where the kernel cannot time them
 		w.cost = min(max(w.cost, diskLimit/2), stallLength)
 	}
 	w.note("on a CPU %s and runnable %s of the time, with %s of run-queue wait for each wake-up",
@@ -147,7 +149,7 @@ func (u *usage) cpu() resource {
 	return w
 }
 
-// neighbours names the tasks behind which the process waited most.
+// neighbours lists the tasks behind which the process waited longest for a CPU.
 func (u *usage) neighbours(runnable float64) string {
 	var names []string
 	for _, name := range slices.SortedFunc(maps.Keys(u.Neighbours), func(a, b string) int {
@@ -166,13 +168,14 @@ func (u *usage) disk() resource {
 	sampled := max(v["threads.in_fsync"]+v["threads.in_file"], v["threads.uninterruptible"]-u.stalled())
 	blocked := v["kernel.disk_blocked_ns"]
 	syncs := v["kernel.fsync_count"]
-	if sampled-u.stalled() >= blocked+0.5 || !u.traced() { // tracepoints miss a call that began before them
+	// tracepoints miss a call that began before they were attached
+	if sampled-u.stalled() >= blocked+0.5 || !u.traced() {
 		w.cost = diskLimit * 2 * sampled
 		w.exceeds = sampled >= 0.5
 		w.note("%s threads are blocked on files on average, by sampling", quantity.Digits(sampled))
 		return w
 	}
-	// Only sleep counts: a call that waits for a CPU is not the disk's doing.
+	// Count only the time asleep: a call that waits for a CPU is not delayed by the disk.
 	inSyncs := min(blocked, v["kernel.fsync_ns"])
 	calls := syncs
 	others := v["kernel.file_read_ns"] + v["kernel.file_write_ns"] + v["kernel.file_other_ns"]
@@ -199,16 +202,16 @@ func (u *usage) disk() resource {
 	return w
 }
 
-// stalled returns the thread time in memory stalls.
+// memoryStallShare returns the thread time spent in memory stalls, in thread-seconds per second.
 func (u *usage) stalled() float64 {
 	v := u.values
 	if u.traced() {
 		return max(v["kernel.fault_ns"]+v["kernel.reclaim_ns"], v["threads.in_fault"]-0.5)
 	}
 	if v["io.major_faults"] == 0 && v["threads.uninterruptible"] == 0 {
-		return 0 // the pressure is that of other processes in the cgroup
+		return 0 // any memory pressure comes from other processes in the cgroup
 	}
-	faults := min(v["threads.uninterruptible"], v["io.major_faults"]*1e6) // at most 1 ms each
+	faults := min(v["threads.uninterruptible"], v["io.major_faults"]*1e6) // assume at most 1 ms per major fault
 	return max(v["cgroup.memory_some_ns"], v["threads.in_fault"], faults)
 }
 
@@ -218,7 +221,7 @@ func (u *usage) memory() resource {
 	w.note("stalled on memory %s of the time, with %s major page faults a second", percentOf(share),
 		quantity.Digits(v["io.major_faults"]*1e9))
 	if pressure := v["cgroup.memory_some_ns"]; !w.exceeds && share > 0 && pressure >= pressureLimit {
-		// Reclaim writes pages out and reads them again, so the wait for the disk is its effect.
+		// Reclaim writes pages out and reads them again, so add the disk wait to the cost of memory.
 		w.cost = pressure*stallLength + u.disk().cost
 		w.exceeds = true
 		w.evidence = slices.Insert(w.evidence, 0, "its cgroup is under memory pressure "+percentOf(pressure)+" of the time")
@@ -251,7 +254,7 @@ func (u *usage) locks() resource {
 	return w
 }
 
-// link returns the state of a path.
+// link returns the delay, loss and queueing time of a path.
 func (u *usage) link(p Path) run.LinkAccount {
 	return run.LinkAccount{
 		Node: u.Name, Peer: p.Peer, Delay: median(p.Least), Loss: min(per(max(p.Lost, 0), p.Segments), 1),
@@ -259,7 +262,7 @@ func (u *usage) link(p Path) run.LinkAccount {
 	}
 }
 
-// busy returns the paths that carry enough of the traffic to delay the process.
+// busyPaths returns the paths that carry enough of the traffic to delay the process, or that are cut off.
 func (u *usage) busy() []Path {
 	sum := 0.0
 	for _, p := range u.Paths {
@@ -270,7 +273,7 @@ func (u *usage) busy() []Path {
 	})
 }
 
-// cut reports whether a path delivers nothing. A single client that went away does not count.
+// isCutOff reports whether a path delivers nothing. A single client that disappeared does not count.
 func (u *usage) cut(p Path) bool {
 	sum := 0.0
 	for _, other := range u.Paths {
@@ -319,7 +322,7 @@ func (u *usage) network() resource {
 		worst.peer = ""
 		worst.evidence = append(worst.evidence, w.evidence...)
 	}
-	// Both ends see a slow link. The likelier cause has more slow links and fewer fast ones.
+	// Both ends of a slow link see it. Favor the end that has more slow links and fewer fast ones.
 	bias := 0.0
 	for _, p := range u.Paths {
 		if len(p.Least) > 0 && median(p.Least) < rttLimit {
@@ -332,7 +335,7 @@ func (u *usage) network() resource {
 	return worst
 }
 
-// unproven lists the paths whose delay cannot be told from the peer's delayed ACKs.
+// ambiguousRTTNotes returns a note for each path whose delay cannot be distinguished from the peer's delayed ACKs.
 func (u *usage) unproven() (notes []string) {
 	for _, p := range u.busy() {
 		if least, most := median(p.Least), median(p.Most); !p.Local && least < rttLimit && most >= 2*rttLimit {
@@ -343,7 +346,7 @@ func (u *usage) unproven() (notes []string) {
 	return notes
 }
 
-// per divides, and returns 0 if there is nothing to divide by.
+// safeDiv returns a / b, or 0 if b is not positive.
 func per(a, b float64) float64 {
 	if b <= 0 {
 		return 0
@@ -351,7 +354,7 @@ func per(a, b float64) float64 {
 	return a / b
 }
 
-// percentOf is [percent] with a decimal for small shares.
+// precisePercent is like [percent], but shows one decimal for shares below 10 %.
 func percentOf(share float64) string {
 	if share < 0.1 {
 		return strings.TrimSuffix(fmt.Sprintf("%.1f", 100*max(share, 0)), ".0") + " %"

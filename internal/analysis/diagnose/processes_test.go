@@ -10,17 +10,18 @@ import (
 	"brownout/internal/run"
 )
 
-// rates are metrics by "source.name": a counter's growth in a second, or a gauge's value.
+// metricRates holds metrics by "source.name": a counter's growth per second, or a gauge's value.
 type rates map[string]float64
 
-// healthyServer serves a light load.
+// healthyServer holds the metrics of a server under a light load.
 var healthyServer = rates{
 	"sched.run_ns": 50e6, "sched.wait_ns": 20e6, "sched.slices": 1000, "sched.busiest_run_ns": 30e6, "sched.cpus": 4,
 	"kernel.runs": 1000, "kernel.runnable_ns": 20e6, "kernel.fsync_count": 200, "kernel.fsync_ns": 200e6,
 	"kernel.disk_blocked_ns": 190e6, "io.processes": 1,
 }
 
-// inspect returns five seconds of a process that differs from healthyServer.
+// newInspection returns a five-second inspection of a process that has the metrics of healthyServer, overridden by
+// change.
 func inspect(p Process, change rates) *Inspection {
 	all := maps.Clone(healthyServer)
 	maps.Copy(all, change)

@@ -10,18 +10,19 @@ import (
 	"brownout/internal/run"
 )
 
-// An Unanswered is a request that was not followed, and whose socket shows no reply at the end of an [Inspection].
+// An Unanswered is a request that was not traced, and whose socket shows no reply at the end of an [Inspection].
 type Unanswered struct {
-	Port   uint16 // of the server
+	Port   uint16 // the server's port
 	Age    time.Duration
-	Unread bool   // it is still in the socket
-	Peer   string // address of an unanswered call of the same age, or ""
+	Unread bool   // whether the request is still unread in the socket
+	Peer   string // address of a peer that has left a call from the server unanswered for as long, or ""
 }
 
-// mostUnanswered bounds the lines about one process.
+// maxUnansweredLines bounds the number of lines about one process's unanswered requests.
 const mostUnanswered = 4
 
-// reportUnanswered adds the unanswered requests to a conclusion. They make no suspect: a long poll looks the same.
+// reportUnanswered adds the unanswered requests to the diagnosis. They do not produce a suspect, because a long poll
+// looks the same.
 func (in *Inspection) reportUnanswered(d *run.Diagnosis) {
 	var lines []string
 	var oldest time.Duration

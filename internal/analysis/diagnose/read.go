@@ -16,35 +16,36 @@ import (
 
 // Observed holds the inputs of a diagnosis.
 type Observed struct {
-	ops       []op // by the time they were due
+	ops       []op // sorted by due time
 	nodes     map[string]numbers
-	places    map[place]*series          // how much threads were in functions
-	leaders   []run.Event                // that say which node leads from then on
-	stood     map[string][]run.StoodData // times in which a node was stopped, frozen or cut off
-	auxiliary map[string]string          // the group of each non-replica
+	places    map[place]*series          // thread time at each code location, from the stack samples
+	leaders   []run.Event                // leader change events, in time order
+	stood     map[string][]run.StoodData // periods in which each node was down, stopped, frozen or unreachable
+	auxiliary map[string]string          // the group of each node that is not a replica, by node name
 	requests  []run.RequestSample
 	missing   []string
-	table     *history.Table   // all operations, with fsys
-	fsys      fs.FS            // what may be read, for the trace records; nil: none
+	table     *history.Table   // all measured operations; set together with fsys
+	fsys      fs.FS            // the run's files, for reading trace records; nil in a live diagnosis
 	causes    *causes.Evidence // nil in a live diagnosis
 
-	start, end int64 // of the load
-	loadEnded  int64 // time of that event, or else of the last one
-	resolution int64 // see [series]
+	start, end int64 // the time range of the load that is diagnosed
+	loadEnded  int64 // time of the LoadEnded event, or of the last event if there is none
+	resolution int64 // minimum distance between kept samples in ns; see [series]
 	blackbox   bool
 
-	// Caches.
+	// The remaining fields are caches.
 	nodeNames []string
 	probes    []probe
 	measured  map[span]measured
-	slowest   int64      // highest latency
-	scratch   [2][]int64 // see latencies
+	slowest   int64      // highest latency of any operation, in ns
+	scratch   [2][]int64 // buffers that the latencies method reuses
 }
 
-// numbers are the series of one node by "source.name".
+// nodeMetrics holds the series of one node by "source.name".
 type numbers map[string]*series
 
-// used are the metrics that a diagnosis reads, besides those of links. Others are not kept in memory.
+// usedMetrics lists the metrics that a diagnosis reads, apart from those of links. Other metrics are not kept in
+// memory.
 var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgroup.periods cgroup.throttled
 	cgroup.frozen_ns cgroup.throttled_ns device.fsync_count device.fsync_ns host.busy_ns host.fsync_ns
 	kernel.behind_idle_ns kernel.behind_nodes_ns kernel.behind_others_ns kernel.behind_own_ns kernel.disk_blocked_ns
@@ -60,7 +61,8 @@ var used = strings.Fields(`cgroup.cpu_ns cgroup.frozen cgroup.memory_some_ns cgr
 	tcp.peer_conns tcp.peer_lost tcp.peer_opened tcp.peer_received_bytes tcp.peer_sent_bytes
 	host.outer_throttled_ns threads.in_fault threads.in_file threads.in_fsync`)
 
-// seriesOf returns the series for a metric; nil for one that is not used, or that is of the testbed.
+// seriesOf returns the series for a metric, and creates it if needed. It returns nil for a metric that is unused or
+// that only the testbed could know.
 func (o *Observed) seriesOf(id run.Series) *series {
 	m, ok := run.MetricNamed(id.Source, id.Name)
 	if !ok || m.Origin == run.FromTestbed {
@@ -80,7 +82,7 @@ func (o *Observed) seriesOf(id run.Series) *series {
 	return n[name]
 }
 
-// read reads a whole run whose operations were due in load. Gaps in its files are listed in the diagnosis.
+// readRun reads a whole run whose operations were due in load. Missing or damaged files are listed in the diagnosis.
 func read(fsys fs.FS, table *history.Table, load span) *Observed {
 	o := &Observed{nodes: map[string]numbers{}, fsys: fsys, table: table, start: load.from, end: load.to}
 	if load.length() > 8*begins {
@@ -112,7 +114,7 @@ func (o *Observed) readTelemetry(fsys fs.FS) error {
 	})
 }
 
-// addOps appends the operations that were due in a span, which follows those of o.
+// addOps appends the operations that were due in s, which must lie after the operations already in o.
 func (o *Observed) addOps(table *history.Table, s span) {
 	n := len(o.ops)
 	var packer opPacker
@@ -124,7 +126,7 @@ func (o *Observed) addOps(table *history.Table, s span) {
 	sortByDue(o.ops[n:])
 }
 
-// fresh returns the same data without what an earlier diagnosis has cached.
+// withoutCaches returns a shallow copy of o's data, without the caches of an earlier diagnosis.
 func (o *Observed) fresh() *Observed {
 	return &Observed{
 		ops: o.ops, nodes: o.nodes, places: o.places, requests: o.requests, leaders: o.leaders,
@@ -132,7 +134,7 @@ func (o *Observed) fresh() *Observed {
 	}
 }
 
-// readEvents reads when nodes stood still, and which one led.
+// readEvents reads the nodes' stalls, their leader changes and the end of the load.
 func (o *Observed) readEvents(fsys fs.FS) error {
 	events, err := run.ReadEvents(fsys)
 	if err != nil {
@@ -150,7 +152,8 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 		if e.Type == run.NonReplica {
 			o.auxiliary[e.Node] = e.Group
 		}
-		if e.Type == run.LeaderChanged && e.Node != "" { // one that does not answer for a moment still leads
+		// ignore events without a leader: a leader that briefly fails to respond still leads
+		if e.Type == run.LeaderChanged && e.Node != "" {
 			o.leaders = append(o.leaders, e)
 		}
 		if e.Type != run.NodeStood {
@@ -164,7 +167,7 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 			o.stood[e.Node] = append(o.stood[e.Node], d)
 			continue
 		}
-		for _, m := range members[e.Node] { // a spare or a removed node is not down
+		for _, m := range members[e.Node] { // a spare or removed node is not a member, so it does not count as down
 			if part := d; m.common(span{d.Start, d.End}) > 0 {
 				part.Start, part.End = max(d.Start, m.from), min(d.End, m.to)
 				o.stood[e.Node] = append(o.stood[e.Node], part)
@@ -174,7 +177,8 @@ func (o *Observed) readEvents(fsys fs.FS) error {
 	return nil
 }
 
-// restarts returns for each node the times from a restart until it was ready, in which it still counts as down.
+// restartPeriods returns, for each node, the periods from a restart until it was ready. The node still counts as down
+// in them.
 func restarts(events []run.Event) map[string][]run.StoodData {
 	out := map[string][]run.StoodData{}
 	since := map[string]int64{}
@@ -196,7 +200,7 @@ func restarts(events []run.Event) map[string][]run.StoodData {
 	return out
 }
 
-// memberships returns for each node the times from its start until it left the cluster.
+// memberships returns, for each node, the periods from its start until it left the cluster.
 func memberships(events []run.Event) map[string][]span {
 	const never = math.MaxInt64
 	members := map[string][]span{}
@@ -213,10 +217,10 @@ func memberships(events []run.Event) map[string][]span {
 	return members
 }
 
-// begins is how long the first requests of a load take longer for being the first, in ns.
+// warmUpTime is the time at the start of a load in which requests are slower because they are the first, in ns.
 const begins = int64(1e9)
 
-// miss remembers that something could not be read, or not to its end.
+// addMissing records that the named data could not be read, or could be read only in part.
 func (o *Observed) miss(what string, err error) {
 	if errors.Is(err, fs.ErrNotExist) {
 		err = errors.New("not recorded in this run")
@@ -224,13 +228,13 @@ func (o *Observed) miss(what string, err error) {
 	o.missing = append(o.missing, fmt.Sprintf("%s: %v", what, err))
 }
 
-// Sources of telemetry that are no node of the store.
+// Names that appear as nodes in the telemetry but are not nodes of the store.
 const (
 	host  = "host"
 	cache = "cache" // the downstream store
 )
 
-// names returns the nodes of the store, in order. The caller must not change them.
+// storeNodes returns the sorted names of the store's nodes. The caller must not modify the result.
 func (o *Observed) names() []string {
 	if o.nodeNames == nil {
 		o.nodeNames = slices.Clip(slices.DeleteFunc(slices.Sorted(maps.Keys(o.nodes)), func(n string) bool {

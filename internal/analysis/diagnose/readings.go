@@ -8,17 +8,17 @@ import (
 	"brownout/internal/run"
 )
 
-// A reading is a meter's result in a window. The zero reading is unknown.
+// A reading is the result of one meter for one node and period. The zero value means unknown.
 type reading struct {
 	known   bool
-	sampled bool    // estimated from stacks or thread states, which can miss the state
-	value   float64 // in the meter's unit
-	busy    float64 // thread-seconds per second
+	sampled bool    // whether it is estimated from sampled stacks or thread states, which can miss the state
+	value   float64 // the measured value, in the meter's unit
+	busy    float64 // time in the state, in thread-seconds per second
 	load    float64 // utilization of the resource, 0..1
-	wait    float64 // ns that it adds to a request that needs the node, without queueing
+	wait    float64 // ns that the state adds to a request that needs the node, without queueing
 }
 
-// A window is one node in one period.
+// A nodeWindow selects one node in one period. It is the input of a meter.
 type window struct {
 	*period
 	node string
@@ -32,15 +32,15 @@ func (w window) series(name string) *series {
 	return w.o.nodes[w.node][name]
 }
 
-// share reads a counter of time.
+// timeShare reads a counter of time as a fraction of the period.
 func (w window) share(name string) reading {
 	busy, ok := w.series(name).rate(w.from, w.to)
 	return reading{known: ok, value: busy, busy: busy, load: min(busy, 1)}
 }
 
-// There are three ways in which a state delays a request: work, visit and stall.
+// A state delays a request in one of three ways, which are modelled by workPerRequest, timedCalls and stall.
 
-// work is for time that requests cause, and each one has its part of.
+// workPerRequest divides busy time evenly among the requests. It models work that the requests themselves cause.
 func (w window) work(busy float64) float64 { return busy / w.rate }
 
 func (r reading) perRequest(w window) reading {
@@ -48,34 +48,36 @@ func (r reading) perRequest(w window) reading {
 	return r
 }
 
-// visit is for timed calls, counted in name_ns and name_count. A request waits for one call if there is a call for
-// each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
+// timedCalls reads calls that are counted in name_ns and name_count. A request waits for one call if there is a call
+// for each request, or if a call starts within its latency, as with group commit. Rarer calls are background work.
 func (w window) visit(name string) reading {
 	r := w.share(name + "_ns")
 	calls, ok := w.series(name+"_count").rate(w.from, w.to)
 	if !r.known || !ok {
 		return reading{}
 	}
-	calls = max(calls, 1/float64(w.length())) // a call that hangs is never counted
+	calls = max(calls, 1/float64(w.length())) // assume at least one call, because a call that hangs is never counted
 	r.value = r.busy / calls
 	r.wait = r.value * min(1, calls/w.classRate+calls*max(w.service, r.value))
 	return r
 }
 
-// stall is for time in which the node serves nothing. A request that arrives in a stall waits for half of it.
+// stall reads a counter of time in which the node serves nothing. On average, a request that arrives during a stall
+// waits for half of it.
 func (w window) stall(name string) reading {
 	r := w.share(name)
 	r.wait = r.load * w.series(name).burst(w.from, w.to) / max(r.busy, 1) / 2
 	return r
 }
 
-// stallOf is the wait for stalls of unknown length. It assumes half of the interval of the samples.
+// estimatedStallWait returns the mean wait caused by stalls of unknown length. It assumes that each lasts half a sample
+// interval.
 func stallOf(busy float64) float64 { return min(busy, 1) * float64(sampleEvery) / 4 }
 
-// sampleEvery is the usual interval of telemetry, in ns.
+// sampleInterval is the usual interval between telemetry samples, in ns.
 const sampleEvery = int64(100e6)
 
-// stood reads the stalls that the supervisor timed.
+// recordedStalls reads the stalls of the given kinds that the supervisor timed.
 func (w window) stood(how ...run.Standstill) reading {
 	r := reading{known: w.o.stood != nil}
 	for _, d := range w.o.stood[w.node] {
@@ -91,7 +93,7 @@ func (w window) stood(how ...run.Standstill) reading {
 	return r
 }
 
-// sampled reads a gauge that counts threads.
+// sampledThreads reads a gauge that counts the threads in some state.
 func (w window) sampled(name string) reading {
 	v := w.series(name).within(w.from, w.to)
 	if len(v) == 0 {
@@ -100,7 +102,7 @@ func (w window) sampled(name string) reading {
 	return estimate(total(v)/float64(len(v)), float64(len(v)), stallOf)
 }
 
-// stacks reads a kind of stacks. They are recorded once a second.
+// stacks reads the thread time in one kind of stack. Stacks are recorded once a second.
 func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 	v := w.series(kind).within(w.from-lookFor, w.to+lookFor)
 	if len(v) == 0 {
@@ -113,7 +115,8 @@ func (w window) stacks(kind string, wait func(busy float64) float64) reading {
 	return estimate(total(v)/float64(len(v)), float64(len(v)*perSecond), wait)
 }
 
-// estimate is the reading of a mean of n random samples. Its wait is a lower bound, so that noise makes no suspect.
+// estimate returns the reading for a mean of n random samples. Its wait is based on a lower confidence bound, so that
+// noise does not produce a suspect.
 func estimate(mean, n float64, wait func(busy float64) float64) reading {
 	sure := max(0, mean-2*math.Sqrt(mean/n))
 	return reading{known: true, sampled: true, value: mean, busy: mean, load: min(sure, 1), wait: wait(sure)}

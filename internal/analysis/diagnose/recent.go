@@ -9,14 +9,14 @@ import (
 	"brownout/internal/run"
 )
 
-// How much [Recent] remembers, in ns.
+// Limits on the data that [Recent] keeps, in ns.
 const (
 	mostBaseline  = int64(60e9)
-	mostSlow      = int64(20e9) // of a slow time that goes on
-	leastSlow     = int64(6e9)  // of any
-	beginning     = int64(2e9)  // of a slow time, which is kept to tell when it began
-	overAfter     = mergeGap    // without a sign of it, a slow time is over
-	leastBaseline = int64(5e9)  // before there is anything to compare with
+	mostSlow      = int64(20e9) // the most that is kept of an ongoing slowdown
+	leastSlow     = int64(6e9)  // the least that is kept of any slowdown
+	beginning     = int64(2e9)  // the start of a slowdown, which is always kept to show when it began
+	overAfter     = mergeGap    // a slowdown is over after this long without a sign of it
+	leastBaseline = int64(5e9)  // the data needed before a diagnosis is possible
 )
 
 // Recent is a bounded buffer of observations for live diagnosis. It keeps the baseline during a long slowdown, which
@@ -27,7 +27,7 @@ type Recent struct {
 	cuts  []cut
 }
 
-// A cut is a piece that was taken out: what is before at happened earlier by length.
+// A removedInterval records that an interval was cut out. Data before the time at really happened length ns earlier.
 type cut struct{ at, length int64 }
 
 // NewRecent returns an empty buffer.
@@ -36,7 +36,7 @@ func NewRecent() *Recent {
 	return &Recent{o: o, cache: map[run.Series]*series{}}
 }
 
-// Add adds new samples and operations, in any order. All times count from the same zero.
+// Add adds new samples and operations, in any order. All times must be relative to the same zero.
 func (r *Recent) Add(samples []run.Sample, ops []history.Op) {
 	for _, s := range samples {
 		for name, v := range s.Values {
@@ -73,14 +73,14 @@ func (r *Recent) AddStacks(stacks []run.StackSample) {
 	}
 }
 
-// Leads records the leader observed at a time; "" means none.
+// Leads records that node was the leader at the given time. An empty node is ignored.
 func (r *Recent) Leads(node string, at int64) {
 	if n := len(r.o.leaders); node != "" && (n == 0 || r.o.leaders[n-1].Node != node) {
 		r.o.leaders = append(r.o.leaders, run.Event{T: at, Node: node})
 	}
 }
 
-// lines returns all series.
+// allSeries returns the series of all metrics and code locations.
 func (r *Recent) lines() []*series {
 	all := slices.Collect(maps.Values(r.o.places))
 	for _, node := range r.o.nodes {
@@ -116,7 +116,8 @@ func (r *Recent) Now(opt Options) (d run.Diagnosis, ok bool) {
 	return d, true
 }
 
-// Summary returns the bottleneck and the account of all that was added. It needs no operations and no baseline.
+// Summary returns the bottleneck and the time breakdown of all the data added so far. It needs neither operations nor a
+// baseline.
 func (r *Recent) Summary(opt Options) run.Diagnosis {
 	o := r.o.fresh()
 	o.blackbox = opt.BlackBox
@@ -129,7 +130,7 @@ func (r *Recent) Summary(opt Options) run.Diagnosis {
 	return o.report(nil, o.whole(all))
 }
 
-// happened is when something happened that has the time t now.
+// originalTime converts a time in the buffer, which cuts may have shifted, back to the real time.
 func (r *Recent) happened(t int64) int64 {
 	for _, c := range r.cuts {
 		if t < c.at {
@@ -139,7 +140,7 @@ func (r *Recent) happened(t int64) int64 {
 	return t
 }
 
-// forget shortens slow times and drops what is too old.
+// compact cuts the middle out of long slowdowns, and drops data that is too old.
 func (r *Recent) forget(slow []*finding) {
 	o := r.o
 	baseline := o.end - o.start
@@ -147,7 +148,7 @@ func (r *Recent) forget(slow []*finding) {
 		baseline -= t.length()
 	}
 	done := o.start
-	for _, t := range slow { // a cut moves only what is before it
+	for _, t := range slow { // a cut shifts only earlier data, so the times of later slowdowns stay valid
 		keep := leastSlow
 		if o.end-t.to <= overAfter {
 			keep = min(max(baseline/2, leastSlow), mostSlow)
@@ -162,7 +163,7 @@ func (r *Recent) forget(slow []*finding) {
 	}
 }
 
-// drop forgets what was before a time.
+// drop removes all data from before the given time.
 func (r *Recent) drop(before int64) {
 	for _, s := range r.lines() {
 		i, _ := slices.BinarySearch(s.t, before)
@@ -179,7 +180,7 @@ func (r *Recent) drop(before int64) {
 	r.o.start = before
 }
 
-// cut takes out a piece and moves what is before it up to what is behind it.
+// cut removes the interval [from, to), and shifts all earlier data forward to close the gap.
 func (r *Recent) cut(from, to int64) {
 	length := to - from
 	for _, s := range r.lines() {
@@ -213,7 +214,8 @@ func (r *Recent) cut(from, to int64) {
 	r.o.start += length
 }
 
-// cut takes a piece out of a series, and what a counter grew by in it.
+// cut removes the samples in [from, to) and shifts earlier samples forward. For a counter, it also removes the growth
+// in that interval.
 func (s *series) cut(from, to int64) {
 	i, _ := slices.BinarySearch(s.t, from)
 	j, _ := slices.BinarySearch(s.t, to)

@@ -10,7 +10,8 @@ import (
 	"brownout/internal/run"
 )
 
-// measuredSuspects describes the costs that explain a finding, with what the meters and the stacks add to them.
+// suspectsFromRequests returns a suspect for each request cost that explains the finding, with supporting evidence from
+// the meters and the stacks.
 func (f *finding) measuredSuspects() (out []run.Suspect) {
 	waits := f.now.waitsOver(f.before)
 	for _, c := range f.requests.named() {
@@ -23,7 +24,7 @@ func (f *finding) measuredSuspects() (out []run.Suspect) {
 				continue
 			}
 			if w.node == c.peer && c.node == f.now.leader && f.now.nodes[w.node].role == follower {
-				s.Node, s.Peer = s.Peer, s.Node // the leader's other links are fast
+				s.Node, s.Peer = s.Peer, s.Node // blame the follower, because the leader's other links are fast
 			}
 			s.Shared = w.host && w.state != run.OnCPU
 			signals = f.now.signals(w.cause(), f.before)
@@ -34,13 +35,14 @@ func (f *finding) measuredSuspects() (out []run.Suspect) {
 		for _, sig := range signals {
 			s.Evidence = append(s.Evidence, fmt.Sprintf("%s: %s; %s", sig.Node, numbersOf(sig, f.before), sig.Why))
 		}
-		s.Signals = append(signals, s.Signals...) // package causes reads a device's latency from the first
+		// meter signals go first, because package causes reads a device's latency from the first signal
+		s.Signals = append(signals, s.Signals...)
 		out = append(out, s)
 	}
 	return out
 }
 
-// suspect describes a cost.
+// suspect builds the suspect for a cost, with its evidence and remedy.
 func (r *followed) suspect(c cost) run.Suspect {
 	share := min(r.share(c), 1)
 	s := run.Suspect{
@@ -85,7 +87,7 @@ func (r *followed) suspect(c cost) run.Suspect {
 	return s.WithRemedy()
 }
 
-// change prints a time, after its value in the baseline if there is one.
+// formatChange formats a duration, preceded by its baseline value if there is a baseline.
 func (r *followed) change(before, now float64) string {
 	if r.before == nil {
 		return timeOf(now)
@@ -93,7 +95,7 @@ func (r *followed) change(before, now float64) string {
 	return timeOf(before) + " → " + timeOf(now)
 }
 
-// callEvidence describes the calls that lead to a cost: they may have become slower, or more.
+// callEvidence describes the calls that lead to a cost, which may have become slower or more frequent.
 func (r *followed) callEvidence(c cost) (out []string) {
 	from := c.node
 	to := c.peer
@@ -120,7 +122,8 @@ func (r *followed) callEvidence(c cost) (out []string) {
 	return out
 }
 
-// expensive describes the request with the most CPU time, if that is far more than the mean and others waited for it.
+// expensiveRequestEvidence describes the request with the most CPU time, if a few requests far above the mean used much
+// of the CPU time. Otherwise it returns "".
 func (r *followed) expensive(c cost) string {
 	if c.state != run.OnCPU {
 		return ""
@@ -174,7 +177,7 @@ var siteTexts = map[run.State]string{
 	run.Asleep:  "asleep in the program", run.Queued: "waiting for a free worker or connection slot",
 }
 
-// waitTexts has the states of a request, alone and as "state/why".
+// waitTexts describes each state of a request, keyed by "state" or "state/why".
 var waitTexts = map[string]string{
 	"unread": "unread in the socket", "unread/accept": "in the accept queue", "queued": "queued in the program",
 	"cpu": "on a CPU", "cpu/child": "on a CPU in a child process", "runnable/throttled": "throttled",

@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// requestsOf yields the request samples of a run, and records in o if they are damaged.
+// requestsOf yields the request samples of a run. If the file is damaged, it records that in o.missing.
 func (o *Observed) requestsOf(fsys fs.FS) iter.Seq[run.RequestSample] {
 	return func(yield func(run.RequestSample) bool) {
 		for s, err := range run.Requests(fsys) {
@@ -33,22 +33,22 @@ func (r *Recent) AddRequests(samples []run.RequestSample) {
 // A traffic holds the requests and calls of all nodes in one span.
 type traffic struct {
 	span
-	coding map[string]float64 // see [codingShares]
+	coding map[string]float64 // fraction of each node's CPU time spent in codecs; see [codecShares]
 	nodes  map[string]*nodeTraffic
 	links  map[pair]link
 }
 
 type nodeTraffic struct {
-	traced  float64      // ns in which requests were picked up
-	served  []run.Served // that began in the span, without streams
+	traced  float64      // time during which new requests were traced, in ns
+	served  []run.Served // requests that began in the span, excluding streams
 	open    []run.Served
-	streams map[string]float64 // messages on connections that cannot be followed, by caller
+	streams map[string]float64 // number of messages on connections whose requests cannot be traced, by caller
 	calls   map[run.Endpoint]run.Calls
 	slow    []run.SlowRequest
-	cpu     map[string]float64 // ns by thread name
+	cpu     map[string]float64 // CPU time in ns, by thread name
 }
 
-// trafficIn collects the samples of a span.
+// trafficIn collects the requests and calls that began in s.
 func trafficIn(samples []run.RequestSample, s span) *traffic {
 	t := &traffic{span: s, nodes: map[string]*nodeTraffic{}}
 	for i := range samples {
@@ -69,7 +69,8 @@ func trafficIn(samples []run.RequestSample, s span) *traffic {
 	return t
 }
 
-// add counts each request at its start, as the clients' operations are: the victims of a stall end after it.
+// add adds the parts of a sample that began in s. Requests are counted at their start, like the clients' operations,
+// because those delayed by a stall end after the stall.
 func (n *nodeTraffic) add(sample *run.RequestSample, s span) {
 	began := func(ns, count int64) bool {
 		at := sample.T - sample.For/2 - ns/max(count, 1)
@@ -141,14 +142,14 @@ func nameOf(e run.Endpoint) string { return cmp.Or(e.Node, e.Addr) }
 
 func mean(ns, count int64) float64 { return per(float64(ns), float64(count)) }
 
-// Mean times from which a wait inside a server may be what its client asked for, in ns.
+// Mean latencies, in ns, from which a wait inside a server may be a long poll that the client requested.
 const (
-	shortestPoll = 200e6 // a timeout, or an event loop that has put the request aside
-	longPoll     = 900e6 // also a sleep, or a wait for a thread that was idle itself
+	shortestPoll = 200e6 // applies to a timeout, or to a request that an event loop has set aside
+	longPoll     = 900e6 // also applies to a sleep, or to a wait for a thread that was itself idle
 )
 
-// polls reports whether requests look like long polls or blocking pops: they waited for something to happen, and for no
-// resource. Without the payload that cannot be proved.
+// looksLikeLongPoll reports whether requests look like long polls or blocking pops: they waited for an event and not
+// for a resource. This cannot be proved without their payload.
 func polls(g run.Served) bool {
 	took := mean(g.NS, g.Count)
 	idle := int64(0)
@@ -175,8 +176,8 @@ func rootWhy(w run.RequestWait) string {
 	return w.Why
 }
 
-// dropPolls removes the long polls of the callers that have some in a reference too, and returns their number. The
-// same waits are a slowdown if they are new.
+// dropLongPolls removes the long polls of the callers that also have long polls in reference, and returns how many it
+// removed. The same waits count as a slowdown if they are new.
 func (t *traffic) dropPolls(reference *traffic) (dropped int64) {
 	for name, n := range t.nodes {
 		usual := map[string]bool{}
@@ -192,8 +193,8 @@ func (t *traffic) dropPolls(reference *traffic) (dropped int64) {
 	return dropped
 }
 
-// addHanging adds the time of unfinished requests in some states, at the nodes where it far exceeds that of the
-// finished ones. Elsewhere it is mostly the same time.
+// addHanging adds the unfinished requests whose wait is accepted by wanted, at the nodes where their time far exceeds
+// that of the finished requests. At other nodes, the finished requests already include most of that time.
 func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 	for _, n := range t.nodes {
 		var hanging []run.Served
@@ -205,7 +206,7 @@ func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 		if sumOf(hanging, everyone).ns <= 2*sumOf(n.served, everyone).ns {
 			continue
 		}
-		seen := map[run.Endpoint]int64{} // each sample lists the same requests again
+		seen := map[run.Endpoint]int64{} // every sample lists the same open requests again, so count them once
 		for _, g := range hanging {
 			g.Count = max(g.Count-seen[g.Caller], 0)
 			seen[g.Caller] += g.Count
@@ -214,10 +215,10 @@ func (t *traffic) addHanging(wanted func(run.RequestWait) bool) {
 	}
 }
 
-// A tally sums some requests of one node.
+// A requestTotals sums a set of requests at one node.
 type tally struct {
 	count, ns, handedOff float64
-	parts                []run.RequestPart // one for each wait, in the order of appearance
+	parts                []run.RequestPart // one part for each distinct wait, in order of first appearance
 }
 
 func everyone(run.Served) bool { return true }
@@ -245,7 +246,7 @@ func sumOf(all []run.Served, wanted func(run.Served) bool) (t tally) {
 
 func (t tally) mean() float64 { return per(t.ns, t.count) }
 
-// own returns the time that a request itself spends in the state that w waits behind.
+// ownTime returns the mean time that a request itself spends in the state that w waits behind.
 func (t tally) own(w run.RequestWait) float64 {
 	ns := 0.0
 	for _, p := range t.parts {
@@ -256,7 +257,7 @@ func (t tally) own(w run.RequestWait) float64 {
 	return per(ns, t.count)
 }
 
-// largestOf returns the key with the largest positive value, the least of equal ones.
+// largestOf returns the key with the largest positive value, and that value. A tie goes to the smallest key.
 func largestOf[K cmp.Ordered](values map[K]float64) (key K, most float64) {
 	for k, v := range values {
 		if v > most || v == most && k < key {

@@ -14,8 +14,8 @@ const (
 	follower   = "follower"
 )
 
-// role is a node's in a span, by what it says of itself or answered when asked which one leads, else by its
-// traffic: a leader sends more to the other nodes than it receives. A non-replica's role is its group.
+// role returns a node's role in s. It uses the node's own role metric, then the leader events, and then the traffic: a
+// leader sends more to its peers than it receives. The role of a node that is not a replica is its group.
 func (o *Observed) role(node string, s span) string {
 	if group := o.auxiliary[node]; group != "" {
 		return group
@@ -35,22 +35,23 @@ func (o *Observed) role(node string, s span) string {
 	return follower
 }
 
-// amongLeaders reports whether a node leads in a span, in a cluster with several leaders, shards or replica sets.
+// amongLeaders reports whether node is one of the leaders in s, in a cluster with several leaders, shards or replica
+// sets.
 func (o *Observed) amongLeaders(node string, s span) bool {
-	leads := map[int]bool{} // by shard, whose numbers are unique across sets
+	leads := map[int]bool{} // keyed by shard number, which is unique across replica sets
 	for _, e := range o.leaders {
 		d, err := run.Unpack[run.LeaderData](e)
 		if err != nil || o.blackbox || e.T > (s.from+s.to)/2 || d.Set == "" && d.Shard == nil && e.Nodes == nil {
 			continue
 		}
 		shard := *cmp.Or(d.Shard, new(0))
-		// One of many leaders is not replaced while it is down.
+		// In a multi-leader cluster, a leader is not replaced while it is down, so it keeps its role.
 		leads[shard] = e.Node == node || slices.Contains(e.Nodes, node) || e.Nodes != nil && leads[shard]
 	}
 	return slices.Contains(slices.Collect(maps.Values(leads)), true)
 }
 
-// leading returns the node that leads in a span; "" if none is known to.
+// leaderIn returns the leader during s, or "" if none is known.
 func (o *Observed) leading(s span) (node string) {
 	for _, name := range o.names() {
 		if !o.blackbox && median(o.nodes[name]["runtime.raft_role"].within(s.from, s.to)) == 2 {

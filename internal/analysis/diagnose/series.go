@@ -6,30 +6,30 @@ import (
 	"brownout/internal/stats"
 )
 
-// A series is one number of one node over time. Counters are kept as what was added since
-// the first sample, so that a program's restart takes nothing back.
+// A series holds one metric of one node over time. A counter is stored as its growth since the first sample, so it
+// never decreases when a program restarts.
 type series struct {
 	counter    bool
-	way        bool    // how long packets were under way, told when they arrive
-	last       float64 // as sampled
-	resolution int64   // a sample that follows another one sooner replaces it; 0 keeps all
+	way        bool    // whether the values are the one-way delays of probe packets, sampled when the packets arrive
+	last       float64 // the latest raw value of a counter
+	resolution int64   // minimum distance between kept samples in ns, enforced by replacing the latest; 0 keeps all
 	t          []int64
 	v          []float64
 }
 
-// wayEvery is how often a packet is sent to find out how long it is under way, in ns.
+// probeInterval is the interval between the probe packets that measure a link's delay, in ns.
 const wayEvery = int64(100e6)
 
 func (s *series) add(t int64, v float64) {
 	if n := len(s.t); n > 0 && t <= s.t[n-1] {
-		return // two samples of one instant
+		return // ignore a duplicate or out-of-order sample
 	}
 	if s.counter {
 		grown := 0.0
 		if len(s.v) > 0 {
 			grown = v - s.last
 			if grown < 0 {
-				grown = v // it began anew
+				grown = v // the counter was reset
 			}
 			grown += s.v[len(s.v)-1]
 		}
@@ -40,7 +40,7 @@ func (s *series) add(t int64, v float64) {
 		s.t = s.t[:n-1]
 		s.v = s.v[:n-1]
 	}
-	// No packet arrived since the last sample, but this one was under way.
+	// A delayed probe leaves a gap in the samples. Fill the time in which it was in flight with its delay.
 	if n := len(s.t); s.way && n > 0 && s.resolution == 0 {
 		for at := max(s.t[n-1]+wayEvery, t-int64(v)); at+wayEvery/2 < t; at += wayEvery {
 			s.t = append(s.t, at)
@@ -51,10 +51,11 @@ func (s *series) add(t int64, v float64) {
 	s.v = append(s.v, v)
 }
 
-// longestGap is how far two samples may be apart for what is between them to be known.
+// maxSampleGap is the largest distance between two samples across which values are interpolated, in ns.
 const longestGap = 3e9
 
-// at is a counter's value at t, between two samples by the line through them.
+// at returns a counter's value at t, interpolated linearly between two samples. It returns false if the value is
+// unknown.
 func (s *series) at(t int64) (float64, bool) {
 	i := sort.Search(len(s.t), func(i int) bool { return s.t[i] >= t })
 	switch {
@@ -69,8 +70,8 @@ func (s *series) at(t int64) (float64, bool) {
 	return s.v[i-1] + share*(s.v[i]-s.v[i-1]), true
 }
 
-// grown is by how much a counter grew between two times; the last sample counts for the
-// end if it is less than a gap before it.
+// growth returns how much a counter grew between two times. If to is less than maxSampleGap after the last sample, the
+// last sample is used.
 func (s *series) grown(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false
@@ -85,8 +86,9 @@ func (s *series) grown(from, to int64) (float64, bool) {
 	return b - a, ok && ok2 && to > from
 }
 
-// burst is the typical growth of a counter of time without a pause, weighted by that growth: the length of the stall
-// that a random instant of a stall lies in. Stalls within one interval of the samples count as one.
+// typicalStallLength returns, for a counter of stalled time, the mean length of an uninterrupted stall weighted by that
+// length. This is the expected length of the stall around a random stalled instant. Stalls within one sample interval
+// count as one.
 func (s *series) burst(from, to int64) float64 {
 	if s == nil {
 		return 0
@@ -105,7 +107,7 @@ func (s *series) burst(from, to int64) float64 {
 	return min(squares/max(sum, 1), longestGap)
 }
 
-// rate is how fast a counter grew, per ns.
+// rate returns a counter's growth per ns between two times.
 func (s *series) rate(from, to int64) (float64, bool) {
 	if s == nil || len(s.t) == 0 {
 		return 0, false
@@ -115,7 +117,7 @@ func (s *series) rate(from, to int64) (float64, bool) {
 	return g / float64(max(to-from, 1)), ok
 }
 
-// within returns the samples of a gauge from one time until before another.
+// valuesIn returns the samples of a gauge in [from, to).
 func (s *series) within(from, to int64) []float64 {
 	if s == nil {
 		return nil
@@ -140,7 +142,7 @@ func total(v []float64) (sum float64) {
 	return sum
 }
 
-// median is 0 without values.
+// median returns the median of v, or 0 if v is empty.
 func median(v []float64) float64 {
 	if len(v) == 0 {
 		return 0

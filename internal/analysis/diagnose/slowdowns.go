@@ -7,8 +7,9 @@ import (
 	"brownout/internal/stats"
 )
 
-// slowPeriods are the times in which clients waited longer than usual, whatever the nodes say: much longer on
-// average; and in others somewhat longer for a while, or more of them than usual for very long.
+// slowPeriods returns the periods in which client latency was higher than usual, regardless of node metrics. In severe
+// periods the mean latency was much higher, or most requests failed. In moderate periods the median was somewhat
+// higher, or unusually many requests were very late.
 func (o *Observed) slowPeriods() (much, some []span) {
 	looks := int((o.end-o.start-lookFor)/lookEvery) + 1
 	if looks < 1 {
@@ -31,7 +32,7 @@ func (o *Observed) slowPeriods() (much, some []span) {
 		}
 	}
 	usual := min(stats.UpperQuantile(mean, 0.35), 2*fastest(mean))
-	around := make([]float64, looks) // so many were late in and around a look
+	around := make([]float64, looks) // number of late requests in and around each scan window
 	for i := range late {
 		for j := max(0, i-lateLooks); j <= min(looks-1, i+lateLooks); j += 2 {
 			around[i] += late[j]
@@ -46,8 +47,8 @@ func (o *Observed) slowPeriods() (much, some []span) {
 	return o.throughout(much, mild), some
 }
 
-// fastest is the lowest median of the looks' means over two seconds. It stands for the baseline if a run was slow for
-// most of its time.
+// fastestLevel returns the lowest median of the scan windows' mean latencies over any two seconds. It serves as the
+// baseline if a run was slow for most of its time.
 func fastest(means []float64) float64 {
 	const n = int(2e9 / lookEvery)
 	least := math.Inf(1)
@@ -59,10 +60,12 @@ func fastest(means []float64) float64 {
 	return least
 }
 
-// nearLooks is how many looks on either side of one say what is usual there, since a host's speed drifts.
+// driftWindows is the number of scan windows on each side of a window that define its typical latency. The reference is
+// local because a host's speed drifts.
 const nearLooks = 80
 
-// throughout lets times go on for as long as looks are still mildly slow, and joins those that then meet.
+// extendWhileMild extends each span for as long as the following scan windows are mildly slow, and joins spans that
+// then overlap.
 func (o *Observed) throughout(times []span, mild []bool) []span {
 	for k := range times {
 		for i := int((times[k].to - o.start) / lookEvery); i < len(mild) && mild[i]; i++ {
@@ -72,8 +75,8 @@ func (o *Observed) throughout(times []span, mild []bool) []span {
 	return union(times)
 }
 
-// notServed reports whether most reads or most writes failed or got no answer: that is never usual, however long
-// it lasts.
+// mostlyFailed reports whether most reads or most writes failed or got no response. Such a period never counts as a
+// baseline, however long it lasts.
 func notServed(ops []op) bool {
 	var all, none [2]int
 	for i := range ops {
@@ -84,7 +87,7 @@ func notServed(ops []op) bool {
 	return slices.ContainsFunc([]int{0, 1}, func(c int) bool { return all[c] >= fewest/4 && none[c] > all[c]/2 })
 }
 
-// when returns the periods in which looks are so.
+// spansWhere returns the union of the scan windows whose index satisfies match.
 func (o *Observed) when(looks int, so func(int) bool) (out []span) {
 	for i := range looks {
 		if from := o.start + int64(i)*lookEvery; so(i) {
@@ -94,7 +97,7 @@ func (o *Observed) when(looks int, so func(int) bool) (out []span) {
 	return union(out)
 }
 
-// lasting joins ascending periods over gaps, and drops the short ones.
+// mergeAndDropShort merges sorted spans that are less than gap apart, and then drops the short ones.
 func lasting(all []span, gap int64) (out []span) {
 	for _, s := range all {
 		if n := len(out); n > 0 && s.from-out[n-1].to < gap {
@@ -106,11 +109,12 @@ func lasting(all []span, gap int64) (out []span) {
 	return slices.DeleteFunc(out, func(s span) bool { return s.length() < shortTime+2*lookEvery })
 }
 
-// lateLooks is how many looks before and after one count with it for what is rare.
+// lateCountRadius is the number of scan windows on each side of a window over which late requests are counted, because
+// they are rare.
 const lateLooks = 4
 
-// lateness is how long a read and a write take that are very late: three times what nineteen of
-// twenty usually take at most.
+// lateThresholds returns the latencies above which a read and a write count as very late: three times the typical 95th
+// percentile.
 func (o *Observed) lateness() (out [2]float64) {
 	var most [2][]float64
 	for at := o.start; at+2*lookFor <= o.end; at += 2 * lookFor {
@@ -129,8 +133,8 @@ func (o *Observed) lateness() (out [2]float64) {
 	return out
 }
 
-// mild reports for each look whether typical reads or writes took longer by then than in most of the time
-// around it, by more than they vary.
+// mildlySlowWindows reports, for each scan window, whether the median latency of reads or writes was higher than in
+// most of the surrounding time, by more than its normal variation.
 func (o *Observed) mild(looks int) []bool {
 	out := make([]bool, looks)
 	var logs [2][]float64
@@ -143,8 +147,10 @@ func (o *Observed) mild(looks int) []bool {
 	for _, typical := range logs {
 		for i, is := range typical {
 			near := slices.DeleteFunc(slices.Clone(typical[max(0, i-nearLooks):min(looks, i+nearLooks)]), math.IsNaN)
-			usual := stats.UpperQuantile(near, 0.35)                 // there may be a culprit at work for most of the time
-			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9 // a standard deviation, by the normal distribution
+			// below the median, because a fault may be active for most of the time
+			usual := stats.UpperQuantile(near, 0.35)
+			// estimates the standard deviation, assuming a normal distribution
+			spread := (usual - stats.UpperQuantile(near, 0.1)) / 0.9
 			out[i] = out[i] || is-usual > max(math.Log(1+leastImpact), 4*spread)
 		}
 	}

@@ -15,12 +15,12 @@ func clientSpans(o *Observed) (out []span) {
 	return out
 }
 
-// TestWaits finds from 10 s to 16 s what clients met then, whatever the nodes say.
+// TestSlowPeriodsFromClientLatency checks that a slowdown from 10 s to 16 s is found from the clients' latency alone.
 func TestWaits(t *testing.T) {
 	for _, tt := range []struct {
 		name  string
 		world world
-		late  int // one operation of so many takes 60 ms longer; 0 for none
+		late  int // every late-th operation takes 60 ms longer; 0 for none
 		found bool
 	}{
 		{"nothing", world{}, 0, false},
@@ -49,8 +49,8 @@ func TestWaits(t *testing.T) {
 	}
 }
 
-// TestFailuresAreNeverUsual: a store that refuses all writes from 10 s on is slow until it serves again, also
-// if that is most of the run.
+// TestFailedWritesNeverBecomeBaseline checks that a store that refuses all writes from 10 s on counts as slow for all
+// that time, even though that is most of the run.
 func TestFailuresAreNeverUsual(t *testing.T) {
 	o := world{}.observed()
 	for i := range o.ops {
@@ -67,7 +67,6 @@ func TestFailuresAreNeverUsual(t *testing.T) {
 	}
 }
 
-// TestAnIdleRunHasNoWaits: a run with hardly an operation has no slow time.
 func TestAnIdleRunHasNoWaits(t *testing.T) {
 	for _, ops := range [][]op{nil, {{1e9, 1e9 << flagBits}}} {
 		o := &Observed{ops: ops, nodes: map[string]numbers{}, end: over}

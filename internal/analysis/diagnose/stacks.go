@@ -8,7 +8,7 @@ import (
 	"brownout/internal/run"
 )
 
-// stacksOf yields the stack samples of a run, and records in o if they are missing or damaged.
+// stacksOf yields the stack samples of a run. If the file is missing or damaged, it records that in o.missing.
 func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 	return func(yield func(run.StackSample) bool) {
 		lacks := errors.New("not sampled in this run; brownout doctor reports whether this host allows sampling")
@@ -27,18 +27,18 @@ func (o *Observed) stacksOf(fsys fs.FS) iter.Seq[run.StackSample] {
 	}
 }
 
-// mostKnown bounds the stacks whose meaning is remembered.
+// maxCachedStacks bounds the number of stacks whose code location is cached.
 const mostKnown = 4096
 
-// sampled is a stack on a CPU or off it.
+// A stackKey identifies a stack by its frames and by whether it was sampled on a CPU.
 type sampled struct {
 	on     bool
 	frames string
 }
 
-// addStacks adds to the series of what a node's threads did, in thread-seconds per second: by kind of stack, as
-// "on.gc" and "off.fsync", and by function. A sample counts for the middle of its time. known remembers
-// what stacks mean.
+// addStacks adds a stack sample to the node's series of thread time, in thread-seconds per second. There is a series
+// for each kind of stack, such as "on.gc", and for each function. The sample is dated to the middle of its interval.
+// known caches the location of each stack.
 func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 	n := o.nodes[s.Node]
 	if n == nil || s.For <= 0 {
@@ -86,7 +86,7 @@ func (o *Observed) addStacks(s run.StackSample, known map[sampled]place) {
 	}
 }
 
-// How often stacks are looked at on each CPU, and threads that wait are counted.
+// Sampling rates: how often each CPU's stack is sampled, and how often the waiting threads are counted.
 const (
 	stacksPerSecond = 49
 	countsPerSecond = 5

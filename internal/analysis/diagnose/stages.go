@@ -13,14 +13,14 @@ import (
 	"brownout/internal/run"
 )
 
-// A stageAccount is what the target's trace records say about an account's requests.
+// A stageAccount holds the breakdown of an account's requests according to the target's trace records.
 type stageAccount struct {
 	trace.Path
 	quorum map[string]trace.Closed
 }
 
-// stageStates map a part of a stage's name to its state. The first row that fits counts. Other stages are work on a
-// CPU, or queues.
+// stageStates maps a substring of a stage's name to its state. The first matching row applies. Stages without a match
+// are CPU work or queues.
 var stageStates = []struct {
 	stage string
 	state run.State
@@ -50,14 +50,14 @@ func stateOf(stage string) run.State {
 	return ""
 }
 
-// staged are the states that stages time completely. A node notices only its longer stalls, and has queues
-// without a cause, so for the other states the stages are a lower bound.
+// fullyTracedStates are the states whose time the trace stages cover completely. For other states the stages are a
+// lower bound, because a node notices only its longer stalls and does not record the cause of its queues.
 var staged = []run.State{run.InDisk, run.OnLink, run.OnDependent}
 
-// Bounds of the use of trace records.
+// Limits on the use of trace records.
 const (
-	mostTraced   = 40 // slowdowns
-	fewestTraced = 20 // requests of an account, and log entries for a share of the quorums
+	mostTraced   = 40 // maximum number of slowdowns for which trace records are read
+	fewestTraced = 20 // minimum number of traced requests for a breakdown, and of log entries for a quorum share
 )
 
 // addStages adds the trace records to the accounts of the worst slowdowns and of the whole run, in one pass.
@@ -95,12 +95,14 @@ func (o *Observed) addStages(slow []*finding, whole *finding) {
 	}
 }
 
-// stageRise returns how much longer than in base the stages of a state took, in all and in the stage that rose most.
+// stageRise returns how much longer the stages of a state took than in base: the total, and the name and increase of
+// the stage that rose most. ok is false without trace records.
 func (a *account) stageRise(state run.State, base *account) (sum float64, stage string, most float64, ok bool) {
 	if a.stages == nil || base != nil && base.stages == nil {
 		return 0, "", 0, false
 	}
-	rise := map[string]float64{} // over all nodes, since another one may lead or complete the quorum now
+	// sum over all nodes, because a different node may lead or complete the quorum than in base
+	rise := map[string]float64{}
 	for step, ns := range a.stages.Stages {
 		rise[step.Stage] += ns
 	}
@@ -121,12 +123,13 @@ func (a *account) stageRise(state run.State, base *account) (sum float64, stage 
 	return sum, stage, most, true
 }
 
-// withStages replaces estimated waits by measured ones. A stage also takes longer if its node is late, so it counts
-// only as far as the state's own meter allows.
+// withStages replaces estimated waits with the times in the trace records. A stage also takes longer if its node is
+// delayed for another reason, so its time is capped according to the state's own meter.
 func (a *account) withStages(all []wait, base *account) []wait {
 	for i, w := range all {
 		ns, _, _, ok := a.stageRise(w.state, base)
-		ns = min(max(ns, 0), 2*w.direct/w.idle()) // its own wait, and that of the batch ahead
+		// cap at twice the metered wait: the request's own, and that of the batch ahead
+		ns = min(max(ns, 0), 2*w.direct/w.idle())
 		switch {
 		case !ok || !a.fits(w.direct) || w.floods:
 		case slices.Contains(staged, w.state):
@@ -139,7 +142,8 @@ func (a *account) withStages(all []wait, base *account) []wait {
 	return all
 }
 
-// stageEvidence names the stage in which requests spent a wait, or says that the quorum formed without its node.
+// stageEvidence names the stage in which requests spent the wait w, or reports that most quorums formed without w's
+// node.
 func (a *account) stageEvidence(w wait, base *account) []string {
 	_, stage, ns, ok := a.stageRise(w.state, base)
 	switch {

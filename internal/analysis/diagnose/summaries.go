@@ -7,9 +7,9 @@ import (
 	"brownout/internal/run"
 )
 
-// roundTrips returns the requests that were timed on the clients' link beside a load tool's interval summaries, which
-// hide most changes in latency. It returns nil if there are none, or if the summaries have errors, which the link does
-// not show. The caller closes the table.
+// timedRoundTrips returns the requests that were timed on the clients' link while a load tool ran. They replace the
+// tool's interval summaries, which hide most changes in latency. It returns nil if there are too few, or if the
+// summaries contain errors, which the link does not show. The caller must close the table.
 func roundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table {
 	failed := 0
 	for op := range summaries.All() {
@@ -30,7 +30,7 @@ func roundTrips(fsys fs.FS, summaries *history.Table, load span) *history.Table 
 		}
 	}, run.HistoryFile, run.SpoolFile)
 	if err != nil || table.Len() < fewest {
-		_ = table.Close() // nothing was read from it
+		_ = table.Close() // the table is discarded, so a close error does not matter
 		return nil
 	}
 	return table

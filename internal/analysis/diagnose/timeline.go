@@ -6,8 +6,8 @@ import (
 	"brownout/internal/run"
 )
 
-// Timeline returns the nodes' and links' accounts of up to n equal windows of a run, for a chart. Its memory grows
-// with n, and not with the run.
+// Timeline returns the time breakdown of the nodes and links in up to n equal windows of a run, for a chart. Its memory
+// grows with n, and not with the length of the run.
 func Timeline(fsys fs.FS, n int) ([]run.Account, error) {
 	fsys = View(fsys)
 	o := &Observed{nodes: map[string]numbers{}}

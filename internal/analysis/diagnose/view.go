@@ -14,16 +14,16 @@ import (
 	"brownout/internal/run"
 )
 
-// permitted are the files of a run that hold what an operator could have seen. A * stands
-// for one name. Of events.jsonl only the lines of some types are there, see [known].
+// visibleFiles lists the files of a run that an operator could have seen. A * matches one path element. events.jsonl is
+// filtered to the types in [visibleEvents].
 var permitted = []string{
 	run.HistoryFile, run.SpoolFile, run.TelemetryFile, run.StacksFile, run.EventsFile, run.RequestsFile,
 	run.NodesDir + "/*/notes/*", run.NodesDir + "/*/stdout.log", run.NodesDir + "/*/stderr.log",
 }
 
-// known are the events that an operator knows of without knowing what was injected: when the
-// load began and ended, which node leads, which nodes are members, and when the kernel had a node
-// stopped, frozen, OOM-killed or without a route.
+// visibleEvents lists the events that an operator could observe without knowing what was injected: the start and end of
+// the load, leader and membership changes, and the times at which a node was stopped, frozen, OOM-killed or
+// unreachable.
 var known = []run.EventType{
 	run.LoadStarted, run.LoadEnded, run.LeaderChanged, run.NodeStood, run.NonReplica, run.NodeStarted, run.NodeReady,
 	run.MemberChanged, run.NodeOOM,
@@ -35,7 +35,7 @@ func View(fsys fs.FS) fs.FS { return view{fsys} }
 
 type view struct{ fsys fs.FS }
 
-// Open opens a permitted file, or a directory on the way to one.
+// Open opens a visible file, or a directory that contains one.
 func (v view) Open(name string) (fs.File, error) {
 	switch {
 	case name == run.EventsFile:
@@ -55,7 +55,7 @@ func (v view) Open(name string) (fs.File, error) {
 	return f, nil
 }
 
-// allowed reports whether name is a permitted file or leads to one.
+// isVisible reports whether name is a visible file or a directory on the path to one.
 func allowed(name string) bool {
 	if name == "." {
 		return true
@@ -71,7 +71,7 @@ func allowed(name string) bool {
 	})
 }
 
-// A viewDir lists only what is permitted.
+// A viewDir is a directory that lists only its visible entries.
 type viewDir struct {
 	fs.ReadDirFile
 	name string
@@ -82,8 +82,8 @@ func (d *viewDir) ReadDir(n int) ([]fs.DirEntry, error) {
 	return slices.DeleteFunc(all, func(e fs.DirEntry) bool { return !allowed(path.Join(d.name, e.Name())) }), err
 }
 
-// events opens events.jsonl with the known types alone. Lines that cannot be read stay:
-// they are for the reader to complain about.
+// openEvents opens events.jsonl, filtered to the visible event types. Lines that cannot be parsed are kept, so that the
+// caller reports them.
 func (v view) events() (fs.File, error) {
 	f, err := v.fsys.Open(run.EventsFile)
 	if err != nil {
@@ -113,7 +113,7 @@ func (v view) events() (fs.File, error) {
 	}
 }
 
-// A memory is events.jsonl as it is shown.
+// A filteredEventsFile is the filtered events.jsonl, held in memory. It implements fs.File and fs.FileInfo.
 type memory struct {
 	*bytes.Reader
 	size int64

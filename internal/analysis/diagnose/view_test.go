@@ -11,7 +11,7 @@ import (
 	"brownout/internal/run"
 )
 
-// TestTheViewHoldsOnlyWhatAnOperatorCouldSee lists and reads all that there is in it.
+// TestViewExposesOnlyWhatAnOperatorCouldSee lists every file in the view, and tries to read every file of the run.
 func TestTheViewHoldsOnlyWhatAnOperatorCouldSee(t *testing.T) {
 	files := fstest.MapFS{}
 	for _, name := range []string{

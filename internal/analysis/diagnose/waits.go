@@ -12,39 +12,43 @@ import (
 type wait struct {
 	state      run.State
 	node, peer string
-	shared     bool    // all nodes wait alike
-	host       bool    // and the resource is the host's, not one of each node
-	imposed    bool    // a host's noise never causes it
-	floods     bool    // as in [meter]
-	unsure     bool    // a meter shows it that may follow from another state
-	certain    bool    // a meter shows it that follows from no other state
-	measured   bool    // ns is from trace records
-	usual      float64 // ns in the baseline
-	direct     float64 // ns, as measured at the node
-	ns         float64 // as far as requests wait for the node; after [allocate], with the queue that its load allows
-	part       float64 // set by [allocate]: the ns that were measured. ns ranks the waits, and only part is reported
-	load       float64 // utilization of the resource, 0..1
+	shared     bool    // whether all nodes have a similar wait
+	host       bool    // whether the wait is shared and the resource belongs to the host, not to each node
+	imposed    bool    // whether host noise can never cause the wait
+	floods     bool    // whether the cause also loads the host's CPUs, as in [meter]
+	unsure     bool    // whether the wait was seen by a meter that can rise as a side effect of another state
+	certain    bool    // whether the wait was seen by a meter that cannot rise as a side effect
+	measured   bool    // whether ns comes from trace records
+	usual      float64 // the wait in the baseline, in ns
+	direct     float64 // the wait as measured at the node, in ns
+	// the part of direct that delays requests; [timeAccount.allocate] adds the queueing that load allows
+	ns float64
+	// the measured share of the latency in ns, set by [timeAccount.allocate]; ns only ranks the waits, and part is
+	// reported
+	part float64
+	load float64 // utilization of the resource, 0..1
 }
 
 func (w wait) follows() bool { return w.unsure && !w.certain }
 
 func (w wait) reclaims() bool { return w.state == run.OnMemory && w.load > leastStall }
 
-// idle is the fraction of the time in which the resource is free. It is never quite 0.
+// idleShare returns the fraction of the time in which the resource is free. It is at least 0.02, so it can be a
+// divisor.
 func (w wait) idle() float64 { return max(1-w.load, 0.02) }
 
-// layers lists the states of a node from the outside in. A timer in an inner state keeps running during an outer one:
-// a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
+// nestedStates lists the states of a node from outermost to innermost. A timer in an inner state keeps running during
+// an outer one: a throttled node has slow fsyncs, and a lock is held for as long as its holder waits for the disk.
 var layers = []run.State{
 	run.Exited, run.NotRunning, run.Throttled, run.OnMemory, run.Runnable, run.InGC, run.InCodec, run.InDisk,
 	run.OnDependent, run.OnLocks, run.OnCPU,
 }
 
-// overlap is the part of an outer state's wait that an inner state's timers are taken to include.
+// nestedOverlap is the fraction of an outer state's wait that an inner state's timers are assumed to include.
 const overlap = 0.5
 
-// waitsOver returns what a request waits for in a beyond what it did in base, largest first, without queueing. With
-// a nil base it returns all waits.
+// waitsOver returns how much longer a request waits in each state in a than in base, largest first and without
+// queueing. If base is nil, it returns the full waits.
 func (a *account) waitsOver(base *account) (out []wait) {
 	byState := map[run.State][]wait{}
 	for _, name := range a.names {
@@ -72,7 +76,7 @@ func (a *account) waitsOver(base *account) (out []wait) {
 	return out
 }
 
-// nodeWaits sums a node's readings by state.
+// nodeWaits returns one node's waits by state: the summed rise of its readings over base.
 func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 	out := map[run.State]wait{}
 	for i, r := range a.nodes[name].readings {
@@ -84,7 +88,7 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 			continue
 		}
 		if m.state == run.OnLocks && m.partial && base != nil && before.busy > 1 && !base.fits(before.wait) {
-			continue // they waited for longer than the requests took, so these threads are idle
+			continue // the threads waited longer than the requests took, so they are idle and not contending
 		}
 		w := out[m.state]
 		if rise := m.rise(r, before); rise > 0 {
@@ -104,33 +108,34 @@ func (a *account) nodeWaits(name string, base *account) map[run.State]wait {
 		}
 	}
 	if base != nil && a.foreignCPU-base.foreignCPU < leastRival && a.confined(base) == "" {
-		delete(out, run.Runnable) // no competitor came: the store's own work made the queue longer
+		delete(out, run.Runnable) // no other process began competing, so the store's own work lengthened the run queue
 	}
 	return out
 }
 
-// imposed are the states that a host's noise never causes. The waits of the others drift by this part of their size.
+// imposedStates are the states that host noise never causes.
 var imposed = []run.State{run.Exited, run.NotRunning, run.Throttled, run.OnLink}
 
+// noiseDrift is the fraction of its size by which the wait in any state outside imposedStates varies without a fault.
 const drift = 0.5
 
-// leastRival is the rise in other processes' CPU use that counts as a competitor, in CPUs.
+// minCompetingCPUs is the rise in other processes' CPU use that counts as competition, in CPUs.
 const leastRival = 0.2
 
-// onPath returns how much of a node's wait the clients have. The protocol is unknown, so the latency decides: commits
-// can have waited for a replica only if they took about as long. Otherwise the next replica takes its place, which
-// costs no more than the baseline's latency.
+// criticalPathWait returns how much of a node's wait delays the clients. The replication protocol is unknown, so it
+// decides by latency: commits can have waited for a replica only if they took about as long as its wait. Otherwise the
+// next replica took its place, which costs no more than the baseline's latency.
 func (a *account) onPath(w wait, base *account) float64 {
 	front := a.nodes[w.node].front
 	ns := front * w.direct
 	if front < 1 && ns > a.latency && a.latency > 0 {
-		ns = 0 // its client traffic was not the requests
+		ns = 0 // the wait exceeds the latency, so the node's client traffic was not these requests
 	}
 	switch {
 	case a.reported && a.class == 0 && a.nodes[w.node].standby && slices.Contains(hostStates, w.state):
 		return 0 // a read does not wait for another replica's CPU or disk
 	case a.reported && w.state == run.OnLink && a.latency > 0 && !a.fits(w.direct/10):
-		return 0 // far longer than the requests took, as on a link to an asynchronous replica
+		return 0 // the wait is far longer than the requests took, as on a link to an asynchronous replica
 	case a.fits(w.direct):
 		return max(ns, min(w.direct, a.latency)*replicaWeight)
 	case base != nil:
@@ -142,11 +147,12 @@ func (a *account) onPath(w wait, base *account) float64 {
 // replicaWeight ranks a replica's wait below an equal one of the leader, which every request needs.
 const replicaWeight = 0.6
 
-// alike is the part of the largest wait from which another node's wait counts as the same.
+// similarWaitShare is the fraction of the largest wait from which another node's wait counts as similar.
 const alike = 0.4
 
-// origin merges the waits of one state on all nodes into one, at the node where it starts. Nodes share CPUs and a
-// disk, and replicas repeat the leader's work, so that is the leader unless another node waits far longer.
+// mergeAtOrigin merges the waits of one state on all nodes into one wait, at the node where it originates. Nodes share
+// CPUs and a disk, and replicas repeat the leader's work, so the origin is the leader unless another node waits far
+// longer.
 func (a *account) origin(all []wait, base *account) wait {
 	most := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.direct, y.direct) })
 	needed := slices.MaxFunc(all, func(x, y wait) int { return cmp.Compare(x.ns, y.ns) })
@@ -165,7 +171,7 @@ func (a *account) origin(all []wait, base *account) wait {
 	}
 	at.shared = similar > 1 && similar == len(all) && slices.Contains(hostStates, at.state)
 	at.host = at.shared
-	if at.state == run.InDisk && a.hostFsync > 0 { // the host's own probe must be slow too
+	if at.state == run.InDisk && a.hostFsync > 0 { // blame the host only if its own fsync probe is slow too
 		rise := a.hostFsync
 		if base != nil {
 			rise -= base.hostFsync
@@ -188,7 +194,8 @@ func (a *account) origin(all []wait, base *account) wait {
 // hostStates are the states whose resource the nodes of a host share.
 var hostStates = []run.State{run.Runnable, run.InDisk, run.OnCPU}
 
-// confined returns the node that may use fewer CPUs than another one, or than in base; "" if there is none.
+// confinedNode returns the node that may use fewer CPUs than another node, or than it could in base. It returns "" if
+// there is none.
 func (a *account) confined(base *account) (node string) {
 	most := 0.0
 	least := 0.0
@@ -210,11 +217,11 @@ func (a *account) confined(base *account) (node string) {
 	return node
 }
 
-// leastStall is the fraction of the time from which a stall is more than an accident.
+// minStallShare is the fraction of the time from which stalls count as significant.
 const leastStall = 0.003
 
-// withoutHostEffects gives the waits that all nodes share to a cause that loads the host. Reclaim floods the device, a
-// CPU that is taken from one node is taken from the kernel's I/O threads too, and packets cost CPU time.
+// foldHostEffects adds the waits that all nodes share to a cause that loads the host, if there is one. Memory reclaim
+// saturates the disk, CPU contention also delays the kernel's I/O threads, and packet floods cost CPU time.
 func (a *account) withoutHostEffects(all []wait, base *account) []wait {
 	i := slices.IndexFunc(all, func(w wait) bool {
 		return w.reclaims() || w.floods || w.state == run.Runnable && w.imposed && base != nil
@@ -224,7 +231,8 @@ func (a *account) withoutHostEffects(all []wait, base *account) []wait {
 	}
 	cause := &all[i]
 	for k, w := range all {
-		probed := base != nil && base.hostFsync > 0 && a.hostFsync-base.hostFsync > w.direct/4 // the host's is slow too
+		// the host's fsync probe slowed down too
+		probed := base != nil && base.hostFsync > 0 && a.hostFsync-base.hostFsync > w.direct/4
 		disk := w.state == run.InDisk && (w.shared || (w.node == cause.node || probed) && cause.reclaims())
 		if disk || w.state == run.Runnable && cause.floods && !w.imposed {
 			cause.ns += w.ns
@@ -235,8 +243,8 @@ func (a *account) withoutHostEffects(all []wait, base *account) []wait {
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
-// withoutFollowers gives each wait that may follow from another one to the largest other wait, if that has a quarter
-// of its size: threads queue for a lock whose holder waits, and a stalled node reads its replies late.
+// foldSideEffects adds each wait that may be a side effect to the largest other wait, if that is at least a quarter of
+// its size. For example, threads queue for a lock whose holder waits, and a stalled node reads its replies late.
 func withoutFollowers(all []wait) (out []wait) {
 	cause := -1
 	for i, w := range all {
@@ -253,9 +261,11 @@ func withoutFollowers(all []wait) (out []wait) {
 	return slices.DeleteFunc(all, func(w wait) bool { return w.direct == 0 })
 }
 
-// allocate sets each wait's part of total ns, and returns what is left unattributed. Requests also queue for a free
-// client, for a measured time. That belongs to a wait that rose, is a link's, or is at a busy resource; otherwise it is
-// the demand's. The queue inside a node is not measured: it can grow as 1/(1-utilization), which only ranks the waits.
+// allocate sets each wait's part of total ns, and returns the time that is left unexplained.
+//
+// Requests also queue for a free client, and that time is measured. It is added to a wait if the service time rose, if
+// the wait is on a link, or if its resource is busy. Otherwise it is attributed to the load. The queue inside a node is
+// not measured. It can grow as 1/(1-utilization), and this estimate is used only to rank the waits.
 func (a *account) allocate(waits []wait, total float64, base *account) (out []wait, unexplained float64) {
 	base = cmp.Or(base, a.reference)
 	out = slices.Clone(waits)
@@ -268,7 +278,7 @@ func (a *account) allocate(waits []wait, total float64, base *account) (out []wa
 		}
 		out[i].part = w.ns * clients
 		if !w.measured && a.fits(w.direct) && w.ns > 0 {
-			out[i].part = max(w.ns, w.direct) * clients // without replicaWeight
+			out[i].part = max(w.ns, w.direct) * clients // the reported part is not discounted by replicaWeight
 		}
 		queues[i] = w.ns * (clients/w.idle() - 1)
 		direct += w.ns
