@@ -99,8 +99,8 @@ func fits(frames, in string) bool {
 // about as long again until it gets a CPU.
 const asksAgain = 200 * time.Microsecond
 
-// isStopTheWorld reports whether a stack is that of such a sleep. A stop-the-world pause of a few milliseconds is too
-// short for polling to catch. But it contains many sleeps, so its length is estimated from their number.
+// isSTW reports whether a stack is that of a sleep during a stop-the-world (STW) pause. A pause of a few milliseconds
+// is too short for polling to catch. But it contains many sleeps, so its length is estimated from their number.
 func brief(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
 
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
