@@ -27,7 +27,7 @@ type socket struct {
 	counts  bool    // the unread data arrived while tracing was on
 	reader  *thread // the thread that read from the socket last
 	turns   int
-	odd     int // rises with each message that breaks the request-reply order, and falls with each exchange
+	odd     int // out-of-order score: rises when a message breaks the request-reply order, falls per exchange
 
 	request *request // the latest request on the socket
 	call    *call
@@ -45,9 +45,11 @@ type exchange struct {
 	start, end int64 // end is 0 before the reply, and advances with each part of the reply
 	counted    bool  // the exchange began while tracing was on, so it counts in samples
 	failed     bool  // the connection closed without a reply
-	lost       bool
-	unsent     window
-	unsentWhy  string
+	// lost is set if the reply cannot be matched, because events were missed or messages were out of order.
+	lost bool
+	// unsent is the interval in which written data waited in the send queue.
+	unsent    window
+	unsentWhy string
 }
 
 // A request is an incoming exchange on an accepted socket.
@@ -58,11 +60,13 @@ type request struct {
 	reads          int // number of small reads whose data arrived separately
 	sleeps         int // the reader's sleep count at lastRead
 	early          bool
-	overlapped     bool
-	handedOff      bool
-	summed         bool // the request has been summed into a sample and no longer changes
-	holds          []hold
-	calls          []*call // calls made for the request, sorted by start time
+	// overlapped is set if the request seems to overlap with another message on its socket.
+	overlapped bool
+	// handedOff is set if a thread other than the reader wrote the reply.
+	handedOff bool
+	summed    bool // the request has been summed into a sample and no longer changes
+	holds     []hold
+	calls     []*call // calls made for the request, sorted by start time
 }
 
 // A hold is an interval in which a thread worked on a request, or slept while responsible for it.
@@ -121,8 +125,8 @@ func (x *exchange) drained(at int64) {
 // finishTime returns when the last byte of the reply was sent, or never.
 func (r *request) finish() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
 
-// isStream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of
-// its recent messages broke the request-reply order.
+// stream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of its
+// recent messages broke the request-reply order.
 func (s *socket) stream() bool { return s.odd > 8 || !s.accepted && s.other != nil && s.other.odd > 8 }
 
 func (s *socket) outOfTurn() { s.odd = min(s.odd+4, 64) }

@@ -48,7 +48,8 @@ type span struct {
 	from  int64
 	futex uint32 // low 32 bits of the address of the futex that the thread sleeps on
 	state state
-	in    tracepoint.Wait
+	// in is the kind of wait that the thread sleeps in.
+	in tracepoint.Wait
 	ending
 }
 

@@ -40,7 +40,7 @@ func family(pid int) []int {
 	return pids
 }
 
-// startServer starts testdata/server.py.
+// server starts testdata/server.py.
 func server(t *testing.T, name, peer string) (n Node, port string) {
 	model, kind, _ := strings.Cut(name, " ")
 	cmd := exec.CommandContext(t.Context(), "/usr/bin/python3", "-S", "testdata/server.py", model, kind, peer)
