@@ -30,7 +30,7 @@ type Host struct {
 	last   reading
 }
 
-// A hostReading is a snapshot of the host's cumulative CPU counters.
+// A reading is a snapshot of the host's cumulative CPU counters.
 type reading struct {
 	quotas   []throttling
 	stat     proc.Host
@@ -133,8 +133,8 @@ func (r reading) since(first reading) run.Noise {
 	return n
 }
 
-// allowedCPUTimeSince returns the CPU times of the allowed CPUs between two readings. Under taskset or a cpuset, other
-// idle CPUs are of no use to the nodes, and busy ones do not disturb them.
+// allowedCPUSince returns the CPU times of the allowed CPUs between two readings. Under taskset or a cpuset, other idle
+// CPUs are of no use to the nodes, and busy ones do not disturb them.
 func (r reading) usableSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
 
 // useSince breaks down the time of some CPUs between two readings, provided that the testbed ran only on those. It

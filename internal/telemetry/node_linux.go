@@ -39,7 +39,7 @@ type Node struct {
 // DiskNumbers returns a function that lists slowfs' own metrics, and the fsync latency that the node saw.
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
-// ticksToSkip returns the [Source.Skip] that samples a source at the given interval.
+// skipTicks returns the [Source.Skip] that samples a source at the given interval.
 func (n Node) skip(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
 
 // clusterSizeFactor returns 1 for up to nine nodes, 2 for up to 18, and so on. It scales the sampling intervals.

@@ -84,7 +84,7 @@ func (p *processes) source(node string) Source {
 	return s
 }
 
-// ticksToRounds converts a number of sampler ticks to polling rounds, rounding up.
+// toRounds converts a number of sampler ticks to polling rounds, rounding up.
 func (p *processes) rounds(ticks int) int { return (ticks + p.ticks - 1) / p.ticks }
 
 // poll performs one round. It always reads thread states, and reads the counters when they are due.
