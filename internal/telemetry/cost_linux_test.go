@@ -24,12 +24,12 @@ import (
 )
 
 const (
-	costNodes = 3
-	costFor   = 10 * time.Second
+	costNodes    = 3
+	costDuration = 10 * time.Second
 )
 
 // faultFreeScenario is the format string of a scenario without faults.
-const calm = `
+const faultFreeScenario = `
 version: 1
 name: calm
 target: {kind: kvserver, nodes: %d}
@@ -52,9 +52,9 @@ timeline: {warmup: 2s, baseline: %v}
 //
 //	go test ./internal/telemetry -run '^$' -bench WatchingARun -count 3
 func BenchmarkWatchingARun(b *testing.B) {
-	binary, dir := build(b), b.TempDir()
+	binary, dir := brownoutBinary(b), b.TempDir()
 	scenario, out := filepath.Join(dir, "calm.yaml"), filepath.Join(dir, "run")
-	if err := os.WriteFile(scenario, fmt.Appendf(nil, calm, costNodes, costFor+6*time.Second), 0o644); err != nil {
+	if err := os.WriteFile(scenario, fmt.Appendf(nil, faultFreeScenario, costNodes, costDuration+6*time.Second), 0o644); err != nil {
 		b.Fatal(err)
 	}
 	measureBPF(b)
@@ -79,7 +79,7 @@ func BenchmarkWatchingARun(b *testing.B) {
 		profileLeader(b, supervisor.Process.Pid, filepath.Join(dir, "cpu.pprof"))
 		used, took := telemetry.CPUTime(supervisor.Process.Pid)-before, time.Since(began)
 		inBPF += bpfTime(supervisor.Process.Pid)
-		answering, watching := spent(b, dir, `kvserver\.\(\*server\)\.answer`), spent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
+		answering, watching := profiledCPUPercent(b, dir, `kvserver\.\(\*server\)\.answer`), profiledCPUPercent(b, dir, `stages\.\(\*Recorder\)\.watchStill`)
 		if err := <-ended; err != nil {
 			b.Logf("the run: %v", err) // a busy host can fail the run, and also inflates the measurements
 		}
@@ -138,7 +138,7 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 	client := http.Client{Transport: &http.Transport{DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
 		return new(net.Dialer).DialContext(ctx, "unix", fmt.Sprintf("/proc/%d/root/run/admin.sock", node))
 	}}}
-	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costFor.Seconds())))
+	resp, err := client.Get(fmt.Sprintf("http://node/debug/pprof/profile?seconds=%d", int(costDuration.Seconds())))
 	if err != nil {
 		b.Fatal(err)
 	}
@@ -153,7 +153,7 @@ func profileLeader(b *testing.B, supervisor int, file string) {
 }
 
 // profiledCPUPercent returns the percentage of a core that the profiled node spent in a function and its callees.
-func spent(b *testing.B, dir, function string) float64 {
+func profiledCPUPercent(b *testing.B, dir, function string) float64 {
 	b.Helper()
 	text, err := exec.CommandContext(b.Context(), "go", "tool", "pprof", "-top", "-cum", "-unit=ms", "-nodefraction=0", "-focus="+function, filepath.Join(dir, "cpu.pprof")).Output()
 	if err != nil {
@@ -167,7 +167,7 @@ func spent(b *testing.B, dir, function string) float64 {
 			if err != nil {
 				b.Fatalf("read profile: %q", line)
 			}
-			return ms / float64(costFor.Milliseconds()) * 100
+			return ms / float64(costDuration.Milliseconds()) * 100
 		}
 	}
 	return 0 // the profile has no samples in the function

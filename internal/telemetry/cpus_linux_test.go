@@ -26,7 +26,7 @@ func cpuList(t *testing.T, list string) []int {
 
 // readingsOneSecondApart returns two host readings. load maps lists of CPUs to how busy they were in between, in
 // percent.
-func oneSecond(t *testing.T, allowed string, load map[string]int) (first, last reading) {
+func readingsOneSecondApart(t *testing.T, allowed string, load map[string]int) (first, last reading) {
 	t.Helper()
 	read := func(second int) reading {
 		text := "cpu  0 0 0 0 0 0 0 0 0 0\n"
@@ -51,7 +51,7 @@ func sameUse(a, b *run.CPUUse) bool {
 	return math.Abs(a.Testbed-b.Testbed)+math.Abs(a.Idle-b.Idle)+math.Abs(a.Stolen-b.Stolen) < 1e-6
 }
 
-func TestUseOfTheTestbedsCPUs(t *testing.T) {
+func TestCPUUseOfAllAndOfConfinedCPUs(t *testing.T) {
 	const s = time.Second
 	for _, tt := range []struct {
 		name            string
@@ -101,13 +101,13 @@ func TestUseOfTheTestbedsCPUs(t *testing.T) {
 		},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			first, last := oneSecond(t, tt.allowed, tt.load)
-			last.testbed = tt.testbed
-			last.own = tt.testbed + tt.nodes
+			first, last := readingsOneSecondApart(t, tt.allowed, tt.load)
+			last.testbedCPU = tt.testbed
+			last.ownCPU = tt.testbed + tt.nodes
 			if tt.quota > 0 {
 				quota := cgroup.OuterQuota{Quota: cgroup.Quota{Quota: tt.quota, Period: s}}
-				first.quotas = []throttling{{quota: quota}}
-				last.quotas = []throttling{{quota: quota, overCPUs: s, periods: s}}
+				first.quotas = []quotaReading{{quota: quota}}
+				last.quotas = []quotaReading{{quota: quota, summedOverCPUs: s, periods: s}}
 			}
 			if got := last.useSince(first, last.allowed); !sameUse(got, &tt.all) {
 				t.Errorf("use of all CPUs = %+v, want %+v", got, tt.all)
@@ -120,13 +120,13 @@ func TestUseOfTheTestbedsCPUs(t *testing.T) {
 }
 
 func TestNoiseCountsEveryOnlineCPU(t *testing.T) {
-	first, last := oneSecond(t, "0,2,4,6", map[string]int{"0,2": 0, "4,6": 100})
-	if got := last.since(first).ForeignCPU; got != 0.5 {
+	first, last := readingsOneSecondApart(t, "0,2,4,6", map[string]int{"0,2": 0, "4,6": 100})
+	if got := last.noiseSince(first).ForeignCPU; got != 0.5 {
 		t.Errorf("with gaps in the numbers, other programs used %v, want 0.5", got)
 	}
 	delete(last.stat.PerCPU, 0)
 	delete(first.stat.PerCPU, 6)
-	if got := last.since(first).ForeignCPU; got != 0.5 {
+	if got := last.noiseSince(first).ForeignCPU; got != 0.5 {
 		t.Errorf("while CPUs went offline and online, other programs used %v, want 0.5", got)
 	}
 }

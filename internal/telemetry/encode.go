@@ -63,8 +63,8 @@ func (e *encoder) append(b []byte, s run.Sample) []byte {
 }
 
 func appendNumber(b []byte, x float64) []byte {
-	const whole = 1 << 53 // a float64 can represent every integer below this
-	if n := int64(x); x > -whole && x < whole && float64(n) == x && (n != 0 || 1/x > 0) {
+	const maxExactInt = 1 << 53 // a float64 can represent every integer below this
+	if n := int64(x); x > -maxExactInt && x < maxExactInt && float64(n) == x && (n != 0 || 1/x > 0) {
 		return strconv.AppendInt(b, n, 10)
 	}
 	text, err := json.Marshal(x)

@@ -8,28 +8,28 @@ import (
 	"brownout/internal/run"
 )
 
-func TestASlowFollowerHoldsNothingUp(t *testing.T) {
+func TestFollowDoesNotBlockOnSlowCallback(t *testing.T) {
 	for _, tt := range []struct {
-		name        string
-		slow        time.Duration // time that the callback takes for each sample
-		least, most int           // bounds on how many of the 2000 samples the callback receives
-		ends        time.Duration
+		name                   string
+		slow                   time.Duration // time that the callback takes for each sample
+		minSamples, maxSamples int           // bounds on how many of the 2000 samples the callback receives
+		ends                   time.Duration
 	}{
 		{"quick", 0, 2000, 2000, 0},
-		{"slow", 25 * time.Millisecond, 800, 810, lastWithin},
-		{"stuck", time.Hour, 1, 1, lastWithin},
+		{"slow", 25 * time.Millisecond, 800, 810, drainTimeout},
+		{"stuck", time.Hour, 1, 1, drainTimeout},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				var got []int64
-				tell, end := Follow(func(s run.Sample) {
+				send, end := Follow(func(s run.Sample) {
 					got = append(got, s.T)
 					time.Sleep(tt.slow)
 				})
 				began := time.Now()
 				for i := range 2000 {
 					time.Sleep(10 * time.Millisecond)
-					tell(run.Sample{T: int64(i)})
+					send(run.Sample{T: int64(i)})
 				}
 				if took := time.Since(began); took != 20*time.Second {
 					t.Errorf("telling took %v of waiting", took-20*time.Second)
@@ -41,8 +41,8 @@ func TestASlowFollowerHoldsNothingUp(t *testing.T) {
 				}
 				synctest.Wait()
 				n := len(got)
-				if n < tt.least || n > tt.most {
-					t.Errorf("%d samples followed, want %d to %d", n, tt.least, tt.most)
+				if n < tt.minSamples || n > tt.maxSamples {
+					t.Errorf("%d samples followed, want %d to %d", n, tt.minSamples, tt.maxSamples)
 				}
 				for i := 1; i < n; i++ {
 					if got[i] <= got[i-1] {

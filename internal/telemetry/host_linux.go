@@ -23,27 +23,27 @@ type Host struct {
 	// TestbedCPUs are the CPUs to which the testbed is pinned; nil if it shares all with the nodes.
 	TestbedCPUs []int
 
-	own    func() time.Duration
-	quotas []cgroup.OuterQuota
-	mu     sync.Mutex
-	first  reading
-	last   reading
+	ownCPUTime func() time.Duration
+	quotas     []cgroup.OuterQuota
+	mu         sync.Mutex
+	first      reading
+	last       reading
 }
 
 // A reading is a snapshot of the host's cumulative CPU counters.
 type reading struct {
-	quotas   []throttling
-	stat     proc.Host
-	allowed  []int // the CPUs that this process could use at its start
-	own      time.Duration
-	testbed  time.Duration
-	pressure time.Duration // total time in which some task waited for a CPU (PSI)
-	at       time.Time
+	quotas     []quotaReading
+	stat       proc.Host
+	allowed    []int // the CPUs that this process could use at its start
+	ownCPU     time.Duration
+	testbedCPU time.Duration
+	pressure   time.Duration // total time in which some task waited for a CPU (PSI)
+	at         time.Time
 }
 
 // NewHost starts measuring. own returns the cumulative CPU time of brownout and its nodes; see [CPUTime].
 func NewHost(own func() time.Duration) (*Host, error) {
-	h := &Host{own: own, quotas: cgroup.OuterQuotas()}
+	h := &Host{ownCPUTime: own, quotas: cgroup.OuterQuotas()}
 	r, _, err := h.read()
 	if err != nil {
 		return nil, fmt.Errorf("watch host: %w", err)
@@ -59,10 +59,10 @@ func (h *Host) read() (reading, proc.Host, error) {
 	}
 	r := reading{quotas: readThrottling(h.quotas), stat: st, allowed: proc.AllowedCPUs(), at: time.Now()}
 	if h.Testbed != nil {
-		r.testbed = h.Testbed()
+		r.testbedCPU = h.Testbed()
 	}
-	if h.own != nil {
-		r.own = h.own()
+	if h.ownCPUTime != nil {
+		r.ownCPU = h.ownCPUTime()
 	}
 	// fails on a kernel without PSI, where the pressure stays 0
 	if p, err := proc.ReadPressure("/proc/pressure/cpu"); err == nil {
@@ -80,11 +80,11 @@ func (h *Host) Source() Source {
 		}
 		h.mu.Lock()
 		h.last = r
-		since := r.since(h.first)
+		since := r.noiseSince(h.first)
 		h.mu.Unlock()
 		v := map[string]float64{
 			run.HostBusyTime: float64(st.CPU.Busy()), run.HostTotalTime: float64(st.CPU.Total()), run.HostIOWait: float64(st.CPU.IOWait),
-			run.HostSteal: float64(st.CPU.Steal), run.HostOwn: float64(r.own), run.CPUSome: float64(r.pressure),
+			run.HostSteal: float64(st.CPU.Steal), run.HostOwn: float64(r.ownCPU), run.CPUSome: float64(r.pressure),
 			run.HostRunning: float64(st.Running), run.HostBlocked: float64(st.Blocked), run.HostCPUs: float64(len(st.PerCPU)),
 			run.HostForeignCPU: since.ForeignCPU,
 		}
@@ -96,11 +96,11 @@ func (h *Host) Source() Source {
 			v[run.HostLoad] = load
 		}
 		if h.Probe != nil {
-			h.Probe.add(v)
+			h.Probe.addMetrics(v)
 		}
 		for _, of := range []struct{ what, some, full string }{{"io", run.IOSome, run.IOFull}, {"memory", run.MemorySome, run.MemoryFull}} {
 			if p, err := proc.ReadPressure("/proc/pressure/" + of.what); err == nil {
-				pressure(v, of.some, of.full, p)
+				setPressureMetrics(v, of.some, of.full, p)
 			}
 		}
 		return v, nil
@@ -113,16 +113,16 @@ func (h *Host) Noise() (run.Noise, error) {
 	if err != nil {
 		return run.Noise{}, fmt.Errorf("watch host: %w", err)
 	}
-	return r.since(h.first), nil
+	return r.noiseSince(h.first), nil
 }
 
 // noiseSince returns the host's noise between two readings. The kernel counts CPU time in ticks of 10 ms, so the shares
 // are imprecise for intervals under a second.
-func (r reading) since(first reading) run.Noise {
-	d := r.usableSince(first)
+func (r reading) noiseSince(first reading) run.Noise {
+	d := r.allowedCPUSince(first)
 	var n run.Noise
 	if total := d.Total(); total > 0 {
-		n.ForeignCPU = min(1, max(0, float64(d.Busy()-(r.own-first.own))/float64(total)))
+		n.ForeignCPU = min(1, max(0, float64(d.Busy()-(r.ownCPU-first.ownCPU))/float64(total)))
 	}
 	n.StolenCPU = d.Stolen()
 	if wall := r.at.Sub(first.at); wall > 0 {
@@ -135,7 +135,7 @@ func (r reading) since(first reading) run.Noise {
 
 // allowedCPUSince returns the CPU times of the allowed CPUs between two readings. Under taskset or a cpuset, other idle
 // CPUs are of no use to the nodes, and busy ones do not disturb them.
-func (r reading) usableSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
+func (r reading) allowedCPUSince(first reading) proc.CPU { return r.stat.Since(first.stat, r.allowed) }
 
 // useSince breaks down the time of some CPUs between two readings, provided that the testbed ran only on those. It
 // returns nil if the kernel counted no time.
@@ -145,7 +145,7 @@ func (r reading) useSince(first reading, cpus []int) *run.CPUUse {
 		return nil
 	}
 	return &run.CPUUse{
-		Testbed: shareOf(r.testbed-first.testbed, d.Total()),
+		Testbed: shareOf(r.testbedCPU-first.testbedCPU, d.Total()),
 		Stolen:  shareOf(d.Steal, d.Total()),
 		Idle:    shareOf(d.Idle+d.IOWait, d.Total()),
 	}
@@ -162,8 +162,8 @@ func (r reading) confinedUseSince(first reading, pinned []int) *run.CPUUse {
 			continue
 		}
 		use := &run.CPUUse{
-			Testbed: shareOf(r.testbed-first.testbed, capacity),
-			Idle:    1 - shareOf(r.own-first.own, capacity),
+			Testbed: shareOf(r.testbedCPU-first.testbedCPU, capacity),
+			Idle:    1 - shareOf(r.ownCPU-first.ownCPU, capacity),
 		}
 		if tightest == nil || use.Idle < tightest.Idle {
 			tightest = use
@@ -176,12 +176,12 @@ func shareOf(part, whole time.Duration) float64 { return min(1, max(0, float64(p
 
 // minPartInterval is the shortest interval that [Host.Parts] samples at. The kernel counts CPU time in ticks of 10 ms,
 // so shorter intervals would be imprecise.
-const partEvery = 500 * time.Millisecond
+const minPartInterval = 500 * time.Millisecond
 
 // Parts measures the activity of other programs in short intervals until ctx ends. The intervals grow with total, the
 // expected duration, so that there are at most a few hundred.
-func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (parts []run.HostPart, err error) {
-	tick := beat.New(max(partEvery, all/500), 0)
+func (h *Host) Parts(ctx context.Context, c clock.Clock, total time.Duration) (parts []run.HostPart, err error) {
+	tick := beat.New(max(minPartInterval, total/500), 0)
 	defer tick.Stop()
 	last, _, err := h.read()
 	for err == nil {
@@ -195,8 +195,8 @@ func (h *Host) Parts(ctx context.Context, c clock.Clock, all time.Duration) (par
 		if now, _, err = h.read(); err != nil {
 			break
 		}
-		if now.at.Sub(last.at) >= partEvery/2 {
-			n := now.since(last)
+		if now.at.Sub(last.at) >= minPartInterval/2 {
+			n := now.noiseSince(last)
 			quota, _ := mostThrottled(last.quotas, now.quotas)
 			parts = append(parts, run.HostPart{
 				Still:      run.Still{Start: int64(c.Now() - time.Since(last.at)), End: int64(c.Now() - time.Since(now.at))},

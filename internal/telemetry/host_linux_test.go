@@ -7,7 +7,7 @@ import (
 	"time"
 )
 
-func TestAShareOfTheTimeADiskStoodStill(t *testing.T) {
+func TestFsyncTallyReportsStalledShareOfTime(t *testing.T) {
 	const ms = time.Millisecond
 	usual := slices.Repeat([]time.Duration{ms / 4}, 98)
 	for _, tt := range []struct {
@@ -24,7 +24,7 @@ func TestAShareOfTheTimeADiskStoodStill(t *testing.T) {
 		{"no time", nil, 0, 0},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			var all tally
+			var all fsyncTally
 			for _, took := range tt.waits {
 				all.add(Wait{Took: took})
 			}
@@ -39,7 +39,7 @@ func TestAShareOfTheTimeADiskStoodStill(t *testing.T) {
 	}
 }
 
-func TestStallsEndWithTheirContext(t *testing.T) {
+func TestProbeStallsReturnsWhenContextEnds(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Second)
 	defer stop()
 	if got, err := StartProbe(ctx, t.TempDir()).Stalls(ctx); err != nil || got.Longest <= 0 {
@@ -50,11 +50,11 @@ func TestStallsEndWithTheirContext(t *testing.T) {
 	}
 }
 
-func TestAWaitCountsInEachPhaseForItsPart(t *testing.T) {
+func TestFsyncTallyCountsOnlyTimeAfterItsStart(t *testing.T) {
 	began := time.Now()
 	after := func(ms int) time.Time { return began.Add(time.Duration(ms) * time.Millisecond) }
 	for from, want := range map[int]time.Duration{0: 100, 50: 100, 90: 60} {
-		all := tally{from: after(from)}
+		all := fsyncTally{from: after(from)}
 		all.add(Wait{after(50), 100 * time.Millisecond})
 		if got := all.stalls(time.Second).Longest; got != want*time.Millisecond {
 			t.Errorf("from %d ms on, the wait took %v, want %d ms", from, got, want)

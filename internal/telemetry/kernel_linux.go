@@ -6,7 +6,7 @@ import (
 )
 
 // kernelMetricNames maps each tracepoint counter to its metric in [run.KernelSource].
-var kernelNames = map[tracepoint.Counter]string{
+var kernelMetricNames = map[tracepoint.Counter]string{
 	tracepoint.Runs: run.KernelRuns, tracepoint.Runnable: run.KernelRunnable, tracepoint.Throttled: run.KernelThrottled,
 	tracepoint.BehindOwn: run.KernelBehindOwn, tracepoint.BehindGroups: run.KernelBehindNodes,
 	tracepoint.BehindOthers: run.KernelBehindOthers, tracepoint.BehindIdle: run.KernelBehindIdle,
@@ -45,13 +45,13 @@ func (t *Traced) add(pids []int) error {
 	return nil
 }
 
-func (t *Traced) numbers() map[string]float64 {
+func (t *Traced) metrics() map[string]float64 {
 	if t.Threads == nil {
 		return nil
 	}
 	totals := t.Threads.Totals(t.Group)
-	v := make(map[string]float64, len(kernelNames))
-	for counter, name := range kernelNames {
+	v := make(map[string]float64, len(kernelMetricNames))
+	for counter, name := range kernelMetricNames {
 		v[name] = float64(totals[counter])
 	}
 	return v

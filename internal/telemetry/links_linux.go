@@ -14,10 +14,10 @@ import (
 )
 
 const (
-	linkMagic  = 0xb0b0_0002
-	linkSize   = 20      // probe size in bytes: magic, sender, receiver, send time
-	linkBuffer = 1 << 16 // size in bytes of each socket's receive buffer
-	linkBudget = 100     // a thousand probes a second, which costs about 1 % of a CPU
+	linkMagic         = 0xb0b0_0002
+	linkProbeSize     = 20      // probe size in bytes: magic, sender, receiver, send time
+	linkBufferSize    = 1 << 16 // size in bytes of each socket's receive buffer
+	maxProbesPerRound = 100     // a thousand probes a second, which costs about 1 % of a CPU
 )
 
 // A Box is an endpoint of link probes: an address in a network namespace.
@@ -31,11 +31,11 @@ type Box struct {
 // maxProbesPerRound, it probes them in rotation. A probe carries its send time and the receiving kernel timestamps it,
 // so neither the nodes' programs nor a late reader affect the result.
 type Links struct {
-	boxes   []Box
-	sockets []*stamp.Socket
-	links   []link  // links from each endpoint to every other, grouped by sender
-	next    int     // index of the next link to probe
-	last    []*link // links probed in the latest round
+	endpoints  []Box
+	sockets    []*stamp.Socket
+	links      []link  // links from each endpoint to every other, grouped by sender
+	next       int     // index of the next link to probe
+	lastProbed []*link // links probed in the latest round
 }
 
 // A link is one direction between two endpoints.
@@ -43,24 +43,24 @@ type link struct {
 	from, to      int
 	sent, arrived float64
 	names         *linkNames    // metric names for the destination
-	took          time.Duration // one-way delay of the latest probe that arrived
-	fresh         bool          // a probe has arrived since the last sample
+	delay         time.Duration // one-way delay of the latest probe that arrived
+	newArrival    bool          // a probe has arrived since the last sample
 	probed        bool          // a probe was sent in the previous round
 }
 
 // linkNames holds the metric names for the links to one endpoint.
-type linkNames struct{ sent, arrived, took string }
+type linkNames struct{ sent, arrived, delay string }
 
 // OpenLinks opens a socket at each endpoint.
 func OpenLinks(boxes []Box) (l *Links, err error) {
-	l = &Links{boxes: boxes}
+	l = &Links{endpoints: boxes}
 	var names []linkNames
 	for _, b := range boxes {
 		name := func(metric string) string { return run.MetricName(metric, b.Name) }
 		names = append(names, linkNames{name(run.LinkSent), name(run.LinkArrived), name(run.LinkTime)})
 	}
 	for i, b := range boxes {
-		s, err := stamp.Open(b.NetNS, b.Addr, linkBuffer)
+		s, err := stamp.Open(b.NetNS, b.Addr, linkBufferSize)
 		if err != nil {
 			return nil, errors.Join(fmt.Errorf("measure links of %s: %w", b.Name, err), l.Close())
 		}
@@ -86,35 +86,35 @@ func (l *Links) Close() error {
 // Sources returns one source per endpoint. Read them in order: the first receives and sends all probes.
 func (l *Links) Sources() []Source {
 	var all []Source
-	for i, b := range l.boxes {
+	for i, b := range l.endpoints {
 		all = append(all, Source{Node: b.Name, Name: run.LinkSource, Read: func(context.Context) (map[string]float64, error) {
 			if i == 0 {
-				l.round()
+				l.exchangeProbes()
 			}
-			return l.numbers(i), nil
+			return l.metrics(i), nil
 		}})
 	}
 	return all
 }
 
 // exchangeProbes receives the probes that have arrived, and sends the next round of probes.
-func (l *Links) round() {
+func (l *Links) exchangeProbes() {
 	for i := range l.links {
-		l.links[i].fresh, l.links[i].probed = false, len(l.links) <= linkBudget
+		l.links[i].newArrival, l.links[i].probed = false, len(l.links) <= maxProbesPerRound
 	}
-	for _, k := range l.last {
+	for _, k := range l.lastProbed {
 		k.probed = true
 	}
-	l.last = l.last[:0]
+	l.lastProbed = l.lastProbed[:0]
 	for to, s := range l.sockets {
-		s.Receive(func(b []byte, at time.Duration) { l.take(to, b, at) })
+		s.Receive(func(b []byte, at time.Duration) { l.recordArrival(to, b, at) })
 	}
-	b := make([]byte, linkSize)
-	for range min(len(l.links), linkBudget) {
+	b := make([]byte, linkProbeSize)
+	for range min(len(l.links), maxProbesPerRound) {
 		k := &l.links[l.next]
 		l.next = (l.next + 1) % len(l.links)
 		k.sent++
-		l.last = append(l.last, k)
+		l.lastProbed = append(l.lastProbed, k)
 		binary.BigEndian.PutUint32(b, linkMagic)
 		binary.BigEndian.PutUint32(b[4:], uint32(k.from))
 		binary.BigEndian.PutUint32(b[8:], uint32(k.to))
@@ -124,30 +124,30 @@ func (l *Links) round() {
 }
 
 // recordArrival records a packet that arrived at an endpoint. It ignores packets that are not valid probes.
-func (l *Links) take(to int, b []byte, at time.Duration) {
-	if len(b) != linkSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic || binary.BigEndian.Uint32(b[8:]) != uint32(to) {
+func (l *Links) recordArrival(to int, b []byte, at time.Duration) {
+	if len(b) != linkProbeSize || at == 0 || binary.BigEndian.Uint32(b) != linkMagic || binary.BigEndian.Uint32(b[8:]) != uint32(to) {
 		return
 	}
 	from := int(binary.BigEndian.Uint32(b[4:]))
-	if from >= len(l.boxes) || from == to {
+	if from >= len(l.endpoints) || from == to {
 		return
 	}
-	n := from*(len(l.boxes)-1) + to
+	n := from*(len(l.endpoints)-1) + to
 	if to > from {
 		n--
 	}
 	k := &l.links[n]
 	k.arrived++
-	k.took = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:])))
-	k.fresh = true
+	k.delay = max(0, at-time.Duration(binary.BigEndian.Uint64(b[12:])))
+	k.newArrival = true
 }
 
 // metrics returns the metrics of an endpoint's links on which a probe was just sent or received, or nil if there are
 // none. maxProbesPerRound thus also bounds the size of a round's samples.
-func (l *Links) numbers(from int) (v map[string]float64) {
-	others := len(l.boxes) - 1
+func (l *Links) metrics(from int) (v map[string]float64) {
+	others := len(l.endpoints) - 1
 	for _, k := range l.links[from*others : (from+1)*others] {
-		if !k.fresh && !k.probed {
+		if !k.newArrival && !k.probed {
 			continue
 		}
 		if v == nil {
@@ -155,8 +155,8 @@ func (l *Links) numbers(from int) (v map[string]float64) {
 		}
 		v[k.names.sent] = k.sent
 		v[k.names.arrived] = k.arrived
-		if k.fresh {
-			v[k.names.took] = float64(k.took)
+		if k.newArrival {
+			v[k.names.delay] = float64(k.delay)
 		}
 	}
 	return v

@@ -13,7 +13,7 @@ import (
 )
 
 // loopbackEndpoints returns endpoints with loopback addresses in the test's own network namespace.
-func boxesHere(t *testing.T, names ...string) []Box {
+func loopbackEndpoints(t *testing.T, names ...string) []Box {
 	t.Helper()
 	needs.Host(t, needs.Root)
 	ns, err := os.Open("/proc/self/ns/net")
@@ -38,14 +38,14 @@ func openLinks(t *testing.T, boxes []Box) *Links {
 	return l
 }
 
-func TestPacketsBetweenAllBoxes(t *testing.T) {
-	l := openLinks(t, boxesHere(t, "n1", "client", "cache"))
-	l.round() // on loopback, probes are delivered before the send returns
-	l.round()
+func TestLinksProbesEveryPairOfEndpoints(t *testing.T) {
+	l := openLinks(t, loopbackEndpoints(t, "n1", "client", "cache"))
+	l.exchangeProbes() // on loopback, probes are delivered before the send returns
+	l.exchangeProbes()
 	all := map[string]float64{}
-	for i, b := range l.boxes {
-		v := l.numbers(i)
-		for _, other := range l.boxes {
+	for i, b := range l.endpoints {
+		v := l.metrics(i)
+		for _, other := range l.endpoints {
 			if other.Name == b.Name {
 				continue
 			}
@@ -64,26 +64,26 @@ func TestPacketsBetweenAllBoxes(t *testing.T) {
 	runtest.Names(t, run.LinkSource, all)
 }
 
-func TestALinkThatCarriesNothingHasNoTime(t *testing.T) {
-	l := openLinks(t, boxesHere(t, "n1", "n2"))
-	l.round()
+func TestLinkReportsNoDelayAfterLostProbe(t *testing.T) {
+	l := openLinks(t, loopbackEndpoints(t, "n1", "n2"))
+	l.exchangeProbes()
 	l.sockets[1].Receive(func([]byte, time.Duration) {}) // discard the probe, as if it were lost
-	l.round()
-	v := l.numbers(0)
+	l.exchangeProbes()
+	v := l.metrics(0)
 	if _, ok := v["to_n2_ns"]; ok || v["to_n2_sent"] != 2 || v["to_n2_arrived"] != 0 {
 		t.Errorf("after a lost packet: %v", v)
 	}
 }
 
-func TestManyLinksShareABudget(t *testing.T) {
+func TestLinksBeyondProbeLimitAreProbedInRotation(t *testing.T) {
 	names := make([]string, 26)
 	for i := range names {
 		names[i] = "n" + string(rune('1'+i%9))
 	}
-	l := openLinks(t, boxesHere(t, names...))
+	l := openLinks(t, loopbackEndpoints(t, names...))
 	const rounds = 13 // 13 rounds of 100 probes cover each of the 650 links twice
 	for range rounds {
-		l.round()
+		l.exchangeProbes()
 	}
 	for _, k := range l.links {
 		if k.sent != 2 {
@@ -92,19 +92,19 @@ func TestManyLinksShareABudget(t *testing.T) {
 	}
 }
 
-func TestTheBudgetBoundsTheSamplesToo(t *testing.T) {
+func TestProbeLimitAlsoBoundsSampleSize(t *testing.T) {
 	names := make([]string, 26)
 	for i := range names {
 		names[i] = "n" + strconv.Itoa(i+1)
 	}
-	l := openLinks(t, boxesHere(t, names...))
-	l.round()
-	l.round()
+	l := openLinks(t, loopbackEndpoints(t, names...))
+	l.exchangeProbes()
+	l.exchangeProbes()
 	values := 0
 	for i := range names {
-		values += len(l.numbers(i))
+		values += len(l.metrics(i))
 	}
-	if values != 3*linkBudget {
-		t.Errorf("a round has %d values, want three for each of %d packets", values, linkBudget)
+	if values != 3*maxProbesPerRound {
+		t.Errorf("a round has %d values, want three for each of %d packets", values, maxProbesPerRound)
 	}
 }

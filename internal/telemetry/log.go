@@ -19,18 +19,18 @@ import (
 type Log struct {
 	OnFull func(error) // called once when the disk is full; may be nil
 
-	mu      sync.Mutex
-	f       *os.File
-	buf     []byte // complete lines that are not written yet
-	size    int64  // bytes of complete lines in the file
-	flushed time.Time
-	full    bool
-	samples encoder
+	mu            sync.Mutex
+	f             *os.File
+	buf           []byte // complete lines that are not written yet
+	size          int64  // bytes of complete lines in the file
+	lastFlush     time.Time
+	diskFull      bool
+	sampleEncoder encoder
 }
 
 const (
-	flushEvery = time.Second
-	flushBytes = 256 << 10
+	flushInterval = time.Second
+	flushBytes    = 256 << 10
 )
 
 // Create creates or truncates the file at path and returns a Log that writes to it.
@@ -39,14 +39,14 @@ func Create(path string) (*Log, error) {
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", filepath.Base(path), err)
 	}
-	return &Log{f: f, flushed: time.Now()}, nil
+	return &Log{f: f, lastFlush: time.Now()}, nil
 }
 
 // Write buffers one sample; the buffer is flushed every second.
 func (l *Log) Write(s run.Sample) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.buf = append(l.samples.append(l.buf, s), '\n')
+	l.buf = append(l.sampleEncoder.append(l.buf, s), '\n')
 	return l.flushIfDue()
 }
 
@@ -77,7 +77,7 @@ func (l *Log) Close() error {
 }
 
 func (l *Log) flushIfDue() error {
-	if len(l.buf) < flushBytes && time.Since(l.flushed) < flushEvery {
+	if len(l.buf) < flushBytes && time.Since(l.lastFlush) < flushInterval {
 		return nil
 	}
 	return l.flush()
@@ -86,8 +86,8 @@ func (l *Log) flushIfDue() error {
 func (l *Log) flush() error {
 	lines := l.buf
 	l.buf = l.buf[:0]
-	l.flushed = time.Now()
-	if l.full || len(lines) == 0 {
+	l.lastFlush = time.Now()
+	if l.diskFull || len(lines) == 0 {
 		return nil
 	}
 	n, err := l.f.Write(lines)
@@ -95,7 +95,7 @@ func (l *Log) flush() error {
 	if !errors.Is(err, syscall.ENOSPC) && !errors.Is(err, syscall.EDQUOT) {
 		return err
 	}
-	l.full = true
+	l.diskFull = true
 	if l.OnFull != nil {
 		l.OnFull(err)
 	}

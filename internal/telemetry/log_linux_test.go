@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAFullDiskEndsTheLogAtAWholeLine(t *testing.T) {
+func TestLogEndsWithCompleteLineWhenDiskIsFull(t *testing.T) {
 	needs.Host(t, needs.Root)
 	dir, done := t.TempDir(), make(chan struct{})
 	go func() {
@@ -26,7 +26,7 @@ func TestAFullDiskEndsTheLogAtAWholeLine(t *testing.T) {
 			err = unix.Mount("tmpfs", dir, "tmpfs", 0, "size=64k")
 		}
 		if err == nil {
-			err = overfill(t, dir)
+			err = writeLogUntilDiskIsFull(t, dir)
 		}
 		if err != nil {
 			t.Error(err)
@@ -35,7 +35,7 @@ func TestAFullDiskEndsTheLogAtAWholeLine(t *testing.T) {
 	<-done
 }
 
-func overfill(t *testing.T, dir string) error {
+func writeLogUntilDiskIsFull(t *testing.T, dir string) error {
 	log, err := Create(filepath.Join(dir, run.TelemetryFile))
 	if err != nil {
 		return err

@@ -40,33 +40,33 @@ type Node struct {
 type DiskNumbers func(ctx context.Context) (disk func() map[string]float64, device map[string]float64, err error)
 
 // skipTicks returns the [Source.Skip] that samples a source at the given interval.
-func (n Node) skip(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
+func (n Node) skipTicks(every time.Duration) int { return max(int(every/cmp.Or(n.Tick, Every))-1, 0) }
 
 // clusterSizeFactor returns 1 for up to nine nodes, 2 for up to 18, and so on. It scales the sampling intervals.
-func (n Node) nines() int {
+func (n Node) clusterSizeFactor() int {
 	return max((len(slices.Compact(slices.Sorted(maps.Values(n.Peers))))+8)/9, 1)
 }
 
 // Sampling intervals. The diagnosis reads counters over windows of half a second.
 const (
-	countersEvery = 200 * time.Millisecond // doubled for more than nine nodes
-	tcpEvery      = 500 * time.Millisecond
-	diskEvery     = 5 // slowfs' own metrics are included in one of this many device samples
+	countersInterval  = 200 * time.Millisecond // doubled for more than nine nodes
+	tcpInterval       = 500 * time.Millisecond
+	diskMetricsStride = 5 // slowfs' own metrics are included in one of this many device samples
 )
 
 // NodeSources returns the sources of a node, and a function that closes their files.
-func NodeSources(n Node) (sources []Source, closing func() error, err error) {
+func NodeSources(n Node) (sources []Source, closeFiles func() error, err error) {
 	files := proc.NewReader()
-	closing = func() error { files.Close(); return nil }
+	closeFiles = func() error { files.Close(); return nil }
 	add := func(name string, slow bool, skip int, read Numbers) {
 		sources = append(sources, Source{Node: n.Name, Name: name, Slow: slow, Skip: skip, Read: read})
 	}
 	frozen := false
-	counters := n.skip(countersEvery * time.Duration(min(n.nines(), 2)))
+	counters := n.skipTicks(countersInterval * time.Duration(min(n.clusterSizeFactor(), 2)))
 	if n.Group != nil {
 		add(run.CgroupSource, false, counters, func(context.Context) (map[string]float64, error) {
 			st, err := n.Group.StatBy(files)
-			v := groupNumbers(st)
+			v := cgroupMetrics(st)
 			var unknown error
 			frozen, unknown = n.Group.FrozenBy(files)
 			if unknown == nil {
@@ -79,12 +79,12 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		})
 	}
 	if n.Pids != nil { // this source is read after the cgroup's by the same goroutine, so frozen is current
-		p := newProcesses(files, n.Pids, func() bool { return frozen })
+		p := newProcessPoller(files, n.Pids, func() bool { return frozen })
 		p.traced = n.Traced
 		if n.Traced.Threads != nil { // tracepoints replace the estimates from thread states, so sample those less often
-			p.ticks = counters + 1
+			p.roundTicks = counters + 1
 		} else {
-			p.skip = counters
+			p.skipRounds = counters
 		}
 		sources = append(sources, p.source(n.Name))
 	}
@@ -93,9 +93,9 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 		if err != nil {
 			return nil, nil, fmt.Errorf("telemetry of %s: %w", n.Name, err)
 		}
-		closing = func() error { files.Close(); return s.Close() }
+		closeFiles = func() error { files.Close(); return s.Close() }
 		// A full mesh has more connections for each node, so the interval grows with the cluster.
-		skip := n.skip(tcpEvery * time.Duration(n.nines()))
+		skip := n.skipTicks(tcpInterval * time.Duration(n.clusterSizeFactor()))
 		add(run.TCPSource, false, skip, tcpReader(n, s))
 	}
 	var fsyncs fsyncHistogram // fed by slowfs, or without slowfs by the target's own metrics
@@ -105,7 +105,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 			v, err = n.Admin(ctx)
 			if n.Device != nil && err == nil {
 				device = n.Device(v)
-				fsyncs.since(v, device)
+				fsyncs.setDeltas(v, device)
 			}
 			maps.DeleteFunc(v, isFsyncBucket)
 			return v, err
@@ -123,9 +123,9 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 				return nil, err
 			}
 			device = seen
-			fsyncs.since(seen, device)
+			fsyncs.setDeltas(seen, device)
 			reads++
-			if reads%diskEvery != 1 {
+			if reads%diskMetricsStride != 1 {
 				return nil, nil
 			}
 			return disk(), nil
@@ -135,7 +135,7 @@ func NodeSources(n Node) (sources []Source, closing func() error, err error) {
 	for name, read := range n.Extra {
 		add(name, true, 0, read)
 	}
-	return sources, closing, nil
+	return sources, closeFiles, nil
 }
 
 func isFsyncBucket(name string, _ float64) bool {
@@ -151,7 +151,7 @@ type fsyncHistogram struct {
 
 // setDeltas reads the cumulative fsync buckets in from, and sets the same buckets in device to the counts since the
 // previous reading.
-func (h *fsyncHistogram) since(from, device map[string]float64) {
+func (h *fsyncHistogram) setDeltas(from, device map[string]float64) {
 	if device == nil {
 		return
 	}
@@ -176,7 +176,7 @@ func (h *fsyncHistogram) since(from, device map[string]float64) {
 
 // cgroupMetrics converts cgroup statistics to metrics. It omits those that the host does not provide, so that a missing
 // value is not mistaken for zero.
-func groupNumbers(st cgroup.Stat) map[string]float64 {
+func cgroupMetrics(st cgroup.Stat) map[string]float64 {
 	v := make(map[string]float64, 20)
 	if st.Has.CPU {
 		v[run.CgroupCPU] = float64(st.Usage)
@@ -199,14 +199,14 @@ func groupNumbers(st cgroup.Stat) map[string]float64 {
 		v[run.CgroupWrites] = float64(st.WriteOps)
 	}
 	if st.Has.Pressure {
-		pressure(v, run.CPUSome, run.CPUFull, st.CPU)
-		pressure(v, run.IOSome, run.IOFull, st.IO)
-		pressure(v, run.MemorySome, run.MemoryFull, st.Memory)
+		setPressureMetrics(v, run.CPUSome, run.CPUFull, st.CPU)
+		setPressureMetrics(v, run.IOSome, run.IOFull, st.IO)
+		setPressureMetrics(v, run.MemorySome, run.MemoryFull, st.Memory)
 	}
 	return v
 }
 
-func pressure(v map[string]float64, some, full string, p proc.Pressure) {
+func setPressureMetrics(v map[string]float64, some, full string, p proc.Pressure) {
 	v[some] = float64(p.Some.Total)
 	v[full] = float64(p.Full.Total)
 }

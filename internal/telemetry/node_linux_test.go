@@ -24,9 +24,9 @@ import (
 	"brownout/internal/sys/tcpdiag"
 )
 
-func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
+func TestTCPCountersKeepGrowingWhenConnectionsClose(t *testing.T) {
 	n2, outside := netip.MustParseAddrPort("10.77.0.2:7000"), netip.MustParseAddrPort("10.77.0.9:555")
-	c := newTCP(map[netip.Addr]string{n2.Addr(): "n2"})
+	c := newTCPAggregator(map[netip.Addr]string{n2.Addr(): "n2"})
 	for _, tt := range []struct {
 		name  string
 		conns []tcpdiag.Conn
@@ -66,7 +66,7 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 			"client_received_bytes": 7,
 		}},
 	} {
-		got := c.numbers(tt.conns)
+		got := c.metrics(tt.conns)
 		for name, v := range got {
 			if v == 0 {
 				delete(got, name)
@@ -78,8 +78,8 @@ func TestCountersOfConnectionsOnlyGrow(t *testing.T) {
 	}
 }
 
-func TestOnlyTheNodesOwnSocketsCount(t *testing.T) {
-	n := thisNode(t, "n1")
+func TestTCPMetricsCountOnlyTheNodesSockets(t *testing.T) {
+	n := selfAsNode(t, "n1")
 	watch, err := tcpdiag.NewWatch(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -94,21 +94,21 @@ func TestOnlyTheNodesOwnSocketsCount(t *testing.T) {
 	}
 }
 
-func TestWhatTheHostDoesNotCountIsLeftOut(t *testing.T) {
-	got := groupNumbers(cgroup.Stat{Usage: 5, Has: cgroup.Has{CPU: true}})
+func TestCgroupMetricsOmitUnavailableCounters(t *testing.T) {
+	got := cgroupMetrics(cgroup.Stat{Usage: 5, Has: cgroup.Has{CPU: true}})
 	if diff := cmp.Diff(map[string]float64{"cpu_ns": 5, "cpu_user_ns": 0, "cpu_system_ns": 0}, got); diff != "" {
 		t.Error(diff)
 	}
 }
 
-func TestSamplesHoldWhatTheTableNames(t *testing.T) {
+func TestSourcesEmitTheDocumentedMetricNames(t *testing.T) {
 	group, closeGroup, _ := NodeSources(Node{Group: fakeGroup{}})
 	defer closeGroup()
 	ofGroup, _ := group[0].Read(t.Context())
 	runtest.Names(t, run.CgroupSource, ofGroup)
 	n2 := netip.MustParseAddrPort("10.77.0.2:7000")
-	c := newTCP(map[netip.Addr]string{n2.Addr(): "n2"})
-	runtest.Names(t, run.TCPSource, c.numbers([]tcpdiag.Conn{{Remote: n2}}))
+	c := newTCPAggregator(map[netip.Addr]string{n2.Addr(): "n2"})
+	runtest.Names(t, run.TCPSource, c.metrics([]tcpdiag.Conn{{Remote: n2}}))
 	h, err := NewHost(nil)
 	if err != nil {
 		t.Fatal(err)
@@ -118,26 +118,26 @@ func TestSamplesHoldWhatTheTableNames(t *testing.T) {
 	h.first.quotas = readThrottling(h.quotas)
 	v := map[string]float64{}
 	for v[run.HostTimerLate] == 0 { // wait until the probe's timer has fired
-		time.Sleep(2 * timerEvery)
+		time.Sleep(2 * timerInterval)
 		sample, err := h.Source().Read(t.Context())
 		if err != nil {
 			t.Fatal(err)
 		}
 		maps.Copy(v, sample)
 	}
-	if len(stalled()) == 0 { // the kernel has no PSI, so fake its metrics
-		pressure(v, run.IOSome, run.IOFull, proc.Pressure{})
-		pressure(v, run.MemorySome, run.MemoryFull, proc.Pressure{})
+	if len(pressureTotals()) == 0 { // the kernel has no PSI, so fake its metrics
+		setPressureMetrics(v, run.IOSome, run.IOFull, proc.Pressure{})
+		setPressureMetrics(v, run.MemorySome, run.MemoryFull, proc.Pressure{})
 	}
 	runtest.Names(t, run.HostSource, v)
-	p := newProcesses(nil, thisProcess, nil)
-	if err := p.look(); err != nil {
+	p := newProcessPoller(nil, selfPids, nil)
+	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
 	runtest.Names(t, run.IOSource, p.io)
 	runtest.Names(t, run.SchedSource, p.sched)
-	if callsAreTold() {
-		runtest.Names(t, run.ThreadsSource, p.census)
+	if canReadThreadSyscalls() {
+		runtest.Names(t, run.ThreadsSource, p.stateCounts)
 	}
 }
 
@@ -151,10 +151,10 @@ func (fakeGroup) FrozenBy(*proc.Reader) (bool, error) { return false, nil }
 
 func (fakeGroup) FrozenTime(*proc.Reader) (time.Duration, bool) { return 0, true }
 
-func thisProcess() ([]int, error) { return []int{os.Getpid()}, nil }
+func selfPids() ([]int, error) { return []int{os.Getpid()}, nil }
 
 // selfAsNode returns a Node for the test process, which has a TCP connection to itself.
-func thisNode(t testing.TB, name string) Node {
+func selfAsNode(t testing.TB, name string) Node {
 	t.Helper()
 	ns, err := os.Open("/proc/self/ns/net")
 	if err != nil {
@@ -179,17 +179,17 @@ func thisNode(t testing.TB, name string) Node {
 		t.Fatal(err)
 	}
 	return Node{
-		Name: name, Group: fakeGroup{}, Pids: thisProcess, NetNS: ns,
-		Peers: map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "n9"}, Admin: constant(1),
+		Name: name, Group: fakeGroup{}, Pids: selfPids, NetNS: ns,
+		Peers: map[netip.Addr]string{netip.MustParseAddr("127.0.0.1"): "n9"}, Admin: constantMetrics(1),
 		Disk: func(context.Context) (func() map[string]float64, map[string]float64, error) {
 			return func() map[string]float64 { return map[string]float64{"x": 2} }, map[string]float64{"y": 3}, nil
 		},
 	}
 }
 
-func TestSourcesOfARealNode(t *testing.T) {
+func TestNodeSourcesEmitMetricsForARealProcess(t *testing.T) {
 	needs.Host(t, needs.Root)
-	sources, closing, err := NodeSources(thisNode(t, "n1"))
+	sources, closing, err := NodeSources(selfAsNode(t, "n1"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -198,7 +198,7 @@ func TestSourcesOfARealNode(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := collect(t, 350*time.Millisecond, append(sources, h.Source())...)
+	got := collectSamples(t, 350*time.Millisecond, append(sources, h.Source())...)
 	for source, names := range map[string][]string{
 		"n1 cgroup":  {"cpu_ns", "throttled_ns", "cpu_some_ns", "memory_bytes"},
 		"n1 io":      {"processes", "rchar_bytes", "write_calls"},
@@ -223,7 +223,7 @@ func TestSourcesOfARealNode(t *testing.T) {
 	}
 }
 
-func TestNoiseCountsOwnTimeAsOwn(t *testing.T) {
+func TestNoiseExcludesOwnCPUTime(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 	defer cancel()
 	dir := t.TempDir()
@@ -256,7 +256,7 @@ func BenchmarkSampling(b *testing.B) {
 	needs.Host(b, needs.Root)
 	var sources []Source
 	for _, name := range []string{"n1", "n2", "n3", "client"} {
-		s, closing, err := NodeSources(thisNode(b, name))
+		s, closing, err := NodeSources(selfAsNode(b, name))
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -273,9 +273,9 @@ func BenchmarkSampling(b *testing.B) {
 		b.Fatal(err)
 	}
 	defer log.Close()
-	var readers []*reader
+	var readers []*sourceReader
 	for _, s := range sources {
-		readers = append(readers, &reader{Source: s, clock: clock.At(0), tell: func(sm run.Sample) { _ = log.Write(sm) }})
+		readers = append(readers, &sourceReader{Source: s, clock: clock.At(0), emit: func(sm run.Sample) { _ = log.Write(sm) }})
 	}
 	var before, after syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &before)
@@ -301,7 +301,7 @@ func TestFsyncBucketsCountSinceThePreviousSample(t *testing.T) {
 		{map[string]float64{slow: 4}, map[string]float64{slow: 4}}, // the counters were reset by a restart
 	} {
 		got := map[string]float64{}
-		if h.since(tt.total, got); !maps.Equal(got, tt.want) {
+		if h.setDeltas(tt.total, got); !maps.Equal(got, tt.want) {
 			t.Errorf("sample %d: %v, want %v", i, got, tt.want)
 		}
 	}

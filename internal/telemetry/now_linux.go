@@ -41,7 +41,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 	if err != nil {
 		return Now{}, err
 	}
-	stalls := stalled()
+	stalls := pressureTotals()
 	fsync, err := fsyncP50(ctx, dir, d)
 	if err != nil {
 		return Now{}, err
@@ -63,7 +63,7 @@ func Look(ctx context.Context, dir string, d time.Duration) (Now, error) {
 		n.ForeignCPU = min(1, max(0, float64(cpu.Busy()-(CPUTime(0)-own))/total))
 		n.Steal = min(1, float64(cpu.Steal)/total)
 	}
-	now := stalled()
+	now := pressureTotals()
 	for what, to := range map[string]**float64{"cpu": &n.CPUPressure, "io": &n.IOPressure, "memory": &n.MemoryPressure} {
 		was, ok1 := stalls[what]
 		is, ok2 := now[what]
@@ -96,7 +96,7 @@ func (n Now) String() string {
 
 // pressureTotals returns the total time in which some task has waited for each resource (PSI). It omits resources that
 // the kernel does not report.
-func stalled() map[string]time.Duration {
+func pressureTotals() map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for _, what := range []string{"cpu", "io", "memory"} {
 		if p, err := proc.ReadPressure("/proc/pressure/" + what); err == nil {

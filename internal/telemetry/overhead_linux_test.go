@@ -17,7 +17,7 @@ import (
 
 // BenchmarkOverhead compares the testbed's CPU time with that of three kvserver nodes under load.
 func BenchmarkOverhead(b *testing.B) {
-	binary := build(b)
+	binary := brownoutBinary(b)
 	for range b.N {
 		o := runScenario(b, binary, `
 target: {kind: kvserver, nodes: 3, disk: slowfs}
@@ -35,7 +35,7 @@ timeline: {warmup: 1s, baseline: 15s}`).overhead
 // BenchmarkClusterSize measures the start time and the idle overhead of 3, 9 and 25 nodes. Each growth metric is the
 // cost per node at 25 nodes divided by that at 9: 1 is linear, and 2.8 would be quadratic.
 func BenchmarkClusterSize(b *testing.B) {
-	binary := build(b)
+	binary := brownoutBinary(b)
 	for range b.N {
 		var each [3][3]float64 // start time, CPU and bytes per node, for each cluster size
 		for i, nodes := range []int{3, 9, 25} {
@@ -60,7 +60,7 @@ timeline: {warmup: 0s, baseline: 6s}`, nodes))
 }
 
 // brownoutBinary returns the path in $BROWNOUT, or else builds brownout and returns its path.
-func build(b *testing.B) string {
+func brownoutBinary(b *testing.B) string {
 	b.Helper()
 	needs.Host(b, needs.Root)
 	if binary := os.Getenv("BROWNOUT"); binary != "" {

@@ -10,12 +10,12 @@ import (
 )
 
 // timerInterval is the period of the probe's timer. It equals stallPollInterval, so the timer causes no extra wake-ups.
-const timerEvery = lookEvery
+const timerInterval = stallPollInterval
 
 // A Probe detects host stalls that also affect the nodes: it runs a timer, and syncs a small file on the same device
 // and journal 20 times a second.
 type Probe struct {
-	syncs *syncs
+	syncs *fsyncLoop
 	err   error // why the fsync probe could not start; syncs is nil then
 
 	timer *beat.Ticker
@@ -23,9 +23,9 @@ type Probe struct {
 
 // StartProbe starts a probe that runs until ctx ends. It syncs an unlinked file in dir.
 func StartProbe(ctx context.Context, dir string) *Probe {
-	p := &Probe{timer: beat.New(timerEvery, 0)}
+	p := &Probe{timer: beat.New(timerInterval, 0)}
 	context.AfterFunc(ctx, p.timer.Stop)
-	p.syncs, p.err = startSyncs(ctx, dir, syncEvery)
+	p.syncs, p.err = startFsyncLoop(ctx, dir, fsyncProbeInterval)
 	return p
 }
 
@@ -36,14 +36,14 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 		return Stalls{}, p.err
 	}
 	s := p.syncs
-	t := &tally{from: time.Now()}
+	t := &fsyncTally{from: time.Now()}
 	s.mu.Lock()
 	s.tallies = append(s.tallies, t)
 	s.mu.Unlock()
 	<-ctx.Done()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.tallies = slices.DeleteFunc(s.tallies, func(other *tally) bool { return other == t })
+	s.tallies = slices.DeleteFunc(s.tallies, func(other *fsyncTally) bool { return other == t })
 	if s.err != nil {
 		return Stalls{}, s.err
 	}
@@ -54,7 +54,7 @@ func (p *Probe) Stalls(ctx context.Context) (Stalls, error) {
 }
 
 // addMetrics adds to v the longest fsync and the longest timer delay since the previous call.
-func (p *Probe) add(v map[string]float64) {
+func (p *Probe) addMetrics(v map[string]float64) {
 	if late, ok := p.timer.Late(); ok {
 		v[run.HostTimerLate] = float64(late)
 	}

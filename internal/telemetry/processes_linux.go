@@ -16,68 +16,68 @@ import (
 )
 
 const (
-	lookAtMost = 64 // a node with more threads has them polled in rotation
-	listEvery  = 5  // ticks between listings of the processes, which cost as much as polling them
-	idleAfter  = 10 // a thread is idle after this many polls without CPU time
-	idleEvery  = 4  // ticks between polls of an idle thread
-	spareAfter = 15 // polls without CPU time: three seconds, longer than the period of a background fsync
-	spareEvery = 10
+	maxThreadsPerRound = 64 // a node with more threads has them polled in rotation
+	processListTicks   = 5  // ticks between listings of the processes, which cost as much as polling them
+	idleAfterPolls     = 10 // a thread is idle after this many polls without CPU time
+	idlePollTicks      = 4  // ticks between polls of an idle thread
+	longIdleAfterPolls = 15 // polls without CPU time: three seconds, longer than the period of a background fsync
+	longIdlePollTicks  = 10
 )
 
 // A processPoller reads the counters and thread states of a node's processes, in one pass for all sources.
-type processes struct {
-	list   func() ([]int, error)
-	frozen func() bool // reports whether the processes are frozen; nil if that is unknown
+type processPoller struct {
+	listPids func() ([]int, error)
+	frozen   func() bool // reports whether the processes are frozen; nil if that is unknown
 
 	traced Traced
 
-	ticks int // sampler ticks in one polling round
-	skip  int // rounds to skip between readings of the counters; thread states are read in every round
-	due   int // rounds left until the counters are read again
+	roundTicks          int // sampler ticks in one polling round
+	skipRounds          int // rounds to skip between readings of the counters; thread states are read in every round
+	roundsUntilCounters int // rounds left until the counters are read again
 
-	stopped bool // all processes were stopped or frozen when the counters were last read
+	allStopped bool // all processes were stopped or frozen when the counters were last read
 
-	pids    []int
-	round   int
-	listAt  int // round in which pids is listed again
-	threads []*thread
-	ended   bool // a thread has exited, so the threads must be listed again
-	next    int  // index in threads of the thread that was polled last
-	files   *proc.Reader
+	pids          []int
+	round         int
+	nextListRound int // round in which pids is listed again
+	threads       []*thread
+	threadExited  bool // a thread has exited, so the threads must be listed again
+	cursor        int  // index in threads of the thread that was polled last
+	files         *proc.Reader
 
-	io, sched, census, kernel map[string]float64 // metrics of the last round, one map for each source
-	total                     proc.SchedStat     // sum over all threads so far, including those that have exited
-	busiest                   proc.SchedStat     // sum over all rounds of each round's busiest thread
-	gc                        time.Duration      // CPU time of GC threads
-	hasGC                     bool
+	io, sched, stateCounts, kernel map[string]float64 // metrics of the last round, one map for each source
+	total                          proc.SchedStat     // sum over all threads so far, including those that have exited
+	busiest                        proc.SchedStat     // sum over all rounds of each round's busiest thread
+	gcTime                         time.Duration      // CPU time of GC threads
+	hasGC                          bool
 }
 
 // A thread holds the polling state of one live thread.
 type thread struct {
 	pid, tid           int
-	at                 string // the thread's directory in /proc, with a trailing slash
+	procDir            string // the thread's directory in /proc, with a trailing slash
 	schedstat, syscall string // paths of two files in procDir
 	last               proc.SchedStat
-	does               []string // thread-state metrics that the thread counted toward at the last poll
-	idle               int      // consecutive polls in which the thread had used no CPU time
-	lookedAt           int      // round of the last poll; 0 before the first
+	states             []string // thread-state metrics that the thread counted toward at the last poll
+	idlePolls          int      // consecutive polls in which the thread had used no CPU time
+	lastPollRound      int      // round of the last poll; 0 before the first
 	name               []byte   // the thread's comm; nil until it is read
 }
 
-func newProcesses(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processes {
-	return &processes{list: list, frozen: frozen, files: files, ticks: 1}
+func newProcessPoller(files *proc.Reader, list func() ([]int, error), frozen func() bool) *processPoller {
+	return &processPoller{listPids: list, frozen: frozen, files: files, roundTicks: 1}
 }
 
 // source returns a Source that emits the metrics of several sources from one poll.
-func (p *processes) source(node string) Source {
+func (p *processPoller) source(node string) Source {
 	s := Source{Node: node, Name: run.IOSource, Read: func(context.Context) (map[string]float64, error) {
-		err := p.look()
+		err := p.poll()
 		return p.io, err
 	}, Also: []Part{
 		{run.SchedSource, func() map[string]float64 { return p.sched }},
-		{run.ThreadsSource, func() map[string]float64 { return p.census }},
+		{run.ThreadsSource, func() map[string]float64 { return p.stateCounts }},
 	}}
-	s.Skip = p.ticks - 1
+	s.Skip = p.roundTicks - 1
 	if p.traced.Threads != nil {
 		s.Also = append(s.Also, Part{run.KernelSource, func() map[string]float64 { return p.kernel }})
 	}
@@ -85,35 +85,35 @@ func (p *processes) source(node string) Source {
 }
 
 // toRounds converts a number of sampler ticks to polling rounds, rounding up.
-func (p *processes) rounds(ticks int) int { return (ticks + p.ticks - 1) / p.ticks }
+func (p *processPoller) toRounds(ticks int) int { return (ticks + p.roundTicks - 1) / p.roundTicks }
 
 // poll performs one round. It always reads thread states, and reads the counters when they are due.
-func (p *processes) look() error {
+func (p *processPoller) poll() error {
 	p.round++
-	p.due--
-	if p.due >= 0 && !p.ended && !p.stopped {
+	p.roundsUntilCounters--
+	if p.roundsUntilCounters >= 0 && !p.threadExited && !p.allStopped {
 		p.io = nil
 		p.sched = nil
 		p.kernel = nil
-		p.lookAtThreads(false)
+		p.pollThreads(false)
 		return nil
 	}
-	p.due = p.skip
+	p.roundsUntilCounters = p.skipRounds
 	return p.readCounters()
 }
 
 // readCounters performs a round that reads the processes' counters as well as the thread states.
-func (p *processes) readCounters() (err error) {
-	if p.round >= p.listAt || len(p.pids) == 0 {
-		if p.pids, err = p.list(); err != nil {
+func (p *processPoller) readCounters() (err error) {
+	if p.round >= p.nextListRound || len(p.pids) == 0 {
+		if p.pids, err = p.listPids(); err != nil {
 			return err
 		}
 		if err := p.traced.add(p.pids); err != nil {
 			return err
 		}
-		p.listAt = p.round + p.rounds(listEvery)
+		p.nextListRound = p.round + p.toRounds(processListTicks)
 	}
-	p.kernel = p.traced.numbers()
+	p.kernel = p.traced.metrics()
 	var sum proc.IO
 	var faults uint64
 	alive := 0
@@ -128,7 +128,7 @@ func (p *processes) readCounters() (err error) {
 			}
 		}
 		if errors.Is(err, os.ErrNotExist) {
-			p.listAt = 0
+			p.nextListRound = 0
 			continue
 		}
 		if err != nil {
@@ -152,19 +152,19 @@ func (p *processes) readCounters() (err error) {
 		run.IOReadCalls: float64(sum.SyscR), run.IOWriteCalls: float64(sum.SyscW),
 		run.ReadBytes: float64(sum.ReadBytes), run.WriteBytes: float64(sum.WriteBytes), run.MajorFaults: float64(faults),
 	}
-	if threads != len(p.threads) || p.ended {
+	if threads != len(p.threads) || p.threadExited {
 		if err := p.listThreads(); err != nil {
 			return err
 		}
 	}
-	p.stopped = alive > 0 && (stopped == alive || p.frozen != nil && p.frozen())
-	p.lookAtThreads(p.stopped)
+	p.allStopped = alive > 0 && (stopped == alive || p.frozen != nil && p.frozen())
+	p.pollThreads(p.allStopped)
 	p.sched = map[string]float64{
 		run.SchedRun: float64(p.total.Run), run.SchedWait: float64(p.total.Wait), run.SchedSlices: float64(p.total.Slices), run.SchedStopped: float64(stopped),
 		run.SchedBusiestRun: float64(p.busiest.Run), run.SchedBusiestWait: float64(p.busiest.Wait),
 	}
 	if p.hasGC {
-		p.sched[run.SchedGC] = float64(p.gc)
+		p.sched[run.SchedGC] = float64(p.gcTime)
 	}
 	var cpus unix.CPUSet
 	if len(p.pids) > 0 && unix.SchedGetaffinity(p.pids[0], &cpus) == nil {
@@ -174,13 +174,13 @@ func (p *processes) readCounters() (err error) {
 }
 
 // listThreads refreshes p.threads, keeping the state of the threads that still exist.
-func (p *processes) listThreads() error {
+func (p *processPoller) listThreads() error {
 	known := make(map[int]*thread, len(p.threads))
 	for _, t := range p.threads {
 		known[t.tid] = t
 	}
 	p.threads = nil
-	p.ended = false
+	p.threadExited = false
 	for _, pid := range p.pids {
 		tids, err := proc.Threads(pid)
 		if err != nil && !errors.Is(err, os.ErrNotExist) {
@@ -190,7 +190,7 @@ func (p *processes) listThreads() error {
 			t := known[tid]
 			if t == nil || t.pid != pid {
 				at := "/proc/" + strconv.Itoa(pid) + "/task/" + strconv.Itoa(tid) + "/"
-				t = &thread{pid: pid, tid: tid, at: at, schedstat: at + "schedstat", syscall: at + "syscall"}
+				t = &thread{pid: pid, tid: tid, procDir: at, schedstat: at + "schedstat", syscall: at + "syscall"}
 			}
 			p.threads = append(p.threads, t)
 		}
@@ -199,26 +199,26 @@ func (p *processes) listThreads() error {
 }
 
 // pollThreads adds up the threads' scheduler times, and counts the threads by state in p.stateCounts.
-func (p *processes) lookAtThreads(stopped bool) {
-	p.census = make(map[string]float64, 10)
-	p.census[run.ThreadsRunning] = 0
-	p.census[run.ThreadsUninterruptible] = 0
-	p.census[run.ThreadsStopped] = 0
-	if callsAreTold() {
+func (p *processPoller) pollThreads(stopped bool) {
+	p.stateCounts = make(map[string]float64, 10)
+	p.stateCounts[run.ThreadsRunning] = 0
+	p.stateCounts[run.ThreadsUninterruptible] = 0
+	p.stateCounts[run.ThreadsStopped] = 0
+	if canReadThreadSyscalls() {
 		for _, name := range []string{
 			run.ThreadsInFsync, run.ThreadsInFile, run.ThreadsInFutex, run.ThreadsInPoll, run.ThreadsInNet, run.ThreadsInFault,
 		} {
-			p.census[name] = 0
+			p.stateCounts[name] = 0
 		}
 	}
-	some := min(len(p.threads), lookAtMost)
+	toPoll := min(len(p.threads), maxThreadsPerRound)
 	ended := 0
 	var busiest proc.SchedStat
-	for range some {
-		p.next = (p.next + 1) % len(p.threads)
-		t := p.threads[p.next]
-		if !stopped && (p.round+t.tid)%p.rounds(t.lookEvery()) != 0 {
-			p.count(t)
+	for range toPoll {
+		p.cursor = (p.cursor + 1) % len(p.threads)
+		t := p.threads[p.cursor]
+		if !stopped && (p.round+t.tid)%p.toRounds(t.pollTicks()) != 0 {
+			p.countStates(t)
 			continue
 		}
 		s, err := proc.ParseSchedStat(p.read(t.schedstat))
@@ -231,46 +231,46 @@ func (p *processes) lookAtThreads(stopped bool) {
 		waited := max(0, s.Wait-t.last.Wait)
 		p.total.Run += ran
 		p.total.Wait += waited
-		rounds := time.Duration(p.round - t.lookedAt)
-		if t.lookedAt > 0 && (ran+waited)/rounds > busiest.Run+busiest.Wait {
+		rounds := time.Duration(p.round - t.lastPollRound)
+		if t.lastPollRound > 0 && (ran+waited)/rounds > busiest.Run+busiest.Wait {
 			busiest.Run = ran / rounds
 			busiest.Wait = waited / rounds
 		}
-		if ran > 0 && p.collects(t) {
-			p.gc += ran
+		if ran > 0 && p.isGCThread(t) {
+			p.gcTime += ran
 			p.hasGC = true
 		}
-		t.lookedAt = p.round
+		t.lastPollRound = p.round
 		if s.Slices > t.last.Slices {
 			p.total.Slices += s.Slices - t.last.Slices
 		}
 		// A thread that has not run since the last poll is still in the same wait. Some kernels do not count time
 		// slices and report 0.
-		same := s == t.last && s.Slices > 0 && len(t.does) > 0 && t.does[0] != run.ThreadsRunning
-		t.idle++
+		same := s == t.last && s.Slices > 0 && len(t.states) > 0 && t.states[0] != run.ThreadsRunning
+		t.idlePolls++
 		if !same {
-			t.idle = 0
+			t.idlePolls = 0
 		}
 		t.last = s
 		if stopped {
-			p.census[run.ThreadsStopped]++
+			p.stateCounts[run.ThreadsStopped]++
 			continue
 		}
 		if !same {
-			t.does = t.does[:0]
-			p.doing(t)
+			t.states = t.states[:0]
+			p.classify(t)
 		}
-		p.count(t)
+		p.countStates(t)
 	}
 	p.busiest.Run += busiest.Run
 	p.busiest.Wait += busiest.Wait
-	p.ended = ended > 0
-	if seen := some - ended; seen > 0 && seen < len(p.threads) {
-		for name := range p.census {
-			p.census[name] *= float64(len(p.threads)) / float64(seen)
+	p.threadExited = ended > 0
+	if seen := toPoll - ended; seen > 0 && seen < len(p.threads) {
+		for name := range p.stateCounts {
+			p.stateCounts[name] *= float64(len(p.threads)) / float64(seen)
 		}
 	}
-	p.census[run.Threads] = float64(len(p.threads))
+	p.stateCounts[run.Threads] = float64(len(p.threads))
 }
 
 // gcThreads are the prefixes of the names of HotSpot's GC threads.
@@ -279,77 +279,77 @@ var gcThreads = []string{
 }
 
 // isGCThread reports whether a thread belongs to a JVM's garbage collector.
-func (p *processes) collects(t *thread) bool {
+func (p *processPoller) isGCThread(t *thread) bool {
 	if t.name == nil {
-		t.name, _ = proc.ReadFile(t.at + "comm")
+		t.name, _ = proc.ReadFile(t.procDir + "comm")
 	}
 	return slices.ContainsFunc(gcThreads, func(prefix string) bool { return bytes.HasPrefix(t.name, []byte(prefix)) })
 }
 
 // pollTicks returns the number of ticks between polls of the thread. Idle threads are polled less often, because
 // programs keep threads that they seldom need.
-func (t *thread) lookEvery() int {
+func (t *thread) pollTicks() int {
 	switch {
-	case t.idle >= spareAfter:
-		return spareEvery
-	case t.idle >= idleAfter:
-		return idleEvery
+	case t.idlePolls >= longIdleAfterPolls:
+		return longIdlePollTicks
+	case t.idlePolls >= idleAfterPolls:
+		return idlePollTicks
 	}
 	return 1
 }
 
 // countStates adds a thread's states to p.stateCounts.
-func (p *processes) count(t *thread) {
-	for _, what := range t.does {
-		p.census[what]++
+func (p *processPoller) countStates(t *thread) {
+	for _, what := range t.states {
+		p.stateCounts[what]++
 	}
 }
 
 // classify determines what a thread is doing or waiting for, and appends that to t.states.
-func (p *processes) doing(t *thread) {
-	if !callsAreTold() {
-		p.state(t)
+func (p *processPoller) classify(t *thread) {
+	if !canReadThreadSyscalls() {
+		p.readState(t)
 		return
 	}
 	text := p.read(t.syscall)
 	if bytes.HasPrefix(text, []byte("running")) {
-		t.does = append(t.does, run.ThreadsRunning)
+		t.states = append(t.states, run.ThreadsRunning)
 		return
 	}
 	number, rest, _ := bytes.Cut(text, []byte(" "))
 	nr, err := strconv.Atoi(string(number))
 	if err != nil { // the thread has exited, or belongs to another user
-		if state, _ := p.state(t); state == 'R' {
-			t.does = append(t.does, run.ThreadsRunning)
+		if state, _ := p.readState(t); state == 'R' {
+			t.states = append(t.states, run.ThreadsRunning)
 		}
 		return
 	}
 	if nr < 0 {
-		if state, worker := p.state(t); worker {
-			t.does = append(t.does, run.ThreadsInFile)
+		if state, worker := p.readState(t); worker {
+			t.states = append(t.states, run.ThreadsInFile)
 		} else if state == 'D' {
-			t.does = append(t.does, run.ThreadsInFault)
+			t.states = append(t.states, run.ThreadsInFault)
 		}
 		return
 	}
-	what := calls[nr]
-	if what == onDescriptor {
+	metric := calls[nr]
+	if metric == dependsOnFD {
 		first, _, _ := bytes.Cut(rest, []byte(" "))
-		what = p.behind(t, string(first))
+		metric = p.metricForFD(t, string(first))
 	}
-	if what != "" {
-		t.does = append(t.does, what)
+	if metric != "" {
+		t.states = append(t.states, metric)
 	}
 	// futex and poll waits are never uninterruptible (state D)
-	if what != run.ThreadsInFutex && what != run.ThreadsInPoll {
-		p.state(t)
+	if metric != run.ThreadsInFutex && metric != run.ThreadsInPoll {
+		p.readState(t)
 	}
 }
 
 // readState returns a thread's state letter, and whether it is an io_uring worker in uninterruptible sleep. It also
 // adds to t.states what the letter implies.
-func (p *processes) state(t *thread) (state byte, worker bool) {
-	b := p.read(t.at + "stat")
+func (p *processPoller) readState(t *thread) (state byte, worker bool) {
+	b := p.read(t.procDir + "stat")
 	name := bytes.IndexByte(b, '(')
 	end := bytes.LastIndexByte(b, ')')
 	if name < 0 || len(b) < end+3 {
@@ -358,10 +358,10 @@ func (p *processes) state(t *thread) (state byte, worker bool) {
 	state = b[end+2]
 	switch state {
 	case 'D':
-		t.does = append(t.does, run.ThreadsUninterruptible)
+		t.states = append(t.states, run.ThreadsUninterruptible)
 	case 'R':
-		if !callsAreTold() {
-			t.does = append(t.does, run.ThreadsRunning)
+		if !canReadThreadSyscalls() {
+			t.states = append(t.states, run.ThreadsRunning)
 		}
 	}
 	return state, state == 'D' && bytes.HasPrefix(b[name+1:], []byte("iou-wrk"))
@@ -369,13 +369,13 @@ func (p *processes) state(t *thread) (state byte, worker bool) {
 
 // metricForFD returns the metric for a thread that waits on a descriptor: that of files or of sockets, or "" for
 // others, such as pipes.
-func (p *processes) behind(t *thread, descriptor string) string {
+func (p *processPoller) metricForFD(t *thread, descriptor string) string {
 	fd, err := strconv.ParseUint(descriptor, 0, 64)
 	if err != nil {
 		return ""
 	}
 	var st unix.Statx_t // use cached attributes, because the file system may hang
-	path := t.at + "fd/" + strconv.FormatUint(fd, 10)
+	path := t.procDir + "fd/" + strconv.FormatUint(fd, 10)
 	if unix.Statx(unix.AT_FDCWD, path, unix.AT_STATX_DONT_SYNC, unix.STATX_TYPE, &st) != nil {
 		return ""
 	}
@@ -390,7 +390,7 @@ func (p *processes) behind(t *thread, descriptor string) string {
 
 // read returns the contents of a small file in /proc, or nothing if the read fails. The result is valid until the next
 // read.
-func (p *processes) read(path string) []byte {
+func (p *processPoller) read(path string) []byte {
 	b, _ := p.files.Read(path)
 	return b
 }

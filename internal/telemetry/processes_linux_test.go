@@ -19,9 +19,9 @@ import (
 )
 
 // Threads of the test process block in system calls of different kinds.
-func TestWhatThreadsWaitFor(t *testing.T) {
+func TestThreadsAreClassifiedByBlockingSyscall(t *testing.T) {
 	needs.Host(t, needs.Root)
-	if !callsAreTold() {
+	if !canReadThreadSyscalls() {
 		t.Skip("this kernel has no /proc/PID/syscall")
 	}
 	var pair, pipe [2]int
@@ -58,43 +58,43 @@ func TestWhatThreadsWaitFor(t *testing.T) {
 		}()
 		id := <-tid
 		awaitSystemCall(t, id, unix.SYS_READ, unix.SYS_PPOLL)
-		p := newProcesses(nil, thisProcess, nil)
+		p := newProcessPoller(nil, selfPids, nil)
 		p.pids = []int{os.Getpid()}
 		if err := p.listThreads(); err != nil {
 			t.Fatal(err)
 		}
-		p.census = map[string]float64{}
+		p.stateCounts = map[string]float64{}
 		for _, th := range p.threads {
 			if th.tid == id {
-				p.doing(th)
-				for _, what := range th.does {
-					p.census[what]++
+				p.classify(th)
+				for _, what := range th.states {
+					p.stateCounts[what]++
 				}
 			}
 		}
-		if len(p.census) > 1 || tt.what != "" && p.census[tt.what] != 1 || tt.what == "" && len(p.census) > 0 {
-			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.census)
+		if len(p.stateCounts) > 1 || tt.what != "" && p.stateCounts[tt.what] != 1 || tt.what == "" && len(p.stateCounts) > 0 {
+			t.Errorf("a thread that waits for %q counts as %v", tt.what, p.stateCounts)
 		}
 		tt.wake()
 		<-done
 	}
 }
 
-func TestThreadsOfAStoppedProgram(t *testing.T) {
+func TestThreadsOfFrozenOrStoppedProcessCountAsStopped(t *testing.T) {
 	cmd := exec.Command("sleep", "60")
 	if err := cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill(); _ = cmd.Wait() })
 	frozen := false
-	p := newProcesses(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }, func() bool { return frozen })
+	p := newProcessPoller(nil, func() ([]int, error) { return []int{cmd.Process.Pid}, nil }, func() bool { return frozen })
 	want := func(stopped float64) {
 		t.Helper()
-		if err := p.look(); err != nil {
+		if err := p.poll(); err != nil {
 			t.Fatal(err)
 		}
-		if p.census[run.Threads] != 1 || p.census[run.ThreadsStopped] != stopped {
-			t.Errorf("threads are %v, want %g stopped", p.census, stopped)
+		if p.stateCounts[run.Threads] != 1 || p.stateCounts[run.ThreadsStopped] != stopped {
+			t.Errorf("threads are %v, want %g stopped", p.stateCounts, stopped)
 		}
 	}
 	want(0)
@@ -113,12 +113,12 @@ func TestThreadsOfAStoppedProgram(t *testing.T) {
 }
 
 // Threads use CPU time, are polled, and exit. The total run time must never decrease.
-func TestTimeOfThreadsOnlyGrows(t *testing.T) {
-	p := newProcesses(nil, thisProcess, nil)
+func TestRunTimeDoesNotDecreaseWhenThreadsExit(t *testing.T) {
+	p := newProcessPoller(nil, selfPids, nil)
 	var last float64
-	look := func() {
+	poll := func() {
 		t.Helper()
-		if err := p.look(); err != nil {
+		if err := p.poll(); err != nil {
 			t.Fatal(err)
 		}
 		if now := p.sched[run.SchedRun]; now < last {
@@ -136,19 +136,19 @@ func TestTimeOfThreadsOnlyGrows(t *testing.T) {
 			<-end
 		}()
 		tid := <-busy
-		look()
+		poll()
 		close(end)
 		// wait until the thread is gone; the main thread never exits
 		for err := error(nil); err == nil && tid != os.Getpid(); {
 			_, err = os.Stat(fmt.Sprintf("/proc/self/task/%d", tid))
 		}
-		look()
+		poll()
 	}
 }
 
-func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
+func TestThreadsPolledPerRoundAreBounded(t *testing.T) {
 	var waiting []chan struct{}
-	for range lookAtMost + 20 {
+	for range maxThreadsPerRound + 20 {
 		started, end := make(chan struct{}), make(chan struct{})
 		waiting = append(waiting, end)
 		go func() {
@@ -164,8 +164,8 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 			close(end)
 		}
 	}()
-	p := newProcesses(nil, thisProcess, nil)
-	if err := p.look(); err != nil {
+	p := newProcessPoller(nil, selfPids, nil)
+	if err := p.poll(); err != nil {
 		t.Fatal(err)
 	}
 	seen := 0
@@ -176,9 +176,9 @@ func TestOfManyThreadsSomeAreLookedAt(t *testing.T) {
 	}
 	n := len(p.threads)
 	ofRuntime := n - len(waiting) // on a busy host, the newest of these may not have had a time slice yet
-	if ofRuntime < 0 || seen > lookAtMost || seen < lookAtMost-ofRuntime ||
-		(callsAreTold() && p.census[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
-		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, lookAtMost, p.census)
+	if ofRuntime < 0 || seen > maxThreadsPerRound || seen < maxThreadsPerRound-ofRuntime ||
+		(canReadThreadSyscalls() && p.stateCounts[run.ThreadsInFutex] < float64(len(waiting))*0.8) {
+		t.Errorf("of %d threads %d were looked at, want %d; they are %v", n, seen, maxThreadsPerRound, p.stateCounts)
 	}
 }
 

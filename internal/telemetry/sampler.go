@@ -45,10 +45,10 @@ const Every = 100 * time.Millisecond
 
 // slowReadPhase is the offset in each period at which slow sources are read. The stall probes wake the process then
 // anyway, and samples of thread states do not catch the node answering the query.
-const askAfter = Every / 2
+const slowReadPhase = Every / 2
 
 // defaultReadTimeout bounds one read of a slow source.
-const readWithin = time.Second
+const defaultReadTimeout = time.Second
 
 // A Sampler reads sources periodically. Only Clock is required.
 type Sampler struct {
@@ -63,47 +63,47 @@ type Sampler struct {
 // Run samples until ctx ends or emit fails. Calls of emit come from several goroutines but never overlap. A failed read
 // is not an error: its sample holds "failed", the number of failures so far, which shows an unresponsive node.
 func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sample) error) error {
-	every := s.Every
-	if every <= 0 {
-		every = Every
+	interval := s.Every
+	if interval <= 0 {
+		interval = Every
 	}
 	newTicker := s.Ticks
 	if newTicker == nil {
-		newTicker = func(every, _ time.Duration) (<-chan time.Time, func()) {
-			t := time.NewTicker(every)
+		newTicker = func(interval, _ time.Duration) (<-chan time.Time, func()) {
+			t := time.NewTicker(interval)
 			return t.C, t.Stop
 		}
 	}
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
 	var mu sync.Mutex
-	var first error
-	tell := func(sm run.Sample) {
+	var firstErr error
+	emitLocked := func(sm run.Sample) {
 		mu.Lock()
 		defer mu.Unlock()
-		if first == nil {
-			first = emit(sm)
-			if first != nil {
+		if firstErr == nil {
+			firstErr = emit(sm)
+			if firstErr != nil {
 				stop()
 			}
 		}
 	}
-	var fast []*reader
+	var fast []*sourceReader
 	var wg sync.WaitGroup
 	for _, src := range sources {
-		r := &reader{Source: src, clock: s.Clock, tell: tell}
+		r := &sourceReader{Source: src, clock: s.Clock, emit: emitLocked}
 		if !src.Slow {
 			fast = append(fast, r)
 			continue
 		}
 		wg.Go(func() {
-			tick, end := newTicker(time.Duration(r.Skip+1)*every, askAfter)
+			tick, end := newTicker(time.Duration(r.Skip+1)*interval, slowReadPhase)
 			defer end()
 			sample := func() { r.sample(ctx) }
-			ticks(ctx, tick, func() { cost.Query(sample) })
+			callOnTicks(ctx, tick, func() { cost.Query(sample) })
 		})
 	}
-	tick, end := newTicker(every, 0)
+	tick, end := newTicker(interval, 0)
 	defer end()
 	round := 0
 	sample := func() {
@@ -114,13 +114,13 @@ func (s *Sampler) Run(ctx context.Context, sources []Source, emit func(run.Sampl
 		}
 		round++
 	}
-	ticks(ctx, tick, func() { cost.Telemetry.Do(sample) })
+	callOnTicks(ctx, tick, func() { cost.Telemetry.Do(sample) })
 	wg.Wait()
-	return first
+	return firstErr
 }
 
 // callOnTicks calls f at once and then at each tick until ctx ends.
-func ticks(ctx context.Context, tick <-chan time.Time, f func()) {
+func callOnTicks(ctx context.Context, tick <-chan time.Time, f func()) {
 	for ctx.Err() == nil {
 		f()
 		select {
@@ -131,21 +131,21 @@ func ticks(ctx context.Context, tick <-chan time.Time, f func()) {
 }
 
 // A sourceReader holds the state of one source while it is sampled.
-type reader struct {
+type sourceReader struct {
 	Source
-	clock  clock.Clock
-	tell   func(run.Sample)
-	failed float64
+	clock       clock.Clock
+	emit        func(run.Sample)
+	failedReads float64
 }
 
-func (r *reader) sample(ctx context.Context) {
-	ask := ctx
+func (r *sourceReader) sample(ctx context.Context) {
+	readCtx := ctx
 	if r.Slow {
 		var cancel context.CancelFunc
-		ask, cancel = context.WithTimeout(ctx, cmp.Or(r.Within, readWithin))
+		readCtx, cancel = context.WithTimeout(ctx, cmp.Or(r.Within, defaultReadTimeout))
 		defer cancel()
 	}
-	v, err := r.Read(ask)
+	v, err := r.Read(readCtx)
 	if ctx.Err() != nil {
 		return
 	}
@@ -153,10 +153,10 @@ func (r *reader) sample(ctx context.Context) {
 	// time.
 	at := int64(r.clock.Now())
 	if err != nil {
-		r.failed++
+		r.failedReads++
 	}
 	emit := func(source string, numbers func() map[string]float64) {
-		v := map[string]float64{run.ReadingsFailed: r.failed}
+		v := map[string]float64{run.ReadingsFailed: r.failedReads}
 		if err == nil {
 			v = numbers()
 		}
@@ -168,7 +168,7 @@ func (r *reader) sample(ctx context.Context) {
 				delete(v, name) // JSON cannot represent NaN or infinity
 			}
 		}
-		r.tell(run.Sample{T: at, Node: r.Node, Source: source, Values: v})
+		r.emit(run.Sample{T: at, Node: r.Node, Source: source, Values: v})
 	}
 	emit(r.Name, func() map[string]float64 { return v })
 	for _, p := range r.Also {

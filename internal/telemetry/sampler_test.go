@@ -18,12 +18,12 @@ import (
 	"brownout/internal/run"
 )
 
-func constant(v float64) Numbers {
+func constantMetrics(v float64) Numbers {
 	return func(context.Context) (map[string]float64, error) { return map[string]float64{"x": v}, nil }
 }
 
 // collectSamples samples for d and returns the samples by node and source.
-func collect(t *testing.T, d time.Duration, sources ...Source) map[string][]run.Sample {
+func collectSamples(t *testing.T, d time.Duration, sources ...Source) map[string][]run.Sample {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), d)
 	defer cancel()
@@ -38,16 +38,16 @@ func collect(t *testing.T, d time.Duration, sources ...Source) map[string][]run.
 	return got
 }
 
-func TestFrozenNodeCostsNobodyElseASample(t *testing.T) {
+func TestFrozenNodeDoesNotDelayOtherSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		frozen := func(ctx context.Context) (map[string]float64, error) {
 			<-ctx.Done()
 			return nil, ctx.Err()
 		}
-		got := collect(t, 4950*time.Millisecond,
-			Source{Node: "n1", Name: "cgroup", Read: constant(1)},
-			Source{Node: "n1", Name: "tcp", Skip: 1, Read: constant(1)},
-			Source{Node: "n2", Name: "runtime", Slow: true, Read: constant(2)},
+		got := collectSamples(t, 4950*time.Millisecond,
+			Source{Node: "n1", Name: "cgroup", Read: constantMetrics(1)},
+			Source{Node: "n1", Name: "tcp", Skip: 1, Read: constantMetrics(1)},
+			Source{Node: "n2", Name: "runtime", Slow: true, Read: constantMetrics(2)},
 			Source{Node: "n3", Name: "runtime", Slow: true, Read: frozen},
 		)
 		for name, want := range map[string]int{"n1 cgroup": 50, "n1 tcp": 25, "n2 runtime": 50, "n3 runtime": 4} {
@@ -64,9 +64,9 @@ func TestFrozenNodeCostsNobodyElseASample(t *testing.T) {
 	})
 }
 
-func TestOnlyNumbersThatJSONKnowsAreTold(t *testing.T) {
+func TestSamplerDropsNaNAndInfinity(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		got := collect(t, time.Millisecond, Source{Node: "n1", Name: "x", Read: func(context.Context) (map[string]float64, error) {
+		got := collectSamples(t, time.Millisecond, Source{Node: "n1", Name: "x", Read: func(context.Context) (map[string]float64, error) {
 			return map[string]float64{"nan": math.NaN(), "inf": math.Inf(1), "one": 1}, nil
 		}})
 		if diff := cmp.Diff(map[string]float64{"one": 1}, got["n1 x"][0].Values); diff != "" {
@@ -75,10 +75,10 @@ func TestOnlyNumbersThatJSONKnowsAreTold(t *testing.T) {
 	})
 }
 
-func TestOneReadingOfSeveralSources(t *testing.T) {
+func TestOneReadEmitsSamplesForSeveralSources(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := 0.0
-		got := collect(t, 150*time.Millisecond, Source{Node: "n1", Name: "io", Read: func(context.Context) (map[string]float64, error) {
+		got := collectSamples(t, 150*time.Millisecond, Source{Node: "n1", Name: "io", Read: func(context.Context) (map[string]float64, error) {
 			if n++; n == 2 {
 				return nil, errors.New("gone")
 			}
@@ -95,12 +95,12 @@ func TestOneReadingOfSeveralSources(t *testing.T) {
 	})
 }
 
-func TestSamplerEndsWithTheFirstErrorOfItsReader(t *testing.T) {
+func TestSamplerStopsAtFirstEmitError(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		full := errors.New("no space left on device")
 		s := Sampler{Clock: clock.At(clock.Raw())}
 		n := 0
-		err := s.Run(t.Context(), []Source{{Read: constant(1)}, {Slow: true, Read: constant(1)}}, func(run.Sample) error {
+		err := s.Run(t.Context(), []Source{{Read: constantMetrics(1)}, {Slow: true, Read: constantMetrics(1)}}, func(run.Sample) error {
 			if n++; n == 5 {
 				return full
 			}
@@ -112,7 +112,7 @@ func TestSamplerEndsWithTheFirstErrorOfItsReader(t *testing.T) {
 	})
 }
 
-func TestLogIsOneSampleALine(t *testing.T) {
+func TestLogWritesOneSamplePerLine(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "telemetry.jsonl")
 	l, err := Create(path)
 	if err != nil {

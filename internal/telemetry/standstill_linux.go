@@ -16,13 +16,13 @@ import (
 
 // Parameters of stall detection.
 const (
-	lookEvery = 50 * time.Millisecond // much shorter stalls affect hardly any request
+	stallPollInterval = 50 * time.Millisecond // much shorter stalls affect hardly any request
 	// lengthens the interval with many nodes, to use at most a few percent of a CPU
-	lookCost      = time.Millisecond
-	lookSlow      = 2                      // quotas and routes are checked once in this many rounds
-	listSlow      = 10                     // processes are listed once in this many rounds, or sooner if one has exited
-	unwatched     = 100 * time.Millisecond // a round that is later than this is reported as a stall of the watcher
-	throttleLeast = 10 * time.Millisecond  // throttled time between two checks above which a node counts as throttled
+	pollIntervalPerNode = time.Millisecond
+	slowCheckRounds     = 2                      // quotas and routes are checked once in this many rounds
+	listRounds          = 10                     // processes are listed once in this many rounds, or sooner if one has exited
+	maxPollLateness     = 100 * time.Millisecond // a round that is later than this is reported as a stall of the watcher
+	minThrottledTime    = 10 * time.Millisecond  // throttled time between two checks above which a node counts as throttled
 )
 
 // A Stander is a node to watch for stalls.
@@ -33,52 +33,52 @@ type Stander struct {
 }
 
 // A watchedNode is the state of one node that is watched for stalls.
-type stander struct {
+type watchedNode struct {
 	Stander
-	pids      []int
-	ended     bool // a process in pids has exited, or pids is empty
-	down      bool // the node has no process
-	files     *proc.Reader
-	throttled time.Duration // total throttled time at the last check
-	routes    int           // number of routes when watching began
-	slow      run.Standstill
-	how       run.Standstill // kind of the current stall; "" if the node is running
-	since     time.Duration
-	switches  map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
+	pids            []int
+	pidsStale       bool // a process in pids has exited, or pids is empty
+	down            bool // the node has no process
+	files           *proc.Reader
+	throttled       time.Duration // total throttled time at the last check
+	initialRoutes   int           // number of routes when watching began
+	slowCheckResult run.Standstill
+	stallKind       run.Standstill // kind of the current stall; "" if the node is running
+	stallStart      time.Duration
+	switches        map[int]uint64 // by PID: the context switch count when the process was last seen in a tracing stop
 }
 
 // Standstills watches nodes until ctx ends and reports each interval in which one was stopped, frozen, throttled,
 // unreachable or down. Node "" means that the watcher itself stalled. It reads only the kernel's state, and does not
 // determine the cause.
-func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(node string, d run.StoodData)) error {
-	all := make([]*stander, len(nodes))
+func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, report func(node string, d run.StoodData)) error {
+	all := make([]*watchedNode, len(nodes))
 	for i, n := range nodes {
-		all[i] = &stander{Stander: n, files: proc.NewReader(), ended: true, switches: map[int]uint64{}}
+		all[i] = &watchedNode{Stander: n, files: proc.NewReader(), pidsStale: true, switches: map[int]uint64{}}
 		defer all[i].files.Close()
-		all[i].routes = all[i].countRoutes()
+		all[i].initialRoutes = all[i].countRoutes()
 		all[i].throttled, _ = n.Group.Throttling() // on a host without CPU quotas, the time stays 0
 	}
-	every := max(lookEvery, time.Duration(len(nodes))*lookCost)
-	tick := beat.New(every, 0)
+	interval := max(stallPollInterval, time.Duration(len(nodes))*pollIntervalPerNode)
+	tick := beat.New(interval, 0)
 	defer tick.Stop()
 	last := c.Now()
 	for round := 0; ; round++ {
 		now := c.Now()
-		if now-last > every+unwatched {
-			tell("", run.StoodData{Still: run.Still{Start: int64(last), End: int64(now)}, How: run.NodesUnwatched})
+		if now-last > interval+maxPollLateness {
+			report("", run.StoodData{Still: run.Still{Start: int64(last), End: int64(now)}, How: run.NodesUnwatched})
 		}
 		// A state change happened at some time between two polls, so assume the midpoint.
-		between := now - min(now-last, every)/2
+		midpoint := now - min(now-last, interval)/2
 		cost.Probes.Do(func() {
 			for _, n := range all {
-				n.saw(n.round(round), between, tell)
+				n.recordState(n.poll(round), midpoint, report)
 			}
 		})
 		last = now
 		select {
 		case <-ctx.Done():
 			for _, n := range all {
-				n.saw("", c.Now(), tell)
+				n.recordState("", c.Now(), report)
 			}
 			return nil
 		case <-tick.C:
@@ -87,35 +87,35 @@ func Standstills(ctx context.Context, c clock.Clock, nodes []Stander, tell func(
 }
 
 // poll returns the node's kind of stall in the given round, or "" if the node is running.
-func (n *stander) round(round int) run.Standstill {
-	if round%lookSlow == 0 {
-		if n.ended || round%listSlow == 0 {
+func (n *watchedNode) poll(round int) run.Standstill {
+	if round%slowCheckRounds == 0 {
+		if n.pidsStale || round%listRounds == 0 {
 			var err error
 			n.pids, err = n.Group.PidsBy(n.files)
-			n.ended = len(n.pids) == 0
-			n.down = n.ended && err == nil
+			n.pidsStale = len(n.pids) == 0
+			n.down = n.pidsStale && err == nil
 		}
-		n.slow = n.lookSlowly()
+		n.slowCheckResult = n.checkRoutesAndQuota()
 	}
-	return n.look()
+	return n.checkProcesses()
 }
 
 // recordState records that the node is in the given kind of stall from the time at on, or running if the kind is "". It
 // reports the previous stall if this ends it.
-func (n *stander) saw(how run.Standstill, at time.Duration, tell func(string, run.StoodData)) {
-	if how == n.how {
+func (n *watchedNode) recordState(kind run.Standstill, at time.Duration, report func(string, run.StoodData)) {
+	if kind == n.stallKind {
 		return
 	}
-	if n.how != "" {
-		tell(n.Name, run.StoodData{Still: run.Still{Start: int64(n.since), End: int64(at)}, How: n.how})
+	if n.stallKind != "" {
+		report(n.Name, run.StoodData{Still: run.Still{Start: int64(n.stallStart), End: int64(at)}, How: n.stallKind})
 	}
-	n.how = how
-	n.since = at
+	n.stallKind = kind
+	n.stallStart = at
 }
 
 // checkProcesses checks whether the node is down, frozen or stopped. Otherwise it returns the last result of
 // checkRoutesAndQuota.
-func (n *stander) look() run.Standstill {
+func (n *watchedNode) checkProcesses() run.Standstill {
 	if n.down {
 		return run.NodeDown
 	}
@@ -125,17 +125,17 @@ func (n *stander) look() run.Standstill {
 	for _, pid := range n.pids {
 		switch state, err := n.files.State(pid); {
 		case err != nil:
-			n.ended = true
+			n.pidsStale = true
 		case state == 'T' || state == 't' && n.heldByTracer(pid):
 			return run.NodeStopped
 		}
 	}
-	return n.slow
+	return n.slowCheckResult
 }
 
 // heldByTracer reports whether a process is still in the same tracing stop as at an earlier poll. The tracer of
 // clock.skew causes many stops of a few microseconds, which are not stalls.
-func (n *stander) heldByTracer(pid int) bool {
+func (n *watchedNode) heldByTracer(pid int) bool {
 	st, err := proc.ReadStatus(pid)
 	before, seen := n.switches[pid]
 	n.switches[pid] = st.VoluntarySwitches
@@ -143,15 +143,15 @@ func (n *stander) heldByTracer(pid int) bool {
 }
 
 // checkRoutesAndQuota makes the more expensive checks: whether the node is unreachable or throttled.
-func (n *stander) lookSlowly() run.Standstill {
-	if n.routes > 0 && n.countRoutes() < n.routes {
+func (n *watchedNode) checkRoutesAndQuota() run.Standstill {
+	if n.initialRoutes > 0 && n.countRoutes() < n.initialRoutes {
 		return run.NodeUnreachable
 	}
 	if st, err := n.Group.ThrottlingBy(n.files); err == nil {
 		more := st - n.throttled
 		n.throttled = st
 		// throttling by the node's configured quota is normal, not a stall
-		if more > throttleLeast && !n.Group.AtOwnQuota() {
+		if more > minThrottledTime && !n.Group.AtOwnQuota() {
 			return run.NodeThrottled
 		}
 	}
@@ -160,7 +160,7 @@ func (n *stander) lookSlowly() run.Standstill {
 
 // countRoutes counts the IPv4 routes in the node's network namespace. The route to the other nodes disappears when the
 // node loses its address or its link.
-func (n *stander) countRoutes() int {
+func (n *watchedNode) countRoutes() int {
 	b, err := n.files.Read(fmt.Sprintf("/proc/%d/net/route", n.PID))
 	if err != nil {
 		return 0

@@ -18,7 +18,7 @@ import (
 )
 
 // The test stops, freezes and kills the only process of a node.
-func TestANodeThatSomethingStops(t *testing.T) {
+func TestStandstillsReportsStoppedFrozenAndDownNode(t *testing.T) {
 	needs.Host(t, needs.Root)
 	h, err := cgroup.Discover()
 	if err != nil {
@@ -46,12 +46,12 @@ func TestANodeThatSomethingStops(t *testing.T) {
 	}
 
 	ctx, end := context.WithCancel(t.Context())
-	told := make(chan run.StoodData, 100)
+	reports := make(chan run.StoodData, 100)
 	watched := make(chan error, 1)
 	go func() {
 		watched <- Standstills(ctx, clock.At(clock.Raw()), []Stander{{Name: "n1", Group: g, PID: cmd.Process.Pid}}, func(node string, d run.StoodData) {
 			if node == "n1" { // ignore stalls of the watcher itself, which a busy host can cause
-				told <- d
+				reports <- d
 			}
 		})
 	}()
@@ -81,13 +81,13 @@ func TestANodeThatSomethingStops(t *testing.T) {
 			t.Fatal(err)
 		}
 		lasted := time.Since(began)
-		got := <-told
+		got := <-reports
 		if d := time.Duration(got.End - got.Start); got.How != tt.how || d <= 0 || d > time.Since(began)+long {
 			t.Errorf("%s for %v, want %s for %v", got.How, d, tt.how, lasted)
 		}
 	}
 	end()
-	if err := <-watched; err != nil || len(told) > 0 {
-		t.Errorf("Standstills = %v, and told of %d more", err, len(told))
+	if err := <-watched; err != nil || len(reports) > 0 {
+		t.Errorf("Standstills = %v, and told of %d more", err, len(reports))
 	}
 }

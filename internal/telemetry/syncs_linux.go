@@ -22,8 +22,8 @@ const maxFsyncs = 300
 func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, error) {
 	watch, stop := context.WithTimeout(ctx, d)
 	defer stop()
-	all := &tally{}
-	p, err := startSyncs(watch, dir, max(d/maxFsyncs, time.Millisecond), all)
+	all := &fsyncTally{}
+	p, err := startFsyncLoop(watch, dir, max(d/maxFsyncs, time.Millisecond), all)
 	if err != nil {
 		return 0, err
 	}
@@ -35,16 +35,16 @@ func fsyncP50(ctx context.Context, dir string, d time.Duration) (time.Duration, 
 	if p.err != nil {
 		return 0, p.err
 	}
-	return time.Duration(all.lengths.Quantile(0.5)), nil
+	return time.Duration(all.latencies.Quantile(0.5)), nil
 }
 
 // An fsync counts as a disk stall if it takes much longer than usual: more than stallFactor times the usual latency,
 // with that threshold clamped between minStallThreshold and maxStallThreshold.
 const (
-	stillLeast = 20 * time.Millisecond
-	stillMost  = 200 * time.Millisecond
-	stillUsual = 10 // applied to the 25th percentile of the latencies
-	syncEvery  = 50 * time.Millisecond
+	minStallThreshold  = 20 * time.Millisecond
+	maxStallThreshold  = 200 * time.Millisecond
+	stallFactor        = 10 // applied to the 25th percentile of the latencies
+	fsyncProbeInterval = 50 * time.Millisecond
 )
 
 // A Wait is the start time and duration of one fsync.
@@ -61,54 +61,54 @@ type Stalls struct {
 }
 
 // An fsyncTally summarizes the fsyncs after a given time. Its memory grows only with the slow ones.
-type tally struct {
-	from    time.Time
-	lengths stats.Hist
-	slow    []Wait // fsyncs that took longer than minStallThreshold
+type fsyncTally struct {
+	from      time.Time
+	latencies stats.Hist
+	slow      []Wait // fsyncs that took longer than minStallThreshold
 }
 
 // add counts the part of a wait that lies after t.from.
-func (t *tally) add(w Wait) {
+func (t *fsyncTally) add(w Wait) {
 	if w.Began.Before(t.from) {
 		w = Wait{t.from, w.Took - t.from.Sub(w.Began)}
 	}
-	t.lengths.Record(int64(w.Took))
-	if w.Took > stillLeast {
+	t.latencies.Record(int64(w.Took))
+	if w.Took > minStallThreshold {
 		t.slow = append(t.slow, w)
 	}
 }
 
 // stalls returns the fsyncs that took far longer than usual, and their share of an interval of the given length.
-func (t *tally) stalls(of time.Duration) Stalls {
-	s := Stalls{Longest: time.Duration(t.lengths.Max())}
-	limit := min(stillUsual*time.Duration(t.lengths.Quantile(0.25)), stillMost)
-	var still time.Duration
+func (t *fsyncTally) stalls(interval time.Duration) Stalls {
+	s := Stalls{Longest: time.Duration(t.latencies.Max())}
+	limit := min(stallFactor*time.Duration(t.latencies.Quantile(0.25)), maxStallThreshold)
+	var stalledTime time.Duration
 	for _, w := range t.slow {
 		if w.Took > limit {
-			still += w.Took
+			stalledTime += w.Took
 			s.Waits = append(s.Waits, w)
 		}
 	}
-	s.Share = min(1, float64(still)/float64(max(of, 1)))
+	s.Share = min(1, float64(stalledTime)/float64(max(interval, 1)))
 	return s
 }
 
 // An fsyncLoop is a running probe that appends to a file and syncs it periodically.
-type syncs struct {
+type fsyncLoop struct {
 	mu      sync.Mutex
 	began   time.Time     // start of the pending fsync; zero if there is none
 	longest time.Duration // longest fsync since the last sample; 0 if none has finished
-	tallies []*tally
+	tallies []*fsyncTally
 	err     error
 	done    chan struct{}
 }
 
 // maxSyncFileSize is the size at which the probe's file is truncated.
-const maxSyncFile = 4 << 20
+const maxSyncFileSize = 4 << 20
 
 // startFsyncLoop appends to a temporary file in dir and syncs it at the given interval until ctx ends. It syncs at
 // least once.
-func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ...*tally) (*syncs, error) {
+func startFsyncLoop(ctx context.Context, dir string, interval time.Duration, tallies ...*fsyncTally) (*fsyncLoop, error) {
 	f, err := os.CreateTemp(dir, "bo-fsync-*")
 	if err != nil {
 		return nil, fmt.Errorf("measure fsync: %w", err)
@@ -118,17 +118,17 @@ func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ..
 		f.Close()
 		return nil, fmt.Errorf("measure fsync: %w", err)
 	}
-	p := &syncs{tallies: tallies, done: make(chan struct{})}
+	p := &fsyncLoop{tallies: tallies, done: make(chan struct{})}
 	go func() {
 		defer close(p.done)
 		defer f.Close()
-		tick := beat.New(every, 0)
+		tick := beat.New(interval, 0)
 		defer tick.Stop()
 		block := make([]byte, 512)
 		_, _ = rand.Read(block) // a file system that compresses would store zeros as a hole; Read never fails
-		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFile {
+		for at := int64(0); ; at = (at + int64(len(block))) % maxSyncFileSize {
 			ok := false
-			cost.Probes.Do(func() { ok = p.once(f, block, at) })
+			cost.Probes.Do(func() { ok = p.appendAndSync(f, block, at) })
 			if !ok {
 				return
 			}
@@ -143,7 +143,7 @@ func startSyncs(ctx context.Context, dir string, every time.Duration, tallies ..
 }
 
 // appendAndSync writes block at the offset at and syncs the file. It reports whether both succeeded.
-func (p *syncs) once(f *os.File, block []byte, at int64) bool {
+func (p *fsyncLoop) appendAndSync(f *os.File, block []byte, at int64) bool {
 	if at == 0 {
 		_ = f.Truncate(0) // if this fails, the probe overwrites the file instead
 	}

@@ -16,8 +16,8 @@ import (
 
 // tcpReader returns the reader of a node's TCP metrics.
 func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
-	t := newTCP(n.Peers)
-	own := owner{pids: n.Pids}
+	t := newTCPAggregator(n.Peers)
+	own := connFilter{pids: n.Pids}
 	return func(context.Context) (map[string]float64, error) {
 		conns, err := watch.Conns()
 		if err != nil {
@@ -28,7 +28,7 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 		}
 		// A node's connections to itself, such as those of metrics queries, use no link.
 		conns = slices.DeleteFunc(conns, func(c tcpdiag.Conn) bool { return n.Peers[c.Remote.Addr()] == n.Name })
-		v := t.numbers(conns)
+		v := t.metrics(conns)
 		if sent, received, err := watch.Traffic(); err == nil {
 			v[run.TCPInterfaceSent] = float64(sent)
 			v[run.TCPInterfaceReceived] = float64(received)
@@ -38,14 +38,14 @@ func tcpReader(n Node, watch *tcpdiag.Watch) Numbers {
 }
 
 // A connFilter selects the connections that belong to a set of processes.
-type owner struct {
+type connFilter struct {
 	pids func() ([]int, error) // lists the processes; if nil, all connections are selected
 	held map[uint32]bool       // by socket inode: whether the processes held the connection at the last scan
 }
 
 // filter returns the connections that the processes hold. It scans their descriptors only when it meets a new
 // connection. If it lacks permission to read them, it returns all connections.
-func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
+func (o *connFilter) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 	if o.pids == nil {
 		return conns, nil
 	}
@@ -71,18 +71,18 @@ func (o *owner) filter(conns []tcpdiag.Conn) ([]tcpdiag.Conn, error) {
 }
 
 // A tcpAggregator sums the statistics of connections into counters that keep growing when connections close.
-type tcp struct {
+type tcpAggregator struct {
 	peers map[netip.Addr]string
 	// totals of each connection in the previous and the current reading, by socket cookie
 	last, now    map[uint64]tcpTotals
-	peer, client path
-	to           map[string]*path // connections to each peer, by node name
+	peer, client connGroup
+	byPeer       map[string]*connGroup // connections to each peer, by node name
 }
 
 type tcpTotals struct{ opened, retrans, segments, sent, received uint64 }
 
 // A connGroup holds the summed statistics of a group of connections.
-type path struct {
+type connGroup struct {
 	tcpTotals
 	tcpState
 }
@@ -90,14 +90,14 @@ type path struct {
 // tcpState holds the gauges of a connGroup. An RTT of 0 is unknown.
 type tcpState struct{ conns, maxRTT, lowRTT, minRTT, unacked, lost, notSent, sendQueue, recvQueue float64 }
 
-func newTCP(peers map[netip.Addr]string) *tcp {
-	return &tcp{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}, to: map[string]*path{}}
+func newTCPAggregator(peers map[netip.Addr]string) *tcpAggregator {
+	return &tcpAggregator{peers: peers, last: map[uint64]tcpTotals{}, now: map[uint64]tcpTotals{}, byPeer: map[string]*connGroup{}}
 }
 
-func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
+func (t *tcpAggregator) metrics(conns []tcpdiag.Conn) map[string]float64 {
 	t.peer.tcpState = tcpState{}
 	t.client.tcpState = tcpState{}
-	for _, p := range t.to {
+	for _, p := range t.byPeer {
 		p.tcpState = tcpState{}
 	}
 	for _, c := range conns {
@@ -109,16 +109,16 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 			t.client.add(c, was, now)
 			continue
 		}
-		if t.to[peer] == nil {
-			t.to[peer] = &path{}
+		if t.byPeer[peer] == nil {
+			t.byPeer[peer] = &connGroup{}
 		}
 		t.peer.add(c, was, now)
-		t.to[peer].add(c, was, now)
+		t.byPeer[peer].add(c, was, now)
 	}
 	clear(t.last)
 	t.last, t.now = t.now, t.last
 
-	v := make(map[string]float64, 28+7*len(t.to))
+	v := make(map[string]float64, 28+7*len(t.byPeer))
 	var name string
 	set := func(metric string, x float64) { v[run.MetricName(metric, name)] = x }
 	known := func(metric string, rtt float64) {
@@ -126,7 +126,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 			set(metric, rtt)
 		}
 	}
-	for side, p := range map[string]*path{"peer": &t.peer, "client": &t.client} {
+	for side, p := range map[string]*connGroup{"peer": &t.peer, "client": &t.client} {
 		name = side
 		set(run.TCPConns, p.conns)
 		set(run.TCPOpened, float64(p.opened))
@@ -143,7 +143,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 		set(run.TCPSent, float64(p.sent))
 		set(run.TCPReceived, float64(p.received))
 	}
-	for peer, p := range t.to {
+	for peer, p := range t.byPeer {
 		name = peer
 		if p.conns == 0 {
 			continue
@@ -159,7 +159,7 @@ func (t *tcp) numbers(conns []tcpdiag.Conn) map[string]float64 {
 	return v
 }
 
-func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
+func (p *connGroup) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.opened += now.opened - was.opened
 	p.retrans += now.retrans - was.retrans
 	p.segments += now.segments - was.segments
@@ -168,9 +168,9 @@ func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
 	p.conns++
 	p.maxRTT = max(p.maxRTT, float64(c.RTT))
 	if now.sent > was.sent { // the RTT of a connection that sent nothing is stale
-		p.lowRTT = lowest(p.lowRTT, float64(c.RTT))
+		p.lowRTT = minKnown(p.lowRTT, float64(c.RTT))
 	}
-	p.minRTT = lowest(p.minRTT, float64(c.MinRTT))
+	p.minRTT = minKnown(p.minRTT, float64(c.MinRTT))
 	p.unacked += float64(c.Unacked)
 	p.lost += float64(c.Lost)
 	p.notSent += float64(c.NotSent)
@@ -179,4 +179,4 @@ func (p *path) add(c tcpdiag.Conn, was, now tcpTotals) {
 }
 
 // minKnown returns the lower of two values, ignoring a 0, which means unknown.
-func lowest(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+func minKnown(a, b float64) float64 { return min(cmp.Or(a, b), cmp.Or(b, a)) }
