@@ -25,28 +25,28 @@ type Recorder struct {
 
 	Dropped int // series of the latest scrape that were beyond the bounds
 
-	admitted map[string]bool
-	last     map[string]float64 // values of the latest scrape; nil before the first full sample
-	text     []byte             // the exposition that lastValues was parsed from
+	admitted   map[string]bool
+	lastValues map[string]float64 // values of the latest scrape; nil before the first full sample
+	lastText   []byte             // the exposition that lastValues was parsed from
 }
 
 // Sample returns the values to record for a text exposition.
 func (r *Recorder) Sample(text []byte) (sample map[string]float64, err error) {
-	sample, ok := r.update(text)
+	sample, ok := r.parseChangedLines(text)
 	if !ok {
-		sample, err = r.replace(text)
+		sample, err = r.parseAll(text)
 	}
 	if err == nil {
-		r.text = append(r.text[:0], text...)
+		r.lastText = append(r.lastText[:0], text...)
 	}
 	return sample, err
 }
 
 // parseChangedLines parses only the lines that differ from the previous scrape, which for etcd is a tenth of them. ok
 // is false unless both scrapes have the same series.
-func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
+func (r *Recorder) parseChangedLines(text []byte) (sample map[string]float64, ok bool) {
 	var changed []byte
-	before := r.text
+	before := r.lastText
 	for line := range bytes.Lines(text) {
 		was := before
 		if end := bytes.IndexByte(before, '\n'); end >= 0 {
@@ -61,7 +61,7 @@ func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
 		}
 		changed = append(changed, line...)
 	}
-	if len(before) > 0 || r.last == nil {
+	if len(before) > 0 || r.lastValues == nil {
 		return nil, false
 	}
 	sample, lines, err := r.parse(changed)
@@ -69,11 +69,11 @@ func (r *Recorder) update(text []byte) (sample map[string]float64, ok bool) {
 		return nil, false
 	}
 	for name := range sample {
-		if _, known := r.last[name]; !known {
+		if _, known := r.lastValues[name]; !known {
 			return nil, false
 		}
 	}
-	maps.Copy(r.last, sample)
+	maps.Copy(r.lastValues, sample)
 	sample[run.ScrapeUp] = 1
 	return sample, true
 }
@@ -94,7 +94,7 @@ func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err
 	values, err = Parse(text, func(name []byte) bool {
 		if string(name) != metric { // a metric's lines are adjacent
 			metric = string(name)
-			kept = r.Keep == nil || matches(r.Keep, metric) || matches(r.Required, metric)
+			kept = r.Keep == nil || matchesAnyPattern(r.Keep, metric) || matchesAnyPattern(r.Required, metric)
 		}
 		if kept {
 			lines++
@@ -111,7 +111,7 @@ func (r *Recorder) parse(text []byte) (values map[string]float64, lines int, err
 }
 
 // parseAll parses the whole text and returns the values to record.
-func (r *Recorder) replace(text []byte) (map[string]float64, error) {
+func (r *Recorder) parseAll(text []byte) (map[string]float64, error) {
 	now, _, err := r.parse(text)
 	if err != nil {
 		return nil, err
@@ -122,7 +122,7 @@ func (r *Recorder) replace(text []byte) (map[string]float64, error) {
 	sample := map[string]float64{run.ScrapeUp: 1}
 	common := 0
 	for name, x := range now {
-		was, known := r.last[name]
+		was, known := r.lastValues[name]
 		if known {
 			common++
 		}
@@ -130,44 +130,44 @@ func (r *Recorder) replace(text []byte) (map[string]float64, error) {
 			sample[name] = x
 		}
 	}
-	if r.last == nil || common < len(r.last) { // only a full sample shows that a series has gone
+	if r.lastValues == nil || common < len(r.lastValues) { // only a full sample shows that a series has gone
 		maps.Copy(sample, now)
 		sample[run.ScrapeFull] = 1
 	}
-	r.last = now
+	r.lastValues = now
 	return sample, nil
 }
 
 // Series returns the number of series of the latest scrape that were recorded.
-func (r *Recorder) Series() int { return len(r.last) }
+func (r *Recorder) Series() int { return len(r.lastValues) }
 
 // admit deletes the series that are beyond the bounds. It admits new series by whole families, the smallest first.
 func (r *Recorder) admit(now map[string]float64) error {
 	if r.admitted == nil {
 		r.admitted = map[string]bool{}
 	}
-	fresh := map[string][]string{}
+	added := map[string][]string{}
 	for name := range now {
 		if !r.admitted[name] {
 			metric, _, _ := strings.Cut(name, "{")
-			fresh[family(metric)] = append(fresh[family(metric)], name)
+			added[metricFamily(metric)] = append(added[metricFamily(metric)], name)
 		}
 	}
 	r.Dropped = 0
-	bySize := func(a, b string) int { return cmp.Or(cmp.Compare(len(fresh[a]), len(fresh[b])), cmp.Compare(a, b)) }
-	for _, f := range slices.SortedFunc(maps.Keys(fresh), bySize) {
-		required := slices.ContainsFunc(r.Required, func(metric string) bool { return family(metric) == f })
+	bySize := func(a, b string) int { return cmp.Or(cmp.Compare(len(added[a]), len(added[b])), cmp.Compare(a, b)) }
+	for _, f := range slices.SortedFunc(maps.Keys(added), bySize) {
+		required := slices.ContainsFunc(r.Required, func(metric string) bool { return metricFamily(metric) == f })
 		limit := MaxSeries
 		if required {
 			limit *= 2
 		}
-		fits := len(r.admitted)+len(fresh[f]) <= limit &&
-			!slices.ContainsFunc(fresh[f], func(name string) bool { return len(name) > maxNameBytes })
+		fits := len(r.admitted)+len(added[f]) <= limit &&
+			!slices.ContainsFunc(added[f], func(name string) bool { return len(name) > maxNameBytes })
 		if required && !fits {
 			return fmt.Errorf("%s exceeds the limit of %d series, or of %d bytes for a name with its labels",
 				f, limit, maxNameBytes)
 		}
-		for _, name := range fresh[f] {
+		for _, name := range added[f] {
 			if fits {
 				r.admitted[name] = true
 			} else {
@@ -179,8 +179,8 @@ func (r *Recorder) admit(now map[string]float64) error {
 	return nil
 }
 
-// family returns the name of the histogram or summary that a metric may belong to.
-func family(metric string) string {
+// metricFamily returns the name of the histogram or summary that a metric may belong to.
+func metricFamily(metric string) string {
 	for _, suffix := range []string{"_bucket", "_sum", "_count"} {
 		if name, ok := strings.CutSuffix(metric, suffix); ok {
 			return name
@@ -189,10 +189,10 @@ func family(metric string) string {
 	return metric
 }
 
-func matches(patterns []string, metric string) bool {
+func matchesAnyPattern(patterns []string, metric string) bool {
 	return slices.ContainsFunc(patterns, func(p string) bool {
 		whole, _ := path.Match(p, metric) // an invalid pattern matches nothing
-		part, _ := path.Match(p, family(metric))
+		part, _ := path.Match(p, metricFamily(metric))
 		return whole || part
 	})
 }

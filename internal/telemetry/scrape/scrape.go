@@ -21,8 +21,8 @@ import (
 	"brownout/internal/sys/access"
 )
 
-// maxBytes bounds one response.
-const maxBytes = 16 << 20
+// maxResponseBytes bounds one response.
+const maxResponseBytes = 16 << 20
 
 // An Endpoint is one URL of one node. Only one goroutine may use it.
 type Endpoint struct {
@@ -58,14 +58,14 @@ func (e *Endpoint) Get(ctx context.Context) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	e.body.Reset()
-	n, err := e.body.ReadFrom(io.LimitReader(resp.Body, maxBytes+1))
+	n, err := e.body.ReadFrom(io.LimitReader(resp.Body, maxResponseBytes+1))
 	switch {
 	case resp.StatusCode == http.StatusUnauthorized:
 		return nil, e.Access.LoginRefused(req.Host, "HTTP status "+resp.Status)
 	case resp.StatusCode != http.StatusOK:
 		return nil, fmt.Errorf("HTTP status %d %s", resp.StatusCode, http.StatusText(resp.StatusCode))
-	case n > maxBytes:
-		return nil, fmt.Errorf("the response is larger than %d MiB", maxBytes>>20)
+	case n > maxResponseBytes:
+		return nil, fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
 	}
 	return e.body.Bytes(), err
 }
@@ -97,10 +97,10 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 		for _, m := range family.GetMetric() {
 			clear(labels)
 			for _, l := range m.GetLabel() {
-				labels[plain(l.GetName())] = secret.MaskOutput(l.GetValue())
+				labels[escapeName(l.GetName())] = secret.MaskOutput(l.GetValue())
 			}
 			if x := m.GetUntyped().GetValue(); !math.IsNaN(x) && !math.IsInf(x, 0) {
-				values[run.SeriesName(plain(name), labels)] = x
+				values[run.SeriesName(escapeName(name), labels)] = x
 			}
 		}
 	}
@@ -109,7 +109,7 @@ func Parse(text []byte, keep func(metric []byte) bool) (map[string]float64, erro
 
 // escapeName replaces the special characters of a quoted name by underscores, as Prometheus does for clients without
 // UTF-8.
-func plain(name string) string { return model.EscapeName(name, model.UnderscoreEscaping) }
+func escapeName(name string) string { return model.EscapeName(name, model.UnderscoreEscaping) }
 
 func metricOf(line []byte) []byte {
 	for i, c := range line {

@@ -33,7 +33,7 @@ gc_seconds{quantile="0.99"} NaN
 up 0
 # EOF`
 
-func TestFirstSample(t *testing.T) {
+func TestFirstSampleHasAllKeptSeries(t *testing.T) {
 	histogram := values{
 		`wait_seconds_bucket{le="0.5"}`: 1, `wait_seconds_bucket{le="+Inf"}`: 2,
 		"wait_seconds_sum": 1.25, "wait_seconds_count": 2,
@@ -54,7 +54,7 @@ func TestFirstSample(t *testing.T) {
 	}
 }
 
-func TestAReaderFillsInUnchangedSeries(t *testing.T) {
+func TestUnchangedSeriesAreOmittedAndFilledInOnRead(t *testing.T) {
 	var r Recorder
 	var file strings.Builder
 	stored := 0
@@ -159,7 +159,7 @@ func FuzzUpdate(f *testing.F) {
 				seen[name] = true
 			}
 		}
-		if diff := cmp.Diff(alone.last, both.last); (err == nil) != (want == nil) || err == nil && diff != "" {
+		if diff := cmp.Diff(alone.lastValues, both.lastValues); (err == nil) != (want == nil) || err == nil && diff != "" {
 			t.Errorf("%v, want %v\n%s", err, want, diff)
 		}
 	})
