@@ -7,13 +7,13 @@ import (
 
 // Frames appended to the stack of a thread that sleeps on a futex, to show what it waits for.
 const (
-	forMutex     = ";[mutex]"
-	forCondition = ";[condition]"
+	mutexFrame     = ";[mutex]"
+	conditionFrame = ";[condition]"
 )
 
 // isFutexWait reports whether fn is a kernel function in which threads wait on a futex. The exact name differs between
 // kernel versions and builds.
-func onFutex(in string) bool { return strings.HasPrefix(strings.TrimLeft(in, "_"), "futex_") }
+func isFutexWait(fn string) bool { return strings.HasPrefix(strings.TrimLeft(fn, "_"), "futex_") }
 
 // futexPurpose distinguishes a wait for a lock from a wait for work, and returns mutexFrame, conditionFrame or "" if it
 // cannot tell. It uses the arguments of futex(2) as listed in /proc/PID/task/TID/syscall: number, address, operation,
@@ -48,7 +48,7 @@ func futexPurpose(call string) string {
 	contended := value == 2 && address-stack >= ownFrame || value > 1<<31 && value != 1<<32-1
 	if op == opLockPI || op == opLockPI2 || op == opWait && contended ||
 		op == opWaitBitset && timeout == 0 && (value == 2 || value == 3) {
-		return forMutex
+		return mutexFrame
 	}
-	return forCondition
+	return conditionFrame
 }

@@ -6,7 +6,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestAFutexIsForALockOrForWork(t *testing.T) {
+func TestFutexPurposeDistinguishesLocksFromIdleWaits(t *testing.T) {
 	const rest = " 0x0 0xffffffff 0x7ffd3c1e8a10 0x7f52a1ea4f16\n"
 	for _, tt := range []struct{ name, call, want string }{
 		{"glibc's mutex", "202 0x55d0c8a3e0c0 0x80 0x2 0x0" + rest, run.StackLock},

@@ -11,9 +11,9 @@ const maxUnwinds = 16
 
 // requestWait returns the wait of a thread that holds a request and sleeps in the kernel function fn. It unwinds the
 // thread's user stack.
-func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
-	same := place{p.node, in}
-	if w, ok := s.unwound[same]; ok && s.unwinds >= maxUnwinds {
+func (s *Sampler) requestWait(p *process, t *polledThread, fn string) wait {
+	site := sleepSite{p.node, fn}
+	if w, ok := s.unwound[site]; ok && s.unwinds >= maxUnwinds {
 		return w
 	}
 	s.unwinds++
@@ -21,32 +21,32 @@ func (s *Sampler) heldWait(p *process, t *watched, in string) wait {
 		b, _ := s.files[p.node].Read(path) // empty if the thread has ended
 		return string(b)
 	}
-	w := wait{in: in, held: true}
-	call := read(t.call)
+	w := wait{kernel: fn, holdsRequest: true}
+	call := read(t.syscall)
 	words := strings.Fields(call) // the last two are the stack pointer and the program counter
 	if len(words) < 3 {
 		return w
 	}
 	sp, _ := strconv.ParseUint(words[len(words)-2], 0, 64)
 	pc, _ := strconv.ParseUint(words[len(words)-1], 0, 64)
-	user := p.symbols.Unwind(sp, pc, 2*depth)
+	user := p.symbols.Unwind(sp, pc, 2*maxStackDepth)
 	kernel := kernelStack(read(t.stack))
-	if kernel == "" || read(t.call) != call {
+	if kernel == "" || read(t.syscall) != call {
 		return w
 	}
-	w.in = kernel
+	w.kernel = kernel
 	if len(user) > 2 { // with fewer frames, the stacks that the kernel sampled are more informative
-		w.user = join(user)
+		w.user = joinFrames(user)
 	}
-	if onFutex(in) && !p.inGo {
+	if isFutexWait(fn) && !p.isGo {
 		w.purpose = futexPurpose(call)
 	}
-	s.unwound[same] = w
+	s.unwound[site] = w
 	return w
 }
 
 // A sleepSite is a kernel function in which a node's threads sleep.
-type place struct {
+type sleepSite struct {
 	node int
-	in   string
+	fn   string
 }

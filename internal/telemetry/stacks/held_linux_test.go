@@ -12,7 +12,7 @@ import (
 	"brownout/internal/run"
 )
 
-func TestASleepIsIdleOnlyWithoutARequest(t *testing.T) {
+func TestSleepCountsAsIdleOnlyWithoutARequest(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("sleep"))
 	ctx, stop := context.WithTimeout(t.Context(), 30*time.Second)
 	defer stop()

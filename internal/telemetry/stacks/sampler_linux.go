@@ -27,20 +27,20 @@ type Node struct {
 }
 
 const (
-	hz     = 49 // on-CPU samples per second and CPU; not round, to avoid aliasing with timers
-	look   = int64(time.Second) / hz
-	leaves = 400
-	depth  = 48
-	ring   = 256 << 10
-	census = 200 * time.Millisecond // time between polls of what the threads wait for
+	sampleHz       = 49 // on-CPU samples per second and CPU; not round, to avoid aliasing with timers
+	nsPerSample    = int64(time.Second) / sampleHz
+	offCPUSampleHz = 400
+	maxStackDepth  = 48
+	ringBufferSize = 256 << 10
+	pollInterval   = 200 * time.Millisecond // time between polls of what the threads wait for
 	// offset of the polls, away from the telemetry queries that the nodes' threads answer
-	after = census / 2
-	list  = 2 // processes are listed once in this many polls
+	pollPhase         = pollInterval / 2
+	processListStride = 2 // processes are listed once in this many polls
 	// threads are listed in one of this many process listings; perf records reveal active ones
-	tasks = 3
-	rest  = 5 // a thread that was idle for this many polls is polled only once in this many
-	every = time.Second
-	keep  = 20 // emitted samples for which an unused stack and its names stay cached
+	threadListStride = 3
+	idlePollStride   = 5 // a thread that was idle for this many polls is polled only once in this many
+	emitInterval     = time.Second
+	maxUnusedSamples = 20 // emitted samples for which an unused stack and its names stay cached
 )
 
 // A Sampler records the stacks of nodes.
@@ -51,40 +51,40 @@ type Sampler struct {
 	// Holds reports whether a thread holds a request, and whether that is known. It may be replaced before Run.
 	Holds func(tid int) (holds, known bool)
 
-	perf   *perf.Sampler
-	clock  clock.Clock
-	nodes  []Node
-	finder *symbols.Finder
-	seed   maphash.Seed
-	procs  map[int]*process
-	plain  map[string]bool // cached results of [leafSuffices], by kernel function
-	files  []*proc.Reader  // one reader for each node
-	looks  int
-	looked int64 // time of the last poll
-	last   int64 // end time of the last emitted sample
-	lost   uint64
+	perf              *perf.Sampler
+	clock             clock.Clock
+	nodes             []Node
+	finder            *symbols.Finder
+	seed              maphash.Seed
+	procs             map[int]*process
+	leafSufficesCache map[string]bool // cached results of [leafSuffices], by kernel function
+	files             []*proc.Reader  // one reader for each node
+	polls             int
+	lastPoll          int64 // time of the last poll
+	lastEmit          int64 // end time of the last emitted sample
+	lost              uint64
 
 	unwinds int // number of stacks unwound in the current poll
-	unwound map[place]wait
+	unwound map[sleepSite]wait
 }
 
 // A process holds the stacks and threads of one of a node's processes.
 type process struct {
-	node    int
-	gone    bool
-	inGo    bool // the process is a Go program, whose stacks show what each futex is for
-	listed  int  // number of listings that included the process
-	symbols *symbols.Process
-	stacks  map[uint64]*stack
-	threads map[int]*watched
+	node        int
+	gone        bool
+	isGo        bool // the process is a Go program, whose stacks show what each futex is for
+	timesListed int  // number of listings that included the process
+	symbols     *symbols.Process
+	stacks      map[uint64]*stack
+	threads     map[int]*polledThread
 }
 
 // A polledThread is a thread with the paths of the /proc files that show what it waits in; see proc(5).
-type watched struct {
+type polledThread struct {
 	thread
-	wchan, stack, call string
-	idle               wait // the wait found by the latest poll
-	quiet              int  // consecutive polls that found the same idle wait; reset when perf samples the thread
+	wchan, stack, syscall string
+	lastWait              wait // the wait found by the latest poll
+	idlePolls             int  // consecutive polls that found the same idle wait; reset when perf samples the thread
 }
 
 // Symbols loads the symbols of the kernel and of the nodes' current programs. That takes 0.1 s of CPU time or more, so
@@ -103,7 +103,7 @@ func Symbols(nodes []Node) *symbols.Finder {
 // Open starts recording, and resolves addresses with names, which comes from [Symbols]. An error that matches
 // [errors.ErrUnsupported] describes what the host lacks.
 func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) {
-	p, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: ring})
+	p, err := perf.Open(perf.Options{Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth, Ring: ringBufferSize})
 	if err != nil {
 		return nil, err
 	}
@@ -114,16 +114,16 @@ func Open(c clock.Clock, nodes []Node, names *symbols.Finder) (*Sampler, error) 
 	}
 	return &Sampler{
 		perf: p, clock: c, nodes: nodes, finder: names, seed: maphash.MakeSeed(),
-		procs: map[int]*process{}, plain: map[string]bool{}, files: files, last: now, looked: now,
-		Holds: func(int) (bool, bool) { return false, false }, unwound: map[place]wait{},
+		procs: map[int]*process{}, leafSufficesCache: map[string]bool{}, files: files, lastEmit: now, lastPoll: now,
+		Holds: func(int) (bool, bool) { return false, false }, unwound: map[sleepSite]wait{},
 	}, nil
 }
 
 // Run emits one sample per node and second until ctx ends.
 func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) error {
-	tick := beat.New(census, after)
+	tick := beat.New(pollInterval, pollPhase)
 	defer tick.Stop()
-	cost.Stacks.Do(s.list)
+	cost.Stacks.Do(s.listProcesses)
 	for {
 		done := false
 		select {
@@ -141,16 +141,16 @@ func (s *Sampler) Run(ctx context.Context, emit func(run.StackSample) error) err
 
 // round reads the kernel's records and the threads' states, and emits samples if they are due.
 func (s *Sampler) round(last bool, emit func(run.StackSample) error) (err error) {
-	s.read()
+	s.readRecords()
 	now := clock.Raw()
-	s.looks++
-	s.look(now - s.looked)
-	s.looked = now
-	if last || now-s.last >= int64(every-census/2) {
-		err = s.tell(now, emit)
+	s.polls++
+	s.pollThreads(now - s.lastPoll)
+	s.lastPoll = now
+	if last || now-s.lastEmit >= int64(emitInterval-pollInterval/2) {
+		err = s.emitSamples(now, emit)
 	}
-	if s.looks%list == 0 {
-		s.list()
+	if s.polls%processListStride == 0 {
+		s.listProcesses()
 	}
 	return err
 }
@@ -167,7 +167,7 @@ func (s *Sampler) Close() error {
 }
 
 // readRecords adds the kernel's pending perf records to the processes' stacks.
-func (s *Sampler) read() {
+func (s *Sampler) readRecords() {
 	s.perf.Read(func(r perf.Record) {
 		if r.Kind == perf.Lost {
 			s.lost += r.N
@@ -183,23 +183,23 @@ func (s *Sampler) read() {
 			st = &stack{addrs: slices.Clone(r.Stack)}
 			p.stacks[h] = st
 		}
-		st.unused = 0
+		st.unusedSamples = 0
 		if r.Kind == perf.Running {
-			st.on += look
+			st.onCPUTime += nsPerSample
 			if t := p.threads[r.TID]; t != nil {
-				t.quiet = 0
+				t.idlePolls = 0
 			}
-		} else if t := p.watch(r.PID, r.TID); t != nil {
-			t.leave(st)
-			t.quiet = 0
-			st.leaves++
-			st.stands += int64(r.N)
+		} else if t := p.threadFor(r.PID, r.TID); t != nil {
+			t.addRecentStack(st)
+			t.idlePolls = 0
+			st.offCPURecords++
+			st.contextSwitches += int64(r.N)
 		}
 	})
 }
 
 // listProcesses finds the nodes' processes and threads.
-func (s *Sampler) list() {
+func (s *Sampler) listProcesses() {
 	for _, p := range s.procs {
 		p.gone = true
 	}
@@ -208,17 +208,17 @@ func (s *Sampler) list() {
 		for _, pid := range pids {
 			p := s.procs[pid]
 			if p == nil {
-				p = &process{node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{}, threads: map[int]*watched{}}
+				p = &process{node: i, symbols: s.finder.Process(pid), stacks: map[uint64]*stack{}, threads: map[int]*polledThread{}}
 				s.procs[pid] = p
 			}
 			p.gone = false
-			p.listed++
-			if p.listed%tasks != 1 {
+			p.timesListed++
+			if p.timesListed%threadListStride != 1 {
 				continue
 			}
 			tids, _ := proc.Threads(pid)
 			for _, tid := range tids {
-				p.watch(pid, tid)
+				p.threadFor(pid, tid)
 			}
 		}
 	}
@@ -226,14 +226,14 @@ func (s *Sampler) list() {
 
 // threadFor returns the state of a thread of the process, and creates it if necessary. It returns nil if a new thread
 // has already exited.
-func (p *process) watch(pid, tid int) *watched {
+func (p *process) threadFor(pid, tid int) *polledThread {
 	t := p.threads[tid]
 	if t == nil {
 		dir := fmt.Sprintf("/proc/%d/task/%d", pid, tid)
 		if _, err := os.Stat(dir); err != nil {
 			return nil
 		}
-		t = &watched{wchan: dir + "/wchan", stack: dir + "/stack", call: dir + "/syscall"}
+		t = &polledThread{wchan: dir + "/wchan", stack: dir + "/stack", syscall: dir + "/syscall"}
 		t.waits = map[wait]int64{}
 		p.threads[tid] = t
 	}
@@ -242,60 +242,60 @@ func (p *process) watch(pid, tid int) *watched {
 
 // pollThreads charges the elapsed nanoseconds to the wait that each thread is in. Threads that are running or runnable
 // are not charged.
-func (s *Sampler) look(since int64) {
+func (s *Sampler) pollThreads(elapsed int64) {
 	s.unwinds = 0
 	clear(s.unwound)
 	for _, p := range s.procs {
 		files := s.files[p.node]
 		for tid, t := range p.threads {
 			holds, followed := s.Holds(tid)
-			if !holds && t.quiet >= rest && (s.looks+tid)%rest != 0 {
-				t.waits[t.idle] += since
+			if !holds && t.idlePolls >= idlePollStride && (s.polls+tid)%idlePollStride != 0 {
+				t.waits[t.lastWait] += elapsed
 				continue
 			}
-			quiet := t.quiet
-			t.quiet = 0
+			idlePolls := t.idlePolls
+			t.idlePolls = 0
 			b, err := files.Read(t.wchan)
 			if err != nil { // the thread has exited
 				delete(p.threads, tid)
 				continue
 			}
-			in := string(b)
-			if in == "" || in == "0" {
+			fn := string(b)
+			if fn == "" || fn == "0" {
 				continue
 			}
 			if holds {
-				t.waits[s.heldWait(p, t, in)] += since
+				t.waits[s.requestWait(p, t, fn)] += elapsed
 				continue
 			}
-			enough, known := s.plain[in]
+			leafOnly, known := s.leafSufficesCache[fn]
 			if !known {
-				enough = plain(in)
-				s.plain[in] = enough
+				leafOnly = leafSuffices(fn)
+				s.leafSufficesCache[fn] = leafOnly
 			}
-			w := wait{in: in}
+			w := wait{kernel: fn}
 			switch {
-			case !enough:
+			case !leafOnly:
 				if b, err := files.Read(t.stack); err == nil && len(b) > 0 {
-					w.in = kernelStack(string(b))
+					w.kernel = kernelStack(string(b))
 				}
-			case onFutex(in) && !p.inGo:
-				if b, err := files.Read(t.call); err == nil {
+			case isFutexWait(fn) && !p.isGo:
+				if b, err := files.Read(t.syscall); err == nil {
 					w.purpose = futexPurpose(string(b))
 				}
 			}
-			w.idle = awaitsWork(in) || followed && !enough && run.StackKind(w.in, false) == run.StackNetwork
-			t.waits[w] += since
-			if enough && w == t.idle && w.purpose != forMutex {
-				t.quiet = quiet + 1
+			w.idle = awaitsWork(fn) || followed && !leafOnly && run.StackKind(w.kernel, false) == run.StackNetwork
+			t.waits[w] += elapsed
+			if leafOnly && w == t.lastWait && w.purpose != mutexFrame {
+				t.idlePolls = idlePolls + 1
 			}
-			t.idle = w
+			t.lastWait = w
 		}
 	}
 }
 
 // emitSamples emits one sample for each node.
-func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
+func (s *Sampler) emitSamples(now int64, emit func(run.StackSample) error) error {
 	on := make([]map[string]int64, len(s.nodes))
 	off := make([]map[string]int64, len(s.nodes))
 	for i := range s.nodes {
@@ -303,70 +303,70 @@ func (s *Sampler) tell(now int64, emit func(run.StackSample) error) error {
 		off[i] = map[string]int64{}
 	}
 	for pid, p := range s.procs {
-		s.add(p, on[p.node], off[p.node])
+		s.sumProcess(p, on[p.node], off[p.node])
 		if p.gone || p.symbols.Replaced() {
 			delete(s.procs, pid)
 		}
 	}
 	for i, n := range s.nodes {
 		if err := emit(run.StackSample{
-			T: now - s.clock.Zero(), For: now - s.last, Node: n.Name,
-			On: fold(on[i], true, mostOn), Off: fold(off[i], false, mostOff),
+			T: now - s.clock.Zero(), For: now - s.lastEmit, Node: n.Name,
+			On: foldStacks(on[i], true, maxOnCPUStacks), Off: foldStacks(off[i], false, maxOffCPUStacks),
 		}); err != nil {
 			return fmt.Errorf("write stacks: %w", err)
 		}
 	}
-	s.last = now
+	s.lastEmit = now
 	return nil
 }
 
 // sumProcess adds a process's on-CPU and off-CPU time since the last sample to on and off, by stack.
-func (s *Sampler) add(p *process, on, off map[string]int64) {
+func (s *Sampler) sumProcess(p *process, on, off map[string]int64) {
 	frames := func(st *stack) string {
 		if st.frames == "" {
-			st.frames = s.names(p, st.addrs)
-			p.inGo = p.inGo || strings.Contains(st.frames, ";runtime.futexsleep;")
+			st.frames = s.symbolize(p, st.addrs)
+			p.isGo = p.isGo || strings.Contains(st.frames, ";runtime.futexsleep;")
 		}
 		return st.frames
 	}
 	for h, st := range p.stacks {
-		if st.on > 0 {
-			on[frames(st)] += st.on
-			st.on = 0
+		if st.onCPUTime > 0 {
+			on[frames(st)] += st.onCPUTime
+			st.onCPUTime = 0
 		}
-		if st.stands > 0 && brief(frames(st)) {
-			off[frames(st)] += st.stands * int64(asksAgain)
+		if st.contextSwitches > 0 && isSTW(frames(st)) {
+			off[frames(st)] += st.contextSwitches * int64(stopTheWorldSleep)
 		}
-		st.stands = 0
-		st.unused++
-		if st.unused > keep {
+		st.contextSwitches = 0
+		st.unusedSamples++
+		if st.unusedSamples > maxUnusedSamples {
 			delete(p.stacks, h)
 		}
 	}
 	others := map[string]string{} // by kernel function: the most frequent matching stack of any thread
 	for _, t := range p.threads {
 		for w, ns := range t.waits {
-			in := w.in
+			fn := w.kernel
 			if w.user != "" {
-				off[w.label(w.user+";"+in)] += ns
+				off[w.label(w.user+";"+fn)] += ns
 				continue
 			}
-			t.spread(in, ns, frames, func() string {
+			t.distributeWait(fn, ns, frames, func() string {
 				best := ""
-				most := 0
+				maxRecords := 0
 				// the thread has been idle since before sampling began
-				if s.plain[in] && w.purpose != forMutex && !w.held {
-					best = "[" + run.StackIdle + "];" + in
+				if s.leafSufficesCache[fn] && w.purpose != mutexFrame && !w.holdsRequest {
+					best = "[" + run.StackIdle + "];" + fn
 				}
-				other, known := others[in]
+				other, known := others[fn]
 				if !known {
 					for _, st := range p.stacks {
-						if st.leaves > most && fits(frames(st), in) {
+						if st.offCPURecords > maxRecords && canLeadToWait(frames(st), fn) {
 							other = st.frames
-							most = st.leaves
+							maxRecords = st.offCPURecords
 						}
 					}
-					others[in] = other
+					others[fn] = other
 				}
 				return cmp.Or(other, best)
 			}, func(f string, ns int64) { off[w.label(f)] += ns })
@@ -374,13 +374,13 @@ func (s *Sampler) add(p *process, on, off map[string]int64) {
 		clear(t.waits)
 	}
 	for _, st := range p.stacks {
-		st.leaves /= 2
+		st.offCPURecords /= 2
 	}
 }
 
 // symbolize converts the addresses of a stack to function names. All but the innermost address are return addresses,
 // which may point to the start of the next function, so it subtracts 1 from them.
-func (s *Sampler) names(p *process, addrs perf.Stack) string {
+func (s *Sampler) symbolize(p *process, addrs perf.Stack) string {
 	var names []string
 	innermost := true
 	addrs.Each(func(a uint64, kernel bool) {
@@ -397,12 +397,12 @@ func (s *Sampler) names(p *process, addrs perf.Stack) string {
 	if len(names) == 0 {
 		return symbols.Unknown
 	}
-	return join(names)
+	return joinFrames(names)
 }
 
 // Check returns an error if this host does not allow stack sampling.
 func Check() error {
-	s, err := perf.Open(perf.Options{Hz: hz, Leaves: leaves, Depth: depth, Ring: os.Getpagesize()})
+	s, err := perf.Open(perf.Options{Hz: sampleHz, Leaves: offCPUSampleHz, Depth: maxStackDepth, Ring: os.Getpagesize()})
 	if err != nil {
 		return err
 	}

@@ -36,7 +36,7 @@ func burn(d time.Duration) (n uint32) {
 }
 
 // The sampler must find the test process on the CPU in burn, and off the CPU in fsync.
-func TestWhereThisProcessSpendsItsTime(t *testing.T) {
+func TestSamplerRecordsOnCPUAndOffCPUStacks(t *testing.T) {
 	needs.Host(t, needs.Root)
 	self := Node{Name: "me", Pids: func() ([]int, error) { return []int{os.Getpid()}, nil }}
 	s, err := Open(clock.At(clock.Raw()), []Node{self}, Symbols([]Node{self}))

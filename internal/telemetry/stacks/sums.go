@@ -14,49 +14,49 @@ import (
 
 // Maximum number of stacks per node and second that are written in full. The others are summed by their kind.
 const (
-	mostOn  = 16
-	mostOff = 10
+	maxOnCPUStacks  = 16
+	maxOffCPUStacks = 10
 )
 
 // A stack is a chain of addresses in one process.
 type stack struct {
-	addrs  []byte
-	frames string // function names of addrs; "" until they are first needed
-	on     int64  // on-CPU nanoseconds since the last sample
-	leaves int    // off-CPU records with this stack; halved at each sample
-	stands int64  // context switches that those records represent, since the last sample
-	unused int    // emitted samples since the stack was last recorded
+	addrs           []byte
+	frames          string // function names of addrs; "" until they are first needed
+	onCPUTime       int64  // on-CPU nanoseconds since the last sample
+	offCPURecords   int    // off-CPU records with this stack; halved at each sample
+	contextSwitches int64  // context switches that those records represent, since the last sample
+	unusedSamples   int    // emitted samples since the stack was last recorded
 }
 
 // maxRecentStacks is the number of recent off-CPU stacks that are kept for each thread.
-const recent = 8
+const maxRecentStacks = 8
 
 // A thread holds the recent off-CPU stacks and the wait times of one of a node's threads.
 type thread struct {
-	left  [recent]*stack // ring of the latest sampled stacks at which the thread left a CPU
-	next  int            // position of the next entry in recentStacks, modulo its length
-	waits map[wait]int64 // nanoseconds in each wait since the last sample
+	recentStacks [maxRecentStacks]*stack // ring of the latest sampled stacks at which the thread left a CPU
+	next         int                     // position of the next entry in recentStacks, modulo its length
+	waits        map[wait]int64          // nanoseconds in each wait since the last sample
 }
 
 // A wait describes where a poll found a thread sleeping.
 type wait struct {
-	in      string // the innermost kernel function, or the whole kernel stack
-	purpose string // for a futex, the result of futexPurpose; "" if it is not known
-	held    bool   // the thread held a request
-	idle    bool   // the thread was waiting for its next request
-	user    string // the user-space frames, if they were unwound
+	kernel       string // the innermost kernel function, or the whole kernel stack
+	purpose      string // for a futex, the result of futexPurpose; "" if it is not known
+	holdsRequest bool   // the thread held a request
+	idle         bool   // the thread was waiting for its next request
+	user         string // the user-space frames, if they were unwound
 }
 
 // awaitsWork reports whether fn is a kernel function in which a listener, or the parent of worker processes, waits
 // while it is idle.
-func awaitsWork(in string) bool {
-	return strings.HasPrefix(in, "inet_csk_") || strings.HasPrefix(in, "sigsuspend")
+func awaitsWork(fn string) bool {
+	return strings.HasPrefix(fn, "inet_csk_") || strings.HasPrefix(fn, "sigsuspend")
 }
 
 // label returns frames with markers for what else is known about the wait.
 func (w wait) label(frames string) string {
 	switch {
-	case w.held:
+	case w.holdsRequest:
 		return run.RequestFrame + ";" + frames + w.purpose
 	case w.idle:
 		return "[" + run.StackIdle + "];[work]"
@@ -64,58 +64,58 @@ func (w wait) label(frames string) string {
 	return frames + w.purpose
 }
 
-func (t *thread) leave(s *stack) {
-	t.left[t.next%recent] = s
+func (t *thread) addRecentStack(s *stack) {
+	t.recentStacks[t.next%maxRecentStacks] = s
 	t.next++
 }
 
 // distributeWait divides ns evenly among the thread's recent stacks that can have led to a wait in fn. The kernel
 // reports the function of every waiting thread, but full stacks only for a sample of the waits. frames returns the
 // names of a stack. If no recent stack matches, fallback may supply one from another thread, or "".
-func (t *thread) spread(in string, ns int64, frames func(*stack) string, anyOther func() string, add func(frames string, ns int64)) {
-	var fit []string
-	for _, s := range t.left {
-		if s != nil && fits(frames(s), in) {
-			fit = append(fit, frames(s))
+func (t *thread) distributeWait(fn string, ns int64, frames func(*stack) string, fallback func() string, add func(frames string, ns int64)) {
+	var matching []string
+	for _, s := range t.recentStacks {
+		if s != nil && canLeadToWait(frames(s), fn) {
+			matching = append(matching, frames(s))
 		}
 	}
-	if fit == nil {
-		fit = []string{cmp.Or(anyOther(), in)}
+	if matching == nil {
+		matching = []string{cmp.Or(fallback(), fn)}
 	}
-	for _, f := range fit {
-		add(f, ns/int64(len(fit)))
+	for _, f := range matching {
+		add(f, ns/int64(len(matching)))
 	}
 }
 
 // canLeadToWait reports whether a stack can be the start of a wait in the kernel function fn. It excludes the locks
 // inside Go's runtime: their waits end in the same function as waits for work and are as frequent, but are a thousand
 // times shorter.
-func fits(frames, in string) bool {
-	within := strings.HasSuffix(frames, ";"+in) || strings.Contains(frames, ";"+in+";")
-	return within && !strings.Contains(frames, ";runtime.lock2;") && !brief(frames)
+func canLeadToWait(frames, fn string) bool {
+	contains := strings.HasSuffix(frames, ";"+fn) || strings.Contains(frames, ";"+fn+";")
+	return contains && !strings.Contains(frames, ";runtime.lock2;") && !isSTW(frames)
 }
 
 // stopTheWorldSleep is how long a Go thread sleeps while it waits for the other threads to stop the world: 100 µs, and
 // about as long again until it gets a CPU.
-const asksAgain = 200 * time.Microsecond
+const stopTheWorldSleep = 200 * time.Microsecond
 
 // isSTW reports whether a stack is that of a sleep during a stop-the-world (STW) pause. A pause of a few milliseconds
 // is too short for polling to catch. But it contains many sleeps, so its length is estimated from their number.
-func brief(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
+func isSTW(frames string) bool { return strings.Contains(frames, ";runtime.stopTheWorldWithSema;") }
 
 // commonFrames are the entry and scheduler functions that appear in nearly every stack, and are left out.
-var entry = map[string]bool{
+var commonFrames = map[string]bool{
 	"entry_SYSCALL_64_after_hwframe": true, "do_syscall_64": true, "x64_sys_call": true, "schedule": true, "__schedule": true, "preempt_schedule_common": true,
 	"el0t_64_sync": true, "el0t_64_sync_handler": true, "el0_svc": true, "do_el0_svc": true, "el0_svc_common": true, "invoke_syscall": true,
 	"finish_task_switch": true, "pvm_irq_enable": true, "__raw_callee_save_pvm_irq_enable": true, "runtime.goexit": true, "ret_from_fork_asm": true, "ret_from_fork": true,
 }
 
 // joinFrames joins function names, given innermost first, into a semicolon-separated stack with the outermost first.
-func join(names []string) string {
+func joinFrames(names []string) string {
 	var b strings.Builder
 	last := ""
 	for _, name := range slices.Backward(names) {
-		if entry[name] || name == last { // repeats come from recursion, or from files without symbols
+		if commonFrames[name] || name == last { // repeats come from recursion, or from files without symbols
 			continue
 		}
 		if last != "" {
@@ -129,11 +129,11 @@ func join(names []string) string {
 
 // foldStacks returns the limit stacks with the most time in full. It merges idle threads into one stack for each
 // innermost function, and the remaining stacks into one for each kind.
-func fold(sums map[string]int64, on bool, most int) []run.Stack {
+func foldStacks(sums map[string]int64, onCPU bool, limit int) []run.Stack {
 	short := map[string]int64{}
 	var full []run.Stack
 	for frames, ns := range sums {
-		if !on && run.StackKind(frames, on) == run.StackIdle {
+		if !onCPU && run.StackKind(frames, onCPU) == run.StackIdle {
 			short["["+run.StackIdle+"];"+frames[strings.LastIndexByte(frames, ';')+1:]] += ns
 			continue
 		}
@@ -141,10 +141,10 @@ func fold(sums map[string]int64, on bool, most int) []run.Stack {
 	}
 	order := func(a, b run.Stack) int { return cmp.Or(cmp.Compare(b.NS, a.NS), cmp.Compare(a.Frames, b.Frames)) }
 	slices.SortFunc(full, order)
-	for _, s := range full[min(most, len(full)):] {
-		short["[other];["+run.StackKind(s.Frames, on)+"]"] += s.NS
+	for _, s := range full[min(limit, len(full)):] {
+		short["[other];["+run.StackKind(s.Frames, onCPU)+"]"] += s.NS
 	}
-	full = full[:min(most, len(full))]
+	full = full[:min(limit, len(full))]
 	for _, frames := range slices.Sorted(maps.Keys(short)) {
 		full = append(full, run.Stack{Frames: frames, NS: short[frames]})
 	}
@@ -154,8 +154,8 @@ func fold(sums map[string]int64, on bool, most int) []run.Stack {
 
 // leafSuffices reports whether the innermost kernel function alone shows what a thread waits for. Most threads are
 // idle, and reading the full stack of each would cost more than all other sampling.
-func plain(in string) bool {
-	return onFutex(in) || run.StackKind(in, false) == run.StackIdle
+func leafSuffices(fn string) bool {
+	return isFutexWait(fn) || run.StackKind(fn, false) == run.StackIdle
 }
 
 // kernelStack parses /proc/PID/task/TID/stack, which has lines such as "[<0>] do_fsync+0x38/0x70", the innermost first.
@@ -169,5 +169,5 @@ func kernelStack(s string) string {
 			names = append(names, name)
 		}
 	}
-	return join(names)
+	return joinFrames(names)
 }

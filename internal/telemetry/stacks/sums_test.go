@@ -8,8 +8,8 @@ import (
 	"brownout/internal/run"
 )
 
-func TestFoldKeepsTheLongestAndTheSum(t *testing.T) {
-	got := fold(map[string]int64{
+func TestFoldStacksKeepsTopStacksAndTotalTime(t *testing.T) {
+	got := foldStacks(map[string]int64{
 		"main;do_fsync": 50, "main;tcp_recvmsg": 20, "main;sk_wait_data": 10, "work;ep_poll": 300, "rest;ep_poll": 100,
 	}, false, 1)
 	want := []run.Stack{{Frames: "[idle];ep_poll", NS: 400}, {Frames: "main;do_fsync", NS: 50}, {Frames: "[other];[network]", NS: 30}}
@@ -24,17 +24,17 @@ func TestFoldKeepsTheLongestAndTheSum(t *testing.T) {
 }
 
 // A wait goes to another thread's stack only if none of the thread's own stacks matches.
-func TestAWaitGoesToTheStacksThatLedToIt(t *testing.T) {
+func TestWaitTimeIsSplitAmongMatchingStacks(t *testing.T) {
 	var th thread
 	for _, f := range []string{"lock;futex_do_wait", "read;vfs_read", "cond;futex_do_wait;schedule_timeout"} {
-		th.leave(&stack{frames: f})
+		th.addRecentStack(&stack{frames: f})
 	}
 	for in, want := range map[string]map[string]int64{
 		"futex_do_wait": {"lock;futex_do_wait": 50, "cond;futex_do_wait;schedule_timeout": 50},
 		"do_fsync":      {"other;do_fsync": 100},
 	} {
 		got := map[string]int64{}
-		th.spread(in, 100, func(s *stack) string { return s.frames }, func() string { return "other;" + in }, func(f string, ns int64) { got[f] += ns })
+		th.distributeWait(in, 100, func(s *stack) string { return s.frames }, func() string { return "other;" + in }, func(f string, ns int64) { got[f] += ns })
 		if d := cmp.Diff(want, got); d != "" {
 			t.Errorf("%s (-want +got):\n%s", in, d)
 		}
