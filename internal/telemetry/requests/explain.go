@@ -13,9 +13,9 @@ type step = run.RequestStep
 const (
 	// A request's first steps are exact. The rest of its time is sampled, which bounds the work for a request that
 	// waits while an event loop serves thousands of others.
-	exactSteps   = 32
-	sampledSteps = 32
-	maxChain     = 16 // longest chain of wakers that is followed
+	exactSteps    = 32
+	sampledSteps  = 32
+	maxWakerChain = 16 // longest chain of wakers that is followed
 )
 
 var waitNames = [tracepoint.InStop + 1]string{
@@ -30,12 +30,12 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 		q := query{at: from, until: to}
 		var ns int64
 		if i < exactSteps {
-			q.request(r)
+			q.findState(r)
 			ns = q.until - from
 		} else {
 			ns = max((to-from)/int64(exactSteps+sampledSteps-i), 1)
 			q.at += ns * int64(i*618%1000) / 1000 // golden-ratio offsets avoid aliasing with a periodic loop
-			q.request(r)
+			q.findState(r)
 		}
 		if n := len(k.steps); n == 0 || k.steps[n-1].RequestWait != q.RequestWait {
 			k.steps = append(k.steps, step{Start: from - k.zero, RequestPart: q.RequestPart})
@@ -49,9 +49,9 @@ func (k *Tracker) explain(r *request, from, to int64) []step {
 // A query finds the state of a request at the time at. It lowers until to a time up to which that state is certain to
 // last.
 type query struct {
-	at, until int64
-	woke      *socket // the socket whose data ended the sleep at the end of the waker chain
-	parked    bool    // that sleep is an event loop's wait for work, so its waker holds no lock
+	at, until    int64
+	wakingSocket *socket // the socket whose data ended the sleep at the end of the waker chain
+	loopIdle     bool    // that sleep is an event loop's wait for work, so its waker holds no lock
 	run.RequestPart
 }
 
@@ -63,54 +63,54 @@ func (q *query) before(t int64) bool {
 	return q.at < t
 }
 
-func (q *query) within(w window) bool { return !q.before(w.from) && q.before(w.to) }
+func (q *query) inWindow(w window) bool { return !q.before(w.from) && q.before(w.to) }
 
 // findState sets the query's result to the state of r at the query's time.
-func (q *query) request(r *request) {
-	if q.before(r.read) {
+func (q *query) findState(r *request) {
+	if q.before(r.firstRead) {
 		q.State = run.StateUnread
-		if r.early {
+		if r.inAcceptQueue {
 			q.Why = run.WhyAccept
 		}
-		q.behind(r.reader, r.read)
-		if q.woke == r.socket { // the reader was waiting for this request
+		q.followWakers(r.reader, r.firstRead)
+		if q.wakingSocket == r.socket { // the reader was waiting for this request
 			q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: q.State, Why: q.Why}}
 		}
 		return
 	}
-	unsent := q.within(r.unsent)
+	unsent := q.inWindow(r.unsent)
 	next := sort.Search(len(r.holds), func(i int) bool { return r.holds[i].to > q.at })
 	var holder *thread
 	own := &span{}
-	if next < len(r.holds) && q.within(r.holds[next].window) && (r.end == 0 || q.before(r.end)) {
+	if next < len(r.holds) && q.inWindow(r.holds[next].window) && (r.end == 0 || q.before(r.end)) {
 		holder = r.holds[next].thread
-		own = q.span(holder)
+		own = q.spanOf(holder)
 	}
 	busy := own.state == running || own.in == tracepoint.InSleep || own.in >= tracepoint.InFile
-	c, following := q.call(r)
+	c, following := q.findCalls(r)
 	switch {
 	case busy:
-		q.State, q.Why = q.state(own)
+		q.State, q.Why = q.describeSpan(own)
 	case c != nil:
-		q.calling(c)
+		q.explainCall(c)
 	case unsent:
 		q.State = run.StateUnsent
 		q.Why = r.unsentWhy
 	case holder != nil:
-		q.held(r, holder, own)
+		q.explainHeld(r, holder, own)
 	case following != nil && (next == len(r.holds) || following.start < r.holds[next].from):
-		q.queued(following.caller, following.start)
+		q.explainQueued(following.caller, following.start)
 	case next < len(r.holds):
-		q.queued(r.holds[next].thread, r.holds[next].from)
+		q.explainQueued(r.holds[next].thread, r.holds[next].from)
 	default:
-		q.queued(r.reader, never)
+		q.explainQueued(r.reader, never)
 	}
 }
 
 // spanOf returns the span of t's timeline at the query's time, or an empty span if the timeline starts later.
-func (q *query) span(t *thread) *span {
-	i := t.index(q.at)
-	q.before(t.end(i))
+func (q *query) spanOf(t *thread) *span {
+	i := t.spanIndexAt(q.at)
+	q.before(t.spanEnd(i))
 	if i < 0 {
 		return &span{}
 	}
@@ -119,7 +119,7 @@ func (q *query) span(t *thread) *span {
 
 // findCalls returns the call that r was waiting for at the query's time, and r's next call. Among parallel calls, r
 // waits for the one that ends last.
-func (q *query) call(r *request) (during, following *call) {
+func (q *query) findCalls(r *request) (during, following *call) {
 	const parallel = 32
 	next := sort.Search(len(r.calls), func(i int) bool { return r.calls[i].start > q.at })
 	if next < len(r.calls) && q.before(r.calls[next].start) && r.calls[next].parent == r {
@@ -133,7 +133,7 @@ func (q *query) call(r *request) (during, following *call) {
 		}
 		// A request that was answered before its call ended did not wait for the call. A request whose client gave up
 		// did.
-		awaited := (r.failed || end-apart <= r.finish()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
+		awaited := (r.failed || end-minMessageGap <= r.finishTime()) && (c.end != 0 || c.socket.protocol != tracepoint.OverUDP)
 		if c.parent == r && !c.lost && !c.socket.stream() && awaited && q.before(end) && end > latest {
 			during = c
 			latest = end
@@ -143,11 +143,11 @@ func (q *query) call(r *request) (during, following *call) {
 }
 
 // explainCall sets the query's result for a request that waits for the call c.
-func (q *query) calling(c *call) {
+func (q *query) explainCall(c *call) {
 	q.State = run.StatePeer
 	q.Peer = c.socket.peer
 	switch {
-	case q.within(c.unsent):
+	case q.inWindow(c.unsent):
 		q.State = run.StateUnsent
 		q.Why = c.unsentWhy
 	case c.connect:
@@ -158,14 +158,14 @@ func (q *query) calling(c *call) {
 }
 
 // explainHeld sets the query's result from the span s of the thread t, which holds r.
-func (q *query) held(r *request, t *thread, s *span) {
-	q.State, q.Why = q.state(s)
+func (q *query) explainHeld(r *request, t *thread, s *span) {
+	q.State, q.Why = q.describeSpan(s)
 	if q.State != run.StateBlocked || !s.waitsForThread() {
 		return
 	}
 	waker := s.waker
-	q.behind(waker, t.end(t.index(q.at)))
-	if waker.born < r.read || waker.pid == t.pid || s.cause == byRequest {
+	q.followWakers(waker, t.spanEnd(t.spanIndexAt(q.at)))
+	if waker.forkTime < r.firstRead || waker.pid == t.pid || s.cause == byRequest {
 		return
 	}
 	q.Why = run.WhyChild
@@ -180,9 +180,9 @@ func (q *query) held(r *request, t *thread, s *span) {
 
 // explainQueued sets the query's result for a time in which no thread held the request. t continues the request at the
 // time resumed.
-func (q *query) queued(t *thread, resumed int64) {
+func (q *query) explainQueued(t *thread, resumed int64) {
 	q.State = run.StateQueued
-	q.behind(t, resumed)
+	q.followWakers(t, resumed)
 	if q.Behind == "" {
 		q.RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: run.StateUnattributed}}
 	}
@@ -190,26 +190,26 @@ func (q *query) queued(t *thread, resumed int64) {
 
 // followWakers follows the chain of wakers from t to find the cause of a wait, and stores it in q.Behind. t ended the
 // wait at the time done.
-func (q *query) behind(t *thread, done int64) {
-	for range maxChain {
-		if t.parent != nil && q.before(t.born) {
-			done = t.born
+func (q *query) followWakers(t *thread, done int64) {
+	for range maxWakerChain {
+		if t.parent != nil && q.before(t.forkTime) {
+			done = t.forkTime
 			t = t.parent
 			continue
 		}
-		s := q.span(t)
+		s := q.spanOf(t)
 		if s.state == unknown {
 			return
 		}
-		s, done = t.decisive(t.index(q.at), done)
-		if s.in == tracepoint.InSleep && done-s.from < recheck { // the thread only polls, as Go's monitor thread does
+		s, done = t.relevantSpan(t.spanIndexAt(q.at), done)
+		if s.in == tracepoint.InSleep && done-s.from < maxRecheckTime { // the thread only polls, as Go's monitor thread does
 			q.Behind = ""
 			q.BehindWhy = ""
 			return
 		}
-		q.parked = t.shared && t.loops && t.parks(s)
-		q.Behind, q.BehindWhy = q.state(s)
-		q.woke = s.socket
+		q.loopIdle = t.multiplexes && t.usesEpoll && t.mayBeIdle(s)
+		q.Behind, q.BehindWhy = q.describeSpan(s)
+		q.wakingSocket = s.socket
 		if q.Behind != run.StateBlocked || !s.waitsForThread() {
 			return
 		}
@@ -220,26 +220,26 @@ func (q *query) behind(t *thread, done int64) {
 // relevantSpan returns the span of t that explains span i to a request that waits until done, and that span's end. An
 // event loop wakes up for many requests. Only its last wake-up before done was for this request, and small jobs before
 // that did not delay it.
-func (t *thread) decisive(i int, done int64) (*span, int64) {
+func (t *thread) relevantSpan(i int, done int64) (*span, int64) {
 	s := &t.spans[i]
 	idle := func(s *span) bool { return s.in == tracepoint.InEpoll || s.in == tracepoint.InFutex && t.handsOff }
-	small := s.state == runnable || s.state == running && t.end(i)-s.from < apart
+	small := s.state == runnable || s.state == running && t.spanEnd(i)-s.from < minMessageGap
 	switch {
-	case !t.shared:
-	case done == never && t.parks(s):
+	case !t.multiplexes:
+	case done == never && t.mayBeIdle(s):
 		return &span{state: asleep, in: s.in}, never
-	case done != never && t.loops && (idle(s) || small):
-		if j := t.sleepBefore(t.index(done) + 1); j > i && idle(&t.spans[j]) {
+	case done != never && t.usesEpoll && (idle(s) || small):
+		if j := t.sleepBefore(t.spanIndexAt(done) + 1); j > i && idle(&t.spans[j]) {
 			i = j
 		}
 	}
-	return &t.spans[i], t.end(i)
+	return &t.spans[i], t.spanEnd(i)
 }
 
 func (s *span) waitsForThread() bool { return s.waker != nil && s.in < tracepoint.InReceive }
 
 // describeSpan returns the request state and reason that a span stands for, and stores the span's details in q.
-func (q *query) state(s *span) (run.RequestState, string) {
+func (q *query) describeSpan(s *span) (run.RequestState, string) {
 	switch s.state {
 	case unknown:
 		return run.StateUnattributed, ""
@@ -268,7 +268,7 @@ func (q *query) state(s *span) (run.RequestState, string) {
 	if s.cause >= byReply && s.cause <= byRelay {
 		return run.StatePeer, causeNames[s.cause]
 	}
-	if q.parked && s.waker != nil {
+	if q.loopIdle && s.waker != nil {
 		return run.StateBlocked, ""
 	}
 	if q.In == "" {

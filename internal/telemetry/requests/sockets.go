@@ -15,26 +15,26 @@ type socket struct {
 	node     *node
 	protocol tracepoint.Protocol
 	accepted bool
-	ends     ends
+	key      connKey
 	port     string
 	peer     run.Endpoint
 	other    *socket // the other end, if it is traced
 
-	used    int64
-	closed  bool
-	unseen  bool    // events were missed, so a request may have been read unnoticed
-	arrived int64   // arrival time of the unread data; 0 if there is none
-	counts  bool    // the unread data arrived while tracing was on
-	reader  *thread // the thread that read from the socket last
-	turns   int
-	odd     int // out-of-order score: rises when a message breaks the request-reply order, falls per exchange
+	lastUsed      int64
+	closed        bool
+	missedEvents  bool    // events were missed, so a request may have been read unnoticed
+	unreadSince   int64   // arrival time of the unread data; 0 if there is none
+	arrivedTraced bool    // the unread data arrived while tracing was on
+	reader        *thread // the thread that read from the socket last
+	exchanges     int
+	odd           int // out-of-order score: rises when a message breaks the request-reply order, falls per exchange
 
 	request *request // the latest request on the socket
 	call    *call
 }
 
 // A connKey identifies a connection by its addresses.
-type ends struct {
+type connKey struct {
 	local, remote netip.AddrPort
 	netns         uint32 // set only for loopback addresses
 }
@@ -55,11 +55,11 @@ type exchange struct {
 // A request is an incoming exchange on an accepted socket.
 type request struct {
 	exchange
-	reader         *thread
-	read, lastRead int64
-	reads          int // number of small reads whose data arrived separately
-	sleeps         int // the reader's sleep count at lastRead
-	early          bool
+	reader              *thread
+	firstRead, lastRead int64
+	reads               int // number of small reads whose data arrived separately
+	readerSleeps        int // the reader's sleep count at lastRead
+	inAcceptQueue       bool
 	// overlapped is set if the request seems to overlap with another message on its socket.
 	overlapped bool
 	// handedOff is set if a thread other than the reader wrote the reply.
@@ -86,12 +86,12 @@ type call struct {
 }
 
 // maxHoldsOrCalls bounds the number of holds, and of calls, that are recorded for one request.
-const maxLinks = 1 << 13
+const maxHoldsOrCalls = 1 << 13
 
-func (x *exchange) waiting() bool { return x.end == 0 && !x.lost }
+func (x *exchange) awaitsReply() bool { return x.end == 0 && !x.lost }
 
 // recordWrite records whether a write left data in the send queue, and why.
-func (x *exchange) wrote(flags tracepoint.Flags, now int64) {
+func (x *exchange) recordWrite(flags tracepoint.Flags, now int64) {
 	var why string
 	switch {
 	case flags&tracepoint.Nagle != 0:
@@ -103,7 +103,7 @@ func (x *exchange) wrote(flags tracepoint.Flags, now int64) {
 	case flags&tracepoint.Congestion != 0:
 		why = run.WhyCongestion
 	default:
-		x.drained(now)
+		x.markDrained(now)
 		return
 	}
 	if x.unsentWhy == "" {
@@ -116,28 +116,28 @@ func (x *exchange) wrote(flags tracepoint.Flags, now int64) {
 }
 
 // markDrained records that the send queue became empty at the given time.
-func (x *exchange) drained(at int64) {
+func (x *exchange) markDrained(at int64) {
 	if x.unsent.to == never {
 		x.unsent.to = max(at, x.unsent.from)
 	}
 }
 
 // finishTime returns when the last byte of the reply was sent, or never.
-func (r *request) finish() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
+func (r *request) finishTime() int64 { return max(cmp.Or(r.end, never), r.unsent.to) }
 
 // stream reports whether the socket carries a stream instead of requests and replies: more than about a quarter of its
 // recent messages broke the request-reply order.
 func (s *socket) stream() bool { return s.odd > 8 || !s.accepted && s.other != nil && s.other.odd > 8 }
 
-func (s *socket) outOfTurn() { s.odd = min(s.odd+4, 64) }
+func (s *socket) countOutOfOrder() { s.odd = min(s.odd+4, 64) }
 
-func (s *socket) turn() {
-	s.turns++
+func (s *socket) countExchange() {
+	s.exchanges++
 	s.odd = max(s.odd-1, 0)
 }
 
-// latest returns the socket's latest request or call, or nil.
-func (s *socket) latest() *exchange {
+// latestExchange returns the socket's latest request or call, or nil.
+func (s *socket) latestExchange() *exchange {
 	switch {
 	case s.request != nil:
 		return &s.request.exchange
@@ -153,42 +153,42 @@ func (k *Tracker) onSocket(e *tracepoint.Event) {
 		s = &socket{accepted: e.Flags&tracepoint.Accepted != 0}
 		k.sockets[e.Socket] = s
 	}
-	s.used = k.now
+	s.lastUsed = k.now
 	switch e.Kind {
 	case tracepoint.Arrived:
-		s.arrived = k.now
-		s.counts = k.tracing()
+		s.unreadSince = k.now
+		s.arrivedTraced = k.tracing()
 	case tracepoint.Drained:
-		if x := s.latest(); x != nil {
-			x.drained(min(e.Arg, k.now))
+		if x := s.latestExchange(); x != nil {
+			x.markDrained(min(e.Arg, k.now))
 		}
 	case tracepoint.Connected:
 		if c := s.call; c != nil && c.connect {
 			c.end = k.now
 		}
 	case tracepoint.Closed:
-		k.close(s)
+		k.closeSocket(s)
 	case tracepoint.SocketCut:
-		k.cutSocket(s)
+		k.resetSocket(s)
 	default:
-		k.onUse(k.describe(s, e), k.thread(e), e)
+		k.onSocketSyscall(k.identifySocket(s, e), k.thread(e), e)
 	}
 }
 
-// onUse handles a thread's system call on a socket.
-func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
-	t.enter(running, k.now) // the thread may have been running since before tracing began
+// onSocketSyscall handles a thread's system call on a socket.
+func (k *Tracker) onSocketSyscall(s *socket, t *thread, e *tracepoint.Event) {
+	t.enterState(running, k.now) // the thread may have been running since before tracing began
 	switch e.Kind {
 	case tracepoint.Connecting:
 		k.startCall(s, t).connect = true
 	case tracepoint.ReceivedNothing:
 		// A thread that keeps polling for more data is not working on a reply to what it has read.
-		if r := s.request; r != nil && t == r.reader && t.sleeps > r.sleeps && !t.shared {
-			s.outOfTurn()
+		if r := s.request; r != nil && t == r.reader && t.sleeps > r.readerSleeps && !t.multiplexes {
+			s.countOutOfOrder()
 		}
 	case tracepoint.Received:
 		arrived := min(e.Arg, k.now)
-		known := arrived > k.dropped
+		known := arrived > k.lastDrop
 		if !known {
 			arrived = k.now
 		}
@@ -197,14 +197,14 @@ func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
 		} else {
 			k.readReply(s, t, arrived)
 		}
-		s.arrived = 0
+		s.unreadSince = 0
 		s.reader = t
-		s.unseen = false
-		t.heard = s
+		s.missedEvents = false
+		t.lastReadSocket = s
 	case tracepoint.Wrote:
-		t.writes = true
+		t.hasWritten = true
 		if e.Flags&tracepoint.Pending == 0 {
-			s.arrived = 0 // the data was consumed by splice, which causes no event
+			s.unreadSince = 0 // the data was consumed by splice, which causes no event
 		}
 		if s.accepted {
 			k.writeReply(s, t, e.Flags)
@@ -216,8 +216,8 @@ func (k *Tracker) onUse(s *socket, t *thread, e *tracepoint.Event) {
 
 // identifySocket fills in a socket's addresses and peer from an event, and returns the socket. A UDP socket that
 // switches to another peer is replaced by a new one.
-func (k *Tracker) describe(s *socket, e *tracepoint.Event) *socket {
-	if s.node != nil && e.LocalPort == s.ends.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
+func (k *Tracker) identifySocket(s *socket, e *tracepoint.Event) *socket {
+	if s.node != nil && e.LocalPort == s.key.local.Port() && (e.Protocol != tracepoint.OverUDP || e.RemotePort == 0) {
 		return s
 	}
 	s.node = k.nodes[e.Group]
@@ -231,14 +231,14 @@ func (k *Tracker) describe(s *socket, e *tracepoint.Event) *socket {
 		return s
 	}
 	local, remote := e.Ends()
-	if s.ends.remote.IsValid() && s.ends.remote != remote {
-		k.close(s)
-		s = &socket{node: s.node, protocol: s.protocol, used: k.now}
+	if s.key.remote.IsValid() && s.key.remote != remote {
+		k.closeSocket(s)
+		s = &socket{node: s.node, protocol: s.protocol, lastUsed: k.now}
 		k.sockets[e.Socket] = s
 	}
-	s.ends = ends{local: local, remote: remote}
+	s.key = connKey{local: local, remote: remote}
 	if remote.Addr().IsLoopback() {
-		s.ends.netns = e.NetNS
+		s.key.netns = e.NetNS
 	}
 	s.peer = run.Endpoint{Node: k.names[remote.Addr()], Addr: remote.String()}
 	switch {
@@ -249,8 +249,8 @@ func (k *Tracker) describe(s *socket, e *tracepoint.Event) *socket {
 		s.port = strconv.Itoa(int(local.Port()))
 		s.peer.Addr = remote.Addr().String()
 	}
-	k.ends[s.ends] = s
-	if other := k.ends[ends{remote, local, s.ends.netns}]; other != nil && other.other == nil {
+	k.socketsByAddr[s.key] = s
+	if other := k.socketsByAddr[connKey{remote, local, s.key.netns}]; other != nil && other.other == nil {
 		s.other = other
 		s.peer.Node = other.node.name
 		other.other = s
@@ -262,101 +262,101 @@ func (k *Tracker) describe(s *socket, e *tracepoint.Event) *socket {
 func (k *Tracker) readRequest(s *socket, t *thread, arrived int64, known bool, e *tracepoint.Event) {
 	switch {
 	case s.stream() && s.other != nil && s.other.node != s.node:
-		t.wokenBy(byRelay, s, arrived)
-	case s == t.served && !t.shared:
-		t.wokenBy(byClient, s, arrived)
+		t.recordSocketWakeup(byRelay, s, arrived)
+	case s == t.lastServed && !t.multiplexes:
+		t.recordSocketWakeup(byClient, s, arrived)
 	default:
-		t.wokenBy(byMessage, s, arrived)
+		t.recordSocketWakeup(byMessage, s, arrived)
 	}
-	t.served = s
-	t.awaits = nil
+	t.lastServed = s
+	t.pendingCall = nil
 	r := s.request
-	overlapped := r != nil && r.end-arrived > apart
-	if r != nil && r.waiting() && known && arrived-r.lastRead > apart {
+	overlapped := r != nil && r.end-arrived > minMessageGap
+	if r != nil && r.awaitsReply() && known && arrived-r.lastRead > minMessageGap {
 		// The previous message needed no reply, or was only the start of this one, or will be answered out of order.
 		overlapped = true
-		s.outOfTurn()
+		s.countOutOfOrder()
 		r.counted = false
 		r.lost = true
 	}
-	if r == nil || !r.waiting() {
+	if r == nil || !r.awaitsReply() {
 		if r != nil {
-			r.drained(k.now)
+			r.markDrained(k.now)
 		}
-		s.turn()
+		s.countExchange()
 		// The kernel notes the arrival on a new socket only while tracing is on.
-		counted := s.counts && s.arrived != 0 || s.arrived == 0 && known && (s.reader == nil || k.tracing())
+		counted := s.arrivedTraced && s.unreadSince != 0 || s.unreadSince == 0 && known && (s.reader == nil || k.tracing())
 		r = &request{
 			exchange: exchange{socket: s, start: arrived, counted: counted},
-			reader:   t, read: k.now, early: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
+			reader:   t, firstRead: k.now, inAcceptQueue: e.Flags&tracepoint.Early != 0, overlapped: overlapped,
 		}
 		s.request = r
 		k.requests = append(k.requests, r)
 	}
 	const smallMessage = 512
-	if s.arrived != 0 && e.Other < smallMessage {
+	if s.unreadSince != 0 && e.Other < smallMessage {
 		r.reads++
 		if r.reads > 2 { // more reads than a header and a body would need
 			r.overlapped = true
-			s.outOfTurn()
+			s.countOutOfOrder()
 		}
 	}
 	r.lastRead = k.now
-	r.sleeps = t.sleeps
-	t.take(r, k.now)
+	r.readerSleeps = t.sleeps
+	t.switchTo(r, k.now)
 }
 
 func (k *Tracker) writeReply(s *socket, t *thread, flags tracepoint.Flags) {
 	r := s.request
-	t.served = s
-	t.replied = k.now
-	t.awaits = nil
-	if s.unseen {
-		r = k.stalled(s, t)
+	t.lastServed = s
+	t.lastReply = k.now
+	t.pendingCall = nil
+	if s.missedEvents {
+		r = k.inferStalledRequest(s, t)
 	}
 	if r == nil { // the write is a greeting, or the reply to a request from before tracing began
 		return
 	}
-	if r.summed || !r.waiting() && t.current != r && r.unsentWhy == "" && k.now-r.end > apart {
-		s.outOfTurn()
+	if r.summed || !r.awaitsReply() && t.current != r && r.unsentWhy == "" && k.now-r.end > minMessageGap {
+		s.countOutOfOrder()
 		return
 	}
-	if t.heard != nil && t.heard.call != nil && r.waiting() {
-		r.adopt(t.heard.call)
+	if t.lastReadSocket != nil && t.lastReadSocket.call != nil && r.awaitsReply() {
+		r.adoptCall(t.lastReadSocket.call)
 	}
-	t.take(r, k.now)
+	t.switchTo(r, k.now)
 	r.handedOff = r.handedOff || t != r.reader
 	r.end = k.now
-	r.wrote(flags, k.now)
+	r.recordWrite(flags, k.now)
 }
 
 // inferStalledRequest returns a request for the reply that t writes, if the real request began while tracing was paused
 // and has lasted long since. Otherwise it returns nil. A stall that stops all clients of a busy server nearly always
 // begins during a pause.
-func (k *Tracker) stalled(s *socket, t *thread) *request {
-	s.unseen = false
-	from := k.window().from
+func (k *Tracker) inferStalledRequest(s *socket, t *thread) *request {
+	s.missedEvents = false
+	from := k.lastWindow().from
 	if !k.tracing() || k.now-from < int64(Lag) {
 		return nil
 	}
-	s.request = &request{exchange: exchange{socket: s, start: from, counted: true}, reader: t, read: from}
+	s.request = &request{exchange: exchange{socket: s, start: from, counted: true}, reader: t, firstRead: from}
 	k.requests = append(k.requests, s.request)
-	if t.current == nil && !t.shared {
-		t.take(s.request, from)
+	if t.current == nil && !t.multiplexes {
+		t.switchTo(s.request, from)
 	}
 	return s.request
 }
 
 // adoptCall assigns to r the call whose reply was read just before r was answered. The thread that made the call may
 // have held no request then, or may have read several at once.
-func (r *request) adopt(c *call) {
-	if c.parent == r || c.start < r.read || c.socket.stream() {
+func (r *request) adoptCall(c *call) {
+	if c.parent == r || c.start < r.firstRead || c.socket.stream() {
 		return
 	}
 	if n := len(r.calls); n > 0 && (c.parent != nil || r.calls[n-1].start > c.start) {
 		return
 	}
-	if c.parent != nil && !c.parent.waiting() { // the call's current parent has already been answered with this reply
+	if c.parent != nil && !c.parent.awaitsReply() { // the call's current parent has already been answered with this reply
 		return
 	}
 	c.parent = r
@@ -365,23 +365,23 @@ func (r *request) adopt(c *call) {
 
 func (k *Tracker) startCall(s *socket, t *thread) *call {
 	c := &call{exchange: exchange{socket: s, start: k.now, counted: k.tracing()}, caller: t}
-	if r := t.current; r != nil && !r.summed && (r.waiting() || !t.shared) && len(r.calls) < maxLinks {
+	if r := t.current; r != nil && !r.summed && (r.awaitsReply() || !t.multiplexes) && len(r.calls) < maxHoldsOrCalls {
 		c.parent = r
 		r.calls = append(r.calls, c)
 	}
 	s.call = c
-	t.awaits = c
+	t.pendingCall = c
 	k.calls = append(k.calls, c)
 	return c
 }
 
 // resumeCaller makes t continue with the request for which the call c was made.
-func (t *thread) resume(c *call, now int64) {
+func (t *thread) resumeCaller(c *call, now int64) {
 	switch {
-	case c.parent != nil && !c.parent.summed && !c.parent.lost && (c.caller == t || t.shared):
-		t.take(c.parent, now)
-	case t.shared:
-		t.take(nil, now)
+	case c.parent != nil && !c.parent.summed && !c.parent.lost && (c.caller == t || t.multiplexes):
+		t.switchTo(c.parent, now)
+	case t.multiplexes:
+		t.switchTo(nil, now)
 	}
 }
 
@@ -390,65 +390,65 @@ func (k *Tracker) writeCall(s *socket, t *thread, flags tracepoint.Flags) {
 	switch {
 	case c == nil:
 	case c.connect:
-		t.wokenBy(byConnect, s, c.end)
-		if c.parent != nil && c.parent.waiting() {
-			t.resume(c, k.now)
+		t.recordSocketWakeup(byConnect, s, c.end)
+		if c.parent != nil && c.parent.awaitsReply() {
+			t.resumeCaller(c, k.now)
 		}
-	case c.waiting() && k.now-c.written > apart && (c.parent == nil || c.parent != t.current) && c.unsentWhy == "":
-		s.outOfTurn()
+	case c.awaitsReply() && k.now-c.written > minMessageGap && (c.parent == nil || c.parent != t.current) && c.unsentWhy == "":
+		s.countOutOfOrder()
 		c.lost = true
 	}
-	if c == nil || c.connect || !c.waiting() {
-		s.turn()
+	if c == nil || c.connect || !c.awaitsReply() {
+		s.countExchange()
 		c = k.startCall(s, t)
 	}
 	c.written = k.now
-	c.wrote(flags, k.now)
+	c.recordWrite(flags, k.now)
 }
 
 func (k *Tracker) readReply(s *socket, t *thread, arrived int64) {
-	t.wokenBy(byReply, s, arrived)
-	t.awaits = nil
+	t.recordSocketWakeup(byReply, s, arrived)
+	t.pendingCall = nil
 	c := s.call
 	if c == nil {
 		return
 	}
-	t.resume(c, k.now)
+	t.resumeCaller(c, k.now)
 	switch {
 	case c.connect: // the peer sent a greeting, which is not a reply
-	case c.end != 0 && s.arrived == 0: // the thread read more of a reply that had already arrived
-	case c.end != 0 && arrived-c.end > apart && (c.parent == nil || c.parent.summed):
-		s.outOfTurn()
+	case c.end != 0 && s.unreadSince == 0: // the thread read more of a reply that had already arrived
+	case c.end != 0 && arrived-c.end > minMessageGap && (c.parent == nil || c.parent.summed):
+		s.countOutOfOrder()
 	default:
 		c.end = max(arrived, c.start)
-		c.drained(c.end)
-		if s.other != nil && s.other.request != nil && s.other.request.finish() >= c.start-apart {
+		c.markDrained(c.end)
+		if s.other != nil && s.other.request != nil && s.other.request.finishTime() >= c.start-minMessageGap {
 			c.callee = s.other.request
 		}
 	}
 }
 
-func (k *Tracker) close(s *socket) {
+func (k *Tracker) closeSocket(s *socket) {
 	s.closed = true
-	x := s.latest()
+	x := s.latestExchange()
 	if x == nil {
 		return
 	}
-	x.drained(k.now)
-	if x.waiting() {
+	x.markDrained(k.now)
+	if x.awaitsReply() {
 		x.end = k.now
-		x.failed = s.accepted || s.arrived == 0
+		x.failed = s.accepted || s.unreadSince == 0
 	}
 }
 
 // resetSocket discards a socket's current exchange, because further events of the socket will be missed.
-func (k *Tracker) cutSocket(s *socket) {
-	if x := s.latest(); x != nil && (x.waiting() || x.unsent.to == never) {
+func (k *Tracker) resetSocket(s *socket) {
+	if x := s.latestExchange(); x != nil && (x.awaitsReply() || x.unsent.to == never) {
 		x.lost = true
 	}
 	// a socket with few exchanges may be a subscriber, whose messages are not replies
-	s.unseen = s.turns > 2 && !s.stream()
+	s.missedEvents = s.exchanges > 2 && !s.stream()
 	s.request = nil
 	s.call = nil
-	s.arrived = 0
+	s.unreadSince = 0
 }

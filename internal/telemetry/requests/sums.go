@@ -21,37 +21,37 @@ const (
 
 type node struct {
 	name string
-	sums
+	intervalSums
 }
 
 // intervalSums accumulates a node's statistics for the current interval.
-type sums struct {
-	served, open       groups
+type intervalSums struct {
+	served, open       servedGroups
 	calls              []run.Calls
 	cpu                map[string]int64
 	lost               int64
-	slowest, costliest record
+	slowest, costliest topRequest
 }
 
 // A topRequest holds the request with the highest value so far.
-type record struct {
+type topRequest struct {
 	request *request
 	value   int64
 }
 
-func (best *record) offer(r *request, value int64) {
+func (best *topRequest) offer(r *request, value int64) {
 	if value > best.value {
-		*best = record{r, value}
+		*best = topRequest{r, value}
 	}
 }
 
-func newSums() sums { return sums{cpu: map[string]int64{}} }
+func newIntervalSums() intervalSums { return intervalSums{cpu: map[string]int64{}} }
 
 // servedGroups holds requests summed by port, caller and latency bucket.
-type groups []run.Served
+type servedGroups []run.Served
 
 // groupFor returns the group for a request of the given age on a socket, and creates it if necessary.
-func (all *groups) of(s *socket, age int64) *run.Served {
+func (all *servedGroups) groupFor(s *socket, age int64) *run.Served {
 	below := lowestBucket
 	for below <= age {
 		below *= 4
@@ -71,20 +71,20 @@ func (all *groups) of(s *socket, age int64) *run.Served {
 	return &(*all)[len(*all)-1]
 }
 
-func (all *groups) add(r *request, age int64, steps []step) {
-	g := all.of(r.socket, age)
+func (all *servedGroups) add(r *request, age int64, steps []step) {
+	g := all.groupFor(r.socket, age)
 	g.Count++
 	g.Max = max(g.Max, age)
-	g.Overlapped += count(r.overlapped)
-	g.HandedOff += count(r.handedOff)
-	g.Abandoned += count(r.failed)
+	g.Overlapped += boolToInt(r.overlapped)
+	g.HandedOff += boolToInt(r.handedOff)
+	g.Abandoned += boolToInt(r.failed)
 	for i := range steps {
 		g.NS += steps[i].NS
 		g.Parts = addPart(g.Parts, &steps[i].RequestPart)
 	}
 }
 
-func count(b bool) int64 {
+func boolToInt(b bool) int64 {
 	if b {
 		return 1
 	}
@@ -105,7 +105,7 @@ func addPart(parts []run.RequestPart, p *run.RequestPart) []run.RequestPart {
 }
 
 // condensed sorts each group's parts by time, and drops the details of small parts.
-func (all groups) condensed() []run.Served {
+func (all servedGroups) condensed() []run.Served {
 	longest := func(a, b run.RequestPart) int { return cmp.Compare(b.NS, a.NS) }
 	for i, g := range all {
 		slices.SortStableFunc(g.Parts, longest)
@@ -133,8 +133,8 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 	k.requests = slices.DeleteFunc(k.requests, func(r *request) bool {
 		switch {
 		case r.lost:
-			r.socket.node.lost += count(r.counted)
-		case r.finish() > end || r.continues(end):
+			r.socket.node.lost += boolToInt(r.counted)
+		case r.finishTime() > end || r.replyMayContinue(end):
 			if !r.socket.stream() {
 				oldest = min(oldest, r.start)
 			}
@@ -147,33 +147,33 @@ func (k *Tracker) sumRequests(end int64) (oldest int64) {
 		return true
 	})
 	for _, s := range k.sockets {
-		if s.accepted && s.protocol == tracepoint.OverTCP && !s.closed && s.arrived != 0 && s.reader != nil {
-			unread := exchange{socket: s, start: s.arrived, counted: s.counts}
-			k.sumOpen(&request{exchange: unread, reader: s.reader, read: never}, end)
+		if s.accepted && s.protocol == tracepoint.OverTCP && !s.closed && s.unreadSince != 0 && s.reader != nil {
+			unread := exchange{socket: s, start: s.unreadSince, counted: s.arrivedTraced}
+			k.sumOpen(&request{exchange: unread, reader: s.reader, firstRead: never}, end)
 		}
 	}
 	return oldest
 }
 
 // replyMayContinue reports whether the thread that has written a part of the reply is still busy with the request.
-func (r *request) continues(now int64) bool {
+func (r *request) replyMayContinue(now int64) bool {
 	t := r.holds[len(r.holds)-1].thread
-	return t.current == r && r.socket.request == r && !r.socket.closed && !t.shared &&
-		t.last().in != tracepoint.InFutex && now-r.end < keepTimeline
+	return t.current == r && r.socket.request == r && !r.socket.closed && !t.multiplexes &&
+		t.lastSpan().in != tracepoint.InFutex && now-r.end < timelineRetention
 }
 
 func (k *Tracker) sumOpen(r *request, end int64) {
 	// Closing a Unix socket causes no event, so a request on one may be gone unless a thread holds it.
-	gone := r.socket.protocol == tracepoint.OverUnix && r.waiting() && r.reader.current != r
-	if r.counted && r.start < end && r.finish() > end && !gone {
-		r.socket.node.open.add(r, end-r.start, k.explain(r, max(r.start, k.flushed), end))
+	gone := r.socket.protocol == tracepoint.OverUnix && r.awaitsReply() && r.reader.current != r
+	if r.counted && r.start < end && r.finishTime() > end && !gone {
+		r.socket.node.open.add(r, end-r.start, k.explain(r, max(r.start, k.lastFlush), end))
 	}
 }
 
 func (k *Tracker) sumServed(r *request) {
 	n := r.socket.node
-	steps := k.explain(r, r.start, r.finish())
-	n.served.add(r, r.finish()-r.start, steps)
+	steps := k.explain(r, r.start, r.finishTime())
+	n.served.add(r, r.finishTime()-r.start, steps)
 	if r.socket.stream() {
 		return
 	}
@@ -183,7 +183,7 @@ func (k *Tracker) sumServed(r *request) {
 			cpu += steps[i].NS
 		}
 	}
-	n.slowest.offer(r, r.finish()-r.start)
+	n.slowest.offer(r, r.finishTime()-r.start)
 	n.costliest.offer(r, cpu)
 }
 
@@ -206,11 +206,11 @@ func (k *Tracker) sumCalls(end int64) {
 		sum.Count++
 		sum.NS += ns
 		sum.Max = max(sum.Max, ns)
-		sum.Failed += count(c.failed)
+		sum.Failed += boolToInt(c.failed)
 		sum.Unsent += unsent
 		if r := c.callee; r != nil && r.end != 0 {
 			sum.Joined++
-			sum.Network += max(r.start-c.start-unsent, 0) + max(c.end-r.finish(), 0)
+			sum.Network += max(r.start-c.start-unsent, 0) + max(c.end-r.finishTime(), 0)
 		}
 		return true
 	})
@@ -232,9 +232,9 @@ func (n *node) callsTo(s *socket) *run.Calls {
 
 func (k *Tracker) sumCPU(t *thread, end int64) {
 	var ns int64
-	for i := max(t.index(k.flushed), 0); i < len(t.spans); i++ {
+	for i := max(t.spanIndexAt(k.lastFlush), 0); i < len(t.spans); i++ {
 		if t.spans[i].state == running {
-			ns += k.traced(max(t.spans[i].from, k.flushed), min(t.end(i), end))
+			ns += k.tracedTime(max(t.spans[i].from, k.lastFlush), min(t.spanEnd(i), end))
 		}
 	}
 	if ns > 0 {
@@ -244,13 +244,13 @@ func (k *Tracker) sumCPU(t *thread, end int64) {
 
 func (k *Tracker) sample(n *node, end int64) run.RequestSample {
 	s := run.RequestSample{
-		T: end - k.zero, For: end - k.flushed, Node: n.name, Traced: k.traced(k.flushed, end), Lost: n.lost,
+		T: end - k.zero, For: end - k.lastFlush, Node: n.name, Traced: k.tracedTime(k.lastFlush, end), Lost: n.lost,
 		Served: n.served.condensed(), Open: n.open.condensed(), Calls: n.calls, CPU: n.cpu,
 	}
 	if r := n.slowest.request; r != nil {
 		s.Slow = append(s.Slow, k.waterfall(r, maxDepth))
 	}
-	if r := n.costliest.request; r != n.slowest.request && n.costliest.value >= apart {
+	if r := n.costliest.request; r != n.slowest.request && n.costliest.value >= minMessageGap {
 		s.Slow = append(s.Slow, k.waterfall(r, maxDepth))
 	}
 	return s
@@ -261,14 +261,14 @@ func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 	s := r.socket
 	slow := run.SlowRequest{
 		Node: s.node.name, Port: s.port, Caller: s.peer, PID: int(r.reader.pid), Command: r.reader.name,
-		Start: r.start - k.zero, NS: r.finish() - r.start,
+		Start: r.start - k.zero, NS: r.finishTime() - r.start,
 	}
-	slow.Steps = merged(k.explain(r, r.start, r.finish()), slow.NS)
+	slow.Steps = mergeSteps(k.explain(r, r.start, r.finishTime()), slow.NS)
 	if s.protocol == tracepoint.OverTCP {
-		slow.Caller.Addr = s.ends.remote.String()
+		slow.Caller.Addr = s.key.remote.String()
 	}
 	calls := slices.DeleteFunc(slices.Clone(r.calls), func(c *call) bool {
-		return c.parent != r || c.callee == nil || c.callee.finish() == never || c.end > r.finish()
+		return c.parent != r || c.callee == nil || c.callee.finishTime() == never || c.end > r.finishTime()
 	})
 	slices.SortStableFunc(calls, func(a, b *call) int { return cmp.Compare(b.end-b.start, a.end-a.start) })
 	for _, c := range calls[:min(len(calls), maxCallees, depth)] {
@@ -280,7 +280,7 @@ func (k *Tracker) waterfall(r *request, depth int) run.SlowRequest {
 
 // mergeSteps returns a copy of steps. If there are more than maxSteps, it merges those with the same state. Short steps
 // lose their details.
-func merged(steps []step, total int64) (few []step) {
+func mergeSteps(steps []step, total int64) (result []step) {
 	for i, s := range steps {
 		if s.NS < total/100 && s.State != run.StatePeer {
 			steps[i].RequestPart = run.RequestPart{RequestWait: run.RequestWait{State: s.State}, NS: s.NS}
@@ -295,8 +295,8 @@ func merged(steps []step, total int64) (few []step) {
 	}
 	at := steps[0].Start
 	for _, p := range parts {
-		few = append(few, step{Start: at, RequestPart: p})
+		result = append(result, step{Start: at, RequestPart: p})
 		at += p.NS
 	}
-	return few
+	return result
 }

@@ -10,33 +10,33 @@ import (
 
 // A thread holds the scheduling timeline of a traced thread, and the request that it works on.
 type thread struct {
-	node   *node // nil for a waker that belongs to no node
-	pid    uint32
-	name   string
-	parent *thread // the thread that forked this one; nil if the fork was not traced
-	born   int64
-	exited bool
-	spans  []span // the timeline; never empty, and each span lasts until the next begins
+	node     *node // nil for a waker that belongs to no node
+	pid      uint32
+	name     string
+	parent   *thread // the thread that forked this one; nil if the fork was not traced
+	forkTime int64
+	exited   bool
+	spans    []span // the timeline; never empty, and each span lasts until the next begins
 
-	current *request // held from a read until the thread turns to another socket, or sleeps after the reply
-	served  *socket  // the accepted socket that the thread used last
-	replied int64    // when the thread last wrote to an accepted socket
-	heard   *socket  // the socket that the thread read last; nil if it has slept since
-	awaits  *call    // the thread's last call; nil once it reads or replies
-	lock    uint32   // the futex on which a thread serving another request last woke this one
-	sleeps  int      // number of sleeps so far
-	woken   bool     // the thread was woken while still on the CPU, so its next sleep may not be a real one
+	current        *request // held from a read until the thread turns to another socket, or sleeps after the reply
+	lastServed     *socket  // the accepted socket that the thread used last
+	lastReply      int64    // when the thread last wrote to an accepted socket
+	lastReadSocket *socket  // the socket that the thread read last; nil if it has slept since
+	pendingCall    *call    // the thread's last call; nil once it reads or replies
+	lockFutex      uint32   // the futex on which a thread serving another request last woke this one
+	sleeps         int      // number of sleeps so far
+	wokenOnCPU     bool     // the thread was woken while still on the CPU, so its next sleep may not be a real one
 
-	writes   bool // the thread has written to a socket
-	loops    bool // the thread has slept in epoll
-	shared   bool // the thread sleeps with requests unanswered, as an event loop does
-	handsOff bool // the thread has worked on the same request as another thread
+	hasWritten  bool // the thread has written to a socket
+	usesEpoll   bool // the thread has slept in epoll
+	multiplexes bool // the thread sleeps with requests unanswered, as an event loop does
+	handsOff    bool // the thread has worked on the same request as another thread
 }
 
-type state uint8
+type threadState uint8
 
 const (
-	unknown state = iota
+	unknown threadState = iota
 	running
 	runnable
 	throttled
@@ -47,26 +47,26 @@ const (
 type span struct {
 	from  int64
 	futex uint32 // low 32 bits of the address of the futex that the thread sleeps on
-	state state
+	state threadState
 	// in is the kind of wait that the thread sleeps in.
 	in tracepoint.Wait
-	ending
+	wakeup
 }
 
 // A wakeup describes what ended a sleep.
-type ending struct {
-	cause  cause
+type wakeup struct {
+	cause  wakeCause
 	waker  *thread
 	socket *socket
 }
 
-type cause uint8
+type wakeCause uint8
 
 const (
-	byTimer   cause = iota + 1
-	byThread        // woken by the thread in wakeup.waker
-	byRequest       // like byThread, but the waker was serving another request
-	byReply         // a reply arrived on wakeup.socket, which the causes below also set
+	byTimer   wakeCause = iota + 1
+	byThread            // woken by the thread in wakeup.waker
+	byRequest           // like byThread, but the waker was serving another request
+	byReply             // a reply arrived on wakeup.socket, which the causes below also set
 	byNoReply
 	byConnect
 	byRelay
@@ -77,18 +77,18 @@ const (
 const (
 	maxSpans = 1 << 16
 	// maxRecheckTime is the longest CPU time between two sleeps for them to count as one wait with a timeout.
-	recheck = int64(500 * time.Microsecond)
+	maxRecheckTime = int64(500 * time.Microsecond)
 )
 
-func (t *thread) last() *span { return &t.spans[len(t.spans)-1] }
+func (t *thread) lastSpan() *span { return &t.spans[len(t.spans)-1] }
 
 // spanIndexAt returns the index of the span at a time, or -1 if the timeline starts later.
-func (t *thread) index(at int64) int {
+func (t *thread) spanIndexAt(at int64) int {
 	return sort.Search(len(t.spans), func(i int) bool { return t.spans[i].from > at }) - 1
 }
 
 // spanEnd returns the end time of span i, or never for the last span. i may be -1.
-func (t *thread) end(i int) int64 {
+func (t *thread) spanEnd(i int) int64 {
 	if i+1 < len(t.spans) {
 		return t.spans[i+1].from
 	}
@@ -105,23 +105,23 @@ func (t *thread) sleepBefore(i int) int {
 	return -1
 }
 
-func (t *thread) enter(s state, now int64) {
-	if t.last().state != s {
+func (t *thread) enterState(s threadState, now int64) {
+	if t.lastSpan().state != s {
 		t.spans = append(t.spans, span{from: now, state: s})
 	}
 }
 
 // trim drops the spans that ended before a time, once they make up half of the timeline.
 func (t *thread) trim(before int64) {
-	if old := max(t.index(before), len(t.spans)-maxSpans); old > 0 && old >= len(t.spans)/2 {
+	if old := max(t.spanIndexAt(before), len(t.spans)-maxSpans); old > 0 && old >= len(t.spans)/2 {
 		t.spans = append(make([]span, 0, 2*(len(t.spans)-old)), t.spans[old:]...)
 	}
 }
 
 // clearIfEnded drops the references of a thread that ended before a time, and reports whether it did. A chain of wakers
 // would otherwise keep every thread in memory.
-func (t *thread) forget(before int64) bool {
-	if t.last().from > before {
+func (t *thread) clearIfEnded(before int64) bool {
+	if t.lastSpan().from > before {
 		return false
 	}
 	*t = thread{pid: t.pid, name: t.name, spans: []span{{}}}
@@ -129,13 +129,13 @@ func (t *thread) forget(before int64) bool {
 }
 
 // waitsForSocket reports whether the span is a sleep that data on a socket can end.
-func (s *span) polls() bool {
+func (s *span) waitsForSocket() bool {
 	return s.in == tracepoint.InEpoll || s.in == tracepoint.InPoll || s.in == tracepoint.InReceive
 }
 
 // mayBeIdle reports whether t may be waiting for new work in a span.
-func (t *thread) parks(s *span) bool {
-	return s.polls() && s.cause != byNoReply || s.in == tracepoint.InFutex && t.handsOff
+func (t *thread) mayBeIdle(s *span) bool {
+	return s.waitsForSocket() && s.cause != byNoReply || s.in == tracepoint.InFutex && t.handsOff
 }
 
 func (k *Tracker) thread(e *tracepoint.Event) *thread {
@@ -150,7 +150,7 @@ func (k *Tracker) thread(e *tracepoint.Event) *thread {
 func (k *Tracker) onThread(e *tracepoint.Event) {
 	t := k.thread(e)
 	if e.Kind == tracepoint.Slept || e.Kind == tracepoint.Preempted || e.Kind == tracepoint.Exited {
-		t.rename(e.Name())
+		t.setName(e.Name())
 	}
 	ready := runnable
 	if e.Flags&tracepoint.OverQuota != 0 {
@@ -158,42 +158,42 @@ func (k *Tracker) onThread(e *tracepoint.Event) {
 	}
 	switch e.Kind {
 	case tracepoint.Scheduled:
-		if last := t.last(); last.state == asleep && t.woken {
+		if last := t.lastSpan(); last.state == asleep && t.wokenOnCPU {
 			*last = span{from: last.from, state: runnable}
 		}
-		t.woken = false
-		t.enter(running, k.now)
+		t.wokenOnCPU = false
+		t.enterState(running, k.now)
 	case tracepoint.Preempted:
-		t.enter(ready, k.now)
+		t.enterState(ready, k.now)
 	case tracepoint.Slept:
-		k.sleep(t, e)
+		k.onSleep(t, e)
 	case tracepoint.Woken:
 		// the thread has slept since the tracing window began
-		if last := t.last(); last.state == unknown && k.tracing() {
-			t.spans = append(t.spans, span{from: max(last.from, k.window().from), state: asleep, in: e.In})
+		if last := t.lastSpan(); last.state == unknown && k.tracing() {
+			t.spans = append(t.spans, span{from: max(last.from, k.lastWindow().from), state: asleep, in: e.In})
 		}
-		was := t.last().state
-		t.woken = was == running
+		was := t.lastSpan().state
+		t.wokenOnCPU = was == running
 		if was == asleep {
-			t.wake(k.ending(t, e))
+			t.endSleep(k.wakeupOf(t, e))
 		}
 		if was == asleep || was == unknown {
-			t.enter(ready, k.now)
+			t.enterState(ready, k.now)
 		}
 	case tracepoint.Forked:
 		t.parent = k.threads[e.Other]
-		t.born = k.now
-		t.enter(runnable, k.now)
+		t.forkTime = k.now
+		t.enterState(runnable, k.now)
 	case tracepoint.Exited:
 		t.exited = true
-		k.cutThread(t)
+		k.resetThread(t)
 	case tracepoint.ThreadCut:
-		k.cutThread(t)
+		k.resetThread(t)
 	}
 }
 
 // setName sets the thread's name without a trailing number, so that the threads of a pool share a name.
-func (t *thread) rename(name []byte) {
+func (t *thread) setName(name []byte) {
 	if stem := bytes.TrimRight(name, "0123456789"); bytes.HasSuffix(stem, []byte("-")) {
 		name = stem[:len(stem)-1]
 	}
@@ -203,85 +203,85 @@ func (t *thread) rename(name []byte) {
 }
 
 // resetThread marks a thread's state as unknown, because it has exited or its further events will be missed.
-func (k *Tracker) cutThread(t *thread) {
-	t.enter(unknown, k.now)
+func (k *Tracker) resetThread(t *thread) {
+	t.enterState(unknown, k.now)
 	t.release(k.now)
-	t.heard = nil
-	t.awaits = nil
+	t.lastReadSocket = nil
+	t.pendingCall = nil
 }
 
-func (k *Tracker) sleep(t *thread, e *tracepoint.Event) {
+func (k *Tracker) onSleep(t *thread, e *tracepoint.Event) {
 	s := span{from: k.now, state: asleep, in: e.In, futex: uint32(e.Arg)}
-	if c := t.awaits; c != nil && c.end == 0 && s.polls() && s.in != tracepoint.InEpoll {
+	if c := t.pendingCall; c != nil && c.end == 0 && s.waitsForSocket() && s.in != tracepoint.InEpoll {
 		// otherwise the thread may be an event loop that uses poll
-		if !t.shared || t.handsOff || c.socket.protocol == tracepoint.OverUDP {
-			s.ending = ending{cause: byNoReply, socket: c.socket}
+		if !t.multiplexes || t.handsOff || c.socket.protocol == tracepoint.OverUDP {
+			s.wakeup = wakeup{cause: byNoReply, socket: c.socket}
 		}
 	}
 	t.spans = append(t.spans, s)
 	t.sleeps++
-	t.loops = t.loops || s.in == tracepoint.InEpoll
-	t.heard = nil
-	if r := t.current; r != nil && (t.shared && t.parks(&s) || !r.waiting() && s.polls()) {
+	t.usesEpoll = t.usesEpoll || s.in == tracepoint.InEpoll
+	t.lastReadSocket = nil
+	if r := t.current; r != nil && (t.multiplexes && t.mayBeIdle(&s) || !r.awaitsReply() && s.waitsForSocket()) {
 		t.release(k.now)
 	}
 }
 
 // wakeupOf returns what woke t, as far as that is known before t reads a socket.
-func (k *Tracker) ending(t *thread, e *tracepoint.Event) ending {
+func (k *Tracker) wakeupOf(t *thread, e *tracepoint.Event) wakeup {
 	waker := k.threads[e.Other]
 	switch {
-	case t.last().cause == byNoReply:
-		return t.last().ending
+	case t.lastSpan().cause == byNoReply:
+		return t.lastSpan().wakeup
 	case e.Flags&tracepoint.ByTimer != 0:
-		return ending{cause: byTimer}
+		return wakeup{cause: byTimer}
 	case e.Data[0] != 0:
-		return ending{cause: byThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}
-	case waker == nil || t.last().in == tracepoint.InReceive:
-		return ending{}
+		return wakeup{cause: byThread, waker: &thread{pid: uint32(e.Arg), name: string(e.Name()), spans: []span{{}}}}
+	case waker == nil || t.lastSpan().in == tracepoint.InReceive:
+		return wakeup{}
 	}
 	r := waker.current
 	serves := r != nil && r != t.current && !r.socket.stream() ||
-		r == nil && !waker.shared && waker.served != nil && waker.served.unseen
+		r == nil && !waker.multiplexes && waker.lastServed != nil && waker.lastServed.missedEvents
 	// A thread that only reads, and wakes threads that already hold a request, is relaying acknowledgements.
-	acknowledges := !waker.writes && waker.handsOff && t.current != nil && t.current.waiting()
-	if s := waker.heard; s != nil && (acknowledges || !serves && (!s.accepted || !waker.shared)) {
-		return ending{cause: byRelay, socket: s}
+	acknowledges := !waker.hasWritten && waker.handsOff && t.current != nil && t.current.awaitsReply()
+	if s := waker.lastReadSocket; s != nil && (acknowledges || !serves && (!s.accepted || !waker.multiplexes)) {
+		return wakeup{cause: byRelay, socket: s}
 	}
 	if serves {
-		return ending{cause: byRequest, waker: waker}
+		return wakeup{cause: byRequest, waker: waker}
 	}
-	return ending{cause: byThread, waker: waker}
+	return wakeup{cause: byThread, waker: waker}
 }
 
 // endSleep records what ended the current sleep. A wait with a timeout is a series of sleeps, so the last waker is
 // recorded for all of them.
-func (t *thread) wake(by ending) {
-	last := t.last()
-	last.ending = by
-	if last.in == tracepoint.InFutex && !t.shared {
+func (t *thread) endSleep(by wakeup) {
+	last := t.lastSpan()
+	last.wakeup = by
+	if last.in == tracepoint.InFutex && !t.multiplexes {
 		if by.cause == byRequest {
-			t.lock = last.futex
-		} else if by.cause == byTimer && t.lock != 0 && sameFutex(t.lock, last.futex) {
+			t.lockFutex = last.futex
+		} else if by.cause == byTimer && t.lockFutex != 0 && sameFutex(t.lockFutex, last.futex) {
 			last.cause = byRequest // the thread may find the lock free after its timeout, and so never have a waker
 		}
 	}
-	if by.waker == nil && by.cause != byRelay || t.shared && last.polls() {
+	if by.waker == nil && by.cause != byRelay || t.multiplexes && last.waitsForSocket() {
 		return
 	}
-	since := t.replied // a wait before a reply is not part of a wait after it
+	since := t.lastReply // a wait before a reply is not part of a wait after it
 	if t.current != nil {
-		since = t.current.read
+		since = t.current.firstRead
 	}
 	for i := len(t.spans) - 1; ; {
 		j := t.sleepBefore(i)
-		if j < 0 || t.spans[j].from < since || t.spans[i].from-t.spans[i-1].from > recheck {
+		if j < 0 || t.spans[j].from < since || t.spans[i].from-t.spans[i-1].from > maxRecheckTime {
 			return
 		}
 		s := &t.spans[j]
 		timedOut := s.cause == byTimer || s.cause == byRequest && s.waker == nil
 		if timedOut && s.in == last.in && sameFutex(s.futex, last.futex) {
-			s.ending = by
+			s.wakeup = by
 		} else if s.in == last.in || s.in != tracepoint.InFutex {
 			// skip over futex waits, because a deadlock check takes locks of its own
 			return
@@ -296,30 +296,30 @@ func sameFutex(a, b uint32) bool { return a-b+4 <= 8 }
 
 // recordSocketWakeup records that an event on a socket ended the thread's last sleep, if the event came during that
 // sleep.
-func (t *thread) wokenBy(c cause, s *socket, at int64) {
+func (t *thread) recordSocketWakeup(c wakeCause, s *socket, at int64) {
 	i := t.sleepBefore(len(t.spans))
-	if i >= 0 && t.spans[i].polls() && t.spans[i].from <= at && at <= t.end(i) {
-		t.spans[i].ending = ending{cause: c, socket: s}
+	if i >= 0 && t.spans[i].waitsForSocket() && t.spans[i].from <= at && at <= t.spanEnd(i) {
+		t.spans[i].wakeup = wakeup{cause: c, socket: s}
 	}
 }
 
 // switchTo makes r the request that t works on. r may be nil.
-func (t *thread) take(r *request, now int64) {
+func (t *thread) switchTo(r *request, now int64) {
 	if t.current == r {
 		return
 	}
-	t.leave(now)
-	if r == nil || r.summed || len(r.holds) >= maxLinks {
+	t.leaveRequest(now)
+	if r == nil || r.summed || len(r.holds) >= maxHoldsOrCalls {
 		return
 	}
 	if n := len(r.holds); n > 0 && r.holds[n-1].thread != t {
 		other := r.holds[n-1].thread
 		for _, both := range []*thread{t, other} {
 			both.handsOff = true
-			both.shared = true
+			both.multiplexes = true
 		}
 		if other.current == r {
-			other.leave(now)
+			other.leaveRequest(now)
 		}
 	}
 	t.current = r
@@ -328,12 +328,12 @@ func (t *thread) take(r *request, now int64) {
 
 // leaveRequest releases the request that t has turned away from. If the request is unanswered, the hold is taken to
 // have ended when t first waited for new work.
-func (t *thread) leave(now int64) {
-	if r := t.current; r != nil && r.waiting() && !r.summed {
-		for i := max(t.index(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
-			if t.parks(&t.spans[i]) {
+func (t *thread) leaveRequest(now int64) {
+	if r := t.current; r != nil && r.awaitsReply() && !r.summed {
+		for i := max(t.spanIndexAt(r.holds[len(r.holds)-1].from), 0); i < len(t.spans); i++ {
+			if t.mayBeIdle(&t.spans[i]) {
 				now = t.spans[i].from
-				t.shared = true
+				t.multiplexes = true
 				break
 			}
 		}

@@ -20,13 +20,13 @@ type Node struct {
 }
 
 const (
-	interval = int64(250 * time.Millisecond)
+	sampleInterval = int64(250 * time.Millisecond)
 	// readInterval is the time between reads of the kernel's events. A pause of tracing ends at a read, so the interval
 	// is not a round number, to avoid aliasing between the tracing windows and the nodes' timers.
-	readEvery = 83 * time.Millisecond
+	readInterval = 83 * time.Millisecond
 	// earlyReadDelay is the time until the next read just after the BPF programs were reattached, so that they can be
 	// detached again as soon as possible.
-	readSoon = 15 * time.Millisecond
+	earlyReadDelay = 15 * time.Millisecond
 	// steadyAfter is the time without a pause after which the load is taken to fit the event budget. One read for each
 	// sample is then enough.
 	steadyAfter = time.Second
@@ -38,7 +38,7 @@ type Tracer struct {
 	events  *tracepoint.Events
 	tracker *Tracker // nil outside Run
 
-	paused time.Time // when Run last found tracing paused
+	lastPaused time.Time // when Run last found tracing paused
 }
 
 // Open loads the BPF programs, which is too slow to do while measuring. The error matches [errors.ErrUnsupported].
@@ -69,21 +69,21 @@ func (t *Tracer) Run(
 	for _, n := range nodes {
 		groups = append(groups, n.Name)
 	}
-	t.use(NewTracker(groups, names, c.Zero(), clock.Raw()))
-	defer t.use(nil)
+	t.setTracker(NewTracker(groups, names, c.Zero(), clock.Raw()))
+	defer t.setTracker(nil)
 	var known map[int]bool
-	steady := beat.New(time.Duration(interval), 0)
+	steady := beat.New(time.Duration(sampleInterval), 0)
 	defer steady.Stop()
-	for often := time.Tick(readEvery); ; {
+	for fastTick := time.Tick(readInterval); ; {
 		last := ctx.Err() != nil
 		var err error
-		var soon <-chan time.Time
+		var earlyRead <-chan time.Time
 		cost.Telemetry.Do(func() {
 			var samples []run.RequestSample
-			samples, err = t.read(last)
-			soon = t.soon()
+			samples, err = t.readEvents(last)
+			earlyRead = t.earlyReadTimer()
 			if known == nil || samples != nil {
-				known = t.add(nodes, known)
+				known = t.traceNewProcesses(nodes, known)
 			}
 			for i := 0; i < len(samples) && err == nil; i++ {
 				err = emit(samples[i])
@@ -92,19 +92,19 @@ func (t *Tracer) Run(
 		if err != nil || last {
 			return err
 		}
-		tick := often
-		if time.Since(t.paused) > steadyAfter {
+		tick := fastTick
+		if time.Since(t.lastPaused) > steadyAfter {
 			tick = steady.C
 		}
 		select {
 		case <-ctx.Done():
 		case <-tick:
-		case <-soon:
+		case <-earlyRead:
 		}
 	}
 }
 
-func (t *Tracer) use(k *Tracker) {
+func (t *Tracer) setTracker(k *Tracker) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.tracker = k
@@ -112,7 +112,7 @@ func (t *Tracer) use(k *Tracker) {
 
 // traceNewProcesses starts tracing the nodes' processes that are not in known, and returns all that are traced. The
 // kernel follows forks by itself, but not a restart or a command that enters a node.
-func (t *Tracer) add(nodes []Node, known map[int]bool) map[int]bool {
+func (t *Tracer) traceNewProcesses(nodes []Node, known map[int]bool) map[int]bool {
 	traced := map[int]bool{}
 	for group, n := range nodes {
 		pids, _ := n.Pids() // a node that is down has no processes
@@ -126,22 +126,22 @@ func (t *Tracer) add(nodes []Node, known map[int]bool) map[int]bool {
 }
 
 // readEvents passes the kernel's events to the tracker, and returns the samples that are due.
-func (t *Tracer) read(last bool) (samples []run.RequestSample, err error) {
+func (t *Tracer) readEvents(last bool) (samples []run.RequestSample, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	k := t.tracker
 	now := clock.Raw()
 	t.events.Drain(k.Add)
 	if !k.tracing() {
-		t.paused = time.Now()
+		t.lastPaused = time.Now()
 	}
-	if !k.tracing() && len(k.sockets) > 0 && !t.events.Resting() && k.brief(now) && !k.follows(now) {
+	if !k.tracing() && len(k.sockets) > 0 && !t.events.Resting() && k.windowIsShort(now) && !k.hasPendingExchange(now) {
 		if err := t.events.Rest(k.Add); err != nil {
 			return nil, err
 		}
 	}
-	for k.flushed+interval+int64(Lag) <= now {
-		samples = append(samples, k.Flush(k.flushed+interval)...)
+	for k.lastFlush+sampleInterval+int64(Lag) <= now {
+		samples = append(samples, k.Flush(k.lastFlush+sampleInterval)...)
 	}
 	if last {
 		return append(samples, k.Flush(now)...), nil
@@ -150,13 +150,13 @@ func (t *Tracer) read(last bool) (samples []run.RequestSample, err error) {
 }
 
 // earlyReadTimer returns a timer for an early read, or nil if none is needed.
-func (t *Tracer) soon() <-chan time.Time {
+func (t *Tracer) earlyReadTimer() <-chan time.Time {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.events.Resting() || clock.Raw()-t.tracker.dropped > int64(readEvery) {
+	if t.events.Resting() || clock.Raw()-t.tracker.lastDrop > int64(readInterval) {
 		return nil
 	}
-	return time.After(readSoon)
+	return time.After(earlyReadDelay)
 }
 
 // Holds returns the result of [Tracker.Holds] after reading all pending events. Any goroutine may call it, even on a

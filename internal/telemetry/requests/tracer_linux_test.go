@@ -22,7 +22,7 @@ import (
 )
 
 // minServiceTime is the minimum time that testdata/server.py and its peers take for a request.
-const work = 20 * time.Millisecond
+const minServiceTime = 20 * time.Millisecond
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -31,11 +31,11 @@ func must[T any](v T, err error) T {
 	return v
 }
 
-func family(pid int) []int {
+func processTree(pid int) []int {
 	pids := []int{pid}
 	children, _ := proc.Children(pid)
 	for _, child := range children {
-		pids = append(pids, family(child)...)
+		pids = append(pids, processTree(child)...)
 	}
 	return pids
 }
@@ -49,10 +49,10 @@ func server(t *testing.T, name, peer string) (n Node, port string) {
 	must(0, cmd.Start())
 	t.Cleanup(func() { _ = cmd.Wait() })
 	must(fmt.Fscan(out, &port))
-	return Node{name, func() ([]int, error) { return family(cmd.Process.Pid), nil }}, port
+	return Node{name, func() ([]int, error) { return processTree(cmd.Process.Pid), nil }}, port
 }
 
-func udpPeer(t *testing.T, answers bool) (port string) {
+func startUDPPeer(t *testing.T, answers bool) (port string) {
 	c := must(net.ListenPacket("udp", "127.0.0.1:0"))
 	t.Cleanup(func() { c.Close() })
 	go func() {
@@ -61,13 +61,13 @@ func udpPeer(t *testing.T, answers bool) (port string) {
 			if err != nil {
 				return
 			}
-			time.AfterFunc(work, func() { _, _ = c.WriteTo([]byte("ok"), from) })
+			time.AfterFunc(minServiceTime, func() { _, _ = c.WriteTo([]byte("ok"), from) })
 		}
 	}()
 	return strconv.Itoa(c.LocalAddr().(*net.UDPAddr).Port)
 }
 
-func unixPeer(t *testing.T) (name string) {
+func startUnixPeer(t *testing.T) (name string) {
 	name = fmt.Sprint("bo-test-", os.Getpid())
 	l := must(net.Listen("unix", "@"+name))
 	t.Cleanup(func() { l.Close() })
@@ -78,7 +78,7 @@ func unixPeer(t *testing.T) (name string) {
 				return
 			}
 			_, _ = c.Read(make([]byte, 1))
-			time.AfterFunc(work, func() {
+			time.AfterFunc(minServiceTime, func() {
 				_, _ = c.Write([]byte("ok"))
 				c.Close()
 			})
@@ -88,7 +88,7 @@ func unixPeer(t *testing.T) (name string) {
 }
 
 // sendRequests sends requests on c, one at a time, until ctx ends.
-func ask(ctx context.Context, c net.Conn) {
+func sendRequests(ctx context.Context, c net.Conn) {
 	context.AfterFunc(ctx, func() { c.Close() })
 	for ctx.Err() == nil {
 		_, _ = c.Write([]byte("?"))
@@ -98,12 +98,12 @@ func ask(ctx context.Context, c net.Conn) {
 
 // Each server waits in a known way, which must be the longest part of its requests. Time in the run queue depends on
 // the host and is ignored. The connections are opened before the tracer starts.
-func TestExternalKnownWaitsAreFound(t *testing.T) {
+func TestExternalTracerFindsEachServersKnownWait(t *testing.T) {
 	needs.Host(t, needs.Root, needs.Program("/usr/bin/python3"), needs.Program("awk"))
 	upstream, tcp := server(t, "upstream sleep", "")
-	udp := udpPeer(t, true)
-	silent := udpPeer(t, false)
-	unix := unixPeer(t)
+	udp := startUDPPeer(t, true)
+	silent := startUDPPeer(t, false)
+	unix := startUnixPeer(t)
 	nodes := []Node{upstream}
 	wanted := map[string]string{}
 	ends := map[string]func(){}
@@ -138,7 +138,7 @@ func TestExternalKnownWaitsAreFound(t *testing.T) {
 			c := must(net.Dial("tcp", "127.0.0.1:"+port))
 			clients.Go(func() {
 				<-begin
-				ask(ctx, c)
+				sendRequests(ctx, c)
 			})
 		}
 	}
@@ -153,10 +153,10 @@ func TestExternalKnownWaitsAreFound(t *testing.T) {
 	must(0, tracer.Run(ctx, clock.At(clock.Raw()), nodes, nil, func(s run.RequestSample) error {
 		samples[s.Node] = append(samples[s.Node], s)
 		for _, slow := range s.Slow {
-			joined = joined || len(slow.Callees) == 1 && slow.Callees[0].NS >= int64(work)
+			joined = joined || len(slow.Callees) == 1 && slow.Callees[0].NS >= int64(minServiceTime)
 		}
-		parts, n := totals(samples[s.Node])
-		if want, ok := wanted[s.Node]; ok && n >= 12 && longest(parts) == want {
+		parts, n := sumServedParts(samples[s.Node])
+		if want, ok := wanted[s.Node]; ok && n >= 12 && longestPart(parts) == want {
 			t.Log(s.Node, n, parts)
 			ends[s.Node]()
 			delete(wanted, s.Node)
@@ -167,7 +167,7 @@ func TestExternalKnownWaitsAreFound(t *testing.T) {
 		return nil
 	}))
 	for name, want := range wanted {
-		parts, n := totals(samples[name])
+		parts, n := sumServedParts(samples[name])
 		t.Errorf("%s: %d requests with %v, want most in %q", name, n, parts, want)
 	}
 	if !joined {
@@ -184,7 +184,7 @@ func TestExternalTracingResumesUnderHeavyLoad(t *testing.T) {
 	ctx, stop := context.WithTimeout(t.Context(), time.Minute)
 	defer stop()
 	for range 4 {
-		go ask(ctx, must(net.Dial("tcp", "127.0.0.1:"+port)))
+		go sendRequests(ctx, must(net.Dial("tcp", "127.0.0.1:"+port)))
 	}
 	sampled := 0
 	must(0, tracer.Run(ctx, clock.At(clock.Raw()), []Node{n}, nil, func(s run.RequestSample) error {
@@ -201,7 +201,7 @@ func TestExternalTracingResumesUnderHeavyLoad(t *testing.T) {
 	}
 }
 
-func longest(parts map[string]time.Duration) (name string) {
+func longestPart(parts map[string]time.Duration) (name string) {
 	for other, d := range parts {
 		if d > parts[name] && !strings.Contains(other, "runnable") {
 			name = other

@@ -23,12 +23,12 @@ const (
 	Lag = 100 * time.Millisecond
 	// minMessageGap is the minimum time between two messages. Reads or writes that are closer together count as parts
 	// of one message.
-	apart = int64(time.Millisecond)
+	minMessageGap = int64(time.Millisecond)
 
 	// history kept before the oldest request, for requests still in an accept queue
-	keepTimeline = int64(5 * time.Second)
+	timelineRetention = int64(5 * time.Second)
 	// idle sockets and threads are dropped after this; only TCP reports every close
-	keepIdle = int64(time.Minute)
+	idleRetention = int64(time.Minute)
 )
 
 // A Tracker follows the requests of nodes. Only one goroutine may use it.
@@ -37,19 +37,19 @@ type Tracker struct {
 	names map[netip.Addr]string
 	zero  int64
 
-	threads map[uint32]*thread
-	gone    []*thread // removed threads whose timelines may still be needed
-	sockets map[uint64]*socket
-	ends    map[ends]*socket // TCP sockets by their addresses
+	threads        map[uint32]*thread
+	removedThreads []*thread // removed threads whose timelines may still be needed
+	sockets        map[uint64]*socket
+	socketsByAddr  map[connKey]*socket // TCP sockets by their addresses
 
 	requests []*request // requests that have not been summed yet
 	calls    []*call    // calls that have not been summed yet
 
-	now     int64 // time of the latest event; never decreases
-	dropped int64 // events before this time may be missing
-	flushed int64
-	windows []window // intervals since the last flush in which tracing was on; never empty
-	steps   []step   // reused by explain
+	now       int64 // time of the latest event; never decreases
+	lastDrop  int64 // events before this time may be missing
+	lastFlush int64
+	windows   []window // intervals since the last flush in which tracing was on; never empty
+	steps     []step   // reused by explain
 }
 
 type window struct{ from, to int64 }
@@ -58,11 +58,11 @@ type window struct{ from, to int64 }
 // Times in samples are relative to zero.
 func NewTracker(nodes []string, names map[netip.Addr]string, zero, start int64) *Tracker {
 	k := &Tracker{
-		names: names, zero: zero, now: start, flushed: start, windows: []window{{start, start}},
-		threads: map[uint32]*thread{}, sockets: map[uint64]*socket{}, ends: map[ends]*socket{},
+		names: names, zero: zero, now: start, lastFlush: start, windows: []window{{start, start}},
+		threads: map[uint32]*thread{}, sockets: map[uint64]*socket{}, socketsByAddr: map[connKey]*socket{},
 	}
 	for _, name := range nodes {
-		k.nodes = append(k.nodes, &node{name: name, sums: newSums()})
+		k.nodes = append(k.nodes, &node{name: name, intervalSums: newIntervalSums()})
 	}
 	return k
 }
@@ -77,13 +77,13 @@ func (k *Tracker) Add(e *tracepoint.Event) {
 	case e.Kind == tracepoint.Paused:
 		k.pause()
 	case e.Kind == tracepoint.Dropped:
-		k.dropped = k.now
+		k.lastDrop = k.now
 		k.pause()
 		for _, t := range k.threads {
-			k.cutThread(t)
+			k.resetThread(t)
 		}
 		for _, s := range k.sockets {
-			k.cutSocket(s)
+			k.resetSocket(s)
 		}
 	case e.Socket != 0:
 		k.onSocket(e)
@@ -92,17 +92,17 @@ func (k *Tracker) Add(e *tracepoint.Event) {
 	}
 }
 
-func (k *Tracker) window() *window { return &k.windows[len(k.windows)-1] }
+func (k *Tracker) lastWindow() *window { return &k.windows[len(k.windows)-1] }
 
 func (k *Tracker) pause() {
-	w := k.window()
+	w := k.lastWindow()
 	w.to = min(w.to, k.now)
 }
 
-func (k *Tracker) tracing() bool { return k.window().to == never }
+func (k *Tracker) tracing() bool { return k.lastWindow().to == never }
 
 // tracedTime returns the time between from and to in which tracing was on.
-func (k *Tracker) traced(from, to int64) (ns int64) {
+func (k *Tracker) tracedTime(from, to int64) (ns int64) {
 	for _, w := range k.windows {
 		ns += max(min(w.to, to)-max(w.from, from), 0)
 	}
@@ -110,20 +110,20 @@ func (k *Tracker) traced(from, to int64) (ns int64) {
 }
 
 // windowIsShort reports whether the latest tracing window is so short, so far, that the nodes must be very busy.
-func (k *Tracker) brief(now int64) bool {
-	w := k.window()
+func (k *Tracker) windowIsShort(now int64) bool {
+	w := k.lastWindow()
 	return min(w.to, now)-w.from < int64(100*time.Millisecond)
 }
 
 // hasPendingExchange reports whether a recent request or call is unfinished, so that further events are needed.
-func (k *Tracker) follows(now int64) bool {
+func (k *Tracker) hasPendingExchange(now int64) bool {
 	open := func(x *exchange) bool {
 		unfinished := !x.lost && (x.end == 0 || x.unsent.to == never)
-		return unfinished && x.counted && !x.socket.stream() && now-x.start < keepTimeline
+		return unfinished && x.counted && !x.socket.stream() && now-x.start < timelineRetention
 	}
 	for _, s := range k.sockets {
-		unread := !s.closed && s.counts && s.arrived != 0 && now-s.arrived < keepTimeline
-		if x := s.latest(); unread || x != nil && open(x) {
+		unread := !s.closed && s.arrivedTraced && s.unreadSince != 0 && now-s.unreadSince < timelineRetention
+		if x := s.latestExchange(); unread || x != nil && open(x) {
 			return true
 		}
 	}
@@ -134,12 +134,12 @@ func (k *Tracker) follows(now int64) bool {
 // its process serves no requests or passes them between threads.
 func (k *Tracker) Holds(tid int) (holds, known bool) {
 	t := k.threads[uint32(tid)]
-	if t == nil || t.last().state == unknown {
+	if t == nil || t.lastSpan().state == unknown {
 		return false, false
 	}
 	r := t.current
-	holds = r != nil && r.waiting() && !r.socket.stream()
-	return holds, holds || t.served != nil && !t.handsOff
+	holds = r != nil && r.awaitsReply() && !r.socket.stream()
+	return holds, holds || t.lastServed != nil && !t.handsOff
 }
 
 // Flush returns each node's sample for the interval that ends at end. The caller should first add the events up to
@@ -149,30 +149,30 @@ func (k *Tracker) Flush(end int64) []run.RequestSample {
 	oldest := k.sumRequests(end)
 	for tid, t := range k.threads {
 		k.sumCPU(t, end)
-		t.trim(oldest - keepTimeline)
-		if last := t.last(); last.state == unknown && last.from <= end && (t.exited || end-last.from > keepIdle) {
+		t.trim(oldest - timelineRetention)
+		if last := t.lastSpan(); last.state == unknown && last.from <= end && (t.exited || end-last.from > idleRetention) {
 			delete(k.threads, tid)
-			k.gone = append(k.gone, t)
+			k.removedThreads = append(k.removedThreads, t)
 		}
 	}
-	k.gone = slices.DeleteFunc(k.gone, func(t *thread) bool { return t.forget(oldest - keepTimeline) })
+	k.removedThreads = slices.DeleteFunc(k.removedThreads, func(t *thread) bool { return t.clearIfEnded(oldest - timelineRetention) })
 	maps.DeleteFunc(k.sockets, func(_ uint64, s *socket) bool {
-		s.closed = s.closed || end-s.used > keepIdle
-		if !s.closed || s.used > end {
+		s.closed = s.closed || end-s.lastUsed > idleRetention
+		if !s.closed || s.lastUsed > end {
 			return false
 		}
-		k.cutSocket(s)
+		k.resetSocket(s)
 		return true
 	})
-	maps.DeleteFunc(k.ends, func(_ ends, s *socket) bool { return s.closed && s.used <= end })
+	maps.DeleteFunc(k.socketsByAddr, func(_ connKey, s *socket) bool { return s.closed && s.lastUsed <= end })
 	samples := make([]run.RequestSample, len(k.nodes))
 	for i, n := range k.nodes {
 		samples[i] = k.sample(n, end)
-		n.sums = newSums()
+		n.intervalSums = newIntervalSums()
 	}
 	for len(k.windows) > 1 && k.windows[0].to <= end {
 		k.windows = k.windows[1:]
 	}
-	k.flushed = end
+	k.lastFlush = end
 	return samples
 }

@@ -15,12 +15,12 @@ import (
 
 const ms = time.Millisecond
 
-func label(w run.RequestWait) string {
+func waitLabel(w run.RequestWait) string {
 	return strings.Join(strings.Fields(fmt.Sprintln(w.State, w.Why, w.Behind, w.BehindWhy, w.Peer.Addr)), " ")
 }
 
 // sumServedParts sums the time of served requests by state, and counts the requests. It skips streams.
-func totals(samples []run.RequestSample) (parts map[string]time.Duration, n int64) {
+func sumServedParts(samples []run.RequestSample) (parts map[string]time.Duration, n int64) {
 	parts = map[string]time.Duration{}
 	for _, s := range samples {
 		for _, g := range s.Served {
@@ -29,7 +29,7 @@ func totals(samples []run.RequestSample) (parts map[string]time.Duration, n int6
 			}
 			n += g.Count
 			for _, p := range g.Parts {
-				parts[label(p.RequestWait)] += time.Duration(p.NS)
+				parts[waitLabel(p.RequestWait)] += time.Duration(p.NS)
 			}
 		}
 	}
@@ -46,10 +46,10 @@ type script struct {
 
 func newScript() *script {
 	s := &script{NewTracker([]string{"n1"}, nil, 0, 1), 1, map[uint64]int64{}}
-	return s.do(tp.Event{Kind: tp.Resumed})
+	return s.addEvent(tp.Event{Kind: tp.Resumed})
 }
 
-func (s *script) do(e tp.Event) *script {
+func (s *script) addEvent(e tp.Event) *script {
 	e.Time = s.time
 	if e.Socket != 0 {
 		remote := netip.AddrFrom4([4]byte{10, 0, 0, byte(e.Socket)}).As16()
@@ -64,42 +64,42 @@ func (s *script) do(e tp.Event) *script {
 	return s
 }
 
-func (s *script) pass(n time.Duration) *script {
+func (s *script) advanceMS(n time.Duration) *script {
 	s.time += int64(n * ms)
 	return s
 }
 
 func (s *script) arrive(socket uint64) *script {
 	s.arrived[socket] = s.time
-	return s.do(tp.Event{Kind: tp.Arrived, Socket: socket})
+	return s.addEvent(tp.Event{Kind: tp.Arrived, Socket: socket})
 }
 
 func (s *script) read(tid uint32, socket uint64) *script {
-	return s.do(tp.Event{Kind: tp.Received, TID: tid, Socket: socket, Arg: s.arrived[socket]})
+	return s.addEvent(tp.Event{Kind: tp.Received, TID: tid, Socket: socket, Arg: s.arrived[socket]})
 }
 
 // receive makes data arrive on a socket and wakes a thread, which reads the data.
-func (s *script) get(tid uint32, socket uint64) *script {
+func (s *script) receive(tid uint32, socket uint64) *script {
 	return s.arrive(socket).wake(tid, 0).read(tid, socket)
 }
 
 func (s *script) write(tid uint32, socket uint64) *script {
-	return s.do(tp.Event{Kind: tp.Wrote, TID: tid, Socket: socket})
+	return s.addEvent(tp.Event{Kind: tp.Wrote, TID: tid, Socket: socket})
 }
 
 func (s *script) sleep(tid uint32, in tp.Wait) *script {
-	return s.do(tp.Event{Kind: tp.Slept, TID: tid, In: in})
+	return s.addEvent(tp.Event{Kind: tp.Slept, TID: tid, In: in})
 }
 
 func (s *script) wake(tid, by uint32) *script {
-	return s.do(tp.Event{Kind: tp.Woken, TID: tid, Other: by}).do(tp.Event{Kind: tp.Scheduled, TID: tid})
+	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Other: by}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
 func (s *script) timeout(tid uint32) *script {
-	return s.do(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.ByTimer}).do(tp.Event{Kind: tp.Scheduled, TID: tid})
+	return s.addEvent(tp.Event{Kind: tp.Woken, TID: tid, Flags: tp.ByTimer}).addEvent(tp.Event{Kind: tp.Scheduled, TID: tid})
 }
 
-func TestTimeIsAttributed(t *testing.T) {
+func TestTrackerAttributesRequestTimeToItsCause(t *testing.T) {
 	type parts = map[string]time.Duration
 	for _, tt := range []struct {
 		name string
@@ -107,87 +107,87 @@ func TestTimeIsAttributed(t *testing.T) {
 		want parts
 	}{
 		{"a request lies unread behind an expensive one", func(s *script) {
-			s.get(1, 1).pass(10).arrive(2).pass(30).write(1, 1).read(1, 2).write(1, 2)
+			s.receive(1, 1).advanceMS(10).arrive(2).advanceMS(30).write(1, 1).read(1, 2).write(1, 2)
 		}, parts{"cpu": 40 * ms, "unread cpu": 30 * ms}},
 		{"one fsync serves a batch", func(s *script) {
-			s.get(1, 1).get(1, 2).sleep(1, tp.InSync).pass(8).wake(1, 0).write(1, 1).write(1, 2)
+			s.receive(1, 1).receive(1, 2).sleep(1, tp.InSync).advanceMS(8).wake(1, 0).write(1, 1).write(1, 2)
 		}, parts{"disk sync": 8 * ms, "queued disk sync": 8 * ms}},
 		{"the holder of a lock waits for its client", func(s *script) {
-			s.get(1, 1).write(1, 1).sleep(1, tp.InEpoll)
-			s.get(2, 2).sleep(2, tp.InEpoll).pass(50).get(1, 1).wake(2, 1).write(1, 1).write(2, 2)
+			s.receive(1, 1).write(1, 1).sleep(1, tp.InEpoll)
+			s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50).receive(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked request blocked client 10.0.0.1": 50 * ms}},
 		{"a wait with a timeout belongs to its last waker", func(s *script) {
-			s.get(1, 1).get(2, 2).sleep(2, tp.InFutex).pass(5).timeout(2).sleep(2, tp.InFutex).pass(1)
+			s.receive(1, 1).receive(2, 2).sleep(2, tp.InFutex).advanceMS(5).timeout(2).sleep(2, tp.InFutex).advanceMS(1)
 			s.wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"cpu": 6 * ms, "blocked request cpu": 6 * ms}},
 		{"the holder of a lock sleeps, and then its local client wakes it", func(s *script) {
-			s.get(1, 1).sleep(1, tp.InEpoll).get(2, 2).sleep(2, tp.InEpoll).pass(50)
+			s.receive(1, 1).sleep(1, tp.InEpoll).receive(2, 2).sleep(2, tp.InEpoll).advanceMS(50)
 			s.timeout(1).write(1, 1).sleep(1, tp.InEpoll)
-			s.get(3, 11).arrive(1).wake(1, 3).read(1, 1).wake(2, 1).write(1, 1).write(2, 2)
+			s.receive(3, 11).arrive(1).wake(1, 3).read(1, 1).wake(2, 1).write(1, 1).write(2, 2)
 		}, parts{"blocked timer": 50 * ms, "blocked request blocked timer": 50 * ms}},
 		{"a client gives up before the upstream answers", func(s *script) {
-			s.get(1, 1).write(1, 11).sleep(1, tp.InEpoll).pass(100).do(tp.Event{Kind: tp.Closed, Socket: 1})
-			s.pass(50).get(1, 11)
+			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(100).addEvent(tp.Event{Kind: tp.Closed, Socket: 1})
+			s.advanceMS(50).receive(1, 11)
 		}, parts{"peer 10.0.0.11:80": 100 * ms}},
 		{"a proxy waits for two upstreams", func(s *script) {
-			s.get(1, 1).write(1, 11).sleep(1, tp.InEpoll).pass(5).get(1, 2).write(1, 12).sleep(1, tp.InEpoll).pass(2)
-			s.get(1, 12).write(1, 2).sleep(1, tp.InEpoll).pass(73).get(1, 11).write(1, 1)
+			s.receive(1, 1).write(1, 11).sleep(1, tp.InEpoll).advanceMS(5).receive(1, 2).write(1, 12).sleep(1, tp.InEpoll).advanceMS(2)
+			s.receive(1, 12).write(1, 2).sleep(1, tp.InEpoll).advanceMS(73).receive(1, 11).write(1, 1)
 		}, parts{"peer 10.0.0.11:80": 80 * ms, "peer 10.0.0.12:80": 2 * ms}},
 		{"an event loop serves others until a timer expires", func(s *script) {
-			s.get(1, 1).sleep(1, tp.InEpoll).pass(10).get(1, 2).write(1, 2)
-			s.do(tp.Event{Kind: tp.Preempted, TID: 1}).pass(5).do(tp.Event{Kind: tp.Scheduled, TID: 1})
-			s.sleep(1, tp.InEpoll).pass(5).timeout(1).write(1, 1)
+			s.receive(1, 1).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 2).write(1, 2)
+			s.addEvent(tp.Event{Kind: tp.Preempted, TID: 1}).advanceMS(5).addEvent(tp.Event{Kind: tp.Scheduled, TID: 1})
+			s.sleep(1, tp.InEpoll).advanceMS(5).timeout(1).write(1, 1)
 		}, parts{"queued blocked timer": 20 * ms}},
 		{"a pool has one connection", func(s *script) {
-			s.get(1, 1).write(1, 11).get(1, 2).sleep(1, tp.InEpoll).pass(10).get(1, 11).write(1, 1)
-			s.write(1, 11).sleep(1, tp.InEpoll).pass(10).get(1, 11).write(1, 2)
+			s.receive(1, 1).write(1, 11).receive(1, 2).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 1)
+			s.write(1, 11).sleep(1, tp.InEpoll).advanceMS(10).receive(1, 11).write(1, 2)
 		}, parts{"peer 10.0.0.11:80": 20 * ms, "queued peer 10.0.0.11:80": 10 * ms}},
 		{"a message to a logger is no wait", func(s *script) {
-			s.get(1, 1).write(1, 11).sleep(1, tp.InFutex).pass(10).timeout(1).write(1, 1)
+			s.receive(1, 1).write(1, 11).sleep(1, tp.InFutex).advanceMS(10).timeout(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
 		{"a message without a reply is no request", func(s *script) {
-			s.get(1, 1).sleep(1, tp.InReceive).pass(500).get(1, 1).pass(2).write(1, 1)
+			s.receive(1, 1).sleep(1, tp.InReceive).advanceMS(500).receive(1, 1).advanceMS(2).write(1, 1)
 		}, parts{"cpu": 2 * ms}},
 		{"a standby releases a commit", func(s *script) {
 			for range 6 {
-				s.get(2, 2).sleep(2, tp.InEpoll).pass(2)
+				s.receive(2, 2).sleep(2, tp.InEpoll).advanceMS(2)
 			}
-			s.get(1, 1).wake(2, 1).sleep(1, tp.InEpoll).write(2, 2).sleep(2, tp.InEpoll).pass(20)
-			s.get(2, 2).wake(1, 2).write(1, 1)
+			s.receive(1, 1).wake(2, 1).sleep(1, tp.InEpoll).write(2, 2).sleep(2, tp.InEpoll).advanceMS(20)
+			s.receive(2, 2).wake(1, 2).write(1, 1)
 		}, parts{"peer relayed 10.0.0.2": 20 * ms}},
 		{"only requests from before a pause count", func(s *script) {
-			s.get(1, 1).sleep(1, tp.InSleep).do(tp.Event{Kind: tp.Paused}).pass(1).get(2, 2).pass(9)
+			s.receive(1, 1).sleep(1, tp.InSleep).addEvent(tp.Event{Kind: tp.Paused}).advanceMS(1).receive(2, 2).advanceMS(9)
 			s.write(2, 2).timeout(1).write(1, 1)
 		}, parts{"blocked timer": 10 * ms}},
 		{"a stall that began in a pause counts from its end", func(s *script) {
 			for range 3 {
-				s.get(1, 1).write(1, 1)
+				s.receive(1, 1).write(1, 1)
 			}
-			s.do(tp.Event{Kind: tp.Dropped}).pass(200).do(tp.Event{Kind: tp.Resumed}).pass(3000)
-			s.do(tp.Event{Kind: tp.Woken, TID: 1, In: tp.InSync}).write(1, 1)
+			s.addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(200).addEvent(tp.Event{Kind: tp.Resumed}).advanceMS(3000)
+			s.addEvent(tp.Event{Kind: tp.Woken, TID: 1, In: tp.InSync}).write(1, 1)
 		}, parts{"disk sync": 3000 * ms}},
 		{"time after a cut is unattributed", func(s *script) {
-			s.get(1, 1).pass(3).do(tp.Event{Kind: tp.ThreadCut, TID: 1}).pass(7).write(1, 1)
+			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.ThreadCut, TID: 1}).advanceMS(7).write(1, 1)
 		}, parts{"cpu": 3 * ms, "unattributed": 7 * ms}},
 		{"dropped events void a request", func(s *script) {
-			s.get(1, 1).pass(3).do(tp.Event{Kind: tp.Dropped}).pass(7).write(1, 1)
+			s.receive(1, 1).advanceMS(3).addEvent(tp.Event{Kind: tp.Dropped}).advanceMS(7).write(1, 1)
 		}, parts{}},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			s := newScript()
 			tt.play(s)
-			if got, _ := totals(s.Flush(s.pass(6000).time)); !maps.Equal(got, tt.want) {
+			if got, _ := sumServedParts(s.Flush(s.advanceMS(6000).time)); !maps.Equal(got, tt.want) {
 				t.Errorf("got %v, want %v", got, tt.want)
 			}
 		})
 	}
 }
 
-func TestAnUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
-	s := newScript().get(1, 1).sleep(1, tp.InSync)
+func TestUnfinishedRequestIsReportedInEachInterval(t *testing.T) {
+	s := newScript().receive(1, 1).sleep(1, tp.InSync)
 	for range 3 {
-		open := s.Flush(s.pass(250).time)[0].Open
-		if len(open) != 1 || open[0].NS != int64(250*ms) || label(open[0].Parts[0].RequestWait) != "disk sync" {
+		open := s.Flush(s.advanceMS(250).time)[0].Open
+		if len(open) != 1 || open[0].NS != int64(250*ms) || waitLabel(open[0].Parts[0].RequestWait) != "disk sync" {
 			t.Fatalf("open = %+v, want 250 ms in fsync", open)
 		}
 	}
@@ -215,9 +215,9 @@ func FuzzTracker(f *testing.F) {
 			if e.Kind >= tp.Arrived && e.Kind <= tp.SocketCut {
 				e.Socket = 8 + uint64(b[1]>>6)
 			}
-			s.pass(time.Duration(b[4] % 3)).do(e)
+			s.advanceMS(time.Duration(b[4] % 3)).addEvent(e)
 			if b[4] > 250 {
-				samples = append(samples, s.Flush(s.pass(time.Duration(b[3])*30).time)...)
+				samples = append(samples, s.Flush(s.advanceMS(time.Duration(b[3])*30).time)...)
 			}
 		}
 		for _, sample := range samples {
@@ -227,12 +227,12 @@ func FuzzTracker(f *testing.F) {
 				}
 			}
 		}
-		s.do(tp.Event{Kind: tp.Dropped})
+		s.addEvent(tp.Event{Kind: tp.Dropped})
 		for range 3 {
-			s.Flush(s.pass(100_000).time)
+			s.Flush(s.advanceMS(100_000).time)
 		}
-		if len(s.threads)+len(s.gone)+len(s.sockets)+len(s.ends)+len(s.requests)+len(s.calls) > 0 {
-			t.Errorf("left over: %d threads, %d requests, %d calls", len(s.gone), len(s.requests), len(s.calls))
+		if len(s.threads)+len(s.removedThreads)+len(s.sockets)+len(s.socketsByAddr)+len(s.requests)+len(s.calls) > 0 {
+			t.Errorf("left over: %d threads, %d requests, %d calls", len(s.removedThreads), len(s.requests), len(s.calls))
 		}
 	})
 }
