@@ -20,7 +20,7 @@ import (
 )
 
 // socketPollInterval is the interval at which an inspection reads sockets and checks for exits.
-const pathsEvery = 250 * time.Millisecond
+const socketPollInterval = 250 * time.Millisecond
 
 // An inspection observes processes that brownout did not start. It sends nothing and changes nothing.
 type inspection struct {
@@ -38,23 +38,23 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	if err != nil {
 		return nil, err
 	}
-	threads, lacks := tracepoint.OpenThreads(len(processes))
-	if !in.miss(lacks, "Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
+	threads, openErr := tracepoint.OpenThreads(len(processes))
+	if !in.noteMissing(openErr, "Disk and memory time are estimated from sampled thread states; fsync latency, lock waits and "+
 		"the tasks that took the CPU are unknown") {
 		defer func() { err = errors.Join(err, threads.Close()) }()
 	}
-	ends, lacks := tracepoint.OpenTCP()
-	if !in.miss(lacks, "Network delay is found only if it began before the connections were opened") {
-		defer func() { err = errors.Join(err, ends.Close()) }()
+	tcp, openErr := tracepoint.OpenTCP()
+	if !in.noteMissing(openErr, "Network delay is found only if it began before the connections were opened") {
+		defer func() { err = errors.Join(err, tcp.Close()) }()
 	}
-	in.tracer, lacks = requests.Open()
-	in.miss(lacks, "Requests are not followed, so waits for peers, timers and most locks are unknown")
+	in.tracer, openErr = requests.Open()
+	in.noteMissing(openErr, "Requests are not followed, so waits for peers, timers and most locks are unknown")
 	defer func() { err = errors.Join(err, in.tracer.Close()) }()
-	paths := newPaths(processes, ends)
+	paths := newPathMeter(processes, tcp)
 	defer func() { err = errors.Join(err, paths.close()) }()
 
-	pace := newPacer(threads, ends, len(processes))
-	in.resolve(pace)
+	pace := newPacer(threads, tcp, len(processes))
+	in.resolveCgroups(pace)
 	began := time.Now()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
@@ -78,8 +78,8 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 		})
 	}
 	stacks := in.sampleStacks(ctx)
-	for err == nil && ctx.Err() == nil && in.running() {
-		paths.round()
+	for err == nil && ctx.Err() == nil && in.anyRunning() {
+		paths.poll()
 		err = pace.wait(ctx, paths.segments())
 	}
 	stop()
@@ -91,17 +91,17 @@ func Inspect(ctx context.Context, processes []*Process) (_ *diagnose.Inspection,
 	if in.tracer != nil { // the tracer already covers requests that began during the inspection
 		age = max(age, time.Since(began))
 	}
-	stuck := paths.unanswered(age)
+	unanswered := paths.unanswered(age)
 	in.Stacks, err = stacks()
-	in.miss(err, "The time in Go's garbage collector is unknown")
+	in.noteMissing(err, "The time in Go's garbage collector is unknown")
 	for i, p := range processes {
-		in.Processes[i].Paths = paths.of(p)
-		in.Processes[i].Unanswered = stuck[p]
+		in.Processes[i].Paths = paths.pathsOf(p)
+		in.Processes[i].Unanswered = unanswered[p]
 		if threads != nil {
 			in.Processes[i].Neighbours = threads.Neighbours(i)
 		}
 		if err := paths.unreadable[p]; err != nil {
-			in.miss(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
+			in.noteMissing(fmt.Errorf("sockets of %s: %w (run as root)", p.Name, err), "Its network is not diagnosed")
 		}
 	}
 	return &in.Inspection, nil
@@ -129,8 +129,8 @@ func (in *inspection) sampleStacks(ctx context.Context) func() ([]run.StackSampl
 	}
 }
 
-// resolve finds the cgroups and limits of the processes.
-func (in *inspection) resolve(pace *pacer) {
+// resolveCgroups finds the cgroups and limits of the processes.
+func (in *inspection) resolveCgroups(pace *pacer) {
 	cgroups, noCgroups := cgroup.Discover()
 	for _, p := range in.processes {
 		s := Subject{Name: p.Name, Pids: pace.pids(p)}
@@ -142,12 +142,12 @@ func (in *inspection) resolve(pace *pacer) {
 				s.Cgroup, limits, err = cgroups.Of(pids[0])
 			}
 			if err != nil {
-				in.miss(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
+				in.noteMissing(fmt.Errorf("cgroup of %s: %w", p.Name, err), "Its limits are unknown")
 			}
 			facts.Quota = limits.CPU
 			facts.MemoryLimit = limits.Memory
 			if _, err := os.ReadFile(fmt.Sprintf("/proc/%d/syscall", pids[0])); errors.Is(err, os.ErrPermission) {
-				in.miss(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
+				in.noteMissing(fmt.Errorf("system calls of %s: %w (run as root)", p.Name, os.ErrPermission),
 					"Without tracepoints, only uninterruptible sleep shows a slow disk")
 			}
 		}
@@ -157,24 +157,24 @@ func (in *inspection) resolve(pace *pacer) {
 }
 
 // anyRunning records which processes have exited, and reports whether any is still running.
-func (in *inspection) running() (some bool) {
+func (in *inspection) anyRunning() (running bool) {
 	for i, p := range in.processes {
 		if pids, err := p.pids(); err != nil || len(pids) > 0 {
 			// Clear the exit time, because an empty cgroup can get processes again.
-			some = true
+			running = true
 			in.Processes[i].Exited = 0
 		} else if in.Processes[i].Exited == 0 {
 			in.Processes[i].Exited = int64(in.clock.Now())
 		}
 	}
-	return some
+	return running
 }
 
 // noteMissing adds a non-nil error to Missing, with its consequence for the diagnosis. It reports whether err is
 // non-nil.
-func (in *inspection) miss(err error, cost string) bool {
+func (in *inspection) noteMissing(err error, consequence string) bool {
 	if err != nil {
-		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+cost)
+		in.Missing = append(in.Missing, strings.TrimSpace(err.Error())+". "+consequence)
 	}
 	return err != nil
 }

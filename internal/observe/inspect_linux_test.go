@@ -22,13 +22,13 @@ import (
 
 // A notifyingContext calls a function whenever Done is called. Inspect first uses its context after it has loaded the
 // BPF programs, which can take seconds.
-type watchedContext struct {
+type notifyingContext struct {
 	context.Context
-	used func()
+	onUse func()
 }
 
-func (c watchedContext) Done() <-chan struct{} {
-	c.used()
+func (c notifyingContext) Done() <-chan struct{} {
+	c.onUse()
 	return c.Context.Done()
 }
 
@@ -48,7 +48,7 @@ func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []strin
 			time.AfterFunc(length/2, f)
 		}
 	})
-	in, err := Inspect(watchedContext{ctx, start}, processes)
+	in, err := Inspect(notifyingContext{ctx, start}, processes)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -59,7 +59,7 @@ func diagnoseFor(t *testing.T, length time.Duration, pids []int, cgroups []strin
 	return d
 }
 
-func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
+func TestInspectFindsQuotaOfParentCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	host, err := cgroup.Discover()
@@ -76,7 +76,7 @@ func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
 		t.Fatal(err)
 	}
 	needs.Supported(t, parent.SetCPUQuota(2, cgroup.DefaultPeriod))
-	if err := container.Add(spin(t)); err != nil {
+	if err := container.Add(startBusyProcess(t)); err != nil {
 		t.Fatal(err)
 	}
 	names := append(container.Paths(), container.Name(), id[:len(id)-1])
@@ -90,7 +90,7 @@ func TestAQuotaOfAParentCgroupIsFound(t *testing.T) {
 	}
 }
 
-func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
+func TestInspectReportsExitButNotIdleProcess(t *testing.T) {
 	t.Parallel()
 	var pids []int
 	for range 2 {
@@ -113,7 +113,7 @@ func TestAnIdleProcessIsNotAccusedAndAnExitIsReported(t *testing.T) {
 }
 
 // Both ends answer late, so every RTT sample is high although the link is fast.
-func TestAPeersPauseIsNotNetworkDelay(t *testing.T) {
+func TestSlowPeerIsNotMistakenForNetworkDelay(t *testing.T) {
 	needs.Host(t, needs.Root)
 	t.Parallel()
 	ends, err := tracepoint.OpenTCP()
@@ -149,17 +149,17 @@ func TestAPeersPauseIsNotNetworkDelay(t *testing.T) {
 		}
 	}
 	f := flow{server.LocalAddr().(*net.TCPAddr).AddrPort(), server.RemoteAddr().(*net.TCPAddr).AddrPort()}
-	var least, most []float64
+	var lowerBounds, upperBounds []float64
 	for range 7 {
 		exchange(6)
-		var b bounds
+		var b pathRound
 		b.near, _ = ends.Take(f.local, f.remote)
 		b.far, _ = ends.Take(f.remote, f.local)
-		low, high := b.rtt()
-		least, most = append(least, float64(low)), append(most, float64(high))
+		low, high := b.rttBounds()
+		lowerBounds, upperBounds = append(lowerBounds, float64(low)), append(upperBounds, float64(high))
 	}
-	slices.Sort(least)
-	if slices.Max(most) < float64(pause) || least[0] > float64(pause)/2 {
-		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", least, most)
+	slices.Sort(lowerBounds)
+	if slices.Max(upperBounds) < float64(pause) || lowerBounds[0] > float64(pause)/2 {
+		t.Errorf("lower bounds %v, upper bounds %v; want only the upper ones to include the pause", lowerBounds, upperBounds)
 	}
 }

@@ -65,14 +65,14 @@ func sample(
 	sources[0].Skip = 4 // sample the host only twice a second, since the kernel counts its CPU time in ticks
 	peers := map[netip.Addr]string{}
 	groups := map[string]string{}
-	var ends []telemetry.Box
+	var endpoints []telemetry.Box
 	for i, s := range subjects {
 		groups[s.Name] = s.Group
 		for _, addr := range s.Peer {
 			peers[addr] = s.Name
 		}
 		if s.Addr.IsValid() {
-			ends = append(ends, telemetry.Box{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
+			endpoints = append(endpoints, telemetry.Box{Name: s.Name, NetNS: s.NetNS, Addr: s.Addr})
 		}
 		files := proc.NewReader()
 		defer files.Close()
@@ -87,14 +87,14 @@ func sample(
 		if s.Cgroup != nil {
 			n.Group = s.Cgroup
 		}
-		more, closing, openErr := telemetry.NodeSources(n)
+		more, closeFiles, openErr := telemetry.NodeSources(n)
 		if openErr != nil {
 			return openErr
 		}
-		defer func() { err = errors.Join(err, closing()) }()
+		defer func() { err = errors.Join(err, closeFiles()) }()
 		sources = append(sources, more...)
 	}
-	links, err := telemetry.OpenLinks(ends)
+	links, err := telemetry.OpenLinks(endpoints)
 	if err != nil {
 		return err
 	}

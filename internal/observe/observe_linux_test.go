@@ -22,7 +22,7 @@ import (
 )
 
 // startBusyProcess starts a process that spins until the test ends, and returns its PID.
-func spin(t *testing.T) int {
+func startBusyProcess(t *testing.T) int {
 	cmd := exec.CommandContext(t.Context(), "sh", "-c", "while :; do :; done")
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
@@ -32,7 +32,7 @@ func spin(t *testing.T) int {
 	return cmd.Process.Pid
 }
 
-func only(pid int) func() ([]int, error) { return func() ([]int, error) { return []int{pid}, nil } }
+func onlyPid(pid int) func() ([]int, error) { return func() ([]int, error) { return []int{pid}, nil } }
 
 // awaitGrowth samples one subject until a counter of a source has grown.
 func awaitGrowth(t *testing.T, s Subject, source, counter string) {
@@ -62,15 +62,15 @@ func awaitGrowth(t *testing.T, s Subject, source, counter string) {
 	}
 }
 
-func TestAPlainProcessIsSampled(t *testing.T) {
-	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: only(spin(t))}, run.SchedSource, run.SchedRun)
+func TestSampleWorksOnProcessWithoutCgroup(t *testing.T) {
+	awaitGrowth(t, Subject{Name: "busy", Group: "proxy", Pids: onlyPid(startBusyProcess(t))}, run.SchedSource, run.SchedRun)
 }
 
-func TestAPlainProcessHasStacks(t *testing.T) {
+func TestStacksWorksOnProcessWithoutCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	subjects := []Subject{{Name: "busy", Pids: only(spin(t))}}
+	subjects := []Subject{{Name: "busy", Pids: onlyPid(startBusyProcess(t))}}
 	var got run.StackSample
 	_, err := Stacks(ctx, clock.At(clock.Raw()), subjects, Symbols(subjects), nil, func(s run.StackSample) error {
 		if len(s.On) > 0 {
@@ -86,7 +86,7 @@ func TestAPlainProcessHasStacks(t *testing.T) {
 }
 
 // The cgroup simulates one that another program created: its name lacks brownout's prefix.
-func TestAForeignCgroupIsSampled(t *testing.T) {
+func TestSampleWorksOnExternalCgroup(t *testing.T) {
 	needs.Host(t, needs.Root)
 	host, err := cgroup.Discover()
 	if err != nil {
@@ -106,7 +106,7 @@ func TestAForeignCgroupIsSampled(t *testing.T) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { _ = os.Remove(dir) })
-	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), fmt.Append(nil, spin(t)), 0); err != nil {
+	if err := os.WriteFile(filepath.Join(dir, "cgroup.procs"), fmt.Append(nil, startBusyProcess(t)), 0); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := host.Open(name); err == nil {
@@ -121,7 +121,7 @@ func TestAForeignCgroupIsSampled(t *testing.T) {
 	awaitGrowth(t, Subject{Name: "unit", Cgroup: reader}, run.SchedSource, run.SchedRun)
 }
 
-func TestAWatcherReportsWhyItStopped(t *testing.T) {
+func TestWatcherDiagnoseReturnsErrorThatStoppedRun(t *testing.T) {
 	broken := errors.New("no connection")
 	w := &Watcher{
 		Clock: clock.At(clock.Raw()), OwnCPU: func() time.Duration { return 0 },

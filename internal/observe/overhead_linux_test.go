@@ -68,7 +68,7 @@ func throughput(pid int, length time.Duration) float64 {
 }
 
 func measureOverhead(b *testing.B, command string, root int) {
-	const cycle = windowLength + restSteps*restStep
+	const cycle = windowLength + maxRestSteps*restStep
 	for throughput(root, cycle/2) < 3000 { // wait for the load; if the script fails and exits, throughput panics
 	}
 	pids := slices.DeleteFunc(must(proc.Children(root)), func(pid int) bool {
@@ -89,7 +89,7 @@ func measureOverhead(b *testing.B, command string, root int) {
 			measured <- with
 		}
 		start := sync.OnceFunc(func() { time.AfterFunc(3*cycle/2, measure) })
-		if in := must(Inspect(watchedContext{ctx, start}, processes)); len(in.Requests) == 0 {
+		if in := must(Inspect(notifyingContext{ctx, start}, processes)); len(in.Requests) == 0 {
 			b.Fatalf("no requests were traced: %q", in.Missing)
 		}
 		with := <-measured

@@ -8,7 +8,7 @@ import (
 	"brownout/internal/sys/tracepoint"
 )
 
-func TestOnlyASaturatedServerWithManyEventsIsSampled(t *testing.T) {
+func TestSaturatedRequiresCPUShortageAndManyEvents(t *testing.T) {
 	for _, tt := range []struct {
 		name                           string
 		busiest, cpus, slices, traffic float64
@@ -19,7 +19,7 @@ func TestOnlyASaturatedServerWithManyEventsIsSampled(t *testing.T) {
 		{"CPU time to spare", 0.3, 1, 30_000, 30_000, false},
 		{"expensive requests", 1, 4, 500, 200, false},
 	} {
-		var l load
+		var l serverLoad
 		for _, n := range []float64{1, 2} {
 			if l.saturated(tt.traffic) {
 				t.Errorf("%s: saturated without a rate", tt.name)
@@ -35,7 +35,7 @@ func TestOnlyASaturatedServerWithManyEventsIsSampled(t *testing.T) {
 	}
 }
 
-func TestAStallKeepsTheMetersAttached(t *testing.T) {
+func TestIndicatesStall(t *testing.T) {
 	for totals, want := range map[tracepoint.Totals]bool{
 		{tracepoint.Runnable: 5e9}: false,
 		{tracepoint.Disk: 5e8, tracepoint.Disks: 2000, tracepoint.Syncs: 1000}: false,
@@ -43,7 +43,7 @@ func TestAStallKeepsTheMetersAttached(t *testing.T) {
 		{tracepoint.Disk: 1e9}:      true,
 		{tracepoint.Throttled: 1e8}: true,
 	} {
-		if got := stalls(tracepoint.Totals{}, totals, time.Second); got != want {
+		if got := indicatesStall(tracepoint.Totals{}, totals, time.Second); got != want {
 			t.Errorf("stalls(%v) = %v", totals, got)
 		}
 	}

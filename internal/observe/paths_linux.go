@@ -17,14 +17,14 @@ import (
 )
 
 // A pathMeter measures the network paths of processes from their own traffic.
-type paths struct {
-	processes  []*Process
-	ends       *tracepoint.TCP           // nil if BPF is not available
-	watches    map[string]*tcpdiag.Watch // by network namespace
-	unreadable map[*Process]error        // why a process's sockets are unknown
-	last       map[flow]tracepoint.End   // each flow's totals in the previous round; nil before the first round
-	acked      map[flow]uint64           // bytes that each flow had sent by the previous round
-	all        map[pathKey]*diagnose.Path
+type pathMeter struct {
+	processes     []*Process
+	tcp           *tracepoint.TCP           // nil if BPF is not available
+	watches       map[string]*tcpdiag.Watch // by network namespace
+	unreadable    map[*Process]error        // why a process's sockets are unknown
+	last          map[flow]tracepoint.End   // each flow's totals in the previous round; nil before the first round
+	lastBytesSent map[flow]uint64           // bytes that each flow had sent by the previous round
+	byKey         map[pathKey]*diagnose.Path
 }
 
 // A flow is one end of a connection.
@@ -44,14 +44,14 @@ type socket struct {
 	namespace string
 }
 
-func newPaths(processes []*Process, ends *tracepoint.TCP) *paths {
-	return &paths{
-		processes: processes, ends: ends, watches: map[string]*tcpdiag.Watch{}, unreadable: map[*Process]error{},
-		all: map[pathKey]*diagnose.Path{},
+func newPathMeter(processes []*Process, tcp *tracepoint.TCP) *pathMeter {
+	return &pathMeter{
+		processes: processes, tcp: tcp, watches: map[string]*tcpdiag.Watch{}, unreadable: map[*Process]error{},
+		byKey: map[pathKey]*diagnose.Path{},
 	}
 }
 
-func (p *paths) close() (err error) {
+func (p *pathMeter) close() (err error) {
 	for _, w := range p.watches {
 		err = errors.Join(err, w.Close())
 	}
@@ -59,8 +59,8 @@ func (p *paths) close() (err error) {
 }
 
 // pathsOf returns the paths of a process, the busiest first.
-func (p *paths) of(process *Process) (all []diagnose.Path) {
-	for key, path := range p.all {
+func (p *pathMeter) pathsOf(process *Process) (all []diagnose.Path) {
+	for key, path := range p.byKey {
 		if key.from == process {
 			all = append(all, *path)
 		}
@@ -72,34 +72,34 @@ func (p *paths) of(process *Process) (all []diagnose.Path) {
 }
 
 // segments returns the data segments on all paths so far.
-func (p *paths) segments() (n float64) {
-	for _, path := range p.all {
+func (p *pathMeter) segments() (n float64) {
+	for _, path := range p.byKey {
 		n += path.Segments
 	}
 	return n
 }
 
 // A pathRound holds what one round measured on a path, at the process's own end and at the far end.
-type bounds struct {
+type pathRound struct {
 	near, far tracepoint.End
 	minRTT    time.Duration
 	unsent    float64
 }
 
 // poll reads all sockets once and updates the paths.
-func (p *paths) round() {
+func (p *pathMeter) poll() {
 	sockets := p.sockets()
 	ends := map[flow]tracepoint.End{}
 	for f, s := range sockets {
 		e := tracepoint.End{}
-		if p.ends != nil {
-			e, _ = p.ends.Take(f.local, f.remote)
-			if _, ours := sockets[f.reverse()]; !ours {
-				if far, ok := p.ends.Take(f.remote, f.local); ok {
+		if p.tcp != nil {
+			e, _ = p.tcp.Take(f.local, f.remote)
+			if _, observed := sockets[f.reverse()]; !observed {
+				if far, ok := p.tcp.Take(f.remote, f.local); ok {
 					ends[f.reverse()] = far
 				}
 			}
-		} else if s.BytesSent > p.acked[f] {
+		} else if s.BytesSent > p.lastBytesSent[f] {
 			e.RTT = s.RTT
 		}
 		e.Segments = uint64(s.Segments)
@@ -107,32 +107,32 @@ func (p *paths) round() {
 		e.Spurious = uint64(s.Spurious)
 		ends[f] = e
 	}
-	round := map[*diagnose.Path]*bounds{}
+	round := map[*diagnose.Path]*pathRound{}
 	acked := map[flow]uint64{}
 	for f, s := range sockets {
 		acked[f] = s.BytesSent
 		key := pathKey{s.owner, f.remote.Addr().String()}
-		if other, ours := sockets[f.reverse()]; ours {
+		if other, observed := sockets[f.reverse()]; observed {
 			key.peer = other.owner.Name
 		}
 		if p.last == nil || key.peer == s.owner.Name {
 			continue
 		}
-		if p.all[key] == nil {
-			p.all[key] = &diagnose.Path{Peer: key.peer}
+		if p.byKey[key] == nil {
+			p.byKey[key] = &diagnose.Path{Peer: key.peer}
 		}
-		path := p.all[key]
+		path := p.byKey[key]
 		if round[path] == nil {
-			round[path] = &bounds{}
+			round[path] = &pathRound{}
 		}
 		b := round[path]
-		merge(&b.near, ends[f], p.last[f])
+		mergeEnd(&b.near, ends[f], p.last[f])
 		// without an earlier reading, the far end's totals may predate the observation
 		if was := p.last[f.reverse()]; was.Segments > 0 {
-			merge(&b.far, ends[f.reverse()], was)
+			mergeEnd(&b.far, ends[f.reverse()], was)
 		}
-		b.minRTT = lowest(b.minRTT, s.MinRTT)
-		path.Bytes += float64(s.BytesSent - min(p.acked[f], s.BytesSent))
+		b.minRTT = minKnown(b.minRTT, s.MinRTT)
+		path.Bytes += float64(s.BytesSent - min(p.lastBytesSent[f], s.BytesSent))
 		path.Conns++
 		if s.Timeouts > 1 {
 			path.Stuck++
@@ -145,13 +145,13 @@ func (p *paths) round() {
 		b.addTo(path)
 	}
 	p.last = ends
-	p.acked = acked
+	p.lastBytesSent = acked
 }
 
 // mergeEnd adds what one end of a connection measured in a round to the sum for its path.
-func merge(sum *tracepoint.End, now, was tracepoint.End) {
-	sum.RTT = lowest(sum.RTT, now.RTT)
-	sum.Hold = lowest(sum.Hold, now.Hold)
+func mergeEnd(sum *tracepoint.End, now, was tracepoint.End) {
+	sum.RTT = minKnown(sum.RTT, now.RTT)
+	sum.Hold = minKnown(sum.Hold, now.Hold)
 	sum.Overlap = max(sum.Overlap, now.Overlap)
 	if now.Segments >= was.Segments { // a lower count means that a new connection reuses the ports
 		sum.Segments += now.Segments - was.Segments
@@ -160,35 +160,35 @@ func merge(sum *tracepoint.End, now, was tracepoint.End) {
 	}
 }
 
-func (b *bounds) addTo(path *diagnose.Path) {
+func (b *pathRound) addTo(path *diagnose.Path) {
 	path.Segments += float64(b.near.Segments + b.far.Segments)
 	path.Lost += float64(b.near.Retrans+b.far.Retrans) - float64(b.near.Spurious+b.far.Spurious)
 	path.Local = path.Local || b.far.Hold > 0
 	path.Unsent = append(path.Unsent, b.unsent)
-	if least, most := b.rtt(); most > 0 {
-		path.Least = append(path.Least, float64(least))
-		path.Most = append(path.Most, float64(most))
+	if lower, upper := b.rttBounds(); upper > 0 {
+		path.Least = append(path.Least, float64(lower))
+		path.Most = append(path.Most, float64(upper))
 	}
 }
 
 // rttBounds returns a lower and an upper bound of the path's RTT. Both are 0 if no data was acknowledged.
-func (b *bounds) rtt() (least, most time.Duration) {
-	most = lowest(b.near.RTT, b.far.RTT)
-	least = max(b.minRTT, b.near.Overlap, b.far.Overlap)
+func (b *pathRound) rttBounds() (lower, upper time.Duration) {
+	upper = minKnown(b.near.RTT, b.far.RTT)
+	lower = max(b.minRTT, b.near.Overlap, b.far.Overlap)
 	if b.far.Hold > 0 {
-		least = max(least, b.near.RTT-b.far.Hold)
+		lower = max(lower, b.near.RTT-b.far.Hold)
 	}
 	if b.near.Hold > 0 {
-		least = max(least, b.far.RTT-b.near.Hold)
+		lower = max(lower, b.far.RTT-b.near.Hold)
 	}
-	return min(least, most), most
+	return min(lower, upper), upper
 }
 
 // minKnown returns the lower of two durations, ignoring a 0, which means unknown.
-func lowest(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
+func minKnown(a, b time.Duration) time.Duration { return min(cmp.Or(a, b), cmp.Or(b, a)) }
 
 // sockets returns the established connections of all processes.
-func (p *paths) sockets() map[flow]socket {
+func (p *pathMeter) sockets() map[flow]socket {
 	owners := map[uint32]*Process{}
 	namespaces := map[string]bool{}
 	for _, process := range p.processes {
@@ -201,7 +201,7 @@ func (p *paths) sockets() map[flow]socket {
 			owners[inode] = process
 		}
 		for _, pid := range pids {
-			name, nsErr := p.watch(pid)
+			name, nsErr := p.watchNamespace(pid)
 			namespaces[name] = true
 			err = cmp.Or(err, nsErr)
 		}
@@ -225,7 +225,7 @@ func (p *paths) sockets() map[flow]socket {
 }
 
 // watchNamespace starts watching the network namespace of a process, and returns the namespace's name.
-func (p *paths) watch(pid int) (name string, err error) {
+func (p *pathMeter) watchNamespace(pid int) (name string, err error) {
 	file := fmt.Sprintf("/proc/%d/ns/net", pid)
 	if name, err = os.Readlink(file); err != nil || p.watches[name] != nil {
 		return name, err

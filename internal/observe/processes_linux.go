@@ -17,8 +17,8 @@ import (
 type Process struct {
 	Name string // "etcd[1234]", or the path of the cgroup
 
-	cgroup *cgroup.Found // nil unless the Process is a cgroup
-	others []int         // PIDs to exclude: the roots of other Processes, and brownout's own
+	cgroup   *cgroup.Found // nil unless the Process is a cgroup
+	excluded []int         // PIDs to exclude: the roots of other Processes, and brownout's own
 
 	mu      sync.Mutex
 	members []int // PIDs at the last listing
@@ -47,7 +47,7 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 		add(&Process{Name: leader.Comm + "[" + strconv.Itoa(st.TGID) + "]", members: []int{st.TGID}})
 	}
 	for i, p := range all {
-		all[i].others = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.members[0] })
+		all[i].excluded = slices.DeleteFunc(slices.Clone(roots), func(pid int) bool { return pid == p.members[0] })
 	}
 	for _, name := range cgroups {
 		p, err := findCgroup(name, roots)
@@ -56,7 +56,7 @@ func FindProcesses(pids []int, cgroups []string) (all []*Process, err error) {
 		}
 		add(p)
 	}
-	return all, disjoint(all)
+	return all, checkDisjoint(all)
 }
 
 func findCgroup(name string, others []int) (*Process, error) {
@@ -72,7 +72,7 @@ func findCgroup(name string, others []int) (*Process, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &Process{Name: found.Path, cgroup: found, others: others}
+	p := &Process{Name: found.Path, cgroup: found, excluded: others}
 	pids, err := p.pids()
 	if err == nil && len(pids) == 0 {
 		err = errors.New("the cgroup has no process, or only those of --pid: start the service first")
@@ -81,7 +81,7 @@ func findCgroup(name string, others []int) (*Process, error) {
 }
 
 // checkDisjoint returns an error if a PID belongs to more than one Process.
-func disjoint(all []*Process) error {
+func checkDisjoint(all []*Process) error {
 	owners := map[int]*Process{}
 	for _, p := range all {
 		pids, err := p.pids()
@@ -111,7 +111,7 @@ func (p *Process) pids() (pids []int, err error) {
 	seen := map[int]bool{}
 	for ; len(next) > 0; next = next[1:] {
 		pid := next[0]
-		if seen[pid] || slices.Contains(p.others, pid) || !alive(pid) {
+		if seen[pid] || slices.Contains(p.excluded, pid) || !alive(pid) {
 			continue
 		}
 		seen[pid] = true
@@ -126,7 +126,7 @@ func (p *Process) pids() (pids []int, err error) {
 }
 
 // cachedPids returns the latest result of [Process.pids].
-func (p *Process) listed() []int {
+func (p *Process) cachedPids() []int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return slices.Clone(p.members)

@@ -13,13 +13,13 @@ import (
 // An outgoing call belongs to a request if it was sent at most maxCallDelay after the request arrived. The ages of two
 // sockets can differ by one kernel tick.
 const (
-	callWithin  = 250 * time.Millisecond
-	longestTick = 10 * time.Millisecond
+	maxCallDelay  = 250 * time.Millisecond
+	maxKernelTick = 10 * time.Millisecond
 )
 
 // unanswered returns each process's requests that have had no reply for at least age, judging from the state of its
 // sockets.
-func (p *paths) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered {
+func (p *pathMeter) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered {
 	sockets := p.sockets()
 	listening := map[string][]netip.AddrPort{}
 	for name, w := range p.watches {
@@ -40,7 +40,7 @@ func (p *paths) unanswered(age time.Duration) map[*Process][]diagnose.Unanswered
 	}
 	all := map[*Process][]diagnose.Unanswered{}
 	for owner, conns := range requests {
-		all[owner] = withCalls(conns, calls[owner])
+		all[owner] = pairWithCalls(conns, calls[owner])
 	}
 	return all
 }
@@ -69,15 +69,15 @@ func awaitsReply(c tcpdiag.Conn) bool {
 }
 
 // pairWithCalls pairs requests with outgoing calls of about the same age, and returns the requests, the oldest first.
-func withCalls(requests, calls []tcpdiag.Conn) (all []diagnose.Unanswered) {
+func pairWithCalls(requests, calls []tcpdiag.Conn) (all []diagnose.Unanswered) {
 	slices.SortFunc(requests, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastReceived, a.LastReceived) })
 	slices.SortFunc(calls, func(a, b tcpdiag.Conn) int { return cmp.Compare(b.LastSent, a.LastSent) })
 	for _, r := range requests {
 		u := diagnose.Unanswered{Port: r.Local.Port(), Age: r.LastReceived, Unread: r.RecvQueue > 0}
-		for len(calls) > 0 && calls[0].LastSent > u.Age+longestTick {
+		for len(calls) > 0 && calls[0].LastSent > u.Age+maxKernelTick {
 			calls = calls[1:]
 		}
-		if len(calls) > 0 && !u.Unread && calls[0].LastSent >= u.Age-callWithin {
+		if len(calls) > 0 && !u.Unread && calls[0].LastSent >= u.Age-maxCallDelay {
 			u.Peer = calls[0].Remote.String()
 			calls = calls[1:]
 		}

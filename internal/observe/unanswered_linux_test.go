@@ -36,16 +36,16 @@ func TestOwesReply(t *testing.T) {
 	}
 }
 
-func TestOnlyACallOfTheSameAgeNamesAPeer(t *testing.T) {
+func TestRequestIsPairedOnlyWithCallOfSameAge(t *testing.T) {
 	peer := netip.MustParseAddrPort("10.0.0.2:80")
-	got := withCalls([]tcpdiag.Conn{{LastReceived: 5e9}, {LastReceived: 9e9}},
+	got := pairWithCalls([]tcpdiag.Conn{{LastReceived: 5e9}, {LastReceived: 9e9}},
 		[]tcpdiag.Conn{{LastSent: 1e9}, {LastSent: 8.99e9, Remote: peer}, {LastSent: 60e9}})
 	if want := []diagnose.Unanswered{{Age: 9e9, Peer: peer.String()}, {Age: 5e9}}; !slices.Equal(got, want) {
 		t.Errorf("got %v, want %v", got, want)
 	}
 }
 
-func TestARequestIsUnansweredUntilItsReply(t *testing.T) {
+func TestRequestIsUnansweredUntilServerReplies(t *testing.T) {
 	l := must(net.Listen("tcp", "127.0.0.1:0"))
 	defer l.Close()
 	client := must(net.Dial("tcp", l.Addr().String()))
@@ -53,7 +53,7 @@ func TestARequestIsUnansweredUntilItsReply(t *testing.T) {
 	server := must(l.Accept())
 	defer server.Close()
 	self := &Process{members: []int{os.Getpid()}}
-	p := newPaths([]*Process{self}, nil)
+	p := newPathMeter([]*Process{self}, nil)
 	defer p.close()
 	found := func(age time.Duration) bool {
 		return slices.ContainsFunc(p.unanswered(age)[self], func(u diagnose.Unanswered) bool {

@@ -18,10 +18,10 @@ import (
 )
 
 const (
-	sampleEvery = 200 * time.Millisecond // half the sampling rate of a run, since a watcher is always on
+	watcherSampleInterval = 200 * time.Millisecond // half the sampling rate of a run, since a watcher is always on
 	// diagnoseInterval is the time between a watcher's automatic diagnoses, which notice a slowdown before it becomes
 	// the baseline.
-	diagnoseEvery = 2 * time.Second
+	diagnoseInterval = 2 * time.Second
 )
 
 // A Watcher observes subjects continuously and diagnoses current slowdowns. It diagnoses in the process that
@@ -48,30 +48,30 @@ type Watcher struct {
 // Run observes until ctx ends or sampling fails; [Watcher.Diagnose] then returns the error.
 func (w *Watcher) Run(ctx context.Context) {
 	g, ctx := errgroup.WithContext(ctx)
-	tracer, lacks := requests.Open()
-	if lacks == nil { // without request tracing, the other measurements still work
+	tracer, openErr := requests.Open()
+	if openErr == nil { // without request tracing, the other measurements still work
 		defer tracer.Close()
-		g.Go(func() error { return Requests(ctx, w.Clock, w.Subjects, tracer, collect(w, &w.requests)) })
+		g.Go(func() error { return Requests(ctx, w.Clock, w.Subjects, tracer, appendTo(w, &w.requests)) })
 	}
 	g.Go(func() error {
 		host, err := telemetry.NewHost(w.OwnCPU)
 		if err != nil {
 			return err
 		}
-		sampler := telemetry.Sampler{Clock: w.Clock, Every: sampleEvery}
-		return Sample(ctx, sampler, w.Subjects, host, collect(w, &w.samples))
+		sampler := telemetry.Sampler{Clock: w.Clock, Every: watcherSampleInterval}
+		return Sample(ctx, sampler, w.Subjects, host, appendTo(w, &w.samples))
 	})
 	g.Go(func() error {
-		_, err := Stacks(ctx, w.Clock, w.Subjects, Symbols(w.Subjects), tracer, collect(w, &w.stacks))
+		_, err := Stacks(ctx, w.Clock, w.Subjects, Symbols(w.Subjects), tracer, appendTo(w, &w.stacks))
 		if errors.Is(err, errors.ErrUnsupported) {
 			return nil
 		}
 		return err
 	})
 	if w.Clients != nil {
-		g.Go(func() error { return w.Clients(ctx, func(op history.Op) { _ = collect(w, &w.ops)(op) }) })
+		g.Go(func() error { return w.Clients(ctx, func(op history.Op) { _ = appendTo(w, &w.ops)(op) }) })
 	}
-	for tick := time.Tick(diagnoseEvery); ctx.Err() == nil; {
+	for tick := time.Tick(diagnoseInterval); ctx.Err() == nil; {
 		select {
 		case <-ctx.Done():
 		case <-tick:
@@ -84,8 +84,8 @@ func (w *Watcher) Run(ctx context.Context) {
 	w.err = err
 }
 
-// collect returns a function that appends to one of w's buffers.
-func collect[T any](w *Watcher, buffer *[]T) func(T) error {
+// appendTo returns a function that appends to one of w's buffers.
+func appendTo[T any](w *Watcher, buffer *[]T) func(T) error {
 	return func(v T) error {
 		w.mu.Lock()
 		defer w.mu.Unlock()
